@@ -6,6 +6,8 @@
 
 #[path = "custom_lock/defects.rs"]
 mod defects;
+#[path = "custom_lock/names.rs"]
+mod names;
 
 use std::io::Write;
 use std::path::Path;
@@ -152,10 +154,15 @@ fn with_setting(name: &'static str) -> LockInfo {
 #[test]
 fn it_cannot_shadow_a_parameter_or_an_alias() {
     assert!(Catalogue::builtin().with(with_setting("other_wait")).is_ok());
-    for known in KNOWN.iter() {
-        let was_free = REUSED.iter().any(|it| it.name == known.name);
-        assert_eq!(Catalogue::builtin().with(with_setting(known.name)).is_ok(), was_free, "{}", known.name);
+    for name in ["lease", "drift_ppm", "renew_every", "redis_fsync", "pgbouncer_tcp_keepidle"] {
+        assert!(Catalogue::builtin().with(with_setting(name)).is_err(), "{name}");
     }
+    // The parameters of every run cannot yield their names, so a new one must not be a possible name of a setting.
+    let common = KNOWN.iter().filter(|it| it.family.is_none());
+    let refused = common.map(|it| it.name).inspect(|name| {
+        assert!(Catalogue::builtin().with(with_setting(name)).is_err(), "{name}");
+    });
+    assert_eq!(refused.filter(|name| name.contains('_')).count(), 10);
     for (name, _) in catalogue::ALIASES {
         assert!(Catalogue::builtin().with(LockInfo { name, ..LOCK }).is_err(), "{name}");
     }

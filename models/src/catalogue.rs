@@ -5,6 +5,7 @@ mod custom;
 mod defaults;
 mod library;
 mod profiles;
+mod released;
 mod takeover;
 
 use std::sync::LazyLock;
@@ -21,7 +22,7 @@ pub use crate::resources::fence::FENCES;
 pub use crate::workload::WORKLOADS;
 pub use custom::{Catalogue, CatalogueError};
 pub use library::{Library, base_lock, libraries, library};
-pub use takeover::{is_addressable, is_taken_over};
+pub use takeover::{is_addressable, is_built_in, is_recent, is_taken_over};
 
 /// The locks of a built-in family, and the function that declares the profile of each.
 type Entry = (&'static [lock::LockInfo], fn(&lock::LockInfo) -> Profile);
@@ -51,7 +52,17 @@ fn built_in() -> impl Iterator<Item = (&'static lock::LockInfo, Profile)> {
 
 /// Returns the built-in locks, followed by the installed ones in order of installation.
 pub fn locks() -> Vec<&'static lock::LockInfo> {
-    LOCKS.iter().filter(|it| !takeover::is_hidden(it)).chain(custom::installed_locks()).collect()
+    built_in_locks().chain(installed_locks()).collect()
+}
+
+/// Returns the [`LOCKS`], except those that an installed lock has hidden by using one of their names.
+pub fn built_in_locks() -> impl Iterator<Item = &'static lock::LockInfo> {
+    LOCKS.iter().filter(|it| !takeover::is_hidden(it))
+}
+
+/// Returns the locks that programs have installed, in that order.
+pub fn installed_locks() -> impl Iterator<Item = &'static lock::LockInfo> {
+    custom::installed().map(|(lock, _)| lock)
 }
 
 /// Returns the family of each of the [`locks`], once, in the same order.
@@ -77,11 +88,9 @@ pub fn canonical_name(name: &str) -> &str {
 pub fn lock(name: &str) -> Option<&'static lock::LockInfo> {
     let name = canonical_name(name);
     let is_named = |lock: &&lock::LockInfo| lock.name == name;
-    LOCKS
-        .iter()
+    built_in_locks()
         .find(is_named)
-        .filter(|it| !takeover::is_hidden(it))
-        .or_else(|| custom::installed_locks().find(is_named))
+        .or_else(|| installed_locks().find(is_named))
         .or_else(|| library(name).map(|it| &it.lock))
 }
 

@@ -6,6 +6,7 @@ pub mod folder;
 mod migrate;
 pub(crate) mod narrow;
 pub(crate) mod overrides;
+mod prune;
 pub(crate) mod read;
 pub mod settings;
 pub mod sweep;

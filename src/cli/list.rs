@@ -120,15 +120,17 @@ fn locks(listing: &mut Listing, headline: &[Scenario]) {
 }
 
 fn libraries(listing: &mut Listing) {
-    let items = catalogue::libraries().iter().map(|library| {
-        let (lock, behaviour) = (library.lock, client::out_of_the_box(library).join(", "));
-        let (requests, evidence) = (library.requests().phrases().join("; "), library.evidence());
-        let text = format!(
-            "{}: {behaviour}. Requests: {requests}. Not modelled: {}. {evidence}.",
-            lock.summary, library.omits
-        );
-        Item::new(lock.name, text).with_facts(format!("version {} of {}", library.version, library.source))
-    });
+    let items =
+        catalogue::libraries().iter().filter_map(|it| catalogue::library(it.lock.name)).map(|library| {
+            let (lock, behaviour) = (library.lock, client::out_of_the_box(library).join(", "));
+            let (requests, evidence) = (library.requests().phrases().join("; "), library.evidence());
+            let text = format!(
+                "{}: {behaviour}. Requests: {requests}. Not modelled: {}. {evidence}.",
+                lock.summary, library.omits
+            );
+            Item::new(lock.name, text)
+                .with_facts(format!("version {} of {}", library.version, library.source))
+        });
     listing.add("Libraries: --library NAME (not on Redis Cluster, ElastiCache or MySQL)", items.collect());
 }
 

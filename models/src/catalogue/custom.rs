@@ -3,7 +3,8 @@
 use std::sync::{Mutex, OnceLock, PoisonError};
 use std::{error, fmt, iter, ptr};
 
-use super::{LOCKS, behaviour, takeover};
+use super::takeover::{self, Takeover};
+use super::{LOCKS, behaviour, installed_locks, released};
 use crate::base::setting::{Setting, SettingKind};
 use crate::client::lock::{Family, LockInfo};
 use crate::client::profile::Profile;
@@ -18,11 +19,19 @@ const RESERVED_SETTINGS: &[&str] =
 /// The locks of one call to [`Catalogue::install`], in a list that grows without blocking its readers.
 struct Installation {
     locks: Vec<(LockInfo, Profile)>,
+    /// The effect of these locks and of all earlier ones.
+    takeover: OnceLock<Takeover>,
     next: OnceLock<Box<Installation>>,
 }
 
+impl Installation {
+    const fn of(locks: Vec<(LockInfo, Profile)>) -> Self {
+        Installation { locks, takeover: OnceLock::new(), next: OnceLock::new() }
+    }
+}
+
 fn installations() -> impl Iterator<Item = &'static Installation> {
-    static HEAD: Installation = Installation { locks: Vec::new(), next: OnceLock::new() };
+    static HEAD: Installation = Installation::of(Vec::new());
     iter::successors(Some(&HEAD), |it| it.next.get().map(Box::as_ref))
 }
 
@@ -30,8 +39,9 @@ pub(super) fn installed() -> impl Iterator<Item = &'static (LockInfo, Profile)> 
     installations().flat_map(|it| &it.locks)
 }
 
-pub(super) fn installed_locks() -> impl Iterator<Item = &'static LockInfo> {
-    installed().map(|(lock, _)| lock)
+pub(super) fn takeover() -> &'static Takeover {
+    let latest = installations().last().expect("the list has a head");
+    latest.takeover.get_or_init(|| Takeover::by(&Vec::from_iter(installed_locks())))
 }
 
 /// The built-in locks, plus custom locks to be installed.
@@ -48,6 +58,8 @@ impl Catalogue {
     }
 
     /// Adds a lock. Custom locks may share a family, and families may share an identical setting.
+    ///
+    /// A name that a later version gives to a built-in lock, family or setting keeps the meaning that it has here.
     ///
     /// # Errors
     /// Fails if the name of the lock, its family or a setting is malformed, reserved or already used in this
@@ -67,11 +79,11 @@ impl Catalogue {
         ensure(is_fraction, "lock", lock.name, "the renewal interval must be a fraction between 0 and 1")?;
         LOCKS
             .iter()
-            .filter(|it| !takeover::ADDED_LOCKS.contains(&it.name))
+            .filter(|it| released::has_lock(it.name))
             .chain(self.custom.iter().map(|(it, _)| it))
             .try_for_each(|other| check_conflicts(&lock, other))?;
         // Built-in services select their client by the name of the lock, so they cannot run other locks.
-        let is_custom = LOCKS.iter().all(|other| other.family != lock.family);
+        let is_custom = !takeover::is_built_in(lock.family);
         ensure(is_custom, "family", lock.family.name, "the name belongs to a built-in family")?;
         self.custom.push((lock, profile));
         Ok(self)
@@ -96,7 +108,7 @@ impl Catalogue {
             installed_locks().try_for_each(|other| check_conflicts(lock, other))?;
         }
         if let Some(last) = installations().last().filter(|_| !self.custom.is_empty()) {
-            last.next.get_or_init(|| Box::new(Installation { locks: self.custom, next: OnceLock::new() }));
+            last.next.get_or_init(|| Box::new(Installation::of(self.custom)));
         }
         Ok(())
     }
@@ -174,7 +186,7 @@ fn check_conflicts(lock: &LockInfo, other: &LockInfo) -> Result<(), CatalogueErr
     // `--lock` accepts both lock names and family names.
     ensure(lock.name != other.family.name, "lock", lock.name, "another family already has this name")?;
     ensure(family.name != other.name, "family", family.name, "another lock already has this name")?;
-    let keeps_its_name = |setting: &&Setting| !takeover::ADDED.contains(setting);
+    let keeps_its_name = |setting: &&Setting| !takeover::yields_its_name(setting);
     family.settings.iter().filter(keeps_its_name).try_for_each(|setting| {
         let mut others = other.family.settings.iter().filter(keeps_its_name);
         let agrees = others.all(|it| it.name != setting.name || it == setting);
@@ -185,5 +197,5 @@ fn check_conflicts(lock: &LockInfo, other: &LockInfo) -> Result<(), CatalogueErr
 /// Compares definitions, whereas `==` compares only names. Confusing two implementations would make a test
 /// silently check the wrong lock.
 fn is_identical(a: &Family, b: &Family) -> bool {
-    (a.name, a.aims, a.settings) == (b.name, b.aims, b.settings) && ptr::fn_addr_eq(a.run, b.run)
+    takeover::is_alike(a, b) && ptr::fn_addr_eq(a.run, b.run)
 }

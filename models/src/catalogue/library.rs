@@ -6,6 +6,7 @@ use std::ops::RangeInclusive;
 use std::sync::LazyLock;
 use std::time::Duration;
 
+use super::takeover;
 use crate::base::policy::RequestPolicy;
 use crate::client::lock::LockInfo;
 use crate::client::profile::Profile;
@@ -38,9 +39,9 @@ pub fn libraries() -> &'static [Library] {
     &LIBRARIES
 }
 
-/// Looks up a library by name.
+/// Looks up a library by name. It is hidden together with the lock that models it.
 pub fn library(name: &str) -> Option<&'static Library> {
-    libraries().iter().find(|library| library.lock.name == name)
+    libraries().iter().find(|library| library.lock.name == name && !takeover::is_hidden(library.base))
 }
 
 /// Returns the lock that models a library. Returns any other lock unchanged.

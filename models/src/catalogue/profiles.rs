@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::LazyLock;
 
-use super::{built_in, custom, libraries};
+use super::{built_in, custom, libraries, takeover};
 use crate::client::lock::LockInfo;
 use crate::client::profile::{HasProfile, Profile};
 
@@ -18,10 +18,13 @@ static BY_NAME: LazyLock<BTreeMap<&str, Vec<(LockInfo, Profile)>>> = LazyLock::n
 
 impl HasProfile for LockInfo {
     fn declared_profile(&self) -> Profile {
-        let is_namesake = |(it, _): &&(LockInfo, Profile)| it.name == self.name && it.family == self.family;
-        let mut listed = BY_NAME.get(self.name).into_iter().flatten().filter(is_namesake);
+        // A custom family can have the name of a built-in one.
+        let is_namesake = |(it, _): &&(LockInfo, Profile)| {
+            it.name == self.name && takeover::is_alike(it.family, self.family)
+        };
+        let listed = BY_NAME.get(self.name).into_iter().flatten();
         let exact = listed.clone().rfind(|(it, _)| it == self);
-        let found = exact.or_else(|| listed.next()).or_else(|| custom::installed().find(is_namesake));
+        let found = exact.or_else(|| listed.chain(custom::installed()).find(is_namesake));
         found.map_or_else(|| Profile::assumed(self), |(_, profile)| *profile)
     }
 }

@@ -1,40 +1,104 @@
-//! Lets a custom lock keep its name, and those of its settings, if a later version gave them to built-in ones.
+//! Lets a custom lock keep its names if a later version gave them to built-in locks, families or settings.
 //!
-//! Once such a lock is installed, the name refers to it or its setting, as it did before. The built-in locks then run
-//! with the default of their setting.
+//! Once such a lock is installed, each name means what it did before:
+//!
+//! - A built-in family that is not [`released`] is hidden, with its locks, libraries and settings, if the custom lock uses
+//!   any name of that family.
+//! - In a released family, only the newer lock is hidden, or the newer setting keeps its default.
 
-use super::custom;
+use std::sync::LazyLock;
+
+use super::{LOCKS, custom, released};
 use crate::base::setting::Setting;
-use crate::client::lock::LockInfo;
-use crate::harness::requests::{OWNER_SCOPE, REQUEST_TIMEOUT, RESENDS};
+use crate::client::lock::{Family, LockInfo};
 
-/// The built-in settings whose names a custom lock could use in a release.
-pub(super) static ADDED: [Setting; 3] = [REQUEST_TIMEOUT, RESENDS, OWNER_SCOPE];
-
-/// The built-in locks whose names a custom lock or family could use in a release.
-pub(super) const ADDED_LOCKS: [&str; 2] = ["zookeeper-latch", "zookeeper-latch-old-session"];
-
-/// Returns `true` if an installed lock or family has the name of this built-in lock.
-pub(super) fn is_hidden(built_in: &LockInfo) -> bool {
-    ADDED_LOCKS.contains(&built_in.name)
-        && custom::installed_locks().any(|it| [it.name, it.family.name].contains(&built_in.name))
+/// The effect of the installed locks on the built-in ones.
+#[derive(Debug)]
+pub(super) struct Takeover {
+    hidden: Vec<&'static str>,
+    /// The custom settings that have the name of a different built-in one.
+    replacements: Vec<&'static Setting>,
+    /// The built-in settings that those replace, and those of hidden families only.
+    withdrawn: Vec<&'static Setting>,
 }
 
-/// Returns `true` if an installed lock has replaced the built-in parameter `name` with a setting of its own.
+impl Takeover {
+    pub(super) fn by(installed: &[&'static LockInfo]) -> Self {
+        let is_used = |name| installed.iter().any(|it| it.name == name || it.family.name == name);
+        let replacements: Vec<_> = settings(installed.iter().copied())
+            .filter(|custom| added().iter().any(|it| it.name == custom.name && it != custom))
+            .collect();
+        let is_replaced = |setting: &Setting| replacements.iter().any(|it| it.name == setting.name);
+        let shared: Vec<_> = settings(LOCKS.iter().filter(|it| !is_recent(it.family))).collect();
+        let collides = |lock: &&LockInfo| {
+            let Family { name, settings, .. } = *lock.family;
+            is_used(lock.name)
+                || is_used(name)
+                || settings.iter().any(|it| is_replaced(it) && !shared.contains(&it))
+        };
+        let families: Vec<_> =
+            LOCKS.iter().filter(|it| is_recent(it.family)).filter(collides).map(|it| it.family).collect();
+        let (hidden, shown): (Vec<_>, Vec<_>) =
+            LOCKS.iter().partition(|it| is_used(it.name) || families.contains(&it.family));
+        let kept: Vec<_> = settings(shown.into_iter()).filter(|it| !is_replaced(it)).collect();
+        let withdrawn = added().iter().copied().filter(|it| !kept.contains(it)).collect();
+        Takeover { hidden: hidden.iter().map(|it| it.name).collect(), replacements, withdrawn }
+    }
+}
+
+fn settings<'l>(locks: impl Iterator<Item = &'l LockInfo>) -> impl Iterator<Item = &'static Setting> {
+    locks.flat_map(|lock| lock.family.settings)
+}
+
+/// Returns `true` if an installed lock has hidden this one of the built-in [`LOCKS`].
+pub(super) fn is_hidden(built_in: &LockInfo) -> bool {
+    custom::takeover().hidden.contains(&built_in.name)
+}
+
+/// Returns `true` if `setting` is a built-in one whose name a custom lock may use for another.
+pub(super) fn yields_its_name(setting: &Setting) -> bool {
+    added().contains(&setting)
+}
+
+/// Returns `true` for a built-in family or a copy of one, but not for a custom family of the same name.
+pub fn is_built_in(family: &Family) -> bool {
+    LOCKS.iter().any(|it| is_alike(it.family, family))
+}
+
+/// Compares everything but the entry points, which have an address in each crate that names them.
+pub(super) fn is_alike(a: &Family, b: &Family) -> bool {
+    (a.name, a.aims, a.settings) == (b.name, b.aims, b.settings)
+}
+
+/// Returns `true` for a built-in family whose names were free in a release that had custom locks.
+pub fn is_recent(built_in: &Family) -> bool {
+    !released::has_family(built_in.name)
+}
+
+/// Returns `true` if an installed lock has replaced the built-in parameter `name` with a setting of its own, or has hidden
+/// every family that declares it.
 pub fn is_taken_over(name: &str) -> bool {
-    added(name).and_then(replacement).is_some()
+    custom::takeover().withdrawn.iter().any(|it| it.name == name)
 }
 
 /// Returns `false` if the parameter with the name of `setting` stands for a different setting.
 pub fn is_addressable(setting: &Setting) -> bool {
-    added(setting.name).is_none_or(|built_in| replacement(built_in).unwrap_or(built_in) == setting)
+    let replacement = custom::takeover().replacements.iter().find(|it| it.name == setting.name);
+    replacement.map_or_else(
+        // A lock that is not installed has no parameter, even if a built-in one has the name of its setting.
+        || added().iter().all(|it| it.name != setting.name || *it == setting),
+        |it| *it == setting,
+    )
 }
 
-fn added(name: &str) -> Option<&'static Setting> {
-    ADDED.iter().find(|it| it.name == name)
-}
-
-fn replacement(built_in: &Setting) -> Option<&'static Setting> {
-    let mut settings = custom::installed_locks().flat_map(|lock| lock.family.settings);
-    settings.find(|it| it.name == built_in.name && *it != built_in)
+/// Returns the built-in settings that [yield their names](yields_its_name), once each.
+fn added() -> &'static [&'static Setting] {
+    static ADDED: LazyLock<Vec<&Setting>> = LazyLock::new(|| {
+        let mut added: Vec<_> = settings(LOCKS.iter()).collect();
+        added.sort_by_key(|it| it.name);
+        added.dedup();
+        added.retain(|it| !released::has_setting(it.name));
+        added
+    });
+    &ADDED
 }

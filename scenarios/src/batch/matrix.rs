@@ -157,7 +157,7 @@ pub struct NoSuchLock {
 /// [`NoSuchLock`].
 pub fn parts(names: &[String], seeds: u64) -> Result<Vec<Part>, NoSuchLock> {
     let typical = typical();
-    let installed = catalogue::locks().split_off(catalogue::LOCKS.len());
+    let installed = catalogue::installed_locks().collect();
     let mut wanted = if names.is_empty() { [typical.clone(), installed].concat() } else { Vec::new() };
     for name in names {
         let new = named(name, &typical)?.into_iter().filter(|lock| !wanted.contains(lock));

@@ -3,12 +3,15 @@
 use std::fs;
 use std::io::{self, Read};
 use std::path::Path;
+use std::sync::{Mutex, PoisonError};
 
+use fencepost_models::catalogue;
 use thiserror::Error;
 
 use crate::definition::scenario::Scenario;
 use crate::file::diagnostic::ScenarioError;
 use crate::file::folder::{self, Contents};
+use crate::file::prune;
 use crate::syntax::nearest::did_you_mean;
 use crate::syntax::shell::STDIN;
 
@@ -135,19 +138,33 @@ impl Scenario {
     /// Returns `true` if the text is that of a built-in scenario, whose descriptions and explanations are tested. An
     /// edited copy may still have the original descriptions.
     pub fn is_builtin(&self) -> bool {
-        ALL.iter().chain(MATRIX).any(|builtin| builtin.source == self.source)
+        offered().into_iter().flatten().any(|builtin| builtin.source == self.source)
     }
 }
 
 /// Returns the built-in scenarios, in display order.
 pub fn all() -> &'static [Builtin] {
-    ALL
+    offered()[0]
+}
+
+/// Returns [`ALL`] and [`MATRIX`], as the installed locks leave them.
+fn offered() -> [&'static [Builtin]; 2] {
+    // The catalogue only grows, so the number of installed locks identifies its state.
+    static OFFERED: Mutex<(usize, [&[Builtin]; 2])> = Mutex::new((0, [ALL, MATRIX]));
+    let mut offered = OFFERED.lock().unwrap_or_else(PoisonError::into_inner);
+    let installed = catalogue::installed_locks().count();
+    if offered.0 != installed {
+        let pruned = |it: &Builtin| Some(Builtin { source: prune::pruned(it.source)?.leak(), ..*it });
+        *offered =
+            (installed, [ALL, MATRIX].map(|all| &*Vec::from_iter(all.iter().filter_map(pruned)).leak()));
+    }
+    offered.1
 }
 
 /// Looks up a built-in scenario by name or alias.
 pub fn find(name: &str) -> Option<&'static Builtin> {
     let name = ALIASES.iter().find(|(alias, _)| *alias == name).map_or(name, |(_, name)| name);
-    ALL.iter().chain(MATRIX).find(|builtin| builtin.name == name)
+    offered().into_iter().flatten().find(|builtin| builtin.name == name)
 }
 
 /// An error from loading a scenario.
@@ -227,7 +244,7 @@ pub fn load(name_or_path: &str) -> Result<Scenario, LoadError> {
         None if Path::new(name_or_path).is_dir() => Err(directory(name_or_path)),
         None => Err(LoadError::Unknown {
             name: name_or_path.to_owned(),
-            nearest: did_you_mean(name_or_path, ALL.iter().map(|builtin| builtin.name)),
+            nearest: did_you_mean(name_or_path, all().iter().map(|builtin| builtin.name)),
             ways_on: ways_on(name_or_path),
         }),
     }

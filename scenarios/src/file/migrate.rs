@@ -3,34 +3,36 @@
 //! A fault must refer to every custom parameter, which distinguishes it from the predefined one.
 
 use std::borrow::Cow;
+use std::slice;
 
 use fencepost_models::catalogue;
+use fencepost_models::client::lock::LockInfo;
+use toml::Spanned;
 use toml::de::{DeTable, DeValue};
 
 use crate::definition::keys;
-use crate::definition::parameters::Parameters;
+use crate::definition::keys::per_lock::{FOR_LOCK, SETUPS};
+use crate::definition::parameters::{Parameters, builtin};
+use crate::syntax::lock_names::locks_named;
 
-/// The predefined parameters whose names were free in a release.
-const ADDED: &[&str] = &[
-    "deadline_check",
-    "driver_resends",
-    "mistake",
-    "on_sigterm",
-    "pgbouncer_tcp_keepidle",
-    "owner_scope",
-    "renew",
-    "renew_deadline",
-    "renew_every",
-    "request_timeout",
-    "tokens",
-];
+/// The predefined parameters of release 0d65a3e, to which a fault has been able to refer since. This list never changes.
+const RELEASED: &str = "\
+    amount attempts balance chubby_lock_delay clients clock_offset consul_check_fails_after consul_fsync \
+    consul_lock_delay consul_servers drift_ppm etcd_batch etcd_fsync etcd_servers etcd_version \
+    etcd_without_keepalive fsync give_up_after jobs kubernetes_fsync latency lease limit lock_at_least \
+    patroni_synchronous_mode patroni_ttl patroni_watchdog pgbouncer_pool_mode postgres_fsync \
+    postgres_idle_timeout postgres_keepalives_idle postgres_synchronous_commit postgres_user_timeout \
+    redis_fsync redis_loading redis_maxmemory redis_min_replicas redis_persistence redis_replica_lag \
+    redis_turnover redis_version redlock_servers redlock_timeout renewals restart retry retry_writes \
+    sentinel_down_after sentinel_failover_timeout tick_every timeout work zookeeper_fsync \
+    zookeeper_servers";
 const PREFIX: &str = "custom-";
 
 /// Prefixes the name of each such custom parameter, in its definition and in all references.
 pub(super) fn rename_collisions(text: &str) -> Cow<'_, str> {
     let mut text = Cow::Borrowed(text);
     // The setting of a custom lock had its name when the file was written.
-    for &name in ADDED.iter().filter(|name| !catalogue::is_taken_over(name)) {
+    for name in builtin().map(|it| it.name).filter(|name| was_free(name)) {
         let Some(defined_at) = custom_definition(&text, name) else { continue };
         let mut positions: Vec<usize> =
             ['$', '{'].iter().flat_map(|sigil| references(&text, *sigil, name)).collect();
@@ -44,17 +46,46 @@ pub(super) fn rename_collisions(text: &str) -> Cow<'_, str> {
 
 /// Returns the name of the parameter that `--set name=…` addresses.
 pub(super) fn current_name<'a>(parameters: &Parameters, name: &'a str) -> Cow<'a, str> {
-    let renamed = ADDED.contains(&name).then(|| format!("{PREFIX}{name}"));
+    let renamed = was_free(name).then(|| format!("{PREFIX}{name}"));
     renamed.filter(|it| parameters.get(it).is_some()).map_or(name.into(), Cow::Owned)
 }
 
-/// Returns the position of `name` under `[parameters]`, if a fault refers to it.
+fn was_free(name: &str) -> bool {
+    RELEASED.split(' ').all(|it| it != name)
+}
+
+/// Returns the position of `name` under `[parameters]`, if a fault refers to it and the file can be an older one.
 fn custom_definition(text: &str, name: &str) -> Option<usize> {
     references(text, '$', name).first()?;
     let file = DeTable::parse(text).ok()?.into_inner();
     file.get(keys::FAULTS.name).filter(|faults| refers_to(faults.get_ref(), name))?;
     let (key, _) = file.get(keys::PARAMETERS.name)?.get_ref().as_table()?.get_key_value(name)?;
-    Some(key.span().start + text[key.span()].find(name)?)
+    Some(key.span().start + text[key.span()].find(name)?).filter(|_| !means_recent_setting(&file, name))
+}
+
+/// Returns `true` if `name` is a setting of recent families only, and the file selects such a family. No release could
+/// read that file, so it means the setting.
+fn means_recent_setting(file: &DeTable<'_>, name: &str) -> bool {
+    let declares = |lock: &&LockInfo| lock.family.settings.iter().any(|it| it.name == name);
+    let is_recent =
+        |lock: &LockInfo| catalogue::is_built_in(lock.family) && catalogue::is_recent(lock.family);
+    let owners: Vec<_> = catalogue::built_in_locks().filter(declares).collect();
+    if owners.is_empty() || !owners.into_iter().all(is_recent) {
+        return false;
+    }
+    let setups = items(file.get(SETUPS.name)).filter_map(DeValue::as_table);
+    let lists = setups.map(|setup| setup.get(FOR_LOCK.name)).chain([file.get(keys::LOCKS.name)]);
+    let mut locks = lists.flat_map(items).filter_map(DeValue::as_str).flat_map(locks_named);
+    // A custom parameter is a number, whereas the choice of a deployment is a word.
+    let deployment = file.get(keys::PARAMETERS.name).and_then(|it| it.get_ref().get("deployment"));
+    let is_word = |text: &str| text.starts_with(char::is_alphabetic);
+    locks.any(is_recent) || deployment.and_then(|it| it.get_ref().as_str()).is_some_and(is_word)
+}
+
+/// Returns the items of a list, or else the value itself.
+fn items<'v, 't>(value: Option<&'v Spanned<DeValue<'t>>>) -> impl Iterator<Item = &'v DeValue<'t>> {
+    let all = value.map(|it| it.get_ref().as_array().map_or(slice::from_ref(it), |list| &list[..]));
+    all.into_iter().flatten().map(Spanned::get_ref)
 }
 
 fn refers_to(value: &DeValue<'_>, name: &str) -> bool {
@@ -67,7 +98,7 @@ fn refers_to(value: &DeValue<'_>, name: &str) -> bool {
 }
 
 /// Returns the positions at which the whole word `name` follows `sigil`.
-fn references(text: &str, sigil: char, name: &str) -> Vec<usize> {
+pub(super) fn references(text: &str, sigil: char, name: &str) -> Vec<usize> {
     let continues =
         |at: usize| text[at + name.len()..].starts_with(|c: char| c.is_alphanumeric() || "_-".contains(c));
     text.match_indices(name)

@@ -7,6 +7,7 @@ use fencepost_models::catalogue::{self, RESTARTS, RETRIES, behaviour};
 use fencepost_models::client::lock::Family;
 
 use crate::syntax::bound::Bound;
+use crate::syntax::distinct::distinct;
 use crate::syntax::quantity::{DURATION_MAX, INTEGER_MAX, Kind, Span};
 
 /// The definition of a predefined parameter.
@@ -71,8 +72,8 @@ impl Drawn {
 
 /// The built-in parameters in display order: those of every run, then those of each lock family.
 pub static KNOWN: LazyLock<Vec<KnownParameter>> = LazyLock::new(|| {
-    let of_families = catalogue::families()
-        .filter(|family| is_builtin(family))
+    let of_families = distinct(catalogue::LOCKS.iter().map(|lock| lock.family))
+        .into_iter()
         .flat_map(|family| family.settings.iter().map(move |setting| of_family(family, setting)));
     let mut known = COMMON.to_vec();
     known.extend(behaviour::SETTINGS.iter().map(of_setting));
@@ -96,7 +97,7 @@ pub fn all_known() -> Vec<&'static KnownParameter> {
     // The catalogue only grows, so each setting is converted and leaked once.
     static INSTALLED: Mutex<Vec<&KnownParameter>> = Mutex::new(Vec::new());
     let mut installed = INSTALLED.lock().unwrap_or_else(PoisonError::into_inner);
-    for family in catalogue::families().filter(|family| !is_builtin(family)) {
+    for family in catalogue::families().filter(|family| !catalogue::is_built_in(family)) {
         for setting in family.settings.iter().filter(|it| catalogue::is_addressable(it)) {
             if builtin().chain(installed.iter().copied()).all(|known| known.name != setting.name) {
                 installed.push(Box::leak(Box::new(of_family(family, setting))));
@@ -109,10 +110,6 @@ pub fn all_known() -> Vec<&'static KnownParameter> {
 /// Returns the [`KNOWN`] parameters that still have their built-in meaning.
 pub(crate) fn builtin() -> impl Iterator<Item = &'static KnownParameter> {
     KNOWN.iter().filter(|known| known.family.is_none() || !catalogue::is_taken_over(known.name))
-}
-
-fn is_builtin(family: &Family) -> bool {
-    catalogue::LOCKS.iter().any(|lock| lock.family == family)
 }
 
 fn of_family(family: &'static Family, setting: &Setting) -> KnownParameter {

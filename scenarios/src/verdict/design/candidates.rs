@@ -88,8 +88,7 @@ impl Evidence<'_> {
         let (design, lock) = (self.design, self.design.row.lock);
         let is_postgres = design.storage().or(server_of(lock)) == Some(Storage::Postgres);
         // A team that fails over its database would fail over a row lock too.
-        let row_locks = catalogue::LOCKS
-            .iter()
+        let row_locks = catalogue::built_in_locks()
             .filter(|it| it.profile().is_row_lock && it.data == DataPlacement::WithLock);
         let row_lock = row_locks.min_by_key(|it| it.family != lock.family);
         let row_lock = row_lock.filter(|_| is_postgres && lock.data != DataPlacement::WithLock);

@@ -79,7 +79,7 @@ pub(super) fn pooled_session(case: &Case<'_>) -> Option<Diagnosis> {
 pub(super) fn pin_session() -> Diagnosis {
     let is_per_transaction = |it: Profile| it.has_pooler && it.lifetime == Lifetime::Transaction;
     let per_transaction =
-        catalogue::LOCKS.iter().find(|it| is_per_transaction(it.profile())).map(Change::Lock);
+        catalogue::built_in_locks().find(|it| is_per_transaction(it.profile())).map(Change::Lock);
     Diagnosis::new(Cause::PooledSession).set("pgbouncer_pool_mode", "session").with(per_transaction)
 }
 

@@ -92,8 +92,7 @@ fn waiting_lock(case: &Case<'_>) -> Option<Change> {
     let lock = case.run?.config.lock;
     let is_sound = |it: &LockInfo| it.family == lock.family && it.profile().corrected.is_none();
     let is_plain = Library::of(lock).is_none() && is_sound(lock) && !case.waits_for_replica();
-    catalogue::LOCKS
-        .iter()
+    catalogue::built_in_locks()
         .find(|it| is_plain && is_sound(it) && it.profile().waits_for_replica)
         .map(Change::Lock)
 }

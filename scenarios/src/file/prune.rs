@@ -1,0 +1,83 @@
+//! Removes from a built-in scenario every name that an installed lock has taken over or hidden.
+//!
+//! The custom lock then runs as it did before the built-in one existed, instead of inheriting its faults and expectations.
+
+use fencepost_models::catalogue;
+use toml_edit::{DocumentMut, Item, TableLike, Value};
+
+use super::migrate::references;
+use crate::definition::keys::per_lock::{CONTROLS, EXPLAIN, FOR_LOCK, SETUPS};
+use crate::definition::keys::{self, ALSO_WITH, LOCKS, PARAMETERS, SEEDS, SEEDS_OF_OTHERS};
+use crate::definition::parameters::KNOWN;
+use crate::syntax::lock_names::locks_named;
+
+/// Returns the remaining text, or `None` if no lock remains.
+pub(super) fn pruned(text: &str) -> Option<String> {
+    let mut file: DocumentMut = text.parse().ok()?;
+    retain(file.get_mut(LOCKS.name)?, is_built_in).then_some(())?;
+    let is_offered = |sets: &str| !sets.split([' ', '=']).any(catalogue::is_taken_over);
+    for (key, keeps) in [(CONTROLS.name, is_built_in as fn(&str) -> bool), (ALSO_WITH.name, is_offered)] {
+        if file.get_mut(key).is_some_and(|list| !retain(list, keeps)) {
+            file.remove(key);
+        }
+    }
+    if let Some(seeds) = file.get_mut(SEEDS.name).and_then(Item::as_inline_table_mut) {
+        seeds.retain(|name, _| name == SEEDS_OF_OTHERS.name || is_built_in(name));
+    }
+    for key in [SETUPS.name, EXPLAIN.name, keys::EXPECT.name] {
+        let Some(tables) = file.get_mut(key).and_then(Item::as_array_of_tables_mut) else { continue };
+        let keeps = |table: &mut toml_edit::Table| {
+            if let Some(parameters) = table.get_mut(PARAMETERS.name).and_then(Item::as_inline_table_mut) {
+                parameters.retain(|name, _| !catalogue::is_taken_over(name));
+            }
+            table.get_mut(FOR_LOCK.name).is_none_or(|locks| retain(locks, is_built_in))
+        };
+        let mut kept = tables.iter_mut().map(keeps).collect::<Vec<_>>().into_iter();
+        tables.retain(|_| kept.next() == Some(true));
+    }
+    Some(without_stale_parameters(file))
+}
+
+/// Replaces with their values the parameters that are taken over, and the custom ones to which no fault refers any more.
+fn without_stale_parameters(mut file: DocumentMut) -> String {
+    let text = file.to_string();
+    let is_stale = |name: &str| match KNOWN.iter().any(|it| it.name == name) {
+        true => catalogue::is_taken_over(name),
+        false => references(&text, '$', name).is_empty(),
+    };
+    let mut stale = Vec::new();
+    if let Some(parameters) = file.get_mut(PARAMETERS.name).and_then(Item::as_table_like_mut) {
+        let all = TableLike::iter(parameters).filter(|(name, _)| is_stale(name));
+        stale.extend(all.map(|(name, value)| (name.to_owned(), written(value))));
+        stale.iter().for_each(|(name, _)| drop(parameters.remove(name)));
+    }
+    let defaults = KNOWN.iter().filter(|it| is_stale(it.name));
+    stale.extend(defaults.map(|it| (it.name.to_owned(), it.default.to_owned())));
+    let mut text = file.to_string();
+    for (name, value) in stale {
+        text = text.replace(&format!("{{{name}}}"), &value);
+        for at in references(&text, '$', &name).into_iter().rev() {
+            text.replace_range(at - 1..at + name.len(), &value);
+        }
+    }
+    text
+}
+
+fn written(value: &Item) -> String {
+    value.as_integer().map_or_else(|| value.as_str().unwrap_or_default().to_owned(), |it| it.to_string())
+}
+
+fn is_built_in(name: &str) -> bool {
+    locks_named(name).first().is_some_and(|lock| catalogue::is_built_in(lock.family))
+}
+
+/// Filters a string or a list of them. Returns `false` if nothing remains.
+fn retain(item: &mut Item, keeps: fn(&str) -> bool) -> bool {
+    match item.as_value_mut() {
+        Some(Value::Array(list)) => {
+            list.retain(|it| it.as_str().is_none_or(keeps));
+            !list.is_empty()
+        }
+        other => other.and_then(|it| it.as_str()).is_none_or(keeps),
+    }
+}

@@ -160,3 +160,15 @@ fn a_fault_after_all_work_is_inconclusive_unless_it_repeats_one_or_tests_durabil
         );
     }
 }
+
+#[test]
+fn a_fault_of_the_idle_ledger_node_tests_nothing() {
+    let text = "format = 1\ntitle = 't'\nstory = 's'\nlocks = ['postgres-for-update', 'postgres-lease']\n\
+                workloads = 'ledger'\nfences = 'off'\nseeds = 3\n\
+                faults = [{ kind = 'power-off', target = 'ledger', at = '1s', duration = '1s' }]";
+    let scenario = Scenario::parse("x", "x.toml", text).unwrap();
+    let rows = results(&scenario).rows;
+    assert_eq!(rows[0].faults, [Strikes { applies: false, runs: 0 }]);
+    assert!(rows[0].inconclusive_reason(&scenario).unwrap().contains("keeps the data in its own servers"));
+    assert_eq!(rows[1].faults, [Strikes { applies: true, runs: 3 }]);
+}

@@ -12,7 +12,7 @@ use fencepost_sim::{Latency, Probe, RngDomain, RngStream, RunEnd, Trace, World};
 
 use crate::base::aims::{CLIENTS, EVERYBODY, FaultTargets};
 use crate::client::journal::{Journal, Predecessors};
-use crate::client::lock::{ClientMisuse, DataPlacement, Service};
+use crate::client::lock::{ClientMisuse, DataPlacement, LockInfo, Service};
 use crate::client::session::Session;
 use crate::harness::config::{Reseed, RunConfig};
 use crate::harness::erased::DynService;
@@ -215,7 +215,9 @@ fn run_erased(config: &RunConfig, watcher: Option<Watcher>, start: StartService)
         compact::expand(&header, &mut entries);
     }
     let mut struck = world.faults_fired().into_iter();
-    let struck = is_possible.into_iter().map(|it| it && struck.next().unwrap_or(false)).collect();
+    let fired = is_possible.into_iter().map(|it| it && struck.next().unwrap_or(false));
+    let struck =
+        fired.zip(&config.faults).map(|(it, fault)| it && !misses_ledger(fault, config.lock)).collect();
     let (workload, engine_digest) = (config.workload, world.digest());
     RunOutput { workload, header, entries, end, struck, engine_digest }
 }
@@ -274,6 +276,15 @@ fn targets_exist(fault: &Fault, names: &[String], config: &RunConfig) -> bool {
         }
     };
     exists(&fault.target) && fault.what.other().is_none_or(exists)
+}
+
+/// Returns `true` if `fault` names the ledger's node, which is idle because `lock` keeps the data in its own servers. Such a
+/// fault tests nothing, so it never counts as fired.
+pub fn misses_ledger<N>(fault: &Fault<N>, lock: &LockInfo) -> bool {
+    let is_ledger =
+        |target: &Target| matches!(target, Target::Node(name) if name == ledger::AIMS.nodes[0].name);
+    lock.data != DataPlacement::Elsewhere
+        && (is_ledger(&fault.target) || fault.what.other().is_some_and(is_ledger))
 }
 
 /// Returns the number of locks. With [`ClientMisuse::AnotherName`], the last one is the first client's misnamed lock.

@@ -1,6 +1,7 @@
 //! Checks that a fault can fire. A clean run without its fault proves nothing.
 
 use fencepost_models::catalogue::WORKLOADS;
+use fencepost_models::harness::run::misses_ledger;
 use fencepost_sim::fault::{Fault, Target, Trigger};
 
 use super::Template;
@@ -31,6 +32,12 @@ pub fn can_strike<N>(fault: &Fault<N>, row: Row) -> Result<(), String> {
             false => Err(format!("with the lock `{}` there is no `{}`", row.lock.name, written(target))),
         }
     })?;
+    if misses_ledger(fault, row.lock) {
+        return Err(format!(
+            "the lock `{}` keeps the data in its own servers, so `ledger` is idle",
+            row.lock.name
+        ));
+    }
     if let Trigger::Point { name, .. } = &fault.when
         && !scene.points().iter().any(|point| point.name == name)
     {

@@ -5,6 +5,7 @@ pub(crate) mod exit;
 mod fired;
 pub(crate) mod interval;
 pub mod judge;
+pub(crate) mod nodes;
 pub mod obstacle;
 mod recorded;
 pub(crate) mod requirement;

@@ -10,6 +10,7 @@ use fencepost_models::client::lock::{ClientMisuse, LockInfo};
 use fencepost_models::harness::run::RunOutput;
 use fencepost_models::workload::WorkloadInfo;
 
+use crate::execution::nodes;
 use crate::execution::row::allowance::startup;
 use crate::execution::row::{Liveness, Recovery, Verdict};
 use crate::execution::trial::Baseline;
@@ -148,14 +149,12 @@ impl<'a> Case<'a> {
 
     /// Returns `true` if a node is part of the lock service.
     pub(super) fn is_server(&self, node: NodeId) -> bool {
-        self.header.workers.iter().all(|it| it.node != node) && !self.is_resource(node)
+        nodes::is_server(self.header, node)
     }
 
     /// Returns `true` for the ledger and the downstream service, which take no part in obtaining the lock.
     pub(super) fn is_resource(&self, node: NodeId) -> bool {
-        let is_named =
-            |name: &String| name == "downstream" || self.header.resources.iter().any(|it| it.name == *name);
-        self.header.nodes.get(node.0 as usize).is_some_and(is_named)
+        nodes::is_resource(self.header, node)
     }
 
     pub(super) fn has(&self, test: impl Fn(&Event) -> bool) -> bool {

@@ -10,6 +10,7 @@ use fencepost_models::harness::run::RunOutput;
 use fencepost_sim::fault::{Fault, FaultKind};
 
 use crate::definition::fault::kinds::is_in_network;
+use crate::execution::nodes::is_server;
 
 /// The time allowed for elections and reconnections, whatever the lease.
 const SETTLING: Duration = Duration::from_secs(30);
@@ -82,9 +83,7 @@ pub(crate) fn timer(config: &RunConfig, name: Option<&str>) -> Duration {
 pub(crate) fn startup(config: &RunConfig, header: &Header, entries: &[Entry]) -> Option<Range<u64>> {
     let startup_ns =
         Some(nanos(timer(config, config.lock.profile().startup_setting))).filter(|ns| *ns > 0)?;
-    let is_server = |node| header.workers.iter().all(|it| it.node != node);
-    let is_restart =
-        |it: &&Entry| matches!(it.event, Event::Nemesis(Nemesis::Restart { node }) if is_server(node));
+    let is_restart = |it: &&Entry| matches!(it.event, Event::Nemesis(Nemesis::Restart { node }) if is_server(header, node));
     entries.iter().rfind(is_restart).map(|it| it.time_ns..it.time_ns.saturating_add(startup_ns))
 }
 
@@ -120,4 +119,26 @@ pub(super) fn longest_hold_ns(config: &RunConfig) -> u64 {
 
 pub(super) fn nanos(duration: Duration) -> u64 {
     u64::try_from(duration.as_nanos()).unwrap_or(u64::MAX)
+}
+
+#[cfg(test)]
+mod tests {
+    use fencepost_models::harness::run::run;
+
+    use super::*;
+    use crate::definition::scenario::Scenario;
+
+    #[test]
+    fn only_a_lock_server_loads_its_data_after_a_restart() {
+        for (target, loads) in [("redis", true), ("ledger", false), ("client-1", false)] {
+            let text = format!(
+                "format = 1\ntitle = 't'\nstory = 's'\nlocks = 'redis'\nparameters = {{ redis_loading = '5s' }}\n\
+                 faults = [{{ kind = 'kill', target = '{target}', at = '1s', duration = '1s' }}]"
+            );
+            let scenario = Scenario::parse("t", "t.toml", &text).unwrap();
+            let config = scenario.run_config(scenario.rows()[0], 0);
+            let output = run(&config);
+            assert_eq!(startup(&config, &output.header, &output.entries).is_some(), loads, "{target}");
+        }
+    }
 }

@@ -3,6 +3,7 @@
 pub mod chubby;
 mod cluster;
 pub mod consul;
+pub(crate) mod dynamodb;
 pub mod etcd;
 pub mod kubernetes;
 pub mod kv;

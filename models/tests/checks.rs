@@ -10,6 +10,7 @@ mod compat;
 mod connections;
 mod consensus_costs;
 mod consensus_family;
+mod dynamodb;
 mod endings;
 mod etcd;
 mod fences;

@@ -7,6 +7,8 @@
 
 #[path = "bugs/consul/unreproduced.rs"]
 mod consul;
+#[path = "bugs/dynamodb/unreproduced.rs"]
+mod dynamodb;
 #[path = "bugs/etcd/unreproduced.rs"]
 mod etcd;
 #[path = "bugs/kubernetes/unreproduced.rs"]
@@ -70,6 +72,12 @@ const SYSTEMS: &[System] = &[
         name: "Kubernetes",
         scope: "Kubernetes leader election and the controllers that use it",
         unreproduced: kubernetes::UNREPRODUCED,
+    },
+    System {
+        directory: "dynamodb",
+        name: "DynamoDB",
+        scope: "lock clients for DynamoDB",
+        unreproduced: dynamodb::UNREPRODUCED,
     },
     System {
         directory: "postgres",
@@ -154,6 +162,11 @@ fn consul_bugs_reproduce_and_their_fixes_work() {
 #[test]
 fn kubernetes_bugs_reproduce_and_their_fixes_work() {
     assert_reproduced("kubernetes");
+}
+
+#[test]
+fn dynamodb_bugs_reproduce_and_their_fixes_work() {
+    assert_reproduced("dynamodb");
 }
 
 #[test]

@@ -9,9 +9,9 @@
 //! Not modelled: replication, stale reads, server-side expiry, watches and multi-key transactions.
 
 mod adapter;
-mod api;
+pub(super) mod api;
 mod client;
-mod observer;
+pub(super) mod observer;
 mod server;
 
 use std::marker::PhantomData;
@@ -76,7 +76,7 @@ impl<L: KvLock> Service for KvService<L> {
 
     fn start(world: &mut World, recorder: &Rc<Recorder>, config: &RunConfig) -> Self {
         let mints_tokens = Self::token_origin(config) == TokenOrigin::WithGrant;
-        let observer = Rc::new(Observer::new(recorder, config.lease, mints_tokens));
+        let observer = Rc::new(Observer::new(recorder, api::SERVICE, config.lease, mints_tokens));
         let server = server::start(world, observer.clone());
         let availability = Availability::new(recorder, LockId(0), server);
         KvService { server, observer, availability, lock: PhantomData }

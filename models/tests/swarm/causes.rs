@@ -44,6 +44,8 @@ enum Design {
     /// A primary with a replica that can be promoted.
     Failover,
     Consensus,
+    /// A service that is assumed never to lose or fork its state.
+    Managed,
 }
 
 /// The possible causes of a run's findings.
@@ -226,7 +228,7 @@ impl<'a> Causes<'a> {
     /// Returns `true` if two servers can each act on their own state.
     pub fn can_diverge(&self) -> bool {
         match self.design() {
-            Design::NoService | Design::Standalone => false,
+            Design::NoService | Design::Standalone | Design::Managed => false,
             Design::Failover | Design::Consensus => self.can_lose_state(),
         }
     }
@@ -235,7 +237,7 @@ impl<'a> Causes<'a> {
     fn can_lose_state(&self) -> bool {
         let has_lost_disk = self.has(Server, &[DiskLoss]);
         match self.design() {
-            Design::NoService => false,
+            Design::NoService | Design::Managed => false,
             Design::Standalone => {
                 self.has(Server, &[Crash]) && (has_lost_disk || !self.syncs_before_responding())
             }
@@ -307,6 +309,7 @@ impl<'a> Causes<'a> {
     fn design(&self) -> Design {
         match self.config.lock.family.name {
             "none" => Design::NoService,
+            "dynamodb" => Design::Managed,
             "redis" | "redlock" | "postgres" => Design::Standalone,
             "redis-sentinel" | "postgres-patroni" => Design::Failover,
             "etcd" | "etcd-jepsen" | "zookeeper" | "consul" | "chubby" | "kubernetes" => Design::Consensus,

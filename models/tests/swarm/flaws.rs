@@ -30,6 +30,8 @@ pub enum Flaw {
     TrustsClientClocks,
     /// The client counts its lease from before it began, so that its deadline passes before its first renewal.
     EarlyDeadline,
+    /// A fault can end the renewals for good, without a notification to the holder.
+    StopsRenewing,
     /// The holder stops only once the service reports the loss, which can be long after its deadline.
     OutlivesDeadline,
     /// The client releases before its write has committed.
@@ -92,6 +94,9 @@ const FLAWS: &[(&str, &[Flaw])] = &[
     ("postgres-lease-hostname", &[EarlyTakeover, UncheckedRelease, UncheckedRenewal, RenewalReacquires]),
     ("postgres-lease-by-id", &[EarlyTakeover]),
     ("postgres-flag", &[Blocks]),
+    ("dynamodb-rvn", &[StopsRenewing]),
+    ("dynamodb-hold-on-503", &[StopsRenewing, EarlyLeaseStart, UnverifiedGrant]),
+    ("dynamodb-skip-1.2", &[StopsRenewing, Blocks]),
     // These count the lease from before their transaction, but do not check how much of it is left.
     ("shedlock-jdbc", &[UnverifiedGrant, TrustsClientClocks]),
     ("shedlock-jdbc-db-time", &[UnverifiedGrant]),
@@ -128,7 +133,7 @@ impl Flaw {
             EarlyTakeover => bug == ExtendedAnothersTenure,
             UnverifiedGrant => bug == WrongConclusion,
             EarlyLeaseStart => matches!(bug, OverstatedLease | WrongConclusion),
-            EarlyDeadline => bug == Overstayed,
+            EarlyDeadline | StopsRenewing => bug == Overstayed,
             OutlivesDeadline => matches!(bug, NoCheck | Overstayed),
             ReleaseBeforeCommit => bug == ReleasedWithOpenWrite,
             ClientTokens(origin) => bug == Token(origin),

@@ -96,6 +96,7 @@ const ALL: &[Builtin] = builtin![
     "setnx-expire-crash",
     "retry-sees-own-key",
     "release-overtakes-acquire",
+    "lease-kept-on-error",
     "etcd-jepsen-343",
     "calm",
 ];

@@ -2,6 +2,7 @@
 
 mod consensus;
 mod drivers;
+mod dynamodb;
 mod redis;
 mod redlock;
 mod sql;
@@ -25,7 +26,10 @@ const SHEDLOCK: Source = ("https://github.com/lukas-krecan/ShedLock", "2495b1406
 const SPRING: Source = ("https://github.com/spring-projects/spring-integration", "f369e899dd, 2026-08-20");
 
 pub(super) fn all() -> Vec<Library> {
-    [redis::all(), redlock::all(), consensus::all(), sql::all()].into_iter().flatten().collect()
+    [redis::all(), redlock::all(), consensus::all(), sql::all(), dynamodb::all()]
+        .into_iter()
+        .flatten()
+        .collect()
 }
 
 fn on(base: &str, (source, version): Source) -> Library {

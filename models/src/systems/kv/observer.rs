@@ -11,13 +11,15 @@ use std::time::Duration;
 use fencepost_checker::history::{By, End, EndCause, Event, Hold, LockId, NodeId, Tenure};
 use fencepost_sim::FaultEvent;
 
-use super::api::{Phase, Record, Records, SERVICE, Version, Write};
+use super::api::{Phase, Record, Records, Version, Write};
 use crate::recording::recorder::Recorder;
 
 /// The recorded state of the server. It survives crashes and uses true time.
 #[derive(Debug)]
-pub(super) struct Observer {
+pub(crate) struct Observer {
     recorder: Rc<Recorder>,
+    /// The name of the server's node.
+    server: &'static str,
     lease_ns: u64,
     tokens: bool,
     owners: RefCell<BTreeMap<LockId, Owner>>,
@@ -45,9 +47,10 @@ struct Pending {
 }
 
 impl Observer {
-    pub(super) fn new(recorder: &Rc<Recorder>, lease: Duration, tokens: bool) -> Self {
+    pub(crate) fn new(recorder: &Rc<Recorder>, server: &'static str, lease: Duration, tokens: bool) -> Self {
         Observer {
             recorder: recorder.clone(),
+            server,
             lease_ns: lease.as_nanos() as u64,
             tokens,
             owners: RefCell::default(),
@@ -57,13 +60,13 @@ impl Observer {
     }
 
     /// Notes a write that is not durable yet. It leaves no trace in the history if a crash loses it.
-    pub(super) fn prepare(&self, lock: LockId, record: Option<Record>, write: &Write, by: By) {
+    pub(crate) fn prepare(&self, lock: LockId, record: Option<Record>, write: &Write, by: By) {
         let Write { phase, seen_expired, .. } = *write;
         self.pending.replace(Some(Pending { lock, record, phase, seen_expired, by }));
     }
 
     /// Records the prepared write, if there is one.
-    pub(super) fn commit(&self) {
+    pub(crate) fn commit(&self) {
         let Some(write) = self.pending.take() else { return };
         let Pending { lock, by, .. } = write;
         let mut owners = self.owners.borrow_mut();
@@ -104,7 +107,7 @@ impl Observer {
     ///
     /// Data loss can bring back the record of a former owner. That counts as a new tenure only once the owner
     /// renews it; otherwise the checker would blame the owner for having read before that tenure began.
-    pub(super) fn recover(&self, records: &Records) {
+    pub(crate) fn recover(&self, records: &Records) {
         self.pending.borrow_mut().take_if(|write| records.get(&write.lock) != write.record.as_ref());
         self.commit();
         self.owners.borrow_mut().retain(|&lock, owner| {
@@ -120,7 +123,7 @@ impl Observer {
         });
     }
 
-    pub(super) fn on_fault(&self, notice: &FaultEvent) {
+    pub(crate) fn on_fault(&self, notice: &FaultEvent) {
         if matches!(*notice, FaultEvent::ClockStep { node, by_ns: 1.. } if node.0 == self.server().0) {
             self.stepped_ns.set(Some(self.now_ns()));
         }
@@ -131,7 +134,7 @@ impl Observer {
     }
 
     fn server(&self) -> NodeId {
-        NodeId(self.recorder.probe().node_id(SERVICE).expect("the server was added before the run").0)
+        NodeId(self.recorder.probe().node_id(self.server).expect("the server was added before the run").0)
     }
 
     fn now_ns(&self) -> u64 {

@@ -6,7 +6,7 @@ use std::time::Duration;
 use fencepost_checker::history::{By, LockId};
 use fencepost_sim::{Incoming, Node, NodeId, World};
 
-use super::api::{Condition, Phase, Record, Records, Request, Response, SERVICE, Version, Write};
+use super::api::{Record, Records, Request, Response, SERVICE, Write};
 use super::observer::Observer;
 use crate::base::aims::{FaultTargets, NodeCount, NodeInfo, PRIMARY, SERVERS};
 use crate::base::rpc::Traced;
@@ -69,24 +69,12 @@ impl Server {
     }
 
     /// Applies a write durably. Returns `false` if its condition does not hold.
-    async fn write(&mut self, key: LockId, mut write: Write, by: By) -> bool {
+    async fn write(&mut self, key: LockId, write: Write, by: By) -> bool {
         let old = self.records.get(&key);
-        let holds = match write.condition {
-            Condition::Always => true,
-            Condition::Absent => old.is_none(),
-            Condition::Matches(version) => old.is_some_and(|old| old.version == version),
-        };
-        if !holds {
+        if !write.applies_to(old) {
             return false;
         }
-        let owner = by.hold.filter(|_| write.phase != Phase::Release);
-        let record = write.value.take().map(|value| Record {
-            version: Version(self.node.draw(1..=u64::MAX)),
-            value,
-            owner,
-            token: old.filter(|old| old.owner == owner).map_or(self.log.len() as u64 + 1, |old| old.token),
-            modified_ns: self.node.wall_ns(),
-        });
+        let record = write.record(&self.node, old, by.hold, self.log.len() as u64 + 1);
         self.observer.prepare(key, record.clone(), &write, by);
         let mut line = serde_json::to_vec(&(key, &record)).expect("a record is plain data");
         line.push(b'\n');

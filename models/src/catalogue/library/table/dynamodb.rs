@@ -1,0 +1,33 @@
+//! The DynamoDB lock client.
+
+use std::time::Duration;
+
+use super::drivers::Driver;
+use super::{Library, Source, on};
+use crate::base::policy::{Backoff, Reconnect, Resends, Timeout};
+
+const LOCK_CLIENT: Source =
+    ("https://github.com/awslabs/amazon-dynamodb-lock-client", "601eab1, after 1.4.0");
+
+/// `DynamoDbRetryPolicy.java` and `SdkHttpConfigurationOption.java` of the AWS SDK for Java 2. The last of the eight delays
+/// is at most 3.2 s.
+const AWS_SDK: Driver = (
+    Timeout::After(Duration::from_secs(30)),
+    Resends::All(8, Backoff::doubling_ms(25, 3_200).jittered_from(0)),
+    Reconnect::BeforeRequest,
+);
+
+pub(super) fn all() -> Vec<Library> {
+    vec![
+        on("dynamodb-rvn", LOCK_CLIENT)
+            .named("dynamodb-lock-client", "Amazon DynamoDB Lock Client with its heartbeat thread (Java)")
+            .renews()
+            .lease_s(20)
+            .default_ms("retry", 1_000, 1_000)
+            .driver(AWS_SDK)
+            .omits(
+                "calls of isExpired() (deadline_check=before-write), session monitors, re-entrance, and a heartbeat \
+                 period that stays at 5 s under another lease (renew_every=5s)",
+            ),
+    ]
+}

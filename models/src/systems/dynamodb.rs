@@ -1,0 +1,135 @@
+//! DynamoDB, with the protocol of awslabs/amazon-dynamodb-lock-client.
+//!
+//! The lock is one item, whose record version number (RVN) changes with every heartbeat. The table enforces no lease:
+//! a waiter replaces an item whose RVN has not changed for a lease on its own monotonic clock.
+//!
+//! This model follows the library's source and AWS's documentation, and has not been compared with the real service.
+//! `docs/dynamodb.md` lists what it assumes and omits.
+
+mod client;
+mod table;
+
+use std::rc::Rc;
+use std::time::Duration;
+
+use fencepost_checker::history::{self, CheckDepth, LockId, TokenOrigin};
+use fencepost_sim::{FaultEvent, Node, NodeId, World};
+
+use super::kv::observer::Observer;
+use crate::base::policy::{Reconnect, UnansweredAcquire};
+use crate::base::setting::Setting;
+use crate::client::lock::{DataPlacement, Family, LockInfo, Service, lease_declaration};
+use crate::client::profile::{Lifetime, Profile};
+use crate::harness::config::RunConfig;
+use crate::harness::requests::{REQUEST_TIMEOUT, RESENDS};
+use crate::harness::run::run_with;
+use crate::recording::availability::Availability;
+use crate::recording::recorder::Recorder;
+use client::LockClient;
+
+const SKIP_BLOCKING_WAIT: Setting = Setting::choice(
+    "dynamodb_skip_blocking_wait",
+    &["default", "on", "off"],
+    "whether an acquire returns at once if the lock is taken",
+)
+.with_detail(
+    "The lock client's `shouldSkipBlockingWait`. `default`: on in the workloads tick and batch, which try a lock once, \
+     and otherwise off. Always on for dynamodb-skip-1.2.",
+);
+
+const ADDITIONAL_WAIT: Setting = Setting::duration(
+    "dynamodb_additional_wait",
+    Duration::from_secs(1),
+    "time beyond one lease for which a blocking acquire waits",
+)
+.with_detail(
+    "The lock client's `additionalTimeToWaitForLock`. A worker that needs the lock then calls it again, and times the \
+     lease from the start.",
+);
+
+const FAMILY: Family = Family {
+    name: "dynamodb",
+    aims: &table::AIMS,
+    settings: &[SKIP_BLOCKING_WAIT, ADDITIONAL_WAIT, REQUEST_TIMEOUT, RESENDS],
+    run: run_with::<DynamoDb>,
+};
+
+const STANDARD: &str = "dynamodb";
+const BY_RVN: &str = "dynamodb-rvn";
+const HOLDS_ON_503: &str = "dynamodb-hold-on-503";
+const SKIPS_WITHOUT_MEMORY: &str = "dynamodb-skip-1.2";
+
+/// The client variants. The first corrects the library's protocol, and the last two add one of its options.
+pub(crate) const LOCKS: &[LockInfo] = &[
+    lock(STANDARD, "takes over an item that is unchanged for a lease; checks its deadline before each write"),
+    lock(BY_RVN, "the DynamoDB lock client's protocol: a lost response ends its heartbeats"),
+    lock(
+        HOLDS_ON_503,
+        "holdLockOnServiceUnavailable: a heartbeat that fails still extends the holder's lease",
+    ),
+    lock(
+        SKIPS_WITHOUT_MEMORY,
+        "shouldSkipBlockingWait up to version 1.2: never takes over a dead holder's lock",
+    ),
+];
+
+const fn lock(name: &'static str, summary: &'static str) -> LockInfo {
+    LockInfo {
+        name,
+        family: &FAMILY,
+        summary,
+        // An RVN is a random UUID.
+        tokens: false,
+        check: CheckDepth::BeforeWrite,
+        renews: true,
+        slip: None,
+        data: DataPlacement::Elsewhere,
+    }
+}
+
+/// Returns the profile of one of the [`LOCKS`].
+pub(crate) fn profile(lock: &LockInfo) -> Profile {
+    let mut profile = Profile {
+        // The heartbeat period is 5 s, and the lease 20 s.
+        renewal_interval: Some((1, 4)),
+        corrected: match lock.name {
+            STANDARD => None,
+            BY_RVN => Some(STANDARD),
+            _ => Some(BY_RVN),
+        },
+        ..Profile::new(Lifetime::Renewable)
+    };
+    profile.requests.reconnect = Reconnect::BeforeRequest;
+    profile.requests.unanswered_acquire = UnansweredAcquire::Left;
+    profile
+}
+
+struct DynamoDb {
+    table: NodeId,
+    availability: Availability,
+}
+
+impl Service for DynamoDb {
+    type Client = LockClient;
+
+    fn start(world: &mut World, recorder: &Rc<Recorder>, config: &RunConfig) -> Self {
+        let table = table::start(world, Observer::new(recorder, table::SERVICE, config.lease, false));
+        DynamoDb { table, availability: Availability::new(recorder, LockId(0), table) }
+    }
+
+    fn client(&self, node: &Node, lock: LockId, config: &RunConfig) -> LockClient {
+        self.availability.add_client(node.id());
+        LockClient::new(node, self.table, lock, config)
+    }
+
+    fn declaration(&self, lock: LockId, config: &RunConfig) -> history::Lock {
+        history::Lock {
+            tokens: TokenOrigin::None,
+            ..lease_declaration(&format!("account-{}", lock.0 + 1), config.lease)
+        }
+    }
+
+    fn on_fault(&self, notice: &FaultEvent) {
+        self.availability.on_fault(notice);
+    }
+}

@@ -7,3 +7,4 @@ pub(crate) mod lock_names;
 pub mod nearest;
 pub mod quantity;
 pub(crate) mod shell;
+pub(crate) mod unknown_lock;

@@ -22,7 +22,7 @@ use crate::definition::selection::Selection;
 use crate::execution::row::RowResult;
 use crate::execution::runner::{Options, Results, RunError, run_scenario};
 use crate::file::builtin;
-use crate::syntax::lock_names;
+use crate::syntax::unknown_lock::Advice;
 
 pub use cost::Cost;
 pub use document::{Document, SCHEMA};
@@ -146,7 +146,7 @@ pub struct Matrix {
 
 /// An unknown lock name.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
-#[error("there is no lock `{name}`: {}\n{}", lock_names::suggestion(name), lock_names::LIST_HINT)]
+#[error("there is no lock `{name}`: {}", Advice::on_lock(name))]
 pub struct NoSuchLock {
     name: String,
 }

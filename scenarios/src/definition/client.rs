@@ -9,23 +9,21 @@ use fencepost_models::harness::config::RunConfig;
 use crate::definition::parameters::{Origin, library_defaults};
 use crate::definition::scenario::{Row, Scenario};
 use crate::syntax::distinct::distinct;
-use crate::syntax::nearest::closest;
 use crate::syntax::quantity::{Kind, Span};
+use crate::syntax::unknown_lock::Advice;
 
 /// Resolves the argument of `--library`.
 ///
 /// # Errors
-/// A message with the nearest names, if there is no such library.
+/// A message with the nearest names or other advice, if there is no such library.
 pub fn library_named(name: &str) -> Result<&'static Library, String> {
-    let problem = match catalogue::lock(name).map(Library::of) {
-        Some(Some(library)) => return Ok(library),
-        Some(None) => format!("this is a lock: use `--lock {name}`"),
-        None => {
-            let names = closest(name, catalogue::libraries().iter().map(|it| it.lock.name).collect());
-            format!("did you mean `{}` or `{}`?", names[0], names[1])
-        }
-    };
-    Err(format!("{problem}\n`fencepost list libraries` shows all libraries"))
+    match catalogue::lock(name).map(Library::of) {
+        Some(Some(library)) => Ok(library),
+        Some(None) => Err(format!(
+            "this is a lock: use `--lock {name}`\n`fencepost list libraries` shows all libraries"
+        )),
+        None => Err(Advice::on_library(name).to_string()),
+    }
 }
 
 /// Describes a library's renewal, deadline check and token, followed by its defaults as `key=value`.

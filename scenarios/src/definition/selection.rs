@@ -12,6 +12,7 @@ use crate::definition::scenario::{Row, SEEDS_MAX, Scenario, fence_name};
 use crate::syntax::distinct::distinct;
 use crate::syntax::lock_names;
 use crate::syntax::nearest::did_you_mean;
+use crate::syntax::unknown_lock::Advice;
 
 pub use crate::compat::selection::*;
 
@@ -44,7 +45,7 @@ pub struct Selection {
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 pub enum SelectionError {
     /// A name is unknown.
-    #[error("there is no {what} `{name}`{}\n{}", nearest.as_ref().map(|it| format!(": {it}")).unwrap_or_default(), alternatives(what, all))]
+    #[error("there is no {what} `{name}`{}\n{}", nearest.as_ref().map(|it| format!(": {it}")).unwrap_or_default(), alternatives(what, name, all))]
     Unknown {
         /// Lock, fence or workload.
         what: &'static str,
@@ -83,8 +84,8 @@ pub enum SelectionError {
 }
 
 /// Lists the valid names, except for locks, of which there are too many.
-fn alternatives(what: &str, all: &str) -> String {
-    if what == "lock" { lock_names::LIST_HINT.to_owned() } else { format!("available: {all}") }
+fn alternatives(what: &str, name: &str, all: &str) -> String {
+    if what == "lock" { Advice::on_lock(name).help } else { format!("available: {all}") }
 }
 
 const FENCES_NEED: &str = "`write` and `read-write` need a lock with tokens, `cas` needs a workload that rewrites a record, and `idempotency` one that charges, such as `invoice` or `tick`";
@@ -212,7 +213,7 @@ fn locks(scenario: &Scenario, wanted: &[String]) -> Result<Vec<&'static LockInfo
     for name in wanted {
         let these = locks_named(scenario, name);
         if these.is_empty() {
-            let (nearest, all) = (Some(lock_names::suggestion(name)), lock_names::all().join(", "));
+            let (nearest, all) = (Some(Advice::on_lock(name).reason), lock_names::all().join(", "));
             return Err(SelectionError::Unknown { what: "lock", name: name.clone(), nearest, all });
         }
         for lock in these {

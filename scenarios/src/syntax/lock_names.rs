@@ -3,8 +3,6 @@
 use fencepost_models::catalogue::{self, ALIASES};
 use fencepost_models::client::lock::LockInfo;
 
-use crate::syntax::nearest::closest;
-
 /// Returns the lock with this name or, if there is none, the locks of that family: `redis` is one lock, `redis*` is
 /// the family.
 pub(crate) fn locks_named(name: &str) -> Vec<&'static LockInfo> {
@@ -23,15 +21,6 @@ pub(crate) fn all() -> Vec<&'static str> {
         .chain(ALIASES.iter().map(|(alias, _)| *alias))
         .collect()
 }
-
-/// Suggests the three names nearest to an unknown one.
-pub(crate) fn suggestion(name: &str) -> String {
-    let names = closest(name, all());
-    format!("did you mean `{}`, `{}` or `{}`?", names[0], names[1], names[2])
-}
-
-/// Where to find the names that [`suggestion`] leaves out.
-pub(crate) const LIST_HINT: &str = "`fencepost list locks` shows all locks";
 
 /// Returns the flag that selects a lock or library by name.
 pub fn lock_flag(name: &str) -> String {

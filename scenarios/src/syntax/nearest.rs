@@ -41,7 +41,7 @@ pub(crate) fn closest<'c>(name: &str, mut candidates: Vec<&'c str>) -> Vec<&'c s
     candidates
 }
 
-fn folded(name: &str) -> String {
+pub(super) fn folded(name: &str) -> String {
     name.to_lowercase().replace(['_', ' '], "-")
 }
 

@@ -17,6 +17,7 @@ use crate::definition::scenario::{FORMAT, SEEDS_DEFAULT, SEEDS_MAX, Seeds, appli
 use crate::file::diagnostic::{Problem, range_of_line};
 use crate::file::read::fault::Read as FaultRead;
 use crate::syntax::lock_names;
+use crate::syntax::unknown_lock::Advice;
 
 pub(super) struct Head {
     pub title: String,
@@ -226,7 +227,7 @@ fn seeds<'t>(reader: &mut Reader<'t>, entry: &Entry<'t>) -> Option<Seeds> {
             Some(lock) => per_lock.extend(seed_count(reader, entry).map(|count| (lock, count))),
             None => reader.report(
                 Problem::new(entry.key_at.clone(), format!("`seeds` has no key `{}`", entry.key))
-                    .label(lock_names::suggestion(entry.key)),
+                    .label(Advice::on_lock(entry.key).reason),
             ),
         }
     }

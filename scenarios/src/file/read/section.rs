@@ -6,8 +6,8 @@ use toml::de::{DeTable, DeValue};
 
 use crate::definition::keys::{Key, canonical_name};
 use crate::file::diagnostic::Problem;
-use crate::syntax::lock_names;
 use crate::syntax::nearest::{did_you_mean, nearest};
+use crate::syntax::unknown_lock::Advice;
 
 /// The source text and the errors found so far.
 pub(crate) struct Reader<'t> {
@@ -140,7 +140,8 @@ impl<'t> Reader<'t> {
     /// Reports a lock that does not exist, with the nearest names.
     pub fn unknown_lock(&mut self, piece: &Piece<'_>) {
         let problem = Problem::new(piece.at.clone(), format!("unknown lock `{}`", piece.text));
-        self.report(problem.label(lock_names::suggestion(piece.text)).help(lock_names::LIST_HINT));
+        let Advice { reason, help } = Advice::on_lock(piece.text);
+        self.report(problem.label(reason).help(help));
     }
 
     /// Reports an unknown name, with a suggestion or the list of valid names.

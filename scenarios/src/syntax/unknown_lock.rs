@@ -1,0 +1,163 @@
+//! Explains a name that is no lock or library: a typo, a product that is modelled under another name, or something that
+//! is not modelled.
+
+use std::fmt;
+
+use fencepost_models::catalogue;
+
+use super::lock_names;
+use super::nearest::{closest, folded, nearest};
+
+/// Products by their names, each with the locks that model it and a caveat.
+const PRODUCTS: &[(&str, &[&str], &str)] = &[
+    ("valkey", &["redis", "redis-sentinel"], ""),
+    ("sentinel", &["redis-sentinel"], ""),
+    ("valkey-cluster", &["redis-cluster"], ""),
+    ("elasticache", &["redis-managed"], ""),
+    ("memorystore azure-redis azure-cache", &["redis-managed"], ", which follows ElastiCache"),
+    ("memorydb", &["redis-durable"], ""),
+    ("postgresql pgsql psql pg", &["postgres-advisory", "postgres-for-update", "postgres-lease"], ""),
+    ("patroni", &["postgres-patroni-advisory", "postgres-patroni-lease"], ""),
+    ("pgbouncer", &["postgres-advisory-pgbouncer"], ""),
+    ("innodb get-lock", &["mysql"], ""),
+    ("mariadb percona", &["mysql"], ", which follows MySQL and may differ from it"),
+    ("galera xtradb pxc", &["mysql-galera"], ""),
+    ("dynamo ddb", &["dynamodb"], ""),
+    ("k8s", &["kubernetes"], ""),
+    ("zk", &["zookeeper"], ""),
+];
+
+/// Systems that are not modelled. Any distant name gets the same reply, but these may resemble a lock (`mssql`) or be part
+/// of a name that does (`shedlock-mongo`).
+const UNMODELLED: &str = "aurora azure cassandra cockroach cockroachdb cosmos cosmosdb couchbase db2 dragonfly elasticsearch \
+                          firestore flock gcs hazelcast ignite keydb memcached mongo mongodb mssql nats nosql oracle s3 spanner \
+                          sqlite sqlserver tidb vitess";
+
+const NOT_MODELLED: &str = "`fencepost audit` tests a real client on Redis, PostgreSQL, MySQL or etcd\n\
+                            for another system, write a custom lock: see docs/custom-locks.md\n";
+
+/// The reply to an unknown name.
+pub(crate) struct Advice {
+    /// A clause that follows the name.
+    pub(crate) reason: String,
+    /// The ways forward, one a line.
+    pub(crate) help: String,
+}
+
+impl fmt::Display for Advice {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{}\n{}", self.reason, self.help)
+    }
+}
+
+impl Advice {
+    pub(crate) fn on_lock(name: &str) -> Advice {
+        let names = lock_names::all();
+        let typo = || {
+            let library =
+                nearest(name, names.iter().copied().chain(libraries())).filter(|it| !names.contains(it));
+            let near = is_near(name, &names).then(|| closest(name, names.clone())[..3].to_vec());
+            Some(format!("did you mean {}?", either("", &library.map(|it| vec![it]).or(near)?)))
+        };
+        Advice::of(name, "", typo, "`fencepost list locks` shows all locks")
+    }
+
+    pub(crate) fn on_library(name: &str) -> Advice {
+        let typo = || {
+            let (names, locks) = (Vec::from_iter(libraries()), lock_names::all());
+            // The system is modelled, but its name says nothing about the library.
+            let has_system = catalogue::families().any(|it| it.name == first_word(&folded(name)));
+            if nearest(name, libraries()).is_some() || !has_system && is_near(name, &names) {
+                return Some(format!("did you mean {}?", either("", &closest(name, names)[..2])));
+            }
+            nearest(name, locks).map(|lock| format!("did you mean `--lock {lock}`?"))
+        };
+        Advice::of(name, "--lock ", typo, "`fencepost list libraries` shows all libraries")
+    }
+
+    fn of(name: &str, flag: &str, typo: impl Fn() -> Option<String>, list: &str) -> Advice {
+        let name = folded(name);
+        let name = name.trim_end_matches('*');
+        let bare = ["aws-", "amazon-"].iter().find_map(|it| name.strip_prefix(it)).unwrap_or(name);
+        let is_unmodelled = bare.split('-').any(|word| UNMODELLED.split(' ').any(|it| it == word));
+        let alike =
+            || product(first_word(bare), flag).or_else(|| product(nearest(bare, product_names())?, flag));
+        let guess = || typo().or_else(alike).filter(|_| !is_unmodelled);
+        match product(bare, flag).or_else(guess) {
+            Some(reason) => Advice { reason, help: list.to_owned() },
+            None => Advice { reason: "it is not modelled".to_owned(), help: format!("{NOT_MODELLED}{list}") },
+        }
+    }
+}
+
+fn libraries() -> impl Iterator<Item = &'static str> {
+    catalogue::libraries().iter().map(|it| it.lock.name).filter(|name| catalogue::library(name).is_some())
+}
+
+fn product_names() -> impl Iterator<Item = &'static str> {
+    PRODUCTS.iter().flat_map(|(names, ..)| names.split(' '))
+}
+
+/// Names the locks that model a product. Returns `None` for any other name, or if a custom lock has hidden them.
+fn product(name: &str, flag: &str) -> Option<String> {
+    let (_, locks, caveat) = PRODUCTS.iter().find(|(names, ..)| names.split(' ').any(|it| it == name))?;
+    let is_offered = |lock: &&str| catalogue::built_in_locks().any(|it| it.name == *lock);
+    locks.iter().all(is_offered).then(|| format!("use {}{caveat}", either(flag, locks)))
+}
+
+/// Returns `true` if `name` is a typo of one of `names`, or begins with the same word.
+fn is_near(name: &str, names: &[&str]) -> bool {
+    nearest(name, names.iter().copied()).is_some()
+        || names.iter().any(|it| first_word(it) == first_word(&folded(name)))
+}
+
+fn first_word(name: &str) -> &str {
+    name.split(['-', '@', '*']).next().unwrap_or(name)
+}
+
+fn either(flag: &str, names: &[&str]) -> String {
+    let mut names: Vec<String> = names.iter().map(|name| format!("`{flag}{name}`")).collect();
+    let last = names.pop().unwrap_or_default();
+    if names.is_empty() { last } else { format!("{} or {last}", names.join(", ")) }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_system_that_is_not_modelled_gets_no_suggestion() {
+        let others = ["azure-blob", "shedlock-mongo", "MongoDB", "mongodb*", "my-own-lock", "x", ""];
+        for name in UNMODELLED.split(' ').chain(others) {
+            for advice in [Advice::on_lock(name), Advice::on_library(name)] {
+                assert_eq!(advice.reason, "it is not modelled", "{name}");
+                assert!(advice.help.contains("fencepost audit") && advice.help.contains("custom-locks.md"));
+            }
+        }
+        assert_eq!(Advice::on_library("redis-semaphore").reason, "it is not modelled");
+    }
+
+    #[test]
+    fn a_typo_gets_the_nearest_name_first() {
+        for (typed, meant) in
+            [("etdc", "etcd"), ("redis-uncheked", "redis-unchecked"), ("redison", "redisson")]
+        {
+            let reason = Advice::on_lock(typed).reason;
+            assert!(reason.starts_with(&format!("did you mean `{meant}`")), "{reason}");
+        }
+        assert!(Advice::on_lock("redis-not-checked").reason.contains("`redis-unchecked`"));
+        assert!(Advice::on_library("curater").reason.starts_with("did you mean `curator`"));
+        assert!(Advice::on_library("shedlock-sql").reason.starts_with("did you mean `shedlock-"));
+        assert_eq!(Advice::on_library("zookeper").reason, "did you mean `--lock zookeeper`?");
+    }
+
+    #[test]
+    fn a_product_leads_to_the_lock_that_models_it() {
+        assert_eq!(Advice::on_library("K8s").reason, "use `--lock kubernetes`");
+        assert_eq!(Advice::on_lock("valky").reason, "use `redis` or `redis-sentinel`");
+        for name in product_names() {
+            assert!(catalogue::lock(name).is_none(), "{name}");
+            assert!(Advice::on_lock(name).reason.starts_with("use `"), "{name}");
+        }
+    }
+}

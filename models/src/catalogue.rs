@@ -3,6 +3,7 @@
 pub mod behaviour;
 mod custom;
 mod defaults;
+mod deployment;
 mod library;
 mod profiles;
 mod released;
@@ -21,7 +22,8 @@ pub use crate::compat::catalogue::*;
 pub use crate::resources::fence::FENCES;
 pub use crate::workload::WORKLOADS;
 pub use custom::{Catalogue, CatalogueError};
-pub use library::{Library, base_lock, libraries, library};
+pub use deployment::{deployments, place, standard_lock};
+pub use library::{Library, base_lock, libraries, library, placed_libraries};
 pub use takeover::{is_addressable, is_built_in, is_recent, is_taken_over};
 
 /// The locks of a built-in family, and the function that declares the profile of each.
@@ -86,6 +88,7 @@ pub fn canonical_name(name: &str) -> &str {
 }
 
 /// Returns the built-in or installed lock with this name or alias, or else the [`Library`] of that name.
+/// `client@deployment` names a lock or library on [another deployment](place).
 pub fn lock(name: &str) -> Option<&'static lock::LockInfo> {
     let name = canonical_name(name);
     let is_named = |lock: &&lock::LockInfo| lock.name == name;
@@ -93,6 +96,7 @@ pub fn lock(name: &str) -> Option<&'static lock::LockInfo> {
         .find(is_named)
         .or_else(|| installed_locks().find(is_named))
         .or_else(|| library(name).map(|it| &it.lock))
+        .or_else(|| deployment::find(name))
 }
 
 /// Looks up a workload by name.

@@ -25,6 +25,8 @@ pub struct RequestPolicy {
     pub owner: OwnerScope,
     /// The TCP keepalive of a Redis driver that has no timeout. It ends a wait on a connection that the server has lost.
     pub keepalive: Option<Keepalive>,
+    /// Whether an acquire waits for a connected replica, on a deployment whose replicas the client knows.
+    pub(crate) awaits_replica: bool,
 }
 
 /// The source of a client's request timeout.
@@ -135,6 +137,7 @@ impl RequestPolicy {
         unanswered_acquire: UnansweredAcquire::Released,
         owner: OwnerScope::Grant,
         keepalive: None,
+        awaits_replica: false,
     };
 
     /// Describes each field but the keepalive in a phrase, in the order of their declaration.

@@ -6,10 +6,11 @@ use std::ops::RangeInclusive;
 use std::sync::LazyLock;
 use std::time::Duration;
 
+use super::deployment::{Derived, derived};
 use super::takeover;
 use crate::base::policy::RequestPolicy;
 use crate::client::lock::LockInfo;
-use crate::client::profile::Profile;
+use crate::client::profile::{Profile, SEPARATOR};
 use crate::harness::config::RunConfig;
 
 /// A lock library, as it behaves out of the box.
@@ -39,9 +40,22 @@ pub fn libraries() -> &'static [Library] {
     &LIBRARIES
 }
 
-/// Looks up a library by name. It is hidden together with the lock that models it.
+/// Returns the [`libraries`], followed by each of them on the other [deployments](super::deployments) that it supports.
+pub fn placed_libraries() -> impl Iterator<Item = &'static Library> {
+    libraries().iter().chain(derived().filter_map(|it| match it {
+        Derived::Library(library) => Some(library),
+        Derived::Lock(..) => None,
+    }))
+}
+
+/// Looks up one of the [`placed_libraries`] by name. It is hidden together with the lock that models it.
 pub fn library(name: &str) -> Option<&'static Library> {
-    libraries().iter().find(|library| library.lock.name == name && !takeover::is_hidden(library.base))
+    let is_named = |library: &&Library| library.lock.name == name && !takeover::is_hidden(library.base);
+    if name.contains(SEPARATOR) {
+        placed_libraries().find(is_named)
+    } else {
+        libraries().iter().find(is_named)
+    }
 }
 
 /// Returns the lock that models a library. Returns any other lock unchanged.

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::LazyLock;
 
+use super::deployment::{Derived, derived};
 use super::{built_in, custom, libraries, takeover};
 use crate::client::lock::LockInfo;
 use crate::client::profile::{HasProfile, Profile};
@@ -10,7 +11,8 @@ use crate::client::profile::{HasProfile, Profile};
 /// The built-in locks and the libraries. A library can equal its base lock, and then comes after it.
 static BY_NAME: LazyLock<BTreeMap<&str, Vec<(LockInfo, Profile)>>> = LazyLock::new(|| {
     let mut by_name = BTreeMap::<_, Vec<_>>::new();
-    for (lock, profile) in built_in().chain(libraries().iter().map(|it| (&it.lock, it.profile))) {
+    let libraries = libraries().iter().map(|it| (&it.lock, it.profile));
+    for (lock, profile) in built_in().chain(libraries).chain(derived().map(Derived::entry)) {
         by_name.entry(lock.name).or_default().push((*lock, profile));
     }
     by_name

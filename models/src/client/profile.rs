@@ -35,6 +35,44 @@ impl Lifetime {
     }
 }
 
+/// The character between the names of a client and its deployment.
+pub(crate) const SEPARATOR: char = '@';
+
+/// The servers of a lock family, as a place where the clients of another family can run too.
+#[derive(Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Deployment {
+    /// The value of the parameter `deployment`.
+    pub name: &'static str,
+    /// A noun phrase, such as "Redis Cluster".
+    pub title: &'static str,
+    /// Whether a client is configured for a topology with replicas, rather than for one address.
+    pub(crate) shows_replicas: bool,
+    /// The family whose locks all run here. The service selects the client by [`LockInfo::client_name`].
+    pub(crate) clients_of: Option<&'static str>,
+    /// Locks and libraries of another family, each with the entry of this family that models the same client. A library
+    /// that is not listed follows its base lock.
+    pub(crate) equivalents: &'static [(&'static str, &'static str)],
+}
+
+impl Deployment {
+    /// Creates a deployment that runs only its own family's clients.
+    pub(crate) const fn new(name: &'static str, title: &'static str) -> Deployment {
+        Deployment { name, title, shows_replicas: false, clients_of: None, equivalents: &[] }
+    }
+
+    pub(crate) fn equivalent(&self, client: &str) -> Option<&'static str> {
+        self.equivalents.iter().find(|(it, _)| *it == client).map(|(_, here)| *here)
+    }
+}
+
+impl LockInfo {
+    /// Returns the name without a deployment: `redisson` for `redisson@cluster`.
+    pub fn client_name(&self) -> &'static str {
+        self.name.split_once(SEPARATOR).map_or(self.name, |(client, _)| client)
+    }
+}
+
 /// The properties from which settings, reviews and advice follow. Start from [`Profile::new`] and set the fields that
 /// differ.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -76,6 +114,14 @@ pub struct Profile {
     pub keepalive_setting: Option<&'static str>,
     /// The setting for the time in which a restarted server loads its data and grants nothing.
     pub startup_setting: Option<&'static str>,
+    /// The setting that determines how soon a failed primary is replaced, with a short value that is still usual.
+    pub failover_setting: Option<(&'static str, Duration)>,
+    /// The server settings on which a verdict or an outage most often depends. A review lists those that it assumed.
+    pub decisive_settings: &'static [&'static str],
+    /// The parts of the service that are not modelled or only assumed, as a noun phrase.
+    pub omits: Option<&'static str>,
+    /// The deployment that the lock's servers form, if a client can move to or from it.
+    pub deployment: Option<&'static Deployment>,
     /// The time after which a client that is blocked on a session or row lock notices that its server is gone.
     pub waiter_timeout: Duration,
     /// The client's handling of its requests to the lock service.
@@ -108,6 +154,10 @@ impl Profile {
             expiry_setting: None,
             keepalive_setting: None,
             startup_setting: None,
+            failover_setting: None,
+            decisive_settings: &[],
+            omits: None,
+            deployment: None,
             waiter_timeout: Duration::ZERO,
             requests: RequestPolicy::DOCUMENTED,
             variation: None,
@@ -123,6 +173,31 @@ impl Profile {
     /// Returns the profile of a lock that declares none. One that does not renew need not implement renewal.
     pub(crate) const fn assumed(lock: &LockInfo) -> Profile {
         Profile::new(if lock.renews { Lifetime::Renewable } else { Lifetime::Fixed })
+    }
+
+    pub(crate) fn shows_replicas(&self) -> bool {
+        self.deployment.is_some_and(|it| it.shows_replicas)
+    }
+
+    /// Returns the profile of this client on the servers of another lock.
+    pub(crate) fn on_servers_of(self, servers: Profile) -> Profile {
+        Profile {
+            lifetime: self.lifetime,
+            renewal_interval: self.renewal_interval,
+            renews_session: self.renews_session,
+            has_own_retry_delay: self.has_own_retry_delay,
+            is_reentrant: self.is_reentrant,
+            is_row_lock: self.is_row_lock,
+            waits_for_replica: self.waits_for_replica
+                || self.requests.awaits_replica && servers.shows_replicas(),
+            waits_for_fsync: self.waits_for_fsync,
+            corrected: self.corrected,
+            expiry_setting: servers.expiry_setting.filter(|_| self.expiry_setting.is_some()),
+            requests: self.requests,
+            variation: self.variation,
+            base: self.base,
+            ..servers
+        }
     }
 
     /// Declares that every variant of `standard` is that lock with a defect.

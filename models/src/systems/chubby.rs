@@ -86,7 +86,7 @@ pub const LOCKS: &[LockInfo] = &[
 /// Returns the profile of one of the [`LOCKS`].
 pub(crate) fn profile(lock: &LockInfo) -> Profile {
     let session = Profile::session(Lifetime::Heartbeats).corrected_by("chubby", lock);
-    Profile { expiry_setting: Some(LOCK_DELAY.name), ..session }
+    Profile { expiry_setting: Some(LOCK_DELAY.name), decisive_settings: &[LOCK_DELAY.name], ..session }
 }
 
 /// Fault targets.

@@ -108,6 +108,7 @@ pub(crate) fn profile(lock: &LockInfo) -> Profile {
         acknowledges_late_renewals: true,
         has_own_retry_delay: true,
         expiry_setting: Some(LOCK_DELAY.name),
+        decisive_settings: &[LOCK_DELAY.name, CHECK_FAILS_AFTER.name],
         ..Profile::session(Lifetime::Renewable).corrected_by("consul", lock)
     }
 }

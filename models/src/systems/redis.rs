@@ -12,6 +12,7 @@ mod client;
 mod command;
 mod copies;
 mod cron;
+mod group;
 mod keyspace;
 mod memory;
 mod names;
@@ -107,7 +108,10 @@ impl Service for Redis {
 
     fn client(&self, node: &Node, lock: LockId, config: &RunConfig) -> AnyRedisLock {
         self.access.add_client(node.id());
-        AnyRedisLock::new(node, &PrimaryLocator::At(self.records.server()), lock, config)
+        AnyRedisLock::new(
+            RedisLock::new(node, &PrimaryLocator::At(self.records.server()), lock, config),
+            config,
+        )
     }
 
     fn declaration(&self, lock: LockId, config: &RunConfig) -> history::Lock {

@@ -1,23 +1,13 @@
 //! The limits of a review: the risks that remain, the defaults that it assumed, and what it did not test.
 
 use fencepost_checker::history::FenceMode;
-use fencepost_models::catalogue::Library;
+use fencepost_models::catalogue::{self, Library};
+use fencepost_models::client::lock::LockInfo;
 use fencepost_scenarios::review::{Assessment, Condition, Defect, FaultTest, Outcome, Review};
 use fencepost_scenarios::verdict::Claim;
 
 use super::{Paragraph, answer, exact, listed, table};
 use crate::grouping::group;
-
-/// The server settings on which a verdict or an outage most often depends.
-const DECISIVE: [&str; 7] = [
-    "redis_persistence",
-    "sentinel_down_after",
-    "consul_lock_delay",
-    "consul_check_fails_after",
-    "chubby_lock_delay",
-    "postgres_synchronous_commit",
-    "patroni_synchronous_mode",
-];
 
 const IDLE_TIMEOUT: &str = "postgres_idle_timeout";
 
@@ -42,7 +32,9 @@ pub(crate) fn all(review: &Review) -> Vec<Paragraph> {
 }
 
 fn omissions(review: &Review) -> Option<String> {
-    Library::of(review.original.design.row().lock).map(|it| format!("{}.", it.omits))
+    let lock = review.original.design.row().lock;
+    let parts = Vec::from_iter(Library::of(lock).map(|it| it.omits).into_iter().chain(lock.profile().omits));
+    (!parts.is_empty()).then(|| parts.join("; ") + ".")
 }
 
 fn fails_at_rest(review: &Review) -> bool {
@@ -60,7 +52,8 @@ fn assumed(review: &Review) -> Option<String> {
     let lock = design.row().lock;
     let has_own_lease = Library::of(lock).is_some_and(|it| it.defaults.iter().any(|it| it.0 == "lease"));
     let lease = (has_lease && !has_own_lease).then_some("lease");
-    let is_decisive = |name: &&str| DECISIVE.contains(name) || !has_lease && *name == IDLE_TIMEOUT;
+    let is_decisive =
+        |name: &&str| lock.profile().decisive_settings.contains(name) || !has_lease && *name == IDLE_TIMEOUT;
     let server = lock.family.settings.iter().map(|it| it.name).filter(is_decisive);
     let unset = lease.into_iter().chain(["work"]).chain(server).filter(|it| !design.sets(it));
     let defaults = Vec::from_iter(
@@ -113,8 +106,15 @@ fn remaining(review: &Review) -> Vec<String> {
     repeats(best).into_iter().chain(outages).chain(outlasted).chain(missed).collect()
 }
 
+/// Returns the name of the same client on servers with replicas, or else that of the nearest lock that has them.
+fn replicated(lock: &'static LockInfo) -> Option<&'static str> {
+    let nearest = catalogue::lock(lock.profile().replicated?)?;
+    let same_client = nearest.profile().deployment.and_then(|it| catalogue::place(lock, it.name));
+    Some(same_client.unwrap_or(nearest).name)
+}
+
 fn untested(review: &Review) -> Vec<String> {
-    let reason = |test: &FaultTest| match (&test.outcome, test.result.row.lock.profile().replicated) {
+    let reason = |test: &FaultTest| match (&test.outcome, replicated(test.result.row.lock)) {
         (_, Some(lock)) if test.lacks_replica() => {
             Some(format!("the server only restarts; for replicas, review {lock}"))
         }

@@ -72,7 +72,10 @@ fn shorten(plot: &Plot<'_>, remedy: &Remedy) -> String {
              loses the lock, so it should write in the session that holds it.",
         ),
         (
-            has("sentinel_down_after") || has("patroni_ttl"),
+            plot.case
+                .run
+                .and_then(|it| it.config.lock.profile().failover_setting)
+                .is_some_and(|it| has(it.0)),
             "Detect a failed primary sooner. A short hiccup can then cause a failover, which can lose a grant.",
         ),
     ];

@@ -6,7 +6,7 @@ use fencepost_models::catalogue::{self, Library, WORKLOADS, behaviour};
 use fencepost_models::client::lock::{ClientMisuse, LockInfo};
 use fencepost_models::harness::config::RunConfig;
 
-use crate::definition::parameters::{Origin, library_defaults};
+use crate::definition::parameters::{DEPLOYMENT, Origin, library_defaults};
 use crate::definition::scenario::{Row, Scenario};
 use crate::syntax::distinct::distinct;
 use crate::syntax::quantity::{Kind, Span};
@@ -86,7 +86,7 @@ impl Scenario {
         }
         let rows = self.rows();
         for expectation in self.expectations.iter().filter(|_| !self.is_modified()) {
-            if !rows.iter().any(|row| expectation.matches(row.lock, row.fence, row.workload)) {
+            if !rows.iter().any(|row| self.selects(expectation, *row)) {
                 notes.push(format!(
                     "The expectation on line {} is not judged: tokens=off removes its rows.",
                     expectation.line
@@ -112,7 +112,7 @@ impl Scenario {
         for name in &self.overridden {
             let refusal = |lock: &&'static LockInfo| {
                 let (_, reason) =
-                    self.client_config(lock).unsupported().into_iter().find(|(it, _)| it == name)?;
+                    self.unsupported(&self.client_config(lock)).into_iter().find(|(it, _)| it == name)?;
                 Some(format!("{} ({reason})", lock.name))
             };
             if let Some(refusals) = locks.iter().map(refusal).collect::<Option<Vec<_>>>() {
@@ -175,6 +175,15 @@ impl Scenario {
         Some(format!("The servers of {} grant a lease of {bound} {limit}, which these runs use.", lock.name))
     }
 
+    /// Returns the name of each client setting that a lock cannot follow, with the reason.
+    pub(crate) fn unsupported(&self, config: &RunConfig) -> Vec<(&'static str, &'static str)> {
+        let chosen = self.parameters_of(config.lock).get(DEPLOYMENT).filter(|it| it.span.high > 0);
+        let own = config.lock.profile().deployment.map(|it| it.name);
+        let misplaced = chosen.filter(|it| Some(it.written.as_str()) != own);
+        let misplaced = misplaced.map(|_| (DEPLOYMENT, "it is not modelled on that deployment"));
+        config.unsupported().into_iter().chain(misplaced).collect()
+    }
+
     /// Returns each `key=value` that does not have its usual effect on a lock, with the reason.
     fn ineffective(&self, lock: &'static LockInfo) -> Vec<(String, &'static str)> {
         let config = self.client_config(lock);
@@ -192,7 +201,8 @@ impl Scenario {
         let overrides = overrides
             .into_iter()
             .filter(|(name, holds, _)| *holds && self.overridden.iter().any(|it| it == name));
-        let all = config.unsupported().into_iter().chain(overrides.map(|(name, _, reason)| (name, reason)));
+        let all =
+            self.unsupported(&config).into_iter().chain(overrides.map(|(name, _, reason)| (name, reason)));
         all.map(|(name, reason)| (self.parameters_of(lock).flag(name), reason)).collect()
     }
 }

@@ -127,6 +127,7 @@ pub(crate) fn refusal(scenario: &Scenario, row: Row, setting: &Parameter) -> Opt
     if row.lock.family.settings.iter().any(|it| it.name == setting.name && is_addressable(it)) {
         return None;
     }
-    let unsupported = scenario.run_config(row, 0).unsupported().into_iter().find(|it| it.0 == setting.name);
+    let unsupported =
+        scenario.unsupported(&scenario.run_config(row, 0)).into_iter().find(|it| it.0 == setting.name);
     setting.known()?.belongs_to().or(unsupported.map(|(_, why)| why.to_owned()))
 }

@@ -6,7 +6,7 @@ use fencepost_models::catalogue::{Library, behaviour};
 use fencepost_models::client::lock::LockInfo;
 use serde::ser::{Serialize, Serializer};
 
-pub(crate) use known::builtin;
+pub(crate) use known::{DEPLOYMENT, builtin};
 pub use known::{Drawn, KNOWN, KnownParameter, all_known, known};
 
 use crate::syntax::quantity::{Kind, Span};

@@ -3,7 +3,7 @@
 use std::sync::{Arc, OnceLock};
 
 use fencepost_checker::history::FenceMode;
-use fencepost_models::catalogue::{self, base_lock, behaviour};
+use fencepost_models::catalogue::{self, base_lock, behaviour, standard_lock};
 use fencepost_models::client::lock::LockInfo;
 use fencepost_models::resources::fence;
 use fencepost_models::workload::WorkloadInfo;
@@ -12,9 +12,10 @@ use crate::definition::expectation::{Bounds, Check, Comparison, Count, Expectati
 use crate::definition::explanation::{Counterexample, Explanation};
 use crate::definition::fault::Template;
 use crate::definition::measurement::Measurement;
-use crate::definition::parameters::Parameters;
+use crate::definition::parameters::{DEPLOYMENT, Parameters};
 use crate::definition::setup::Setup;
 use crate::definition::template;
+use crate::syntax::distinct::distinct;
 
 /// The supported version of the file format.
 pub const FORMAT: i64 = 1;
@@ -57,7 +58,7 @@ pub struct Scenario {
     /// Each lock is in at most one setup.
     pub(crate) setups: Vec<Setup>,
     /// The parameters of each library in catalogue order, computed on first use.
-    pub(crate) library_parameters: OnceLock<Vec<Parameters>>,
+    pub(crate) library_parameters: OnceLock<Vec<OnceLock<Parameters>>>,
     pub(crate) explanations: Vec<(&'static LockInfo, Explanation)>,
     pub(crate) controls: Vec<&'static LockInfo>,
     /// The expectations, in file order.
@@ -94,11 +95,17 @@ impl Seeds {
         Seeds { default, per_lock: Vec::new() }
     }
 
-    /// Returns the number of seeds for a lock. An unlisted library gets that of its base lock.
+    /// Returns the number of seeds for a lock. An unlisted library gets that of its base lock, and a client on
+    /// another deployment that of the deployment.
     pub fn of(&self, lock: &LockInfo) -> u64 {
         let listed = |lock: &LockInfo| self.per_lock.iter().find(|(it, _)| it.name == lock.name);
-        listed(lock).or_else(|| listed(base_lock(lock))).map_or(self.default, |(_, seeds)| *seeds)
+        stand_ins(lock).into_iter().find_map(listed).map_or(self.default, |(_, seeds)| *seeds)
     }
+}
+
+/// Returns a lock, and then the locks whose seeds and setup it gets if it has none.
+fn stand_ins(lock: &LockInfo) -> [&LockInfo; 3] {
+    [lock, base_lock(lock), standard_lock(lock)]
 }
 
 /// One row of a scenario's table.
@@ -124,21 +131,49 @@ impl Scenario {
         template::filled(&self.description, &self.parameters)
     }
 
-    pub(super) fn setup_of(&self, lock: &LockInfo) -> Option<&Setup> {
+    pub(crate) fn setup_of(&self, lock: &LockInfo) -> Option<&Setup> {
         let own = |lock: &LockInfo| {
             self.setups.iter().find(|setup| setup.locks.iter().any(|it| it.name == lock.name))
         };
-        own(lock).or_else(|| own(base_lock(lock)))
+        stand_ins(lock).into_iter().find_map(own).or_else(|| self.moved_to(lock).find_map(own))
+    }
+
+    /// Returns the name of the chosen deployment, or `None` if each lock keeps its own.
+    pub(crate) fn deployment(&self) -> Option<&str> {
+        let chosen = self.parameters.get(DEPLOYMENT).filter(|it| it.span.high > 0);
+        chosen.map(|it| it.written.as_str())
+    }
+
+    /// Returns a lock on the chosen deployment, or unchanged if it is not modelled there.
+    pub fn placed(&self, lock: &'static LockInfo) -> &'static LockInfo {
+        self.deployment().and_then(|it| catalogue::place(lock, it)).unwrap_or(lock)
+    }
+
+    /// Returns the file's locks on the chosen deployment.
+    pub fn placed_locks(&self) -> Vec<&'static LockInfo> {
+        distinct(self.locks.iter().map(|it| self.placed(it)))
+    }
+
+    /// Returns the file's locks that the chosen deployment turns into `lock`. What the file says of them applies to it.
+    fn moved_to<'a>(&'a self, lock: &'a LockInfo) -> impl Iterator<Item = &'static LockInfo> + 'a {
+        let listed = self.deployment().into_iter().flat_map(|_| &self.locks).copied();
+        listed.filter(move |it| *it != lock && self.placed(it) == lock)
+    }
+
+    /// Returns `true` if an expectation applies to a row.
+    pub(crate) fn selects(&self, expectation: &Expectation, row: Row) -> bool {
+        let mut locks = [row.lock].into_iter().chain(self.moved_to(row.lock));
+        locks.any(|lock| expectation.matches(lock, row.fence, row.workload))
     }
 
     /// Returns the parameters that a lock runs with. A library's defaults apply to those that the scenario does not set.
     pub fn parameters_of(&self, lock: &LockInfo) -> &Parameters {
         let written =
             |lock: &LockInfo| self.setup_of(lock).map_or(&self.parameters, |setup| &setup.parameters);
-        let libraries = catalogue::libraries();
-        let Some(index) = libraries.iter().position(|it| it.lock == *lock) else { return written(lock) };
-        let all = || libraries.iter().map(|it| written(&it.lock).for_library(it)).collect();
-        &self.library_parameters.get_or_init(all)[index]
+        let found = catalogue::placed_libraries().enumerate().find(|(_, it)| it.lock == *lock);
+        let Some((index, library)) = found else { return written(lock) };
+        let places = || catalogue::placed_libraries().map(|_| OnceLock::new()).collect();
+        self.library_parameters.get_or_init(places)[index].get_or_init(|| written(lock).for_library(library))
     }
 
     /// Returns a lock's parameters as the file has them, without overrides or the defaults of a library.
@@ -166,7 +201,7 @@ impl Scenario {
 
     /// Returns `true` if the file declares the lock a control, which is judged even if no fault fires.
     pub fn is_control(&self, lock: &LockInfo) -> bool {
-        self.controls.contains(&lock)
+        self.controls.iter().any(|it| self.placed(it) == lock)
     }
 
     /// Returns why a lock would show no anomaly, or `None` if the file does not say.
@@ -196,7 +231,7 @@ impl Scenario {
     /// Returns the rows, ordered by lock, then workload, then applicable fence mode. A `Selection` omits those that have
     /// a [`conflict`](Self::conflict).
     pub fn rows(&self) -> Vec<Row> {
-        self.rows_of(&self.locks, &self.workloads, self.fences.as_deref())
+        self.rows_of(&self.placed_locks(), &self.workloads, self.fences.as_deref())
     }
 
     /// Returns the rows that these locks, workloads and fences have under the scenario's parameters.
@@ -223,13 +258,13 @@ impl Scenario {
 
     /// Returns the expectations that select a row.
     pub fn expectations_of(&self, row: Row) -> impl Iterator<Item = &Expectation> {
-        self.expectations.iter().filter(move |it| it.matches(row.lock, row.fence, row.workload))
+        self.expectations.iter().filter(move |it| self.selects(it, row))
     }
 
     /// Returns what the file expects of a row's availability.
     pub fn bounds_of(&self, row: Row) -> impl Iterator<Item = (Measure, Comparison)> {
         let all = self.expectations.iter().zip(&self.bounds);
-        all.filter(move |(it, _)| it.matches(row.lock, row.fence, row.workload)).flat_map(|it| it.1).copied()
+        all.filter(move |(it, _)| self.selects(it, row)).flat_map(|it| it.1).copied()
     }
 
     /// Returns `true` if the file expects one of these counts to be above zero in a row.

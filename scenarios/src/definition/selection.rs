@@ -207,7 +207,7 @@ fn each_has_a_row(scenario: &Scenario, wanted: &RowFilter, rows: &[Row]) -> Resu
 
 fn locks(scenario: &Scenario, wanted: &[String]) -> Result<Vec<&'static LockInfo>, SelectionError> {
     if wanted.is_empty() {
-        return Ok(scenario.locks.clone());
+        return Ok(scenario.placed_locks());
     }
     let mut found: Vec<&'static LockInfo> = Vec::new();
     for name in wanted {
@@ -230,7 +230,7 @@ fn locks(scenario: &Scenario, wanted: &[String]) -> Result<Vec<&'static LockInfo
 fn locks_named(scenario: &Scenario, name: &str) -> Vec<&'static LockInfo> {
     let all = lock_names::locks_named(name);
     let listed: Vec<_> = all.iter().copied().filter(|it| scenario.locks.contains(it)).collect();
-    if listed.is_empty() { all } else { listed }
+    distinct(if listed.is_empty() { all } else { listed }.into_iter().map(|it| scenario.placed(it)))
 }
 
 fn workloads(scenario: &Scenario, wanted: &[String]) -> Result<Vec<&'static WorkloadInfo>, SelectionError> {

@@ -121,7 +121,7 @@ fn set_seeds(scenario: &Scenario, file: &mut DocumentMut, selection: &Selection)
 fn keep_expectations(scenario: &Scenario, file: &mut DocumentMut, rows: &[Row]) {
     let own = scenario.rows();
     let left: Vec<Row> = rows.iter().copied().filter(|row| own.contains(row)).collect();
-    let selects_any = |it: &Expectation| left.iter().any(|row| it.matches(row.lock, row.fence, row.workload));
+    let selects_any = |it: &Expectation| left.iter().any(|row| scenario.selects(it, *row));
     let mut kept = scenario.expectations.iter().map(selects_any);
     let mut is_kept = || kept.next().unwrap_or(false);
     let is_empty = match file.get_mut("expect") {

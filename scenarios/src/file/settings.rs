@@ -1,6 +1,5 @@
 //! The effective configuration that `--print-config` shows: every value and its origin.
 
-use fencepost_models::catalogue::base_lock;
 use fencepost_models::client::lock::LockInfo;
 use toml::Spanned;
 use toml::de::{DeTable, DeValue};
@@ -60,7 +59,7 @@ impl Scenario {
         ];
         sections.extend(faults(file.text, file.table, "[[faults]]"));
         for (setup, table) in self.setups.iter().zip(tables(file.table, "setups")) {
-            if locks.iter().any(|lock| setup.locks.contains(lock) || setup.locks.contains(&base_lock(lock))) {
+            if locks.iter().any(|lock| self.setup_of(lock) == Some(setup)) {
                 sections.extend(setup_sections(&File { text: file.text, table }, &setup.parameters));
             }
         }

@@ -41,7 +41,7 @@ pub const MODEL_REVISION: u32 = 4;
 
 /// Returns `true` if [`MODEL_REVISION`] describes the code of the lock or library.
 pub(crate) fn is_built_in(lock: &LockInfo) -> bool {
-    LOCKS.contains(catalogue::base_lock(lock))
+    LOCKS.contains(catalogue::standard_lock(catalogue::base_lock(lock)))
 }
 
 /// The contents of `run.json`.

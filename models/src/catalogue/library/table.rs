@@ -101,6 +101,11 @@ impl Library {
         Library { measured: Some(what), ..self }
     }
 
+    fn awaits_replica(mut self) -> Self {
+        self.profile.requests.awaits_replica = true;
+        self
+    }
+
     fn reentrant(mut self) -> Self {
         self.profile.is_reentrant = true;
         self

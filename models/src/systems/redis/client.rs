@@ -76,7 +76,7 @@ impl RedisLock {
             unanswered_acquire: policy.unanswered_acquire,
             retry_delay: config.retry.clone(),
             give_up_after: config.give_up_after,
-            copies: None,
+            copies: (policy.awaits_replica && config.profile().shows_replicas()).then_some(Copies::CONNECTED),
             wait: config.timeout.min(timeout) / 2,
         }
     }
@@ -104,6 +104,16 @@ impl RedisLock {
             }
             Err(_) => Ok(false),
         }
+    }
+
+    /// Returns whether a grant has enough copies. If not, releases it.
+    async fn confirm(&self, ask: &mut RequestContext) -> Result<bool, NotGranted> {
+        let has_copies = self.await_copies(ask).await;
+        if !matches!(has_copies, Ok(true)) {
+            let _ = self.release(ask).await;
+            ask.use_another_hold();
+        }
+        has_copies
     }
 
     /// Returns `my_random_value`.
@@ -155,11 +165,8 @@ impl Lock for RedisLock {
         self.node.point("before-acquire").await;
         match self.redis.execute(ask, self.set_nx_px_and_count(ask)).await {
             Ok(Replied { reply: Reply::Integer(token @ 1..), sent_ns }) => {
-                let has_copies = self.await_copies(ask).await;
-                if !matches!(has_copies, Ok(true)) {
-                    let _ = self.release(ask).await;
-                    ask.use_another_hold();
-                    return has_copies.map(|_| None);
+                if !self.confirm(ask).await? {
+                    return Ok(None);
                 }
                 self.node.point("after-acquire").await;
                 let has_counter = self.unanswered_acquire != UnansweredAcquire::Resumed;

@@ -1,12 +1,24 @@
 //! The profiles of the Redis, Sentinel and Redlock locks.
 
+use std::time::Duration;
+
 use fencepost_checker::history::CheckDepth;
 
-use super::persistence::LOADING;
+use super::persistence::{LOADING, PERSISTENCE};
+use super::replicated::DOWN_AFTER;
 use crate::client::lock::LockInfo;
-use crate::client::profile::{Lifetime, Profile};
+use crate::client::profile::{Deployment, Lifetime, Profile};
 
-const LEASE: Profile = Profile {
+const SINGLE: Deployment = Deployment::new("single", "one Redis server");
+const SENTINEL: Deployment = Deployment {
+    shows_replicas: true,
+    clients_of: Some("redis"),
+    equivalents: &[("redis", "redis-sentinel"), ("redisson", "redisson-sentinel")],
+    ..Deployment::new("sentinel", "Redis with Sentinel")
+};
+
+pub(super) const LEASE: Profile = Profile {
+    decisive_settings: &[PERSISTENCE.name],
     storage: Some("redis"),
     startup_setting: Some(LOADING.name),
     ..Profile::new(Lifetime::Renewable)
@@ -29,6 +41,7 @@ pub(crate) fn single(lock: &LockInfo) -> Profile {
         is_reentrant: lock.name == "redis-reentrant",
         waits_for_fsync: lock.name == "redis-waitaof",
         replicated: Some("redis-sentinel"),
+        deployment: Some(&SINGLE),
         requests: super::variants::requests(lock),
         ..LEASE
     }
@@ -42,7 +55,17 @@ pub(crate) fn sentinel(lock: &LockInfo) -> Profile {
         _ => (false, None),
     };
     let waits_for_fsync = lock.name == "redis-sentinel-waitaof";
-    Profile { waits_for_replica, waits_for_fsync, corrected, has_async_replicas: true, ..LEASE }
+    Profile {
+        waits_for_replica,
+        waits_for_fsync,
+        corrected,
+        has_async_replicas: true,
+        // As in the Sentinel tutorial.
+        failover_setting: Some((DOWN_AFTER.name, Duration::from_secs(5))),
+        decisive_settings: &[DOWN_AFTER.name, PERSISTENCE.name],
+        deployment: Some(&SENTINEL),
+        ..LEASE
+    }
 }
 
 pub(crate) fn redlock(lock: &LockInfo) -> Profile {

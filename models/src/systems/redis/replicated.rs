@@ -7,18 +7,19 @@ use std::cell::Cell;
 use std::rc::Rc;
 use std::time::Duration;
 
-use fencepost_checker::history::{self, CheckDepth, LockId, TokenOrigin};
+use fencepost_checker::history::{self, CheckDepth, LockId};
 use fencepost_sim::{FaultEvent, Node, NodeId, World};
 
+use super::COMMAND;
 use super::client::RedisLock;
 use super::command::Copies;
+use super::group::{Group, Topology};
 use super::persistence::{FSYNC, LOADING, PERSISTENCE, Persistence, VERSION};
 use super::primary::{PrimaryLocator, Sentinels};
 use super::records::Records;
 use super::replication::{self, Member, REPLICA};
 use super::sentinel::{self, Deployment};
 use super::server::Server;
-use super::{COMMAND, declaration};
 use crate::base::aims::{EVERYBODY, FaultTargets, NodeCount, NodeInfo, PRIMARY, Point, Role, SERVERS};
 use crate::base::setting::Setting;
 use crate::client::lock::{DataPlacement, Family, LockInfo, Service};
@@ -37,7 +38,7 @@ const STALE: &str = "redis-sentinel-stale";
 const SERVER_COUNT: u32 = 3;
 const SENTINEL_COUNT: u32 = 3;
 
-const DOWN_AFTER: Setting = Setting::duration(
+pub(super) const DOWN_AFTER: Setting = Setting::duration(
     "sentinel_down_after",
     Duration::from_secs(30),
     "time without a response before Sentinel marks a server down (down-after-milliseconds)",
@@ -79,7 +80,7 @@ const FAMILY: Family = Family {
         RESENDS,
         OWNER_SCOPE,
     ],
-    run: run_with::<RedisSentinel>,
+    run: run_with::<Group<Monitored>>,
 };
 
 /// The Redis Sentinel locks.
@@ -130,27 +131,49 @@ pub const AIMS: FaultTargets = FaultTargets {
 const SENTINEL: Role =
     Role { name: "sentinel", plural: "sentinels", meaning: "a process that monitors the lock servers" };
 
-/// Redis servers and their Sentinels.
+/// Redis servers and their Sentinels, with the documented client.
 #[derive(Debug)]
-pub struct RedisSentinel {
-    authority: Rc<Authority>,
-    first_primary: NodeId,
-    sentinels: Vec<NodeId>,
-}
+pub struct RedisSentinel(Group<Monitored>);
 
 impl Service for RedisSentinel {
     type Client = RedisLock;
 
     fn start(world: &mut World, recorder: &Rc<Recorder>, config: &RunConfig) -> Self {
-        let tenures = Tenures::new(recorder);
-        let authority = Rc::new(Authority::new(recorder, &tenures));
-        let servers = add_servers(world, &tenures, &authority, config);
-        let sentinels = add_sentinels(world, &servers, config);
-        RedisSentinel { authority, first_primary: servers[0], sentinels }
+        RedisSentinel(Group::start(world, recorder, config))
     }
 
     fn client(&self, node: &Node, lock: LockId, config: &RunConfig) -> RedisLock {
-        self.authority.add_client(node.id());
+        self.0.documented_client(node, lock, config)
+    }
+
+    fn declaration(&self, lock: LockId, config: &RunConfig) -> history::Lock {
+        self.0.declaration(lock, config)
+    }
+
+    fn on_fault(&self, notice: &FaultEvent) {
+        self.0.on_fault(notice);
+    }
+}
+
+#[derive(Debug)]
+struct Monitored {
+    first_primary: NodeId,
+    sentinels: Vec<NodeId>,
+}
+
+impl Topology for Monitored {
+    fn start(
+        world: &mut World,
+        tenures: &Rc<Tenures>,
+        authority: &Rc<Authority>,
+        config: &RunConfig,
+    ) -> Self {
+        let servers = add_servers(world, tenures, authority, config);
+        let sentinels = add_sentinels(world, &servers, config);
+        Monitored { first_primary: servers[0], sentinels }
+    }
+
+    fn client(&self, node: &Node, lock: LockId, config: &RunConfig) -> RedisLock {
         let primary = if config.lock.name == STALE && node.name() == "client-1" {
             PrimaryLocator::At(self.first_primary)
         } else {
@@ -163,14 +186,6 @@ impl Service for RedisSentinel {
             WAITAOF => client.waiting_for(Copies::on_disk(1, 1)),
             _ => client,
         }
-    }
-
-    fn declaration(&self, lock: LockId, config: &RunConfig) -> history::Lock {
-        declaration(lock, config, TokenOrigin::WithGrant)
-    }
-
-    fn on_fault(&self, notice: &FaultEvent) {
-        self.authority.on_fault(notice);
     }
 }
 

@@ -8,7 +8,7 @@ use fencepost_models::workload::WORKLOADS;
 use super::{Design, ReviewError};
 use crate::batch::hunt::{self, Hunt, HuntError, Property, Request};
 use crate::definition::design::{overrides, refusal, server_of};
-use crate::definition::parameters::Parameters;
+use crate::definition::parameters::{DEPLOYMENT, Parameters};
 use crate::definition::scenario::{Row, Scenario, fence_name};
 use crate::definition::selection::{RowFilter, Selection};
 use crate::definition::storage::Storage;
@@ -54,7 +54,10 @@ impl Design {
     /// Creates a design with those overrides of `given` that apply to the row's lock.
     pub(super) fn new(given: &Scenario, row: Row) -> Result<Design, ReviewError> {
         let mut scenario = Design::defaults();
-        for setting in overrides(given).filter(|it| refusal(given, row, it).is_none()) {
+        // The name of the row's lock includes its deployment.
+        for setting in
+            overrides(given).filter(|it| it.name != DEPLOYMENT && refusal(given, row, it).is_none())
+        {
             scenario.set(&given.parameters.flag(&setting.name))?;
         }
         Ok(Design { row, scenario, storage: None, is_separate: false, max_outage_ns: None, file: None })

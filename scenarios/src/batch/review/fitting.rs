@@ -10,7 +10,6 @@ use crate::batch::hunt::trial::{SECOND, nanos};
 use crate::definition::design::overrides;
 use crate::definition::scenario::{Row, Scenario};
 use crate::syntax::quantity::Span;
-use crate::verdict::design::candidates::FAILOVER_TIMERS;
 use crate::verdict::design::outcome::{CLOCK_STEP, FAILOVER, GC_PAUSE};
 
 /// The most jobs per client with which short jobs are made to last until a fault.
@@ -103,12 +102,12 @@ fn job_lengths(original: &Scenario, design: &Design, probe: &Probe) -> Span {
     let capped =
         |work: Span, ns| if ns < work.high { Span { low: work.low.min(ns / 2), high: ns } } else { work };
     let work = parameters.work();
-    let work = match lock.family.settings.iter().find(|it| FAILOVER_TIMERS.contains(&it.name)) {
+    let work = match lock.profile().failover_setting {
         _ if original.name != FAILOVER => work,
         // The holder must still be working when a replica is promoted.
-        Some(timer) => {
+        Some((timer, _)) => {
             let [ours, theirs] =
-                [design.parameters(), parameters].map(|it| it.get(timer.name).map_or(0, |it| it.span.high));
+                [design.parameters(), parameters].map(|it| it.get(timer).map_or(0, |it| it.span.high));
             let longer_ns = (ours - theirs).max(0);
             Span { low: work.low + longer_ns, high: work.high + longer_ns }
         }

@@ -21,7 +21,6 @@ use crate::definition::scenario::{Row, Scenario};
 use crate::execution::runner::{Options, RunError};
 use crate::file::builtin;
 use crate::syntax::distinct::distinct;
-use crate::verdict::design::candidates::FAILOVER_TIMERS;
 use crate::verdict::design::outcome::{CLOCK_STEP, FAILOVER, GC_PAUSE, LOST_FSYNC};
 
 /// The number of seeds of each built-in scenario.
@@ -84,10 +83,8 @@ impl Assessment {
     }
 
     fn test_of(&self, faults: &[Fault]) -> Option<&'static str> {
-        let settings = self.design.row().lock.family.settings.iter();
-        let timer = settings
-            .filter(|it| FAILOVER_TIMERS.contains(&it.name))
-            .find_map(|it| self.design.parameters().get(it.name));
+        let setting = self.design.row().lock.profile().failover_setting;
+        let timer = setting.and_then(|(name, _)| self.design.parameters().get(name));
         let has_replicas = !self.faults.iter().any(|it| it.lacks_replica());
         test_of(faults, has_replicas.then(|| timer.map_or(ELECTION_NS, |it| it.span.high)))
     }

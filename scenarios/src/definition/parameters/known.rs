@@ -77,6 +77,7 @@ pub static KNOWN: LazyLock<Vec<KnownParameter>> = LazyLock::new(|| {
         .flat_map(|family| family.settings.iter().map(move |setting| of_family(family, setting)));
     let mut known = COMMON.to_vec();
     known.extend(behaviour::SETTINGS.iter().map(of_setting));
+    known.push(deployment());
     for parameter in of_families {
         if known.iter().all(|other| other.name != parameter.name) {
             known.push(parameter);
@@ -84,6 +85,19 @@ pub static KNOWN: LazyLock<Vec<KnownParameter>> = LazyLock::new(|| {
     }
     known
 });
+
+/// The parameter that moves the selected locks and libraries to other servers.
+pub(crate) const DEPLOYMENT: &str = "deployment";
+
+fn deployment() -> KnownParameter {
+    let names = catalogue::deployments().into_iter().map(|it| it.name);
+    let words = Vec::from_iter(["default"].into_iter().chain(names)).leak();
+    let setting = Setting::choice(DEPLOYMENT, words, "servers on which a Redis or JDBC client runs");
+    of_setting(&setting.with_detail(
+        "Replaces each lock or library that is modelled on those servers with `NAME@DEPLOYMENT`, a name that also \
+         works by itself. `default`: its own servers.",
+    ))
+}
 
 /// Looks up a predefined parameter by name.
 pub fn known(name: &str) -> Option<&'static KnownParameter> {

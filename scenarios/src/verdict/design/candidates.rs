@@ -24,9 +24,6 @@ pub(crate) const IDLE_TIMEOUT: &str = "postgres_idle_timeout";
 /// The idle timeout of a row lock, as in its recipe.
 const IDLE_NS: u64 = 30 * SECOND;
 
-/// The settings that determine how long a failover takes.
-pub(crate) const FAILOVER_TIMERS: [&str; 2] = ["sentinel_down_after", "patroni_ttl"];
-
 /// Returns the values of `synchronous_commit` that flush a commit to disk, and to the disk of a standby if there is one.
 pub(crate) fn durable_commits(has_standby: bool) -> &'static [&'static str] {
     if has_standby { &["on", "remote_apply"] } else { &["on", "remote_apply", "remote_write", "local"] }
@@ -47,7 +44,7 @@ impl Design {
     }
 
     /// Returns `None` unless the data may be on servers that can lose acknowledged writes. Otherwise returns the
-    /// settings that stop them, which are none for Sentinel: its replication is always asynchronous.
+    /// settings that stop them, which are none for Redis with replicas: its replication is always asynchronous.
     pub fn durability_fixes(&self) -> Option<Vec<Change>> {
         let value = |name: &str| {
             let is_own = self.holds_data() && self.row.lock.family.settings.iter().any(|it| it.name == name);
@@ -64,10 +61,13 @@ impl Design {
             .into_iter()
             .filter(|(name, safe, _)| value(name).is_some_and(|it| !safe.contains(&&*it)));
         let fixes = Vec::from_iter(unsafe_ones.map(|(name, _, safe)| Change::Set(name, safe.to_owned())));
-        match value("sentinel_down_after") {
-            Some(_) => Some(Vec::new()),
-            None => Some(fixes).filter(|it| !it.is_empty()),
+        let lock = self.row.lock;
+        let is_replicated_redis =
+            server_of(lock) == Some(Storage::Redis) && lock.profile().has_async_replicas;
+        if is_replicated_redis && self.holds_data() {
+            return Some(Vec::new());
         }
+        Some(fixes).filter(|it| !it.is_empty())
     }
 
     /// Returns the sound fences for the workload that the storage can implement.
@@ -193,10 +193,10 @@ impl Evidence<'_> {
             let least_ns = if is_idle_timeout { design.parameters().work().high.unsigned_abs() } else { 0 };
             Some(ns / 5 * 4 / SECOND * SECOND).filter(|ns| *ns > least_ns).map(|ns| duration(name, ns))
         };
-        let failover = test.filter(|it| it.scenario.name == FAILOVER).map_or(&[][..], |_| &FAILOVER_TIMERS);
         let profile = design.row().lock.profile();
+        let failover = test.filter(|it| it.scenario.name == FAILOVER).and(profile.failover_setting);
         let expiry = if profile.lifetime.has_lease() { Some("lease") } else { profile.expiry_setting };
-        failover.iter().copied().chain(expiry).filter_map(shortened).collect()
+        failover.map(|(name, _)| name).into_iter().chain(expiry).filter_map(shortened).collect()
     }
 
     /// Returns a sort key: fewer changes come first, and a setting before a fence before another client. If the

@@ -179,12 +179,14 @@ fn with_failover(case: &Case<'_>, diagnosis: Diagnosis) -> Diagnosis {
 
 /// Proposes to shorten the timers of a failover, unless they are already that short.
 fn faster_failover(case: &Case<'_>) -> impl Iterator<Item = Change> {
-    let timers = [("sentinel_down_after", 5), ("patroni_ttl", 20)].into_iter();
-    timers
-        .filter(|(name, seconds)| {
-            case.run.is_none_or(|run| timer(run.config, Some(name)) > Duration::from_secs(*seconds))
-        })
-        .map(|(name, seconds)| set(name, &format!("{seconds}s")))
+    let long = case.run.and_then(|run| {
+        run.config
+            .lock
+            .profile()
+            .failover_setting
+            .filter(|(name, short)| timer(run.config, Some(name)) > *short)
+    });
+    long.map(|(name, short)| set(name, &format!("{}s", short.as_secs()))).into_iter()
 }
 
 /// Diagnoses a free lock that no client obtained. A failover can start sooner, and timeouts end the requests and

@@ -1,4 +1,4 @@
-//! Libraries for one Redis server or a Sentinel deployment.
+//! Libraries for one Redis primary. Each also runs on the deployments that have replicas.
 
 use super::drivers::{GO_REDIS, LETTUCE, REDIS_PY_DRIVER, REDISSON_DRIVER, STACK_EXCHANGE};
 use super::{Library, REDIS_PY, REDISSON, SHEDLOCK, SPRING, on};
@@ -7,22 +7,18 @@ use crate::base::policy::{FailedRenewal, OwnerScope, UnansweredAcquire, Variatio
 pub(super) fn all() -> Vec<Library> {
     vec![
         redisson("redis")
-            .named("redisson", "Redisson RLock.lock() on one server (Java)")
-            .replicated_as("redisson-sentinel")
-            .omits("re-entrance other than mistake=unbalanced-reentry, waiting by pub/sub, and replicas (see redisson-sentinel)"),
+            .named("redisson", "Redisson RLock.lock() (Java)")
+            .replicated_as("redisson-sentinel"),
         redisson("redis")
-            .named("redisson-fenced", "Redisson RFencedLock.lockAndGetToken() on one server (Java)")
-            .has_tokens()
-            .omits("re-entrance other than mistake=unbalanced-reentry, waiting by pub/sub, and replicas"),
+            .named("redisson-fenced", "Redisson RFencedLock.lockAndGetToken() (Java)")
+            .has_tokens(),
         redisson("redis-token-apart")
             .named("redisson-get-token", "Redisson RFencedLock.lock(), then getToken(), which is a separate GET (Java)")
             .has_tokens()
             .varies(Variation::ReadsToken)
-            .corrected_by("redisson-fenced")
-            .omits("re-entrance other than mistake=unbalanced-reentry, waiting by pub/sub, and replicas"),
+            .corrected_by("redisson-fenced"),
         redisson("redis-sentinel-wait-connected")
-            .named("redisson-sentinel", "Redisson RLock.lock() with Sentinel (Java)")
-            .omits("re-entrance other than mistake=unbalanced-reentry, waiting by pub/sub, WAITAOF, and WAIT after a renewal or release"),
+            .named("redisson-sentinel", "Redisson RLock.lock() with Sentinel (Java)"),
         redis_py("redis-command-retry")
             .named("redis-py", "redis-py Lock with a timeout, on a Redis() client (Python)")
             .measured("fencepost live, on Redis 7.0.15")
@@ -68,7 +64,8 @@ pub(super) fn all() -> Vec<Library> {
 }
 
 /// `RedissonLock` sends its acquire and release scripts with `syncedEvalNoRetry`, and `LockTask` its renewal with
-/// `syncedEval`. `RenewalTask` schedules the next renewal after an error too.
+/// `syncedEval`. `RenewalTask` schedules the next renewal after an error too. `syncedEval` skips `WAIT` if the client
+/// is configured for a single server.
 fn redisson(base: &str) -> Library {
     on(base, REDISSON)
         .reentrant()
@@ -77,6 +74,9 @@ fn redisson(base: &str) -> Library {
         .driver(REDISSON_DRIVER)
         .unanswered_acquire(UnansweredAcquire::Left)
         .owner(OwnerScope::Thread)
+        .awaits_replica()
+        .omits(
+"re-entrance other than mistake=unbalanced-reentry, waiting by pub/sub, WAITAOF, and WAIT after a renewal or release")
 }
 
 fn redis_py(base: &str) -> Library {

@@ -1,13 +1,17 @@
 //! The profiles of the PostgreSQL locks.
 
+use std::time::Duration;
+
 use super::kept::LockKind;
 use super::lease::LeaseVariant;
 use super::variants::{Algorithm, algorithm, has_pooler};
 use crate::base::policy::{OwnerScope, RequestPolicy};
 use crate::client::lock::{DataPlacement, LockInfo};
-use crate::client::profile::{Lifetime, Profile};
+use crate::client::profile::{Deployment, Lifetime, Profile};
 use crate::systems::postgres::link::SILENCE_MAX;
 use crate::systems::postgres::{IDLE, KEEPALIVE, POOLER_KEEPALIVE, replicated};
+
+const DEPLOYMENT: Deployment = Deployment::new("postgres", "one PostgreSQL server");
 
 /// Returns the profile of a PostgreSQL lock, with or without Patroni.
 pub(crate) fn profile(lock: &LockInfo) -> Profile {
@@ -36,6 +40,9 @@ pub(crate) fn profile(lock: &LockInfo) -> Profile {
         corrected: corrected(lock),
         replicated: (!has_async_replicas).then_some(with_patroni),
         storage: Some("postgres"),
+        failover_setting: has_async_replicas.then_some(("patroni_ttl", Duration::from_secs(20))),
+        decisive_settings: &["postgres_synchronous_commit", "patroni_synchronous_mode"],
+        deployment: (!has_async_replicas).then_some(&DEPLOYMENT),
         has_pooler: has_pooler(lock),
         expiry_setting: (!lifetime.has_lease()).then_some(IDLE.name),
         keepalive_setting: Some(if has_pooler(lock) { POOLER_KEEPALIVE.name } else { KEEPALIVE.name }),

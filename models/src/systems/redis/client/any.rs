@@ -1,7 +1,6 @@
 //! Dispatch over the Redis client variants.
 
 use fencepost_checker::history::LockId;
-use fencepost_sim::Node;
 
 use super::RedisLock;
 use super::departures::{DepartingLock, Departure};
@@ -15,9 +14,8 @@ use crate::client::lock::{Grant, Lock, NotGranted, Renewed, RequestContext};
 use crate::harness::config::RunConfig;
 use crate::resources::access::OwnConnection;
 use crate::systems::redis::command::Copies;
-use crate::systems::redis::primary::PrimaryLocator;
 
-/// Any single-server Redis lock client.
+/// Any lock client of one Redis primary.
 #[derive(Debug)]
 pub enum AnyRedisLock {
     /// The client from the Redis documentation.
@@ -34,13 +32,7 @@ pub enum AnyRedisLock {
 }
 
 impl AnyRedisLock {
-    pub(in crate::systems::redis) fn new(
-        node: &Node,
-        primary: &PrimaryLocator,
-        lock: LockId,
-        config: &RunConfig,
-    ) -> Self {
-        let documented = RedisLock::new(node, primary, lock, config);
+    pub(in crate::systems::redis) fn new(documented: RedisLock, config: &RunConfig) -> Self {
         match algorithm(config.lock) {
             Algorithm::Documented => AnyRedisLock::Documented(documented),
             Algorithm::Synced => AnyRedisLock::Documented(documented.waiting_for(Copies::on_disk(1, 0))),

@@ -57,7 +57,13 @@ impl<Client: PollingLock> Lock for Client {
         if outcome.as_ref().is_err_and(|no_reply| self.documented().cleans_up_after(*no_reply)) {
             self.undo(ask).await;
         }
-        outcome.map_err(NotGranted::NoReply)
+        match outcome.map_err(NotGranted::NoReply)? {
+            // Few clients wait for copies, and that state would enlarge the future of every attempt.
+            Some(grant) if self.documented().copies.is_some() => {
+                Ok(Box::pin(self.documented().confirm(ask)).await?.then_some(grant))
+            }
+            outcome => Ok(outcome),
+        }
     }
 
     async fn acquire(&self, ask: &mut RequestContext) -> Result<Grant<OwnConnection>, NotGranted> {

@@ -190,12 +190,12 @@ pub(in crate::systems::redis) const fn infos() -> [LockInfo; VARIANTS.len()] {
 }
 
 pub(super) fn algorithm(lock: &LockInfo) -> Algorithm {
-    let variant = VARIANTS.iter().find(|variant| variant.info.name == lock.name);
+    let variant = VARIANTS.iter().find(|variant| variant.info.name == lock.client_name());
     variant.map_or(Documented, |variant| variant.algorithm)
 }
 
 pub(in crate::systems::redis) fn requests(lock: &LockInfo) -> RequestPolicy {
-    let variant = VARIANTS.iter().find(|variant| variant.info.name == lock.name);
+    let variant = VARIANTS.iter().find(|variant| variant.info.name == lock.client_name());
     variant.map_or(RequestPolicy::DOCUMENTED, |variant| variant.requests)
 }
 

@@ -1,0 +1,121 @@
+//! Places a client on a deployment other than its own: `redisson` on `cluster` is the lock `redisson@cluster`.
+//!
+//! The pairs are derived from what each family declares in its [`Deployment`]. A pair has a name, like any other lock, so
+//! that tables, saved runs and commands identify it without further parameters.
+
+use std::sync::LazyLock;
+
+use super::library::{Library, libraries};
+use super::{built_in, lock, takeover};
+use crate::client::lock::LockInfo;
+use crate::client::profile::{Deployment, Profile, SEPARATOR};
+
+/// A client on a deployment, for which the catalogue has no entry of its own.
+pub(super) enum Derived {
+    Lock(LockInfo, Profile),
+    Library(Library),
+}
+
+impl Derived {
+    pub(super) fn entry(&self) -> (&LockInfo, Profile) {
+        match self {
+            Derived::Lock(lock, profile) => (lock, *profile),
+            Derived::Library(library) => (&library.lock, library.profile),
+        }
+    }
+}
+
+/// Returns the deployments, in catalogue order.
+pub fn deployments() -> Vec<&'static Deployment> {
+    standards().map(|(deployment, ..)| deployment).collect()
+}
+
+/// Returns `client` on the named deployment, or `None` if it is not modelled there.
+pub fn place(client: &'static LockInfo, deployment: &str) -> Option<&'static LockInfo> {
+    let own = client.profile().deployment?;
+    let (target, ..) = standards().find(|(it, ..)| it.name == deployment)?;
+    let named = own.equivalents.iter().find(|(_, here)| *here == client.name).map(|(home, _)| *home);
+    let origin = named.unwrap_or(client.client_name());
+    let is_there = |it: &&LockInfo| it.profile().deployment == Some(target);
+    Some(client)
+        .filter(is_there)
+        .or_else(|| lock(origin).filter(is_there))
+        .or_else(|| lock(target.equivalent(origin).unwrap_or(&name(origin, target))).filter(is_there))
+}
+
+/// Returns the documented lock of the deployment on which a placed client runs. Returns any other lock unchanged.
+pub fn standard_lock(placed: &LockInfo) -> &LockInfo {
+    let is_placed = placed.client_name() != placed.name;
+    let standard = standards().find(|(_, it, _)| is_placed && it.family == placed.family);
+    standard.map_or(placed, |(_, lock, _)| lock)
+}
+
+/// Returns the derived lock or library with this name. If the pair has an entry of its own, returns that.
+pub(super) fn find(name: &str) -> Option<&'static LockInfo> {
+    let (client, deployment) = name.split_once(SEPARATOR)?;
+    let known = derived().map(|it| it.entry().0).find(|it| it.name == name && !takeover::is_hidden(it));
+    known.or_else(|| {
+        let (client, (target, ..)) = (lock(client)?, standards().find(|(it, ..)| it.name == deployment)?);
+        let is_there = client.profile().deployment == Some(target);
+        if is_there { Some(client) } else { lock(target.equivalent(client.name)?) }
+    })
+}
+
+pub(super) fn derived() -> impl Iterator<Item = &'static Derived> {
+    static LOCKS: LazyLock<Vec<Derived>> = LazyLock::new(derive_locks);
+    static LIBRARIES: LazyLock<Vec<Derived>> = LazyLock::new(|| derive_libraries(&LOCKS));
+    LOCKS.iter().chain(LIBRARIES.iter())
+}
+
+/// Returns each deployment with the first lock that declares it, whose profile describes its servers.
+fn standards() -> impl Iterator<Item = (&'static Deployment, &'static LockInfo, Profile)> {
+    static ALL: LazyLock<Vec<(&Deployment, &LockInfo, Profile)>> = LazyLock::new(|| {
+        let mut all = Vec::from_iter(built_in().filter_map(|(lock, it)| Some((it.deployment?, lock, it))));
+        all.dedup_by_key(|(deployment, ..)| deployment.name);
+        all
+    });
+    ALL.iter().copied()
+}
+
+fn name(client: &str, deployment: &Deployment) -> String {
+    format!("{client}{SEPARATOR}{}", deployment.name)
+}
+
+/// Moves a client to the servers of `standard`. The texts are leaked once, for a list that lives as long as the process.
+fn moved(
+    (client, profile): (&LockInfo, Profile),
+    (deployment, standard, servers): (&Deployment, &LockInfo, Profile),
+) -> (LockInfo, Profile) {
+    let name_here = |client| deployment.equivalent(client).unwrap_or_else(|| name(client, deployment).leak());
+    let summary = format!("{}; on {}", client.summary, deployment.title).leak();
+    let lock = LockInfo { name: name_here(client.name), family: standard.family, summary, ..*client };
+    (lock, Profile { corrected: profile.corrected.map(name_here), ..profile.on_servers_of(servers) })
+}
+
+fn derive_locks() -> Vec<Derived> {
+    let pairs = standards().flat_map(|target| {
+        let is_new = move |(it, _): &(&LockInfo, Profile)| {
+            Some(it.family.name) == target.0.clients_of && target.0.equivalent(it.name).is_none()
+        };
+        built_in().filter(is_new).map(move |client| moved(client, target))
+    });
+    pairs.map(|(lock, profile)| Derived::Lock(lock, profile)).collect()
+}
+
+fn derive_libraries(locks: &'static [Derived]) -> Vec<Derived> {
+    let place = |library: &Library, target: (&'static Deployment, _, _)| {
+        let derived_name = name(library.base.name, target.0);
+        let base_name = target.0.equivalent(library.base.name).unwrap_or(&derived_name);
+        let mut bases = built_in().chain(locks.iter().map(Derived::entry));
+        let (base, _) = bases.find(|(it, _)| it.name == base_name)?;
+        let (lock, profile) = moved((&library.lock, library.profile), target);
+        let (defaults, profile) = (library.defaults.clone(), Profile { base: Some(base), ..profile });
+        // A measurement was made on the library's own deployment.
+        Some(Derived::Library(Library { lock, base, defaults, profile, measured: None, ..*library }))
+    };
+    let pairs = standards().flat_map(|target| {
+        let unnamed = libraries().iter().filter(move |it| target.0.equivalent(it.lock.name).is_none());
+        unnamed.filter_map(move |library| place(library, target))
+    });
+    pairs.collect()
+}

@@ -1,0 +1,65 @@
+//! The parts that all Redis deployments with replicas share. They differ in how a primary is replaced and found.
+
+use std::rc::Rc;
+
+use fencepost_checker::history::{self, LockId};
+use fencepost_sim::{FaultEvent, Node, World};
+
+use super::client::{RedisLock, variants};
+use super::{AnyRedisLock, declaration};
+use crate::client::lock::Service;
+use crate::harness::config::RunConfig;
+use crate::recording::authority::Authority;
+use crate::recording::recorder::Recorder;
+use crate::recording::tenures::Tenures;
+
+/// The servers of a deployment.
+pub(super) trait Topology: 'static {
+    /// Adds the servers to the world and to `authority`.
+    fn start(world: &mut World, tenures: &Rc<Tenures>, authority: &Rc<Authority>, config: &RunConfig)
+    -> Self;
+
+    /// Creates the documented client, configured for these servers.
+    fn client(&self, node: &Node, lock: LockId, config: &RunConfig) -> RedisLock;
+
+    /// Reacts to a fault that the deployment learns of directly.
+    fn on_fault(&self, _notice: &FaultEvent) {}
+}
+
+/// A deployment on which every Redis client runs.
+#[derive(Debug)]
+pub(super) struct Group<T> {
+    authority: Rc<Authority>,
+    topology: T,
+}
+
+impl<T: Topology> Group<T> {
+    pub(super) fn documented_client(&self, node: &Node, lock: LockId, config: &RunConfig) -> RedisLock {
+        self.authority.add_client(node.id());
+        self.topology.client(node, lock, config)
+    }
+}
+
+impl<T: Topology> Service for Group<T> {
+    type Client = AnyRedisLock;
+
+    fn start(world: &mut World, recorder: &Rc<Recorder>, config: &RunConfig) -> Self {
+        let tenures = Tenures::new(recorder);
+        let authority = Rc::new(Authority::new(recorder, &tenures));
+        let topology = T::start(world, &tenures, &authority, config);
+        Group { authority, topology }
+    }
+
+    fn client(&self, node: &Node, lock: LockId, config: &RunConfig) -> AnyRedisLock {
+        AnyRedisLock::new(self.documented_client(node, lock, config), config)
+    }
+
+    fn declaration(&self, lock: LockId, config: &RunConfig) -> history::Lock {
+        declaration(lock, config, variants::token_origin(config.lock))
+    }
+
+    fn on_fault(&self, notice: &FaultEvent) {
+        self.topology.on_fault(notice);
+        self.authority.on_fault(notice);
+    }
+}

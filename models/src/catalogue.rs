@@ -32,6 +32,8 @@ type Entry = (&'static [lock::LockInfo], fn(&lock::LockInfo) -> Profile);
 const BUILT_IN: &[Entry] = &[
     (redis::LOCKS, redis::profile::single),
     (redis::SENTINEL_LOCKS, redis::profile::sentinel),
+    (redis::cluster::LOCKS, redis::cluster::profile),
+    (redis::managed::LOCKS, redis::managed::profile),
     (redis::redlock::LOCKS, redis::profile::redlock),
     (etcd::LOCKS, etcd::profile),
     (etcd::jepsen::LOCKS, etcd::jepsen::profile),

@@ -7,13 +7,16 @@
 //! - `redis/copies.rs`: `WAIT` and `WAITAOF`.
 //! - `redis/memory.rs`: eviction.
 //! - `redis/records.rs`: records grants in the history.
+//! - `redis/replicated.rs`, `redis/cluster.rs`, `redis/managed.rs`: deployments with replicas, on which every client runs.
 
 mod client;
+pub(crate) mod cluster;
 mod command;
 mod copies;
 mod cron;
 mod group;
 mod keyspace;
+pub(crate) mod managed;
 mod memory;
 mod names;
 mod persistence;

@@ -2,16 +2,61 @@
 
 use std::rc::Rc;
 
-use fencepost_checker::history::{self, LockId};
-use fencepost_sim::{FaultEvent, Node, World};
+use fencepost_checker::history::{self, CheckDepth, LockId};
+use fencepost_sim::{FaultEvent, Node, NodeId, World};
 
 use super::client::{RedisLock, variants};
-use super::{AnyRedisLock, declaration};
-use crate::client::lock::Service;
+use super::persistence::Persistence;
+use super::records::Records;
+use super::{AnyRedisLock, COMMAND, declaration};
+use crate::base::aims::Point;
+use crate::base::setting::Setting;
+use crate::client::lock::{DataPlacement, Family, LockInfo, Service};
 use crate::harness::config::RunConfig;
 use crate::recording::authority::Authority;
 use crate::recording::recorder::Recorder;
 use crate::recording::tenures::Tenures;
+
+pub(super) const REPLICAS: Setting = Setting::count(
+    "redis_replicas",
+    1,
+    (1, 2),
+    "number of replicas of the Redis primary that stores the lock",
+);
+
+/// The work points of a server with replicas.
+pub(super) const POINTS: &[Point] = &[
+    COMMAND,
+    Point {
+        name: "stream",
+        meaning: "in the primary, after it responds to clients, before it replicates the changes",
+        by: "primary",
+    },
+];
+
+/// Returns the entry of a client that renews its lease, checks its deadline and has tokens.
+pub(super) const fn lock(family: &'static Family, name: &'static str, summary: &'static str) -> LockInfo {
+    let (check, data) = (CheckDepth::BeforeWrite, DataPlacement::Elsewhere);
+    LockInfo { name, family, summary, tokens: true, check, renews: true, slip: None, data }
+}
+
+/// Adds a server whose grants count while `authority` takes it for a primary. `start` runs each of its processes.
+pub(super) fn add_server<F: Future<Output = ()> + 'static>(
+    world: &mut World,
+    name: &str,
+    tenures: &Rc<Tenures>,
+    authority: &Authority,
+    config: &RunConfig,
+    start: impl Fn(Node, Rc<Records>) -> F + 'static,
+) -> NodeId {
+    let records = Rc::new(Records::new(tenures));
+    let of_process = records.clone();
+    let server = world.add_node(name, move |node| start(node, of_process.clone()));
+    records.set_server(server);
+    Persistence::set_up(world, server, &config.settings);
+    authority.add_server(server, &records);
+    server
+}
 
 /// The servers of a deployment.
 pub(super) trait Topology: 'static {

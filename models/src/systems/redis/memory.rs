@@ -6,6 +6,7 @@
 //!
 //! - `allkeys-lru`: any key that has been idle for that long is evicted, including a lock. A failed acquire
 //!   also counts as an access.
+//! - `volatile-lru`: the same, but only for keys with a TTL. A lock has one, and its token counter does not.
 //! - `noeviction`: commands that store data are rejected. Deleting a key or changing its TTL is still
 //!   allowed, including from a script that declares no flags.
 //!
@@ -21,12 +22,13 @@ use crate::base::setting::{Setting, Settings};
 
 pub(super) const POLICY: Setting = Setting::choice(
     "redis_maxmemory",
-    &["enough", "allkeys-lru", "noeviction"],
+    &["enough", "allkeys-lru", "noeviction", "volatile-lru", "full"],
     "Redis eviction policy when other data fills its memory",
 )
 .with_detail(
     "`enough`: memory never fills. `allkeys-lru`: evicts the least recently used keys, including locks. \
-     `noeviction`: rejects commands that store data.",
+     `noeviction`: rejects commands that store data. `volatile-lru`: evicts only keys with a TTL, such as locks. \
+     `full`: the deployment's default, which is volatile-lru on redis-managed and noeviction elsewhere.",
 );
 
 pub(super) const TURNOVER: Setting = Setting::duration(
@@ -49,18 +51,27 @@ pub(super) struct Memory {
 enum Policy {
     Enough,
     AllkeysLru,
+    VolatileLru,
     Noeviction,
 }
 
+impl Policy {
+    fn evicts(self) -> bool {
+        matches!(self, Policy::AllkeysLru | Policy::VolatileLru)
+    }
+}
+
 impl Memory {
-    pub(super) fn new(settings: &Settings, keys: &Keyspace, now_ms: i64) -> Self {
-        let policy = match settings.choice(&POLICY) {
+    /// `default` is the `maxmemory-policy` of a server on which it was never set.
+    pub(super) fn new(settings: &Settings, default: &str, keys: &Keyspace, now_ms: i64) -> Self {
+        let policy = match Some(settings.choice(&POLICY)).filter(|it| *it != "full").unwrap_or(default) {
             "allkeys-lru" => Policy::AllkeysLru,
+            "volatile-lru" => Policy::VolatileLru,
             "noeviction" => Policy::Noeviction,
             _ => Policy::Enough,
         };
         let turnover_ms = i64::try_from(settings.duration(&TURNOVER).as_millis()).unwrap_or(i64::MAX);
-        let loaded = keys.living(now_ms).filter(|_| policy == Policy::AllkeysLru);
+        let loaded = keys.living(now_ms).filter(|_| policy.evicts());
         let touched_ms = loaded.map(|(key, ..)| (key.clone(), now_ms)).collect();
         Memory { policy, turnover_ms, started_ms: now_ms, touched_ms: RefCell::new(touched_ms) }
     }
@@ -74,7 +85,7 @@ impl Memory {
 
     /// Updates the access time of the command's key and of every changed key, if they exist.
     pub(super) fn touch(&self, command: &Command, keys: &Keyspace, changes: &[Change], now_ms: i64) {
-        if self.policy == Policy::AllkeysLru {
+        if self.policy.evicts() {
             let changed = changes.iter().map(Change::key);
             let touched = command.key().into_iter().chain(changed).filter(|key| keys.peek(key).is_some());
             self.touched_ms.borrow_mut().extend(touched.map(|key| (key.clone(), now_ms)));
@@ -85,7 +96,8 @@ impl Memory {
     pub(super) fn evict(&self, keys: &mut Keyspace, now_ms: i64, changes: &mut Vec<Change>) {
         self.touched_ms.borrow_mut().retain(|key, touched_ms| {
             let stays = now_ms - *touched_ms < self.turnover_ms;
-            if !stays {
+            let has_ttl = || keys.peek(key).is_some_and(|(_, deadline_ms)| deadline_ms.is_some());
+            if !stays && (self.policy == Policy::AllkeysLru || has_ttl()) {
                 keys.delete(key, Deletion::Evicted, changes);
             }
             stays
@@ -94,7 +106,7 @@ impl Memory {
 
     /// Returns the wall-clock time of the next eviction, if any.
     pub(super) fn next_ms(&self) -> Option<i64> {
-        if self.policy != Policy::AllkeysLru {
+        if !self.policy.evicts() {
             return None;
         }
         self.touched_ms.borrow().values().min().map(|touched_ms| touched_ms + self.turnover_ms)

@@ -16,6 +16,7 @@
 //! Not modelled: size-triggered AOF rewrites, and RDB combined with AOF.
 
 mod aof;
+pub(super) mod log;
 mod rdb;
 
 use std::cell::RefCell;
@@ -26,6 +27,7 @@ use fencepost_sim::{DiskError, Node, NodeId, World};
 use super::keyspace::{Change, Keyspace};
 use crate::base::setting::{Setting, Settings};
 use aof::{Aof, Appendfsync};
+use log::LogWriter;
 use rdb::Rdb;
 
 pub(super) const PERSISTENCE: Setting = Setting::choice(
@@ -63,6 +65,7 @@ pub(super) enum Persistence {
     None,
     Rdb(Rdb),
     Aof(Aof),
+    Log(LogWriter),
 }
 
 impl Persistence {
@@ -94,6 +97,7 @@ impl Persistence {
             Persistence::None => Keyspace::default(),
             Persistence::Rdb(rdb) => rdb.load(now_ms),
             Persistence::Aof(aof) => aof.load(),
+            Persistence::Log(log) => log.load(),
         }
     }
 
@@ -103,13 +107,14 @@ impl Persistence {
             Persistence::None => {}
             Persistence::Rdb(rdb) => rdb.feed(changes),
             Persistence::Aof(aof) => aof.feed(changes),
+            Persistence::Log(log) => log.feed(changes),
         }
     }
 
     /// Returns the number of changes that this process has fed to the AOF, or `None` without an AOF.
     pub(super) fn fed(&self) -> Option<u64> {
         match self {
-            Persistence::None | Persistence::Rdb(_) => None,
+            Persistence::None | Persistence::Rdb(_) | Persistence::Log(_) => None,
             Persistence::Aof(aof) => Some(aof.fed()),
         }
     }
@@ -117,7 +122,7 @@ impl Persistence {
     /// Returns the number of changes considered durable, or `None` without an AOF or during a rewrite.
     pub(super) fn synced(&self) -> Option<u64> {
         match self {
-            Persistence::None | Persistence::Rdb(_) => None,
+            Persistence::None | Persistence::Rdb(_) | Persistence::Log(_) => None,
             Persistence::Aof(aof) => aof.synced(),
         }
     }
@@ -125,7 +130,7 @@ impl Persistence {
     /// Replaces the persisted data with `keys` after a full resynchronization.
     pub(super) fn reset_to(&self, keys: &Keyspace) {
         match self {
-            Persistence::None => {}
+            Persistence::None | Persistence::Log(_) => {}
             Persistence::Rdb(rdb) => rdb.reset_to(keys),
             Persistence::Aof(aof) => aof.reset_to(keys),
         }
@@ -143,6 +148,10 @@ impl Persistence {
                 Ok(())
             }
             Persistence::Aof(aof) => aof.flush().await,
+            Persistence::Log(log) => {
+                Box::pin(log.commit()).await;
+                Ok(())
+            }
         }
     }
 
@@ -152,7 +161,7 @@ impl Persistence {
     /// The snapshot failed. The server must keep running, or it would lose data.
     pub(super) async fn shut_down(&self, keys: &RefCell<Keyspace>) -> Result<(), DiskError> {
         match self {
-            Persistence::None => Ok(()),
+            Persistence::None | Persistence::Log(_) => Ok(()),
             Persistence::Rdb(rdb) => {
                 let saved = rdb.save_and_wait(&keys.borrow());
                 saved.await
@@ -167,7 +176,7 @@ impl Persistence {
     /// Returns the wall-clock time at which `serverCron` next has persistence work, if any.
     pub(super) fn next_ms(&self) -> Option<i64> {
         match self {
-            Persistence::None => None,
+            Persistence::None | Persistence::Log(_) => None,
             Persistence::Rdb(rdb) => rdb.next_ms(),
             Persistence::Aof(aof) => aof.next_ms(),
         }
@@ -176,7 +185,7 @@ impl Persistence {
     /// Returns whether a disk error makes the server reject writes with `MISCONF`.
     pub(super) fn has_failed(&self) -> bool {
         match self {
-            Persistence::None => false,
+            Persistence::None | Persistence::Log(_) => false,
             Persistence::Rdb(rdb) => rdb.has_failed(),
             Persistence::Aof(aof) => aof.has_failed(),
         }

@@ -8,6 +8,9 @@
 //!
 //! Deviation: a real client should also verify the server's `ROLE`. Here a replica rejects the next write,
 //! and the client treats that as a disconnection.
+//!
+//! A Redis Cluster client does the same with `CLUSTER SLOTS`, and also follows redirections. The client of a managed
+//! service resolves the endpoint each time that it connects.
 
 use std::cell::Cell;
 use std::rc::Rc;
@@ -16,14 +19,18 @@ use std::time::Duration;
 use fencepost_sim::{Node, NodeId};
 
 use super::SERVICE;
+use super::cluster::routing::{CLUSTERDOWN, Rejection, SLOTS, TRYAGAIN};
 use super::command::{Command, RedisError, Reply, Script};
 use super::sentinel::{Request, Response, SENTINEL};
+use super::server::ASKING;
 use crate::base::rpc::{NoReply, Replied, Rpc, Traced};
 use crate::client::driver::{Driver, Traffic};
 use crate::client::lock::RequestContext;
 use crate::harness::config::RunConfig;
 
-const SENTINEL_TIMEOUT: Duration = Duration::from_millis(300);
+const DISCOVERY_TIMEOUT: Duration = Duration::from_millis(300);
+/// The number of nodes to which a cluster client sends one command.
+const REDIRECTIONS_MAX: usize = 5;
 
 /// The source of the primary's address.
 #[derive(Clone, Debug)]
@@ -31,21 +38,41 @@ pub(super) enum PrimaryLocator {
     /// A fixed address.
     At(NodeId),
     /// Sentinel discovery.
-    Named(Rc<Sentinels>),
+    Named(Rc<Directory>),
+    /// The slot map of Redis Cluster.
+    Slot(Rc<Directory>),
+    /// A DNS name.
+    Endpoint {
+        dns: Rc<Cell<NodeId>>,
+        /// Whether a replica closes a connection that writes to it.
+        closes: bool,
+    },
 }
 
-/// A client's connections to the Sentinels.
+/// A client's connections to the nodes that know the primary's address.
 #[derive(Debug)]
-pub(super) struct Sentinels {
+pub(super) struct Directory {
     all: Vec<Rpc<Request, Response>>,
-    /// The index of the Sentinel that last responded, which is queried first.
+    /// The index of the node that is queried first.
     first: Cell<usize>,
+    /// The distance from the node that responded to the one that is queried first next time.
+    stride: usize,
 }
 
-impl Sentinels {
-    pub(super) fn new(node: &Node, sentinels: &[NodeId]) -> Rc<Self> {
-        let all = sentinels.iter().map(|sentinel| Rpc::new(node, *sentinel, SENTINEL, SENTINEL_TIMEOUT));
-        Rc::new(Sentinels { all: all.collect(), first: Cell::new(0) })
+impl Directory {
+    /// A client returns to the Sentinel that last responded.
+    pub(super) fn of_sentinels(node: &Node, sentinels: &[NodeId]) -> Rc<Self> {
+        Directory::new(node, sentinels, SENTINEL, 0)
+    }
+
+    /// A client takes the nodes in turn, so that one with a stale slot map cannot mislead it for good.
+    pub(super) fn of_cluster(node: &Node, nodes: &[NodeId]) -> Rc<Self> {
+        Directory::new(node, nodes, SLOTS, 1)
+    }
+
+    fn new(node: &Node, nodes: &[NodeId], service: &'static str, stride: usize) -> Rc<Self> {
+        let all = nodes.iter().map(|it| Rpc::new(node, *it, service, DISCOVERY_TIMEOUT)).collect();
+        Rc::new(Directory { all, first: Cell::new(0), stride })
     }
 
     async fn discover_primary(&self) -> Option<NodeId> {
@@ -53,7 +80,7 @@ impl Sentinels {
             let index = (self.first.get() + index) % self.all.len();
             let replied = self.all[index].call(Request::PrimaryAddress).await;
             if let Ok(Replied { reply: Response::PrimaryAddress(primary), .. }) = replied {
-                self.first.set(index);
+                self.first.set(index + self.stride);
                 return Some(primary);
             }
         }
@@ -67,6 +94,10 @@ pub(super) struct Primary {
     node: Node,
     locator: PrimaryLocator,
     server: Rpc<Traced<Command>, Reply>,
+    /// The connection to the node that imports the lock's slot.
+    importer: Rpc<Traced<Command>, Reply>,
+    /// Whether the importer executed the last command.
+    was_asked: Cell<bool>,
     driver: Driver,
 }
 
@@ -89,13 +120,17 @@ impl Primary {
     ) -> Self {
         let first = match locator {
             PrimaryLocator::At(server) => *server,
-            PrimaryLocator::Named(_) => node.id(),
+            _ => node.id(),
         };
         Primary {
             node: node.clone(),
             locator: locator.clone(),
             server: Rpc::new(node, first, SERVICE, timeout).with_keepalive(config.request_policy().keepalive),
-            driver: Driver::new(node, config, traffic, |error| error == RedisError::Loading.message()),
+            importer: Rpc::new(node, first, ASKING, timeout),
+            was_asked: Cell::new(false),
+            driver: Driver::new(node, config, traffic, |error| {
+                [RedisError::Loading.message(), CLUSTERDOWN, TRYAGAIN].contains(&error)
+            }),
         }
     }
 
@@ -162,17 +197,58 @@ impl Primary {
         ask: &RequestContext,
         command: Command,
     ) -> Result<Replied<Reply>, NoReply> {
-        if let PrimaryLocator::Named(sentinels) = &self.locator
-            && !self.server.is_connected()
-        {
-            self.server.turn_to(sentinels.discover_primary().await.ok_or(NoReply::NotSent)?);
-        }
-        let replied = ask.call(&self.server, command).await?;
+        self.locate().await?;
+        let replied = match self.locator {
+            // Most deployments are not clusters, and this state would enlarge the future of every request.
+            PrimaryLocator::Slot(_) => Box::pin(self.follow_redirections(ask, command)).await?,
+            _ => ask.call(&self.server, command).await?,
+        };
         let Reply::Error(error) = replied.reply else { return Ok(replied) };
-        if error == RedisError::ReadOnly {
+        if error == RedisError::ReadOnly
+            && !matches!(self.locator, PrimaryLocator::Endpoint { closes: false, .. })
+        {
             self.server.disconnect();
         }
         Err(error.into())
+    }
+
+    /// Looks up the primary's address, unless there is a connection.
+    async fn locate(&self) -> Result<(), NoReply> {
+        match &self.locator {
+            PrimaryLocator::At(_) => {}
+            _ if self.server.is_connected() => {}
+            PrimaryLocator::Named(directory) | PrimaryLocator::Slot(directory) => {
+                self.server.turn_to(directory.discover_primary().await.ok_or(NoReply::NotSent)?);
+            }
+            PrimaryLocator::Endpoint { dns, .. } => self.server.turn_to(dns.get()),
+        }
+        Ok(())
+    }
+
+    async fn follow_redirections(
+        &self,
+        ask: &RequestContext,
+        command: Command,
+    ) -> Result<Replied<Reply>, NoReply> {
+        // `WAIT` has no key, and must go where the write went.
+        let mut is_asked = command.key().is_none() && self.was_asked.get();
+        for _ in 0..REDIRECTIONS_MAX {
+            self.was_asked.set(is_asked);
+            let replied =
+                ask.call(if is_asked { &self.importer } else { &self.server }, command.clone()).await?;
+            let Some(rejection) = Rejection::of(&replied.reply) else { return Ok(replied) };
+            is_asked = matches!(rejection, Rejection::Ask(_));
+            match rejection {
+                Rejection::Moved(owner) => self.server.turn_to(owner),
+                Rejection::Ask(importer) => self.importer.turn_to(importer),
+                Rejection::TryAgain => return Err(NoReply::Error(TRYAGAIN)),
+                Rejection::Down => {
+                    self.server.disconnect();
+                    return Err(NoReply::Error(CLUSTERDOWN));
+                }
+            }
+        }
+        Err(NoReply::Error("too many cluster redirections"))
     }
 }
 

@@ -7,22 +7,20 @@ use std::cell::Cell;
 use std::rc::Rc;
 use std::time::Duration;
 
-use fencepost_checker::history::{self, CheckDepth, LockId};
+use fencepost_checker::history::{self, LockId};
 use fencepost_sim::{FaultEvent, Node, NodeId, World};
 
-use super::COMMAND;
 use super::client::RedisLock;
 use super::command::Copies;
-use super::group::{Group, Topology};
-use super::persistence::{FSYNC, LOADING, PERSISTENCE, Persistence, VERSION};
-use super::primary::{PrimaryLocator, Sentinels};
-use super::records::Records;
-use super::replication::{self, Member, REPLICA};
+use super::group::{self, Group, POINTS, Topology};
+use super::persistence::{FSYNC, LOADING, PERSISTENCE, VERSION};
+use super::primary::{Directory, PrimaryLocator};
+use super::replication::{self, MIN_REPLICAS, Member, REPLICA, REPLICA_LAG, Standing};
 use super::sentinel::{self, Deployment};
 use super::server::Server;
-use crate::base::aims::{EVERYBODY, FaultTargets, NodeCount, NodeInfo, PRIMARY, Point, Role, SERVERS};
+use crate::base::aims::{EVERYBODY, FaultTargets, NodeCount, NodeInfo, PRIMARY, Role, SERVERS};
 use crate::base::setting::Setting;
-use crate::client::lock::{DataPlacement, Family, LockInfo, Service};
+use crate::client::lock::{Family, LockInfo, Service};
 use crate::harness::config::RunConfig;
 use crate::harness::requests::{OWNER_SCOPE, REQUEST_TIMEOUT, RESENDS};
 use crate::harness::run::run_with;
@@ -51,17 +49,6 @@ const FAILOVER_TIMEOUT: Setting = Setting::duration(
     "sentinel_failover_timeout",
     Duration::from_secs(180),
     "timeout of each failover step; attempts are twice this far apart (failover-timeout)",
-);
-const MIN_REPLICAS: Setting = Setting::count(
-    "redis_min_replicas",
-    0,
-    (0, SERVER_COUNT as i64 - 1),
-    "number of healthy replicas a primary needs to accept writes (min-replicas-to-write)",
-);
-const REPLICA_LAG: Setting = Setting::duration(
-    "redis_replica_lag",
-    Duration::from_secs(10),
-    "maximum age of a healthy replica's last acknowledgement, in whole seconds (min-replicas-max-lag)",
 );
 
 const FAMILY: Family = Family {
@@ -96,8 +83,7 @@ pub const LOCKS: &[LockInfo] = &[
 ];
 
 const fn lock(name: &'static str, summary: &'static str) -> LockInfo {
-    let (check, data) = (CheckDepth::BeforeWrite, DataPlacement::Elsewhere);
-    LockInfo { name, family: &FAMILY, summary, tokens: true, check, renews: true, slip: None, data }
+    group::lock(&FAMILY, name, summary)
 }
 
 /// The fault targets of a Sentinel deployment.
@@ -118,14 +104,7 @@ pub const AIMS: FaultTargets = FaultTargets {
     ],
     all: Some(SERVERS),
     roles: &[PRIMARY, REPLICA, SENTINEL],
-    points: &[
-        COMMAND,
-        Point {
-            name: "stream",
-            meaning: "in the primary, after it responds to clients, before it replicates the changes",
-            by: "primary",
-        },
-    ],
+    points: POINTS,
     events: &[],
 };
 const SENTINEL: Role =
@@ -177,7 +156,7 @@ impl Topology for Monitored {
         let primary = if config.lock.name == STALE && node.name() == "client-1" {
             PrimaryLocator::At(self.first_primary)
         } else {
-            PrimaryLocator::Named(Sentinels::new(node, &self.sentinels))
+            PrimaryLocator::Named(Directory::of_sentinels(node, &self.sentinels))
         };
         let client = RedisLock::new(node, &primary, lock, config);
         match config.lock.name {
@@ -196,22 +175,15 @@ fn add_servers(
     authority: &Rc<Authority>,
     config: &RunConfig,
 ) -> Vec<NodeId> {
-    let node_config = replication::Config {
-        min_replicas: config.settings.count(&MIN_REPLICAS),
-        replica_lag_max_s: config.settings.duration(&REPLICA_LAG).as_secs() as i64,
-    };
     let mut servers = Vec::new();
     for number in 1..=SERVER_COUNT {
-        let records = Rc::new(Records::new(tenures));
-        let (of_process, of_service) = (records.clone(), authority.clone());
-        let (settings, is_first) = (config.settings.clone(), Cell::new(true));
-        let server = world.add_node(&format!("redis-{number}"), move |node| {
-            let server = Server::new(&node, &of_process, &settings);
-            Member::serve(node, server, of_service.clone(), node_config, is_first.replace(false))
-        });
-        records.set_server(server);
-        Persistence::set_up(world, server, &config.settings);
-        authority.add_server(server, &records);
+        let (of_service, settings, is_first) = (authority.clone(), config.settings.clone(), Cell::new(true));
+        let start = move |node: Node, records| {
+            let (server, authority) = (Server::new(&node, &records, &settings), of_service.clone());
+            let observer = move |standing: Standing| standing.record(&authority, node.id());
+            Member::serve(server, observer, replication::Config::of(&settings), is_first.replace(false))
+        };
+        let server = group::add_server(world, &format!("redis-{number}"), tenures, authority, config, start);
         servers.push(server);
         replication::configure(world, server, servers[0]);
     }

@@ -15,12 +15,14 @@ mod messages;
 use std::cell::RefCell;
 use std::fmt;
 use std::rc::{Rc, Weak};
+use std::time::Duration;
 
 use fencepost_sim::{Inbox, Incoming, Node, NodeId, World};
 
 use super::sentinel::{ADMINISTRATION, Info, Request, Response};
 use super::server::{Replication, Server};
 use crate::base::aims::{PRIMARY, Role};
+use crate::base::setting::{Setting, Settings};
 use crate::recording::authority::Authority;
 use followers::Followers;
 use following::Following;
@@ -36,6 +38,18 @@ const CONF: &str = "redis.conf";
 /// fresh ID regardless of its disk, and so needs a full resynchronization.
 const FIRST_HISTORY: u64 = 1;
 
+pub(super) const MIN_REPLICAS: Setting = Setting::count(
+    "redis_min_replicas",
+    0,
+    (0, 2),
+    "number of healthy replicas a primary needs to accept writes (min-replicas-to-write)",
+);
+pub(super) const REPLICA_LAG: Setting = Setting::duration(
+    "redis_replica_lag",
+    Duration::from_secs(10),
+    "maximum age of a healthy replica's last acknowledgement, in whole seconds (min-replicas-max-lag)",
+);
+
 /// Replication settings.
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct Config {
@@ -45,11 +59,40 @@ pub(super) struct Config {
     pub(super) replica_lag_max_s: i64,
 }
 
+impl Config {
+    pub(super) fn of(settings: &Settings) -> Config {
+        Config {
+            min_replicas: settings.count(&MIN_REPLICAS),
+            replica_lag_max_s: settings.duration(&REPLICA_LAG).as_secs() as i64,
+        }
+    }
+}
+
+/// A server's ability to grant locks.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Standing {
+    Primary,
+    /// A primary that rejects writes for now, and keeps its grants.
+    RefusesWrites,
+    Replica,
+}
+
+impl Standing {
+    pub(super) fn record(self, authority: &Authority, server: NodeId) {
+        match self {
+            Standing::Primary => authority.on_promoted(server),
+            Standing::RefusesWrites => authority.on_writes_rejected(server),
+            Standing::Replica => authority.ends(server),
+        }
+    }
+}
+
 /// A server in a replication group.
 pub(super) struct Member {
     node: Node,
     pub(super) server: Rc<Server>,
-    authority: Rc<Authority>,
+    /// Learns of each change of the standing.
+    observer: Box<dyn Fn(Standing)>,
     config: Config,
     run_id: u64,
     lineage: RefCell<Lineage>,
@@ -75,20 +118,33 @@ fn configuration(follows: Option<NodeId>) -> String {
 }
 
 impl Member {
-    /// Runs a server process. `is_first` is `false` after a restart.
+    /// Runs a server process whose role is in its configuration file. `is_first` is `false` after a restart.
     pub(super) async fn serve(
-        node: Node,
         server: Rc<Server>,
-        authority: Rc<Authority>,
+        observer: impl Fn(Standing) + 'static,
         config: Config,
         is_first: bool,
     ) {
+        let (member, node) = (Member::start(&server, observer, config, is_first), &server.node);
+        node.spawn(member.clone().serve_admin(node.bind(ADMINISTRATION).ignoring_endings()));
+        member.assume_role(member.configured());
+        server.run().await;
+    }
+
+    /// Adds replication to a server, which must then [assume a role](Self::assume_role).
+    pub(super) fn start(
+        server: &Rc<Server>,
+        observer: impl Fn(Standing) + 'static,
+        config: Config,
+        is_first: bool,
+    ) -> Rc<Member> {
+        let node = &server.node;
         let run_id = node.draw(0..=u64::MAX - 1);
         let history = if is_first { FIRST_HISTORY } else { run_id };
         let member = Rc::new(Member {
             node: node.clone(),
             server: server.clone(),
-            authority,
+            observer: Box::new(observer),
             config,
             run_id,
             lineage: RefCell::new(Lineage::at(history, 0)),
@@ -99,15 +155,18 @@ impl Member {
         server.replication.replace(Some(replication));
         node.spawn(member.clone().serve_followers(node.bind(REPLICATION)));
         node.spawn(member.clone().count_replicas());
-        node.spawn(member.clone().serve_admin(node.bind(ADMINISTRATION).ignoring_endings()));
-        match member.configured() {
-            Some(primary) => member.become_replica(primary),
-            None => member.become_primary(),
-        }
-        server.run().await;
+        member
     }
 
-    /// Handles requests from Sentinels.
+    /// Follows `primary`, or becomes the primary for `None`.
+    pub(super) fn assume_role(self: &Rc<Self>, primary: Option<NodeId>) {
+        match primary {
+            Some(primary) => self.become_replica(primary),
+            None => self.become_primary(),
+        }
+    }
+
+    /// Handles requests from Sentinels or a control plane.
     async fn serve_admin(self: Rc<Self>, inbox: Inbox<Request, Response>) {
         loop {
             let (sentinel, incoming) = inbox.recv().await;
@@ -128,7 +187,7 @@ impl Member {
         }
     }
 
-    fn info(&self) -> Info {
+    pub(super) fn info(&self) -> Info {
         let follows = self.following.borrow().as_ref().map(|following| following.link(self.node.wall_ms()));
         Info { run_id: self.run_id, follows, offset: self.position().1 }
     }
@@ -141,10 +200,7 @@ impl Member {
             _ => false,
         };
         if !is_unchanged {
-            match primary {
-                Some(primary) => self.become_replica(primary),
-                None => self.become_primary(),
-            }
+            self.assume_role(primary);
         }
         self.server.disconnect_clients();
         // Redis logs a failed configuration rewrite and continues.
@@ -160,7 +216,7 @@ impl Member {
         self.server.schedule_cron();
         self.node.leave_role(REPLICA.name);
         self.node.enter_role(PRIMARY.name);
-        self.authority.on_promoted(self.node.id());
+        (self.observer)(Standing::Primary);
     }
 
     fn become_replica(self: &Rc<Self>, primary: NodeId) {
@@ -172,7 +228,7 @@ impl Member {
         self.server.waiters.dismiss_all();
         self.node.leave_role(PRIMARY.name);
         self.node.enter_role(REPLICA.name);
-        self.authority.ends(self.node.id());
+        (self.observer)(Standing::Replica);
         self.follow(primary);
     }
 
@@ -203,10 +259,6 @@ impl Member {
         if self.server.lacks_replicas.replace(is_refused) == is_refused || self.server.is_read_only.get() {
             return;
         }
-        if is_refused {
-            self.authority.on_writes_rejected(self.node.id());
-        } else {
-            self.authority.on_promoted(self.node.id());
-        }
+        (self.observer)(if is_refused { Standing::RefusesWrites } else { Standing::Primary });
     }
 }

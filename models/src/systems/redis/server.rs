@@ -15,7 +15,7 @@
 //! On `SIGTERM`, the server saves its data between iterations and exits (`prepareForShutdown`), unless the
 //! snapshot fails. Deviation: it does not wait for lagging replicas (`shutdown-timeout`).
 
-use std::cell::{Cell, RefCell};
+use std::cell::{Cell, OnceCell, RefCell};
 use std::fmt;
 use std::future::poll_fn;
 use std::pin::pin;
@@ -44,7 +44,17 @@ use crate::recording::tenures::Tenures;
 const RESTART: Duration = Duration::from_millis(100);
 
 type Requests = Inbox<Traced<Command>, Reply>;
-type Request = (Peer<Reply>, Incoming<Traced<Command>>);
+/// A client's message, and whether `ASKING` preceded it.
+type Request = ((Peer<Reply>, Incoming<Traced<Command>>), bool);
+
+/// The service name for commands that follow `ASKING`, which the released [`Command`] cannot gain as a variant.
+pub(super) const ASKING: &str = "redis-asking";
+
+/// A deployment's check of each command that has a key.
+pub(super) trait Gate {
+    /// Returns the error with which the server responds instead of executing the command, if any.
+    fn reject(&self, command: &Command, is_asking: bool) -> Option<Reply>;
+}
 
 /// The event loop's interface to replication.
 pub(super) trait Replication {
@@ -68,6 +78,8 @@ pub(super) trait Replication {
 pub(super) struct Server {
     pub(super) node: Node,
     clients: Requests,
+    asking: OnceCell<Requests>,
+    gate: OnceCell<Weak<dyn Gate>>,
     pub(super) keys: Rc<RefCell<Keyspace>>,
     records: Rc<Records>,
     cron: Cron,
@@ -113,16 +125,28 @@ impl Server {
 
     /// Creates a server process from the data on disk. Its grants are recorded in `records`.
     pub(super) fn new(node: &Node, records: &Rc<Records>, settings: &Settings) -> Rc<Self> {
-        AIMS.join(node);
         let (persistence, keys) = Persistence::start(node, settings);
+        let memory = Memory::new(settings, "noeviction", &keys, node.wall_ms());
+        Server::with(node, records, settings, (persistence, keys, memory))
+    }
+
+    /// Creates a server process that has recovered `keys`.
+    pub(super) fn with(
+        node: &Node,
+        records: &Rc<Records>,
+        settings: &Settings,
+        (persistence, keys, memory): (Persistence, Keyspace, Memory),
+    ) -> Rc<Self> {
+        AIMS.join(node);
         let persistence = Rc::new(persistence);
-        let memory = Memory::new(settings, &keys, node.wall_ms());
         let is_loading = Cell::new(!keys.is_empty());
         let keys = Rc::new(RefCell::new(keys));
         records.process_started(&keys, &persistence);
         let server = Rc::new(Server {
             node: node.clone(),
             clients: node.bind(SERVICE).ignoring_endings(),
+            asking: OnceCell::new(),
+            gate: OnceCell::new(),
             keys,
             records: records.clone(),
             cron: Cron::new(node),
@@ -178,22 +202,22 @@ impl Server {
         let mut replies = Vec::new();
         loop {
             let mut next = self.sleep().await;
-            while let Some((client, incoming)) = next {
+            while let Some(((client, incoming), is_asking)) = next {
                 if let Incoming::Message(traced) = &incoming {
                     self.node.point("command").await;
                     if let Command::Wait { copies, timeout } = traced.request {
                         self.node.spawn(self.clone().wait_for_copies(client, copies, timeout));
                     } else {
-                        replies.push((client, self.execute(traced)));
+                        replies.push((client, self.execute(traced, is_asking)));
                     }
                 }
-                next = self.clients.try_recv();
+                next = self.try_recv();
             }
             if self.cron.take_due() && !self.is_read_only.get() {
                 self.expire();
             }
             if self.persistence.before_sleep(&self.keys).await.is_err() {
-                return self.node.exit(Some(RESTART));
+                return self.abort();
             }
             if self.waiters.need_local_fsync() {
                 self.unblock_satisfied_waiters();
@@ -223,6 +247,28 @@ impl Server {
         }
     }
 
+    pub(super) fn set_gate(&self, gate: Weak<dyn Gate>) {
+        assert!(self.gate.set(gate).is_ok(), "a server belongs to one deployment");
+    }
+
+    pub(super) fn accept_asking(&self) {
+        self.asking.get_or_init(|| self.node.bind(ASKING).ignoring_endings());
+    }
+
+    /// Exits after a fatal error. The supervisor restarts the process.
+    pub(super) fn abort(&self) {
+        self.node.exit(Some(RESTART));
+    }
+
+    /// Adds or removes a key that moves between servers, and with it any grant.
+    pub(super) fn transfer(&self, change: Change) {
+        self.keys.borrow_mut().replicate(&change);
+        self.records.has_only(&self.keys.borrow());
+        self.persistence.feed(std::slice::from_ref(&change));
+        self.changes.borrow_mut().push(change);
+        self.cron.run_now();
+    }
+
     pub(super) fn is_loading(&self) -> bool {
         self.is_loading.get()
     }
@@ -232,7 +278,7 @@ impl Server {
         changes.iter().for_each(|change| self.keys.borrow_mut().replicate(change));
         self.persistence.feed(changes);
         if self.persistence.before_sleep(&self.keys).await.is_err() {
-            return self.node.exit(Some(RESTART));
+            return self.abort();
         }
         self.schedule_cron();
     }
@@ -265,14 +311,28 @@ impl Server {
 
     /// Waits for the next request. Returns `None` if `serverCron` is due first.
     fn sleep(&self) -> impl Future<Output = Option<Request>> {
-        poll_fn(|cx| match pin!(self.clients.recv()).poll(cx) {
-            Poll::Ready(request) => Poll::Ready(Some(request)),
-            Poll::Pending => self.cron.poll_due(cx).map(|()| None),
+        poll_fn(|cx| {
+            if let Poll::Ready(request) = pin!(self.clients.recv()).poll(cx) {
+                return Poll::Ready(Some((request, false)));
+            }
+            match self.asking.get().map(|inbox| pin!(inbox.recv()).poll(cx)) {
+                Some(Poll::Ready(request)) => Poll::Ready(Some((request, true))),
+                _ => self.cron.poll_due(cx).map(|()| None),
+            }
         })
     }
 
+    fn try_recv(&self) -> Option<Request> {
+        let plain = self.clients.try_recv().map(|request| (request, false));
+        plain.or_else(|| Some((self.asking.get()?.try_recv()?, true)))
+    }
+
     /// Executes a command against a single reading of the clock.
-    fn execute(&self, traced: &Traced<Command>) -> Reply {
+    fn execute(&self, traced: &Traced<Command>, is_asking: bool) -> Reply {
+        let gate = self.gate.get().and_then(Weak::upgrade);
+        if let Some(error) = gate.and_then(|gate| gate.reject(&traced.request, is_asking)) {
+            return error;
+        }
         let (now_ms, mut changes) = (self.node.wall_ms(), self.changes.borrow_mut());
         let changed_before = changes.len();
         let reply = self.handle(&traced.request, now_ms, &mut changes);

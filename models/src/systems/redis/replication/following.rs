@@ -33,6 +33,7 @@ pub(super) struct Following {
     primary: NodeId,
     task: Task,
     is_up: bool,
+    was_up: bool,
     /// The time at which the link went down, or `None` if it never has.
     lost_ms: Option<i64>,
 }
@@ -57,7 +58,7 @@ impl Following {
 impl Member {
     pub(super) fn follow(self: &Rc<Self>, primary: NodeId) {
         let task = self.node.spawn(self.clone().keep_following(primary));
-        let following = Following { primary, task, is_up: false, lost_ms: None };
+        let following = Following { primary, task, is_up: false, was_up: false, lost_ms: None };
         self.following.replace(Some(following));
     }
 
@@ -76,6 +77,7 @@ impl Member {
     fn set_link_up(&self, is_up: bool) {
         if let Some(following) = self.following.borrow_mut().as_mut() {
             following.is_up = is_up;
+            following.was_up |= is_up;
             following.lost_ms = (!is_up).then(|| self.node.wall_ms()).or(following.lost_ms);
         }
     }
@@ -133,6 +135,11 @@ impl Member {
 
     fn ack(&self) -> ToPrimary {
         ToPrimary::Ack { offset: self.position().1, synced: self.synced() }
+    }
+
+    /// Returns `true` if the link to the current primary has ever been up.
+    pub(in crate::systems::redis) fn has_synchronised(&self) -> bool {
+        self.following.borrow().as_ref().is_some_and(|following| following.was_up)
     }
 
     fn is_linked(&self) -> bool {

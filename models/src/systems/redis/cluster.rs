@@ -1,0 +1,213 @@
+//! The `redis-cluster` lock family: three shards that detect each other's failures and elect a replica.
+//!
+//! Sources: `cluster_legacy.c` and `getNodeByQuery` in `cluster.c` of redis/redis, and the cluster specification. Every
+//! node is a server of `server.rs` with the replication of `replication.rs`, and also
+//!
+//! 1. exchanges pings and gossip with the others (`cluster/bus.rs`);
+//! 2. flags those that are silent, and stops serving if it lacks a majority (`cluster/detection.rs`);
+//! 3. as a replica, stands for election if its primary has failed (`cluster/election.rs`);
+//! 4. redirects commands for a slot that it does not serve (`cluster/routing.rs`);
+//! 5. moves the slot to another shard when an operator asks (`cluster/migration.rs`).
+//!
+//! All locks and token counters are in one slot, as if they had a common hash tag.
+
+mod bus;
+mod conf;
+mod detection;
+mod election;
+mod migration;
+mod process;
+pub(super) mod routing;
+
+use std::cell::Cell;
+use std::rc::Rc;
+use std::time::Duration;
+
+use fencepost_checker::history::LockId;
+use fencepost_sim::{Node, NodeId, World};
+
+use super::client::RedisLock;
+use super::command::Copies;
+use super::group::{self, Group, POINTS, REPLICAS, Topology};
+use super::memory::{POLICY, TURNOVER};
+use super::persistence::{FSYNC, LOADING, PERSISTENCE, VERSION};
+use super::primary::{Directory, PrimaryLocator};
+use super::profile::LEASE;
+use super::replication::{self, MIN_REPLICAS, REPLICA, REPLICA_LAG};
+use super::server::Server;
+use crate::base::aims::{FaultTargets, NodeCount, NodeInfo, PRIMARY, Role, SERVERS};
+use crate::base::setting::Setting;
+use crate::client::lock::{Family, LockInfo};
+use crate::client::profile::{Deployment, Profile};
+use crate::harness::config::RunConfig;
+use crate::harness::requests::{OWNER_SCOPE, REQUEST_TIMEOUT, RESENDS};
+use crate::harness::run::run_with;
+use crate::recording::authority::Authority;
+use crate::recording::tenures::Tenures;
+use migration::{MIGRATION, MIGRATION_AT, MIGRATION_PAUSE};
+use process::Process;
+
+const WAIT: &str = "redis-cluster-wait";
+
+const SHARDS: usize = 3;
+/// The number of primaries that form a majority.
+const QUORUM: usize = SHARDS / 2 + 1;
+
+const NODE_TIMEOUT: Setting = Setting::duration(
+    "cluster_node_timeout",
+    Duration::from_secs(15),
+    "time without a response before a Redis Cluster node suspects another (cluster-node-timeout)",
+)
+.with_detail(
+    "A replica is promoted after 1 to 1.5 times this long, plus about a second. A partitioned primary grants \
+     locks for about as long.",
+);
+const FULL_COVERAGE: Setting = Setting::choice(
+    "cluster_require_full_coverage",
+    &["yes", "no"],
+    "whether one failed shard stops all of Redis Cluster (cluster-require-full-coverage)",
+);
+
+const FAMILY: Family = Family {
+    name: "redis-cluster",
+    aims: &AIMS,
+    settings: &[
+        NODE_TIMEOUT,
+        FULL_COVERAGE,
+        MIGRATION,
+        MIGRATION_AT,
+        MIGRATION_PAUSE,
+        REPLICAS,
+        MIN_REPLICAS,
+        REPLICA_LAG,
+        PERSISTENCE,
+        VERSION,
+        FSYNC,
+        LOADING,
+        POLICY,
+        TURNOVER,
+        REQUEST_TIMEOUT,
+        RESENDS,
+        OWNER_SCOPE,
+    ],
+    run: run_with::<Group<Cluster>>,
+};
+
+pub(crate) const LOCKS: &[LockInfo] = &[
+    group::lock(
+        &FAMILY,
+        FAMILY.name,
+        "SET NX PX with renewal on Redis Cluster; checks its deadline before each write",
+    ),
+    group::lock(&FAMILY, WAIT, "Redis Cluster lock that waits until a replica has the grant (WAIT 1)"),
+];
+
+const DEPLOYMENT: Deployment = Deployment {
+    shows_replicas: true,
+    clients_of: Some("redis"),
+    equivalents: &[("redis", FAMILY.name)],
+    ..Deployment::new("cluster", "Redis Cluster")
+};
+
+pub(crate) fn profile(lock: &LockInfo) -> Profile {
+    Profile {
+        has_async_replicas: true,
+        waits_for_replica: lock.name == WAIT,
+        // As in the cluster tutorial.
+        failover_setting: Some((NODE_TIMEOUT.name, Duration::from_secs(5))),
+        decisive_settings: &[NODE_TIMEOUT.name, REPLICAS.name, PERSISTENCE.name],
+        omits: Some(
+            "a cluster driver's own retry rules (every client here reloads the slot map after an error, which Lettuce \
+             does only if configured to), and manual failover",
+        ),
+        deployment: Some(&DEPLOYMENT),
+        ..LEASE
+    }
+}
+
+const SHARD: Role = Role {
+    name: "shard",
+    plural: "shards",
+    meaning: "a Redis Cluster node whose shard does not store the lock",
+};
+
+const AIMS: FaultTargets = FaultTargets {
+    nodes: &[
+        NodeInfo {
+            name: "redis",
+            count: NodeCount::These(3),
+            meaning: "a node of the lock's shard; redis-1 is the initial primary",
+            has_disk: true,
+        },
+        NodeInfo {
+            name: "shard",
+            count: NodeCount::These(2),
+            meaning: "the initial primary of another shard",
+            has_disk: true,
+        },
+        NodeInfo {
+            name: "shard-replica",
+            count: NodeCount::These(2),
+            meaning: "the initial replica of another shard",
+            has_disk: true,
+        },
+    ],
+    all: Some(SERVERS),
+    roles: &[PRIMARY, REPLICA, SHARD],
+    points: POINTS,
+    events: &[],
+};
+
+/// The name and shard of each node. A node's number is its position, and the first node of a shard starts as its primary.
+type Layout = Vec<(String, usize)>;
+
+/// The settings of the cluster protocol.
+#[derive(Clone, Copy, Debug)]
+struct Config {
+    node_timeout_ms: i64,
+    requires_full_coverage: bool,
+    replication: replication::Config,
+}
+
+#[derive(Debug)]
+struct Cluster {
+    nodes: Vec<NodeId>,
+}
+
+impl Topology for Cluster {
+    fn start(
+        world: &mut World,
+        tenures: &Rc<Tenures>,
+        authority: &Rc<Authority>,
+        config: &RunConfig,
+    ) -> Self {
+        let settings = &config.settings;
+        let own = (1..=1 + settings.count(&REPLICAS)).map(|number| (format!("redis-{number}"), 0));
+        let others =
+            ["shard", "shard-replica"].map(|stem| (1..SHARDS).map(move |it| (format!("{stem}-{it}"), it)));
+        let layout: Rc<Layout> = Rc::new(own.chain(others.into_iter().flatten()).collect());
+        let cluster = Config {
+            node_timeout_ms: settings.duration(&NODE_TIMEOUT).as_millis() as i64,
+            requires_full_coverage: settings.choice(&FULL_COVERAGE) == "yes",
+            replication: replication::Config::of(settings),
+        };
+        let mut add = |number: usize| {
+            let (all, of_service, settings) = (layout.clone(), authority.clone(), settings.clone());
+            let is_first = Cell::new(true);
+            group::add_server(world, &layout[number].0, tenures, authority, config, move |node, records| {
+                let server = Server::new(&node, &records, &settings);
+                let place = (all.clone(), number);
+                Process::serve(server, of_service.clone(), cluster, place, is_first.replace(false))
+            })
+        };
+        let nodes = Vec::from_iter((0..layout.len()).map(&mut add));
+        migration::add_operator(world, &layout, &nodes, settings);
+        Cluster { nodes }
+    }
+
+    fn client(&self, node: &Node, lock: LockId, config: &RunConfig) -> RedisLock {
+        let primary = PrimaryLocator::Slot(Directory::of_cluster(node, &self.nodes));
+        let client = RedisLock::new(node, &primary, lock, config);
+        if config.lock.name == WAIT { client.waiting_for(Copies::in_memory(1)) } else { client }
+    }
+}

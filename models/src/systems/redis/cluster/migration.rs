@@ -1,0 +1,198 @@
+//! Moves the lock's slot to another shard, key by key, as `redis-cli --cluster reshard` does.
+//!
+//! Source: the documentation of `CLUSTER SETSLOT`, and `migrateCommand` in `cluster.c`. After an error, the operator
+//! starts over with the current primaries, as `redis-cli --cluster fix` would.
+
+use std::ops::RangeInclusive;
+use std::rc::Rc;
+use std::time::Duration;
+
+use fencepost_sim::{Incoming, Label, Message, Node, NodeId, World};
+
+use super::Layout;
+use super::bus::Kind;
+use super::conf::SlotState;
+use super::process::Process;
+use crate::base::rpc::{Replied, Rpc};
+use crate::base::setting::{Setting, Settings};
+use crate::systems::redis::command::Text;
+use crate::systems::redis::keyspace::{Change, Deletion};
+
+pub(super) const MIGRATION: Setting = Setting::choice(
+    "cluster_migration",
+    &["none", "completed", "abandoned"],
+    "whether the lock's slot is moved to another shard during the run",
+)
+.with_detail(
+    "`abandoned`: after the first key has moved, the operator closes the slot on both nodes \
+     (`CLUSTER SETSLOT … STABLE`), which strands that key.",
+);
+pub(super) const MIGRATION_AT: Setting = Setting::duration(
+    "cluster_migration_at",
+    Duration::from_secs(1),
+    "time at which the slot starts to move",
+);
+pub(super) const MIGRATION_PAUSE: Setting = Setting::duration(
+    "cluster_migration_pause",
+    Duration::from_millis(10),
+    "time that the slot's other keys take to move, after each lock or token counter",
+)
+.varying_up_to(Duration::from_millis(100));
+
+/// The shard to which the slot moves from shard 0.
+pub(super) const TARGET_SHARD: usize = 1;
+/// The service name for these commands. Real Redis uses the client port.
+const SERVICE: &str = "cluster-migration";
+const TIMEOUT: Duration = Duration::from_secs(1);
+
+#[derive(Clone, Debug)]
+enum Request {
+    /// `CLUSTER SETSLOT` with `MIGRATING`, `IMPORTING` or `STABLE`.
+    Open(SlotState),
+    /// `CLUSTER GETKEYSINSLOT`, then `MIGRATE … REPLACE` of the first key.
+    MoveKey,
+    /// `RESTORE-ASKING` of a key, its value and its remaining TTL in milliseconds.
+    Restore(Text, Text, Option<i64>),
+    /// `CLUSTER SETSLOT … NODE`.
+    Assign,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Response {
+    Done,
+    NoKey,
+    Error,
+}
+
+impl Message for Request {
+    fn label(&self) -> Option<Label> {
+        Some(Label::Named(match self {
+            Request::Open(SlotState::Stable) => "close slot",
+            Request::Open(_) => "open slot",
+            Request::MoveKey => "migrate",
+            Request::Restore(..) => "move key",
+            Request::Assign => "assign slot",
+        }))
+    }
+}
+
+impl Message for Response {}
+
+async fn call(node: &Node, to: NodeId, request: Request, timeout: Duration) -> Response {
+    let replied = Rpc::new(node, to, SERVICE, timeout).idly().call(request).await;
+    replied.map_or(Response::Error, |Replied { reply, .. }| reply)
+}
+
+impl Process {
+    pub(super) async fn serve_operator(self: Rc<Self>) {
+        let inbox = self.node.bind::<Request, Response>(SERVICE).ignoring_endings();
+        loop {
+            if let (client, Incoming::Message(request)) = inbox.recv().await {
+                client.send(self.migrate(request).await);
+            }
+        }
+    }
+
+    async fn migrate(&self, request: Request) -> Response {
+        let conf = self.state.borrow().conf;
+        match request {
+            _ if !conf.map.is_primary(self.me) || self.member.server.is_loading() => return Response::Error,
+            Request::Open(_) if conf.map.lock_shard == TARGET_SHARD => {}
+            Request::Open(slot) => self.update(|state| state.conf.slot = slot),
+            Request::MoveKey if conf.map.lock_shard == TARGET_SHARD => return Response::NoKey,
+            Request::MoveKey if conf.slot == SlotState::Migrating => return self.move_key().await,
+            Request::Restore(key, value, ttl_ms) if conf.slot == SlotState::Importing => {
+                let deadline_ms = ttl_ms.map(|it| self.node.wall_ms() + it);
+                self.member.server.transfer(Change::Stored { key, value, deadline_ms });
+            }
+            Request::MoveKey | Request::Restore(..) => return Response::Error,
+            Request::Assign => self.update(|state| {
+                state.conf.map.lock_shard = TARGET_SHARD;
+                self.broadcast(state, Kind::Pong);
+            }),
+        }
+        Response::Done
+    }
+
+    async fn move_key(&self) -> Response {
+        let (server, now_ms) = (&self.member.server, self.node.wall_ms());
+        let owned = |(key, value, deadline_ms): (&Text, &Text, Option<i64>)| {
+            (key.clone(), value.clone(), deadline_ms)
+        };
+        let Some((key, value, deadline_ms)) = server.keys.borrow().living(now_ms).next().map(owned) else {
+            return Response::NoKey;
+        };
+        let target = self.update(|state| {
+            state.is_moving_key = true;
+            state.peers[state.conf.map.claims[TARGET_SHARD].primary].id
+        });
+        let restore =
+            Request::Restore(key.clone(), value.clone(), deadline_ms.map(|it| (it - now_ms).max(1)));
+        let response = call(&self.node, target, restore, TIMEOUT).await;
+        self.state.borrow_mut().is_moving_key = false;
+        if response == Response::Done && !server.is_read_only.get() {
+            server.transfer(Change::Deleted { key, value, why: Deletion::Unconditional });
+        }
+        response
+    }
+}
+
+/// The tool that moves the slot.
+#[derive(Clone, Debug)]
+struct Operator {
+    /// The nodes of the source shard, and those of the target.
+    shards: [Vec<NodeId>; 2],
+    pause: RangeInclusive<Duration>,
+    abandons: bool,
+}
+
+/// Adds the node that moves the slot, if the settings ask for that.
+pub(super) fn add_operator(world: &mut World, layout: &Layout, nodes: &[NodeId], settings: &Settings) {
+    let (mode, start) = (settings.choice(&MIGRATION), settings.duration(&MIGRATION_AT));
+    if mode == "none" {
+        return;
+    }
+    let of_shard =
+        |shard| layout.iter().zip(nodes).filter(|((_, it), _)| *it == shard).map(|(_, id)| *id).collect();
+    let (shards, pause) = ([0, TARGET_SHARD].map(of_shard), settings.durations(&MIGRATION_PAUSE));
+    let operator = Operator { shards, pause, abandons: mode == "abandoned" };
+    world.add_node("operator", move |node| {
+        let operator = operator.clone();
+        async move {
+            node.idle(start).await;
+            while operator.reshard(&node).await.is_none() {
+                node.idle(TIMEOUT).await;
+            }
+        }
+    });
+}
+
+impl Operator {
+    /// Returns `None` after an error.
+    async fn reshard(&self, node: &Node) -> Option<()> {
+        let send = async |to, request| {
+            Some(call(node, to, request, 3 * TIMEOUT).await).filter(|it| *it != Response::Error)
+        };
+        // Only a primary accepts the command.
+        let open = async |shard: &[NodeId], slot| {
+            for &candidate in shard {
+                if send(candidate, Request::Open(slot)).await.is_some() {
+                    return Some(candidate);
+                }
+            }
+            None
+        };
+        let target = open(&self.shards[1], SlotState::Importing).await?;
+        let source = open(&self.shards[0], SlotState::Migrating).await?;
+        let mut last = Request::Assign;
+        while send(source, Request::MoveKey).await? == Response::Done {
+            node.idle(node.draw_duration(self.pause.clone())).await;
+            if self.abandons {
+                last = Request::Open(SlotState::Stable);
+                break;
+            }
+        }
+        send(target, last.clone()).await?;
+        send(source, last).await.map(drop)
+    }
+}

@@ -1,0 +1,280 @@
+//! Managed Redis behind one DNS name: `redis-managed`, after ElastiCache with cluster mode off, and `redis-durable`, after
+//! MemoryDB.
+//!
+//! Sources: the ElastiCache user guide (`AutoFailover`, `ParameterGroups.Redis`) and the MemoryDB developer guide
+//! (`consistency`, `faulttolerance`). Neither service was measured, and the settings mark what the guides leave open.
+//!
+//! The servers are those of `replication.rs`. A control plane replaces a failed primary (`managed/control.rs`). The nodes of
+//! `redis-managed` persist nothing, so a primary that restarts before it is replaced comes back empty, and its replicas copy
+//! that. Those of `redis-durable` share a transaction log (`persistence/log.rs`).
+
+mod control;
+
+use std::cell::Cell;
+use std::rc::{Rc, Weak};
+use std::time::Duration;
+
+use fencepost_checker::history::LockId;
+use fencepost_sim::{FaultEvent, Node, NodeId, World};
+
+use super::client::RedisLock;
+use super::command::{Command, RedisError, Reply};
+use super::group::{self, Group, POINTS, REPLICAS, Topology};
+use super::memory::{Memory, POLICY, TURNOVER};
+use super::persistence::Persistence;
+use super::persistence::log::{LATENCY, Log};
+use super::primary::PrimaryLocator;
+use super::profile::LEASE;
+use super::records::Records;
+use super::replication::{self, MIN_REPLICAS, Member, REPLICA, REPLICA_LAG, Standing};
+use super::server::{Gate, Server};
+use crate::base::aims::{FaultTargets, NodeCount, NodeInfo, PRIMARY, SERVERS};
+use crate::base::setting::{Setting, Settings};
+use crate::client::lock::{Family, LockInfo};
+use crate::client::profile::{Deployment, Profile};
+use crate::harness::config::RunConfig;
+use crate::harness::requests::{OWNER_SCOPE, REQUEST_TIMEOUT, RESENDS};
+use crate::harness::run::run_with;
+use crate::recording::authority::Authority;
+use crate::recording::tenures::Tenures;
+use control::{DETECTION, DNS_DELAY, PROMOTION};
+
+const OLD_PRIMARY: Setting = Setting::choice(
+    "managed_old_primary",
+    &["offline", "writable"],
+    "state of a replaced managed Redis primary until the service can reach it",
+)
+.with_detail("Assumption: the vendor says that a failed primary is taken offline, but not whether a partitioned one is.");
+
+const CLOSE_ON_REPLICA_WRITE: Setting = Setting::choice(
+    "managed_close_on_replica_write",
+    &["yes", "no"],
+    "whether a managed Redis replica closes a connection that writes to it (close-on-replica-write)",
+)
+.with_detail(
+    "With `no`, the client keeps the connection. Some drivers, such as go-redis, would drop it themselves.",
+);
+
+const MANAGED: Family = Family {
+    name: "redis-managed",
+    aims: &AIMS,
+    settings: &[
+        DETECTION,
+        PROMOTION,
+        DNS_DELAY,
+        OLD_PRIMARY,
+        CLOSE_ON_REPLICA_WRITE,
+        REPLICAS,
+        MIN_REPLICAS,
+        REPLICA_LAG,
+        POLICY,
+        TURNOVER,
+        REQUEST_TIMEOUT,
+        RESENDS,
+        OWNER_SCOPE,
+    ],
+    run: run_with::<Group<Managed>>,
+};
+
+const DURABLE: Family = Family {
+    name: "redis-durable",
+    settings: &[
+        DETECTION,
+        PROMOTION,
+        DNS_DELAY,
+        LATENCY,
+        POLICY,
+        TURNOVER,
+        REQUEST_TIMEOUT,
+        RESENDS,
+        OWNER_SCOPE,
+    ],
+    ..MANAGED
+};
+
+pub(crate) const LOCKS: &[LockInfo] = &[
+    group::lock(
+        &MANAGED,
+        MANAGED.name,
+        "SET NX PX with renewal on managed Redis with one endpoint, like ElastiCache",
+    ),
+    group::lock(
+        &DURABLE,
+        DURABLE.name,
+        "SET NX PX with renewal on managed Redis with a durable log, like MemoryDB",
+    ),
+];
+
+const MANAGED_DEPLOYMENT: Deployment = Deployment {
+    clients_of: Some("redis"),
+    equivalents: &[("redis", MANAGED.name)],
+    ..Deployment::new("managed", "managed Redis")
+};
+
+const DURABLE_DEPLOYMENT: Deployment = Deployment {
+    clients_of: Some("redis"),
+    equivalents: &[("redis", DURABLE.name)],
+    ..Deployment::new("durable", "durable managed Redis")
+};
+
+pub(crate) fn profile(lock: &LockInfo) -> Profile {
+    let is_durable = *lock.family == DURABLE;
+    Profile {
+        has_async_replicas: !is_durable,
+        decisive_settings: &[DETECTION.name, DNS_DELAY.name, OLD_PRIMARY.name, POLICY.name],
+        omits: Some(match is_durable {
+            true => {
+                "the real service, which was not measured, so failover times are assumed, and its cluster protocol"
+            }
+            false => {
+                "the real service, which was not measured, so failover times are assumed. With full memory, its \
+                 default policy can evict a lock (set redis_maxmemory=full)"
+            }
+        }),
+        deployment: Some(if is_durable { &DURABLE_DEPLOYMENT } else { &MANAGED_DEPLOYMENT }),
+        failover_setting: Some((DETECTION.name, Duration::MAX)),
+        startup_setting: None,
+        ..LEASE
+    }
+}
+
+const AIMS: FaultTargets = FaultTargets {
+    nodes: &[
+        NodeInfo {
+            name: "redis",
+            count: NodeCount::These(3),
+            meaning: "a managed lock server; redis-1 is the initial primary",
+            has_disk: false,
+        },
+        NodeInfo {
+            name: "control-plane",
+            count: NodeCount::One,
+            meaning: "the part of the managed service that replaces a failed primary",
+            has_disk: false,
+        },
+    ],
+    all: Some(SERVERS),
+    roles: &[PRIMARY, REPLICA],
+    points: POINTS,
+    events: &[],
+};
+
+/// The state of the service, which no fault can destroy and no partition can hide.
+#[derive(Debug)]
+struct Platform {
+    authority: Rc<Authority>,
+    /// The node that is, or is about to be, the primary.
+    primary: Cell<NodeId>,
+    /// The address that clients get for the endpoint.
+    dns: Rc<Cell<NodeId>>,
+    /// Whether every node but `primary` is kept from accepting writes.
+    fences: bool,
+    /// Whether the primary is in a reboot that the customer requested, which causes no failover.
+    is_rebooting: Cell<bool>,
+    log: Option<Rc<Log>>,
+}
+
+impl Platform {
+    fn is_offline(&self, node: NodeId) -> bool {
+        self.fences && self.primary.get() != node
+    }
+
+    /// Chooses the next primary, and takes the current one offline.
+    fn designate(&self, next: NodeId) {
+        let old = self.primary.replace(next);
+        self.log.iter().for_each(|log| log.revoke(old));
+        if self.fences {
+            self.authority.on_writes_rejected(old);
+        }
+    }
+
+    fn on_standing(&self, server: &Server, standing: Standing) {
+        let id = server.node.id();
+        let standing = if standing == Standing::Primary && self.is_offline(id) {
+            Standing::RefusesWrites
+        } else {
+            standing
+        };
+        match &self.log {
+            Some(log) if standing == Standing::Primary => server.take_over(log.appoint(id)),
+            Some(log) => log.revoke(id),
+            None => {}
+        }
+        standing.record(&self.authority, id);
+    }
+}
+
+/// The check that keeps an offline node from serving commands.
+struct Fence(Rc<Platform>, NodeId);
+
+impl Gate for Fence {
+    fn reject(&self, _: &Command, _: bool) -> Option<Reply> {
+        self.0.is_offline(self.1).then_some(Reply::Error(RedisError::ReadOnly))
+    }
+}
+
+#[derive(Debug)]
+struct Managed(Rc<Platform>);
+
+impl Topology for Managed {
+    fn start(
+        world: &mut World,
+        tenures: &Rc<Tenures>,
+        authority: &Rc<Authority>,
+        config: &RunConfig,
+    ) -> Self {
+        let settings = &config.settings;
+        let platform = Rc::new(Platform {
+            authority: authority.clone(),
+            primary: Cell::new(NodeId(0)),
+            dns: Rc::new(Cell::new(NodeId(0))),
+            fences: settings.choice(&OLD_PRIMARY) == "offline",
+            is_rebooting: Cell::new(false),
+            log: (*config.lock.family == DURABLE).then(|| Rc::new(Log::new(settings))),
+        });
+        let mut servers = Vec::new();
+        for number in 1..=1 + settings.count(&REPLICAS) {
+            let (platform, settings, is_first) = (platform.clone(), settings.clone(), Cell::new(true));
+            let start = move |node, records| {
+                serve(node, records, platform.clone(), settings.clone(), is_first.replace(false))
+            };
+            let server =
+                group::add_server(world, &format!("redis-{number}"), tenures, authority, config, start);
+            servers.push(server);
+            replication::configure(world, server, servers[0]);
+        }
+        platform.primary.set(servers[0]);
+        platform.dns.set(servers[0]);
+        control::add(world, &platform, servers, settings);
+        Managed(platform)
+    }
+
+    fn client(&self, node: &Node, lock: LockId, config: &RunConfig) -> RedisLock {
+        let closes = config.settings.choice(&CLOSE_ON_REPLICA_WRITE) == "yes";
+        RedisLock::new(node, &PrimaryLocator::Endpoint { dns: self.0.dns.clone(), closes }, lock, config)
+    }
+
+    fn on_fault(&self, notice: &FaultEvent) {
+        match *notice {
+            FaultEvent::Exit { node } if node == self.0.primary.get() => self.0.is_rebooting.set(true),
+            FaultEvent::Restart { node } if node == self.0.primary.get() => self.0.is_rebooting.set(false),
+            _ => {}
+        }
+    }
+}
+
+async fn serve(node: Node, records: Rc<Records>, platform: Rc<Platform>, settings: Settings, is_first: bool) {
+    let (storage, default_policy) = match &platform.log {
+        Some(log) => (Persistence::Log(log.writer(&node)), "noeviction"),
+        None => (Persistence::None, "volatile-lru"),
+    };
+    let keys = storage.load(node.wall_ms());
+    let memory = Memory::new(&settings, default_policy, &keys, node.wall_ms());
+    let server = Server::with(&node, &records, &settings, (storage, keys, memory));
+    let fence = Rc::new(Fence(platform.clone(), node.id()));
+    let gate: Weak<Fence> = Rc::downgrade(&fence);
+    server.set_gate(gate);
+    let observed = server.clone();
+    let observer = move |standing| platform.on_standing(&observed, standing);
+    Member::serve(server, observer, replication::Config::of(&settings), is_first).await;
+}

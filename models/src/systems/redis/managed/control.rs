@@ -1,0 +1,106 @@
+//! The control plane of a managed service, which follows the steps of the ElastiCache guide:
+//!
+//! 1. Detect that the primary has failed, and take it offline.
+//! 2. Promote the replica with the least lag.
+//! 3. Point the endpoint's DNS name at it.
+//! 4. Make every other node its replica.
+//!
+//! Deviation: a node that stays down is not replaced by a new one.
+
+use std::rc::Rc;
+use std::time::Duration;
+
+use fencepost_sim::{Node, NodeId, World};
+use futures_util::future::join_all;
+
+use super::Platform;
+use crate::base::aims::EVERYBODY;
+use crate::base::rpc::{Replied, Rpc};
+use crate::base::setting::{Setting, Settings};
+use crate::recording::inspection::ServerState;
+use crate::systems::redis::sentinel::{ADMINISTRATION, Info, Request, Response};
+
+pub(super) const DETECTION: Setting = Setting::duration(
+    "managed_detection",
+    Duration::from_secs(10),
+    "time without a response before a managed Redis service replaces its primary",
+)
+.with_detail("Assumption: the vendor does not publish it. A primary that restarts sooner stays the primary.");
+pub(super) const PROMOTION: Setting = Setting::duration(
+    "managed_promotion",
+    Duration::from_secs(3),
+    "time that a managed Redis service takes to promote a replica",
+)
+.with_detail("Assumption: the vendor says \"a few seconds\".");
+pub(super) const DNS_DELAY: Setting = Setting::duration(
+    "managed_dns_delay",
+    Duration::from_secs(5),
+    "time after a promotion in which clients still resolve the endpoint to the old primary",
+)
+.with_detail("Assumption. It includes the client's DNS cache, for which the vendor advises 5 to 10 s.");
+
+/// The interval and the timeout of health checks, which is also an assumption.
+const CHECK: Duration = Duration::from_secs(1);
+
+pub(super) fn add(world: &mut World, platform: &Rc<Platform>, servers: Vec<NodeId>, settings: &Settings) {
+    let (platform, timers) =
+        (platform.clone(), [DETECTION, PROMOTION, DNS_DELAY].map(|it| settings.duration(&it)));
+    world.add_node("control-plane", move |node| supervise(node, platform.clone(), servers.clone(), timers));
+}
+
+async fn supervise(
+    node: Node,
+    platform: Rc<Platform>,
+    servers: Vec<NodeId>,
+    [detection, promotion, dns_delay]: [Duration; 3],
+) {
+    node.enter_role(EVERYBODY.name);
+    node.expose(&platform, |platform, state: &mut ServerState| {
+        state.role =
+            Some(if platform.dns.get() == platform.primary.get() { "monitoring" } else { "failing over" });
+    });
+    let links =
+        Vec::from_iter(servers.iter().map(|it| (*it, Rpc::new(&node, *it, ADMINISTRATION, CHECK).idly())));
+    let (mut seen_ns, mut published) = (node.monotonic_ns(), platform.dns.get());
+    loop {
+        let primary = platform.primary.get();
+        let infos =
+            join_all(links.iter().map(|(id, link)| check(link, Some(primary).filter(|it| it != id)))).await;
+        let responses = || servers.iter().zip(&infos).filter_map(|(id, info)| Some((*id, (*info)?)));
+        let is_up = responses().any(|(id, _)| id == primary);
+        if is_up || platform.is_rebooting.get() {
+            seen_ns = node.monotonic_ns();
+        }
+        if is_up && std::mem::replace(&mut published, primary) != primary {
+            let (dns, delay) = (platform.dns.clone(), node.idle(dns_delay));
+            node.spawn(async move {
+                delay.await;
+                dns.set(primary);
+            });
+        }
+        let is_overdue = !is_up && Duration::from_nanos(node.monotonic_ns() - seen_ns) >= detection;
+        let replicas = responses().filter(|(_, info)| info.follows.is_some());
+        match replicas
+            .rev()
+            .max_by_key(|(_, info)| info.offset)
+            .filter(|_| is_overdue && !platform.is_rebooting.get())
+        {
+            Some((best, _)) => {
+                platform.designate(best);
+                node.idle(promotion).await;
+                seen_ns = node.monotonic_ns();
+            }
+            None => node.idle(CHECK).await,
+        }
+    }
+}
+
+/// Returns a node's status, and corrects its role if it does not follow `primary`. `None` stands for being the primary.
+async fn check(link: &Rpc<Request, Response>, primary: Option<NodeId>) -> Option<Info> {
+    let Ok(Replied { reply: Response::Info(info), .. }) = link.call(Request::Info).await else { return None };
+    if info.follows.map(|it| it.primary) != primary {
+        // The next check repeats this if it fails.
+        let _ = link.call(Request::ReplicaOf(primary)).await;
+    }
+    Some(info)
+}

@@ -212,9 +212,14 @@ fn representative(lock: &LockInfo, typical: &[&'static LockInfo]) -> Option<&'st
     let of_family = || typical.iter().copied().filter(|it| it.family == lock.family);
     let itself = of_family().find(|it| *it == lock);
     let same_placement = || of_family().find(|it| is_elsewhere(it) == is_elsewhere(lock));
-    // A family without a typical lock gets the faults of a consensus cluster or of a single server.
-    let has_leader = lock.family.aims.roles.iter().any(|role| role.name == "leader");
-    let same_shape = || catalogue::lock(if has_leader { "etcd" } else { "redis" });
+    // A family without a typical lock gets the faults of a consensus cluster, a primary with replicas or a single server.
+    let same_shape = || {
+        catalogue::lock(match lock.family.aims {
+            aims if aims.roles.iter().any(|role| role.name == "leader") => "etcd",
+            aims if aims.points.iter().any(|point| point.name == "stream") => "redis-sentinel",
+            _ => "redis",
+        })
+    };
     itself.or_else(same_placement).or_else(|| of_family().next()).or_else(same_shape)
 }
 

@@ -66,6 +66,8 @@ const ALL: &[Builtin] = builtin![
     "replica-clock-ahead",
     "token-reuse",
     "two-primaries",
+    "cluster-minority",
+    "cluster-migration",
     "database-failover",
     "synchronous-failover",
     "etcd-stalled-leader-revokes",

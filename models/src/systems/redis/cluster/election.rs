@@ -66,7 +66,10 @@ impl Process {
         let down_ms = self.member.info().follows.and_then(|link| link.down_ms);
         let age_ms = down_ms.unwrap_or(now_ms - state.peers[primary].data_ms);
         let timeout_ms = self.config.node_timeout_ms;
-        !self.member.has_synchronised() || age_ms - timeout_ms > PING_PERIOD_MS + VALIDITY_FACTOR * timeout_ms
+        // A run starts with a synchronised cluster.
+        let is_initial = state.restarted_ms.is_none() && state.conf.map.claims[self.shard()].epoch == 0;
+        !(is_initial || self.member.has_synchronised())
+            || age_ms - timeout_ms > PING_PERIOD_MS + VALIDITY_FACTOR * timeout_ms
     }
 
     pub(super) fn on_vote_request(&self, state: &mut State, request: &Packet, now_ms: i64) {

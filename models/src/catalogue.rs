@@ -15,7 +15,7 @@ use fencepost_checker::history::{FenceMode, RestartPolicy, RetryPolicy};
 
 use crate::client::lock::{self, Family};
 use crate::client::profile::Profile;
-use crate::systems::{chubby, consul, dynamodb, etcd, kubernetes, none, postgres, redis, zookeeper};
+use crate::systems::{chubby, consul, dynamodb, etcd, kubernetes, mysql, none, postgres, redis, zookeeper};
 use crate::workload;
 
 pub use crate::compat::catalogue::*;
@@ -42,6 +42,7 @@ const BUILT_IN: &[Entry] = &[
     (chubby::LOCKS, chubby::profile),
     (kubernetes::LOCKS, kubernetes::profile),
     (postgres::LOCKS, postgres::profile),
+    (mysql::LOCKS, mysql::profile),
     (dynamodb::LOCKS, dynamodb::profile),
     (none::LOCKS, none::profile),
 ];

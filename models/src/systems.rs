@@ -7,6 +7,7 @@ pub(crate) mod dynamodb;
 pub mod etcd;
 pub mod kubernetes;
 pub mod kv;
+pub(crate) mod mysql;
 pub mod none;
 pub mod postgres;
 pub mod redis;

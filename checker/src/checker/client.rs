@@ -48,6 +48,7 @@ impl Checker {
             was_executed: false,
             ttl_ns: op.ttl_ns,
             version: op.resource.and_then(|resource| self.data.version(resource)),
+            is_from_snapshot: false,
             act,
         };
         if let Some(replaced) = self.operations.insert(op.op, operation) {
@@ -164,9 +165,12 @@ impl Checker {
             let value = op.value.as_ref();
             value.is_some_and(|value| self.data.hides_a_charge(resource, value, invoked))
         };
-        let is_past = (is_older || hides_a_charge()) && !self.data.has_recovered_since(resource, invoked);
+        let is_from_snapshot = operation.is_from_snapshot;
+        let is_past = !is_from_snapshot
+            && (is_older || hides_a_charge())
+            && !self.data.has_recovered_since(resource, invoked);
         self.data.confirm(resource, op.op);
-        let read = Read { invoked, version, is_past };
+        let read = Read { invoked, version, is_past, is_from_snapshot };
         self.reads.record(op.worker, resource, read);
         if let Some(value) = &op.value {
             let Checker { data, header, grants, faults, locks, guards, .. } = self;

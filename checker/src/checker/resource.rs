@@ -20,6 +20,9 @@ impl Checker {
                 }
             }
         }
+        if let Some(operation) = self.operations.get_mut(apply.op) {
+            operation.is_from_snapshot = apply.snapshot_version().is_some();
+        }
         let act = self.applied_act(apply, at);
         if let Some(slot) = act.slot {
             let is_write = apply.f != F::Read;

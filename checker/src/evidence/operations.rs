@@ -27,6 +27,8 @@ pub(crate) struct Operation {
     pub(crate) ttl_ns: Option<u64>,
     /// The resource's version at invocation.
     pub(crate) version: Option<u64>,
+    /// Whether the resource served this read from an older snapshot, which the worker itself had taken.
+    pub(crate) is_from_snapshot: bool,
     /// The resource request, for a read, write or charge.
     pub(crate) act: Option<Act>,
 }

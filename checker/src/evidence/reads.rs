@@ -20,6 +20,8 @@ pub(crate) struct Read {
     pub(crate) version: Option<u64>,
     /// Whether the resource already had a newer version when the read was invoked.
     pub(crate) is_past: bool,
+    /// Whether the read used an outdated snapshot of the worker's transaction, and so dates from that.
+    pub(crate) is_from_snapshot: bool,
 }
 
 impl Reads {
@@ -49,7 +51,7 @@ impl Reads {
         match version {
             _ if !is_match => (Basis::Read, None),
             None if was_before => (Basis::Nothing, None),
-            Some(_) if was_before => (Basis::ReadBeforeLock, invoked),
+            Some(_) if was_before || read.is_from_snapshot => (Basis::ReadBeforeLock, invoked),
             _ if read.is_past => (Basis::ReadOfThePast, invoked),
             _ => (Basis::Read, invoked),
         }
@@ -77,7 +79,7 @@ mod tests {
     }
 
     fn read(invoked: u64, version: Option<u64>) -> Read {
-        Read { invoked: at(invoked), version, is_past: false }
+        Read { invoked: at(invoked), version, is_past: false, is_from_snapshot: false }
     }
 
     fn reads(all: &[Read]) -> Reads {
@@ -126,6 +128,12 @@ mod tests {
         let reads = Reads::default();
         assert_eq!(basis(&reads, 5, Some(0)), (Basis::Read, None));
         assert_eq!(basis(&reads, 5, None), (Basis::Nothing, None));
+    }
+
+    #[test]
+    fn a_read_from_an_outdated_snapshot_precedes_the_lock() {
+        let reads = reads(&[Read { is_from_snapshot: true, ..read(10, Some(1)) }]);
+        assert_eq!(basis(&reads, 5, Some(1)), (Basis::ReadBeforeLock, Some(at(10))));
     }
 
     #[test]

@@ -33,7 +33,7 @@ pub struct Apply {
     /// The highest token seen after this request, if any.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub bar_after: Option<u64>,
-    /// The version that the request was computed from.
+    /// The version that a write or charge was computed from. For a read, see [`Apply::snapshot_version`].
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub version_read: Option<u64>,
     /// The resource's version after this request.
@@ -46,6 +46,14 @@ pub struct Apply {
     /// The idempotency key stored with the change, if any.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub idempotency_key: Option<u64>,
+}
+
+impl Apply {
+    /// Returns the outdated version that a read saw because its transaction had taken a snapshot earlier, or `None`
+    /// for any other request. The worker asked for that version, so the read is not the resource's fault.
+    pub fn snapshot_version(&self) -> Option<u64> {
+        self.version_read.filter(|version| self.f == F::Read && *version < self.version)
+    }
 }
 
 /// A refused request.

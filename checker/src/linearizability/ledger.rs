@@ -107,6 +107,10 @@ fn calls(entries: &[Entry]) -> impl Iterator<Item = Call<'_>> {
             Event::Fail(op) => {
                 calls.remove(&op.op);
             }
+            // A snapshot read takes effect before its invocation. A write that relies on it is still checked.
+            Event::Apply(apply) if apply.snapshot_version().is_some() => {
+                calls.remove(&apply.op);
+            }
             _ => {}
         }
     }

@@ -116,6 +116,10 @@ impl State {
         Event::Recover(Recover { resource: LEDGER, bar, record })
     }
 
+    pub(crate) fn record(&self) -> &Arc<Record> {
+        &self.record
+    }
+
     fn write(&mut self, write: &Write) {
         let version = self.record.version + 1;
         let (balance, debits) = (write.balance, write.debits.clone());

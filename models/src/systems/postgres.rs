@@ -3,6 +3,8 @@
 //! Clients send SQL. Each connection has a backend (`postgres/backend.rs`). Backends share the tables
 //! (`postgres/table.rs`), the lock table (`postgres/locks.rs`) and the write-ahead log (`postgres/wal.rs`).
 //!
+//! MySQL runs on the same engine. `postgres/dialect.rs` has the differences, and `postgres/engine.rs` the shared parts.
+//!
 //! Sources: chapters 13, 20 and 30 of the PostgreSQL 15 documentation, and a 15.18 server for undocumented
 //! behaviour.
 
@@ -10,6 +12,8 @@ mod alarms;
 mod backend;
 mod client;
 mod database;
+mod dialect;
+pub(crate) mod engine;
 mod error;
 mod ledger_store;
 mod link;
@@ -43,7 +47,7 @@ pub use value::Value;
 use crate::base::aims::{FaultTargets, NodeCount, NodeInfo, Point, SERVERS};
 use crate::base::rpc::Traced;
 use crate::base::setting::Setting;
-use crate::client::lock::{DataPlacement, Family, LockInfo, Service};
+use crate::client::lock::{Family, LockInfo, Service};
 use crate::harness::config::RunConfig;
 use crate::harness::requests::{OWNER_SCOPE, REQUEST_TIMEOUT};
 use crate::harness::run::{locks, run_with};
@@ -54,6 +58,8 @@ use crate::recording::tenures::Tenures;
 use crate::resources::ledger;
 use backend::Backend;
 use database::Database;
+use dialect::POSTGRES;
+use engine::Plan;
 use ledger_store::DurableLedger;
 use locks::BackendId;
 use member::{ControlRequest, Member};
@@ -70,7 +76,7 @@ const RESTART: Duration = Duration::from_secs(1);
 
 /// The minimum time for which TCP retransmits unacknowledged data (`tcp_retries2`). An idle connection takes
 /// longer to fail.
-const RETRANSMISSION_TIMEOUT: Duration = Duration::from_secs(900);
+pub(crate) const RETRANSMISSION_TIMEOUT: Duration = Duration::from_secs(900);
 
 const IDLE: Setting = Setting::duration(
     "postgres_idle_timeout",
@@ -155,7 +161,7 @@ const AIMS: FaultTargets = FaultTargets {
 };
 
 /// The point at which pausing a lease client blocks all others.
-const ROW_LOCKED: Point = Point {
+pub(crate) const ROW_LOCKED: Point = Point {
     name: "row-locked",
     meaning: "in a client acquiring a lease, after it locks the row and before it updates it",
     by: "waiter",
@@ -214,27 +220,20 @@ struct ServerSetup {
     observer: OnceCell<Rc<dyn Observer>>,
     durable_ledger: Option<Rc<DurableLedger>>,
     settings: Settings,
+    /// Whether the lock is a lease row, which a read-only server cannot grant or renew.
+    is_lease: bool,
 }
 
 impl ServerSetup {
     /// Returns a setup with the lock tables.
-    fn new(config: &RunConfig, durable_ledger: Option<Rc<DurableLedger>>) -> Self {
-        let idle = config.settings.duration(&IDLE);
-        let settings = Settings {
-            idle_session_timeout: idle,
-            idle_in_transaction_session_timeout: idle,
-            keepalives_idle: config.settings.duration(&KEEPALIVE),
-            user_timeout: config.settings.duration(&USER_TIMEOUT),
-            synchronous_commit: SynchronousCommit::named(config.settings.choice(&COMMIT))
-                .expect("the setting is a valid synchronous_commit level"),
-            ..Settings::default()
-        };
+    fn new(config: &RunConfig, plan: &Plan, durable_ledger: Option<Rc<DurableLedger>>) -> Self {
         ServerSetup {
             schema: SCHEMA,
             numbers: locks(config),
             observer: OnceCell::new(),
             durable_ledger,
-            settings,
+            settings: plan.settings,
+            is_lease: plan.is_lease,
         }
     }
 
@@ -255,12 +254,13 @@ pub fn add_pair(world: &mut World, schema: &'static [&'static str]) -> [NodeId; 
             observer: OnceCell::new(),
             durable_ledger: None,
             settings: Settings::default(),
+            is_lease: false,
         };
         let (setup, of_service, first) = (Rc::new(setup), authority.clone(), Cell::new(Some(first)));
         setup.set_observer(Rc::new(()));
         let node = world
             .add_node(name, move |node| Member::serve(node, setup.clone(), of_service.clone(), first.take()));
-        Wal::set_up(world, node);
+        Wal::set_up(world, node, &POSTGRES);
         authority.add_server(node, &Rc::new(()));
         node
     };
@@ -281,14 +281,15 @@ pub fn add_server(world: &mut World, name: &str, schema: &'static [&'static str]
             observer: observer.into(),
             durable_ledger: None,
             settings,
+            is_lease: false,
         }),
     )
 }
 
 fn add_node(world: &mut World, name: &str, setup: &Rc<ServerSetup>) -> NodeId {
-    let setup = setup.clone();
+    let (dialect, setup) = (setup.settings.dialect, setup.clone());
     let node = world.add_node(name, move |node| serve(node, setup.clone()));
-    Wal::set_up(world, node);
+    Wal::set_up(world, node, dialect);
     node
 }
 
@@ -306,7 +307,7 @@ async fn serve(node: Node, setup: Rc<ServerSetup>) {
 
 /// Spawns a backend for each connection.
 async fn accept_clients(node: Node, database: Rc<Database>, settings: Settings) {
-    let listener = node.listen::<Traced<Command>, Reply>(SERVICE);
+    let listener = node.listen::<Traced<Command>, Reply>(settings.dialect.service);
     let sessions = Cell::new(0);
     loop {
         let connection = listener.accept().await;
@@ -322,6 +323,27 @@ fn min_session_lifetime(config: &RunConfig) -> Duration {
     limits.into_iter().filter(|limit| !limit.is_zero()).fold(RETRANSMISSION_TIMEOUT, Duration::min)
 }
 
+/// Returns the configuration of a run's servers.
+fn plan(config: &RunConfig) -> Plan {
+    let idle = config.settings.duration(&IDLE);
+    let settings = Settings {
+        idle_session_timeout: idle,
+        idle_in_transaction_session_timeout: idle,
+        keepalives_idle: config.settings.duration(&KEEPALIVE),
+        user_timeout: config.settings.duration(&USER_TIMEOUT),
+        synchronous_commit: SynchronousCommit::named(config.settings.choice(&COMMIT))
+            .expect("the setting is a valid synchronous_commit level"),
+        ..Settings::default()
+    };
+    Plan {
+        settings,
+        fsync: config.settings.durations(&FSYNC),
+        session_lifetime: min_session_lifetime(config),
+        is_lease: client::is_lease(config.lock),
+        uses_client_clocks: client::uses_client_clocks(config.lock),
+    }
+}
+
 /// A PostgreSQL server.
 #[derive(Debug)]
 pub struct Postgres {
@@ -335,35 +357,22 @@ impl Service for Postgres {
     type Client = PostgresLock;
 
     fn start(world: &mut World, recorder: &Rc<Recorder>, config: &RunConfig) -> Self {
-        let durable_ledger = (config.lock.data != DataPlacement::Elsewhere)
-            .then(|| Rc::new(DurableLedger::new(recorder, config)));
-        let setup = Rc::new(ServerSetup::new(config, durable_ledger));
-        let server = add_node(world, "postgres", &setup);
-        world.set_fsync(server, config.settings.durations(&FSYNC));
-        let tenures = if client::uses_client_clocks(config.lock) {
-            Tenures::in_true_time(recorder)
-        } else {
-            Tenures::new(recorder)
-        };
-        let records = Rc::new(Records::new(tenures, server, min_session_lifetime(config).as_nanos() as u64));
-        setup.set_observer(records.clone());
-        let endpoint = if client::has_pooler(config.lock) {
-            let by_session = config.settings.choice(&POOL_MODE) == "session";
+        let mut postgres = Postgres::add(world, recorder, config, "postgres", &plan(config));
+        if client::has_pooler(config.lock) {
+            let (server, by_session) = (postgres.endpoint, config.settings.choice(&POOL_MODE) == "session");
             let keepidle = config.settings.duration(&POOLER_KEEPALIVE);
-            world.add_node("pgbouncer", move |node| pooler::serve(node, server, by_session, keepidle))
-        } else {
-            server
-        };
-        Postgres { endpoint, records, access: Availability::new(recorder, LockId(0), server) }
+            postgres.endpoint =
+                world.add_node("pgbouncer", move |node| pooler::serve(node, server, by_session, keepidle));
+        }
+        postgres
     }
 
     fn client(&self, node: &Node, lock: LockId, config: &RunConfig) -> PostgresLock {
-        self.access.add_client(node.id());
-        PostgresLock::new(node, &[self.endpoint], lock, config)
+        PostgresLock::new(node, &[self.admit(node.id())], lock, config)
     }
 
     fn declaration(&self, lock: LockId, config: &RunConfig) -> history::Lock {
-        client::declaration(lock, config)
+        plan(config).declaration(lock, config)
     }
 
     fn on_fault(&self, notice: &FaultEvent) {

@@ -25,7 +25,7 @@ use super::error::{
 use super::locks::{BackendId, LockRequest, Lockable, Scope, Strength};
 use super::observer::Reading;
 use super::settings::Settings;
-use super::sql::{Isolation, Statement, WaitPolicy};
+use super::sql::{Statement, WaitPolicy};
 use super::{Command, PING, Reply, Rows, Value};
 use crate::base::rpc::Traced;
 use crate::resources::ledger;
@@ -56,7 +56,7 @@ impl Backend {
         let idle = settings.keepalives_idle;
         connection.set_keepalive(Some(Keepalive { idle, ..Keepalive::default() }));
         connection.set_user_timeout(Some(settings.user_timeout).filter(|it| !it.is_zero()));
-        let alarms = Rc::new(Alarms::new(node));
+        let alarms = Rc::new(Alarms::new(node, settings.dialect.has_wall_clock_timers));
         database.sessions.borrow_mut().insert(id, alarms.clone());
         Backend {
             node: node.clone(),
@@ -85,7 +85,7 @@ impl Backend {
                 Either::Left((Err(Disconnected::TimedOut), _)) => break EndCause::Expired,
                 Either::Left((Err(_), _)) => break EndCause::Released,
                 Either::Right((Alarm::Idle, _)) => {
-                    self.connection.send(Reply::Error(error));
+                    self.connection.send(Reply::Error(self.database.dialect.word(error)));
                     break EndCause::Expired;
                 }
                 Either::Right((Alarm::Terminate, _)) => {
@@ -102,7 +102,10 @@ impl Backend {
                 Reply::Error(error) if error.is_fatal() => Some(EndCause::Released),
                 _ => None,
             };
-            self.connection.send(reply);
+            self.connection.send(match reply {
+                Reply::Error(error) => Reply::Error(self.database.dialect.word(error)),
+                other => other,
+            });
             if let Some(why) = end {
                 break why;
             }
@@ -165,24 +168,38 @@ impl Backend {
 impl Backend {
     /// Calls a ledger function. A write or charge locks the ledger until the transaction ends.
     async fn call_ledger(&self, request: Traced<ledger::Request>) -> Result<ledger::Response, SqlError> {
-        self.begin(Isolation::ReadCommitted, false);
+        self.begin(None, false);
         if self.with(|it| it.has_failed) {
             return Err(FAILED_TRANSACTION);
         }
         let is_change =
             matches!(request.request, ledger::Request::Write { .. } | ledger::Request::Charge { .. });
-        if is_change && self.database.is_standby.get() {
-            return Err(READ_ONLY);
-        }
         if is_change {
-            self.lock(Lockable::Ledger, self.scope(), Strength::NoKeyUpdate, WaitPolicy::Waits).await?;
+            self.lock_ledger().await.inspect_err(|error| self.handle_ledger_error(*error))?;
+        } else if self.database.dialect.has_current_reads {
+            self.snapshot();
         }
         let ledger_store = self.database.ledger_store.as_ref().ok_or(UNDEFINED)?;
-        let response = self.with(|it| ledger_store.call(&mut it.pending_update, it.level, &request));
+        let response = self.with(|it| {
+            ledger_store.call(&mut it.pending_update, it.level, it.ledger_snapshot.as_ref(), &request)
+        });
         if !self.is_in_block() {
             self.commit().await?;
         }
         Ok(response)
+    }
+
+    async fn lock_ledger(&self) -> Result<(), SqlError> {
+        if self.database.is_standby.get() {
+            return Err(READ_ONLY);
+        }
+        self.lock(Lockable::Ledger, self.scope(), Strength::NoKeyUpdate, WaitPolicy::Waits).await.map(drop)
+    }
+
+    fn handle_ledger_error(&self, error: SqlError) {
+        if !self.is_in_block() || error == DEADLOCK {
+            self.roll_back();
+        }
     }
 }
 
@@ -244,7 +261,7 @@ impl Backend {
                 }
                 Either::Right((Alarm::Cancel, _)) => return Err(CANCELED),
                 Either::Right((Alarm::Terminate, _)) => return Err(TERMINATED),
-                Either::Right((Alarm::Deadlock | Alarm::Idle, _)) => {}
+                Either::Right((Alarm::Deadlock | Alarm::Idle | Alarm::Standby, _)) => {}
             }
         }
     }

@@ -11,16 +11,20 @@ mod way;
 
 use std::time::Duration;
 
-use fencepost_checker::history::{self, LockId, TokenOrigin};
+use fencepost_checker::history::LockId;
 use fencepost_sim::{Node, NodeId};
 
 pub use kept::KeptLock;
+pub(crate) use kept::{KeptSteps, Step};
 pub use lease::LeaseLock;
+pub(crate) use lease::LeaseVariant;
 pub(crate) use profile::profile;
-use variants::{Algorithm, algorithm, is_lease};
-pub(super) use variants::{has_pooler, infos, uses_client_clocks};
+use variants::{Algorithm, algorithm};
+pub(super) use variants::{has_pooler, infos, is_lease, uses_client_clocks};
 pub use way::PostgresWay;
 
+use super::dialect::POSTGRES;
+use super::link::Endpoint;
 use super::{Value, min_session_lifetime};
 use crate::base::rpc::NoReply;
 use crate::client::lock::{Grant, Lock, NotGranted, Renewed, RequestContext};
@@ -38,30 +42,17 @@ pub enum PostgresLock {
 
 impl PostgresLock {
     pub(super) fn new(node: &Node, servers: &[NodeId], lock: LockId, config: &RunConfig) -> Self {
+        let endpoint = Endpoint::new(&POSTGRES, servers);
         match algorithm(config.lock) {
             Algorithm::Kept(kind) | Algorithm::Pooled(kind) => {
-                PostgresLock::Kept(KeptLock::new(node, servers, lock, kind, config))
+                let kept =
+                    KeptLock::new(node, &endpoint, lock, kind.steps(), min_session_lifetime(config), config);
+                PostgresLock::Kept(if has_pooler(config.lock) { kept.pooled(config) } else { kept })
             }
             Algorithm::Lease(variant) => {
-                PostgresLock::Lease(LeaseLock::new(node, servers, lock, variant, config))
+                PostgresLock::Lease(LeaseLock::new(node, &endpoint, lock, variant, config))
             }
         }
-    }
-}
-
-/// Returns the guarantees that the lock declares in the history.
-pub(super) fn declaration(lock: LockId, config: &RunConfig) -> history::Lock {
-    let is_lease = is_lease(config.lock);
-    history::Lock {
-        name: format!("account {}", lock.0 + 1),
-        service: true,
-        ttl_ns: if is_lease { config.lease } else { min_session_lifetime(config) }.as_nanos() as u64,
-        // The maximum slew rate of an NTP daemon.
-        clock_rate_bound_ppm: 500,
-        granularity_ns: 1_000_000,
-        lock_delay_ns: 0,
-        by_session: !is_lease,
-        tokens: if is_lease { TokenOrigin::WithGrant } else { TokenOrigin::None },
     }
 }
 

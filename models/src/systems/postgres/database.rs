@@ -9,6 +9,7 @@ use fencepost_sim::{DiskError, Node};
 
 use super::ServerSetup;
 use super::alarms::Alarms;
+use super::dialect::Dialect;
 use super::ledger_store::LedgerStore;
 use super::locks::{BackendId, Locks, RowId};
 use super::observer::Observer;
@@ -55,6 +56,7 @@ struct CommittedTransaction {
 }
 
 pub(super) struct Database {
+    pub(super) dialect: &'static Dialect,
     pub(super) tables: RefCell<Vec<Table>>,
     pub(super) locks: Locks,
     pub(super) wal: Wal,
@@ -89,9 +91,10 @@ impl Database {
     /// Creates the initial tables and rows, then replays the WAL.
     pub(super) fn start(node: &Node, setup: &ServerSetup, is_standby: bool) -> Rc<Self> {
         let database = Rc::new(Database {
+            dialect: setup.settings.dialect,
             tables: RefCell::default(),
             locks: Locks::default(),
-            wal: Wal::of(node),
+            wal: Wal::of(node, &setup.settings),
             standbys: Standbys::default(),
             is_standby: Cell::new(true),
             received: RefCell::default(),

@@ -5,8 +5,9 @@
 use std::cell::RefCell;
 use std::fmt;
 use std::rc::Rc;
+use std::sync::Arc;
 
-use fencepost_checker::history::{Event, FenceMode};
+use fencepost_checker::history::{DebitId, Event, FenceMode, Record, Value};
 
 use crate::base::rpc::Traced;
 use crate::harness::config::RunConfig;
@@ -39,6 +40,16 @@ impl DurableLedger {
 pub(super) struct LedgerStore {
     durable_ledger: Rc<DurableLedger>,
     ledger: Rc<RefCell<Ledger>>,
+    /// The debits that this process has committed, in order.
+    committed: RefCell<Vec<DebitId>>,
+}
+
+/// The ledger as a transaction's snapshot shows it.
+#[derive(Debug)]
+pub(super) struct LedgerSnapshot {
+    record: Arc<Record>,
+    /// The number of debits that had been committed.
+    debits: usize,
 }
 
 /// A transaction's uncommitted changes and their events.
@@ -71,7 +82,11 @@ impl LedgerStore {
     /// Creates a ledger in its initial state.
     pub(super) fn open(durable_ledger: &Rc<DurableLedger>) -> Self {
         let ledger = Ledger::new((durable_ledger.make_fence)(durable_ledger.fence), durable_ledger.balance);
-        LedgerStore { durable_ledger: durable_ledger.clone(), ledger: Rc::new(RefCell::new(ledger)) }
+        LedgerStore {
+            durable_ledger: durable_ledger.clone(),
+            ledger: Rc::new(RefCell::new(ledger)),
+            committed: RefCell::default(),
+        }
     }
 
     /// Replays a transaction from the WAL.
@@ -85,15 +100,27 @@ impl LedgerStore {
         self.durable_ledger.ledger_recorder.begin(self.ledger.borrow().state().recovered());
     }
 
-    /// Executes a request in subtransaction `level`, accumulating changes in `pending_update`.
+    pub(super) fn snapshot(&self) -> LedgerSnapshot {
+        LedgerSnapshot {
+            record: self.ledger.borrow().state().record().clone(),
+            debits: self.committed.borrow().len(),
+        }
+    }
+
+    /// Executes a request in subtransaction `level`, accumulating changes in `pending_update`. A read uses `snapshot`,
+    /// unless the transaction has changed the ledger. A change applies to the newest version.
     pub(super) fn call(
         &self,
         pending_update: &mut Option<PendingUpdate>,
         level: u32,
+        snapshot: Option<&LedgerSnapshot>,
         traced: &Traced<Request>,
     ) -> Response {
         let uncommitted = pending_update.as_ref().map_or(&[][..], |it| &it.changes);
-        let (event, response, change) = self.ledger.borrow_mut().prepare(uncommitted, traced);
+        let (mut event, mut response, change) = self.ledger.borrow_mut().prepare(uncommitted, traced);
+        if let Some(snapshot) = snapshot.filter(|_| uncommitted.is_empty()) {
+            self.rewind(snapshot, &mut event, &mut response);
+        }
         if let Some(change) = change {
             let pending_update = pending_update.get_or_insert_default();
             pending_update.changes.push(change);
@@ -105,7 +132,25 @@ impl LedgerStore {
         response
     }
 
+    /// Hides from a read what was committed after `snapshot`, and records the version that it saw instead.
+    fn rewind(&self, snapshot: &LedgerSnapshot, event: &mut Event, response: &mut Response) {
+        let (later, version) = (&self.committed.borrow()[snapshot.debits..], snapshot.record.version);
+        match response {
+            _ if later.is_empty() => return,
+            Response::Record(record) => *record = snapshot.record.clone(),
+            Response::Charged(charged) => {
+                charged.version = version;
+                charged.debits.retain(|debit| !later.contains(debit));
+            }
+            Response::Done | Response::Refused(_) => return,
+        }
+        if let Event::Apply(apply) = event {
+            apply.version_read = Some(version);
+        }
+    }
+
     pub(super) fn commit(&self, pending_update: PendingUpdate) {
+        self.committed.borrow_mut().extend(pending_update.events.iter().filter_map(debit_of));
         self.record(pending_update.events);
         self.ledger.borrow_mut().commit(&pending_update.changes);
     }
@@ -124,17 +169,26 @@ impl LedgerStore {
     }
 }
 
+fn debit_of(event: &Event) -> Option<DebitId> {
+    let Event::Apply(apply) = event else { return None };
+    match apply.value.as_ref()? {
+        Value::Write(write) => Some(write.debit.id),
+        Value::Charge(charge) => Some(charge.debit.id),
+        Value::Record(_) | Value::Charged(_) => None,
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use std::time::Duration;
 
-    use fencepost_checker::history::{Charge, Debit, DebitId, JobId, OpId, WorkerId};
+    use fencepost_checker::history::{Charge, Debit, JobId, OpId, WorkerId};
     use fencepost_sim::World;
 
     use super::*;
     use crate::catalogue;
-    use crate::systems::postgres::link::Link;
-    use crate::systems::postgres::{ServerSetup, add_node};
+    use crate::systems::postgres::link::{Endpoint, Link};
+    use crate::systems::postgres::{POSTGRES, ServerSetup, add_node, plan};
 
     /// Runs the statements in one session, and returns the debits in the ledger. `CHARGE` books its own position.
     fn debits_after(statements: &'static [&'static str]) -> Vec<u64> {
@@ -142,11 +196,11 @@ mod tests {
         let config = RunConfig::new(0, lock.unwrap(), workload.unwrap(), FenceMode::Off);
         let mut world = World::new(0);
         let ledger = Rc::new(DurableLedger::new(&Recorder::new(world.probe()), &config));
-        let setup = Rc::new(ServerSetup::new(&config, Some(ledger.clone())));
+        let setup = Rc::new(ServerSetup::new(&config, &plan(&config), Some(ledger.clone())));
         setup.set_observer(Rc::new(()));
         let server = add_node(&mut world, "postgres", &setup);
         world.add_node("client", move |node| async move {
-            let link = Link::new(&node, &[server], Duration::from_secs(1));
+            let link = Link::new(&node, &Endpoint::new(&POSTGRES, &[server]), Duration::from_secs(1));
             let header = Traced { op: OpId(0), worker: WorkerId(0), hold: None, request: () };
             node.sleep(Duration::from_secs(1)).await;
             link.open(&header).await.unwrap();

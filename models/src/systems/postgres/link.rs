@@ -6,22 +6,44 @@ use std::time::Duration;
 
 use fencepost_sim::{Connection, Keepalive, NoMessage, Node, NodeId};
 
-use super::{Command, Reply, Rows, SERVICE, Value};
+use super::dialect::Dialect;
+use super::error::READ_ONLY;
+use super::{Command, Reply, Rows, Value};
 use crate::base::rpc::{NoReply, Traced};
 use crate::resources::ledger;
 
 /// The driver's `tcp_user_timeout` and keepalive, which end a long wait on an unreachable host. Without them, a waiter
 /// would sleep through a failover and never contend on the new primary.
-pub(super) const SILENCE_MAX: Duration = Duration::from_secs(90);
+pub(crate) const SILENCE_MAX: Duration = Duration::from_secs(90);
 const KEEPALIVE: Keepalive =
     Keepalive { idle: Duration::from_secs(60), interval: Duration::from_secs(10), count: 3 };
+
+/// The servers that a driver connects to.
+#[derive(Clone, Debug)]
+pub(crate) struct Endpoint {
+    pub(super) dialect: &'static Dialect,
+    servers: Rc<[NodeId]>,
+    /// Whether each connection starts at a random server instead of the first.
+    is_balanced: bool,
+}
+
+impl Endpoint {
+    /// Tries the servers as with `target_session_attrs=read-write load_balance_hosts=random`.
+    pub(crate) fn new(dialect: &'static Dialect, servers: &[NodeId]) -> Self {
+        Endpoint { dialect, servers: servers.into(), is_balanced: true }
+    }
+
+    /// Uses a server only if those before it do not respond.
+    pub(crate) fn in_order(self) -> Self {
+        Endpoint { is_balanced: false, ..self }
+    }
+}
 
 /// A driver connection. It is opened explicitly and never reconnects on its own.
 #[derive(Debug)]
 pub(super) struct Link {
     node: Node,
-    /// Candidate servers, tried as with `target_session_attrs=read-write load_balance_hosts=random`.
-    servers: Rc<[NodeId]>,
+    endpoint: Endpoint,
     timeout: Duration,
     /// Whether a long wait ends after [`SILENCE_MAX`] without a sign of the server.
     detects_silence: bool,
@@ -29,10 +51,10 @@ pub(super) struct Link {
 }
 
 impl Link {
-    pub(super) fn new(node: &Node, servers: &[NodeId], timeout: Duration) -> Self {
+    pub(super) fn new(node: &Node, endpoint: &Endpoint, timeout: Duration) -> Self {
         Link {
             node: node.clone(),
-            servers: servers.into(),
+            endpoint: endpoint.clone(),
             timeout,
             detects_silence: true,
             connection: RefCell::default(),
@@ -55,11 +77,12 @@ impl Link {
             return Ok(());
         }
         self.close();
-        if let [server] = *self.servers {
+        let Endpoint { servers, is_balanced, .. } = &self.endpoint;
+        if let [server] = **servers {
             return self.connect(server).await;
         }
-        let first = self.node.draw(0..=self.servers.len() as u64 - 1) as usize;
-        for server in self.servers.iter().cycle().skip(first).take(self.servers.len()) {
+        let first = if *is_balanced { self.node.draw(0..=servers.len() as u64 - 1) as usize } else { 0 };
+        for server in servers.iter().cycle().skip(first).take(servers.len()) {
             if self.connect(*server).await.is_ok() && self.takes_writes(header).await {
                 return Ok(());
             }
@@ -69,7 +92,7 @@ impl Link {
     }
 
     async fn connect(&self, server: NodeId) -> Result<(), NoReply> {
-        let opening = self.node.connect(server, SERVICE);
+        let opening = self.node.connect(server, self.endpoint.dialect.service);
         let opened = self.node.timeout(self.timeout, opening).await.map_err(|_| NoReply::NotSent)?;
         self.connection.replace(Some(opened.map_err(|_| NoReply::NotSent)?));
         Ok(())
@@ -138,7 +161,8 @@ impl Link {
         })?;
         detect_silence(false);
         if let Reply::Error(error) = reply {
-            if !error.is_fatal() {
+            // A read-only server has been demoted, so the next connection looks for its successor.
+            if !error.is_fatal() && error.code != READ_ONLY.code {
                 self.connection.replace(Some(connection));
             }
             return Err(NoReply::Error(error.message));

@@ -1,6 +1,6 @@
 //! A replicated server, which its controller makes a primary or a standby (`pg_ctl`).
 
-use std::cell::RefCell;
+use std::cell::{Cell, RefCell};
 use std::fmt;
 use std::future::pending;
 use std::rc::Rc;
@@ -13,12 +13,9 @@ use super::{RESTART, ServerSetup, accept_clients, records, replication};
 use crate::base::aims::PRIMARY;
 use crate::recording::authority::Authority;
 
-/// The service name that the controller connects to.
-pub(super) const CONTROL: &str = "pg_ctl";
-
 /// A controller's request to its server.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum ControlRequest {
+pub(crate) enum ControlRequest {
     /// Only report the status.
     Status,
     /// Run as the primary.
@@ -28,18 +25,20 @@ pub(super) enum ControlRequest {
     },
     /// Run as a standby of this primary. `None` means that the primary is unknown.
     Follow(Option<NodeId>),
+    /// Stop accepting writes, but keep the sessions and their locks.
+    ReadOnly,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) struct ServerStatus {
+pub(crate) struct ServerStatus {
     /// Whether the server is a primary.
-    pub(super) leads: bool,
+    pub(crate) leads: bool,
     /// The timeline and end position of its WAL.
-    pub(super) position: (u32, usize),
+    pub(crate) position: (u32, usize),
     /// A connected standby, if any.
-    pub(super) standby: Option<NodeId>,
+    pub(crate) standby: Option<NodeId>,
     /// Whether that standby has every acknowledged commit.
-    pub(super) is_in_sync: bool,
+    pub(crate) is_in_sync: bool,
 }
 
 impl Message for ControlRequest {
@@ -48,6 +47,7 @@ impl Message for ControlRequest {
             ControlRequest::Status => "status",
             ControlRequest::Lead { .. } => "lead",
             ControlRequest::Follow(_) => "follow",
+            ControlRequest::ReadOnly => "read-only",
         }))
     }
 }
@@ -61,6 +61,8 @@ pub(super) struct Member {
     /// `None` until the server is assigned a role.
     database: RefCell<Option<Rc<Database>>>,
     following: RefCell<Option<(NodeId, Task)>>,
+    /// Whether this process has been a primary.
+    has_led: Cell<bool>,
 }
 
 impl fmt::Debug for Member {
@@ -79,8 +81,9 @@ impl Member {
     ) {
         AIMS.join(&node);
         let (database, following) = (RefCell::default(), RefCell::default());
-        let member = Rc::new(Member { node: node.clone(), setup, authority, database, following });
-        let inbox = node.bind::<ControlRequest, ServerStatus>(CONTROL).ignoring_endings();
+        let (control, has_led) = (setup.settings.dialect.control, Cell::new(false));
+        let member = Rc::new(Member { node: node.clone(), setup, authority, database, following, has_led });
+        let inbox = node.bind::<ControlRequest, ServerStatus>(control).ignoring_endings();
         if let Some(first) = first {
             member.handle(first).await;
         }
@@ -107,7 +110,14 @@ impl Member {
     async fn handle(self: &Rc<Self>, request: ControlRequest) {
         let database = self.database.borrow().clone();
         match (request, database) {
-            (ControlRequest::Status, _) => {}
+            (ControlRequest::Status, _) | (ControlRequest::ReadOnly, None) => {}
+            (ControlRequest::ReadOnly, Some(database)) => {
+                database.is_standby.set(true);
+                self.node.leave_role(PRIMARY.name);
+                if self.setup.is_lease {
+                    self.authority.on_writes_rejected(self.node.id());
+                }
+            }
             (ControlRequest::Lead { waits_for_standby }, database) => {
                 let database = match database {
                     Some(database) => database,
@@ -119,7 +129,7 @@ impl Member {
                 database.standbys.set_synchronous(waits_for_standby, database.wal.length());
             }
             // Demotion requires a restart, which ends all sessions.
-            (ControlRequest::Follow(_), Some(database)) if !database.is_standby.get() => {
+            (ControlRequest::Follow(_), Some(_)) if self.has_led.get() => {
                 self.node.exit(Some(RESTART));
                 pending().await
             }
@@ -147,6 +157,7 @@ impl Member {
     }
 
     fn leads(&self) {
+        self.has_led.set(true);
         self.node.enter_role(PRIMARY.name);
         self.authority.on_promoted(self.node.id());
     }

@@ -30,7 +30,8 @@ use futures_util::future::select;
 pub(super) use store::{Keys, serve as serve_store};
 pub(super) use watchdog::guard;
 
-use super::member::{CONTROL, ControlRequest, ServerStatus};
+use super::dialect::POSTGRES;
+use super::member::{ControlRequest, ServerStatus};
 use crate::base::rpc::{NoReply, Rpc};
 use store::{Request, STORE, State};
 use watchdog::{Ack, Keepalive, WATCHDOG};
@@ -120,7 +121,7 @@ impl Patroni {
             node: node.clone(),
             config,
             own: with.server,
-            server: Rpc::new(&node, with.server, CONTROL, retry_timeout).idly(),
+            server: Rpc::new(&node, with.server, POSTGRES.control, retry_timeout).idly(),
             others: with.others.iter().map(|it| Rpc::new(&node, *it, REST, REST_TIMEOUT).idly()).collect(),
             store: Rpc::new(&node, with.store, STORE, retry_timeout / 3).idly(),
             watch: Rpc::new(&node, with.store, STORE, loop_wait).idly(),
@@ -271,7 +272,7 @@ impl Patroni {
 /// Reports the local server's status to peers.
 async fn serve_requests(node: Node, server: NodeId, timeout: Duration) {
     let inbox = node.bind::<ControlRequest, ServerStatus>(REST).ignoring_endings();
-    let server = Rpc::new(&node, server, CONTROL, timeout).idly();
+    let server = Rpc::new(&node, server, POSTGRES.control, timeout).idly();
     loop {
         let (peer, incoming) = inbox.recv().await;
         if let Incoming::Message(_) = incoming

@@ -182,7 +182,7 @@ pub(super) fn expose(node: &Node, database: &Rc<Database>, is_replicated: bool) 
         state.role = Some(if state.leads {
             "primary"
         } else if is_replicated {
-            "standby"
+            database.dialect.replica
         } else {
             "server"
         });

@@ -3,29 +3,23 @@
 //! `member.rs` wraps the server of `postgres.rs`, and `replication.rs` streams the WAL. Clients know both
 //! servers and connect to one that accepts writes.
 
-use std::cell::Cell;
 use std::rc::Rc;
 use std::time::Duration;
 
 use fencepost_checker::history::{self, LockId};
 use fencepost_sim::{FaultEvent, HostId, Node, NodeId, World};
 
-use super::client::{self, PostgresLock};
-use super::ledger_store::DurableLedger;
-use super::member::{ControlRequest, Member};
+use super::client::PostgresLock;
+use super::engine::{Group, Topology};
 use super::patroni::{self, Config, Deployment, Keys, Patroni, Synchronous};
-use super::records::Records;
-use super::wal::Wal;
-use super::{COMMIT, FSYNC, IDLE, KEEPALIVE, ROW_LOCKED, ServerSetup, USER_TIMEOUT, min_session_lifetime};
+use super::{COMMIT, FSYNC, IDLE, KEEPALIVE, ROW_LOCKED, USER_TIMEOUT, plan};
 use crate::base::aims::{EVERYBODY, FaultTargets, NodeCount, NodeInfo, PRIMARY, SERVERS};
 use crate::base::setting::Setting;
-use crate::client::lock::{DataPlacement, Family, Service};
+use crate::client::lock::{Family, Service};
 use crate::harness::config::RunConfig;
 use crate::harness::requests::{OWNER_SCOPE, REQUEST_TIMEOUT};
 use crate::harness::run::run_with;
-use crate::recording::authority::Authority;
 use crate::recording::recorder::Recorder;
-use crate::recording::tenures::Tenures;
 
 const SERVER_COUNT: u32 = 2;
 
@@ -102,54 +96,31 @@ pub(super) const AIMS: FaultTargets = FaultTargets {
 /// A PostgreSQL cluster managed by Patroni.
 #[derive(Debug)]
 pub struct PostgresPatroni {
-    authority: Rc<Authority>,
-    servers: Vec<NodeId>,
+    group: Group,
 }
 
 impl Service for PostgresPatroni {
     type Client = PostgresLock;
 
     fn start(world: &mut World, recorder: &Rc<Recorder>, config: &RunConfig) -> Self {
-        let tenures = Tenures::new(recorder);
-        let authority = Rc::new(Authority::new(recorder, &tenures));
-        let durable_ledger = (config.lock.data != DataPlacement::Elsewhere)
-            .then(|| Rc::new(DurableLedger::new(recorder, config)));
         let hosts: Vec<HostId> = (0..SERVER_COUNT).map(|_| world.add_host()).collect();
-        let mut servers = Vec::new();
-        for (&host, number) in hosts.iter().zip(1..) {
-            let setup = Rc::new(ServerSetup::new(config, durable_ledger.clone()));
-            let first = if number == 1 {
-                ControlRequest::Lead { waits_for_standby: false }
-            } else {
-                ControlRequest::Follow(servers.first().copied())
-            };
-            let (of_process, of_service, first) = (setup.clone(), authority.clone(), Cell::new(Some(first)));
-            let server = world.add_node_on(host, &format!("postgres-{number}"), move |node| {
-                Member::serve(node, of_process.clone(), of_service.clone(), first.take())
-            });
-            Wal::set_up(world, server);
-            world.set_fsync(server, config.settings.durations(&FSYNC));
-            let lasts_ns = min_session_lifetime(config).as_nanos() as u64;
-            let records = Rc::new(Records::new(tenures.clone(), server, lasts_ns));
-            setup.set_observer(records.clone());
-            authority.add_server(server, &records);
-            servers.push(server);
-        }
-        add_controllers(world, &hosts, &servers, config);
-        PostgresPatroni { authority, servers }
+        let topology = Topology::Replicated { waits_for_standby: false };
+        let group = Group::add(world, recorder, config, ("postgres", &hosts), &plan(config), topology);
+        add_controllers(world, &hosts, &group.servers, config);
+        PostgresPatroni { group }
     }
 
     fn client(&self, node: &Node, lock: LockId, config: &RunConfig) -> PostgresLock {
-        self.authority.add_client(node.id());
-        PostgresLock::new(node, &self.servers, lock, config)
+        self.group.add_client(node.id());
+        PostgresLock::new(node, &self.group.servers, lock, config)
     }
 
     fn declaration(&self, lock: LockId, config: &RunConfig) -> history::Lock {
-        client::declaration(lock, config)
+        plan(config).declaration(lock, config)
     }
 
     fn on_fault(&self, notice: &FaultEvent) {
-        self.authority.on_fault(notice);
+        self.group.on_fault(notice);
     }
 }
 

@@ -84,6 +84,8 @@ pub(super) struct Standbys {
     connected: RefCell<BTreeMap<NodeId, Progress>>,
     /// The LSN from which commits wait for one of them (`synchronous_standby_names`), or `None` if they do not.
     awaited_from: Cell<Option<usize>>,
+    /// Whether a wait has timed out, and no standby has caught up since.
+    has_fallen_back: Cell<bool>,
     change: Signal,
 }
 
@@ -106,6 +108,12 @@ impl Standbys {
         self.change.notify_all();
     }
 
+    /// Lets all commits proceed without a standby, until one has caught up.
+    pub(super) fn fall_back(&self) {
+        self.has_fallen_back.set(true);
+        self.change.notify_all();
+    }
+
     /// Waits until a standby has reached `lsn` at the given level, if replication is synchronous.
     pub(super) async fn replicated(&self, lsn: usize, level: SynchronousCommit) {
         let has_it = |progress: &Progress| match level {
@@ -115,8 +123,8 @@ impl Standbys {
             SynchronousCommit::RemoteApply => progress.applied >= lsn,
         };
         let is_local = level <= SynchronousCommit::Local;
-        while !is_local && self.awaited_from.get().is_some() && !self.connected.borrow().values().any(has_it)
-        {
+        let is_awaited = || self.awaited_from.get().is_some() && !self.has_fallen_back.get();
+        while !is_local && is_awaited() && !self.connected.borrow().values().any(has_it) {
             self.change.next().await;
         }
     }
@@ -150,6 +158,9 @@ impl Database {
             {
                 Either::Left((Ok(ToPrimary::Status(progress)), _)) => {
                     self.standbys.connected.borrow_mut().insert(standby, progress);
+                    if progress.written >= self.wal.length() {
+                        self.standbys.has_fallen_back.set(false);
+                    }
                     self.standbys.change.notify_all();
                 }
                 Either::Right((Either::Left(_), _)) => continue,

@@ -2,28 +2,39 @@
 
 use std::time::Duration;
 
+use super::dialect::{Dialect, POSTGRES};
+use super::sql::Isolation;
 use super::value::Value;
 
 /// The settings of a session. A zero duration disables a timeout.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Settings {
-    pub(super) deadlock_timeout: Duration,
-    pub(super) lock_timeout: Duration,
-    pub(super) statement_timeout: Duration,
-    pub(super) idle_in_transaction_session_timeout: Duration,
-    pub(super) idle_session_timeout: Duration,
-    pub(super) client_connection_check_interval: Duration,
+pub(crate) struct Settings {
+    pub(crate) dialect: &'static Dialect,
+    /// The level of a transaction that names none.
+    pub(crate) isolation: Isolation,
+    pub(crate) deadlock_timeout: Duration,
+    pub(crate) lock_timeout: Duration,
+    pub(crate) statement_timeout: Duration,
+    pub(crate) idle_in_transaction_session_timeout: Duration,
+    pub(crate) idle_session_timeout: Duration,
+    pub(crate) client_connection_check_interval: Duration,
     /// `tcp_keepalives_idle`
-    pub(super) keepalives_idle: Duration,
+    pub(crate) keepalives_idle: Duration,
     /// `tcp_user_timeout`
-    pub(super) user_timeout: Duration,
-    pub(super) synchronous_commit: SynchronousCommit,
+    pub(crate) user_timeout: Duration,
+    pub(crate) synchronous_commit: SynchronousCommit,
+    /// Whether an asynchronous commit stays in the server's memory until it is flushed, instead of in the page cache.
+    pub(crate) buffers_log: bool,
+    /// The time after which commits stop waiting for a standby, until it has caught up.
+    pub(crate) standby_timeout: Duration,
+    /// Whether a commit becomes visible and releases its locks before it waits for a standby.
+    pub(crate) is_visible_before_standby: bool,
 }
 
 /// The durability that a commit reaches before it is acknowledged or visible.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) enum SynchronousCommit {
-    /// In memory only. It is flushed within 600 ms.
+pub(crate) enum SynchronousCommit {
+    /// In memory only. It is flushed within the dialect's delay.
     Off,
     /// Flushed to the local disk.
     Local,
@@ -54,6 +65,8 @@ impl SynchronousCommit {
 impl Default for Settings {
     fn default() -> Self {
         Settings {
+            dialect: &POSTGRES,
+            isolation: Isolation::ReadCommitted,
             deadlock_timeout: Duration::from_secs(1),
             lock_timeout: Duration::ZERO,
             statement_timeout: Duration::ZERO,
@@ -63,6 +76,9 @@ impl Default for Settings {
             keepalives_idle: Duration::from_secs(7_200),
             user_timeout: Duration::ZERO,
             synchronous_commit: SynchronousCommit::On,
+            buffers_log: false,
+            standby_timeout: Duration::ZERO,
+            is_visible_before_standby: false,
         }
     }
 }

@@ -18,7 +18,8 @@ pub(super) type Name = Rc<str>;
 
 #[derive(Debug)]
 pub(super) enum Statement {
-    Begin(Isolation),
+    /// `None` uses the session's isolation level.
+    Begin(Option<Isolation>),
     Commit,
     Rollback,
     Savepoint(Name),
@@ -45,7 +46,7 @@ pub(super) enum Statement {
 }
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(super) enum Isolation {
+pub(crate) enum Isolation {
     #[default]
     ReadCommitted,
     RepeatableRead,

@@ -10,12 +10,16 @@ use fencepost_checker::history::EndCause;
 
 use super::Backend;
 use crate::systems::postgres::alarms::Alarm;
-use crate::systems::postgres::error::{READ_ONLY, SqlError, UNDEFINED};
+use crate::systems::postgres::error::{LOCK_TIMEOUT, READ_ONLY, SqlError, UNDEFINED};
 use crate::systems::postgres::locks::{BackendId, Lockable, Scope, Strength};
 use crate::systems::postgres::observer::Reading;
+use crate::systems::postgres::settings::Settings;
 use crate::systems::postgres::sql::{Expr, Name, Select, WaitPolicy};
 use crate::systems::postgres::table::Snapshot;
 use crate::systems::postgres::value::Value;
+
+/// The interval at which a waiter in `timed_lock` checks that its client is still connected.
+const CONNECTION_CHECK: Duration = Duration::from_secs(1);
 
 /// The result of a subquery.
 type Found = Rc<Vec<Vec<Value>>>;
@@ -93,7 +97,7 @@ impl Backend {
                     for argument in arguments {
                         values.push(self.eval(context, argument, row).await?);
                     }
-                    self.call(function, &values).await?
+                    self.call(self.database.dialect.function(function), &values).await?
                 }
                 Expr::Subquery(select) => {
                     let rows = self.subquery(context, select).await?;
@@ -139,6 +143,7 @@ impl Backend {
             ("coalesce", values) => {
                 values.iter().find(|value| **value != Value::Null).cloned().unwrap_or_default()
             }
+            ("timed_lock", [Value::Int(key), Value::Int(seconds)]) => self.timed_lock(*key, *seconds).await?,
             ("pg_backend_pid", []) => Value::Int(self.id.0.into()),
             ("pg_cancel_backend", [Value::Int(pid)]) => self.interrupt(*pid, Alarm::Cancel),
             ("pg_terminate_backend", [Value::Int(pid)]) => self.interrupt(*pid, Alarm::Terminate),
@@ -162,6 +167,24 @@ impl Backend {
             }
             _ => return Err(UNDEFINED),
         })
+    }
+
+    /// Takes a session lock, and returns `false` after `seconds`. A negative limit waits for as long as the client
+    /// stays connected.
+    async fn timed_lock(&self, key: i64, seconds: i64) -> Result<Value, SqlError> {
+        let session = *self.settings.borrow();
+        self.settings.replace(Settings {
+            lock_timeout: Duration::from_secs(seconds.max(0).unsigned_abs()),
+            client_connection_check_interval: CONNECTION_CHECK,
+            ..session
+        });
+        self.alarms.set(Alarm::Connection, CONNECTION_CHECK);
+        let wait_policy = if seconds == 0 { WaitPolicy::Skips } else { WaitPolicy::Waits };
+        let outcome =
+            self.lock(Lockable::Advisory(key, None), Scope::Session, Strength::Update, wait_policy).await;
+        self.alarms.stop(Alarm::Connection);
+        self.settings.replace(session);
+        if outcome == Err(LOCK_TIMEOUT) { Ok(false) } else { outcome }.map(Value::Bool)
     }
 
     /// Interrupts the session `pid`, and returns whether it exists.

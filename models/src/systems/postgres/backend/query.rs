@@ -13,9 +13,9 @@ use crate::systems::postgres::error::{
 };
 use crate::systems::postgres::locks::{Lockable, RowId, Strength};
 use crate::systems::postgres::sql::{
-    Body, Expr, Isolation, Item, Name, OnConflict, Operator, Query, Select, WaitPolicy,
+    Body, Expr, Isolation, Item, Locking, Name, OnConflict, Operator, Query, Select, WaitPolicy,
 };
-use crate::systems::postgres::table::{KeyConflict, Row, Table};
+use crate::systems::postgres::table::{KeyConflict, Row, Snapshot, Table};
 use crate::systems::postgres::value::Value;
 use std::rc::Rc;
 
@@ -56,29 +56,33 @@ enum Locked {
 impl Backend {
     /// Executes a query in the open transaction, or else in autocommit mode.
     pub(super) async fn run_query(&self, query: &Query, parameters: &[Value]) -> Result<Rows, SqlError> {
-        self.begin(Isolation::ReadCommitted, false);
+        self.begin(None, false);
         if self.with(|it| it.has_failed) {
             return Err(FAILED_TRANSACTION);
         }
         let is_own = !self.is_in_block();
+        // A level of its own lets the statement be undone alone.
+        self.with(|it| it.level += u32::from(self.database.dialect.undoes_only_statement));
         let outcome = self.query(query, parameters).await;
         match &outcome {
             Ok(_) if is_own => {
                 self.commit().await?;
             }
             Err(_) if is_own => self.roll_back(),
-            Err(_) => self.fail(),
+            Err(error) => self.handle_error(*error),
             Ok(_) => {}
         }
         outcome
     }
 
     async fn query(&self, query: &Query, parameters: &[Value]) -> Result<Rows, SqlError> {
-        let only_reads = matches!(&query.body, Body::Select(select) if select.locking.is_none());
+        let only_reads = matches!(&query.body, Body::Select(select) if select.locking.is_none())
+            && query.with.iter().all(|(_, select)| select.locking.is_none());
         if self.database.is_standby.get() && !only_reads {
             return Err(READ_ONLY);
         }
-        let context = QueryContext::new(parameters, self.snapshot());
+        let snapshot = if self.database.dialect.has_current_reads { self.current() } else { self.snapshot() };
+        let context = QueryContext::new(parameters, snapshot);
         for (name, select) in &query.with {
             let found = Rc::new(self.select(&context, select).await?);
             context.with.borrow_mut().push((name.clone(), found));
@@ -167,7 +171,7 @@ impl Backend {
         }
         let table = self.database.table(from).ok_or(UNDEFINED)?;
         let (Binding { columns: names, .. }, mut found) =
-            self.matching(context, table, None, select.filter.as_ref()).await?;
+            self.matching(context, table, None, select.filter.as_ref(), select.locking).await?;
         if let Some(column) = &select.order_by {
             let index = names.iter().position(|name| name == column).ok_or(UNDEFINED)?;
             found.sort_by(|one, two| one.row[index].cmp(&two.row[index]));
@@ -196,13 +200,15 @@ impl Backend {
         Ok((names, rows))
     }
 
-    /// Returns the statement's bindings, and the rows in its snapshot that match `filter`.
+    /// Returns the statement's bindings, and the rows in its snapshot that match `filter`. `locking` is the lock that
+    /// the statement will take on them.
     async fn matching(
         &self,
         context: &QueryContext<'_>,
         table: usize,
         from: Option<&Name>,
         filter: Option<&Expr>,
+        locking: Option<Locking>,
     ) -> Result<(Binding, Vec<Found>), SqlError> {
         let key = filter.and_then(|filter| key_of(filter, &self.database.tables.borrow()[table]));
         let key = match key {
@@ -225,7 +231,10 @@ impl Backend {
         };
         let mut found = Vec::new();
         for index in candidates {
-            let Some((seen, row)) = self.database.tables.borrow()[table].read(index, context.snapshot) else {
+            let Some(snapshot) = self.view(context, RowId { table, row: index }, locking).await? else {
+                continue;
+            };
+            let Some((seen, row)) = self.database.tables.borrow()[table].read(index, snapshot) else {
                 continue;
             };
             for partner in &partners {
@@ -237,6 +246,24 @@ impl Backend {
             }
         }
         Ok((binding, found))
+    }
+
+    /// Returns the snapshot in which a statement examines a row, or `None` if it skips a locked one.
+    async fn view(
+        &self,
+        context: &QueryContext<'_>,
+        at: RowId,
+        locking: Option<Locking>,
+    ) -> Result<Option<Snapshot>, SqlError> {
+        Ok(match locking {
+            _ if !self.database.dialect.has_current_reads => Some(context.snapshot),
+            None => Some(self.snapshot()),
+            Some(_) if self.with(|it| it.isolation) == Isolation::ReadCommitted => Some(self.current()),
+            Some(Locking { strength, wait_policy }) => self
+                .lock(Lockable::Row(at), self.scope(), strength, wait_policy)
+                .await?
+                .then(|| self.current()),
+        })
     }
 
     /// Returns the columns and snapshot rows of the `FROM` table of an `UPDATE`.
@@ -265,7 +292,7 @@ impl Backend {
             return Ok(Locked::Skipped);
         }
         // A row lock is stored in the row, and is logged like any other change to it (`heap_lock_tuple`).
-        self.with(|it| it.has_logged = true);
+        self.with(|it| it.has_logged |= self.database.dialect.logs_row_locks);
         let own = self.with(|it| it.id);
         let (newest, row) = self.database.tables.borrow()[found.at.table].newest(found.at.row, own);
         match self.with(|it| it.isolation) {
@@ -297,7 +324,9 @@ impl Backend {
         returning: &[Item],
     ) -> Result<(Vec<Vec<Value>>, usize), SqlError> {
         let (mut returned, mut count) = (Vec::new(), 0);
-        let (binding, all) = self.matching(context, change.table, change.from, change.filter).await?;
+        let locking = Some(Locking { strength: Strength::NoKeyUpdate, wait_policy: WaitPolicy::Waits });
+        let (binding, all) =
+            self.matching(context, change.table, change.from, change.filter, locking).await?;
         for found in all {
             let mut new = self.new_row(context, change, &binding.of(&found.row, &found.partner)).await?;
             let strength = match &new {
@@ -407,6 +436,7 @@ impl Backend {
         let newest = || self.database.tables.borrow()[at.table].newest(at.row, own);
         let has_changed = newest().0 > context.snapshot.until && newest().0 != u64::MAX;
         if has_changed
+            && !self.database.dialect.has_current_reads
             && !matches!(on_conflict, OnConflict::Fail)
             && self.with(|it| it.isolation) != Isolation::ReadCommitted
         {

@@ -4,7 +4,6 @@
 //! flushed before it becomes visible and releases its locks.
 
 use std::pin::pin;
-use std::time::Duration;
 
 use fencepost_checker::history::EndCause;
 use fencepost_sim::DiskError;
@@ -14,17 +13,14 @@ use super::Backend;
 use crate::systems::postgres::RESTART;
 use crate::systems::postgres::alarms::Alarm;
 use crate::systems::postgres::database::ReadWriteSet;
-use crate::systems::postgres::error::{DEPENDENCIES, SqlError, TERMINATED, UNDEFINED};
-use crate::systems::postgres::ledger_store::PendingUpdate;
+use crate::systems::postgres::error::{DEADLOCK, DEPENDENCIES, READ_ONLY, SqlError, TERMINATED, UNDEFINED};
+use crate::systems::postgres::ledger_store::{LedgerSnapshot, PendingUpdate};
 use crate::systems::postgres::locks::{LockRequest, Lockable, RowId, Scope, Strength};
 use crate::systems::postgres::observer::{Commit, Reading};
 use crate::systems::postgres::settings::SynchronousCommit;
 use crate::systems::postgres::sql::{Isolation, Name};
 use crate::systems::postgres::table::{Row, Snapshot, TransactionId};
 use crate::systems::postgres::wal::Record;
-
-/// The flush delay of an asynchronous commit: at most three times the `wal_writer_delay` of 200 ms.
-const WAL_WRITER: Duration = Duration::from_millis(600);
 
 #[derive(Debug)]
 pub(in crate::systems::postgres) struct Transaction {
@@ -37,6 +33,8 @@ pub(in crate::systems::postgres) struct Transaction {
     /// The snapshot taken by the first query. `None` under `READ COMMITTED`, where each statement takes its
     /// own.
     snapshot: Option<u64>,
+    /// The ledger as of `snapshot`.
+    pub(super) ledger_snapshot: Option<LedgerSnapshot>,
     /// Whether the transaction began with an explicit `BEGIN`.
     is_block: bool,
     pub(in crate::systems::postgres) has_failed: bool,
@@ -52,7 +50,7 @@ pub(in crate::systems::postgres) struct Transaction {
 }
 
 impl Backend {
-    pub(super) fn begin(&self, isolation: Isolation, is_block: bool) {
+    pub(super) fn begin(&self, isolation: Option<Isolation>, is_block: bool) {
         if self.transaction.borrow().is_some() {
             return;
         }
@@ -67,10 +65,11 @@ impl Backend {
         assert!(self.database.locks.try_lock(own), "a new transaction ID must be unlocked");
         self.transaction.replace(Some(Transaction {
             id,
-            isolation,
+            isolation: isolation.unwrap_or(self.settings.borrow().isolation),
             began: self.arrived.get(),
             read: None,
             snapshot: None,
+            ledger_snapshot: None,
             is_block,
             has_failed: false,
             level: 0,
@@ -93,10 +92,18 @@ impl Backend {
         self.with(|it| {
             let until = match it.isolation {
                 Isolation::ReadCommitted => now,
-                _ => *it.snapshot.get_or_insert_with(|| self.database.register_snapshot(it.id)),
+                _ => *it.snapshot.get_or_insert_with(|| {
+                    it.ledger_snapshot = self.database.ledger_store.as_ref().map(|ledger| ledger.snapshot());
+                    self.database.register_snapshot(it.id)
+                }),
             };
             Snapshot { until, own: it.id }
         })
+    }
+
+    /// Returns a view of the newest committed rows, whatever the isolation level.
+    pub(super) fn current(&self) -> Snapshot {
+        Snapshot { until: self.database.now(), own: self.with(|it| it.id) }
     }
 
     /// Returns the lock scope of the current subtransaction.
@@ -126,6 +133,12 @@ impl Backend {
             return Err(DEPENDENCIES);
         }
         let rows = self.outcome();
+        // A server can become read-only while a transaction is open.
+        if self.database.is_standby.get() && (!rows.is_empty() || self.with(|it| it.pending_update.is_some()))
+        {
+            self.roll_back();
+            return Err(READ_ONLY);
+        }
         let has_commit_record = !rows.is_empty() || self.with(|it| it.has_logged);
         if has_commit_record {
             let plain = |(table, row, new): &(usize, u64, Option<Row>)| {
@@ -140,7 +153,14 @@ impl Backend {
                 .await;
         }
         let must_flush = has_commit_record || pending_update.is_some();
-        let interrupted = if must_flush { self.make_durable().await } else { Ok(()) };
+        let waits_later = self.settings.borrow().is_visible_before_standby;
+        let (mut interrupted, mut lsn) = (Ok(()), None);
+        if must_flush {
+            lsn = self.make_durable().await;
+        }
+        if let Some(lsn) = lsn.filter(|_| !waits_later) {
+            interrupted = self.await_standby(lsn).await;
+        }
         if !rows.is_empty() {
             self.notify_written(&rows);
             self.database.commit(rows);
@@ -152,33 +172,44 @@ impl Backend {
             self.database.remember(self.with(|it| it.rw_set.clone()), since);
         }
         self.end_transaction();
+        if let Some(lsn) = lsn.filter(|_| waits_later) {
+            interrupted = self.await_standby(lsn).await;
+        }
         interrupted.map(|()| true)
     }
 
-    /// Waits for the durability that `synchronous_commit` requires, while the commit is invisible and its
-    /// locks are held. If the wait for a standby is cancelled or the session is terminated, the transaction
-    /// still commits (`SyncRepWaitForLSN`).
-    async fn make_durable(&self) -> Result<(), SqlError> {
-        let (wal, level) = (&self.database.wal, self.settings.borrow().synchronous_commit);
-        if level == SynchronousCommit::Off {
+    /// Flushes the log and returns its end, or returns `None` if the commit is asynchronous.
+    async fn make_durable(&self) -> Option<usize> {
+        if self.settings.borrow().synchronous_commit == SynchronousCommit::Off {
             let (node, database) = (self.node.clone(), self.database.clone());
             self.node.spawn(async move {
-                node.idle(WAL_WRITER).await;
+                node.idle(database.dialect.flush_delay).await;
                 if database.wal.flush().await.is_err() {
                     node.exit(Some(RESTART));
                 }
             });
-            return Ok(());
+            return None;
         }
-        self.exit_on_error(wal.flush().await).await;
-        let mut replicated = pin!(self.database.standbys.replicated(wal.length(), level));
-        loop {
+        self.exit_on_error(self.database.wal.flush().await).await;
+        Some(self.database.wal.length())
+    }
+
+    /// Waits until a standby has the log up to `lsn`, if `synchronous_commit` requires that. If the wait is cancelled
+    /// or times out, or the session is terminated, the transaction still commits (`SyncRepWaitForLSN`).
+    async fn await_standby(&self, lsn: usize) -> Result<(), SqlError> {
+        let (settings, standbys) = (*self.settings.borrow(), &self.database.standbys);
+        let mut replicated = pin!(standbys.replicated(lsn, settings.synchronous_commit));
+        self.alarms.set(Alarm::Standby, settings.standby_timeout);
+        let outcome = loop {
             match select(replicated.as_mut(), pin!(self.alarms.next())).await {
-                Either::Left(_) | Either::Right((Alarm::Cancel, _)) => return Ok(()),
-                Either::Right((Alarm::Terminate, _)) => return Err(TERMINATED),
+                Either::Left(_) | Either::Right((Alarm::Cancel, _)) => break Ok(()),
+                Either::Right((Alarm::Terminate, _)) => break Err(TERMINATED),
+                Either::Right((Alarm::Standby, _)) => standbys.fall_back(),
                 Either::Right(_) => {}
             }
-        }
+        };
+        self.alarms.stop(Alarm::Standby);
+        outcome
     }
 
     /// Returns the final value of each changed row.
@@ -239,7 +270,7 @@ impl Backend {
 
     /// Marks the transaction as failed. Changes and locks since the last savepoint are undone immediately,
     /// without waiting for `ROLLBACK`.
-    pub(super) fn fail(&self) {
+    fn fail(&self) {
         let level = self.with(|it| {
             it.has_failed = true;
             it.savepoints.last().map_or(0, |(_, level)| *level)
@@ -247,8 +278,22 @@ impl Backend {
         self.undo(level, EndCause::Released);
     }
 
+    /// Handles the error of a statement in a transaction block. The statement ran at the current level.
+    pub(super) fn handle_error(&self, error: SqlError) {
+        match self.database.dialect.undoes_only_statement {
+            false => self.fail(),
+            true if error == DEADLOCK => self.roll_back(),
+            true => self.undo_changes(self.with(|it| it.level)),
+        }
+    }
+
     /// Undoes the changes and releases the locks of level `since` and above.
     fn undo(&self, since: u32, why: EndCause) {
+        self.undo_changes(since);
+        self.release_locks(|scope| matches!(scope, Scope::Transaction { level } if level >= since), why);
+    }
+
+    fn undo_changes(&self, since: u32) {
         let undone = self.with(|it| {
             let (kept, undone) = it.written.drain(..).partition(|(_, level)| *level < since);
             it.written = kept;
@@ -258,8 +303,6 @@ impl Backend {
         for (at, _) in undone {
             self.database.tables.borrow_mut()[at.table].undo(at.row, since);
         }
-        let is_undone = |scope| matches!(scope, Scope::Transaction { level } if level >= since);
-        self.release_locks(is_undone, why);
     }
 
     pub(super) fn set_savepoint(&self, name: &Name) {

@@ -16,17 +16,17 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use fencepost_checker::history::{Decider, LockId};
-use fencepost_sim::{Node, NodeId};
+use fencepost_sim::Node;
 
 use super::key;
-use super::variants::has_pooler;
 use super::way::{PostgresWay, Route};
 use crate::base::rpc::{NoReply, Traced};
 use crate::client::lock::{DataPlacement, Grant, Lock, NotGranted, Renewed, RequestContext};
 use crate::client::retry::Attempts;
 use crate::harness::config::RunConfig;
-use crate::systems::postgres::link::Link;
-use crate::systems::postgres::{PING, POOL_MODE, Rows, Value, min_session_lifetime};
+use crate::systems::postgres::error::LOCK_TIMEOUT;
+use crate::systems::postgres::link::{Endpoint, Link};
+use crate::systems::postgres::{PING, POOL_MODE, Rows, Value};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum LockKind {
@@ -45,6 +45,66 @@ impl LockKind {
     pub(super) fn is_transaction(self) -> bool {
         matches!(self, LockKind::Row | LockKind::Transaction)
     }
+
+    pub(super) fn steps(self) -> &'static KeptSteps {
+        const SESSION: KeptSteps = KeptSteps {
+            before: &[],
+            wait: "SELECT pg_advisory_lock($1), clock_timestamp() - statement_timestamp()",
+            attempt: "SELECT pg_try_advisory_lock($1)",
+            after: &[],
+            release: &[UNLOCK],
+            ignores_timeout: false,
+        };
+        const UNLOCK: Step = Step::Unlock("SELECT pg_advisory_unlock($1)");
+        const TRANSACTION: KeptSteps = KeptSteps {
+            before: &["BEGIN"],
+            wait: "SELECT pg_advisory_xact_lock($1), clock_timestamp() - statement_timestamp()",
+            attempt: "SELECT pg_try_advisory_xact_lock($1)",
+            release: &[Step::Commit],
+            ..SESSION
+        };
+        match self {
+            LockKind::Row => &KeptSteps {
+                wait: "WITH locked AS (SELECT id FROM account WHERE id = $1 FOR UPDATE) \
+                       SELECT id, clock_timestamp() - statement_timestamp() FROM locked",
+                attempt: "SELECT id FROM account WHERE id = $1 FOR UPDATE SKIP LOCKED",
+                ..TRANSACTION
+            },
+            LockKind::Transaction => &TRANSACTION,
+            LockKind::Session => &SESSION,
+            LockKind::SessionAroundTransaction => {
+                &KeptSteps { after: &["BEGIN"], release: &[UNLOCK, Step::Commit], ..SESSION }
+            }
+        }
+    }
+}
+
+/// The statements of a server-managed lock. `$1` is its row ID or key.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct KeptSteps {
+    /// The statements before the lock. If there are any, they begin a transaction.
+    pub(crate) before: &'static [&'static str],
+    /// Waits for the lock. Its second column is the length of the wait.
+    pub(crate) wait: &'static str,
+    /// Tries the lock once. It returns `false` or no row if the lock is held.
+    pub(crate) attempt: &'static str,
+    pub(crate) after: &'static [&'static str],
+    pub(crate) release: &'static [Step],
+    /// Whether the client proceeds as the holder after its wait has timed out.
+    pub(crate) ignores_timeout: bool,
+}
+
+/// A statement of a release.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Step {
+    Unlock(&'static str),
+    Commit,
+}
+
+impl KeptSteps {
+    fn commits(&self) -> bool {
+        self.release.contains(&Step::Commit)
+    }
 }
 
 /// A client of a row lock or advisory lock.
@@ -54,7 +114,9 @@ pub struct KeptLock {
     link: Rc<Link>,
     /// The advisory key or row ID.
     key: Value,
-    kind: LockKind,
+    steps: &'static KeptSteps,
+    /// The message of the error that ends a wait for the lock.
+    timeout_message: &'static str,
     way: PostgresWay,
     /// Transaction pooling shares a session lock between clients, so each only assumes that the grant is its own.
     decided_by: Decider,
@@ -65,42 +127,47 @@ pub struct KeptLock {
 }
 
 impl KeptLock {
-    pub(super) fn new(
+    pub(crate) fn new(
         node: &Node,
-        servers: &[NodeId],
+        endpoint: &Endpoint,
         lock: LockId,
-        kind: LockKind,
+        steps: &'static KeptSteps,
+        session_lifetime: Duration,
         config: &RunConfig,
     ) -> Self {
-        let link = Rc::new(Link::new(node, servers, config.timeout));
+        let link = Rc::new(Link::new(node, endpoint, config.timeout));
+        let in_session = || Route::Session { link: link.clone(), is_transaction: steps.commits() };
         let route = match config.lock.data {
             DataPlacement::Elsewhere => Route::Own,
-            _ if kind == LockKind::SessionAroundTransaction => {
-                Route::Session { link: link.clone(), is_transaction: true }
-            }
-            DataPlacement::Beside if has_pooler(config.lock) => {
-                Route::Session { link: link.clone(), is_transaction: false }
-            }
-            DataPlacement::Beside => Route::Pool(Rc::new(Link::new(node, servers, config.timeout))),
-            DataPlacement::WithLock => {
-                Route::Session { link: link.clone(), is_transaction: kind.is_transaction() }
-            }
+            // These use the lock's session, but can commit without the lock.
+            DataPlacement::Beside if !steps.after.is_empty() || steps.ignores_timeout => in_session(),
+            DataPlacement::Beside => Route::Pool(Rc::new(Link::new(node, endpoint, config.timeout))),
+            DataPlacement::WithLock => in_session(),
         };
-        let shares_session = has_pooler(config.lock)
-            && !kind.is_transaction()
-            && config.settings.choice(&POOL_MODE) == "transaction";
         KeptLock {
             node: node.clone(),
             link,
             key: key(lock),
-            kind,
+            steps,
+            timeout_message: endpoint.dialect.word(LOCK_TIMEOUT).message,
             way: PostgresWay(route),
-            decided_by: if shares_session { Decider::Client } else { Decider::Server },
+            decided_by: Decider::Server,
             retry_delay: config.retry.clone(),
             give_up_after: config.give_up_after,
-            session_lifetime: min_session_lifetime(config),
+            session_lifetime,
             has_acquired: Cell::new(false),
         }
+    }
+
+    /// Adapts the client to PgBouncer, to which it has a single connection.
+    pub(super) fn pooled(mut self, config: &RunConfig) -> Self {
+        if config.lock.data == DataPlacement::Beside {
+            self.way = PostgresWay(Route::Session { link: self.link.clone(), is_transaction: false });
+        }
+        if !self.steps.commits() && config.settings.choice(&POOL_MODE) == "transaction" {
+            self.decided_by = Decider::Client;
+        }
+        self
     }
 
     async fn lock(
@@ -109,18 +176,23 @@ impl KeptLock {
         waits: bool,
     ) -> Result<Option<Grant<PostgresWay>>, NotGranted> {
         let header = ask.header();
-        let (sent_ns, rows) = match self.request_lock(&header, waits).await.inspect_err(|_| self.link.close())
-        {
-            // The server aborted the transaction or session. The client can retry.
+        let grant = |sent_ns, decided_by| {
+            self.has_acquired.set(true);
+            Ok(Some(Grant { token: None, sent_ns, attempts: 1, decided_by, way: self.way.clone() }))
+        };
+        let response = self.request_lock(&header, waits).await;
+        if self.steps.ignores_timeout && response == Err(NoReply::Error(self.timeout_message)) {
+            return grant(self.node.monotonic_ns(), Decider::Client);
+        }
+        let (sent_ns, rows) = match response.inspect_err(|_| self.link.close()) {
+            // The server aborted the statement, transaction or session. The client can retry.
             Err(NoReply::Error(_)) => return Ok(None),
             response => response?,
         };
         if rows.count == 1 && rows.rows[0][0] != Value::Bool(false) {
-            self.has_acquired.set(true);
-            let (token, decided_by, way) = (None, self.decided_by, self.way.clone());
-            return Ok(Some(Grant { token, sent_ns, attempts: 1, decided_by, way }));
+            return grant(sent_ns, self.decided_by);
         }
-        if self.kind.is_transaction() {
+        if !self.steps.before.is_empty() {
             self.link.execute(&header, "ROLLBACK", &[]).await?;
         }
         Ok(None)
@@ -128,49 +200,34 @@ impl KeptLock {
 
     /// Returns the earliest monotonic time at which the server can have granted the lock, and its response.
     async fn request_lock(&self, header: &Traced<()>, waits: bool) -> Result<(u64, Rows), NoReply> {
+        let key = std::slice::from_ref(&self.key);
         self.link.open(header).await?;
-        if self.kind.is_transaction() {
-            self.link.execute(header, "BEGIN", &[]).await?;
+        for sql in self.steps.before {
+            self.link.execute(header, sql, key).await?;
         }
-        let sql = match (self.kind, waits) {
-            (LockKind::Row, true) => {
-                "WITH locked AS (SELECT id FROM account WHERE id = $1 FOR UPDATE) \
-                 SELECT id, clock_timestamp() - statement_timestamp() FROM locked"
-            }
-            (LockKind::Row, false) => "SELECT id FROM account WHERE id = $1 FOR UPDATE SKIP LOCKED",
-            (LockKind::Transaction, true) => {
-                "SELECT pg_advisory_xact_lock($1), clock_timestamp() - statement_timestamp()"
-            }
-            (LockKind::Transaction, false) => "SELECT pg_try_advisory_xact_lock($1)",
-            (LockKind::Session | LockKind::SessionAroundTransaction, true) => {
-                "SELECT pg_advisory_lock($1), clock_timestamp() - statement_timestamp()"
-            }
-            (LockKind::Session | LockKind::SessionAroundTransaction, false) => {
-                "SELECT pg_try_advisory_lock($1)"
-            }
-        };
+        let sql = if waits { self.steps.wait } else { self.steps.attempt };
         let sent_ns = self.node.monotonic_ns();
-        let rows =
-            self.link.wait_for(header, sql, std::slice::from_ref(&self.key), self.give_up_after).await?;
+        let rows = self.link.wait_for(header, sql, key, self.give_up_after).await?;
         let waited_ns = match rows.rows.first().map(Vec::as_slice) {
             Some([_, Value::Interval(waited_ns)]) => u64::try_from(*waited_ns).unwrap_or(0),
             _ => 0,
         };
         let granted_ns = (sent_ns + waited_ns).min(self.node.monotonic_ns());
-        if self.kind == LockKind::SessionAroundTransaction {
-            self.link.execute(header, "BEGIN", &[]).await?;
+        for sql in self.steps.after {
+            self.link.execute(header, sql, key).await?;
         }
         Ok((granted_ns, rows))
     }
 
-    async fn unlock(&self, header: &Traced<()>) -> Result<bool, NoReply> {
-        let unlock = "SELECT pg_advisory_unlock($1)";
-        let rows = self.link.execute(header, unlock, std::slice::from_ref(&self.key)).await?;
-        Ok(rows.rows[0] == [Value::Bool(true)])
-    }
-
-    async fn commit(&self, header: &Traced<()>) -> Result<bool, NoReply> {
-        Ok(self.link.execute(header, "COMMIT", &[]).await?.count == 1)
+    /// Returns whether the step unlocked or committed.
+    async fn run(&self, header: &Traced<()>, step: Step) -> Result<bool, NoReply> {
+        Ok(match step {
+            Step::Unlock(sql) => {
+                self.link.execute(header, sql, std::slice::from_ref(&self.key)).await?.rows[0]
+                    == [Value::Bool(true)]
+            }
+            Step::Commit => self.link.execute(header, "COMMIT", &[]).await?.count == 1,
+        })
     }
 }
 
@@ -207,15 +264,16 @@ impl Lock for KeptLock {
         if !self.has_acquired.get() {
             self.link.open(&header).await?;
         }
-        let outcome = match self.kind {
-            LockKind::Session => self.unlock(&header).await,
-            LockKind::SessionAroundTransaction => match self.unlock(&header).await {
-                Ok(_) => self.commit(&header).await,
-                unlocked => unlocked,
-            },
-            LockKind::Row | LockKind::Transaction => self.commit(&header).await,
-        };
-        outcome.inspect_err(|_| self.link.close())
+        let (mut is_released, mut committed) = (false, None);
+        for step in self.steps.release {
+            match self.run(&header, *step).await.inspect_err(|_| self.link.close()) {
+                Ok(is_done) if *step == Step::Commit => committed = Some(is_done),
+                Ok(is_done) => is_released = is_done,
+                // The outcome of the write is known, and closing the session releases the lock.
+                Err(error) => return committed.ok_or(error),
+            }
+        }
+        Ok(committed.unwrap_or(is_released))
     }
 
     fn abandon(&self) {

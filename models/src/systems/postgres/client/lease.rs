@@ -13,7 +13,7 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use fencepost_checker::history::{CheckDepth, Decider, Hold, LockId};
-use fencepost_sim::{Node, NodeId};
+use fencepost_sim::Node;
 
 use super::key;
 use super::way::{PostgresWay, Route};
@@ -23,13 +23,13 @@ use crate::client::lock::{DataPlacement, Grant, Lock, NotGranted, Renewed, Reque
 use crate::client::owner::OwnerId;
 use crate::client::retry::Attempts;
 use crate::harness::config::RunConfig;
-use crate::systems::postgres::link::Link;
+use crate::systems::postgres::link::{Endpoint, Link};
 use crate::systems::postgres::records::{LAST_HOLD, owner_value};
 use crate::systems::postgres::{ROW_LOCKED, Value};
 
 /// A correct or buggy implementation of the lease.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum LeaseVariant {
+pub(crate) enum LeaseVariant {
     /// The algorithm described in the module documentation.
     Careful,
     /// Prefixes tokens with the server's timeline ID, so that they increase across a failover.
@@ -164,19 +164,20 @@ pub struct LeaseLock {
     owner: Option<OwnerId>,
     /// Whether the client discards a lease that expired before its commit was acknowledged.
     checks_deadline: bool,
+    retries_errors: bool,
     retry_delay: RangeInclusive<Duration>,
     give_up_after: Duration,
 }
 
 impl LeaseLock {
-    pub(super) fn new(
+    pub(crate) fn new(
         node: &Node,
-        servers: &[NodeId],
+        endpoint: &Endpoint,
         lock: LockId,
         variant: LeaseVariant,
         config: &RunConfig,
     ) -> Self {
-        let link = |timeout| Link::new(node, servers, timeout);
+        let link = |timeout| Link::new(node, endpoint, timeout);
         let lock_link = || match config.request_policy().timeout {
             Timeout::Never => Rc::new(link(config.request_timeout()).without_socket_timeouts()),
             _ => Rc::new(link(config.request_timeout())),
@@ -190,6 +191,7 @@ impl LeaseLock {
             variant: variant.with(config.variation()),
             owner: OwnerId::new(node, config.request_policy().owner),
             checks_deadline: config.check() != CheckDepth::None,
+            retries_errors: endpoint.dialect.retries_errors,
             retry_delay: config.retry.clone(),
             give_up_after: config.give_up_after,
         }
@@ -252,7 +254,10 @@ impl Lock for LeaseLock {
     }
 
     async fn try_acquire(&self, ask: &mut RequestContext) -> Result<Option<Grant<PostgresWay>>, NotGranted> {
-        let taken = self.take(ask).await.inspect_err(|_| self.link.close())?;
+        let taken = match self.take(ask).await.inspect_err(|_| self.link.close()) {
+            Err(NoReply::Error(_)) if self.retries_errors => None,
+            taken => taken?,
+        };
         if let Some((_, sent_ns)) = taken
             && self.checks_deadline
             && Duration::from_nanos(self.node.monotonic_ns() - sent_ns) >= ask.lease

@@ -125,14 +125,13 @@ impl Parser {
         })
     }
 
-    fn isolation(&mut self) -> Isolation {
+    fn isolation(&mut self) -> Option<Isolation> {
         if self.accepts("isolation level repeatable read") {
-            Isolation::RepeatableRead
+            Some(Isolation::RepeatableRead)
         } else if self.accepts("isolation level serializable") {
-            Isolation::Serializable
+            Some(Isolation::Serializable)
         } else {
-            self.accepts("isolation level read committed");
-            Isolation::ReadCommitted
+            self.accepts("isolation level read committed").then_some(Isolation::ReadCommitted)
         }
     }
 

@@ -1,0 +1,126 @@
+//! The `mysql-replicated` lock family: a source, a replica, and a controller that fails over.
+//!
+//! Sources: `replication-semisync` in the MySQL manual, and `semisync_source_plugin.cc`. A commit that waits for the
+//! replica needs only its write to the relay log. Deviations: both servers sync each commit, a promoted replica applies
+//! all that it has received, and a replica reconnects after 5 s.
+
+use std::rc::Rc;
+use std::time::Duration;
+
+use fencepost_checker::history::{self, LockId};
+use fencepost_sim::{FaultEvent, Node, World};
+
+use super::controller::{self, Timers};
+use super::{FSYNC, ISOLATION, KEEPALIVE, LOCK_WAIT_TIMEOUT, MYSQL, WAIT_TIMEOUT, client, plan, timeout};
+use crate::base::aims::{FaultTargets, NodeCount, NodeInfo, PRIMARY, SERVERS};
+use crate::base::setting::Setting;
+use crate::client::lock::{Family, Service};
+use crate::harness::config::RunConfig;
+use crate::harness::requests::{OWNER_SCOPE, REQUEST_TIMEOUT};
+use crate::harness::run::run_with;
+use crate::recording::recorder::Recorder;
+use crate::systems::postgres::engine::{Endpoint, Group, SynchronousCommit, Topology};
+use crate::systems::postgres::{PostgresLock, ROW_LOCKED};
+
+pub(super) const SEMI_SYNC: Setting = Setting::choice(
+    "mysql_semi_sync",
+    &["off", "after-sync", "after-commit"],
+    "whether commits wait until the replica has logged them (semi-synchronous replication)",
+)
+.with_detail(
+    "`rpl_semi_sync_source_wait_point`. With `after-commit`, other sessions see a commit while it waits.",
+);
+pub(super) const SEMI_SYNC_TIMEOUT: Setting = {
+    let meaning = "time after which commits stop waiting for the replica, until it has caught up";
+    let setting = Setting::duration("mysql_semi_sync_timeout", Duration::from_secs(10), meaning);
+    Setting { allowed: (1_000_000, setting.allowed.1), ..setting }
+}
+.with_detail("`rpl_semi_sync_source_timeout`. The client gets no warning.");
+pub(super) const FAILOVER_AFTER: Setting = timeout(
+    "mysql_failover_after",
+    10,
+    "time for which the MySQL source is silent before the replica is promoted",
+)
+.with_detail("The default is an assumption: MySQL does not fail over by itself, and controllers differ.");
+const REBUILD_AFTER: Setting = timeout(
+    "mysql_rebuild_after",
+    60,
+    "time for which a demoted MySQL source stays read-only before it restarts as a replica",
+)
+.with_detail("Until then it keeps its sessions, and grants named locks. The default is an assumption.");
+
+pub(super) const FAMILY: Family = Family {
+    name: "mysql-replicated",
+    aims: &FaultTargets {
+        nodes: &[
+            NodeInfo {
+                name: "mysql",
+                count: NodeCount::These(2),
+                meaning: "a database server; mysql-1 is the initial primary (source)",
+                has_disk: true,
+            },
+            NodeInfo {
+                name: "controller",
+                count: NodeCount::One,
+                meaning: "the process that promotes the replica, as Orchestrator does",
+                has_disk: false,
+            },
+        ],
+        all: Some(SERVERS),
+        roles: &[PRIMARY],
+        points: &[ROW_LOCKED],
+        events: &[],
+    },
+    settings: &[
+        WAIT_TIMEOUT,
+        LOCK_WAIT_TIMEOUT,
+        KEEPALIVE,
+        ISOLATION,
+        FSYNC,
+        SEMI_SYNC,
+        SEMI_SYNC_TIMEOUT,
+        FAILOVER_AFTER,
+        REBUILD_AFTER,
+        REQUEST_TIMEOUT,
+        OWNER_SCOPE,
+    ],
+    run: run_with::<Replicated>,
+};
+
+#[derive(Debug)]
+struct Replicated(Group);
+
+impl Service for Replicated {
+    type Client = PostgresLock;
+
+    fn start(world: &mut World, recorder: &Rc<Recorder>, config: &RunConfig) -> Self {
+        let (mut plan, semi_sync) = (plan(config), config.settings.choice(&SEMI_SYNC));
+        plan.settings.synchronous_commit = SynchronousCommit::RemoteWrite;
+        plan.settings.standby_timeout = config.settings.duration(&SEMI_SYNC_TIMEOUT);
+        plan.settings.is_visible_before_standby = semi_sync == "after-commit";
+        let (hosts, waits_for_standby) = ([world.add_host(), world.add_host()], semi_sync != "off");
+        let topology = Topology::Replicated { waits_for_standby };
+        let group = Group::add(world, recorder, config, ("mysql", &hosts), &plan, topology);
+        let [failover, rebuild] = [&FAILOVER_AFTER, &REBUILD_AFTER].map(|it| config.settings.duration(it));
+        controller::add(
+            world,
+            [group.servers[0], group.servers[1]],
+            Timers { failover, rebuild },
+            waits_for_standby,
+        );
+        Replicated(group)
+    }
+
+    fn client(&self, node: &Node, lock: LockId, config: &RunConfig) -> PostgresLock {
+        self.0.add_client(node.id());
+        client(node, &Endpoint::new(&MYSQL, &self.0.servers), lock, config)
+    }
+
+    fn declaration(&self, lock: LockId, config: &RunConfig) -> history::Lock {
+        plan(config).declaration(lock, config)
+    }
+
+    fn on_fault(&self, notice: &FaultEvent) {
+        self.0.on_fault(notice);
+    }
+}

@@ -149,7 +149,7 @@ fn nodes(header: &Header) -> Vec<Node> {
     let kind = |node: u32, name: &str| match name.split('-').next().unwrap_or(name) {
         _ if header.workers.iter().any(|worker| worker.node.0 == node) => "client",
         "ledger" | "downstream" => "resource",
-        "sentinel" | "patroni" | "watchdog" | "store" => "monitor",
+        "sentinel" | "patroni" | "controller" | "watchdog" | "store" => "monitor",
         "pgbouncer" => "proxy",
         _ => SERVER,
     };

@@ -12,6 +12,7 @@ pub(crate) mod design;
 mod phase;
 mod progress;
 mod remedy;
+pub(crate) mod safeguards;
 mod stall;
 mod standing;
 

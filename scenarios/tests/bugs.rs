@@ -85,6 +85,12 @@ const SYSTEMS: &[System] = &[
         scope: "programs that keep locks in PostgreSQL or a similar database",
         unreproduced: postgres::UNREPRODUCED,
     },
+    System {
+        directory: "mysql",
+        name: "MySQL",
+        scope: "programs that keep locks in MySQL",
+        unreproduced: &[],
+    },
 ];
 
 /// A bug that a scenario reproduces.

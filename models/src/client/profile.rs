@@ -5,8 +5,10 @@
 
 use std::time::Duration;
 
+use super::advice::{KnownDefect, Safeguard};
 use super::lock::LockInfo;
 use crate::base::policy::{RequestPolicy, Variation};
+use crate::base::setting::Setting;
 
 /// The way in which a grant stays alive, and so the freedom that the lock leaves its client.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -102,6 +104,8 @@ pub struct Profile {
     pub waits_for_fsync: bool,
     /// The name of the lock that differs from this one only in lacking its defect.
     pub corrected: Option<&'static str>,
+    /// The explanation of a defect that the checker's blame does not make plain.
+    pub defect: Option<&'static KnownDefect>,
     /// The name of the nearest lock that has replicas, if this one runs on a single server.
     pub replicated: Option<&'static str>,
     /// The storage system on which the lock runs, by the name that `--storage` takes.
@@ -110,6 +114,11 @@ pub struct Profile {
     pub has_pooler: bool,
     /// The setting that adds to the lease, as a lock-delay does, or that ends an idle holder of a lock without one.
     pub expiry_setting: Option<&'static str>,
+    /// The setting that makes a database end an idle session, and so its transaction. By default, that takes hours or
+    /// never happens.
+    pub idle_setting: Option<&'static Setting>,
+    /// The values that server settings need so that no acknowledged commit is lost.
+    pub safeguards: &'static [Safeguard],
     /// The setting for the idle time after which the service probes a client's connection.
     pub keepalive_setting: Option<&'static str>,
     /// The setting for the time in which a restarted server loads its data and grants nothing.
@@ -152,6 +161,9 @@ impl Profile {
             storage: None,
             has_pooler: false,
             expiry_setting: None,
+            defect: None,
+            idle_setting: None,
+            safeguards: &[],
             keepalive_setting: None,
             startup_setting: None,
             failover_setting: None,
@@ -192,6 +204,7 @@ impl Profile {
                 || self.requests.awaits_replica && servers.shows_replicas(),
             waits_for_fsync: self.waits_for_fsync,
             corrected: self.corrected,
+            defect: self.defect,
             expiry_setting: servers.expiry_setting.filter(|_| self.expiry_setting.is_some()),
             requests: self.requests,
             variation: self.variation,

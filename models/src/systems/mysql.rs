@@ -8,7 +8,9 @@
 //! manual, and a 9.6 server.
 
 mod controller;
+mod defects;
 mod galera;
+mod profile;
 mod replicated;
 mod variants;
 
@@ -18,7 +20,8 @@ use std::time::Duration;
 use fencepost_checker::history::{self, LockId};
 use fencepost_sim::{FaultEvent, Node, World};
 
-pub(crate) use variants::{LOCKS, profile};
+pub(crate) use profile::profile;
+pub(crate) use variants::LOCKS;
 
 use super::postgres::engine::{
     CONNECTION_LOST, DEADLOCK, Dialect, Endpoint, IDLE_IN_TRANSACTION, IDLE_SESSION, Isolation, LOCK_TIMEOUT,

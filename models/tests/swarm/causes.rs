@@ -43,6 +43,8 @@ enum Design {
     Standalone,
     /// A primary with a replica that can be promoted.
     Failover,
+    /// Servers that each grant the lock, of which a client prefers one.
+    Unshared,
     Consensus,
     /// A service that is assumed never to lose or fork its state.
     Managed,
@@ -229,6 +231,10 @@ impl<'a> Causes<'a> {
     pub fn can_diverge(&self) -> bool {
         match self.design() {
             Design::NoService | Design::Standalone | Design::Managed => false,
+            // A client that is cut off from its server turns to the next.
+            Design::Unshared => {
+                self.has_flaw(Flaw::AnyServer) || self.has_server_fault() || self.has(Client, &[Pause, Delay])
+            }
             Design::Failover | Design::Consensus => self.can_lose_state(),
         }
     }
@@ -238,7 +244,7 @@ impl<'a> Causes<'a> {
         let has_lost_disk = self.has(Server, &[DiskLoss]);
         match self.design() {
             Design::NoService | Design::Managed => false,
-            Design::Standalone => {
+            Design::Standalone | Design::Unshared => {
                 self.has(Server, &[Crash]) && (has_lost_disk || !self.syncs_before_responding())
             }
             Design::Failover => self.has_server_fault(),
@@ -267,6 +273,7 @@ impl<'a> Causes<'a> {
     fn syncs_before_responding(&self) -> bool {
         choice(self.config, "redis_persistence").is_none_or(|mode| mode == "always")
             && choice(self.config, "postgres_synchronous_commit") != Some("off")
+            && choice(self.config, "mysql_flush_at_commit").is_none_or(|mode| mode == "sync")
     }
 
     /// Returns `true` if a ZooKeeper session can expire although its heartbeats are acknowledged. A follower does that
@@ -313,6 +320,9 @@ impl<'a> Causes<'a> {
             "redis" | "redlock" | "postgres" => Design::Standalone,
             "redis-sentinel" | "postgres-patroni" => Design::Failover,
             "etcd" | "etcd-jepsen" | "zookeeper" | "consul" | "chubby" | "kubernetes" => Design::Consensus,
+            "mysql" => Design::Standalone,
+            "mysql-replicated" => Design::Failover,
+            "mysql-galera" => Design::Unshared,
             other => panic!("declare the design of the family {other}"),
         }
     }

@@ -36,12 +36,16 @@ pub enum Flaw {
     OutlivesDeadline,
     /// The client releases before its write has committed.
     ReleaseBeforeCommit,
+    /// The client reads from a snapshot that it took before it had the lock.
+    EarlySnapshot,
     /// The client makes its own tokens.
     ClientTokens(TokenOrigin),
     /// The service's token counter can restart.
     TokensRestart,
     /// The servers can lose a committed entry when their leader changes.
     UnsafeCommit,
+    /// Clients ask any of several servers that do not share their locks.
+    AnyServer,
     /// A client can wait for ever.
     Blocks,
 }
@@ -94,6 +98,14 @@ const FLAWS: &[(&str, &[Flaw])] = &[
     ("postgres-lease-hostname", &[EarlyTakeover, UncheckedRelease, UncheckedRenewal, RenewalReacquires]),
     ("postgres-lease-by-id", &[EarlyTakeover]),
     ("postgres-flag", &[Blocks]),
+    ("mysql-get-lock-early-snapshot", &[EarlySnapshot]),
+    ("mysql-get-lock-early-release", &[ReleaseBeforeCommit]),
+    ("mysql-for-update-early-snapshot", &[EarlySnapshot]),
+    // Its COMMIT is also its release, and no lock makes the next holder wait for it.
+    ("mysql-for-update-ignores-timeout", &[UnverifiedGrant, ReleaseBeforeCommit]),
+    ("mysql-lease-client-clock", &[EarlyLeaseStart, TrustsClientClocks]),
+    ("mysql-replicated-lease-client-clock", &[EarlyLeaseStart, TrustsClientClocks]),
+    ("mysql-galera", &[AnyServer]),
     ("dynamodb-rvn", &[StopsRenewing]),
     ("dynamodb-hold-on-503", &[StopsRenewing, EarlyLeaseStart, UnverifiedGrant]),
     ("dynamodb-skip-1.2", &[StopsRenewing, Blocks]),
@@ -129,7 +141,7 @@ impl Flaw {
         match self {
             UncheckedRelease | ReusedOwner => bug == EndedAnothersTenure,
             UncheckedRenewal => matches!(bug, ExtendedAnothersTenure | WrongConclusion),
-            RenewalReacquires => bug == ReadBeforeLock,
+            RenewalReacquires | EarlySnapshot => bug == ReadBeforeLock,
             EarlyTakeover => bug == ExtendedAnothersTenure,
             UnverifiedGrant => bug == WrongConclusion,
             EarlyLeaseStart => matches!(bug, OverstatedLease | WrongConclusion),
@@ -137,7 +149,7 @@ impl Flaw {
             OutlivesDeadline => matches!(bug, NoCheck | Overstayed),
             ReleaseBeforeCommit => bug == ReleasedWithOpenWrite,
             ClientTokens(origin) => bug == Token(origin),
-            TrustsClientClocks | TokensRestart | UnsafeCommit | Blocks => false,
+            TrustsClientClocks | TokensRestart | UnsafeCommit | AnyServer | Blocks => false,
         }
     }
 }

@@ -153,6 +153,7 @@ fn without_fault(it: &Assessment) -> String {
     };
     let cause = match it.cause_at_rest {
         Some(Cause::Mistake(it)) => mistake::cause(it).to_owned(),
+        Some(Cause::Known(defect)) => defect.cause.to_owned(),
         _ if it.is_outlasted => "A job can take longer than the lease, which is not renewed.".to_owned(),
         Some(Cause::NotRenewed { .. }) => "The lease expires during a job, and is not renewed.".to_owned(),
         Some(Cause::PooledSession) => {

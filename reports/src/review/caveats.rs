@@ -1,6 +1,7 @@
 //! The limits of a review: the risks that remain, the defaults that it assumed, and what it did not test.
 
 use fencepost_checker::history::FenceMode;
+use fencepost_models::base::setting::Setting;
 use fencepost_models::catalogue::{self, Library};
 use fencepost_models::client::lock::LockInfo;
 use fencepost_scenarios::review::{Assessment, Condition, Defect, FaultTest, Outcome, Review};
@@ -8,8 +9,6 @@ use fencepost_scenarios::verdict::Claim;
 
 use super::{Paragraph, answer, exact, listed, table};
 use crate::grouping::group;
-
-const IDLE_TIMEOUT: &str = "postgres_idle_timeout";
 
 const NEVER_TESTED: &str = "Your real code, and faults in the storage, disks or backups.";
 
@@ -52,8 +51,10 @@ fn assumed(review: &Review) -> Option<String> {
     let lock = design.row().lock;
     let has_own_lease = Library::of(lock).is_some_and(|it| it.defaults.iter().any(|it| it.0 == "lease"));
     let lease = (has_lease && !has_own_lease).then_some("lease");
-    let is_decisive =
-        |name: &&str| lock.profile().decisive_settings.contains(name) || !has_lease && *name == IDLE_TIMEOUT;
+    let is_decisive = |name: &&str| {
+        lock.profile().decisive_settings.contains(name)
+            || !has_lease && lock.profile().idle_setting.is_some_and(|it| it.name == *name)
+    };
     let server = lock.family.settings.iter().map(|it| it.name).filter(is_decisive);
     let unset = lease.into_iter().chain(["work"]).chain(server).filter(|it| !design.sets(it));
     let defaults = Vec::from_iter(
@@ -146,12 +147,15 @@ fn hangs(it: &Assessment) -> impl Iterator<Item = String> {
             exact(ns)
         )
     });
-    let has_no_idle_timeout = it.design.row().lock.family.settings.iter().any(|it| it.name == IDLE_TIMEOUT)
-        && it.design.parameters().get(IDLE_TIMEOUT).is_some_and(|it| it.span.high == 0);
-    let transaction = (it.lease_ns > 0 && has_no_idle_timeout).then(|| {
+    let is_default = |idle: &&Setting| {
+        it.design.parameters().get(idle.name).is_some_and(|it| it.span.high == idle.default.1)
+    };
+    let idle = it.design.row().lock.profile().idle_setting.filter(is_default);
+    let transaction = idle.filter(|_| it.lease_ns > 0).map(|idle| {
         format!(
             "A client cut off inside its transaction, which can block the lock for hours unless you set \
-             {IDLE_TIMEOUT}."
+             {}.",
+            idle.name
         )
     });
     [no_timeout, keepalive, transaction].into_iter().flatten()

@@ -25,6 +25,11 @@ pub(crate) fn instructions(original: &Design, candidate: &Candidate) -> String {
     let mut changes =
         Vec::from_iter(candidate.changes.iter().filter(|it| **it != Change::Fence(FenceMode::Off)));
     changes.sort_by_key(|it| matches!(it, Change::Fence(_)));
+    let flawed = original.row().lock.profile();
+    let correction = |change: &Change| match change {
+        Change::Lock(lock) if flawed.corrected == Some(lock.name) => flawed.defect.map(|it| it.correction),
+        _ => None,
+    };
     let sentence = |change: &Change| match (recipe(change, storage), original.mistake()) {
         (Some(recipe), _) => recipe.change.to_owned(),
         (_, Some(it)) if matches!(change, Change::Set("mistake", _)) => mistake::correction(it).to_owned(),
@@ -33,7 +38,8 @@ pub(crate) fn instructions(original: &Design, candidate: &Candidate) -> String {
             format!("{}{}.", action[..1].to_uppercase(), &action[1..])
         }
     };
-    Vec::from_iter(changes.into_iter().map(sentence)).join(" ")
+    Vec::from_iter(changes.into_iter().map(|it| correction(it).map_or_else(|| sentence(it), str::to_owned)))
+        .join(" ")
 }
 
 /// Returns a change as a verb phrase that suits any storage.
@@ -86,6 +92,18 @@ fn setting(name: &str, value: &str) -> String {
         ("postgres_idle_timeout", _) => format!("have PostgreSQL end an idle session after {time}"),
         ("postgres_keepalives_idle", _) => format!("set tcp_keepalives_idle to {time} in PostgreSQL"),
         ("postgres_user_timeout", _) => format!("set tcp_user_timeout to {time} in PostgreSQL"),
+        ("mysql_wait_timeout", _) => format!("set wait_timeout to {time} in MySQL"),
+        ("mysql_tcp_keepalive_time", _) => {
+            format!("set net.ipv4.tcp_keepalive_time to {time} on the MySQL host")
+        }
+        ("mysql_isolation", "read-committed") => "run the transaction at READ COMMITTED".to_owned(),
+        ("mysql_flush_at_commit", "sync") => "set innodb_flush_log_at_trx_commit to 1 in MySQL".to_owned(),
+        ("mysql_semi_sync", "after-sync") => {
+            "turn on semi-synchronous replication (AFTER_SYNC) in MySQL".to_owned()
+        }
+        ("mysql_semi_sync_timeout", _) => {
+            format!("set rpl_semi_sync_source_timeout to {time}, so that commits wait for a missing replica")
+        }
         ("pgbouncer_tcp_keepidle", _) => format!("set tcp_keepidle to {time} in PgBouncer"),
         ("request_timeout", _) => format!("have the client give up a request after {time}"),
         ("renew_every", _) => format!("renew the lease every {time}"),
@@ -99,7 +117,9 @@ fn setting(name: &str, value: &str) -> String {
 }
 
 fn recipe(change: &Change, storage: Option<Storage>) -> Option<Recipe> {
-    let is_with_data = |lock: &LockInfo| lock.data == DataPlacement::WithLock;
+    let is_with_data = |lock: &LockInfo| {
+        lock.data == DataPlacement::WithLock && lock.profile().storage == Some(Storage::Postgres.name())
+    };
     match change {
         Change::Fence(fence) => Recipe::fence(storage?, *fence),
         Change::Lock(lock) if is_with_data(lock) && lock.profile().is_row_lock => Some(Recipe::row_lock()),

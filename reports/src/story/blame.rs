@@ -125,6 +125,13 @@ fn qualified_verdict(plot: &Plot<'_>, finding: &Finding) -> String {
 fn verdict(plot: &Plot<'_>, finding: &Finding) -> String {
     let service = plot.cast.service(finding.lock);
     let ledger = plot.cast.resource(finding.resource);
+    let defect = plot.case.run.and_then(|run| run.config.lock.profile().defect);
+    if let Some(defect) = defect.filter(|it| it.explains(finding.blame)) {
+        return match finding.blame {
+            Blame::ClientBug { of, .. } => format!("The code of {}. {}", plot.cast.worker(of), defect.cause),
+            _ => format!("The lock service. {}", defect.cause),
+        };
+    }
     match finding.blame {
         Blame::Holder => holder(plot, finding),
         Blame::ClientBug { of, .. } if plot.case.is_due_to_application(finding) => {

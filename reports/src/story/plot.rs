@@ -42,6 +42,8 @@ pub(super) struct Lifecycle<'a> {
     pub(super) handled_ns: Option<u64>,
     /// The server that first granted a lock for it.
     pub(super) granted_by: Option<NodeId>,
+    /// Whether it is a read that saw an outdated snapshot of its own transaction.
+    pub(super) is_from_snapshot: bool,
     pub(super) completed_ns: Option<u64>,
     pub(super) outcome: Option<Outcome>,
 }
@@ -96,6 +98,8 @@ impl<'a> Plot<'a> {
                     if let Some(op) = handled_by(other) {
                         let lifecycle = lifecycles.entry(op).or_default();
                         lifecycle.handled_ns.get_or_insert(time_ns);
+                        lifecycle.is_from_snapshot |=
+                            matches!(&entry.event, Event::Apply(it) if it.snapshot_version().is_some());
                         if let Event::Grant(tenure) = other {
                             lifecycle.granted_by.get_or_insert(tenure.server);
                         }

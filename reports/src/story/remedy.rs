@@ -53,6 +53,7 @@ fn shorten(plot: &Plot<'_>, remedy: &Remedy) -> String {
             .flat_map(Change::parts)
             .any(|it| matches!(it, Change::Set(set, _) if *set == name))
     };
+    let keepalive = plot.case.run.and_then(|run| run.config.lock.profile().keepalive_setting);
     let lease = match has("renew") {
         true => "Use a shorter lease, and renew it while the job runs, so that it need not outlast the work.",
         false => "Use a shorter lease, so that an unused grant expires sooner.",
@@ -63,11 +64,11 @@ fn shorten(plot: &Plot<'_>, remedy: &Remedy) -> String {
         (has("lease"), lease),
         (has("lease"), "A shorter pause can then outlast the lease, so protect the data with a fence."),
         (
-            has("postgres_keepalives_idle") || has("pgbouncer_tcp_keepidle"),
+            keepalive.is_some_and(has),
             "Lower the server's TCP keepalive settings, so that it notices a dead connection sooner.",
         ),
         (
-            has("postgres_idle_timeout"),
+            plot.case.idle_setting().is_some_and(has),
             "Have the server end a session that is idle for longer than any job takes. A paused holder then \
              loses the lock, so it should write in the session that holds it.",
         ),
@@ -116,6 +117,7 @@ fn cure(plot: &Plot<'_>, cause: Cause, item: &str) -> String {
              outlasts the work."
         }
         Cause::Mistake(it) => return format!("{} {}", mistake::cause(it), mistake::correction(it)),
+        Cause::Known(defect) => defect.correction,
         Cause::Misuse(misuse) => avoid(plot, misuse),
         Cause::PooledSession => {
             "A session lock belongs to a server connection, which transaction pooling passes on to other clients. \
@@ -157,6 +159,11 @@ fn cure(plot: &Plot<'_>, cause: Cause, item: &str) -> String {
         Cause::UnsyncedReplica => {
             "With this synchronous_commit, a commit does not wait until the standby has the {item} on disk. Set it to on."
         }
+        Cause::PartlySynchronous => {
+            "Commits waited for the replica only until a timeout, or only after they were visible, so the failover \
+             lost a {item}. Have them wait before they are visible, for longer than any outage. Writes then stop while \
+             no replica is connected."
+        }
         Cause::NotDurable => {
             "The service must not acknowledge a {item} until it would survive a crash and a failover."
         }
@@ -195,6 +202,11 @@ fn cure(plot: &Plot<'_>, cause: Cause, item: &str) -> String {
         Cause::BrokenRelease => {
             "Make sure that each grant is released: check the result of a release, and also release after an acquire \
              whose outcome is unknown."
+        }
+        Cause::OtherConnection
+            if plot.case.run.is_some_and(|run| run.config.lock.profile().storage != Some("postgres")) =>
+        {
+            "Keep one connection from the lock to the unlock, or take a row lock, which the commit releases."
         }
         Cause::OtherConnection => {
             "Keep one connection from the lock to the unlock, or take a transaction-level lock \

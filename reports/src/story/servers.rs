@@ -17,6 +17,8 @@ pub(super) enum Design {
     Consensus,
     Replicated,
     Independent,
+    /// Every server is a primary.
+    Unshared,
 }
 
 /// The reports of a lock service with several servers.
@@ -60,6 +62,14 @@ impl<'a> Servers<'a> {
             }
             servers.reports.entry(NodeId(sample.node.0)).or_default().push(sample);
         }
+        if servers.design == Design::Replicated
+            && servers
+                .reports
+                .values()
+                .all(|it| it.iter().find(|it| it.state.role.is_some()).is_some_and(|it| it.state.leads))
+        {
+            servers.design = Design::Unshared;
+        }
         (servers.reports.len() > 1).then_some(servers)
     }
 
@@ -71,6 +81,7 @@ impl<'a> Servers<'a> {
                 "These servers elect a leader, and a grant counts once a majority has stored it."
             }
             Design::Replicated => "One server is the primary. It grants the lock, and replicates its data.",
+            Design::Unshared => "Each of these servers grants the lock without asking the others.",
             Design::Independent => "These servers are independent, and a client needs a majority of them.",
         };
         format!("the lock service ({}). {how}", enumeration(&names))

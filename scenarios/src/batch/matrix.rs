@@ -167,8 +167,9 @@ pub fn parts(names: &[String], seeds: u64) -> Result<Vec<Part>, NoSuchLock> {
     let mut parts = Vec::new();
     for (family, name) in with_family.chain([(None, CONTENTION), (None, DEATH), (None, CALM)]) {
         let mut scenario = scenario(name);
-        let is_for =
-            |lock: &&LockInfo| representative(lock, &typical).is_some_and(|it| scenario.locks.contains(&it));
+        let is_for = |lock: &&LockInfo| {
+            representative(lock, &typical, family).is_some_and(|it| scenario.locks.contains(&it))
+        };
         scenario.locks = wanted.iter().copied().filter(is_for).collect();
         let rows = scenario.rows().into_iter().filter(|row| is_cell(*row, family.is_some()));
         let selection = Selection { rows: rows.map(|row| (row, seeds)).collect(), first_seed: 0 };
@@ -207,12 +208,31 @@ fn named(name: &str, typical: &[&'static LockInfo]) -> Result<Vec<&'static LockI
 }
 
 /// Returns the typical lock whose faults `lock` gets: itself, or one with the same service and data placement.
-fn representative(lock: &LockInfo, typical: &[&'static LockInfo]) -> Option<&'static LockInfo> {
+fn representative(
+    lock: &LockInfo,
+    typical: &[&'static LockInfo],
+    faults: Option<&Family>,
+) -> Option<&'static LockInfo> {
     let is_elsewhere = |lock: &LockInfo| lock.data == DataPlacement::Elsewhere;
     let of_family = || typical.iter().copied().filter(|it| it.family == lock.family);
     let itself = of_family().find(|it| *it == lock);
     let same_placement = || of_family().find(|it| is_elsewhere(it) == is_elsewhere(lock));
-    // A family without a typical lock gets the faults of a consensus cluster, a primary with replicas or a single server.
+    // A database gets the faults of the one that is most alike. Its replicas decide how it crashes, and the placement
+    // of the data which messages matter.
+    let is_database = |lock: &LockInfo| lock.profile().idle_setting.is_some();
+    let distance = |it: &&LockInfo| {
+        let replicas = it.profile().has_async_replicas != lock.profile().has_async_replicas;
+        let placement = is_elsewhere(it) != is_elsewhere(lock);
+        if faults.is_some_and(|it| it.name == "crash") {
+            (replicas, placement)
+        } else {
+            (placement, replicas)
+        }
+    };
+    let same_kind =
+        || typical.iter().copied().filter(|it| is_database(it) && is_database(lock)).min_by_key(distance);
+    // Any other family without a typical lock gets the faults of a consensus cluster, a primary with replicas or
+    // a single server.
     let same_shape = || {
         catalogue::lock(match lock.family.aims {
             aims if aims.roles.iter().any(|role| role.name == "leader") => "etcd",
@@ -220,7 +240,7 @@ fn representative(lock: &LockInfo, typical: &[&'static LockInfo]) -> Option<&'st
             _ => "redis",
         })
     };
-    itself.or_else(same_placement).or_else(|| of_family().next()).or_else(same_shape)
+    itself.or_else(same_placement).or_else(|| of_family().next()).or_else(same_kind).or_else(same_shape)
 }
 
 /// Returns `true` for the rows that the matrix needs: the ledger without a fence, with tokens (if the lock has

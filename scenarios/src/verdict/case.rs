@@ -13,7 +13,7 @@ use fencepost_models::workload::WorkloadInfo;
 use crate::execution::nodes;
 use crate::execution::row::allowance::startup;
 use crate::execution::row::{Liveness, Recovery, Verdict};
-use crate::execution::trial::Baseline;
+use crate::execution::trial::{Baseline, Change};
 
 /// A checked history and, if it is known, the simulation that produced it.
 #[derive(Clone, Copy, Debug)]
@@ -180,10 +180,21 @@ impl<'a> Case<'a> {
         self.lock(lock).is_none_or(|lock| lock.ttl_ns > 0 && !lock.by_session)
     }
 
+    /// Returns the name of the setting that ends an idle session, if the lock has one.
+    pub fn idle_setting(&self) -> Option<&'static str> {
+        self.run?.config.lock.profile().idle_setting.map(|it| it.name)
+    }
+
+    /// Returns the change that the lock declares against losing commits in a failover, or else in a crash.
+    pub(super) fn missing_safeguard(&self, is_for_failover: bool) -> Option<Change> {
+        super::safeguards::missing(self.run?.config, is_for_failover)
+    }
+
     /// Returns `true` if a grant counts only once a replica has it.
     pub(super) fn waits_for_replica(&self) -> bool {
-        self.run.is_some_and(|run| run.config.lock.profile().waits_for_replica)
-            || self.parameter("patroni_synchronous_mode").is_some_and(|mode| mode != "off")
+        self.run.is_some_and(|run| {
+            run.config.lock.profile().waits_for_replica || super::safeguards::waits_for_replica(run.config)
+        }) || self.parameter("patroni_synchronous_mode").is_some_and(|mode| mode != "off")
     }
 }
 

@@ -121,14 +121,18 @@ impl Diagnosis {
 
 fn diagnose(case: &Case<'_>, finding: &Finding) -> Option<Diagnosis> {
     let blamed = Diagnosis::new(Cause::Blamed(finding.blame));
-    Some(match finding.blame {
+    let diagnosis = match finding.blame {
         Blame::Holder => client::holder(case, finding),
         Blame::ClientBug { of, bug } => client::bug(case, finding, of, bug),
         Blame::Service(fault) => service::service(case, finding, fault),
         Blame::Token(_) => blamed.with(fences(case, finding, &[FenceMode::Cas])).with(corrected(case)),
         Blame::Resource(fault) => service::resource(case, finding, fault),
         Blame::Unexplained => return None,
-    })
+    };
+    let defect = case.run.and_then(|run| run.config.lock.profile().defect);
+    let Some(defect) = defect.filter(|it| it.explains(finding.blame)) else { return Some(diagnosis) };
+    let setting = defect.setting.map(|(name, value)| Change::Set(name, value.to_owned()));
+    Some(Diagnosis::new(Cause::Known(defect)).with(corrected(case)).with(setting).with(diagnosis.candidates))
 }
 
 /// Proposes the run's lock without its defect: `redis` for `redis-plain-del`.

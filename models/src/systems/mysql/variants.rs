@@ -1,12 +1,12 @@
-//! The table of MySQL clients, with the statements, data placement and profile of each.
+//! The table of MySQL clients, with the statements and the data placement of each.
 
 use fencepost_checker::history::CheckDepth;
 
-use super::{FAMILY, KEEPALIVE, WAIT_TIMEOUT, galera, replicated};
+use super::{FAMILY, defects, galera, replicated};
+use crate::client::advice::KnownDefect;
 use crate::client::lock::DataPlacement::{self, Beside, Elsewhere, WithLock};
 use crate::client::lock::{Family, LockInfo};
-use crate::client::profile::{Lifetime, Profile};
-use crate::systems::postgres::engine::{KeptSteps, LeaseVariant, SILENCE_MAX, Step};
+use crate::systems::postgres::engine::{KeptSteps, LeaseVariant, Step};
 
 #[derive(Clone, Copy, Debug)]
 pub(super) enum Algorithm {
@@ -46,10 +46,11 @@ const SERVER_CLOCK: Algorithm = Lease(LeaseVariant::Now);
 const CLIENT_CLOCK: Algorithm = Lease(LeaseVariant::ClientClock);
 
 #[derive(Clone, Copy, Debug)]
-struct Variant {
+pub(super) struct Variant {
     info: LockInfo,
-    algorithm: Algorithm,
-    corrected: Option<&'static str>,
+    pub(super) algorithm: Algorithm,
+    pub(super) corrected: Option<&'static str>,
+    pub(super) defect: Option<&'static KnownDefect>,
 }
 
 const VARIANTS: &[Variant] = &[
@@ -61,6 +62,7 @@ const VARIANTS: &[Variant] = &[
         Named(&KeptSteps { before: BEGIN_AND_READ, release: &[Step::Commit, RELEASE_LOCK], ..GET_LOCK }),
         WithLock,
     )
+    .with(&defects::EARLY_SNAPSHOT)
     .corrected_by("mysql-get-lock"),
     lock(
         "mysql-get-lock-early-release",
@@ -68,6 +70,7 @@ const VARIANTS: &[Variant] = &[
         Named(&KeptSteps { after: &["BEGIN"], release: &[RELEASE_LOCK, Step::Commit], ..GET_LOCK }),
         Beside,
     )
+    .with(&defects::EARLY_RELEASE)
     .corrected_by("mysql-get-lock"),
     lock(
         "mysql-for-update",
@@ -87,6 +90,7 @@ const VARIANTS: &[Variant] = &[
         Row(&KeptSteps { before: BEGIN_AND_READ, ..FOR_UPDATE }),
         WithLock,
     )
+    .with(&defects::EARLY_SNAPSHOT)
     .corrected_by("mysql-for-update"),
     lock(
         "mysql-for-update-ignores-timeout",
@@ -94,6 +98,7 @@ const VARIANTS: &[Variant] = &[
         Row(&KeptSteps { ignores_timeout: true, ..FOR_UPDATE }),
         Beside,
     )
+    .with(&defects::IGNORED_TIMEOUT)
     .corrected_by("mysql-for-update"),
     lock("mysql-lease", "lease row with an owner and an expiry time", SERVER_CLOCK, Elsewhere),
     lock("mysql-lease-client-clock", "lease row timed on the clients' clocks", CLIENT_CLOCK, Elsewhere)
@@ -131,6 +136,7 @@ const VARIANTS: &[Variant] = &[
     .corrected_by("mysql-replicated-lease"),
     lock("mysql-galera", "GET_LOCK on any of three nodes; external data", Named(&GET_LOCK), Elsewhere)
         .on(&galera::FAMILY)
+        .with(&defects::ANY_NODE)
         .corrected_by(galera::ONE_NODE),
     lock(
         galera::ONE_NODE,
@@ -138,7 +144,8 @@ const VARIANTS: &[Variant] = &[
         Named(&GET_LOCK),
         Elsewhere,
     )
-    .on(&galera::FAMILY),
+    .on(&galera::FAMILY)
+    .with(&defects::CHANGED_NODE),
 ];
 
 const fn lock(
@@ -158,12 +165,16 @@ const fn lock(
         slip: None,
         data,
     };
-    Variant { info, algorithm, corrected: None }
+    Variant { info, algorithm, corrected: None, defect: None }
 }
 
 impl Variant {
     const fn on(self, family: &'static Family) -> Variant {
         Variant { info: LockInfo { family, ..self.info }, ..self }
+    }
+
+    const fn with(self, defect: &'static KnownDefect) -> Variant {
+        Variant { defect: Some(defect), ..self }
     }
 
     const fn corrected_by(self, lock: &'static str) -> Variant {
@@ -182,36 +193,10 @@ pub(crate) const LOCKS: &[LockInfo] = &{
     infos
 };
 
-fn variant(lock: &LockInfo) -> &'static Variant {
+pub(super) fn variant(lock: &LockInfo) -> &'static Variant {
     VARIANTS.iter().find(|it| it.info.name == lock.name).expect("a lock of this family")
 }
 
 pub(super) fn algorithm(lock: &LockInfo) -> Algorithm {
     variant(lock).algorithm
-}
-
-/// Returns the profile of a lock of any MySQL family.
-pub(crate) fn profile(lock: &LockInfo) -> Profile {
-    let Variant { algorithm, corrected, .. } = *variant(lock);
-    let (lifetime, with_replica) = match algorithm {
-        Lease(LeaseVariant::ClientClock) => (Lifetime::Renewable, "mysql-replicated-lease-client-clock"),
-        Lease(_) => (Lifetime::Renewable, "mysql-replicated-lease"),
-        Named(_) if lock.data == Elsewhere => (Lifetime::Connection, "mysql-replicated-get-lock-elsewhere"),
-        Named(_) => (Lifetime::Connection, "mysql-replicated-get-lock"),
-        Row(_) if lock.data == Elsewhere => (Lifetime::Transaction, "mysql-replicated-get-lock-elsewhere"),
-        Row(_) => (Lifetime::Transaction, "mysql-replicated-for-update"),
-    };
-    Profile {
-        is_row_lock: lifetime == Lifetime::Transaction,
-        // A session counts how often it has taken a named lock.
-        is_reentrant: lifetime == Lifetime::Connection,
-        has_async_replicas: *lock.family == replicated::FAMILY,
-        corrected,
-        replicated: (*lock.family == FAMILY).then_some(with_replica),
-        storage: Some("mysql"),
-        expiry_setting: (!lifetime.has_lease()).then_some(WAIT_TIMEOUT.name),
-        keepalive_setting: Some(KEEPALIVE.name),
-        waiter_timeout: SILENCE_MAX,
-        ..Profile::new(lifetime)
-    }
 }

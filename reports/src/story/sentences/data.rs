@@ -48,7 +48,10 @@ impl Narrator<'_> {
             _ => format!("reads the {ledger}{shows}"),
         };
         let raised = self.raised_token(op.resource.unwrap_or_default(), op.op);
-        let late = self.loss_at_read(op);
+        let outdated = self.plot.lifecycle(op.op).is_from_snapshot.then(|| {
+            "this is outdated: its transaction took a snapshot before it had the lock, and sees no later commit".to_owned()
+        });
+        let late = self.loss_at_read(op).or(outdated);
         let line = self.push_line(entry, self.plot.cast.worker(op.worker), text).about(op.hold);
         if let Some(action) = action {
             line.action(action);

@@ -14,7 +14,6 @@ use super::violation::Violation;
 use super::{Hunt, Nature, effect};
 use crate::execution::row::allowance::is_silencing;
 use crate::syntax::quantity::Span;
-use crate::verdict::design::candidates::IDLE_TIMEOUT;
 
 /// A failure of the service becomes a defect if it recurs in `RECURRENCES` of the next `OWN_SEEDS` seeds, and in none of
 /// `CONTROL_SEEDS` seeds of the control. If both locks fail equally often, that happens in at most one run in a thousand.
@@ -75,10 +74,10 @@ impl Hunt {
 
     /// Returns the cause of a stall, if the faults can make the clients wait for this timer.
     fn awaited_as(&self, config: &RunConfig, timer: &Setting) -> Option<String> {
-        if timer.name == IDLE_TIMEOUT {
+        if config.lock.profile().idle_setting == Some(timer) {
             // Any lease row is exposed to this while a client changes it.
             let is_exposed = has_lease(config.lock) && config.faults.iter().any(is_silencing);
-            return (is_exposed && config.settings.duration(timer).is_zero())
+            return (is_exposed && nanos(config.settings.duration(timer)) == timer.default.0)
                 .then(|| "the server keeps the open transaction of a client that has vanished".to_owned());
         }
         (self.space.ignores(timer) && config.faults.iter().any(is_in_service))

@@ -50,7 +50,7 @@ fn allowance_of(config: &RunConfig, lock: Option<&Lock>, is_silenced: impl FnOnc
     let (by_session, waiter_timeout) =
         (lock.is_some_and(|it| it.by_session), config.lock.profile().waiter_timeout);
     let is_exposed = (by_session || !waiter_timeout.is_zero()) && is_silenced();
-    let tenure = if is_exposed && by_session { ttl.max(silence(config)) } else { ttl };
+    let tenure = if is_exposed && by_session { ttl.max(silence(config, ttl)) } else { ttl };
     // A client that waits for a lease's row takes as long as any other waiter to notice that its server is gone.
     let blocked = if is_exposed && !by_session { waiter_timeout } else { Duration::ZERO };
     nanos(
@@ -65,12 +65,15 @@ fn allowance_of(config: &RunConfig, lock: Option<&Lock>, is_silenced: impl FnOnc
 
 /// Returns how long a session can outlive a peer that a fault has silenced. The history declares only the shortest time
 /// in which that happens, whereas an idle connection lasts until the first TCP keepalive.
-fn silence(config: &RunConfig) -> Duration {
+fn silence(config: &RunConfig, declared: Duration) -> Duration {
     let profile = config.lock.profile();
-    match timer(config, profile.expiry_setting).is_zero() {
-        true => timer(config, profile.keepalive_setting).max(profile.waiter_timeout),
-        false => profile.waiter_timeout,
-    }
+    let (idle, keepalive) = (timer(config, profile.expiry_setting), timer(config, profile.keepalive_setting));
+    let longest = match idle {
+        Duration::ZERO => keepalive,
+        _ if idle > declared => idle.min(keepalive),
+        _ => Duration::ZERO,
+    };
+    longest.max(profile.waiter_timeout)
 }
 
 /// Returns the value of one of the service's timers, or zero if it has none of this name.

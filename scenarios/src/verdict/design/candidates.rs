@@ -14,13 +14,12 @@ use crate::definition::storage::Storage;
 use crate::execution::row::Verdict;
 use crate::execution::trial::Change;
 use crate::syntax::quantity::written_duration;
-use crate::verdict::sound_fences;
+use crate::verdict::{safeguards, sound_fences};
 
 const CHANGES_MAX: usize = 3;
 const SECOND: u64 = 1_000_000_000;
 /// The longest lease that is worth the time to simulate at twice its length.
 const DOUBLED_LEASE_MAX_NS: u64 = 60 * SECOND;
-pub(crate) const IDLE_TIMEOUT: &str = "postgres_idle_timeout";
 /// The idle timeout of a row lock, as in its recipe.
 const IDLE_NS: u64 = 30 * SECOND;
 
@@ -60,7 +59,11 @@ impl Design {
         let unsafe_ones = settings
             .into_iter()
             .filter(|(name, safe, _)| value(name).is_some_and(|it| !safe.contains(&&*it)));
-        let fixes = Vec::from_iter(unsafe_ones.map(|(name, _, safe)| Change::Set(name, safe.to_owned())));
+        let mut fixes = Vec::from_iter(unsafe_ones.map(|(name, _, safe)| Change::Set(name, safe.to_owned())));
+        if self.holds_data() {
+            let config = self.scenario.run_config(self.row, 0);
+            fixes.extend([false, true].into_iter().filter_map(|it| safeguards::missing(&config, it)));
+        }
         let lock = self.row.lock;
         let is_replicated_redis =
             server_of(lock) == Some(Storage::Redis) && lock.profile().has_async_replicas;
@@ -86,12 +89,15 @@ impl Evidence<'_> {
     /// conditional writes alone.
     pub fn other_approaches(&self) -> Vec<Vec<Change>> {
         let (design, lock) = (self.design, self.design.row.lock);
-        let is_postgres = design.storage().or(server_of(lock)) == Some(Storage::Postgres);
+        // Only PostgreSQL's row lock has a recipe, so another is offered only to a team that already locks there.
+        let storage = design.storage().or(server_of(lock));
+        let storage = storage.filter(|it| *it == Storage::Postgres || Some(*it) == server_of(lock));
         // A team that fails over its database would fail over a row lock too.
         let row_locks = catalogue::built_in_locks()
-            .filter(|it| it.profile().is_row_lock && it.data == DataPlacement::WithLock);
+            .filter(|it| it.profile().is_row_lock && it.data == DataPlacement::WithLock)
+            .filter(|it| storage.is_some() && server_of(it) == storage && it.profile().corrected.is_none());
         let row_lock = row_locks.min_by_key(|it| it.family != lock.family);
-        let row_lock = row_lock.filter(|_| is_postgres && lock.data != DataPlacement::WithLock);
+        let row_lock = row_lock.filter(|_| lock.data != DataPlacement::WithLock);
         // Without a lock, every client would repeat the external call of every job.
         let can_retry = design.row.workload.harm == Harm::LostDebits
             && design.available_fences().contains(&FenceMode::Cas);
@@ -105,7 +111,8 @@ impl Evidence<'_> {
         // Without this timeout, the lock of a dead host lasts until TCP keepalives give up, after hours.
         let work_ns = design.parameters().work().high.unsigned_abs().next_multiple_of(SECOND);
         let idle_ns = design.max_outage_ns().map_or(IDLE_NS, |max| IDLE_NS.min(max / 5 * 4)).max(2 * work_ns);
-        let timeout = (!design.sets(IDLE_TIMEOUT)).then(|| duration(IDLE_TIMEOUT, idle_ns));
+        let timeout = row_lock.and_then(|it| it.profile().idle_setting).filter(|it| !design.sets(it.name));
+        let timeout = timeout.map(|it| duration(it.name, idle_ns));
         let changes = |(lock, fence, setting): (Option<_>, FenceMode, Option<Change>)| {
             let fence = (fence != design.row.fence).then_some(Change::Fence(fence));
             Some([Change::Lock(lock?)].into_iter().chain(fence).chain(setting).collect())

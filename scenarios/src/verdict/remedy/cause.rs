@@ -2,6 +2,7 @@
 
 use fencepost_checker::finding::Blame;
 use fencepost_models::catalogue::behaviour::Mistake;
+use fencepost_models::client::advice::KnownDefect;
 use fencepost_models::client::lock::ClientMisuse;
 
 /// The cause of a finding or a stall, in as much detail as its remedy needs.
@@ -10,6 +11,8 @@ use fencepost_models::client::lock::ClientMisuse;
 pub enum Cause {
     /// The checker's blame, to which the diagnosis adds nothing.
     Blamed(Blame),
+    /// A defect that the lock itself explains.
+    Known(&'static KnownDefect),
 
     /// A lease that nobody renews expired during the work.
     NotRenewed {
@@ -57,6 +60,8 @@ pub enum Cause {
     Unsynced,
     /// Replication is synchronous, but a commit does not wait until the replica has synced it.
     UnsyncedReplica,
+    /// Commits waited for a replica, but only for a limited time or after they were visible.
+    PartlySynchronous,
     /// The service lost acknowledged state for another reason.
     NotDurable,
 

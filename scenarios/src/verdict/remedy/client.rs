@@ -14,7 +14,7 @@ use fencepost_models::workload::Pace;
 
 use super::{Cause, Diagnosis, corrected, fences, repaired_fence};
 use crate::execution::trial::Change;
-use crate::verdict::Case;
+use crate::verdict::{Case, safeguards};
 
 const SOUND: [FenceMode; 2] = [FenceMode::ReadWrite, FenceMode::Cas];
 
@@ -150,7 +150,8 @@ fn needs_renewal(case: &Case<'_>, finding: &Finding) -> bool {
 }
 
 fn keep_session(case: &Case<'_>) -> Diagnosis {
-    Diagnosis::new(Cause::SessionEnded).set("postgres_idle_timeout", "0s").with(corrected(case))
+    let no_limit = case.run.and_then(|run| safeguards::no_idle_limit(run.config.lock));
+    Diagnosis::new(Cause::SessionEnded).with(no_limit).with(corrected(case))
 }
 
 /// Diagnoses a lease that is not renewed.

@@ -65,12 +65,25 @@ fn lost_state(case: &Case<'_>, finding: &Finding) -> Diagnosis {
         Diagnosis::new(Cause::UnsyncedReplica).set("postgres_synchronous_commit", "on")
     } else if has_replicas && servers(case).len() > 1 {
         let is_synchronous = case.waits_for_replica();
-        Diagnosis::new(Cause::Failover { is_synchronous })
+        let safeguards = case.run.map_or(&[][..], |run| run.config.lock.profile().safeguards);
+        // The first safeguard turns the wait on, which by default it is not.
+        let is_on = case
+            .run
+            .zip(safeguards.first())
+            .is_some_and(|(run, it)| run.config.settings.count(it.setting) as i64 != it.setting.default.0);
+        let cause = if is_on && !is_synchronous {
+            Cause::PartlySynchronous
+        } else {
+            Cause::Failover { is_synchronous }
+        };
+        Diagnosis::new(cause)
+            .with(case.missing_safeguard(true))
             .set("patroni_synchronous_mode", if is_synchronous { "strict" } else { "on" })
             .set("redis_min_replicas", "1")
             .with(waiting_lock(case))
-    } else if is_unsynced {
+    } else if is_unsynced || case.missing_safeguard(false).is_some() {
         Diagnosis::new(Cause::Unsynced)
+            .with(case.missing_safeguard(false))
             .set("redis_persistence", "always")
             .set("postgres_synchronous_commit", "on")
     } else {

@@ -34,6 +34,8 @@ pub(super) fn diagnose(case: &Case<'_>) -> Option<(Diagnosis, Option<Stall>)> {
     }
     if (is_livelock || is_unfinished) && is_fenced_out(case) {
         let durable = Diagnosis::new(Cause::FencedOut)
+            .with(case.missing_safeguard(false))
+            .with(case.missing_safeguard(true))
             .set("redis_persistence", "always")
             .set("postgres_synchronous_commit", "on")
             .set("patroni_synchronous_mode", "on");
@@ -148,7 +150,7 @@ fn unused(case: &Case<'_>, keeper: Keeper, lapse: Lapse) -> Diagnosis {
         (Keeper::Session, Lapse::ReleasedElsewhere) if client::has_pooler(case) => client::pin_session(),
         (Keeper::Session, Lapse::ReleasedElsewhere) => Diagnosis::new(Cause::OtherConnection),
         (Keeper::Session, Lapse::PoweredOff | Lapse::CutOff) => {
-            Diagnosis::new(Cause::SilentPeer).with([keepalives(case)]).with(idle_timeout(case))
+            Diagnosis::new(Cause::SilentPeer).with(keepalives(case)).with(idle_timeout(case))
         }
         (Keeper::Session, _) => client::pooled_session(case)
             .unwrap_or(Diagnosis::new(Cause::IdleSession).with(idle_timeout(case))),
@@ -192,13 +194,12 @@ fn faster_failover(case: &Case<'_>) -> impl Iterator<Item = Change> {
 /// Diagnoses a free lock that no client obtained. A failover can start sooner, and timeouts end the requests and
 /// transactions that a broken connection has left behind.
 fn unavailable(case: &Case<'_>) -> Diagnosis {
-    let timeouts = [set("postgres_idle_timeout", "1min"), set("request_timeout", "30s")];
-    let both = Change::All(timeouts.to_vec());
-    let alone = timeouts.into_iter().filter(|_| case.parameter("postgres_idle_timeout").is_some());
+    let timeouts = case.idle_setting().map(|idle| [set(idle, "1min"), set("request_timeout", "30s")]);
+    let both = timeouts.as_ref().map(|it| Change::All(it.to_vec()));
     Diagnosis::new(Cause::Unavailable)
         .with(faster_failover(case))
-        .with(alone)
-        .with([both])
+        .with(timeouts.into_iter().flatten())
+        .with(both)
         .with(corrected(case))
 }
 
@@ -224,17 +225,16 @@ fn shorter_lease(case: &Case<'_>) -> Option<Change> {
 
 /// Proposes that the host at which the client's connection ends probes it early. The user timeout cuts the probes
 /// short, and also covers a response in flight.
-fn keepalives(case: &Case<'_>) -> Change {
-    match client::has_pooler(case) {
-        true => set("pgbouncer_tcp_keepidle", "10s"),
-        false => {
-            Change::All(vec![set("postgres_keepalives_idle", "10s"), set("postgres_user_timeout", "30s")])
-        }
-    }
+fn keepalives(case: &Case<'_>) -> Option<Change> {
+    let probes = set(case.run?.config.lock.profile().keepalive_setting?, "10s");
+    Some(match case.parameter("postgres_user_timeout").filter(|_| !client::has_pooler(case)) {
+        Some(_) => Change::All(vec![probes, set("postgres_user_timeout", "30s")]),
+        None => probes,
+    })
 }
 
 fn idle_timeout(case: &Case<'_>) -> Option<Change> {
-    client::beyond_work(case, "postgres_idle_timeout")
+    client::beyond_work(case, case.idle_setting()?)
 }
 
 /// Returns a diagnosis if clients repeatedly had to discard grants that the service could not confirm.

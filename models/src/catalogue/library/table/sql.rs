@@ -21,7 +21,7 @@ pub(super) fn all() -> Vec<Library> {
             .varies(Variation::SingleUpdate)
             .unanswered_acquire(UnansweredAcquire::Resumed)
             .owner(OwnerScope::Process)
-            .omits("databases other than PostgreSQL, and the in-process mutex"),
+            .omits("databases other than PostgreSQL and MySQL, the deletion of the row on release, and the in-process mutex"),
     ]
 }
 
@@ -34,7 +34,7 @@ fn shedlock(base: &str) -> Library {
         .unanswered_acquire(UnansweredAcquire::Left)
         .owner(OwnerScope::Host)
         .omits(
-            "instances that share a host name, unless owner_scope=shared; databases other than PostgreSQL; and \
+            "instances that share a host name, unless owner_scope=shared; databases other than PostgreSQL and MySQL; and \
              skipping a locked task, except in workload tick",
         )
 }

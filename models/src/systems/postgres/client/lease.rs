@@ -51,7 +51,7 @@ pub(crate) enum LeaseVariant {
     NeverEnds,
     /// ShedLock's `SqlStatementsSource`, on the client's clock.
     LockUntil,
-    /// ShedLock's `PostgresSqlServerTimeStatementsSource`.
+    /// ShedLock's `PostgresSqlServerTimeStatementsSource` and `MySqlServerTimeStatementsSource`.
     LockUntilNow,
     /// Spring Integration's `DefaultLockRepository`: uses the client's clock, and resumes its own lease.
     ClientClockResumes,
@@ -77,6 +77,13 @@ impl LeaseVariant {
             self,
             LeaseVariant::LockUntil | LeaseVariant::LockUntilNow | LeaseVariant::ClientClockResumes
         )
+    }
+
+    fn begin(self) -> &'static str {
+        match self {
+            LeaseVariant::ClientClockResumes => "BEGIN ISOLATION LEVEL READ COMMITTED",
+            _ => "BEGIN",
+        }
     }
 
     fn acquire(self) -> &'static str {
@@ -224,7 +231,7 @@ impl LeaseLock {
                 return Ok(None);
             }
         }
-        self.link.execute(&header, "BEGIN", &[]).await?;
+        self.link.execute(&header, self.variant.begin(), &[]).await?;
         if self.variant.locks_row_first() {
             let lock_row = "SELECT id FROM lease WHERE id = $1 FOR UPDATE";
             self.link

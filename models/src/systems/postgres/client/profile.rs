@@ -45,6 +45,7 @@ pub(crate) fn profile(lock: &LockInfo) -> Profile {
         deployment: (!has_async_replicas).then_some(&DEPLOYMENT),
         has_pooler: has_pooler(lock),
         expiry_setting: (!lifetime.has_lease()).then_some(IDLE.name),
+        idle_setting: Some(&IDLE),
         keepalive_setting: Some(if has_pooler(lock) { POOLER_KEEPALIVE.name } else { KEEPALIVE.name }),
         waiter_timeout: SILENCE_MAX,
         ..Profile::new(lifetime)

@@ -1,0 +1,49 @@
+//! What a lock declares for the advice of reviews and replays, so that these need not know the lock.
+
+use fencepost_checker::finding::Blame;
+
+use crate::base::setting::{Setting, SettingKind, Settings};
+
+/// A defect of a lock that the checker's blame describes only in general terms.
+#[derive(Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct KnownDefect {
+    /// The blame that it earns. A client's worker is ignored.
+    pub(crate) blame: Blame,
+    /// The cause, in full sentences.
+    pub cause: &'static str,
+    /// The instruction that corrects it, in full sentences.
+    pub correction: &'static str,
+    /// A server setting that also removes it, with its value.
+    pub setting: Option<(&'static str, &'static str)>,
+}
+
+impl KnownDefect {
+    /// Returns `true` if a finding with this blame is due to the defect.
+    pub fn explains(&self, blame: Blame) -> bool {
+        match (self.blame, blame) {
+            (Blame::ClientBug { bug: own, .. }, Blame::ClientBug { bug, .. }) => own == bug,
+            (own, blame) => own == blame,
+        }
+    }
+}
+
+/// A value that a server setting needs so that acknowledged commits survive.
+#[derive(Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Safeguard {
+    /// The setting.
+    pub setting: &'static Setting,
+    /// The index of the safe option, or the shortest safe duration in nanoseconds.
+    pub value: i64,
+    /// Whether it guards against a failover, rather than against a crash of the server.
+    pub is_for_failover: bool,
+}
+
+impl Safeguard {
+    /// Returns `true` if `settings` have the safe value.
+    pub fn is_met(&self, settings: &Settings) -> bool {
+        let value = settings.count(self.setting) as i64;
+        if self.setting.kind == SettingKind::Duration { value >= self.value } else { value == self.value }
+    }
+}

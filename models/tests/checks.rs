@@ -16,6 +16,7 @@ mod etcd;
 mod fences;
 mod kv;
 mod ledger;
+mod mysql;
 mod patroni;
 mod postgres;
 mod profiles;

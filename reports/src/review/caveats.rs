@@ -1,7 +1,6 @@
 //! The limits of a review: the risks that remain, the defaults that it assumed, and what it did not test.
 
 use fencepost_checker::history::FenceMode;
-use fencepost_models::base::setting::Setting;
 use fencepost_models::catalogue::{self, Library};
 use fencepost_models::client::lock::LockInfo;
 use fencepost_scenarios::review::{Assessment, Condition, Defect, FaultTest, Outcome, Review};
@@ -147,10 +146,8 @@ fn hangs(it: &Assessment) -> impl Iterator<Item = String> {
             exact(ns)
         )
     });
-    let is_default = |idle: &&Setting| {
-        it.design.parameters().get(idle.name).is_some_and(|it| it.span.high == idle.default.1)
-    };
-    let idle = it.design.row().lock.profile().idle_setting.filter(is_default);
+    let lock = it.design.row().lock;
+    let idle = lock.profile().idle_setting.filter(|_| it.design.parameters().has_default_idle_timeout(lock));
     let transaction = idle.filter(|_| it.lease_ns > 0).map(|idle| {
         format!(
             "A client cut off inside its transaction, which can block the lock for hours unless you set \

@@ -85,6 +85,13 @@ pub struct Parameters {
 }
 
 impl Parameters {
+    /// Returns `true` if `lock` has an idle timeout at its default. That is off or hours long, so no fault is sized for it.
+    pub fn has_default_idle_timeout(&self, lock: &LockInfo) -> bool {
+        lock.profile()
+            .idle_setting
+            .is_some_and(|idle| self.get(idle.name).is_some_and(|it| it.span.high == idle.default.1))
+    }
+
     /// Adds the default of every parameter that `entries` omits.
     pub(crate) fn completed(mut entries: Vec<Parameter>, locks: &[&'static LockInfo]) -> Parameters {
         let mut unlisted = Vec::new();

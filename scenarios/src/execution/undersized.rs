@@ -75,8 +75,9 @@ fn shows(result: &RowResult, counts: &[Count]) -> bool {
 }
 
 /// Returns the parameters whose sum is the time until a silent holder's lock passes to another client.
-fn timers(lock: &LockInfo) -> Vec<&'static str> {
-    has_lease(lock).then_some("lease").into_iter().chain(lock.profile().expiry_setting).collect()
+fn timers(lock: &LockInfo, parameters: &Parameters) -> Vec<&'static str> {
+    let expiry = lock.profile().expiry_setting.filter(|_| !parameters.has_default_idle_timeout(lock));
+    has_lease(lock).then_some("lease").into_iter().chain(expiry).collect()
 }
 
 /// Returns the sizes to try against a lock that expires after `expiry_ns`: a round one that is well beyond it, twice that
@@ -135,7 +136,7 @@ impl Probe<'_> {
     fn undersized(&mut self) -> Result<Option<Undersized>, RunError> {
         let (scenario, lock) = (self.scenario, self.row.lock);
         let (now, original) = (scenario.parameters_of(lock), scenario.original_parameters_of(lock));
-        let timers = timers(lock);
+        let timers = timers(lock, now);
         let expiry_ns = |parameters| timers.iter().map(|name| longest_ns(parameters, name)).sum::<i64>();
         // A timeout of zero is off.
         let Some(lease) = timers.first().filter(|_| expiry_ns(now) > 0) else { return Ok(None) };

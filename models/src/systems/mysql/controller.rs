@@ -1,6 +1,6 @@
 //! A failover controller for a source and its replica. It follows no particular product.
 //!
-//! It polls both servers. Once the source has been silent for long enough, it promotes the replica, whatever that has
+//! It polls the source, and the other server unless that is replicating. Once the source has been silent for long enough, it promotes the replica, whatever that has
 //! received. It cannot stop a source that it does not reach. When it reaches the old source again, it makes it read-only
 //! (`super_read_only`), and later restarts it as a replica, which discards the commits that its successor lacks.
 
@@ -16,7 +16,7 @@ use crate::base::rpc::Rpc;
 use crate::systems::postgres::engine::{ControlRequest, ServerStatus};
 
 /// The interval between polls, and the timeout of each. It is an assumption.
-const POLL: Duration = Duration::from_secs(1);
+const POLL: Duration = Duration::from_secs(2);
 
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Timers {
@@ -74,6 +74,9 @@ impl Controller {
             if let Some(status) = self.call(source, ControlRequest::Status).await {
                 self.silent_since_ns = None;
                 self.lead(status).await;
+                if status.leads && status.standby.is_some() {
+                    continue;
+                }
             } else {
                 self.silent_since_ns.get_or_insert(asked_ns);
             }

@@ -32,7 +32,9 @@ pub(super) fn scaled(
         design.adjust(&mut scenario, "step", Span::exactly(step_ns))?;
     }
     if name == GC_PAUSE {
-        let takeover_ns = takeover.filter(|it| !it.is_open).map_or(0, |it| it.ns as i64);
+        let is_remote =
+            probe.lease.is_zero() && design.parameters().has_default_idle_timeout(design.row().lock);
+        let takeover_ns = takeover.filter(|it| !it.is_open && !is_remote).map_or(0, |it| it.ns as i64);
         let is_scheduled = design.row().workload.pace == Pace::AtEachTick;
         // No client tries the lock between two ticks.
         let tick_ns = if is_scheduled && design.sets("tick_every") { tick_ns(&scenario, design) } else { 0 };

@@ -13,7 +13,7 @@ use fencepost_sim::fault::{Fault, FaultKind, Target, Trigger};
 const LIBRARY: &str = "dynamodb-lock-client";
 const SECOND: i64 = 1_000_000_000;
 
-/// Returns two clients with one job each, at the library's lease and polling interval.
+/// Returns two clients with one job each, at the library's lease and polling interval. They start at 1 s.
 fn config(lock: &str, workload: &str, work_s: u64, faults: Vec<Fault>) -> RunConfig {
     let (lock, workload) = (catalogue::lock(lock).unwrap(), catalogue::workload(workload).unwrap());
     let [work, lease, retry] = [work_s, 20, 1].map(Duration::from_secs);
@@ -57,7 +57,7 @@ fn grants(config: &RunConfig) -> Vec<u64> {
 #[test]
 fn heartbeats_follow_one_schedule_for_the_whole_client() {
     let (output, analysis) = checked(&config(LIBRARY, "ledger", 12, Vec::new()));
-    assert_eq!(seconds(&output, |it| matches!(it, Event::Renew(_))), [5, 10, 15, 20]);
+    assert_eq!(seconds(&output, |it| matches!(it, Event::Renew(_))), [5, 10, 15, 20, 25]);
     assert!(analysis.findings.is_empty() && analysis.counts.jobs_finished == 2);
 }
 
@@ -65,17 +65,17 @@ fn heartbeats_follow_one_schedule_for_the_whole_client() {
 fn a_waiter_takes_over_one_lease_after_it_first_read_the_item() {
     assert_eq!(
         grants(&config(LIBRARY, "ledger", 9, vec![fault(FaultKind::Kill, "holder", 1, None)])),
-        [0, 20]
+        [1, 22]
     );
 }
 
 #[test]
 fn a_call_that_gives_up_forgets_what_it_has_seen() {
-    // The last heartbeat is at 5 s. The first call ends at 21 s, and the second times a whole lease again.
+    // The last heartbeat is at 5 s. The first call ends at 22 s, and the second times a whole lease again.
     let mut config = config(LIBRARY, "ledger", 9, vec![fault(FaultKind::Kill, "holder", 6, None)]);
-    assert_eq!(grants(&config), [0, 42]);
+    assert_eq!(grants(&config), [1, 43]);
     set(&mut config, "dynamodb_additional_wait", 60 * SECOND);
-    assert_eq!(grants(&config), [0, 25]);
+    assert_eq!(grants(&config), [1, 25]);
 }
 
 #[test]
@@ -91,7 +91,7 @@ fn after_a_lost_response_the_release_fails_and_the_item_blocks_the_next_client()
     let mut config = config(LIBRARY, "ledger", 8, vec![lost_response()]);
     config.choose_timeout(Duration::from_secs(1));
     let (output, analysis) = checked(&config);
-    assert_eq!(seconds(&output, |it| matches!(it, Event::Fail(op) if op.f == F::Release)), [8]);
+    assert_eq!(seconds(&output, |it| matches!(it, Event::Fail(op) if op.f == F::Release)), [9]);
     assert!(analysis.findings.is_empty() && grants(&config)[1] >= 25);
 }
 
@@ -115,7 +115,7 @@ fn no_fault_of_the_service_loses_an_item() {
         fault(FaultKind::PowerOff, "server", 6, Some(2)),
     ];
     let (output, analysis) = checked(&config("dynamodb", "ledger", 30, faults));
-    assert_eq!(seconds(&output, |it| matches!(it, Event::Grant(_))), [0, 30]);
+    assert_eq!(seconds(&output, |it| matches!(it, Event::Grant(_))), [1, 31]);
     assert!(analysis.findings.is_empty() && analysis.counts.jobs_finished == 2);
 }
 
@@ -123,7 +123,7 @@ fn no_fault_of_the_service_loses_an_item() {
 fn an_outage_for_every_client_is_enough_to_defeat_hold_on_503() {
     // A waiter's timer runs on during the outage, so its next read can come before the holder's next heartbeat.
     let mut config =
-        config("dynamodb-hold-on-503", "ledger", 60, vec![fault(FaultKind::Kill, "server", 1, Some(25))]);
+        config("dynamodb-hold-on-503", "ledger", 60, vec![fault(FaultKind::Kill, "server", 2, Some(23))]);
     set(&mut config, "dynamodb_additional_wait", 60 * SECOND);
     assert_eq!(checked(&config).1.counts.double_holders, 1);
 }

@@ -15,7 +15,9 @@ use crate::client::lock::{Family, LockInfo};
 /// The effect of the installed locks on the built-in ones.
 #[derive(Debug)]
 pub(super) struct Takeover {
+    /// The names of the hidden locks.
     hidden: Vec<&'static str>,
+    families: Vec<&'static Family>,
     /// The custom settings that have the name of a different built-in one.
     replacements: Vec<&'static Setting>,
     /// The built-in settings that those replace, and those of hidden families only.
@@ -42,7 +44,7 @@ impl Takeover {
             LOCKS.iter().partition(|it| is_used(it.name) || families.contains(&it.family));
         let kept: Vec<_> = settings(shown.into_iter()).filter(|it| !is_replaced(it)).collect();
         let withdrawn = added().iter().copied().filter(|it| !kept.contains(it)).collect();
-        Takeover { hidden: hidden.iter().map(|it| it.name).collect(), replacements, withdrawn }
+        Takeover { hidden: hidden.iter().map(|it| it.name).collect(), families, replacements, withdrawn }
     }
 }
 
@@ -50,9 +52,10 @@ fn settings<'l>(locks: impl Iterator<Item = &'l LockInfo>) -> impl Iterator<Item
     locks.flat_map(|lock| lock.family.settings)
 }
 
-/// Returns `true` if an installed lock has hidden this one of the built-in [`LOCKS`].
+/// Returns `true` if an installed lock has hidden a built-in lock, or a client that is placed on its family.
 pub(super) fn is_hidden(built_in: &LockInfo) -> bool {
-    custom::takeover().hidden.contains(&built_in.name)
+    let Takeover { hidden, families, .. } = custom::takeover();
+    hidden.contains(&built_in.name) || families.contains(&built_in.family)
 }
 
 /// Returns `true` if `setting` is a built-in one whose name a custom lock may use for another.

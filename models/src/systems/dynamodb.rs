@@ -47,10 +47,18 @@ const ADDITIONAL_WAIT: Setting = Setting::duration(
      lease from the start.",
 );
 
+/// An assumption: AWS states only that a request takes single-digit milliseconds.
+const FSYNC: Setting = Setting::duration(
+    "dynamodb_fsync",
+    Duration::from_millis(2),
+    "time in which DynamoDB makes a write durable",
+)
+.varying_up_to(Duration::from_millis(6));
+
 const FAMILY: Family = Family {
     name: "dynamodb",
     aims: &table::AIMS,
-    settings: &[SKIP_BLOCKING_WAIT, ADDITIONAL_WAIT, REQUEST_TIMEOUT, RESENDS],
+    settings: &[SKIP_BLOCKING_WAIT, ADDITIONAL_WAIT, FSYNC, REQUEST_TIMEOUT, RESENDS],
     run: run_with::<DynamoDb>,
 };
 
@@ -97,6 +105,9 @@ pub(crate) fn profile(lock: &LockInfo) -> Profile {
             BY_RVN => Some(STANDARD),
             _ => Some(BY_RVN),
         },
+        omits: Some(
+            "throttling, and any loss of data inside DynamoDB, whose failures are taken to be outages",
+        ),
         ..Profile::new(Lifetime::Renewable)
     };
     profile.requests.reconnect = Reconnect::BeforeRequest;
@@ -113,7 +124,8 @@ impl Service for DynamoDb {
     type Client = LockClient;
 
     fn start(world: &mut World, recorder: &Rc<Recorder>, config: &RunConfig) -> Self {
-        let table = table::start(world, Observer::new(recorder, table::SERVICE, config.lease, false));
+        let observer = Observer::new(recorder, table::SERVICE, config.lease, false);
+        let table = table::start(world, observer, config.settings.durations(&FSYNC));
         DynamoDb { table, availability: Availability::new(recorder, LockId(0), table) }
     }
 

@@ -17,6 +17,8 @@ use fencepost_models::harness::config::RunConfig;
 use thiserror::Error;
 
 use crate::batch::hunt::search::in_order;
+use crate::definition::fault::kinds::{self, Needs};
+use crate::definition::fault::strike::can_strike;
 use crate::definition::scenario::{Row, Scenario, applies};
 use crate::definition::selection::Selection;
 use crate::execution::row::RowResult;
@@ -170,7 +172,8 @@ pub fn parts(names: &[String], seeds: u64) -> Result<Vec<Part>, NoSuchLock> {
         let is_for = |lock: &&LockInfo| {
             representative(lock, &typical, family).is_some_and(|it| scenario.locks.contains(&it))
         };
-        scenario.locks = wanted.iter().copied().filter(is_for).collect();
+        scenario.locks =
+            wanted.iter().copied().filter(is_for).filter(|lock| !lacks_disk(&scenario, lock)).collect();
         let rows = scenario.rows().into_iter().filter(|row| is_cell(*row, family.is_some()));
         let selection = Selection { rows: rows.map(|row| (row, seeds)).collect(), first_seed: 0 };
         if !selection.rows.is_empty() {
@@ -178,6 +181,12 @@ pub fn parts(names: &[String], seeds: u64) -> Result<Vec<Part>, NoSuchLock> {
         }
     }
     Ok(parts)
+}
+
+/// Returns `true` if the scenario breaks a disk, and the lock's servers have none, as in a managed service.
+fn lacks_disk(scenario: &Scenario, lock: &'static LockInfo) -> bool {
+    let mut of_disks = scenario.faults.iter().filter(|it| kinds::of(&it.what).needs == Needs::ADisk);
+    of_disks.any(|fault| can_strike(fault, plan::unfenced(lock)).is_err())
 }
 
 /// Returns the default locks, in row order.
@@ -347,4 +356,16 @@ pub fn run(
     }
     let costs = matrix.locks.iter().map(|lock| matrix.cost(lock, options)).collect::<Result<_, _>>()?;
     Ok(Matrix { costs, ..matrix })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_managed_service_is_not_rated_for_a_disk_that_it_does_not_expose() {
+        let parts = parts(&["dynamodb".to_owned(), "redis".to_owned()], 1).unwrap();
+        let disk = parts.iter().find(|it| it.scenario.name == "matrix-disk").unwrap();
+        assert_eq!(disk.scenario.locks, [catalogue::lock("redis").unwrap()]);
+    }
 }

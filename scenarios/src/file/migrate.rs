@@ -12,7 +12,7 @@ use toml::de::{DeTable, DeValue};
 
 use crate::definition::keys;
 use crate::definition::keys::per_lock::{FOR_LOCK, SETUPS};
-use crate::definition::parameters::{Parameters, builtin};
+use crate::definition::parameters::{DEPLOYMENT, Parameters, builtin};
 use crate::syntax::lock_names::locks_named;
 
 /// The predefined parameters of release 0d65a3e, to which a fault has been able to refer since. This list never changes.
@@ -77,7 +77,7 @@ fn means_recent_setting(file: &DeTable<'_>, name: &str) -> bool {
     let lists = setups.map(|setup| setup.get(FOR_LOCK.name)).chain([file.get(keys::LOCKS.name)]);
     let mut locks = lists.flat_map(items).filter_map(DeValue::as_str).flat_map(locks_named);
     // A custom parameter is a number, whereas the choice of a deployment is a word.
-    let deployment = file.get(keys::PARAMETERS.name).and_then(|it| it.get_ref().get("deployment"));
+    let deployment = file.get(keys::PARAMETERS.name).and_then(|it| it.get_ref().get(DEPLOYMENT));
     let is_word = |text: &str| text.starts_with(char::is_alphabetic);
     locks.any(is_recent) || deployment.and_then(|it| it.get_ref().as_str()).is_some_and(is_word)
 }

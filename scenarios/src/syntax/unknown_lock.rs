@@ -78,6 +78,9 @@ impl Advice {
     fn of(name: &str, flag: &str, typo: impl Fn() -> Option<String>, list: &str) -> Advice {
         let name = folded(name);
         let name = name.trim_end_matches('*');
+        if let Some(reason) = misplaced(name) {
+            return Advice { reason, help: list.to_owned() };
+        }
         let bare = ["aws-", "amazon-"].iter().find_map(|it| name.strip_prefix(it)).unwrap_or(name);
         let is_unmodelled = bare.split('-').any(|word| UNMODELLED.split(' ').any(|it| it == word));
         let alike =
@@ -88,6 +91,16 @@ impl Advice {
             None => Advice { reason: "it is not modelled".to_owned(), help: format!("{NOT_MODELLED}{list}") },
         }
     }
+}
+
+/// Explains a known client followed by a deployment on which it does not run, or by an unknown one.
+fn misplaced(name: &str) -> Option<String> {
+    let client = catalogue::lock(name.split_once('@')?.0)?;
+    let places = catalogue::deployments().into_iter().map(|it| it.name);
+    Some(match Vec::from_iter(places.filter(|it| catalogue::place(client, it).is_some())).as_slice() {
+        [] | [_] => format!("`{}` is modelled only on its own servers", client.name),
+        places => format!("`{}` runs on the deployment {}", client.name, either("", places)),
+    })
 }
 
 fn libraries() -> impl Iterator<Item = &'static str> {
@@ -149,6 +162,12 @@ mod tests {
         assert!(Advice::on_library("curater").reason.starts_with("did you mean `curator`"));
         assert!(Advice::on_library("shedlock-sql").reason.starts_with("did you mean `shedlock-"));
         assert_eq!(Advice::on_library("zookeper").reason, "did you mean `--lock zookeeper`?");
+    }
+
+    #[test]
+    fn a_wrong_deployment_leads_to_the_possible_ones() {
+        assert!(Advice::on_library("redisson@sentinal").reason.contains("`sentinel`"));
+        assert_eq!(Advice::on_lock("etcd@sentinel").reason, "`etcd` is modelled only on its own servers");
     }
 
     #[test]

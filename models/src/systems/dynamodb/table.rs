@@ -20,9 +20,6 @@ use crate::systems::kv::observer::Observer;
 /// The name of the node and of its port.
 pub(super) const SERVICE: &str = "dynamodb";
 
-/// The time to execute a request. An assumption: AWS states only "single-digit milliseconds".
-const SERVICE_TIME: RangeInclusive<Duration> = Duration::from_millis(2)..=Duration::from_millis(6);
-
 pub(super) const AIMS: FaultTargets = FaultTargets {
     all: Some(SERVERS),
     points: &[REQUEST],
@@ -56,10 +53,11 @@ impl Message for Call {
 struct Table {
     items: RefCell<Records>,
     observer: Observer,
+    fsync: RangeInclusive<Duration>,
 }
 
-pub(super) fn start(world: &mut World, observer: Observer) -> NodeId {
-    let table = Rc::new(Table { items: RefCell::default(), observer });
+pub(super) fn start(world: &mut World, observer: Observer, fsync: RangeInclusive<Duration>) -> NodeId {
+    let table = Rc::new(Table { items: RefCell::default(), observer, fsync });
     world.add_node(SERVICE, move |node| serve(node, table.clone()))
 }
 
@@ -72,7 +70,9 @@ async fn serve(node: Node, table: Rc<Table>) {
         node.point(REQUEST.name).await;
         let (own, table) = (node.clone(), table.clone());
         node.spawn(async move {
-            own.sleep(own.draw_duration(SERVICE_TIME)).await;
+            if request.request.write.is_some() {
+                own.sleep(own.draw_duration(table.fsync.clone())).await;
+            }
             client.send(table.execute(&own, &request));
         });
     }

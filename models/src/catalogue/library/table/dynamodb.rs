@@ -26,8 +26,8 @@ pub(super) fn all() -> Vec<Library> {
             .default_ms("retry", 1_000, 1_000)
             .driver(AWS_SDK)
             .omits(
-                "calls of isExpired() (deadline_check=before-write), session monitors, re-entrance, and a heartbeat \
-                 period that stays at 5 s under another lease (renew_every=5s)",
+                "session monitors; re-entrance; calls of isExpired(), unless deadline_check=before-write; and heartbeats \
+                 that stay 5 s apart under another lease, unless renew_every=5s",
             ),
     ]
 }

@@ -92,9 +92,12 @@ fn bug_in_overlap(case: &Case<'_>, since: Moment) -> Option<ClientBug> {
 }
 
 /// Returns the latest deadline that a library claimed without reason. It may skip a renewal if its rivals wait for longer
-/// than the lease, so an unconfirmed one counts only if the grant then expired by true clocks.
+/// than the lease, so an unconfirmed one counts only if the grant then expired by true clocks. In a service without expiry,
+/// a takeover after the lease stands for that.
 fn overstated_until_ns(case: &Case<'_>, grant: &Grant, holding: &Holding) -> Option<u64> {
-    let has_expired = grant.ended.is_some_and(|(_, cause)| cause == EndCause::Expired);
+    let is_expiry =
+        |cause| cause == EndCause::Expired || cause == EndCause::Extended && grant.tampering.is_none();
+    let has_expired = grant.ended.is_some_and(|(_, cause)| is_expiry(cause));
     let is_at_fault = has_expired && !case.context.faults.was_any_clock_changed();
     holding.overstated_until_ns.max(holding.unconfirmed_until_ns.filter(|_| is_at_fault))
 }

@@ -205,6 +205,21 @@ fn a_library_that_concludes_a_renewal_without_the_service_overstates_its_lease()
 }
 
 #[test]
+fn an_unconfirmed_renewal_is_no_clock_fault_if_a_waiter_takes_the_lock_over() {
+    let mut story = Story::new();
+    story.takes(0, A, 1);
+    let op = Op { decided_by: Some(Decider::Client), ..story.op(A, F::Renew, 1) };
+    story.tell(3_000, Event::Invoke(op.clone()));
+    story.acknowledge_grant(4_000, &op, 3_000 + LEASE_MS, None);
+    let takeover = story.asks(10_100, B, 2);
+    story.ends(10_101, 1, EndCause::Extended, By { op: Some(takeover.op), hold: takeover.hold });
+    story.granted(10_101, &takeover);
+    story.acknowledge_grant(10_102, &takeover, 10_100 + LEASE_MS, Some(2));
+    story.ceases(12_000, A, 1);
+    assert_eq!(first(&story, FindingKind::Overlap).blame, client(A, ClientBug::OverstatedLease));
+}
+
+#[test]
 fn an_overstated_lease_explains_only_a_grant_within_the_claimed_period() {
     for (story, expected) in [
         (overstated(9_500, 9_800), ClientBug::OverstatedLease),

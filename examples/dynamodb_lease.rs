@@ -14,7 +14,7 @@
 //! can still write late, and only a fence stops that.
 //!
 //! An RVN is random, so it cannot be a fencing token. Unlike the original, this model also has a counter that
-//! grows with each change of owner.
+//! grows with each change of owner. To test the real client's behaviour, use `--library dynamodb-lock-client`.
 //!
 //! ```text
 //! cargo run --example dynamodb_lease -- scenario gc-pause --lock dynamodb-lease

@@ -12,12 +12,14 @@ mod table;
 use std::rc::Rc;
 use std::time::Duration;
 
-use fencepost_checker::history::{self, CheckDepth, LockId, TokenOrigin};
+use fencepost_checker::finding::{Blame, ClientBug};
+use fencepost_checker::history::{self, CheckDepth, LockId, TokenOrigin, WorkerId};
 use fencepost_sim::{FaultEvent, Node, NodeId, World};
 
 use super::kv::observer::Observer;
 use crate::base::policy::{Reconnect, UnansweredAcquire};
 use crate::base::setting::Setting;
+use crate::client::advice::KnownDefect;
 use crate::client::lock::{DataPlacement, Family, LockInfo, Service, lease_declaration};
 use crate::client::profile::{Lifetime, Profile};
 use crate::harness::config::RunConfig;
@@ -95,6 +97,14 @@ const fn lock(name: &'static str, summary: &'static str) -> LockInfo {
     }
 }
 
+const HOLDS_ON: KnownDefect = KnownDefect {
+    blame: Blame::ClientBug { of: WorkerId(0), bug: ClientBug::WrongConclusion },
+    cause: "With holdLockOnServiceUnavailable, a heartbeat that fails with HTTP 503 restarts the holder's lease. The item \
+            does not change, so a waiter takes it over.",
+    correction: "Turn holdLockOnServiceUnavailable off.",
+    setting: None,
+};
+
 /// Returns the profile of one of the [`LOCKS`].
 pub(crate) fn profile(lock: &LockInfo) -> Profile {
     let mut profile = Profile {
@@ -105,6 +115,7 @@ pub(crate) fn profile(lock: &LockInfo) -> Profile {
             BY_RVN => Some(STANDARD),
             _ => Some(BY_RVN),
         },
+        defect: (lock.name == HOLDS_ON_503).then_some(&HOLDS_ON),
         omits: Some(
             "throttling, and any loss of data inside DynamoDB, whose failures are taken to be outages",
         ),

@@ -57,14 +57,20 @@ impl Auditor {
     /// # Errors
     /// Fails if the lease is out of range, or if the servers can fail over.
     pub fn new(
-        subject: Subject,
+        mut subject: Subject,
         lease: Option<Duration>,
         parallel: Option<usize>,
         processors: usize,
     ) -> Result<Self, Error> {
+        // Replicas would only add processes, and equal shards expose a script that uses an undeclared key.
+        if subject.server == Some(Kind::RedisCluster) {
+            subject.server = Some(Kind::RedisShards);
+        }
         let (lease_s, per_processor) = match subject.server {
             None | Some(Kind::Redis | Kind::Valkey) => (1, 6),
-            Some(Kind::Redlock | Kind::Postgres) => (1, 3),
+            Some(Kind::Redlock | Kind::RedisCluster | Kind::RedisShards | Kind::Postgres) => (1, 3),
+            // Each server needs about 250 MB.
+            Some(Kind::Mysql) => (1, 2),
             // etcd grants no shorter lease.
             Some(Kind::Etcd) => (2, 2),
             Some(kind @ (Kind::Sentinel | Kind::PostgresStandby)) => {

@@ -203,7 +203,11 @@ impl<'a> Batch<'a> {
 /// Estimates the duration of a run: the start of its processes, its jobs in sequence, and a stall.
 fn expected_time(plan: &Plan, config: &RunConfig) -> Duration {
     let starts_slowly = !plan.shares_servers()
-        && (plan.subject.uses_postgres() || matches!(plan.subject.server, Some(Kind::Sentinel | Kind::Etcd)));
+        && (plan.subject.uses_postgres()
+            || matches!(
+                plan.subject.server,
+                Some(Kind::Sentinel | Kind::RedisCluster | Kind::Etcd | Kind::Mysql)
+            ));
     let start = Duration::from_secs(if starts_slowly { 4 } else { 1 });
     start
         + (plan.duration("work") + plan.duration("retry")) * config.planned_jobs() as u32

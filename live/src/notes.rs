@@ -90,10 +90,12 @@ pub(crate) fn advice(plan: &Plan, control: &Control, results: &Results) -> Optio
 fn topology(plan: &Plan) -> &'static str {
     match plan.subject.server {
         Some(Kind::Sentinel) => " (2 replicas, 3 Sentinels)",
+        Some(Kind::RedisCluster) => " (3 shards, each with a replica)",
+        Some(Kind::RedisShards) => " (3 shards)",
         Some(Kind::Redlock) => " (5 nodes)",
         Some(Kind::Etcd) => " (3 members)",
         Some(Kind::PostgresStandby) => " (1 standby)",
-        Some(Kind::Redis | Kind::Valkey | Kind::Postgres) | None => "",
+        Some(Kind::Redis | Kind::Valkey | Kind::Postgres | Kind::Mysql) | None => "",
     }
 }
 

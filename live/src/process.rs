@@ -24,8 +24,10 @@ pub(crate) use tail::{Tail, printable};
 pub(crate) use watchdog::Directory;
 use watchdog::Watchdog;
 
-/// The time limit for a program to start, or for a short command to finish.
+/// The time limit for an adapter to start.
 pub(crate) const START_TIMEOUT: Duration = Duration::from_secs(30);
+/// The time limit for a server to start, or for one of its tools to finish. MySQL's first start is slow on a busy machine.
+const SERVER_TIMEOUT: Duration = Duration::from_secs(120);
 
 /// A child in its own process group. Dropping it kills the child and its descendants.
 pub(crate) struct Process {
@@ -103,10 +105,10 @@ impl Process {
 
     /// Polls until `is_reached`. The `goal` completes "did not" in the error.
     pub(crate) fn wait_until(&self, goal: &str, mut is_reached: impl FnMut() -> bool) -> Result<()> {
-        if poll(START_TIMEOUT, || self.reap().is_some() || is_reached()) {
+        if poll(SERVER_TIMEOUT, || self.reap().is_some() || is_reached()) {
             self.verify()
         } else {
-            Err(self.fail(&format!("did not {goal} within {} s", START_TIMEOUT.as_secs())))
+            Err(self.fail(&format!("did not {goal} within {} s", SERVER_TIMEOUT.as_secs())))
         }
     }
 }
@@ -148,14 +150,14 @@ impl State {
 pub(crate) fn run(command: Command) -> Result<String> {
     let name = command.get_program().to_string_lossy().into_owned();
     let process = Process::spawn(&name, command, None)?;
-    poll(START_TIMEOUT, || process.reap().is_some());
+    poll(SERVER_TIMEOUT, || process.reap().is_some());
     match process.reap() {
         Some(status) if status.success() => {
             process.tail.wait_for_end();
             Ok(process.tail.text())
         }
         Some(status) => Err(process.fail(&format!("failed ({status})"))),
-        None => Err(process.fail(&format!("did not finish within {} s", START_TIMEOUT.as_secs()))),
+        None => Err(process.fail(&format!("did not finish within {} s", SERVER_TIMEOUT.as_secs()))),
     }
 }
 

@@ -36,8 +36,8 @@ pub(crate) struct Link {
 /// The origin of a proxy's connections.
 pub(crate) enum Source {
     Known(Peer),
-    /// Node `i`, once it has sent the text at index `i`. Servers advertise one address to all their peers, so only
-    /// the handshake identifies the link.
+    /// Node `i`, if the first of these texts that it sends has the index `i`. Servers advertise one address to all their
+    /// peers, so only the handshake identifies the link.
     Handshake(Vec<String>),
 }
 

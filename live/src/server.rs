@@ -4,10 +4,12 @@ mod aof;
 mod clock;
 mod config;
 mod etcd;
+mod mysql;
 mod node;
 mod postgres;
 mod redis;
 mod system;
+mod template;
 #[cfg(test)]
 #[cfg(unix)]
 pub(crate) mod tests;
@@ -93,6 +95,18 @@ impl Cluster {
         let handshakes: Vec<_> = self.nodes.iter().map(|node| self.system.handshake(node)).collect();
         for (node, listener) in self.nodes.iter().zip(listeners) {
             let source = Source::Handshake(handshakes.clone());
+            let port = if self.config.kind.is_sharded() { node.port() } else { node.peer_port() };
+            self.network.serve(listener, Route { source, node: node.index, port, rewrites: Vec::new() })?;
+        }
+        if self.config.kind.is_sharded() { self.add_bus() } else { Ok(()) }
+    }
+
+    /// Puts proxies on the second set of links of a Redis Cluster, which carries pings and votes.
+    fn add_bus(&mut self) -> io::Result<()> {
+        let senders: Vec<_> = self.nodes.iter().map(redis::node_id).collect();
+        for node in &mut self.nodes {
+            let (listener, source) = (Listener::bind()?, Source::Handshake(senders.clone()));
+            node.advertised_bus_port = Some(listener.port);
             let route = Route { source, node: node.index, port: node.peer_port(), rewrites: Vec::new() };
             self.network.serve(listener, route)?;
         }
@@ -107,8 +121,11 @@ impl Cluster {
             if node.is_sentinel || self.config.kind != Kind::Sentinel {
                 endpoints.push(self.system.url(listener.port));
             }
-            let rewrites =
-                if node.is_sentinel { redis::redirections(&self.nodes, &ports) } else { Vec::new() };
+            let rewrites = match self.config.kind {
+                _ if node.is_sentinel => redis::redirections(&self.nodes, &ports),
+                kind if kind.is_sharded() => redis::cluster::redirections(&self.nodes, &ports),
+                _ => Vec::new(),
+            };
             let source = Source::Known(Peer::Client(client));
             self.network.serve(listener, Route { source, node: node.index, port: node.port(), rewrites })?;
         }

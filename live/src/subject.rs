@@ -71,6 +71,8 @@ impl Subject {
         let general = catalogue::lock(match self.server {
             None | Some(Kind::Redis | Kind::Valkey) => "redis",
             Some(Kind::Sentinel) => "redis-sentinel",
+            Some(Kind::RedisCluster | Kind::RedisShards) => "redis-sentinel",
+            Some(Kind::Mysql) => "postgres-advisory-unchecked",
             Some(Kind::Redlock) => "redlock",
             Some(Kind::Etcd) => "etcd",
             Some(Kind::Postgres) => "postgres-advisory-unchecked",
@@ -84,6 +86,10 @@ impl Subject {
     /// Returns the names that scenarios use for the nodes of the cluster, in its order.
     pub(crate) fn server_names(&self) -> Vec<String> {
         let Some(kind) = self.server else { return Vec::new() };
+        if kind == Kind::RedisCluster {
+            let names = ["redis-1", "shard-1", "shard-2", "redis-2", "shard-1-replica", "shard-2-replica"];
+            return names.map(String::from).into();
+        }
         let stem = self.model().family.aims.nodes[0].name;
         let name = |node: usize| match node.checked_sub(kind.servers()) {
             Some(sentinel) => format!("sentinel-{}", sentinel + 1),
@@ -94,7 +100,7 @@ impl Subject {
     }
 
     pub(crate) fn uses_redis(&self) -> bool {
-        matches!(self.server, Some(Kind::Redis | Kind::Valkey | Kind::Sentinel | Kind::Redlock))
+        self.server.is_some_and(Kind::is_redis)
     }
 
     pub(crate) fn uses_postgres(&self) -> bool {

@@ -94,7 +94,7 @@ impl Tap {
 
     /// Returns the node from which the state of `node` is read.
     pub(crate) fn store(&self, node: usize) -> usize {
-        if self.wire.is_replicated() { 0 } else { node }
+        if self.wire.has_one_store() { 0 } else { node }
     }
 
     pub(crate) fn set_trigger(&self, trigger: Option<Trigger>) {

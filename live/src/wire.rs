@@ -3,28 +3,31 @@
 #[cfg(test)]
 mod capture;
 mod etcd;
+pub(crate) mod mysql;
 mod postgres;
 mod redis;
+mod sql;
 
 use std::collections::BTreeMap;
 use std::net::{Ipv4Addr, TcpStream};
 use std::time::Duration;
 
 pub(crate) use etcd::Etcd;
+pub(crate) use mysql::Mysql;
 pub(crate) use postgres::Postgres;
 pub(crate) use redis::Redis;
 
 /// The protocol and the state of one cluster.
 pub(crate) trait Wire: Send + Sync {
-    /// Returns a decoder for a new connection.
-    fn decoder(&self) -> Box<dyn Decoder>;
+    /// Returns a decoder for a new connection to a node.
+    fn decoder(&self, node: usize) -> Box<dyn Decoder>;
 
     /// Reads everything that clients have stored or locked on a node, past the proxies. Returns `None` if the node
     /// does not respond. It runs twice for each request, so it must take about a millisecond.
     fn read(&self, node: usize) -> Option<Snapshot>;
 
-    /// Returns `true` if all nodes have one state, which is then read from node 0.
-    fn is_replicated(&self) -> bool {
+    /// Returns `true` if all nodes have one state, or parts of one, which is then read from node 0.
+    fn has_one_store(&self) -> bool {
         false
     }
 
@@ -64,7 +67,8 @@ pub(crate) struct Request {
 /// The relevance of a request to the lock.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Role {
-    /// It neither reads nor changes a lock: a handshake, a ping, or a command that a transaction queues.
+    /// It neither reads nor changes a lock: a handshake, a ping, a command that a transaction queues, or one that
+    /// the node will redirect.
     Chatter,
     /// The server responds without waiting for another client.
     Immediate,
@@ -79,7 +83,7 @@ pub(crate) struct Response {
     pub(crate) id: u64,
     /// A short form for people.
     pub(crate) text: String,
-    /// Whether the server ran nothing and expects the request in another form, as after `NOSCRIPT`.
+    /// Whether the server ran nothing and expects the request in another form, as after `NOSCRIPT` or `MOVED`.
     pub(crate) is_preliminary: bool,
 }
 
@@ -97,6 +101,11 @@ pub(crate) struct Record {
     pub(crate) remaining: Option<Duration>,
     /// The peer port of the connection that owns the record, if the server knows one.
     pub(crate) session: Option<u16>,
+}
+
+/// Returns `true` if the record with this name is a transaction's lock on a row.
+pub(crate) fn is_row_lock(name: &str) -> bool {
+    name.starts_with("lock on ") && name.contains(" row ")
 }
 
 /// Opens a reader's connection, on which no step waits for more than a second.

@@ -142,7 +142,11 @@ impl Line {
 fn subject(audit: &Audit) -> String {
     let library = [&audit.library].into_iter().chain(&audit.adapter).find(|it| !it.trim().is_empty());
     let server = audit.server.as_deref().unwrap_or("its own service");
-    let count = if audit.server_kind == "redlock" { ", five servers" } else { "" };
+    let count = match audit.server_kind.as_str() {
+        "redlock" => ", five servers",
+        "redis-cluster" => ", three shards",
+        _ => "",
+    };
     one_line(&format!("{} on {server}{count}", library.map_or("your client", String::as_str)))
 }
 

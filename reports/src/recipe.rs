@@ -1,7 +1,7 @@
 //! Recipes: the code and the steps with which an engineer implements a fence in a storage system.
 //!
-//! The code is in the crate's `recipes` directory. `fencepost-live` tests the PostgreSQL and Redis files on real servers.
-//! Python fragments end in `.py.txt`, because the linters would reject them as modules.
+//! The code is in the crate's `recipes` directory. `fencepost-live` tests the PostgreSQL, MySQL and Redis files on real
+//! servers. Python fragments end in `.py.txt`, because the linters would reject them as modules.
 
 /// Returns the [`Code`] that consists of the given files.
 macro_rules! code {

@@ -12,8 +12,8 @@ pub(super) struct SubjectArguments {
     /// Test your own client: a shell command that starts its adapter (see docs/adapters.md)
     #[arg(long, value_name = "COMMAND", requires = "server")]
     client: Option<String>,
-    /// The servers to start: redis, valkey, redlock, etcd, postgres, or none if the adapter brings its own service.
-    /// `live` also takes sentinel and postgres-standby [default: the library's usual one]
+    /// The servers to start: redis, valkey, redis-cluster, redlock, etcd, postgres, mysql, or none if the adapter brings
+    /// its own service. `live` also takes sentinel and postgres-standby [default: the library's usual one]
     #[arg(long, value_name = "KIND")]
     pub(super) server: Option<String>,
 }

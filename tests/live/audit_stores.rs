@@ -1,4 +1,4 @@
-//! Audits of correct and defective locks on PostgreSQL and etcd.
+//! Audits of correct and defective locks on PostgreSQL, MySQL, Redis Cluster and etcd.
 
 use std::process::Command;
 use std::sync::{Mutex, PoisonError};
@@ -14,10 +14,9 @@ static MACHINE: Mutex<()> = Mutex::new(());
 const COMMON: [&str; 7] =
     ["exclusion", "acquire-owner", "release-owner", "release", "expiry", "recovery", "restart"];
 
-/// Audits a shipped adapter, or a variant of one in `tests/audit`. Asserts that exactly the `defects` fail, apart from
-/// cautions, and that no check is inconclusive.
+/// Audits a shipped adapter, or a variant of one in `tests/audit`, and expects an exit code.
 #[track_caller]
-fn audit(server: &str, client: &str, defects: &[&str]) -> Value {
+fn card(server: &str, client: &str, code: i32) -> Value {
     let _alone = MACHINE.lock().unwrap_or_else(PoisonError::into_inner);
     let sandbox = Sandbox::new(&format!("audit-{}", client.replace(' ', "-")));
     let mut command = sandbox.command(&format!("audit --server {server}"));
@@ -27,8 +26,13 @@ fn audit(server: &str, client: &str, defects: &[&str]) -> Value {
     } else {
         command.args(["--library", client]);
     }
-    let code = if defects == ["release"] { 3 } else { i32::from(!defects.is_empty()) };
-    let card = sandbox.json(command, code);
+    sandbox.json(command, code)
+}
+
+/// Asserts that exactly the `defects` fail, apart from cautions, and that no check is inconclusive.
+#[track_caller]
+fn audit(server: &str, client: &str, defects: &[&str]) -> Value {
+    let card = card(server, client, if defects == ["release"] { 3 } else { i32::from(!defects.is_empty()) });
     let checks = card["checks"].as_array().unwrap();
     let names = |is_selected: fn(&Value) -> bool| -> Vec<_> {
         checks.iter().filter(|it| is_selected(it)).map(|it| it["name"].as_str().unwrap()).collect()
@@ -131,4 +135,65 @@ fn real_etcd_gateway_lock_passes_its_audit() {
 fn real_etcd_deletion_without_a_comparison_is_found() {
     let card = audit("etcd", "etcd_gateway.py unchecked-release", &["release-owner"]);
     assert_blames(&card, "release-owner", "DeleteRange");
+}
+
+#[test]
+#[ignore = "needs MySQL and PyMySQL: .ci/full runs it"]
+fn real_mysql_named_locks_pass_their_audits() {
+    audit("mysql", "pymysql", &[]);
+    audit("mysql", "mysql_session.py correct", &[]);
+}
+
+#[test]
+#[ignore = "needs MySQL and PyMySQL: .ci/full runs it"]
+fn real_mysql_timeout_that_is_taken_for_a_grant_is_found() {
+    let card = audit("mysql", "mysql_session.py ignores-zero", &["exclusion"]);
+    assert_says(&card["checks"].to_string(), &["SELECT GET_LOCK('{lock}', 0)", "0 (1 row)"]);
+}
+
+#[test]
+#[ignore = "needs MySQL and PyMySQL: .ci/full runs it"]
+fn real_mysql_release_of_a_stacked_lock_is_found() {
+    audit("mysql", "mysql_session.py stacks", &["release"]);
+}
+
+#[test]
+#[ignore = "needs MySQL and PyMySQL: .ci/full runs it"]
+fn real_mysql_lease_row_passes_its_audit() {
+    audit("mysql", "mysql_lease.py correct", &[]);
+}
+
+#[test]
+#[ignore = "needs MySQL and PyMySQL: .ci/full runs it"]
+fn real_mysql_release_without_an_owner_check_is_found() {
+    let card = audit("mysql", "mysql_lease.py unchecked-release", &["release-owner"]);
+    assert_blames(&card, "release-owner", "UPDATE leases SET owner = NULL");
+}
+
+#[test]
+#[ignore = "needs MySQL and PyMySQL: .ci/full runs it"]
+fn real_mysql_select_before_an_update_is_found() {
+    let card = audit("mysql", "mysql_lease.py select-then-update", &["acquire-owner"]);
+    assert_blames(&card, "acquire-owner", "UPDATE leases SET owner = '");
+}
+
+#[test]
+#[ignore = "needs MySQL and PyMySQL: .ci/full runs it"]
+fn real_mysql_hang_behind_a_stalled_transaction_is_explained() {
+    let card = card("mysql", "mysql_lease.py open-transaction", 3);
+    assert_says(&card["checks"].to_string(), &["A's open transaction holds a row lock"]);
+}
+
+#[test]
+#[ignore = "needs Redis and redis-py: .ci/full runs it"]
+fn real_cluster_clients_are_not_accused_of_their_redirections() {
+    audit("redis-cluster", "redis-py", &[]);
+    audit("redis-cluster", "redis_redirected.py correct", &[]);
+}
+
+#[test]
+#[ignore = "needs Redis and redis-py: .ci/full runs it"]
+fn real_cluster_deletion_after_a_redirection_is_found() {
+    let card = audit("redis-cluster", "redis_redirected.py plain-del", &["release-owner"]);
+    assert_blames(&card, "release-owner", "DEL lock:{lock}");
 }

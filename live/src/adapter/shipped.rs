@@ -59,7 +59,7 @@ const REDLOCK: &[Kind] = &[Kind::Redlock, Kind::Redis, Kind::Valkey];
 pub static SHIPPED: &[Shipped] = &[
     Shipped {
         name: "redis-py",
-        servers: &[Kind::Redis, Kind::Valkey, Kind::Sentinel],
+        servers: &[Kind::Redis, Kind::Valkey, Kind::Sentinel, Kind::RedisCluster],
         source: include_str!("../../adapters/redis_py.py"),
         driver: Some(&[("request_timeout", "5s")]),
         interpreter: PYTHON,
@@ -96,6 +96,14 @@ pub static SHIPPED: &[Shipped] = &[
         driver: Some(&[]),
         interpreter: PYTHON,
         install: "python3 -m pip install 'psycopg[binary]'",
+    },
+    Shipped {
+        name: "pymysql",
+        servers: &[Kind::Mysql],
+        source: include_str!("../../adapters/pymysql_get_lock.py"),
+        driver: Some(&[]),
+        interpreter: PYTHON,
+        install: "python3 -m pip install pymysql",
     },
     Shipped {
         name: "python-redis-lock",

@@ -1,5 +1,6 @@
 //! Runs one experiment, and decides how far its results can be trusted.
 
+use std::collections::BTreeMap;
 use std::sync::mpsc::{self, RecvTimeoutError};
 use std::thread;
 use std::time::{Duration, Instant};
@@ -8,15 +9,16 @@ use fencepost_scenarios::audit::Check;
 
 use super::experiment::Experiment;
 use super::finding::{Observations, span};
-use super::log::{A, Log, Mark, Phase, name};
+use super::log::{A, B, Log, Mark, Phase, name};
 use super::profile::{has_second_attempt, trace};
 use super::trial::{Abort, HANG, Trial};
 use super::{invariants, script};
 use crate::adapter::Ready;
 use crate::error::Error;
 use crate::process;
+use crate::tap::Effect;
 use crate::testbed::POLL;
-use crate::wire::Role;
+use crate::wire::{Role, is_row_lock};
 
 /// The results of one run of an experiment.
 pub(super) struct Outcome {
@@ -110,13 +112,24 @@ fn judge_abort(
                 )));
             }
             let check = experiment.recovery_check();
-            trial.fail_after_waiting(check, format!("{problem}, with the server in reach."));
+            let cause = match client == B && has_row_lock(&trial.current_log(), A) {
+                true => " A's open transaction holds a row lock, which has no lease.",
+                false => "",
+            };
+            trial.fail_after_waiting(check, format!("{problem}, with the server in reach.{cause}"));
             // Otherwise `--allow recovery` would also accept the check that the hang kept from being tested.
             let has_reached_goal = process::lock(&trial.log).marked(Mark::Heal).is_some();
             Ok((check != experiment.main_check() && !has_reached_goal).then_some(problem))
         }
         Abort::Missed(reason) => Ok(Some(reason)),
     }
+}
+
+fn has_row_lock(log: &Log, client: usize) -> bool {
+    let changes = log.traffic.changes.iter().filter(|it| is_row_lock(&it.name));
+    let latest = BTreeMap::from_iter(changes.map(|it| (&it.name, it)));
+    let is_own = |index: usize| log.traffic.exchanges[index].client == client;
+    latest.values().any(|it| it.effect == Effect::Created && it.by.is_some_and(is_own))
 }
 
 /// Returns the longest delay of a request. The servers and the tap compete for the processor more than a timer does.

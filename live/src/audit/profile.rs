@@ -65,7 +65,7 @@ impl Profile {
     }
 
     pub(super) fn uses_redis(&self) -> bool {
-        matches!(self.server, Some(Kind::Redis | Kind::Valkey | Kind::Redlock))
+        self.server.is_some_and(Kind::is_redis)
     }
 
     pub(super) fn has_queue(&self) -> bool {

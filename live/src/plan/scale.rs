@@ -41,6 +41,9 @@ impl Scale {
         let from_ns = scenario.parameters.lease().low;
         let (min_ns, step_ns, rule) = match subject.server {
             Some(Kind::Etcd) => (2 * SECOND, SECOND, "etcd grants leases of whole seconds, and at least 2s"),
+            Some(Kind::Mysql) => {
+                (SECOND, SECOND, "MySQL's wait_timeout, which is the lease, takes whole seconds")
+            }
             _ => (
                 SECOND,
                 MS,
@@ -121,8 +124,8 @@ impl Scale {
 fn recovers_slowly(fault: &Template, subject: &Subject) -> bool {
     match subject.server {
         _ if is_client(&fault.target) => false,
-        Some(Kind::Sentinel | Kind::Redlock | Kind::Etcd) => true,
-        Some(Kind::Redis | Kind::Valkey | Kind::Postgres) => {
+        Some(Kind::Sentinel | Kind::RedisCluster | Kind::RedisShards | Kind::Redlock | Kind::Etcd) => true,
+        Some(Kind::Redis | Kind::Valkey | Kind::Postgres | Kind::Mysql) => {
             matches!(fault.what, FaultKind::Kill | FaultKind::PowerOff)
         }
         // The harness times this failover, so it scales.

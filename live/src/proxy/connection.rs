@@ -201,7 +201,9 @@ impl Connection {
             Source::Known(peer) => Some(*peer),
             Source::Handshake(texts) => {
                 let request = String::from_utf8_lossy(request);
-                texts.iter().position(|text| request.contains(text)).map(Peer::Node)
+                let found =
+                    texts.iter().enumerate().filter_map(|(node, text)| Some((request.find(text)?, node)));
+                found.min().map(|(_, node)| Peer::Node(node))
             }
         });
         if let Some(source) = source {

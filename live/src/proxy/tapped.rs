@@ -23,7 +23,7 @@ impl Tapped {
     pub(super) fn new(route: &Route, shared: &Shared, session: u16) -> Option<Self> {
         let Source::Known(peer @ Peer::Client(client)) = route.source else { return None };
         let tap = lock(&shared.state).taps.get(&peer).filter(|tap| route.node < tap.nodes())?.clone();
-        let (decoder, is_disconnected) = (Mutex::new(tap.wire.decoder()), AtomicBool::new(false));
+        let (decoder, is_disconnected) = (Mutex::new(tap.wire.decoder(route.node)), AtomicBool::new(false));
         Some(Self { decoder, tap, client, node: route.node, session, is_disconnected })
     }
 

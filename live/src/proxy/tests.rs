@@ -73,8 +73,8 @@ fn a_handshake_selects_the_link() {
     for node in [1, 2] {
         network.with_link(Peer::Node(node), SERVER, |link| link.cuts = 1);
     }
-    send_and_close(&caller, "from n2");
+    send_and_close(&caller, "from n2 about n1");
     assert!(is_silent(&server));
     network.with_link(Peer::Node(2), SERVER, |link| link.cuts = 0);
-    assert_eq!(receive(&server), "from n2");
+    assert_eq!(receive(&server), "from n2 about n1");
 }

@@ -161,9 +161,9 @@ fn servers_in(run: &Run<'_>, role: &str) -> Vec<Node> {
     let nodes: Vec<usize> = match role {
         "server" => (0..kind.servers()).collect(),
         "sentinel" => (kind.servers()..kind.nodes()).collect(),
-        "replica" => cluster
-            .leader()
-            .map_or_else(Vec::new, |primary| (0..kind.servers()).filter(|it| *it != primary).collect()),
+        "replica" => cluster.leader().map_or_else(Vec::new, |primary| {
+            kind.lock_servers().into_iter().filter(|it| *it != primary).collect()
+        }),
         _ => cluster.leader().into_iter().collect(),
     };
     nodes.into_iter().filter(|node| cluster.is_running(*node)).map(Node::Server).collect()

@@ -5,6 +5,9 @@ use std::time::Duration;
 use super::{clock, system};
 use crate::process::{Error, Result};
 
+/// The number of shards of a Redis Cluster. Their primaries come first, and then their replicas in the same order.
+pub(super) const SHARDS: usize = 3;
+
 /// A server program and topology.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Kind {
@@ -14,6 +17,10 @@ pub(crate) enum Kind {
     Valkey,
     /// A Redis primary, two replicas and three sentinels.
     Sentinel,
+    /// A Redis Cluster of three shards, each with a replica. The first shard has the locks.
+    RedisCluster,
+    /// A Redis Cluster of three equal shards without replicas, on which an audit runs.
+    RedisShards,
     /// Five independent Redis servers.
     Redlock,
     /// Three etcd members.
@@ -22,6 +29,8 @@ pub(crate) enum Kind {
     Postgres,
     /// A PostgreSQL primary and an asynchronous standby.
     PostgresStandby,
+    /// One MySQL server.
+    Mysql,
 }
 
 /// A fault that only some kinds of cluster support.
@@ -34,15 +43,17 @@ pub(crate) enum Fault {
 }
 
 impl Kind {
-    /// Every kind.
-    pub(crate) const ALL: [Self; 7] = [
+    /// Every kind that a user can select.
+    pub(crate) const ALL: [Self; 9] = [
         Self::Redis,
         Self::Valkey,
         Self::Sentinel,
+        Self::RedisCluster,
         Self::Redlock,
         Self::Etcd,
         Self::Postgres,
         Self::PostgresStandby,
+        Self::Mysql,
     ];
 
     /// Returns the name used on the command line and in the adapter protocol.
@@ -51,6 +62,8 @@ impl Kind {
             Self::Redis => "redis",
             Self::Valkey => "valkey",
             Self::Sentinel => "sentinel",
+            Self::RedisCluster | Self::RedisShards => "redis-cluster",
+            Self::Mysql => "mysql",
             Self::Redlock => "redlock",
             Self::Etcd => "etcd",
             Self::Postgres => "postgres",
@@ -61,10 +74,11 @@ impl Kind {
     /// Returns the number of nodes that store locks. They have the lowest indices, starting with any primary.
     pub(crate) fn servers(self) -> usize {
         match self {
-            Self::Redis | Self::Valkey | Self::Postgres => 1,
+            Self::Redis | Self::Valkey | Self::Postgres | Self::Mysql => 1,
             Self::PostgresStandby => 2,
-            Self::Sentinel | Self::Etcd => 3,
+            Self::Sentinel | Self::RedisShards | Self::Etcd => 3,
             Self::Redlock => 5,
+            Self::RedisCluster => 6,
         }
     }
 
@@ -73,9 +87,23 @@ impl Kind {
         self.servers() + if self == Self::Sentinel { 3 } else { 0 }
     }
 
+    /// Returns `true` if the servers speak Redis's protocol.
+    pub(crate) fn is_redis(self) -> bool {
+        matches!(self, Self::Redis | Self::Valkey | Self::Sentinel | Self::Redlock) || self.is_sharded()
+    }
+
+    pub(crate) fn is_sharded(self) -> bool {
+        matches!(self, Self::RedisCluster | Self::RedisShards)
+    }
+
+    /// Returns the nodes that store the lock, or a copy of it.
+    pub(crate) fn lock_servers(self) -> Vec<usize> {
+        if self == Self::RedisCluster { vec![0, SHARDS] } else { (0..self.servers()).collect() }
+    }
+
     /// Returns `true` if waiters queue on the server, so that a new attempt loses its place.
     pub(crate) fn has_queue(self) -> bool {
-        matches!(self, Self::Etcd | Self::Postgres | Self::PostgresStandby)
+        matches!(self, Self::Etcd | Self::Postgres | Self::PostgresStandby | Self::Mysql)
     }
 
     /// Returns the installed product and its version, such as `Redis 7.0.15`.
@@ -122,6 +150,10 @@ pub(crate) struct Config {
     pub(crate) clock_steps: bool,
     /// Sentinel's `down-after-milliseconds`. Default: 1 s.
     pub(crate) down_after: Duration,
+    /// Redis Cluster's `cluster-node-timeout`. Default: 15 s.
+    pub(crate) node_timeout: Duration,
+    /// Redis Cluster's `cluster-require-full-coverage`. Default: `true`.
+    pub(crate) requires_full_coverage: bool,
     /// PostgreSQL's `synchronous_commit`. Default: `true`.
     pub(crate) synchronous_commit: bool,
 }
@@ -136,6 +168,8 @@ impl Config {
             persistence: Persistence::None,
             clock_steps: false,
             down_after,
+            node_timeout: Duration::from_secs(15),
+            requires_full_coverage: true,
             synchronous_commit: true,
         }
     }

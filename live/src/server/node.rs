@@ -19,6 +19,8 @@ pub(super) struct Node {
     pub(super) is_sentinel: bool,
     /// The port of the proxy through which other nodes connect.
     pub(super) advertised_port: u16,
+    /// The same for the bus of a Redis Cluster, which listens on the peer port.
+    pub(super) advertised_bus_port: Option<u16>,
     pub(super) clock: Option<Clock>,
     pub(super) aof: Option<Aof>,
     /// Held during a start, so that concurrent restarts spawn one process.
@@ -38,12 +40,15 @@ impl Node {
             index,
             is_sentinel: index >= config.kind.servers(),
             advertised_port,
+            advertised_bus_port: None,
             clock: config.clock_steps.then(|| Clock::new(directory.path())).transpose()?,
             aof: syncs_late.then(|| Aof::watch(directory.path())).transpose()?,
             starting: Mutex::default(),
             process: Mutex::default(),
             port: Port::reserve()?,
-            peer_port: (config.kind == Kind::Etcd).then(Port::reserve).transpose()?,
+            peer_port: (config.kind == Kind::Etcd || config.kind.is_sharded())
+                .then(Port::reserve)
+                .transpose()?,
             directory,
         })
     }

@@ -1,18 +1,15 @@
 //! PostgreSQL, with an optional streaming standby.
 
-mod template;
-
 use std::cmp::Reverse;
+use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::Command;
-use std::sync::{Arc, Mutex, OnceLock};
-use std::{fs, io};
 
-use super::system::{System, banner, with_version};
+use super::system::{System, banner, secret, with_version};
+use super::template::{Cache, give_directory};
 use super::{Cluster, Node};
-use crate::process::{Context, Result, entries, find, lock, os, run, search_path};
+use crate::process::{Context, Result, entries, find, os, run, search_path};
 use crate::wire::{self, Wire};
-use template::Template;
 
 /// The file that exists until a standby is promoted.
 const STANDBY_SIGNAL: &str = "data/standby.signal";
@@ -28,24 +25,16 @@ const INSTALLATIONS: [(&str, &str); 4] = [
 
 pub(super) struct Postgres {
     server: PathBuf,
-    /// Keeps out other local users, since a superuser can run programs. All clusters of this process share it,
-    /// because it is part of their template.
     password: &'static str,
 }
 
 impl Postgres {
     pub(super) fn find() -> Result<Self> {
-        static PASSWORD: OnceLock<String> = OnceLock::new();
         let mut directories = search_path();
         directories.extend(INSTALLATIONS.iter().flat_map(|(root, prefix)| versions(Path::new(root), prefix)));
         let server =
             find("postgres", &directories, "apt install postgresql   # or: brew install postgresql@18")?;
-        let random = getrandom::u64().map_err(|error| io::Error::other(error.to_string()));
-        let password = format!("{:016x}", random.context("generate a password")?);
-        Ok(Self {
-            server: server.canonicalize().context("locate PostgreSQL")?,
-            password: PASSWORD.get_or_init(|| password),
-        })
+        Ok(Self { server: server.canonicalize().context("locate PostgreSQL")?, password: secret()? })
     }
 
     /// Returns a command for one of PostgreSQL's programs, most of which refuse to run as root.
@@ -63,24 +52,9 @@ impl Postgres {
         Some(run(psql).ok()?.trim().to_owned())
     }
 
-    /// Runs `initdb`, which takes a second, for the first primary of this process. The others get a copy of its files.
-    fn create_primary(&self, node: &Node) -> Result<()> {
-        static TEMPLATE: Mutex<Option<Arc<Template>>> = Mutex::new(None);
-        let mut cached = lock(&TEMPLATE);
-        let Some(template) = cached.clone() else {
-            self.run_initdb(node)?;
-            *cached = Some(Arc::new(Template::read(&node.path("data")).context("read PostgreSQL's files")?));
-            return Ok(());
-        };
-        drop(cached);
-        template.write(&node.path("data")).context("copy PostgreSQL's files")?;
-        give_directory(node)
-    }
-
     fn run_initdb(&self, node: &Node) -> Result<()> {
         let file = node.path("password");
         fs::write(&file, self.password).and_then(|()| os::disown(&file)).context("configure PostgreSQL")?;
-        give_directory(node)?;
         let mut initdb = self.tool("initdb", node);
         initdb.args(["--username=postgres", "--pwfile=password", "--auth=password"]);
         initdb.args(["--encoding=UTF8", "--no-sync", "--wal-segsize=1"]);
@@ -114,8 +88,9 @@ impl System for Postgres {
     }
 
     fn initialise(&self, cluster: &Cluster, node: &Node) -> Result<()> {
+        static PRIMARY: Cache = Cache::new();
         match node.index {
-            0 => self.create_primary(node),
+            0 => PRIMARY.create_data(node, || self.run_initdb(node)),
             _ => self.create_standby(node, &cluster.nodes[0]),
         }
     }
@@ -164,10 +139,6 @@ impl System for Postgres {
     fn time(&self, node: &Node) -> Option<f64> {
         self.query(node, "SELECT extract(epoch FROM clock_timestamp())")?.parse().ok()
     }
-}
-
-fn give_directory(node: &Node) -> Result<()> {
-    os::disown(&node.path("")).context("give PostgreSQL its directory")
 }
 
 /// Returns the program directory of each major version in `root`, newest first.

@@ -1,4 +1,6 @@
-//! Redis and Valkey: independent servers, or replicas with Sentinel.
+//! Redis and Valkey: independent servers, replicas with Sentinel, or a cluster.
+
+pub(super) mod cluster;
 
 use std::fs;
 use std::path::PathBuf;
@@ -38,7 +40,7 @@ impl System for Redis {
 
     fn handshake(&self, node: &Node) -> String {
         if node.is_sentinel {
-            format!("sentinel-{:.8}-", sentinel_id(node))
+            format!("sentinel-{:.8}-", node_id(node))
         } else {
             format!("listening-port\r\n{}", bulk_string(node.advertised_port))
         }
@@ -54,6 +56,9 @@ impl System for Redis {
             lines.extend(sentinel_config(cluster, node));
         } else {
             lines.extend(server_config(cluster, node));
+        }
+        if cluster.config.kind.is_sharded() {
+            lines.extend(cluster::configure(cluster, node).context("configure Redis Cluster")?);
         }
         fs::write(node.path(CONFIG_FILE), lines.join("\n") + "\n").context("configure Redis")
     }
@@ -78,13 +83,15 @@ impl System for Redis {
             }
             Kind::Sentinel if node.index == 0 => count("INFO replication", "state=online") == replicas,
             Kind::Sentinel => count("INFO replication", "master_link_status:up") == 1,
+            kind if kind.is_sharded() => cluster::has_joined(kind, node),
             _ => true,
         }
     }
 
     fn leader(&self, cluster: &Cluster) -> Option<usize> {
         match cluster.config.kind {
-            Kind::Redlock => None,
+            Kind::Redlock | Kind::RedisShards => None,
+            Kind::RedisCluster => cluster::leader(cluster),
             Kind::Sentinel => {
                 let sentinels = cluster.nodes.iter().filter(|node| node.is_sentinel);
                 let (_, port) = sentinels.filter_map(monitored_primary).max()?;
@@ -95,7 +102,8 @@ impl System for Redis {
     }
 
     fn wire(&self, cluster: &Cluster, lock: Option<&str>) -> Option<Box<dyn Wire>> {
-        Some(Box::new(wire::Redis::new(cluster.nodes.iter().map(Node::port), lock)))
+        let wire = wire::Redis::new(cluster.nodes.iter().map(Node::port), lock);
+        Some(Box::new(wire.sharded(cluster::slots(cluster.config.kind))))
     }
 
     fn time(&self, node: &Node) -> Option<f64> {
@@ -124,7 +132,7 @@ fn server_config(cluster: &Cluster, node: &Node) -> Vec<String> {
 fn sentinel_config(cluster: &Cluster, node: &Node) -> Vec<String> {
     let down_after_ms = cluster.config.down_after.as_millis().max(1);
     let mut lines = vec![
-        format!("sentinel myid {}", sentinel_id(node)),
+        format!("sentinel myid {}", node_id(node)),
         format!("sentinel announce-port {}", node.advertised_port),
         format!("sentinel monitor {SERVICE} 127.0.0.1 {} 2", cluster.nodes[0].advertised_port),
         format!("sentinel down-after-milliseconds {SERVICE} {down_after_ms}"),
@@ -132,14 +140,15 @@ fn sentinel_config(cluster: &Cluster, node: &Node) -> Vec<String> {
         format!("sentinel failover-timeout {SERVICE} 3000"),
     ];
     for peer in cluster.nodes.iter().filter(|peer| peer.is_sentinel && peer.index != node.index) {
-        let (port, id) = (peer.advertised_port, sentinel_id(peer));
+        let (port, id) = (peer.advertised_port, node_id(peer));
         lines.push(format!("sentinel known-sentinel {SERVICE} 127.0.0.1 {port} {id}"));
     }
     lines
 }
 
-fn sentinel_id(node: &Node) -> String {
-    node.index.to_string().repeat(40)
+/// Returns the name of a sentinel, or of a node in a cluster.
+pub(super) fn node_id(node: &Node) -> String {
+    (node.index + 1).to_string().repeat(40)
 }
 
 /// Returns the configuration epoch and the primary's port, as known to one sentinel.

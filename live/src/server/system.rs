@@ -1,13 +1,16 @@
 //! The interface between a cluster and a server program.
 
+use std::io;
 use std::path::Path;
 use std::process::Command;
+use std::sync::OnceLock;
 
 use super::etcd::Etcd;
+use super::mysql::Mysql;
 use super::postgres::Postgres;
 use super::redis::Redis;
 use super::{Cluster, Kind, Node};
-use crate::process::{Result, run};
+use crate::process::{Context, Result, run};
 use crate::wire::Wire;
 
 pub(super) trait System: Send + Sync {
@@ -50,11 +53,23 @@ pub(super) trait System: Send + Sync {
 /// Locates the programs that a kind of cluster needs.
 pub(super) fn find(kind: Kind) -> Result<Box<dyn System>> {
     Ok(match kind {
-        Kind::Redis | Kind::Sentinel | Kind::Redlock => Box::new(Redis::find("redis")?),
+        Kind::Redis | Kind::Sentinel | Kind::RedisCluster | Kind::RedisShards | Kind::Redlock => {
+            Box::new(Redis::find("redis")?)
+        }
         Kind::Valkey => Box::new(Redis::find("valkey")?),
+        Kind::Mysql => Box::new(Mysql::find()?),
         Kind::Etcd => Box::new(Etcd::find()?),
         Kind::Postgres | Kind::PostgresStandby => Box::new(Postgres::find()?),
     })
+}
+
+/// Returns a random word that keeps other local users out of a database, whose superuser can write files. All clusters
+/// of this process share it, because it is part of their template.
+pub(super) fn secret() -> Result<&'static str> {
+    static SECRET: OnceLock<String> = OnceLock::new();
+    let random = getrandom::u64().map_err(|error| io::Error::other(error.to_string()));
+    let secret = format!("{:016x}", random.context("generate a password")?);
+    Ok(SECRET.get_or_init(|| secret))
 }
 
 /// Returns the output of `--version`.

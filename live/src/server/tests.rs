@@ -1,5 +1,6 @@
 //! Faults on real servers, observed through the shipped adapters.
 
+mod mysql;
 mod recipes;
 mod standby;
 

@@ -19,7 +19,7 @@ pub(super) fn decode(
     chunks: &[Chunk],
     split: impl Fn(&[u8]) -> Vec<&[u8]>,
 ) -> (Vec<Request>, Vec<Response>) {
-    let (mut decoder, mut requests, mut responses) = (wire.decoder(), Vec::new(), Vec::new());
+    let (mut decoder, mut requests, mut responses) = (wire.decoder(0), Vec::new(), Vec::new());
     for (is_sent, chunk) in chunks {
         for piece in split(chunk).into_iter().filter(|piece| !piece.is_empty()) {
             match is_sent {

@@ -29,7 +29,7 @@ impl Etcd {
 }
 
 impl Wire for Etcd {
-    fn decoder(&self) -> Box<dyn Decoder> {
+    fn decoder(&self, _: usize) -> Box<dyn Decoder> {
         Box::<Connection>::default()
     }
 
@@ -37,7 +37,7 @@ impl Wire for Etcd {
         lock(&self.readers[node]).read()
     }
 
-    fn is_replicated(&self) -> bool {
+    fn has_one_store(&self) -> bool {
         true
     }
 }

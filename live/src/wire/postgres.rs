@@ -3,7 +3,6 @@
 mod client;
 mod decoder;
 mod message;
-mod sql;
 mod state;
 #[cfg(test)]
 mod tests;
@@ -27,7 +26,7 @@ impl Postgres {
 }
 
 impl Wire for Postgres {
-    fn decoder(&self) -> Box<dyn Decoder> {
+    fn decoder(&self, _: usize) -> Box<dyn Decoder> {
         Box::<decoder::Connection>::default()
     }
 

@@ -5,6 +5,7 @@ mod frame;
 
 use std::io::{Read, Write};
 use std::net::TcpStream;
+use std::ops::Range;
 use std::sync::Mutex;
 use std::time::Duration;
 
@@ -14,11 +15,11 @@ use frame::Frame;
 
 /// Returns the name, value, time to live and deadline of each record, in every database. One script sees one instant.
 /// A member of a collection is a record, because several clients may share the key.
-/// Redis 6 has no `PEXPIRETIME`.
+/// Redis 6 has no `PEXPIRETIME`, and a cluster only one database.
 const READ_KEYS: &str = "
 local records = {}
 for db = 0, 15 do
-    redis.call('select', db)
+    if redis.pcall('select', db).err then break end
     for _, key in ipairs(redis.call('keys', ARGV[1])) do
         local kind, ttl, deadline = redis.call('type', key).ok, redis.call('pttl', key), redis.pcall('pexpiretime', key)
         if type(deadline) ~= 'number' then
@@ -44,7 +45,7 @@ return records";
 
 const EXPIRE_ALL: &str = "
 for db = 0, 15 do
-    redis.call('select', db)
+    if redis.pcall('select', db).err then break end
     for _, key in ipairs(redis.call('keys', '*')) do
         if redis.call('pttl', key) >= 0 then redis.call('del', key) end
     end
@@ -55,13 +56,27 @@ pub(crate) struct Redis {
     /// The port of each node, and the open connection to it.
     nodes: Vec<(u16, Mutex<Option<TcpStream>>)>,
     pattern: String,
+    /// The hash slots of each primary of a cluster. These are the first nodes.
+    shards: Vec<Range<u16>>,
 }
 
 impl Redis {
     /// With a `lock`, reads only the keys that contain its name.
     pub(crate) fn new(ports: impl Iterator<Item = u16>, lock: Option<&str>) -> Self {
         let pattern = lock.map_or_else(|| "*".to_owned(), |name| format!("*{name}*"));
-        Self { nodes: ports.map(|port| (port, Mutex::default())).collect(), pattern }
+        Self { nodes: ports.map(|port| (port, Mutex::default())).collect(), pattern, shards: Vec::new() }
+    }
+
+    /// Treats the nodes as a cluster, whose slots stay where they are.
+    pub(crate) fn sharded(self, shards: Vec<Range<u16>>) -> Self {
+        Self { shards, ..self }
+    }
+
+    fn read_node(&self, node: usize) -> Option<Snapshot> {
+        let Frame::List(records) = self.call(node, &["EVAL", READ_KEYS, "0", &self.pattern])? else {
+            return None;
+        };
+        records.iter().map(record).collect()
     }
 
     fn call(&self, node: usize, arguments: &[&str]) -> Option<Frame> {
@@ -76,15 +91,18 @@ impl Redis {
 }
 
 impl Wire for Redis {
-    fn decoder(&self) -> Box<dyn Decoder> {
-        Box::<decoder::Resp>::default()
+    fn decoder(&self, node: usize) -> Box<dyn Decoder> {
+        Box::new(decoder::Resp::serving(self.shards.get(node).cloned()))
     }
 
     fn read(&self, node: usize) -> Option<Snapshot> {
-        let Frame::List(records) = self.call(node, &["EVAL", READ_KEYS, "0", &self.pattern])? else {
-            return None;
-        };
-        records.iter().map(record).collect()
+        let nodes = if self.has_one_store() { 0..self.shards.len() } else { node..node + 1 };
+        let parts: Vec<_> = nodes.map(|node| self.read_node(node)).collect::<Option<_>>()?;
+        Some(parts.into_iter().flatten().collect())
+    }
+
+    fn has_one_store(&self) -> bool {
+        !self.shards.is_empty()
     }
 
     fn expire_all(&self, node: usize) -> bool {

@@ -1,5 +1,5 @@
 START TRANSACTION;
 INSERT INTO debits (id, account) VALUES (:debit, :account);
--- After any error, ROLLBACK instead of continuing.
+-- If either statement fails, ROLLBACK instead of continuing.
 UPDATE accounts SET balance = balance - :amount WHERE id = :account;
 COMMIT;

@@ -3,6 +3,11 @@
 use super::sentences::*;
 use super::{Recipe, Step};
 
+const EVIDENCE: &str = "Fencepost's tests run these statements on a real MySQL server, with a stale writer at every interleaving.";
+
+const ANY_ERROR: &str = "Roll back after any error. Error 1205 (lock wait timeout) undoes only its statement, so a \
+    COMMIT would record a debit that was not applied.";
+
 const ROW_COUNT: &str = "If the UPDATE's row count is 0, the write is rejected.";
 
 const FAILOVER: &str = "A failover to an asynchronous replica can still lose committed debits.";
@@ -21,7 +26,7 @@ pub(super) fn version() -> Recipe {
                 code!("sql", "mysql/version-read.sql"),
             ),
             Step::with_code(
-                &["Write the new balance with the version that you read.", ROW_COUNT],
+                &["Write the new balance with the version that you read.", ROW_COUNT, ANY_ERROR],
                 code!("sql", "mysql/version-write.sql"),
             ),
             Step::prose(&[
@@ -32,7 +37,7 @@ pub(super) fn version() -> Recipe {
             Step::prose(&[VERSION_UNKNOWN]),
             Step::prose(&[EVERY_WRITER, OUTSIDE_EFFECTS, FAILOVER]),
         ],
-        evidence: NOT_RUN,
+        evidence: EVIDENCE,
     }
 }
 
@@ -59,6 +64,7 @@ pub(super) fn token() -> Recipe {
                 &[
                     "Write the new balance with the same token and attempt.",
                     ROW_COUNT,
+                    ANY_ERROR,
                     "Connect with CLIENT_FOUND_ROWS, as Connector/J does. Otherwise MySQL counts changed rather than \
                      matched rows, and an unchanged balance looks like a rejection.",
                 ],
@@ -68,7 +74,7 @@ pub(super) fn token() -> Recipe {
             Step::prose(&[TOKEN_UNKNOWN]),
             Step::prose(&[EVERY_WRITER, TOKEN_ORDER, OUTSIDE_EFFECTS, FAILOVER]),
         ],
-        evidence: NOT_RUN,
+        evidence: EVIDENCE,
     }
 }
 
@@ -81,16 +87,17 @@ pub(super) fn key() -> Recipe {
             Step::with_code(
                 &[
                     "Record and apply the debit together. Subtract in SQL: a balance that you read may be stale.",
+                    ANY_ERROR,
                 ],
                 code!("sql", "mysql/key-write.sql"),
             ),
             Step::prose(&[
                 "Error 1062 (duplicate entry) means that the debit was already applied, which is success. \
-                 MySQL leaves the transaction open, so roll it back. After error 1213 (deadlock), retry.",
+                 MySQL leaves the transaction open, so roll it back. After error 1205 or 1213 (deadlock), retry.",
             ]),
             Step::prose(&[KEY_UNKNOWN]),
             Step::prose(&[EVERY_WRITER, KEY_SCOPE, FAILOVER]),
         ],
-        evidence: NOT_RUN,
+        evidence: EVIDENCE,
     }
 }

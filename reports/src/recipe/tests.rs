@@ -47,10 +47,10 @@ fn the_code_of_each_storage_is_its_directory() {
 }
 
 #[test]
-fn only_postgres_and_redis_claim_a_real_server() {
+fn only_postgres_mysql_and_redis_claim_a_real_server() {
     for &storage in Storage::ALL {
         for recipe in recipes(storage) {
-            let is_run = matches!(storage, Storage::Postgres | Storage::Redis);
+            let is_run = matches!(storage, Storage::Postgres | Storage::Mysql | Storage::Redis);
             assert_eq!(recipe.evidence != sentences::NOT_RUN, is_run, "{}", recipe.title);
         }
     }

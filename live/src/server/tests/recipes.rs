@@ -3,6 +3,7 @@
 //! Each recipe also has controls: edits that remove one of its checks, and must then corrupt the balance.
 
 mod explore;
+mod mysql;
 mod postgres;
 mod redis;
 mod writer;
@@ -21,7 +22,9 @@ enum Reply {
     Values(Values),
     /// A row count of 0, or its equivalent.
     Nothing,
-    /// A serialization failure.
+    /// A duplicate key, after which the transaction is still open.
+    Duplicate,
+    /// A serialization failure or a deadlock.
     Conflict,
 }
 
@@ -72,7 +75,7 @@ impl Procedure {
     }
 
     fn has_transactions(&self) -> bool {
-        self.requests.iter().any(|request| request.starts_with("BEGIN"))
+        self.requests.iter().any(|request| request.starts_with("BEGIN") || request.starts_with("START"))
     }
 }
 
@@ -85,6 +88,19 @@ fn assert_shuts_out_earlier_tokens(store: &mut dyn Store, recipe: &Procedure) {
         store.send(0, &recipe.requests[0], &parameters);
         assert_eq!(matches!(store.receive(0).unwrap(), Reply::Nothing), is_rejected, "{parameters:?}");
     }
+}
+
+/// Splits SQL into statements. The start of a transaction and `SET` take no lock or snapshot, so they join
+/// the next statement.
+fn requests(sql: &str) -> Vec<String> {
+    let (mut requests, mut request) = (Vec::new(), String::new());
+    for statement in sql.split_inclusive(";\n") {
+        request += statement;
+        if !["BEGIN", "START", "SET"].iter().any(|word| statement.starts_with(word)) {
+            requests.push(std::mem::take(&mut request).trim_end().to_owned());
+        }
+    }
+    requests
 }
 
 fn values<const N: usize>(pairs: [(&str, i64); N]) -> Values {

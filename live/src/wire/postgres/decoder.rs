@@ -4,11 +4,8 @@ use std::collections::{HashMap, VecDeque};
 use std::mem;
 
 use super::message::{Fields, Malformed, error_field, take};
-use super::sql::{Kind, Statement, statements};
-use crate::wire::{Decoder, Request, Response, Role, shorten};
-
-/// The characters shown of a request or response.
-const WIDTH: usize = 400;
+use crate::wire::sql::{self, Activity, Dialect, Kind, Statement, WIDTH};
+use crate::wire::{Decoder, Request, Response, shorten};
 
 /// The codes of `SSLRequest` and `GSSENCRequest`, to which the server responds with a single byte.
 const NEGOTIATIONS: [i32; 2] = [80_877_103, 80_877_104];
@@ -27,10 +24,7 @@ pub(super) struct Connection {
     portals: HashMap<String, (String, Vec<Option<String>>)>,
     /// The statements that were executed since the last request.
     batch: Vec<Statement>,
-    /// Whether this session has run a statement that may concern a lock.
-    has_worked: bool,
-    /// Whether a transaction is open that has run no such statement.
-    is_in_empty_transaction: bool,
+    activity: Activity,
     last_id: u64,
     /// The requests that await `ReadyForQuery`, with the type of their last message. The start-up has no identifier.
     pending: VecDeque<(Option<u64>, u8)>,
@@ -95,36 +89,12 @@ impl Connection {
     }
 
     fn finish_request(&mut self, kind: u8) -> Request {
-        let batch = mem::take(&mut self.batch);
-        let roles: Vec<_> = batch.iter().map(|statement| self.role(statement.kind)).collect();
-        let role = [Role::MayBlock, Role::Immediate].into_iter().find(|role| roles.contains(role));
-        let join = |part: fn(&Statement) -> &str| match &batch[..] {
-            [] => "Sync".to_owned(),
-            _ => batch.iter().map(part).collect::<Vec<_>>().join("; "),
-        };
         self.last_id += 1;
         self.pending.push_back((Some(self.last_id), kind));
-        Request {
-            id: self.last_id,
-            text: shorten(&join(|it| &it.text), WIDTH),
-            signature: join(|it| &it.signature),
-            role: role.unwrap_or(Role::Chatter),
+        if self.batch.is_empty() {
+            self.batch.push(Statement::named("Sync", Kind::Setup));
         }
-    }
-
-    fn role(&mut self, kind: Kind) -> Role {
-        match kind {
-            Kind::Begin => self.is_in_empty_transaction = true,
-            Kind::End if !mem::take(&mut self.is_in_empty_transaction) => return Role::Immediate,
-            // A ping renews a session's lock, by restarting `idle_session_timeout`.
-            Kind::Ping if self.has_worked => return Role::Immediate,
-            Kind::Work => {
-                (self.has_worked, self.is_in_empty_transaction) = (true, false);
-                return Role::MayBlock;
-            }
-            Kind::Setup | Kind::Ping | Kind::End => {}
-        }
-        Role::Chatter
+        self.activity.request(self.last_id, &mem::take(&mut self.batch))
     }
 
     fn decode_received(&mut self, chunk: &[u8], responses: &mut Vec<Response>) -> Result<(), Malformed> {
@@ -172,6 +142,10 @@ impl Connection {
         }
         Some(kind == b'Z')
     }
+}
+
+pub(super) fn statements(text: &str, parameters: &[Option<String>]) -> Vec<Statement> {
+    sql::statements(Dialect::Postgres, text, parameters)
 }
 
 fn as_text(value: &[u8]) -> Option<&str> {

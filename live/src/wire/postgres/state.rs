@@ -3,7 +3,8 @@
 use std::collections::BTreeMap;
 
 use super::client::{Client, Failure, Row};
-use crate::wire::{Record, Snapshot};
+use crate::wire::Snapshot;
+use crate::wire::sql::{Session, Stored, Tables};
 
 /// Prepares the two catalogue queries, which lock no user table. User objects have identifiers from 16384.
 ///
@@ -43,23 +44,13 @@ pub(super) struct Reader {
     password: String,
     lock: Option<String>,
     client: Option<Client>,
-    /// The rows that each table had when it was last readable.
-    tables: BTreeMap<String, Vec<Stored>>,
-    /// The number of the latest row that has no key.
-    last_number: u64,
-}
-
-struct Stored {
-    key: String,
-    value: String,
-    /// The last transaction that locked, updated or deleted the row. The row is locked while it runs.
-    xmax: String,
+    tables: Tables,
 }
 
 impl Reader {
     pub(super) fn new(port: u16, password: &str, lock: Option<&str>) -> Self {
         let (password, lock) = (password.to_owned(), lock.map(str::to_owned));
-        Self { port, password, lock, client: None, tables: BTreeMap::new(), last_number: 0 }
+        Self { port, password, lock, client: None, tables: Tables::default() }
     }
 
     pub(super) fn read(&mut self) -> Option<Snapshot> {
@@ -77,7 +68,7 @@ impl Reader {
         let (mut snapshot, mut transactions) = (Snapshot::new(), BTreeMap::new());
         for row in &locks {
             let [kind, object, mode, process, port] = &row[..] else { return None };
-            let session = Session { process, port: port.parse().ok()? };
+            let session = Session { name: format!("backend {process}"), port: port.parse().ok()? };
             match kind.as_str() {
                 "transactionid" => _ = transactions.insert(object, session),
                 "advisory" => session.holds(&format!("advisory lock {object}"), mode, &mut snapshot),
@@ -85,18 +76,16 @@ impl Reader {
                 _ => session.holds(&format!("lock on table {object}"), mode, &mut snapshot),
             }
         }
-        self.tables.retain(|known, _| tables.iter().any(|row| row.first() == Some(known)));
+        self.tables.retain(|known| tables.iter().any(|row| row.first() == Some(known)));
         for row in &tables {
             let [table, shown, key] = &row[..] else { return None };
             self.refresh(&mut client, table, key)?;
-            for row in self.tables.get(table).into_iter().flatten() {
+            for row in self.tables.rows(table) {
                 let name = format!("{shown} row {}", row.key);
-                if let Some(session) = transactions.get(&row.xmax) {
+                if let Some(session) = transactions.get(&row.locker) {
                     session.holds(&format!("lock on {name}"), "RowLock", &mut snapshot);
                 }
-                if self.lock.as_ref().is_none_or(|lock| name.contains(lock) || row.value.contains(lock)) {
-                    snapshot.insert(name, Record { value: row.value.clone(), ..Record::default() });
-                }
+                row.record(name, self.lock.as_deref(), &mut snapshot);
             }
         }
         self.client = Some(client);
@@ -116,47 +105,8 @@ impl Reader {
             Err(_) => return None,
         };
         let stored =
-            |row: Row| row.try_into().ok().map(|[key, value, xmax]: [_; 3]| Stored { key, value, xmax });
-        let mut rows: Vec<_> = rows.into_iter().map(stored).collect::<Option<_>>()?;
-        let previous = self.tables.remove(table).unwrap_or_default();
-        if !has_key {
-            self.number(&mut rows, previous);
-        }
-        self.tables.insert(table.to_owned(), rows);
+            |row: Row| row.try_into().ok().map(|[key, value, locker]: [_; 3]| Stored { key, value, locker });
+        self.tables.replace(table, rows.into_iter().map(stored).collect::<Option<_>>()?, has_key);
         Some(())
-    }
-
-    /// Names rows that have no key. An unchanged row keeps its number, and a changed row takes the number of the
-    /// vanished row that it resembles most, so that an update in place shows as one record.
-    fn number(&mut self, rows: &mut [Stored], mut previous: Vec<Stored>) {
-        for row in rows.iter_mut() {
-            if let Some(index) = previous.iter().position(|old| old.value == row.value) {
-                row.key = previous.swap_remove(index).key;
-            }
-        }
-        for row in rows.iter_mut().filter(|row| row.key.is_empty()) {
-            let equal_columns =
-                |old: &Stored| old.value.split(',').zip(row.value.split(',')).filter(|(a, b)| a == b).count();
-            row.key = match (0..previous.len()).max_by_key(|&index| equal_columns(&previous[index])) {
-                Some(index) => previous.swap_remove(index).key,
-                None => {
-                    self.last_number += 1;
-                    format!("#{}", self.last_number)
-                }
-            };
-        }
-    }
-}
-
-struct Session<'a> {
-    process: &'a str,
-    port: u16,
-}
-
-impl Session<'_> {
-    /// Records a lock. Its name includes the process, because sessions can share a lock or hand it over at once.
-    fn holds(&self, object: &str, mode: &str, snapshot: &mut Snapshot) {
-        let record = Record { value: mode.to_owned(), session: Some(self.port), ..Record::default() };
-        snapshot.insert(format!("{object} of backend {}", self.process), record);
     }
 }

@@ -1,8 +1,9 @@
 use super::client::Client;
-use super::sql::{Kind, statements};
+use super::decoder::statements;
 use super::*;
 use crate::server::{self, Cluster, Config};
 use crate::wire::capture::{chunks, decode, transcript};
+use crate::wire::sql::Kind;
 
 fn offline() -> Postgres {
     Postgres::new([].into_iter(), "", None)

@@ -2,13 +2,35 @@
 
 use std::collections::VecDeque;
 use std::hash::{DefaultHasher, Hash, Hasher};
+use std::ops::Range;
+
+use redis_protocol::redis_keyslot;
 
 use super::frame::Frame;
 use crate::wire::{Decoder, Request, Response, Role};
 
 const CHATTER: &[&str] = &[
-    "AUTH", "CLIENT", "CLUSTER", "COMMAND", "CONFIG", "DISCARD", "ECHO", "FUNCTION", "HELLO", "INFO",
-    "MULTI", "PING", "QUIT", "READONLY", "RESET", "ROLE", "SCRIPT", "SELECT", "UNWATCH",
+    "ASKING",
+    "AUTH",
+    "CLIENT",
+    "CLUSTER",
+    "COMMAND",
+    "CONFIG",
+    "DISCARD",
+    "ECHO",
+    "FUNCTION",
+    "HELLO",
+    "INFO",
+    "MULTI",
+    "PING",
+    "QUIT",
+    "READONLY",
+    "READWRITE",
+    "RESET",
+    "ROLE",
+    "SCRIPT",
+    "SELECT",
+    "UNWATCH",
 ];
 const BLOCKING: &[&str] = &[
     "BLMOVE",
@@ -24,9 +46,19 @@ const BLOCKING: &[&str] = &[
     "XREAD",
     "XREADGROUP",
 ];
+/// The beginnings of commands whose first argument is a key. The redirection of any other shows only in its response.
+const KEY_FIRST: &[&str] = &[
+    "BLPOP", "BRPOP", "BZPOP", "DECR", "DEL", "EXISTS", "EXPIRE", "GET", "HDEL", "HEXISTS", "HGET", "HINCR",
+    "HSET", "INCR", "LPOP", "LPUSH", "LREM", "PERSIST", "PEXPIRE", "PSETEX", "PTTL", "RPOP", "RPUSH", "SADD",
+    "SET", "SREM", "TTL", "UNLINK", "WATCH", "ZADD", "ZCARD", "ZRANGE", "ZRANK", "ZREM", "ZSCORE",
+];
+/// The errors after which a client sends the same command again, in another form or to another node.
+const PRELIMINARY: [&str; 3] = ["NOSCRIPT", "MOVED", "ASK"];
 
 #[derive(Default)]
 pub(super) struct Resp {
+    /// The hash slots that the node serves, if it is a primary of a cluster.
+    slots: Option<Range<u16>>,
     sent: Vec<u8>,
     received: Vec<u8>,
     last_id: u64,
@@ -34,12 +66,29 @@ pub(super) struct Resp {
     pending: VecDeque<u64>,
     /// The commands since `MULTI`.
     transaction: Option<Vec<Request>>,
+    is_transaction_misdirected: bool,
     /// Whether RESP2 arrays can be messages of a subscription.
     has_subscribed: bool,
     is_lost: bool,
 }
 
 impl Resp {
+    pub(super) fn serving(slots: Option<Range<u16>>) -> Self {
+        Self { slots, ..Self::default() }
+    }
+
+    /// Returns `true` if the node will answer `MOVED`. A fault must wait for the request that follows.
+    fn is_misdirected(&self, name: &str, arguments: &[String]) -> bool {
+        let key = match arguments {
+            [_, key_count, key, ..] if is_script(name) && key_count != "0" => key,
+            [key, ..] if KEY_FIRST.iter().any(|it| name.starts_with(it)) => key,
+            _ => return false,
+        };
+        // A binary key has been escaped, so its slot is unknown.
+        let slots = self.slots.as_ref().filter(|_| !key.contains('\\'));
+        slots.is_some_and(|slots| !slots.contains(&redis_keyslot(key.as_bytes())))
+    }
+
     fn next_command(&mut self) -> Option<Vec<String>> {
         if *self.sent.first()? != b'*' {
             let line: Vec<u8> =
@@ -62,11 +111,20 @@ impl Resp {
         self.last_id += 1;
         self.pending.push_back(self.last_id);
         let mut request = describe(self.last_id, &name, arguments);
+        if self.is_misdirected(&name, arguments) {
+            request.role = Role::Chatter;
+            self.is_transaction_misdirected |= self.transaction.is_some();
+        }
         match (name.as_str(), &mut self.transaction) {
-            ("MULTI", transaction) => *transaction = Some(Vec::new()),
+            ("MULTI", transaction) => {
+                (*transaction, self.is_transaction_misdirected) = (Some(Vec::new()), false)
+            }
             ("DISCARD" | "RESET", transaction) => *transaction = None,
             ("EXEC", transaction) => {
                 let queued = transaction.take().unwrap_or_default();
+                if self.is_transaction_misdirected {
+                    request.role = Role::Chatter;
+                }
                 request.text = format!(
                     "MULTI; {}EXEC",
                     String::from_iter(queued.iter().map(|it| it.text.clone() + "; "))
@@ -110,20 +168,26 @@ impl Decoder for Resp {
             if !self.is_unsolicited(&frame)
                 && let Some(id) = self.pending.pop_front()
             {
-                let is_preliminary = matches!(&frame, Frame::Error(error) if error.starts_with("NOSCRIPT"));
-                let text = if is_preliminary { "NOSCRIPT".to_owned() } else { frame.to_string() };
-                responses.push(Response { id, text, is_preliminary });
+                let is_error =
+                    |code: &&str| matches!(&frame, Frame::Error(it) if it.split(' ').next() == Some(code));
+                let code = PRELIMINARY.into_iter().find(is_error);
+                let text = code.map_or_else(|| frame.to_string(), str::to_owned);
+                responses.push(Response { id, text, is_preliminary: code.is_some() });
             }
         }
         responses
     }
 }
 
+fn is_script(name: &str) -> bool {
+    name.starts_with("EVAL") || name.starts_with("FCALL")
+}
+
 fn describe(id: u64, name: &str, arguments: &[String]) -> Request {
     let mut signature = name.to_owned();
     let mut words = vec![name];
     match arguments {
-        [script, _key_count, rest @ ..] if name.starts_with("EVAL") || name.starts_with("FCALL") => {
+        [script, _key_count, rest @ ..] if is_script(name) => {
             let mut hasher = DefaultHasher::new();
             script.hash(&mut hasher);
             signature += &format!(" {:x}", hasher.finish());
@@ -191,6 +255,31 @@ mod tests {
             let push = |name: &str| format!("{kind}3\r\n${}\r\n{name}\r\n$1\r\nc\r\n:1\r\n", name.len());
             assert_eq!(pairs(&sent, &(push("subscribe") + &push("message") + "$1\r\nv\r\n")), ["GET k → v"]);
         }
+    }
+
+    #[test]
+    fn a_command_for_another_shard_is_chatter() {
+        // `foo` has the slot 12182, and `bar` 5061.
+        let significant = |commands: &[&str]| {
+            let requests = Resp::serving(Some(0..5461)).requests(encode(commands).as_bytes());
+            Vec::from_iter(requests.into_iter().filter(|it| it.role != Role::Chatter).map(|it| it.text))
+        };
+        let elsewhere =
+            ["CLUSTER SLOTS", "ASKING", "SET foo v NX", "EVALSHA a 1 x{foo} bar", "MULTI", "DEL foo", "EXEC"];
+        assert_eq!(significant(&elsewhere), [""; 0]);
+        let here = ["SET bar foo", "EVAL a 0 foo", "WAIT 1 0", "MULTI", "DEL {bar}foo", "EXEC"];
+        assert_eq!(
+            significant(&[&elsewhere[..], &here].concat()),
+            ["SET bar foo", "EVAL <script> foo", "WAIT 1 0", "MULTI; DEL {bar}foo; EXEC"]
+        );
+    }
+
+    #[test]
+    fn a_redirection_is_preliminary() {
+        let mut decoder = Resp::default();
+        decoder.requests(encode(&["XADD k"; 3]).as_bytes());
+        let responses = decoder.responses(b"-MOVED 1 127.0.0.1:1\r\n-ASK 1 127.0.0.1:1\r\n+MOVED\r\n");
+        assert_eq!(responses.iter().map(|it| it.is_preliminary).collect::<Vec<_>>(), [true, true, false]);
     }
 
     #[test]

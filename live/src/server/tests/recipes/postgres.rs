@@ -6,7 +6,9 @@ use std::thread;
 use std::time::{Duration, Instant};
 
 use super::explore::{Anomaly, Case, anomaly, assert_safe};
-use super::{Procedure, Reply, Store, Values, assert_shuts_out_earlier_tokens, file, start, values};
+use super::{
+    Procedure, Reply, Store, Values, assert_shuts_out_earlier_tokens, file, requests, start, values,
+};
 use crate::process::{Process, START_TIMEOUT, find, search_path};
 use crate::server::tests::eventually;
 use crate::server::{Cluster, Kind, system};
@@ -176,18 +178,6 @@ impl Store for Postgres {
             assert!(start.elapsed() < START_TIMEOUT, "no response");
         }
     }
-}
-
-/// Splits SQL into statements. `BEGIN` and `SET` take no lock or snapshot, so they join the next statement.
-fn requests(sql: &str) -> Vec<String> {
-    let (mut requests, mut request) = (Vec::new(), String::new());
-    for statement in sql.split_inclusive(";\n") {
-        request += statement;
-        if !statement.starts_with("BEGIN") && !statement.starts_with("SET") {
-            requests.push(std::mem::take(&mut request).trim_end().to_owned());
-        }
-    }
-    requests
 }
 
 fn procedure(schema: &[&str], steps: &[&str]) -> Procedure {

@@ -78,6 +78,10 @@ impl<'a> Writer<'a> {
             _ if self.state == State::Abandoned => return,
             Reply::Values(values) => self.read(&values),
             Reply::Nothing if self.procedure.is_idempotent => {}
+            Reply::Duplicate => {
+                assert!(self.procedure.is_idempotent, "the recipe does not expect a duplicate key");
+                self.requests = self.rollback().into_iter().collect();
+            }
             Reply::Nothing | Reply::Conflict => {
                 self.requests = self.rollback().into_iter().collect();
                 self.state = State::Rejected;

@@ -1,12 +1,22 @@
 //! Summarises SQL from its tokens, without parsing it.
 
-use crate::wire::shorten;
+mod rows;
+mod token;
+
+use std::mem;
+
+use crate::wire::{Request, Role, shorten};
+pub(super) use rows::{Session, Stored, Tables};
+use token::{Token, next_token};
+
+/// The characters shown of a request or response.
+pub(super) const WIDTH: usize = 400;
 
 /// The characters shown of one literal.
 const LITERAL_WIDTH: usize = 64;
 
 /// The first words of statements that neither read nor change a lock.
-const SETUP: [&str; 13] = [
+const SETUP: [&str; 14] = [
     "set",
     "reset",
     "show",
@@ -20,6 +30,7 @@ const SETUP: [&str; 13] = [
     "deallocate",
     "listen",
     "unlisten",
+    "use",
 ];
 
 /// The relations and functions with which drivers and migrations inspect a database.
@@ -50,9 +61,18 @@ const CATALOGUE: [&str; 24] = [
     "version",
 ];
 
+/// The same in MySQL, where they are functions.
+const MYSQL_CATALOGUE: [&str; 5] = ["connection_id", "current_user", "database", "schema", "version"];
+
 /// The keywords that look like the call of a function.
 const BEFORE_PARENTHESIS: [&str; 12] =
     ["and", "any", "cast", "count", "exists", "from", "in", "join", "on", "or", "select", "where"];
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Dialect {
+    Postgres,
+    Mysql,
+}
 
 /// The relevance of a statement to a lock.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -75,42 +95,81 @@ pub(super) struct Statement {
     pub(super) kind: Kind,
 }
 
-#[derive(Clone, Copy, PartialEq, Eq)]
-enum Token {
-    Space,
-    Word,
-    Literal,
-    Parameter,
-    Symbol,
+/// The part of a connection's past that decides whether its next statement is relevant.
+#[derive(Default)]
+pub(super) struct Activity {
+    /// Whether this session has run a statement that may concern a lock.
+    has_worked: bool,
+    /// Whether a transaction is open that has run no such statement.
+    is_in_empty_transaction: bool,
 }
 
-/// Splits `sql` into statements. `parameters` has the text to show for `$1` and its successors, where there is one.
-pub(super) fn statements(sql: &str, parameters: &[Option<String>]) -> Vec<Statement> {
+impl Activity {
+    /// Describes statements that get one response.
+    pub(super) fn request(&mut self, id: u64, batch: &[Statement]) -> Request {
+        let roles: Vec<_> = batch.iter().map(|statement| self.role(statement.kind)).collect();
+        let role = [Role::MayBlock, Role::Immediate].into_iter().find(|role| roles.contains(role));
+        let join = |part: fn(&Statement) -> &str| batch.iter().map(part).collect::<Vec<_>>().join("; ");
+        Request {
+            id,
+            text: shorten(&join(|it| &it.text), WIDTH),
+            signature: join(|it| &it.signature),
+            role: role.unwrap_or(Role::Chatter),
+        }
+    }
+
+    fn role(&mut self, kind: Kind) -> Role {
+        match kind {
+            Kind::Begin => self.is_in_empty_transaction = true,
+            Kind::End if !mem::take(&mut self.is_in_empty_transaction) => return Role::Immediate,
+            // A ping renews a session's lock, by restarting its idle timeout.
+            Kind::Ping if self.has_worked => return Role::Immediate,
+            Kind::Work => {
+                (self.has_worked, self.is_in_empty_transaction) = (true, false);
+                return Role::MayBlock;
+            }
+            Kind::Setup | Kind::Ping | Kind::End => {}
+        }
+        Role::Chatter
+    }
+}
+
+impl Statement {
+    /// Describes a message of the protocol that has no SQL.
+    pub(super) fn named(name: &str, kind: Kind) -> Self {
+        Self { text: name.to_owned(), signature: name.to_owned(), kind }
+    }
+}
+
+/// Splits `sql` into statements. `parameters` has the text to show for each placeholder, where there is one.
+pub(super) fn statements(dialect: Dialect, sql: &str, parameters: &[Option<String>]) -> Vec<Statement> {
     let (mut tokens, mut rest) = (Vec::new(), sql);
     while !rest.is_empty() {
-        let (token, length) = next_token(rest);
+        let (token, length) = next_token(rest, dialect);
         let (source, tail) = rest.split_at(length);
         tokens.push((token, source));
         rest = tail;
     }
     let parts = tokens.split(|&(_, source)| source == ";");
-    let mut statements: Vec<_> = parts.map(|part| summarise(part, parameters)).collect();
+    let mut statements: Vec<_> = parts.map(|part| summarise(dialect, part, parameters)).collect();
     statements.retain(|statement| !statement.text.is_empty());
     if statements.is_empty() {
-        statements.push(Statement { text: ";".to_owned(), signature: ";".to_owned(), kind: Kind::Ping });
+        statements.push(Statement::named(";", Kind::Ping));
     }
     statements
 }
 
-fn summarise(tokens: &[(Token, &str)], parameters: &[Option<String>]) -> Statement {
+fn summarise(dialect: Dialect, tokens: &[(Token, &str)], parameters: &[Option<String>]) -> Statement {
     let (mut text, mut signature, mut words) = (String::new(), String::new(), Vec::new());
+    let mut positions = 1..;
     for &(token, source) in tokens {
         let (shown, general) = match token {
             Token::Space if text.is_empty() || text.ends_with(' ') => continue,
             Token::Space => (" ".to_owned(), ""),
             Token::Literal => (literal(source), "?"),
             Token::Parameter => {
-                let value = source[1..].parse().ok().and_then(|n: usize| parameters.get(n.checked_sub(1)?));
+                let number = if source == "?" { positions.next() } else { source[1..].parse().ok() };
+                let value = number.and_then(|n: usize| parameters.get(n.checked_sub(1)?));
                 (value.and_then(Option::as_deref).map_or(source.to_owned(), literal), source)
             }
             Token::Word | Token::Symbol => {
@@ -128,7 +187,7 @@ fn summarise(tokens: &[(Token, &str)], parameters: &[Option<String>]) -> Stateme
     Statement {
         text: text.trim_end().to_owned(),
         signature: signature.trim_end().to_owned(),
-        kind: classify(&words),
+        kind: if dialect == Dialect::Mysql { classify_mysql(&words) } else { classify(&words) },
     }
 }
 
@@ -168,47 +227,19 @@ fn classify(words: &[&str]) -> Kind {
     }
 }
 
-/// Returns the kind and the length in bytes of the token with which `sql` starts.
-fn next_token(sql: &str) -> (Token, usize) {
-    let run = |from: usize, goes_on: fn(char) -> bool| {
-        sql[from..].find(|c| !goes_on(c)).map_or(sql.len(), |length| from + length)
-    };
-    let through =
-        |from: usize, end: &str| sql[from..].find(end).map_or(sql.len(), |at| from + at + end.len());
-    let is_word = |c: char| c.is_alphanumeric() || c == '_' || !c.is_ascii();
-    match sql.as_bytes() {
-        [b'-', b'-', ..] => (Token::Space, through(2, "\n")),
-        [b'/', b'*', ..] => (Token::Space, through(2, "*/")),
-        [byte, ..] if byte.is_ascii_whitespace() => (Token::Space, 1),
-        [b'\'', ..] => (Token::Literal, string_end(sql, 1, false)),
-        [b'e' | b'E', b'\'', ..] => (Token::Literal, string_end(sql, 2, true)),
-        [b'"', ..] => (Token::Word, through(1, "\"")),
-        [b'0'..=b'9', ..] | [b'-' | b'.', b'0'..=b'9', ..] => {
-            (Token::Literal, run(1, |c| c.is_ascii_alphanumeric() || c == '.'))
+/// MySQL can take a lock in `SET @held = GET_LOCK(…)`, and its drivers read variables when they connect.
+fn classify_mysql(words: &[&str]) -> Kind {
+    let has = |names: &[&str]| words.iter().any(|word| names.contains(word));
+    let mut calls = words.windows(2).filter(|pair| pair[1] == "(").map(|pair| pair[0]);
+    let reads_nothing = !has(&["from"]) && calls.all(|name| MYSQL_CATALOGUE.contains(&name));
+    match words {
+        _ if has(&["get_lock", "release_lock", "release_all_locks", "is_used_lock", "is_free_lock"]) => {
+            Kind::Work
         }
-        [b'$', b'0'..=b'9', ..] => (Token::Parameter, run(1, |c| c.is_ascii_digit())),
-        [b'$', ..] if sql[run(1, is_word)..].starts_with('$') => {
-            let tag = &sql[..=run(1, is_word)];
-            (Token::Literal, through(tag.len(), tag))
-        }
-        _ => match &sql[..run(0, is_word)] {
-            "" => (Token::Symbol, 1),
-            word if ["null", "true", "false"].iter().any(|it| it.eq_ignore_ascii_case(word)) => {
-                (Token::Literal, word.len())
-            }
-            word => (Token::Word, word.len()),
-        },
-    }
-}
-
-fn string_end(sql: &str, mut at: usize, has_escapes: bool) -> usize {
-    loop {
-        at += match sql.as_bytes().get(at..).unwrap_or_default() {
-            [] => return sql.len(),
-            [b'\'', b'\'', ..] => 2,
-            [b'\\', ..] if has_escapes => 2,
-            [b'\'', ..] => return at + 1,
-            _ => 1,
-        };
+        ["select", ..] if reads_nothing && (has(&["@"]) || has(&MYSQL_CATALOGUE)) => Kind::Setup,
+        ["select", ..] if words.windows(2).any(|it| it == ["from", "information_schema"]) => Kind::Setup,
+        ["set", "@", ..] if has(&["from"]) => Kind::Work,
+        ["do"] => Kind::Ping,
+        _ => classify(words),
     }
 }

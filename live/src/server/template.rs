@@ -3,11 +3,41 @@
 use std::fs::{self, Permissions};
 use std::io;
 use std::path::{Path, PathBuf};
+use std::sync::{Arc, Mutex};
 
-use crate::process::os;
+use super::Node;
+use crate::process::{Context, Result, lock, os};
+
+/// The data directory of one program's first server.
+pub(super) struct Cache(Mutex<Option<Arc<Template>>>);
+
+impl Cache {
+    pub(super) const fn new() -> Self {
+        Self(Mutex::new(None))
+    }
+
+    /// Creates a node's directory `data`. Only the first node runs `initialise`, which takes seconds. The others get a
+    /// copy of its files.
+    pub(super) fn create_data(&self, node: &Node, initialise: impl FnOnce() -> Result<()>) -> Result<()> {
+        let mut cached = lock(&self.0);
+        let Some(template) = cached.clone() else {
+            give_directory(node)?;
+            initialise()?;
+            *cached = Some(Arc::new(Template::read(&node.path("data")).context("read the server's files")?));
+            return Ok(());
+        };
+        drop(cached);
+        template.write(&node.path("data")).context("copy the server's files")?;
+        give_directory(node)
+    }
+}
+
+pub(super) fn give_directory(node: &Node) -> Result<()> {
+    os::disown(&node.path("")).context("give the server its directory")
+}
 
 /// The directory itself and everything in it, with each directory before its contents.
-pub(super) struct Template(Vec<Entry>);
+struct Template(Vec<Entry>);
 
 struct Entry {
     /// Relative to the directory.
@@ -18,7 +48,7 @@ struct Entry {
 }
 
 impl Template {
-    pub(super) fn read(directory: &Path) -> io::Result<Self> {
+    fn read(directory: &Path) -> io::Result<Self> {
         let (mut entries, mut unread) = (Vec::new(), vec![PathBuf::new()]);
         while let Some(path) = unread.pop() {
             let source = directory.join(&path);
@@ -42,7 +72,7 @@ impl Template {
     }
 
     /// Creates `directory`, and gives it and its contents to the user that runs the server.
-    pub(super) fn write(&self, directory: &Path) -> io::Result<()> {
+    fn write(&self, directory: &Path) -> io::Result<()> {
         for entry in &self.0 {
             let target = directory.join(&entry.path);
             match &entry.contents {

@@ -1,0 +1,179 @@
+//! Assembles the packets of one response.
+
+use super::packet::{CONTINUED, Fields, Value};
+
+const IN_TRANSACTION: u64 = 1;
+const MORE_RESULTS: u64 = 1 << 3;
+const CURSOR_EXISTS: u64 = 1 << 6;
+const PRIMARY_KEY: u64 = 1 << 1;
+const UNSIGNED: u64 = 1 << 5;
+
+/// The next packet of a response.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Expected {
+    /// Any part of an authentication.
+    Login,
+    /// The first packet of a statement's result.
+    Result,
+    /// The identifier of a new prepared statement.
+    Prepared,
+    /// This many packets that say nothing of interest, and end the response.
+    Ignored(u64),
+    /// This many definitions of columns.
+    Columns(u64),
+    EndOfColumns,
+    Rows,
+    Nothing,
+}
+
+/// The result of one statement.
+#[derive(Debug, Default)]
+pub(crate) struct Table {
+    pub(crate) columns: Vec<Column>,
+    /// The values as text. A row of a prepared statement has only its first.
+    pub(crate) rows: Vec<Vec<String>>,
+    /// The row count of a statement that returns no rows.
+    pub(crate) affected: Option<u64>,
+}
+
+#[derive(Debug)]
+pub(crate) struct Column {
+    #[cfg(test)]
+    pub(crate) name: String,
+    kind: u64,
+    flags: u64,
+}
+
+impl Column {
+    /// Without a primary key, MySQL marks the first unique index that cannot be `NULL`.
+    pub(super) fn is_key(&self) -> bool {
+        self.flags & PRIMARY_KEY != 0
+    }
+
+    fn parse(mut fields: Fields) -> Option<Self> {
+        // The catalogue, the database, two names of the table and two of the column.
+        let _names: Vec<_> = (0..6).map(|_| fields.string()).collect::<Option<_>>()?;
+        fields.bytes(7)?;
+        Some(Self {
+            #[cfg(test)]
+            name: _names[4].clone(),
+            kind: fields.int(1)?,
+            flags: fields.int(2)?,
+        })
+    }
+}
+
+pub(super) struct Reply {
+    expected: Expected,
+    /// Whether the client gets `EOF` packets after definitions and rows.
+    has_eof: bool,
+    is_binary: bool,
+    current: Table,
+    pub(super) tables: Vec<Table>,
+    /// The code and message of the error that ended the response.
+    pub(super) error: Option<(u64, String)>,
+    /// The identifier of a new prepared statement, and the number of its parameters.
+    pub(super) prepared: Option<(u64, u64)>,
+    /// Whether a transaction is open afterwards, if the response says so.
+    pub(super) is_in_transaction: Option<bool>,
+}
+
+impl Reply {
+    pub(super) fn new(expected: Expected, has_eof: bool, is_binary: bool) -> Self {
+        let (current, tables) = (Table::default(), Vec::new());
+        Self {
+            expected,
+            has_eof,
+            is_binary,
+            current,
+            tables,
+            error: None,
+            prepared: None,
+            is_in_transaction: None,
+        }
+    }
+
+    /// Returns `true` if the packet ends the response, and `None` if it is malformed.
+    pub(super) fn add(&mut self, payload: &[u8]) -> Option<bool> {
+        use Expected::{Columns, EndOfColumns, Ignored, Login, Nothing, Prepared, Result, Rows};
+        let (&first, rest) = payload.split_first()?;
+        let (mut whole, mut rest) = (Fields(payload), Fields(rest));
+        self.expected = match (self.expected, first) {
+            (_, 0xff) => {
+                let code = rest.int(2)?;
+                // The SQLSTATE is missing before the handshake.
+                rest.bytes(if rest.0.starts_with(b"#") { 6 } else { 0 })?;
+                self.error = Some((code, rest.rest()));
+                Nothing
+            }
+            (Login, 0) | (Ignored(..=1) | Nothing, _) => Nothing,
+            (Login, _) => Login,
+            (Ignored(left), _) => Ignored(left - 1),
+            (Prepared, _) => {
+                let (id, columns, parameters) = (rest.int(4)?, rest.int(2)?, rest.int(2)?);
+                self.prepared = Some((id, parameters));
+                let packets = |count: u64| count + u64::from(self.has_eof && count > 0);
+                Some(packets(columns) + packets(parameters)).filter(|left| *left > 0).map_or(Nothing, Ignored)
+            }
+            (Result, 0) => {
+                self.current.affected = Some(Fields(rest.0).count()?);
+                self.finish(status(rest, false)?)
+            }
+            // The server asks for a local file, and responds once it has it.
+            (Result, 0xfb) => Result,
+            (Result, _) => Columns(whole.count()?),
+            (Columns(left), _) => {
+                self.current.columns.push(Column::parse(whole)?);
+                match left {
+                    2.. => Columns(left - 1),
+                    _ if self.has_eof => EndOfColumns,
+                    _ => Rows,
+                }
+            }
+            (EndOfColumns, _) => match status(rest, true)? {
+                status if status & CURSOR_EXISTS != 0 => self.finish(status),
+                _ => Rows,
+            },
+            (Rows, 0xfe) if payload.len() < CONTINUED => self.finish(status(rest, self.has_eof)?),
+            (Rows, _) => {
+                let row = if self.is_binary { self.binary_row(rest)? } else { self.text_row(whole)? };
+                self.current.rows.push(row.into_iter().map(Value::into_text).collect());
+                Rows
+            }
+        };
+        Some(self.expected == Nothing)
+    }
+
+    fn finish(&mut self, status: u64) -> Expected {
+        self.tables.push(std::mem::take(&mut self.current));
+        self.is_in_transaction = Some(status & IN_TRANSACTION != 0);
+        if status & MORE_RESULTS == 0 { Expected::Nothing } else { Expected::Result }
+    }
+
+    fn text_row(&self, mut fields: Fields) -> Option<Vec<Value>> {
+        self.current.columns.iter().map(|_| fields.text_value()).collect()
+    }
+
+    fn binary_row(&self, mut fields: Fields) -> Option<Vec<Value>> {
+        let columns = &self.current.columns;
+        // The rows of a cursor come without their columns.
+        let Some(first) = columns.first() else { return Some(Vec::new()) };
+        // The bitmap of nulls starts at its third bit.
+        let is_null = fields.bytes((columns.len() as u64 + 2).div_ceil(8))?[0] & 0b100 != 0;
+        Some(vec![if is_null {
+            Value::Null
+        } else {
+            fields.binary_value(first.kind, first.flags & UNSIGNED != 0)?
+        }])
+    }
+}
+
+/// Reads the server's status from an `EOF` or `OK` packet, after its first byte.
+fn status(mut fields: Fields, is_eof: bool) -> Option<u64> {
+    if is_eof {
+        fields.int(2)?;
+    } else {
+        fields.count().and_then(|_| fields.count())?;
+    }
+    fields.int(2)
+}

@@ -82,7 +82,12 @@ impl Store for Mysql {
 
     fn send(&mut self, connection: usize, request: &str, parameters: &Values) {
         let writer = &mut self.writers[connection];
-        writer.client.send(&bind(request, parameters)).unwrap();
+        // Only the last statement can wait, and the response to an earlier one would hide that.
+        let (start, last) = request.rsplit_once(";\n").unwrap_or(("", request));
+        if !start.is_empty() {
+            writer.client.query(start).unwrap();
+        }
+        writer.client.send(&bind(last, parameters)).unwrap();
         writer.is_counted = !["COMMIT;", "ROLLBACK;"].iter().any(|end| request.ends_with(end));
     }
 
@@ -92,7 +97,6 @@ impl Store for Mysql {
             "SELECT COUNT(*) FROM performance_schema.data_lock_waits WHERE requesting_thread_id = {}",
             writer.thread
         );
-        // The server sends the results of one request together.
         while !has_data(&writer.client) {
             if number(&mut self.observer, &waits) > 0 {
                 return None;

@@ -145,6 +145,7 @@ fn emulated(plan: &Plan) -> Vec<String> {
             "Patroni, by promoting the standby of a dead or paused primary",
         ),
         (subject.uses_postgres() && subject.is_shipped(), "the lease, by idle_session_timeout"),
+        (subject.server == Some(Kind::Mysql) && subject.is_shipped(), "the lease, by wait_timeout"),
     ];
     all.into_iter().filter(|(applies, _)| *applies).map(|(_, text)| text.to_owned()).collect()
 }

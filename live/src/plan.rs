@@ -141,6 +141,8 @@ impl Plan {
         };
         config.synchronous_commit = choice("postgres_synchronous_commit") != "off";
         config.down_after = self.duration("sentinel_down_after");
+        config.node_timeout = self.duration("cluster_node_timeout");
+        config.requires_full_coverage = choice("cluster_require_full_coverage") != "no";
         config.clock_steps =
             self.scenario.faults.iter().any(|it| matches!(it.what, FaultKind::ClockStep { .. }));
         Some(config)

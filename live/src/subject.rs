@@ -71,8 +71,8 @@ impl Subject {
         let general = catalogue::lock(match self.server {
             None | Some(Kind::Redis | Kind::Valkey) => "redis",
             Some(Kind::Sentinel) => "redis-sentinel",
-            Some(Kind::RedisCluster | Kind::RedisShards) => "redis-sentinel",
-            Some(Kind::Mysql) => "postgres-advisory-unchecked",
+            Some(Kind::RedisCluster | Kind::RedisShards) => "redis-cluster",
+            Some(Kind::Mysql) => "mysql-get-lock-elsewhere",
             Some(Kind::Redlock) => "redlock",
             Some(Kind::Etcd) => "etcd",
             Some(Kind::Postgres) => "postgres-advisory-unchecked",
@@ -80,14 +80,16 @@ impl Subject {
         });
         let general = general.expect("the lock is built in");
         let own = catalogue::library(self.name()).map(|library| &library.lock);
-        own.filter(|own| own.family == general.family).unwrap_or(general)
+        let placed =
+            own.zip(general.profile().deployment).and_then(|(own, it)| catalogue::place(own, it.name));
+        placed.or(own).filter(|own| own.family == general.family).unwrap_or(general)
     }
 
     /// Returns the names that scenarios use for the nodes of the cluster, in its order.
     pub(crate) fn server_names(&self) -> Vec<String> {
         let Some(kind) = self.server else { return Vec::new() };
         if kind == Kind::RedisCluster {
-            let names = ["redis-1", "shard-1", "shard-2", "redis-2", "shard-1-replica", "shard-2-replica"];
+            let names = ["redis-1", "shard-1", "shard-2", "redis-2", "shard-replica-1", "shard-replica-2"];
             return names.map(String::from).into();
         }
         let stem = self.model().family.aims.nodes[0].name;
@@ -101,6 +103,15 @@ impl Subject {
 
     pub(crate) fn uses_redis(&self) -> bool {
         self.server.is_some_and(Kind::is_redis)
+    }
+
+    /// Returns the parameter of the server's idle timeout. A session's lock has no lease, so adapters use that as one.
+    pub(crate) fn idle_timeout(&self) -> Option<&'static str> {
+        match self.server? {
+            Kind::Postgres | Kind::PostgresStandby => Some("postgres_idle_timeout"),
+            Kind::Mysql => Some("mysql_wait_timeout"),
+            _ => None,
+        }
     }
 
     pub(crate) fn uses_postgres(&self) -> bool {

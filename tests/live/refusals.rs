@@ -20,6 +20,8 @@ fn what_cannot_run_is_refused_with_the_reason() {
         ("gc-pause --library redis-py --workload tick", "workload tick cannot run live"),
         ("gc-pause --library redis-py --require double_grants=0", "cannot see this count"),
         ("gc-pause --library etcd-concurrency --lease 2500ms", "whole seconds"),
+        ("gc-pause --library pymysql --lease 1500ms", "whole seconds"),
+        ("gc-pause --library pymysql", "mysql-server"),
         ("clock-step --library etcd-concurrency", "libfaketime"),
         ("lying-disk --library redis-py", "`lying-fsync` needs"),
         ("lock-in-a-cache --library redis-py", "redis_maxmemory"),
@@ -41,7 +43,7 @@ fn what_cannot_run_is_refused_with_the_reason() {
 fn every_builtin_scenario_is_planned_or_refused_on_every_server() {
     for builtin in builtin::all() {
         let scenario = builtin.scenario().unwrap();
-        for server in ["redis", "valkey", "sentinel", "redlock", "etcd", "postgres", "postgres-standby"] {
+        for (server, _) in Plan::servers_for(&scenario).into_iter().filter(|it| it.0 != "none") {
             let subject = Subject::command("true", server).unwrap();
             if let Err(error) = Plan::new(&scenario, subject, &RowFilter::default(), None) {
                 assert!(!["gc-pause", "failover"].contains(&&*scenario.name), "{server}: {error}");

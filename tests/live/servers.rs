@@ -139,3 +139,20 @@ fn real_client_command_runs_a_printed_adapter() {
     command.args(["--client", "python3 adapter.py"]);
     assert_only_cas_survives(&sandbox.json(command, 0));
 }
+
+#[test]
+#[ignore = "needs Redis: .ci/full runs it"]
+fn real_cluster_loses_a_grant_in_a_failover_as_the_model_predicts() {
+    let sandbox = Sandbox::new("cluster");
+    let line = "live failover --library redis-py --server redis-cluster --fence off --fence cas --set clients=2 \
+                --set work=20s --seeds 2 --require double_holders=0";
+    let document = sandbox.json(sandbox.command(line), 1);
+    assert_says(document["live"]["server"].as_str().unwrap(), &["3 shards"]);
+    assert_eq!(nonzero(&document, "/blame/service"), [true, true], "{document}");
+    assert_eq!(nonzero(&document, "/lost_debits"), [true, false], "{document}");
+    // Double holders and lost debits, without a fence and with one.
+    let comparisons = document["live"]["comparisons"].as_array().unwrap();
+    let predicted = Vec::from_iter(comparisons.iter().map(|it| it["model"]["hits"] != 0));
+    assert_eq!(predicted, [true, true, true, false], "{document}");
+    assert!(comparisons.iter().all(|it| it["agrees"] == true), "{document}");
+}

@@ -88,6 +88,18 @@ fn sentinel() {
 
 #[test]
 #[ignore = "measures on real servers and rewrites docs/validation.md"]
+fn redis_cluster() {
+    regenerate("redis-py --server redis-cluster", &[(PAUSE, 32), ("failover", 20)]);
+}
+
+#[test]
+#[ignore = "measures on real servers and rewrites docs/validation.md"]
+fn pymysql() {
+    regenerate("pymysql", &[(PAUSE, 32), ("clock-step", 12), ("partition.toml", 16)]);
+}
+
+#[test]
+#[ignore = "measures on real servers and rewrites docs/validation.md"]
 fn pottery() {
     regenerate("pottery", REDLOCK);
 }

@@ -18,7 +18,7 @@ pub(crate) const LEDGER: &str = "ledger";
 /// The point at which a Redis primary has acknowledged a write, and has not replicated it.
 pub(crate) const STREAM: &str = "stream";
 
-const SERVER_ROLES: [&str; 5] = ["server", "primary", "leader", "replica", "sentinel"];
+const SERVER_ROLES: [&str; 6] = ["server", "primary", "leader", "replica", "sentinel", "shard"];
 const CLIENT_CLOCK: &str = "only a server's clock can be stepped";
 
 /// Returns the subject's faults. A built-in scenario, which the user cannot edit, runs without a secondary step of a

@@ -54,12 +54,9 @@ pub(super) fn adapt(
         omitted.push(format!("{setting} ({reason})"));
         values.push((known.name, default));
     }
-    if subject.uses_postgres() {
-        // A session lock has no lease, so adapters use the idle timeout as one.
-        let timeout = parameters.get("postgres_idle_timeout").map(|it| it.span).filter(|it| it.low > 0);
-        values.extend(
-            ["lease", "postgres_idle_timeout"].map(|name| (name, timeout.unwrap_or(parameters.lease()))),
-        );
+    if let Some(idle) = subject.idle_timeout() {
+        let timeout = parameters.get(idle).filter(|it| it.origin != Origin::Default && it.span.low > 0);
+        values.extend(["lease", idle].map(|name| (name, timeout.map_or(parameters.lease(), |it| it.span))));
     }
     Ok(values)
 }
@@ -77,8 +74,11 @@ fn is_followed(parameter: &Parameter) -> bool {
         | "limit"
         | "attempts"
         | "give_up_after"
-        | "postgres_idle_timeout" => true,
-        "sentinel_down_after" | "patroni_ttl" => parameter.span.is_single(),
+        | "postgres_idle_timeout"
+        | "cluster_require_full_coverage" => true,
+        "sentinel_down_after" | "cluster_node_timeout" | "patroni_ttl" | "mysql_wait_timeout" => {
+            parameter.span.is_single()
+        }
         "redis_persistence" => matches!(parameter.written.as_str(), "everysec" | "always"),
         "postgres_synchronous_commit" => parameter.written == "off",
         _ => false,

@@ -22,7 +22,9 @@ pub(super) const LEASE_MAX: Duration = Duration::from_secs(2);
 const RETRY_MIN_NS: i64 = 25 * MS;
 /// The time that Sentinel needs from detection until clients find the new primary. It cannot be configured.
 const SENTINEL_ELECTION_NS: i64 = 2 * SECOND;
-/// With a shorter `down-after-milliseconds`, a busy machine causes failovers.
+/// The same for Redis Cluster.
+const CLUSTER_ELECTION_NS: i64 = SECOND;
+/// With a shorter `down-after-milliseconds` or `cluster-node-timeout`, a busy machine causes failovers.
 const DOWN_AFTER_MIN_NS: i64 = 500 * MS;
 
 /// The ratio of the real lease to the scenario's.
@@ -91,21 +93,24 @@ impl Scale {
                 let from_ns = span.low.midpoint(span.high);
                 Some(Scale { from_ns, to_ns: self.time(from_ns).max(RETRY_MIN_NS.min(from_ns)) }.span(span))
             }
-            // Detection absorbs the part of the failover that does not scale.
-            "sentinel_down_after" => {
-                let failover_ns = self.time(span.low + SENTINEL_ELECTION_NS);
-                Some(Span::exactly((failover_ns - SENTINEL_ELECTION_NS).max(DOWN_AFTER_MIN_NS)))
-            }
+            "sentinel_down_after" => Some(self.detection(span, SENTINEL_ELECTION_NS)),
+            "cluster_node_timeout" => Some(self.detection(span, CLUSTER_ELECTION_NS)),
             "lease"
             | "work"
             | "timeout"
             | "limit"
             | "give_up_after"
             | "postgres_idle_timeout"
+            | "mysql_wait_timeout"
             | "patroni_ttl" => Some(self.span(span)),
             _ => (parameter.known().is_none() && parameter.kind == quantity::Kind::Duration)
                 .then(|| self.span(span)),
         }
+    }
+
+    /// Scales the time to detect a failure, which absorbs the election that follows it and does not scale.
+    fn detection(self, span: Span, election_ns: i64) -> Span {
+        Span::exactly((self.time(span.low + election_ns) - election_ns).max(DOWN_AFTER_MIN_NS))
     }
 
     fn span(self, span: Span) -> Span {

@@ -161,6 +161,7 @@ fn servers_in(run: &Run<'_>, role: &str) -> Vec<Node> {
     let nodes: Vec<usize> = match role {
         "server" => (0..kind.servers()).collect(),
         "sentinel" => (kind.servers()..kind.nodes()).collect(),
+        "shard" => (0..kind.servers()).filter(|it| !kind.lock_servers().contains(it)).collect(),
         "replica" => cluster.leader().map_or_else(Vec::new, |primary| {
             kind.lock_servers().into_iter().filter(|it| *it != primary).collect()
         }),

@@ -176,7 +176,7 @@ fn bulk_string(port: u16) -> String {
 }
 
 /// Returns the lines of a command's response without RESP's length headers, or none if the node is unreachable.
-fn query(node: &Node, command: &str) -> Vec<String> {
+pub(super) fn query(node: &Node, command: &str) -> Vec<String> {
     let lines = node.request(&format!("{command}\r\nPING\r\n")).into_iter().flatten();
     lines.take_while(|line| line != "+PONG").filter(|line| !line.starts_with(['*', '$'])).collect()
 }

@@ -1,11 +1,14 @@
 //! Faults on real servers, observed through the shipped adapters.
 
+mod cluster;
 mod mysql;
 mod recipes;
 mod standby;
 
 use std::thread;
 use std::time::{Duration, Instant};
+
+use fencepost_scenarios::Scenario;
 
 use crate::adapter::{Adapter, Launch, Outcome, SHIPPED, Setup, Shipped};
 use crate::server::{Cluster, Config, Fault, Kind, Peer, Persistence};
@@ -19,6 +22,15 @@ pub(crate) fn eventually(goal: &str, mut is_reached: impl FnMut() -> bool) {
         assert!(start.elapsed() < Duration::from_secs(40), "timed out: {goal}");
         thread::sleep(Duration::from_millis(50));
     }
+}
+
+/// Returns a scenario with one row, in which to look up a model's prediction.
+fn scenario(lock: &str, parameters: &str, faults: &str) -> Scenario {
+    let text = format!(
+        "format = 1\ntitle = 'Own'\ndescription = 'Own'\nlocks = ['{lock}']\nworkloads = ['ledger']\nfences = ['off']\n\
+         parameters = {{ {parameters} }}\nfaults = [{faults}]"
+    );
+    Scenario::parse("own", "own.toml", &text).unwrap()
 }
 
 fn connect(shipped: &'static Shipped, kind: Kind, cluster: &Cluster) -> [Adapter; 2] {

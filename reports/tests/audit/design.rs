@@ -8,7 +8,7 @@ use fencepost_scenarios::review::Design;
 
 use super::samples::{broken, clean, set, step};
 
-const SERVERS: [&str; 5] = ["redis", "valkey", "redlock", "etcd", "postgres"];
+const SERVERS: [&str; 7] = ["redis", "valkey", "redis-cluster", "redlock", "etcd", "postgres", "mysql"];
 
 fn failing(server: &str, checks: &[Check]) -> Audit {
     let mut audit = clean();
@@ -60,7 +60,7 @@ fn review_opens_every_behaviour_and_never_gets_a_stronger_client() {
             );
             let is_weak = matches!(loss, LossDetection::None | LossDetection::Renewal);
             assert!(!is_weak || check == "no deadline check", "{context}");
-            let resends = design.row().lock.name == "redis-command-retry" || differences.contains("resends");
+            let resends = design.row().lock.client_name() == "redis-command-retry" || differences.contains("resends");
             assert_eq!(Some(resends), it.resends, "{context}");
         }
     }
@@ -90,11 +90,14 @@ fn every_failed_check_is_modelled_or_declared() {
 
 #[test]
 fn a_defect_selects_its_counterpart() {
-    let counterparts: [(&str, &[Check], &str); 6] = [
+    let counterparts: [(&str, &[Check], &str); 9] = [
         ("valkey", &[Check::ReleaseOwner], "redis-plain-del"),
         ("redis", &[Check::RenewOwner, Check::OwnKey], "redis-pexpire"),
         ("redis", &[Check::RenewLost], "redis-extend-creates"),
         ("redis", &[Check::Expiry], "redis-setnx"),
+        ("redis-cluster", &[], "redis-cluster"),
+        ("redis-cluster", &[Check::ReleaseOwner], "redis-plain-del@cluster"),
+        ("mysql", &[], "mysql-lease"),
         ("redlock", &[Check::LateGrant], "redlock-node"),
         ("postgres", &[Check::ReleaseOwner], "postgres-lease-releases-any"),
     ];
@@ -126,7 +129,7 @@ fn unsound_tokens_never_reach_a_fence_as_sound_ones() {
         set(&mut audit, Check::TokenOrder, status, "");
         let (design, _) = opened(&audit);
         assert!(
-            design.row().lock.name == "redis-token-apart" || design.behaviour()[2] == "no token",
+            design.row().lock.client_name() == "redis-token-apart" || design.behaviour()[2] == "no token",
             "{server}"
         );
     }

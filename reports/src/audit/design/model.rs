@@ -1,5 +1,6 @@
 //! The choice of the simulated lock that is nearest to an audited client.
 
+use fencepost_models::catalogue;
 use fencepost_scenarios::audit::Audit;
 use fencepost_scenarios::audit::Check::{
     self, AcquireOwner, Expiry, LateGrant, MinorityDown, OwnKey, ReleaseOwner, RenewLost, RenewOwner,
@@ -76,18 +77,25 @@ const POSTGRES: &[Model] = &[
     plain("postgres-lease"),
 ];
 
-/// Returns `true` if PostgreSQL itself keeps the lock. Its lease, if any, is then an idle timeout.
+const MYSQL: &[Model] = &[
+    Model { applies: is_session_lock, ..plain("mysql-get-lock-elsewhere") },
+    ownerless("mysql-lease", &[RenewOwner, ReleaseOwner]),
+    plain("mysql-lease"),
+];
+
+/// Returns `true` if the database itself keeps the lock. Its lease, if any, is then an idle timeout.
 fn is_session_lock(audit: &Audit) -> bool {
-    audit.behaviour.lease.is_none()
-        || audit.trace.iter().any(|it| it.action.to_lowercase().contains("advisory"))
+    let calls = |name| audit.trace.iter().any(|it| it.action.to_lowercase().contains(name));
+    audit.behaviour.lease.is_none() || calls("advisory") || calls("get_lock")
 }
 
 fn table(server_kind: &str) -> &'static [Model] {
     match server_kind {
-        "redis" | "valkey" => REDIS,
+        "redis" | "valkey" | "redis-cluster" => REDIS,
         "redlock" => REDLOCK,
         "etcd" => ETCD,
         "postgres" => POSTGRES,
+        "mysql" => MYSQL,
         _ => &[],
     }
 }
@@ -104,6 +112,12 @@ impl Model {
                 && (!model.resends || audit.behaviour.resends == Some(true))
                 && (model.applies)(audit)
         };
-        *table(&audit.server_kind).iter().find(fits).expect("the last model of a table fits every client")
+        let model = *table(&audit.server_kind)
+            .iter()
+            .find(fits)
+            .expect("the last model of a table fits every client");
+        let lock = catalogue::lock(model.lock).filter(|_| audit.server_kind == "redis-cluster");
+        let placed = lock.and_then(|lock| catalogue::place(lock, "cluster"));
+        Model { lock: placed.map_or(model.lock, |it| it.name), ..model }
     }
 }

@@ -89,11 +89,11 @@ impl Draft {
     }
 
     fn idle_timeout(&mut self, lease: Duration, behaviour: &Behaviour) {
-        const NAME: &str = "postgres_idle_timeout";
-        self.set(NAME, &written(rounded(lease, behaviour.requested_lease)));
+        let name = self.design.row().lock.profile().expiry_setting.expect("a session has an idle timeout");
+        self.set(name, &written(rounded(lease, behaviour.requested_lease)));
         self.instructions.push(format!(
             "The server ended an idle holder's session after {}, when the audit asked for a lease of {}. Replace \
-             {NAME} with your production value, or remove it if you set none.",
+             {name} with your production value, or remove it if you set none.",
             time(lease),
             time(behaviour.requested_lease)
         ));

@@ -136,7 +136,10 @@ fn emulated(plan: &Plan) -> Vec<String> {
             loses_power(false) && truncates,
             "power loss, by SIGKILL and truncating the unsynced end of the AOF",
         ),
-        (loses_power(false) && !truncates, "power loss, by SIGKILL, which spares the page cache"),
+        (
+            loses_power(false) && !truncates,
+            "power loss, by SIGKILL, which spares the page cache and closes connections",
+        ),
         (loses_power(true), "a client's power loss, by SIGSTOP until its restart"),
         (faults.iter().any(is_at_stream), "the unreplicated write, by cutting replication just before it"),
         (config.is_some_and(|it| it.clock_steps), "the clock step, by libfaketime"),

@@ -1,10 +1,13 @@
 //! Simulates the rows that were measured.
 
 use fencepost_models::catalogue::{self, Library, behaviour};
+use fencepost_scenarios::fault::Template;
+use fencepost_scenarios::fault::scene::is_client;
 use fencepost_scenarios::measurement::{Comparison, Measurement};
 use fencepost_scenarios::runner::{Options, RunError, run_scenario};
 use fencepost_scenarios::selection::Selection;
 use fencepost_scenarios::{Results, Row, Scenario, parameters, quantity};
+use fencepost_sim::fault::FaultKind;
 
 use crate::plan::Plan;
 use crate::server::Kind;
@@ -75,5 +78,12 @@ fn as_shipped(scenario: &Scenario, driver: &[(&'static str, &'static str)]) -> S
     let settings = if Library::of(model).is_some() { driver } else { &safeguards };
     let parsed = |&(name, value)| Some((name, quantity::parse(parameters::known(name)?.kind, value).ok()?));
     let values: Vec<_> = settings.iter().map(|it| parsed(it).expect("a valid parameter")).collect();
-    scenario.rescaled(model, &values, &scenario.faults, |span| span)
+    scenario.rescaled(model, &values, &Vec::from_iter(scenario.faults.iter().map(as_injected)), |span| span)
+}
+
+/// A live power loss is a SIGKILL, which closes the server's connections. If the server never returns, that is all
+/// there is to it, and no client waits for a timeout as it would behind a silent host.
+fn as_injected(fault: &Template) -> Template {
+    let is_kill = fault.what == FaultKind::PowerOff && fault.lasts_ns.is_none() && !is_client(&fault.target);
+    Template { what: if is_kill { FaultKind::Kill } else { fault.what.clone() }, ..fault.clone() }
 }

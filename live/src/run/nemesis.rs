@@ -159,7 +159,7 @@ fn servers_in(run: &Run<'_>, role: &str) -> Vec<Node> {
         return Vec::new();
     };
     let nodes: Vec<usize> = match role {
-        "server" => (0..kind.servers()).collect(),
+        "server" => kind.lock_servers(),
         "sentinel" => (kind.servers()..kind.nodes()).collect(),
         "shard" => (0..kind.servers()).filter(|it| !kind.lock_servers().contains(it)).collect(),
         "replica" => cluster.leader().map_or_else(Vec::new, |primary| {

@@ -60,7 +60,8 @@ fn review_opens_every_behaviour_and_never_gets_a_stronger_client() {
             );
             let is_weak = matches!(loss, LossDetection::None | LossDetection::Renewal);
             assert!(!is_weak || check == "no deadline check", "{context}");
-            let resends = design.row().lock.client_name() == "redis-command-retry" || differences.contains("resends");
+            let resends =
+                design.row().lock.client_name() == "redis-command-retry" || differences.contains("resends");
             assert_eq!(Some(resends), it.resends, "{context}");
         }
     }

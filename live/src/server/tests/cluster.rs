@@ -84,13 +84,14 @@ fn measure(fault: fn(&Cluster), node: usize, accepts: bool) -> Vec<Duration> {
     }))
 }
 
-/// Returns the sorted times of 100 seeds from `fault` until the promotion, or else until the old primary's last grant.
-fn predict(fault: &str, is_promotion: bool) -> Vec<Duration> {
+/// Returns the sorted times of 100 seeds from the faults until the promotion, or else until the old primary's last grant.
+fn predict(kinds: &[&str], is_promotion: bool) -> Vec<Duration> {
     let parameters = format!(
-        "clients = 1, jobs = 250, work = '40ms', retry = '10ms', cluster_node_timeout = '{NODE_TIMEOUT:?}'"
+        "clients = 1, jobs = 250, work = '40ms', retry = '10ms', cluster_node_timeout = '{NODE_TIMEOUT:?}', \
+         moment = '4s..6s'"
     );
-    let fault = format!("{{ {fault}, target = 'redis-1', at = '4s..6s', duration = '20s' }}");
-    let scenario = scenario("redis-cluster", &parameters, &fault);
+    let fault = |kind| format!("{{ {kind}, target = 'redis-1', at = '$moment', duration = '20s' }},");
+    let scenario = scenario("redis-cluster", &parameters, &String::from_iter(kinds.iter().map(fault)));
     let once = |seed| {
         let output = run(&scenario.run_config(scenario.rows()[0], seed));
         let mut entries = output.entries.iter().skip_while(|it| !matches!(it.event, Event::Nemesis(_)));
@@ -126,14 +127,14 @@ fn assert_agrees(what: &str, real: &[Duration], model: &[Duration]) {
 #[ignore = "needs Redis: .ci/full runs it"]
 fn real_cluster_replaces_a_dead_primary_when_the_model_does() {
     let real = measure(|cluster| cluster.kill(PRIMARY), REPLICA, true);
-    assert_agrees("SIGKILL", &real, &predict("kind = 'kill'", true));
+    assert_agrees("SIGKILL", &real, &predict(&["kind = 'kill'"], true));
 }
 
 #[test]
 #[ignore = "needs Redis: .ci/full runs it"]
 fn real_cluster_replaces_a_frozen_primary_when_the_model_does() {
     let real = measure(|cluster| cluster.pause(PRIMARY), REPLICA, true);
-    assert_agrees("SIGSTOP", &real, &predict("kind = 'pause'", true));
+    assert_agrees("SIGSTOP", &real, &predict(&["kind = 'pause'"], true));
 }
 
 #[test]
@@ -146,5 +147,9 @@ fn real_cluster_primary_grants_in_a_minority_for_as_long_as_the_model_does() {
         }
     };
     let real = measure(partition, PRIMARY, false);
-    assert_agrees("Partition", &real, &predict("kind = 'cut', to = 'all servers'", false));
+    assert_agrees(
+        "Partition",
+        &real,
+        &predict(&["kind = 'cut', to = 'redis-2'", "kind = 'cut', to = 'all shards'"], false),
+    );
 }

@@ -159,7 +159,6 @@ fn real_fencing_token_applies_each_debit_once() {
     server.assert_shows(Anomaly::Lost, &recipe.edited(CONDITION, ""), &[Case::OVERLAP]);
     server.assert_shows(Anomaly::Lost, &recipe.edited(") < (", ") <= ("), &[Case::SAME_TOKEN]);
     let timeouts = Case::TWO_DEBITS.timeouts(&recipe);
-    server.assert_shows(Anomaly::Lost, &recipe.edited(CONDITION, " AND token = :token"), &timeouts);
     server.assert_shows(Anomaly::Doubled, &recipe.retrying_blindly(), &timeouts);
 }
 

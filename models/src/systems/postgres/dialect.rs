@@ -30,7 +30,7 @@ pub(crate) struct Dialect {
     pub(crate) has_wall_clock_timers: bool,
     /// The longest time for which an asynchronous commit stays unflushed.
     pub(crate) flush_delay: Duration,
-    /// Whether a lease client tries again after an error, because errors are routine during contention and failover.
+    /// Whether a lease client retries an error like a missing response, because contention and failover cause errors.
     pub(crate) retries_errors: bool,
 }
 

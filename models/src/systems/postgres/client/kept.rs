@@ -181,10 +181,13 @@ impl KeptLock {
             Ok(Some(Grant { token: None, sent_ns, attempts: 1, decided_by, way: self.way.clone() }))
         };
         let response = self.request_lock(&header, waits).await;
-        if self.steps.ignores_timeout && response == Err(NoReply::Error(self.timeout_message)) {
+        let timed_out = NoReply::Error(self.timeout_message);
+        if self.steps.ignores_timeout && response == Err(timed_out) {
             return grant(self.node.monotonic_ns(), Decider::Client);
         }
         let (sent_ns, rows) = match response.inspect_err(|_| self.link.close()) {
+            // Like any other fruitless wait, this counts towards giving up.
+            Err(error) if error == timed_out => return Err(NotGranted::NoReply(error)),
             // The server aborted the statement, transaction or session. The client can retry.
             Err(NoReply::Error(_)) => return Ok(None),
             response => response?,

@@ -262,7 +262,7 @@ impl Lock for LeaseLock {
 
     async fn try_acquire(&self, ask: &mut RequestContext) -> Result<Option<Grant<PostgresWay>>, NotGranted> {
         let taken = match self.take(ask).await.inspect_err(|_| self.link.close()) {
-            Err(NoReply::Error(_)) if self.retries_errors => None,
+            Err(error) if self.retries_errors => return Err(NotGranted::NoReply(error)),
             taken => taken?,
         };
         if let Some((_, sent_ns)) = taken

@@ -230,6 +230,7 @@ fn a_failover_loses_commits_unless_they_wait_for_the_replica_without_limit() {
     let seconds = Vec::from_iter(semi_sync.grants().into_iter().map(|(second, _)| second));
     assert_eq!(seconds[..4], [0, 12, 14, 16], "only the first commit waits");
 
+    assert!(!semi_sync.clone().set("mysql_semi_sync", "strict").harm().1);
     let unlimited = semi_sync.set("mysql_semi_sync_timeout", "86400");
     assert!(!unlimited.harm().1);
     assert!(

@@ -2,7 +2,7 @@
 
 use fencepost_checker::finding::Blame;
 
-use crate::base::setting::{Setting, SettingKind, Settings};
+use crate::base::setting::{Setting, Settings};
 
 /// A defect of a lock that the checker's blame describes only in general terms.
 #[derive(Debug, PartialEq, Eq)]
@@ -34,7 +34,7 @@ impl KnownDefect {
 pub struct Safeguard {
     /// The setting.
     pub setting: &'static Setting,
-    /// The index of the safe option, or the shortest safe duration in nanoseconds.
+    /// The index of the safe option.
     pub value: i64,
     /// Whether it guards against a failover, rather than against a crash of the server.
     pub is_for_failover: bool,
@@ -43,7 +43,6 @@ pub struct Safeguard {
 impl Safeguard {
     /// Returns `true` if `settings` have the safe value.
     pub fn is_met(&self, settings: &Settings) -> bool {
-        let value = settings.count(self.setting) as i64;
-        if self.setting.kind == SettingKind::Duration { value >= self.value } else { value == self.value }
+        settings.count(self.setting) as i64 == self.value
     }
 }

@@ -98,12 +98,9 @@ fn setting(name: &str, value: &str) -> String {
         }
         ("mysql_isolation", "read-committed") => "run the transaction at READ COMMITTED".to_owned(),
         ("mysql_flush_at_commit", "sync") => "set innodb_flush_log_at_trx_commit to 1 in MySQL".to_owned(),
-        ("mysql_semi_sync", "after-sync") => {
-            "turn on semi-synchronous replication (AFTER_SYNC) in MySQL".to_owned()
-        }
-        ("mysql_semi_sync_timeout", _) => {
-            format!("set rpl_semi_sync_source_timeout to {time}, so that commits wait for a missing replica")
-        }
+        ("mysql_semi_sync", "strict") => "use semi-synchronous replication with AFTER_SYNC and the largest \
+            rpl_semi_sync_source_timeout, so that commits wait for a missing replica"
+            .to_owned(),
         ("pgbouncer_tcp_keepidle", _) => format!("set tcp_keepidle to {time} in PgBouncer"),
         ("request_timeout", _) => format!("have the client give up a request after {time}"),
         ("renew_every", _) => format!("renew the lease every {time}"),

@@ -32,11 +32,8 @@ const REPLICATED: Deployment = Deployment {
     ..Deployment::new("mysql-replicated", "MySQL with a replica and failover")
 };
 
-/// `after-sync`, with a timeout that outlasts any outage in a run.
-const LOSSLESS: &[Safeguard] = &[
-    Safeguard { setting: &SEMI_SYNC, value: 1, is_for_failover: true },
-    Safeguard { setting: &SEMI_SYNC_TIMEOUT, value: SEMI_SYNC_TIMEOUT.allowed.1, is_for_failover: true },
-];
+/// `strict`, because every other mode stops waiting after its timeout.
+const LOSSLESS: &[Safeguard] = &[Safeguard { setting: &SEMI_SYNC, value: 3, is_for_failover: true }];
 
 /// Returns the profile of a lock of any MySQL family.
 pub(crate) fn profile(lock: &LockInfo) -> Profile {

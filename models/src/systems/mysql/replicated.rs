@@ -24,11 +24,12 @@ use crate::systems::postgres::{PostgresLock, ROW_LOCKED};
 
 pub(super) const SEMI_SYNC: Setting = Setting::choice(
     "mysql_semi_sync",
-    &["off", "after-sync", "after-commit"],
+    &["off", "after-sync", "after-commit", "strict"],
     "whether commits wait until the replica has logged them (semi-synchronous replication)",
 )
 .with_detail(
-    "`rpl_semi_sync_source_wait_point`. With `after-commit`, other sessions see a commit while it waits.",
+    "`rpl_semi_sync_source_wait_point`. With `after-commit`, other sessions see a commit while it waits. \
+     `strict` is `after-sync` with the longest timeout, 49 days, so commits block without a replica.",
 );
 pub(super) const SEMI_SYNC_TIMEOUT: Setting = {
     let meaning = "time after which commits stop waiting for the replica, until it has caught up";
@@ -96,7 +97,9 @@ impl Service for Replicated {
     fn start(world: &mut World, recorder: &Rc<Recorder>, config: &RunConfig) -> Self {
         let (mut plan, semi_sync) = (plan(config), config.settings.choice(&SEMI_SYNC));
         plan.settings.synchronous_commit = SynchronousCommit::RemoteWrite;
-        plan.settings.standby_timeout = config.settings.duration(&SEMI_SYNC_TIMEOUT);
+        if semi_sync != "strict" {
+            plan.settings.standby_timeout = config.settings.duration(&SEMI_SYNC_TIMEOUT);
+        }
         plan.settings.is_visible_before_standby = semi_sync == "after-commit";
         let (hosts, waits_for_standby) = ([world.add_host(), world.add_host()], semi_sync != "off");
         let topology = Topology::Replicated { waits_for_standby };

@@ -101,8 +101,10 @@ impl Space {
         let settings = self.row.lock.family.settings.iter();
         for setting in settings.filter(|it| it.kind == SettingKind::Duration && !it.varies) {
             let ns = nanos(self.configs[0].settings.duration(setting));
+            // Advice restores the default of an idle timeout in order to disable it.
+            let is_off = self.row.lock.profile().idle_setting == Some(setting) && ns == setting.default.1;
             let is_outlasted = ns <= TIMER_MAX
-                || self.written.contains_key(setting.name)
+                || self.written.contains_key(setting.name) && !is_off
                 || ns <= RUNNING_TIMER_MAX && self.is_running(setting.name);
             if !is_outlasted {
                 self.ignored_timers.push((setting.name, ns));

@@ -98,9 +98,10 @@ fn setting(name: &str, value: &str) -> String {
         }
         ("mysql_isolation", "read-committed") => "run the transaction at READ COMMITTED".to_owned(),
         ("mysql_flush_at_commit", "sync") => "set innodb_flush_log_at_trx_commit to 1 in MySQL".to_owned(),
-        ("mysql_semi_sync", "strict") => "use semi-synchronous replication with AFTER_SYNC and the largest \
-            rpl_semi_sync_source_timeout, so that commits wait for a missing replica"
-            .to_owned(),
+        ("mysql_semi_sync", "strict") => {
+            "turn on semi-synchronous replication (AFTER_SYNC, the largest timeout, sync_relay_log=1)"
+                .to_owned()
+        }
         ("pgbouncer_tcp_keepidle", _) => format!("set tcp_keepidle to {time} in PgBouncer"),
         ("request_timeout", _) => format!("have the client give up a request after {time}"),
         ("renew_every", _) => format!("renew the lease every {time}"),

@@ -1,8 +1,8 @@
 //! The `mysql-replicated` lock family: a source, a replica, and a controller that fails over.
 //!
 //! Sources: `replication-semisync` in the MySQL manual, and `semisync_source_plugin.cc`. A commit that waits for the
-//! replica needs only its write to the relay log. Deviations: both servers sync each commit, a promoted replica applies
-//! all that it has received, and a replica reconnects after 5 s.
+//! replica needs only its write to the relay log, which by default is not synced. Deviations: both servers sync each
+//! commit, a promoted replica applies all that it has received, and a replica reconnects after 5 s.
 
 use std::rc::Rc;
 use std::time::Duration;
@@ -29,7 +29,7 @@ pub(super) const SEMI_SYNC: Setting = Setting::choice(
 )
 .with_detail(
     "`rpl_semi_sync_source_wait_point`. With `after-commit`, other sessions see a commit while it waits. \
-     `strict` is `after-sync` with the longest timeout, 49 days, so commits block without a replica.",
+     `strict` is `after-sync` with the longest timeout, 49 days, and `sync_relay_log=1`.",
 );
 pub(super) const SEMI_SYNC_TIMEOUT: Setting = {
     let meaning = "time after which commits stop waiting for the replica, until it has caught up";
@@ -97,7 +97,9 @@ impl Service for Replicated {
     fn start(world: &mut World, recorder: &Rc<Recorder>, config: &RunConfig) -> Self {
         let (mut plan, semi_sync) = (plan(config), config.settings.choice(&SEMI_SYNC));
         plan.settings.synchronous_commit = SynchronousCommit::RemoteWrite;
-        if semi_sync != "strict" {
+        if semi_sync == "strict" {
+            plan.settings.synchronous_commit = SynchronousCommit::On;
+        } else {
             plan.settings.standby_timeout = config.settings.duration(&SEMI_SYNC_TIMEOUT);
         }
         plan.settings.is_visible_before_standby = semi_sync == "after-commit";

@@ -52,7 +52,9 @@ impl<'a> Writer<'a> {
     /// Returns `true` if the next request is the one with this index in the writer's first attempt.
     pub(super) fn is_at(&self, index: usize) -> bool {
         let is_first_attempt = self.values["attempt"] == 1 && !self.is_queued;
-        is_first_attempt && self.next_request() == Some(&self.procedure.requests[index])
+        // A recipe with two transactions has two equal requests.
+        let is_in_place = self.requests.len() + index == self.procedure.requests.len();
+        is_first_attempt && is_in_place && self.next_request() == Some(&self.procedure.requests[index])
     }
 
     /// Gives up on the next request, and starts again on another connection. Returns what remains of the old one.

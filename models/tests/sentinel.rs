@@ -10,11 +10,11 @@ use fencepost_models::harness::run::{RunOutput, run};
 use fencepost_models::systems::redis::{Change, Keyspace};
 use fencepost_sim::fault::{Fault, FaultKind, PauseCause, Share, Target, Trigger};
 
-const SECOND: i64 = 1_000_000_000;
+pub const SECOND: i64 = 1_000_000_000;
 const SEEDS: std::ops::Range<u64> = 0..8;
 
 /// Configures workers that each hold the lock for `work`, with a lease that needs no renewal.
-fn config(lock: &str, seed: u64, work: Duration, settings: &[(&str, i64)]) -> RunConfig {
+pub fn config(lock: &str, seed: u64, work: Duration, settings: &[(&str, i64)]) -> RunConfig {
     let lock = catalogue::lock(lock).unwrap();
     let workload = catalogue::workload("ledger").unwrap();
     let mut config = RunConfig::new(seed, lock, workload, FenceMode::Off);
@@ -27,7 +27,7 @@ fn config(lock: &str, seed: u64, work: Duration, settings: &[(&str, i64)]) -> Ru
     config
 }
 
-fn fault(what: FaultKind, target: &str, at_ms: i64, lasts_ms: Option<i64>) -> Fault {
+pub fn fault(what: FaultKind, target: &str, at_ms: i64, lasts_ms: Option<i64>) -> Fault {
     let (when, lasts_ns) = (Trigger::Time { ns: at_ms * 1_000_000 }, lasts_ms.map(|ms| ms * 1_000_000));
     Fault { what, target: Target::Node(target.to_owned()), when, lasts_ns }
 }
@@ -36,24 +36,24 @@ fn all_replicas(fault: Fault) -> Fault {
     Fault { target: Target::Some { role: "replica".to_owned(), share: Share::All }, ..fault }
 }
 
-fn pause() -> FaultKind {
+pub fn pause() -> FaultKind {
     FaultKind::Pause { cause: PauseCause::Sigstop }
 }
 
 /// The server events of a run, with times in milliseconds.
-struct Told {
-    output: RunOutput,
-    analysis: Analysis,
+pub struct Told {
+    pub output: RunOutput,
+    pub analysis: Analysis,
 }
 
 impl Told {
-    fn by(config: &RunConfig) -> Told {
+    pub fn by(config: &RunConfig) -> Told {
         let output = run(config);
         let analysis = analyse(&output.header, &output.entries).unwrap();
         Told { output, analysis }
     }
 
-    fn all<T>(&self, pick: impl Fn(f64, &Event) -> Option<T>) -> Vec<T> {
+    pub fn all<T>(&self, pick: impl Fn(f64, &Event) -> Option<T>) -> Vec<T> {
         let pick = |entry: &fencepost_checker::history::Entry| pick(entry.time_ns as f64 / 1e6, &entry.event);
         self.output.entries.iter().filter_map(pick).collect()
     }
@@ -63,7 +63,7 @@ impl Told {
     }
 
     /// Returns the grants, and whether the original primary issued each.
-    fn grants(&self) -> Vec<(f64, bool, Tenure)> {
+    pub fn grants(&self) -> Vec<(f64, bool, Tenure)> {
         self.all(|at_ms, event| match event {
             Event::Grant(grant) => Some((at_ms, self.is_first_primary(grant.server), grant.clone())),
             _ => None,
@@ -71,7 +71,7 @@ impl Told {
     }
 
     /// Returns when a replica that had a grant was promoted.
-    fn promotions(&self) -> Vec<f64> {
+    pub fn promotions(&self) -> Vec<f64> {
         self.all(|at_ms, event| match event {
             Event::Authority(it) if it.acknowledges && !self.is_first_primary(it.server) => Some(at_ms),
             _ => None,
@@ -79,7 +79,7 @@ impl Told {
     }
 
     /// Returns the grants that the original primary lost, with their times.
-    fn forgotten(&self) -> Vec<(f64, Hold)> {
+    pub fn forgotten(&self) -> Vec<(f64, Hold)> {
         self.all(|at_ms, event| match event {
             Event::End(end) if end.cause == EndCause::Forgotten && self.is_first_primary(end.server) => {
                 Some((at_ms, end.hold))
@@ -89,7 +89,7 @@ impl Told {
     }
 
     /// Returns when the lock became unavailable and available.
-    fn blocks(&self) -> Vec<(f64, bool)> {
+    pub fn blocks(&self) -> Vec<(f64, bool)> {
         let blocks = self.all(|at_ms, event| match event {
             Event::Block(block) => Some((at_ms, block.blocked)),
             _ => None,

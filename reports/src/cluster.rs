@@ -7,6 +7,7 @@ mod messages;
 mod states;
 
 use fencepost_checker::history::{Entry, Event, Header, Nemesis};
+use fencepost_models::catalogue::LOCKS;
 use fencepost_models::harness::config::RunConfig;
 use fencepost_models::harness::run::{self, RunOutput};
 use fencepost_models::recording::inspection::Sample;
@@ -146,11 +147,17 @@ impl Cluster {
 }
 
 fn nodes(header: &Header) -> Vec<Node> {
-    let kind = |node: u32, name: &str| match name.split('-').next().unwrap_or(name) {
+    fn stem(name: &str) -> &str {
+        name.split('-').next().unwrap_or(name)
+    }
+    // A built-in family lists its lock servers first, and any other node supports them.
+    let firsts = || LOCKS.iter().filter_map(|lock| lock.family.aims.nodes.first()).map(|it| stem(it.name));
+    let servers = header.nodes.iter().map(|name| stem(name)).find(|name| firsts().any(|it| it == *name));
+    let kind = |node: u32, name: &str| match stem(name) {
         _ if header.workers.iter().any(|worker| worker.node.0 == node) => "client",
         "ledger" | "downstream" => "resource",
-        "sentinel" | "patroni" | "controller" | "watchdog" | "store" => "monitor",
         "pgbouncer" => "proxy",
+        other if servers.is_some_and(|it| it != other) => "monitor",
         _ => SERVER,
     };
     (0..).zip(&header.nodes).map(|(node, name)| Node { name: name.clone(), kind: kind(node, name) }).collect()

@@ -17,6 +17,10 @@ mod kubernetes;
 mod postgres;
 #[path = "bugs/redis/unreproduced.rs"]
 mod redis;
+#[path = "bugs/redis-cluster/unreproduced.rs"]
+mod redis_cluster;
+#[path = "bugs/redis-managed/unreproduced.rs"]
+mod redis_managed;
 #[path = "bugs/zookeeper/unreproduced.rs"]
 mod zookeeper;
 
@@ -48,6 +52,18 @@ const SYSTEMS: &[System] = &[
         name: "Redis",
         scope: "Redis and its lock libraries",
         unreproduced: redis::UNREPRODUCED,
+    },
+    System {
+        directory: "redis-cluster",
+        name: "Redis Cluster",
+        scope: "Redis Cluster and its lock clients",
+        unreproduced: redis_cluster::UNREPRODUCED,
+    },
+    System {
+        directory: "redis-managed",
+        name: "Managed Redis",
+        scope: "programs that use ElastiCache",
+        unreproduced: redis_managed::UNREPRODUCED,
     },
     System {
         directory: "zookeeper",
@@ -148,6 +164,12 @@ fn assert_reproduced(directory: &str) {
 #[test]
 fn redis_bugs_reproduce_and_their_fixes_work() {
     assert_reproduced("redis");
+}
+
+#[test]
+fn redis_cluster_and_managed_redis_bugs_reproduce_and_their_fixes_work() {
+    assert_reproduced("redis-cluster");
+    assert_reproduced("redis-managed");
 }
 
 #[test]

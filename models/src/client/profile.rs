@@ -48,6 +48,8 @@ pub struct Deployment {
     pub name: &'static str,
     /// A noun phrase, such as "Redis Cluster".
     pub title: &'static str,
+    /// The name of the same service's deployment that loses no acknowledged write, if this one can.
+    pub durable: Option<&'static str>,
     /// Whether a client is configured for a topology with replicas, rather than for one address.
     pub(crate) shows_replicas: bool,
     /// The family whose locks all run here. The service selects the client by [`LockInfo::client_name`].
@@ -60,7 +62,7 @@ pub struct Deployment {
 impl Deployment {
     /// Creates a deployment that runs only its own family's clients.
     pub(crate) const fn new(name: &'static str, title: &'static str) -> Deployment {
-        Deployment { name, title, shows_replicas: false, clients_of: None, equivalents: &[] }
+        Deployment { name, title, durable: None, shows_replicas: false, clients_of: None, equivalents: &[] }
     }
 
     pub(crate) fn equivalent(&self, client: &str) -> Option<&'static str> {

@@ -45,6 +45,8 @@ struct Server {
     promotion: u64,
     refuses_writes: bool,
     is_dead: bool,
+    /// Whether clients can learn its address.
+    is_announced: bool,
 }
 
 impl Server {
@@ -63,8 +65,15 @@ impl Authority {
     pub(crate) fn add_server<G: Grants + 'static>(&self, id: NodeId, grants: &Rc<G>) {
         let grants: Rc<dyn Grants> = grants.clone();
         let (reach, is_dead) = (Reach::new([id]), false);
-        let server =
-            Server { grants, reach, is_primary: false, promotion: 0, refuses_writes: false, is_dead };
+        let server = Server {
+            grants,
+            reach,
+            is_primary: false,
+            promotion: 0,
+            refuses_writes: false,
+            is_dead,
+            is_announced: true,
+        };
         self.servers.borrow_mut().insert(id, server);
     }
 
@@ -95,6 +104,12 @@ impl Authority {
     pub(crate) fn on_writes_rejected(&self, id: NodeId) {
         self.change(id, |server| server.refuses_writes = true);
         self.forget_superseded();
+        self.record_availability(false);
+    }
+
+    /// Records whether clients can learn a server's address.
+    pub(crate) fn set_announced(&self, id: NodeId, is_announced: bool) {
+        self.change(id, |server| server.is_announced = is_announced);
         self.record_availability(false);
     }
 
@@ -137,7 +152,8 @@ impl Authority {
     /// must state its availability, or else a majority of the two appears to be required.
     fn record_availability(&self, force: bool) {
         let servers = self.servers.borrow();
-        let blocked = !servers.values().any(|server| server.acknowledges() && !server.reach.is_blocked());
+        let blocked =
+            !servers.values().any(|it| it.acknowledges() && it.is_announced && !it.reach.is_blocked());
         if self.is_blocked.replace(blocked) != blocked || force {
             let (first, _) = servers.first_key_value().expect("a group has at least one server");
             let server = history::NodeId(first.0);

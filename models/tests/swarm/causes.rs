@@ -247,7 +247,9 @@ impl<'a> Causes<'a> {
             Design::Standalone | Design::Unshared => {
                 self.has(Server, &[Crash]) && (has_lost_disk || !self.syncs_before_responding())
             }
-            Design::Failover => self.has_server_fault(),
+            Design::Failover => {
+                self.has_server_fault() || choice(self.config, "cluster_migration") == Some("abandoned")
+            }
             Design::Consensus => {
                 (self.has(Server, &[Crash]) && (has_lost_disk || self.etcd_version() == Some("3.4.3")))
                     || (self.has_flaw(Flaw::UnsafeCommit) && self.has_server_fault())
@@ -286,7 +288,10 @@ impl<'a> Causes<'a> {
     }
 
     fn evicts_keys(&self) -> bool {
-        choice(self.config, "redis_maxmemory") == Some("allkeys-lru")
+        match choice(self.config, "redis_maxmemory") {
+            Some("full") => self.config.lock.family.name == "redis-managed",
+            policy => matches!(policy, Some("allkeys-lru" | "volatile-lru")),
+        }
     }
 
     fn has_health_check(&self) -> bool {
@@ -316,9 +321,9 @@ impl<'a> Causes<'a> {
     fn design(&self) -> Design {
         match self.config.lock.family.name {
             "none" => Design::NoService,
-            "dynamodb" => Design::Managed,
+            "dynamodb" | "redis-durable" => Design::Managed,
             "redis" | "redlock" | "postgres" => Design::Standalone,
-            "redis-sentinel" | "postgres-patroni" => Design::Failover,
+            "redis-sentinel" | "redis-cluster" | "redis-managed" | "postgres-patroni" => Design::Failover,
             "etcd" | "etcd-jepsen" | "zookeeper" | "consul" | "chubby" | "kubernetes" => Design::Consensus,
             "mysql" => Design::Standalone,
             "mysql-replicated" => Design::Failover,

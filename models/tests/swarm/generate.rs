@@ -46,7 +46,8 @@ impl Generator {
     pub fn case(&mut self, family: &'static Family) -> Case {
         // Correct clients are subject to more properties, and a library is a real program, so both get more cases.
         let locks = catalogue::LOCKS.iter().map(|lock| (lock, if is_correct(lock) { 3 } else { 1 }));
-        let libraries = catalogue::libraries().iter().map(|library| (&library.lock, 4));
+        let libraries = catalogue::placed_libraries()
+            .map(|it| (&it.lock, if it.lock.name.contains('@') { 1 } else { 4 }));
         let all = locks.chain(libraries).filter(|(lock, _)| lock.family == family);
         let lock = self.pick(all.flat_map(|(lock, weight)| vec![lock; weight]));
         let workload = catalogue::workload(self.pick(["ledger", "invoice"])).unwrap();

@@ -13,30 +13,30 @@ const NEVER_TESTED: &str = "Your real code, and faults in the storage, disks or 
 
 /// Returns the caveats that no reader may miss.
 pub(crate) fn essential(review: &Review) -> Vec<Paragraph> {
+    // A model that accuses a library of failing with no fault must show what it lacks.
+    caveats(review, review.original.defects().contains(&Defect::FailsWithoutFault))
+}
+
+/// Returns the [`essential`] caveats, and the parts of a library that its model lacks.
+pub(crate) fn all(review: &Review) -> Vec<Paragraph> {
+    caveats(review, true)
+}
+
+fn caveats(review: &Review, is_complete: bool) -> Vec<Paragraph> {
     vec![
         ("Outage", Vec::from_iter(super::outage::advice(review.best()))),
         ("Remains", remaining(review)),
         ("Assumed", Vec::from_iter(assumed(review))),
         ("Not tested", [untested(review), vec![NEVER_TESTED.to_owned()]].concat()),
-        // A model that accuses a library of failing with no fault must show what it lacks.
-        ("Model omits", Vec::from_iter(omissions(review).filter(|_| fails_at_rest(review)))),
+        ("Model omits", omissions(review, is_complete)),
     ]
 }
 
-/// Returns the [`essential`] caveats, and the parts of a library that its model lacks.
-pub(crate) fn all(review: &Review) -> Vec<Paragraph> {
-    let omits = omissions(review).filter(|_| !fails_at_rest(review));
-    [essential(review), vec![("Model omits", Vec::from_iter(omits))]].concat()
-}
-
-fn omissions(review: &Review) -> Option<String> {
+/// Returns what the model lacks of the servers and, if asked, of the library.
+fn omissions(review: &Review, includes_library: bool) -> Vec<String> {
     let lock = review.original.design.row().lock;
-    let parts = Vec::from_iter(Library::of(lock).map(|it| it.omits).into_iter().chain(lock.profile().omits));
-    (!parts.is_empty()).then(|| parts.join("; ") + ".")
-}
-
-fn fails_at_rest(review: &Review) -> bool {
-    review.original.defects().contains(&Defect::FailsWithoutFault)
+    let library = Library::of(lock).filter(|_| includes_library).map(|it| it.omits);
+    library.into_iter().chain(lock.profile().omits).map(|it| format!("{it}.")).collect()
 }
 
 /// States the outage after a holder dies, unless the conditions of the design already do.

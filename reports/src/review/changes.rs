@@ -79,6 +79,8 @@ fn setting(name: &str, value: &str) -> String {
             "have Redis sync each write to disk (appendonly yes, appendfsync always)".to_owned()
         }
         ("redis_maxmemory", "enough") => "use a Redis whose memory cannot fill".to_owned(),
+        ("deployment", "durable") => "use a managed Redis with a durable log, such as MemoryDB".to_owned(),
+        ("redis_replicas", _) => format!("give the Redis primary {value} replicas"),
         ("redis_loading", "0s") => "keep the lock on a Redis with little other data".to_owned(),
         ("give_up_after", _) => {
             format!(

@@ -108,6 +108,7 @@ pub(crate) const LOCKS: &[LockInfo] = &[
 const MANAGED_DEPLOYMENT: Deployment = Deployment {
     clients_of: Some("redis"),
     equivalents: &[("redis", MANAGED.name)],
+    durable: Some(DURABLE_DEPLOYMENT.name),
     ..Deployment::new("managed", "managed Redis")
 };
 
@@ -123,15 +124,14 @@ pub(crate) fn profile(lock: &LockInfo) -> Profile {
         has_async_replicas: !is_durable,
         decisive_settings: &[DETECTION.name, DNS_DELAY.name, OLD_PRIMARY.name, POLICY.name],
         omits: Some(match is_durable {
-            true => {
-                "the real service, which was not measured, so failover times are assumed, and its cluster protocol"
-            }
+            true => "the vendor's internals: nothing was measured, and failover times are assumed",
             false => {
-                "the real service, which was not measured, so failover times are assumed. With full memory, its \
-                 default policy can evict a lock (set redis_maxmemory=full)"
+                "the vendor's internals: nothing was measured, and failover times are assumed. If memory fills, \
+                 the default policy can evict a lock (set redis_maxmemory=full)"
             }
         }),
         deployment: Some(if is_durable { &DURABLE_DEPLOYMENT } else { &MANAGED_DEPLOYMENT }),
+        // The customer cannot shorten it.
         failover_setting: Some((DETECTION.name, Duration::MAX)),
         startup_setting: None,
         ..LEASE
@@ -147,9 +147,9 @@ const AIMS: FaultTargets = FaultTargets {
             has_disk: false,
         },
         NodeInfo {
-            name: "control-plane",
+            name: "controller",
             count: NodeCount::One,
-            meaning: "the part of the managed service that replaces a failed primary",
+            meaning: "the control plane of the managed service, which replaces a failed primary",
             has_disk: false,
         },
     ],
@@ -182,10 +182,17 @@ impl Platform {
     /// Chooses the next primary, and takes the current one offline.
     fn designate(&self, next: NodeId) {
         let old = self.primary.replace(next);
+        self.authority.set_announced(next, self.dns.get() == next);
         self.log.iter().for_each(|log| log.revoke(old));
         if self.fences {
             self.authority.on_writes_rejected(old);
         }
+    }
+
+    /// Points the endpoint at a node, for all clients at once.
+    fn publish(&self, node: NodeId) {
+        self.dns.set(node);
+        self.authority.set_announced(node, true);
     }
 
     fn on_standing(&self, server: &Server, standing: Standing) {

@@ -4,12 +4,13 @@ use std::mem::discriminant;
 
 use fencepost_checker::history::{CheckDepth, FenceMode, RestartPolicy, RetryPolicy};
 use fencepost_models::catalogue;
-use fencepost_models::client::lock::DataPlacement;
+use fencepost_models::client::lock::{DataPlacement, LockInfo};
 use fencepost_models::workload::Harm;
 
 use super::outcome::{FAILOVER, GC_PAUSE, Outcome};
 use super::{Defect, Evidence, Outage};
 use crate::definition::design::{Design, server_of};
+use crate::definition::parameters::DEPLOYMENT;
 use crate::definition::storage::Storage;
 use crate::execution::row::Verdict;
 use crate::execution::trial::Change;
@@ -28,6 +29,11 @@ pub(crate) fn durable_commits(has_standby: bool) -> &'static [&'static str] {
     if has_standby { &["on", "remote_apply"] } else { &["on", "remote_apply", "remote_write", "local"] }
 }
 
+/// Proposes the variant of a lock's service that loses no acknowledged write, if there is one.
+pub(crate) fn durable_deployment(lock: &LockInfo) -> Option<Change> {
+    Some(Change::Set(DEPLOYMENT, lock.profile().deployment?.durable?.to_owned()))
+}
+
 impl Design {
     /// Returns a correction for each retry policy that can apply a write twice under this fence. That takes two
     /// faults at once, which a short hunt rarely finds.
@@ -43,7 +49,7 @@ impl Design {
     }
 
     /// Returns `None` unless the data may be on servers that can lose acknowledged writes. Otherwise returns the
-    /// settings that stop them, which are none for Redis with replicas: its replication is always asynchronous.
+    /// settings that stop them, which are none for Sentinel and Redis Cluster: their replication is always asynchronous.
     pub fn durability_fixes(&self) -> Option<Vec<Change>> {
         let value = |name: &str| {
             let is_own = self.holds_data() && self.row.lock.family.settings.iter().any(|it| it.name == name);
@@ -51,7 +57,7 @@ impl Design {
         };
         let commits = durable_commits(value("patroni_synchronous_mode").is_some());
         let settings: [(_, &[&str], _); 4] = [
-            ("redis_maxmemory", &["enough", "noeviction"], "enough"),
+            ("redis_maxmemory", &["enough", "noeviction", "volatile-lru", "full"], "enough"),
             ("redis_persistence", &["always"], "always"),
             ("postgres_synchronous_commit", commits, "on"),
             ("patroni_synchronous_mode", &["on", "strict"], "on"),
@@ -68,7 +74,7 @@ impl Design {
         let is_replicated_redis =
             server_of(lock) == Some(Storage::Redis) && lock.profile().has_async_replicas;
         if is_replicated_redis && self.holds_data() {
-            return Some(Vec::new());
+            return Some(Vec::from_iter(durable_deployment(lock)));
         }
         Some(fixes).filter(|it| !it.is_empty())
     }

@@ -10,7 +10,7 @@ use super::{Cause, Diagnosis, corrected, fences, repaired_fence};
 use crate::execution::trial::Change;
 use crate::syntax::distinct::distinct;
 use crate::verdict::Case;
-use crate::verdict::design::candidates::durable_commits;
+use crate::verdict::design::candidates::{durable_commits, durable_deployment};
 
 pub(super) fn service(case: &Case<'_>, finding: &Finding, fault: ServiceFault) -> Diagnosis {
     let blamed = Diagnosis::new(Cause::Blamed(finding.blame));
@@ -56,6 +56,17 @@ fn lost_state(case: &Case<'_>, finding: &Finding) -> Diagnosis {
     if let Some(cause) = broken_storage(case, finding, true) {
         return Diagnosis::new(cause);
     }
+    // Without a fault, nothing else can have lost it.
+    if case.parameter("cluster_migration") == Some("abandoned")
+        && case.faults_until(finding.time_ns).next().is_none()
+    {
+        return Diagnosis::new(Cause::AbandonedMigration).set("cluster_migration", "completed");
+    }
+    volatile_state(case).with(case.run.and_then(|run| durable_deployment(run.config.lock)))
+}
+
+/// Diagnoses a service that acknowledges state before it is safe from a crash or a failover.
+fn volatile_state(case: &Case<'_>) -> Diagnosis {
     let has_replicas = case.run.is_some_and(|run| run.config.lock.profile().has_async_replicas);
     let commit = case.parameter("postgres_synchronous_commit");
     let skips_fsync = |has_standby| commit.is_some_and(|it| !durable_commits(has_standby).contains(&it));

@@ -244,5 +244,5 @@ fn unconfirmed(case: &Case<'_>, grants: &[GrantFate]) -> Option<Diagnosis> {
     if case.run?.config.lock.profile().waits_for_fsync && !has_log {
         return Some(Diagnosis::new(Cause::MissingLog).set("redis_persistence", "always"));
     }
-    case.waits_for_replica().then(|| Diagnosis::new(Cause::MissingReplica))
+    case.waits_for_replica().then(|| Diagnosis::new(Cause::MissingReplica).set("redis_replicas", "2"))
 }

@@ -45,7 +45,7 @@ const CHECK: Duration = Duration::from_secs(1);
 pub(super) fn add(world: &mut World, platform: &Rc<Platform>, servers: Vec<NodeId>, settings: &Settings) {
     let (platform, timers) =
         (platform.clone(), [DETECTION, PROMOTION, DNS_DELAY].map(|it| settings.duration(&it)));
-    world.add_node("control-plane", move |node| supervise(node, platform.clone(), servers.clone(), timers));
+    world.add_node("controller", move |node| supervise(node, platform.clone(), servers.clone(), timers));
 }
 
 async fn supervise(
@@ -72,10 +72,10 @@ async fn supervise(
             seen_ns = node.monotonic_ns();
         }
         if is_up && std::mem::replace(&mut published, primary) != primary {
-            let (dns, delay) = (platform.dns.clone(), node.idle(dns_delay));
+            let (platform, delay) = (platform.clone(), node.idle(dns_delay));
             node.spawn(async move {
                 delay.await;
-                dns.set(primary);
+                platform.publish(primary);
             });
         }
         let is_overdue = !is_up && Duration::from_nanos(node.monotonic_ns() - seen_ns) >= detection;

@@ -31,7 +31,14 @@ macro_rules! ensure {
 
 /// Returns `false` if the lock or its settings can stop work for ever, even without a permanent fault.
 fn can_recover(case: &Case, config: &RunConfig) -> bool {
-    let fills_memory = choice(config, "redis_maxmemory") == Some("noeviction");
+    let fills_memory = match choice(config, "redis_maxmemory") {
+        Some("full") => config.lock.family.name != "redis-managed",
+        policy => policy == Some("noeviction"),
+    };
+    let count = |name| {
+        config.lock.family.settings.iter().find(|it| it.name == name).map(|it| config.settings.count(it))
+    };
+    let lacks_replicas = count("redis_replicas").is_some_and(|all| count("redis_min_replicas") > Some(all));
     let persistence = choice(config, "redis_persistence");
     let syncs = matches!(persistence, Some("always" | "everysec"));
     // Redis rejects writes until a background fsync succeeds, and starts none without a write.
@@ -39,6 +46,7 @@ fn can_recover(case: &Case, config: &RunConfig) -> bool {
         && case.faults.iter().any(|fault| fault.what == FaultKind::FailingFsync);
     !flaws(config.lock).contains(&Flaw::Blocks)
         && !fills_memory
+        && !lacks_replicas
         && !stays_read_only
         && (syncs || !case.waits_for_fsync())
 }

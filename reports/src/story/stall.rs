@@ -174,7 +174,7 @@ fn keeper(plot: &Plot<'_>, blocker: Blocker) -> String {
         (Keeper::NoExpiry, _) => "The grant had no expiry, or one far beyond the lease.".to_owned(),
         _ => {
             format!(
-                "The grant outlived its lease: {service} did not expire it in time, and no client took it over."
+                "The grant outlived its lease: it was still in force at {service}, and no client took it over."
             )
         }
     }

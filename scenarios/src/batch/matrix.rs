@@ -24,6 +24,7 @@ use crate::definition::selection::Selection;
 use crate::execution::row::RowResult;
 use crate::execution::runner::{Options, Results, RunError, run_scenario};
 use crate::file::builtin;
+use crate::syntax::lock_names;
 use crate::syntax::unknown_lock::Advice;
 
 pub use cost::Cost;
@@ -202,14 +203,13 @@ fn scenario(name: &str) -> Scenario {
     builtin::load(name).expect("the scenario is built in")
 }
 
-/// Resolves a lock name, or `family*` to the typical locks of that family.
+/// Resolves a lock name, or that of a family to its typical locks or else its first one.
 fn named(name: &str, typical: &[&'static LockInfo]) -> Result<Vec<&'static LockInfo>, NoSuchLock> {
-    let of_family =
-        |lock: &&&LockInfo| name.strip_suffix('*').map(catalogue::canonical_name) == Some(lock.family.name);
-    let found: Vec<_> = match catalogue::lock(name) {
-        Some(lock) => vec![lock],
-        None => typical.iter().filter(of_family).copied().collect(),
-    };
+    let all = lock_names::locks_named(name);
+    let mut found = Vec::from_iter(typical.iter().copied().filter(|it| all.contains(it)));
+    if found.is_empty() {
+        found.extend(all.first());
+    }
     if found.is_empty() {
         return Err(NoSuchLock { name: name.to_owned() });
     }

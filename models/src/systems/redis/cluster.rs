@@ -24,7 +24,7 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use fencepost_checker::history::LockId;
-use fencepost_sim::{Node, NodeId, World};
+use fencepost_sim::{FaultEvent, Node, NodeId, World};
 
 use super::client::RedisLock;
 use super::command::Copies;
@@ -171,6 +171,7 @@ struct Config {
 
 #[derive(Debug)]
 struct Cluster {
+    authority: Rc<Authority>,
     nodes: Vec<NodeId>,
 }
 
@@ -202,12 +203,21 @@ impl Topology for Cluster {
         };
         let nodes = Vec::from_iter((0..layout.len()).map(&mut add));
         migration::add_operator(world, &layout, &nodes, settings);
-        Cluster { nodes }
+        Cluster { authority: authority.clone(), nodes }
     }
 
     fn client(&self, node: &Node, lock: LockId, config: &RunConfig) -> RedisLock {
         let primary = PrimaryLocator::Slot(Directory::of_cluster(node, &self.nodes));
         let client = RedisLock::new(node, &primary, lock, config);
         if config.lock.name == WAIT { client.waiting_for(Copies::in_memory(1)) } else { client }
+    }
+
+    fn on_fault(&self, notice: &FaultEvent) {
+        // Unlike another Redis server, a node does not serve as soon as it restarts.
+        if let FaultEvent::Restart { node } = *notice
+            && self.nodes.contains(&node)
+        {
+            self.authority.on_writes_rejected(node);
+        }
     }
 }

@@ -81,7 +81,9 @@ fn refusing_server(case: &Case<'_>, stall: &Stall) -> Option<Diagnosis> {
     if loading_ns > stall.outage.duration_ns() / 2 {
         return Some(Diagnosis::new(Cause::SlowStartup).set(config.lock.profile().startup_setting?, "0s"));
     }
-    let is_full = case.parameter("redis_maxmemory") == Some("noeviction")
+    let policy = case.parameter("redis_maxmemory");
+    let is_full = (policy == Some("noeviction")
+        || policy == Some("full") && !case.is_family("redis-managed"))
         && timer(config, Some("redis_turnover")) <= Duration::from_nanos(to_ns);
     (is_full && stall.is_open && stall.blocker.is_none())
         .then(|| Diagnosis::new(Cause::FullMemory).set("redis_maxmemory", "enough"))
@@ -160,8 +162,9 @@ fn unused(case: &Case<'_>, keeper: Keeper, lapse: Lapse) -> Diagnosis {
         (_, Lapse::ReleaseLost | Lapse::Unclaimed) if case.fails_liveness() => {
             Diagnosis::new(Cause::BrokenRelease).with(corrected(case))
         }
-        (Keeper::Lease(_) | Keeper::Overdue, _) => {
-            Diagnosis::new(Cause::AwaitedExpiry).with(shorter_lease(case))
+        (Keeper::Lease(_), _) => Diagnosis::new(Cause::AwaitedExpiry).with(shorter_lease(case)),
+        (Keeper::Overdue, _) => {
+            Diagnosis::new(Cause::AwaitedExpiry).with(shorter_lease(case)).with(corrected(case))
         }
     };
     diagnosis.with((lapse == Lapse::Exited).then(|| set("on_sigterm", "release")))

@@ -12,6 +12,7 @@ mod cluster_view;
 mod conflicts;
 mod cost;
 mod defects;
+mod deployments;
 mod determinism;
 mod fault_sizes;
 mod hints;

@@ -46,7 +46,12 @@ fn lock_defect(it: &Assessment) -> Option<String> {
     it.hunt.iter().flat_map(|report| &report.findings).find_map(|finding| {
         let check = finding.counterexample.check.as_deref().and_then(Check::named);
         let check = check.filter(|check| check.severity() == Severity::Safety)?;
-        Some(format!("The lock has a defect ({}). {}", finding.cause, check.repair()))
+        let evicts = it.design.settings().contains(&"redis_maxmemory=allkeys-lru".to_owned());
+        Some(match it.design.row().lock.profile().defect {
+            Some(defect) => format!("{} {}", defect.cause, defect.correction),
+            None if evicts && check == Check::TokenOrder => crate::story::blame::EVICTED_COUNTER.to_owned(),
+            None => format!("The lock has a defect ({}). {}", finding.cause, check.repair()),
+        })
     })
 }
 

@@ -26,8 +26,13 @@ pub(crate) fn instructions(original: &Design, candidate: &Candidate) -> String {
         Vec::from_iter(candidate.changes.iter().filter(|it| **it != Change::Fence(FenceMode::Off)));
     changes.sort_by_key(|it| matches!(it, Change::Fence(_)));
     let flawed = original.row().lock.profile();
+    let durable = flawed.deployment.and_then(|it| it.durable);
+    let is_durable = |lock: &LockInfo| lock.profile().deployment.is_some_and(|it| Some(it.name) == durable);
     let correction = |change: &Change| match change {
         Change::Lock(lock) if flawed.corrected == Some(lock.name) => flawed.defect.map(|it| it.correction),
+        Change::Lock(lock) if is_durable(lock) => {
+            Some("Move to a managed Redis with a durable log, such as MemoryDB.")
+        }
         _ => None,
     };
     let sentence = |change: &Change| match (recipe(change, storage), original.mistake()) {
@@ -79,7 +84,6 @@ fn setting(name: &str, value: &str) -> String {
             "have Redis sync each write to disk (appendonly yes, appendfsync always)".to_owned()
         }
         ("redis_maxmemory", "enough") => "use a Redis whose memory cannot fill".to_owned(),
-        ("deployment", "durable") => "use a managed Redis with a durable log, such as MemoryDB".to_owned(),
         ("redis_replicas", _) => format!("give the Redis primary {value} replicas"),
         ("redis_loading", "0s") => "keep the lock on a Redis with little other data".to_owned(),
         ("give_up_after", _) => {
@@ -94,7 +98,9 @@ fn setting(name: &str, value: &str) -> String {
         ("postgres_idle_timeout", _) => format!("have PostgreSQL end an idle session after {time}"),
         ("postgres_keepalives_idle", _) => format!("set tcp_keepalives_idle to {time} in PostgreSQL"),
         ("postgres_user_timeout", _) => format!("set tcp_user_timeout to {time} in PostgreSQL"),
-        ("mysql_wait_timeout", _) => format!("set wait_timeout to {time} in MySQL"),
+        ("mysql_wait_timeout", _) => {
+            format!("set wait_timeout to {time} on the MySQL sessions that hold the lock")
+        }
         ("mysql_tcp_keepalive_time", _) => {
             format!("set net.ipv4.tcp_keepalive_time to {time} on the MySQL host")
         }

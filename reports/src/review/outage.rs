@@ -40,7 +40,7 @@ pub(super) fn cause(it: &Assessment) -> String {
             return format!(" The other clients must wait for a lease of {} to expire.", exact(ns as i64));
         }
         (Cause::Mistake(it), _) => mistake::cause(it),
-        (Cause::AwaitedExpiry, _) => "The service keeps an unused grant for longer than its lease.",
+        (Cause::AwaitedExpiry, _) => "An unused grant stays in force for longer than its lease.",
         (Cause::NoExpiry, _) => "A grant that is not released has no expiry, or one far beyond the lease.",
         (Cause::OrphanRenewal, Some((Lapse::Unclaimed, _))) => {
             "The client's watchdog keeps renewing a grant that the application never received."

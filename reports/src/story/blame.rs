@@ -14,6 +14,9 @@ use super::wording::{enumeration, in_words};
 use super::{outcome, stall};
 use crate::measured::Certainty;
 
+pub(crate) const EVICTED_COUNTER: &str = "With the policy allkeys-lru, Redis can evict the token counter, which then starts again from 1. \
+     Use noeviction, or volatile-lru, which spares keys without a TTL.";
+
 /// The heading of the section.
 pub(crate) const TITLE: &str = "Blame";
 

@@ -155,6 +155,7 @@ fn cure(plot: &Plot<'_>, cause: Cause, item: &str) -> String {
             "The failover promoted a replica that lacked the {item}, so the old primary's disk does not help. Wait \
              for a replica before relying on a {item}. That narrows the gap; only consensus closes it."
         }
+        Cause::EvictedCounter => super::blame::EVICTED_COUNTER,
         Cause::AbandonedMigration => {
             "The slot was closed after some of its keys had moved, which strands them on the other node. Finish an \
              interrupted migration, for example with redis-cli --cluster fix, instead of setting the slot to STABLE."

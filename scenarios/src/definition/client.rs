@@ -7,7 +7,7 @@ use fencepost_models::client::lock::{ClientMisuse, LockInfo};
 use fencepost_models::harness::config::RunConfig;
 
 use crate::definition::parameters::{DEPLOYMENT, Origin, library_defaults};
-use crate::definition::scenario::{Row, Scenario};
+use crate::definition::scenario::{Row, Scenario, names_deployment};
 use crate::syntax::distinct::distinct;
 use crate::syntax::quantity::{Kind, Span};
 use crate::syntax::unknown_lock::Advice;
@@ -180,7 +180,11 @@ impl Scenario {
         let chosen = self.parameters_of(config.lock).get(DEPLOYMENT).filter(|it| it.span.high > 0);
         let own = config.lock.profile().deployment.map(|it| it.name);
         let misplaced = chosen.filter(|it| Some(it.written.as_str()) != own);
-        let misplaced = misplaced.map(|_| (DEPLOYMENT, "it is not modelled on that deployment"));
+        let reason = match names_deployment(config.lock) {
+            true => "its name already selects a deployment",
+            false => "it is not modelled on that deployment",
+        };
+        let misplaced = misplaced.map(|_| (DEPLOYMENT, reason));
         config.unsupported().into_iter().chain(misplaced).collect()
     }
 

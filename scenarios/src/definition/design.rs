@@ -1,7 +1,7 @@
 //! The subject of a review: a lock, the storage that it protects, a fence, a workload and their settings.
 
 use fencepost_models::catalogue::behaviour::{Mistake, has_lease};
-use fencepost_models::catalogue::is_addressable;
+use fencepost_models::catalogue::{self, is_addressable};
 use fencepost_models::client::lock::{DataPlacement, LockInfo};
 
 use crate::definition::parameters::{Origin, Parameter, Parameters};
@@ -129,5 +129,9 @@ pub(crate) fn refusal(scenario: &Scenario, row: Row, setting: &Parameter) -> Opt
     }
     let unsupported =
         scenario.unsupported(&scenario.run_config(row, 0)).into_iter().find(|it| it.0 == setting.name);
-    setting.known()?.belongs_to().or(unsupported.map(|(_, why)| why.to_owned()))
+    let known = setting.known()?;
+    let has_it = |name: &&str| catalogue::place(row.lock, name).is_some_and(|it| known.is_set_by(it.family));
+    let deployment = catalogue::deployments().into_iter().map(|it| it.name).find(has_it);
+    let hint = deployment.map(|it| format!("; it needs deployment={it}")).unwrap_or_default();
+    known.belongs_to().map(|it| it + &hint).or(unsupported.map(|(_, why)| why.to_owned()))
 }

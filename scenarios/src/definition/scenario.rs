@@ -12,10 +12,11 @@ use crate::definition::expectation::{Bounds, Check, Comparison, Count, Expectati
 use crate::definition::explanation::{Counterexample, Explanation};
 use crate::definition::fault::Template;
 use crate::definition::measurement::Measurement;
-use crate::definition::parameters::{DEPLOYMENT, Parameters};
+use crate::definition::parameters::{DEPLOYMENT, Parameter, Parameters};
 use crate::definition::setup::Setup;
 use crate::definition::template;
 use crate::syntax::distinct::distinct;
+use crate::syntax::quantity::Kind;
 
 /// The supported version of the file format.
 pub const FORMAT: i64 = 1;
@@ -108,6 +109,12 @@ fn stand_ins(lock: &LockInfo) -> [&LockInfo; 3] {
     [lock, base_lock(lock), standard_lock(lock)]
 }
 
+/// Returns `true` for a name such as `redisson@cluster` or `redis-managed`, but not for a client of a single server.
+pub(crate) fn names_deployment(lock: &LockInfo) -> bool {
+    let profile = lock.profile();
+    lock.client_name() != lock.name || profile.deployment.is_some() && profile.replicated.is_none()
+}
+
 /// One row of a scenario's table.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Row {
@@ -144,9 +151,11 @@ impl Scenario {
         chosen.map(|it| it.written.as_str())
     }
 
-    /// Returns a lock on the chosen deployment, or unchanged if it is not modelled there.
+    /// Returns a lock on the chosen deployment. It stays unchanged if it is not modelled there, or if its name already
+    /// selects a deployment.
     pub fn placed(&self, lock: &'static LockInfo) -> &'static LockInfo {
-        self.deployment().and_then(|it| catalogue::place(lock, it)).unwrap_or(lock)
+        let chosen = self.deployment().filter(|_| !names_deployment(lock));
+        chosen.and_then(|it| catalogue::place(lock, it)).unwrap_or(lock)
     }
 
     /// Returns the file's locks on the chosen deployment.
@@ -192,6 +201,23 @@ impl Scenario {
     pub fn injects(&self, lock: &LockInfo) -> Option<String> {
         let text = self.setup_of(lock).map_or(&self.injects, |setup| &setup.injects).as_ref()?;
         Some(template::filled(text, self.parameters_of(lock)))
+    }
+
+    /// Returns why a lock escapes a scenario that injects a server setting instead of a fault, if it lacks that setting.
+    pub(crate) fn missing_premise(&self, lock: &'static LockInfo) -> Option<String> {
+        let text = self.setup_of(lock).map_or(&self.injects, |setup| &setup.injects).as_ref()?;
+        // A count, such as that of the servers, only sizes the experiment.
+        let is_named = |it: &&Parameter| {
+            matches!(it.kind, Kind::Choice(_)) && text.contains(&format!("{{{}}}", it.name))
+        };
+        let named = self.parameters_of(lock).iter().filter(is_named).filter_map(Parameter::known);
+        // Commands that a release accepted keep working.
+        let settings = Vec::from_iter(named.filter(|it| it.family.is_some_and(catalogue::is_recent)));
+        let is_missing = !self.locks.contains(&lock)
+            && self.faults_of(lock).is_empty()
+            && settings.iter().all(|it| !it.is_set_by(lock.family));
+        let setting = settings.first().filter(|_| is_missing)?;
+        Some(format!("the scenario only sets {} ({})", setting.name, setting.belongs_to()?))
     }
 
     /// Returns `true` if the scenario schedules a fault for any lock.

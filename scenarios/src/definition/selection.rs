@@ -170,11 +170,10 @@ fn candidates(scenario: &Scenario, wanted: &RowFilter) -> Result<Vec<Row>, Selec
         )));
     }
     for row in &rows {
-        workload_fits(scenario.faults_of(row.lock), *row).map_err(|(_, why)| SelectionError::NoFault {
-            lock: row.lock.name,
-            workload: row.workload.name,
-            why,
-        })?;
+        let why = workload_fits(scenario.faults_of(row.lock), *row).err().map(|(_, why)| why);
+        if let Some(why) = why.or_else(|| scenario.missing_premise(row.lock)) {
+            return Err(SelectionError::NoFault { lock: row.lock.name, workload: row.workload.name, why });
+        }
     }
     each_has_a_row(scenario, wanted, &rows)?;
     Ok(rows)

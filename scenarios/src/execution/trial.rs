@@ -68,7 +68,6 @@ impl Change {
             Change::Set(name, value) => {
                 parameter(scenario, row.lock, name)?;
                 changed.set(&format!("{name}={value}")).ok()?;
-                new.lock = changed.placed(row.lock);
             }
             Change::Fence(fence) => new.fence = *fence,
             Change::Lock(lock) => new.lock = lock,

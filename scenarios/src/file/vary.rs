@@ -2,7 +2,7 @@
 
 use thiserror::Error;
 
-use crate::definition::parameters::Parameter;
+use crate::definition::parameters::{DEPLOYMENT, Parameter};
 use crate::definition::scenario::Scenario;
 use crate::file::overrides::SetError;
 use crate::syntax::nearest::did_you_mean;
@@ -94,6 +94,13 @@ impl Vary {
 }
 
 fn values(parameter: &Parameter, text: &str) -> Result<Vec<String>, String> {
+    if parameter.name == DEPLOYMENT {
+        return Err(
+            "each deployment is a lock of its own, so name them instead, as in `--library redisson@sentinel \
+                    --library redisson@cluster`"
+                .to_owned(),
+        );
+    }
     let kind = parameter.kind;
     let read = |text: &str| {
         let span = quantity::parse(kind, text);

@@ -3,7 +3,7 @@
 use std::fmt;
 
 use crate::definition::explanation::Counterexample;
-use crate::definition::parameters::{self, Origin};
+use crate::definition::parameters::{self, DEPLOYMENT, Origin};
 use crate::definition::scenario::{Row, SEEDS_DEFAULT, Scenario, fence_name};
 use crate::definition::selection::Selection;
 use crate::execution::row::Example;
@@ -154,7 +154,13 @@ fn from_stdin(scenario: &Scenario) -> &'static str {
 /// Returns the flags that select a row and apply the overrides.
 fn one_row(scenario: &Scenario, row: Row) -> String {
     let Row { lock, fence, workload } = row;
-    let (fence, overrides) = (fence_name(fence), overrides(scenario));
+    let (fence, mut overrides) = (fence_name(fence), overrides(scenario));
+    // Advice can name a lock on other servers, which this flag would contradict.
+    if let Some(chosen) =
+        scenario.deployment().filter(|it| lock.profile().deployment.is_none_or(|own| own.name != *it))
+    {
+        overrides = overrides.replace(&format!(" --set {DEPLOYMENT}={chosen}"), "");
+    }
     format!(" {} --fence {fence} --workload {}{overrides}", lock_flag(lock.name), workload.name)
 }
 

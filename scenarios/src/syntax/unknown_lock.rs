@@ -86,7 +86,7 @@ impl Advice {
         let alike =
             || product(first_word(bare), flag).or_else(|| product(nearest(bare, product_names())?, flag));
         let guess = || typo().or_else(alike).filter(|_| !is_unmodelled);
-        match product(bare, flag).or_else(guess) {
+        match product(bare, flag).or_else(|| product(bare.strip_prefix("redis-")?, flag)).or_else(guess) {
             Some(reason) => Advice { reason, help: list.to_owned() },
             None => Advice { reason: "it is not modelled".to_owned(), help: format!("{NOT_MODELLED}{list}") },
         }

@@ -9,7 +9,7 @@ mod stall;
 
 use fencepost_checker::Finding;
 use fencepost_checker::finding::{Blame, FindingKind};
-use fencepost_checker::history::{FenceMode, TokenOrigin};
+use fencepost_checker::history::{FenceMode, Nemesis, TokenOrigin};
 use fencepost_models::catalogue;
 use fencepost_models::resources::fence;
 use fencepost_models::workload::Harm;
@@ -125,6 +125,17 @@ fn diagnose(case: &Case<'_>, finding: &Finding) -> Option<Diagnosis> {
         Blame::Holder => client::holder(case, finding),
         Blame::ClientBug { of, bug } => client::bug(case, finding, of, bug),
         Blame::Service(fault) => service::service(case, finding, fault),
+        // Without a restart or a promotion, only eviction can have reset a counter that has no TTL.
+        Blame::Token(_)
+            if case.parameter("redis_maxmemory") == Some("allkeys-lru")
+                && !has_lost_server(case, finding) =>
+        {
+            Diagnosis::new(Cause::EvictedCounter).set("redis_maxmemory", "volatile-lru").with(fences(
+                case,
+                finding,
+                &[FenceMode::Cas],
+            ))
+        }
         Blame::Token(_) => blamed.with(fences(case, finding, &[FenceMode::Cas])).with(corrected(case)),
         Blame::Resource(fault) => service::resource(case, finding, fault),
         Blame::Unexplained => return None,
@@ -133,6 +144,11 @@ fn diagnose(case: &Case<'_>, finding: &Finding) -> Option<Diagnosis> {
     let Some(defect) = defect.filter(|it| it.explains(finding.blame)) else { return Some(diagnosis) };
     let setting = defect.setting.map(|(name, value)| Change::Set(name, value.to_owned()));
     Some(Diagnosis::new(Cause::Known(defect)).with(corrected(case)).with(setting).with(diagnosis.candidates))
+}
+
+fn has_lost_server(case: &Case<'_>, finding: &Finding) -> bool {
+    let is_restart = |it: &Nemesis| matches!(it, Nemesis::Restart { node } if case.is_server(*node));
+    service::servers(case).len() > 1 || case.faults_until(finding.time_ns).any(is_restart)
 }
 
 /// Proposes the run's lock without its defect: `redis` for `redis-plain-del`.

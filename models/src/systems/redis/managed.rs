@@ -127,7 +127,7 @@ pub(crate) fn profile(lock: &LockInfo) -> Profile {
             true => "the vendor's internals: nothing was measured, and failover times are assumed",
             false => {
                 "the vendor's internals: nothing was measured, and failover times are assumed. If memory fills, \
-                 the default policy can evict a lock (set redis_maxmemory=full)"
+                 the default policy can evict a lock (see redis_maxmemory)"
             }
         }),
         deployment: Some(if is_durable { &DURABLE_DEPLOYMENT } else { &MANAGED_DEPLOYMENT }),

@@ -13,6 +13,7 @@ use fencepost_sim::{FaultEvent, Node, NodeId, World};
 use super::client::RedisLock;
 use super::command::Copies;
 use super::group::{self, Group, POINTS, Topology};
+use super::memory::{POLICY, TURNOVER};
 use super::persistence::{FSYNC, LOADING, PERSISTENCE, VERSION};
 use super::primary::{Directory, PrimaryLocator};
 use super::replication::{self, MIN_REPLICAS, Member, REPLICA, REPLICA_LAG, Standing};
@@ -63,6 +64,8 @@ const FAMILY: Family = Family {
         VERSION,
         FSYNC,
         LOADING,
+        POLICY,
+        TURNOVER,
         REQUEST_TIMEOUT,
         RESENDS,
         OWNER_SCOPE,

@@ -67,7 +67,9 @@ impl Fit {
     /// Returns `true` if the searches support the lock, with its [`fence`](Fit::fence), for protecting data.
     pub fn is_recommended(&self) -> bool {
         // A lock apart from the data cannot do without a fence, however clean its searches.
+        // Nor does a short search show that a failover keeps what asynchronous replicas lack.
         (self.is_for_correctness() || self.is_saved_by_tokens())
+            && !self.lock.profile().has_async_replicas
             && (self.fence().is_some() || self.lock.data == DataPlacement::WithLock)
     }
 

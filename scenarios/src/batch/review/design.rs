@@ -2,7 +2,8 @@
 
 use fencepost_checker::history::FenceMode;
 use fencepost_models::catalogue::behaviour::has_lease;
-use fencepost_models::client::lock::DataPlacement;
+use fencepost_models::catalogue::{self, Library};
+use fencepost_models::client::lock::{DataPlacement, LockInfo};
 use fencepost_models::workload::WORKLOADS;
 
 use super::{Design, ReviewError};
@@ -66,7 +67,8 @@ impl Design {
     /// Names the system that holds the data, which limits the advice to what that system can do.
     ///
     /// # Errors
-    /// Fails if the lock keeps the data elsewhere, or the storage cannot implement the design's fence.
+    /// Fails if the lock keeps the data elsewhere, if the storage cannot implement the design's fence, or if a library
+    /// could be meant to keep its lock in that storage too.
     pub fn with_storage(self, storage: Storage) -> Result<Design, ReviewError> {
         let Row { lock, fence, .. } = self.row;
         let (name, title) = (lock.name, storage.title());
@@ -75,6 +77,12 @@ impl Design {
         let why = if lock.data != DataPlacement::Elsewhere && server_of(lock) != Some(storage) {
             format!(
                 "{name} keeps the data in the lock's own store, not in {title}\nselect a lock for external data"
+            )
+        } else if let Some(deployment) = deployment_in(lock, storage).filter(|_| !self.is_separate) {
+            let home = server_of(lock).map_or("", Storage::title);
+            format!(
+                "{name} is modelled with its lock in {home}, but the data is in {title}\nif the lock is in {title} too, set \
+                 deployment={deployment}; otherwise state that the storage is separate"
             )
         } else if fence.promise().has_bar() && !checks_tokens {
             let offered = Vec::from_iter(storage.fences().iter().map(|it| fence_name(*it))).join(" or ");
@@ -223,6 +231,14 @@ impl Design {
         };
         Ok(Hunt::new(&scenario, &request)?)
     }
+}
+
+/// Returns the deployment on which a library would keep its lock in `storage`, if it does not already.
+fn deployment_in(lock: &'static LockInfo, storage: Storage) -> Option<&'static str> {
+    Library::of(lock).filter(|_| lock.client_name() == lock.name && server_of(lock) != Some(storage))?;
+    let is_in_storage =
+        |name: &&str| catalogue::place(lock, name).is_some_and(|it| server_of(it) == Some(storage));
+    catalogue::deployments().into_iter().map(|it| it.name).find(is_in_storage)
 }
 
 pub(super) fn built_in(name: &str) -> Scenario {

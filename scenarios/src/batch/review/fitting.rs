@@ -1,6 +1,7 @@
 //! Fits the headline scenarios to a design. They only receive overrides, so `replay` can repeat every run.
 
 use fencepost_checker::history::FenceMode;
+use fencepost_models::base::policy::Timeout;
 use fencepost_models::workload::{Pace, WORKLOADS};
 
 use super::design::built_in;
@@ -111,7 +112,13 @@ fn job_lengths(original: &Scenario, design: &Design, probe: &Probe) -> Span {
             let [ours, theirs] =
                 [design.parameters(), parameters].map(|it| it.get(timer).map_or(0, |it| it.span.high));
             let longer_ns = (ours - theirs).max(0);
-            Span { low: work.low + longer_ns, high: work.high + longer_ns }
+            // A waiter may need one more timeout to give up on the silent primary.
+            let config = design.scenario.run_config(design.row(), 0);
+            let slower_ns = match config.request_policy().timeout {
+                Timeout::After(timeout) => nanos(timeout.saturating_sub(config.timeout)),
+                _ => 0,
+            };
+            Span { low: work.low + longer_ns, high: work.high + longer_ns + slower_ns }
         }
         // The holder must write before a renewal reveals that its grant is gone.
         None if lease_ns > 0 => capped(work, (lease_ns / 3 / SECOND).max(2) * SECOND),

@@ -95,7 +95,7 @@ fn deployment() -> KnownParameter {
     let setting = Setting::choice(DEPLOYMENT, words, "servers on which a Redis or JDBC client runs");
     of_setting(&setting.with_detail(
         "Replaces each lock or library that is modelled on those servers with `NAME@DEPLOYMENT`, a name that also \
-         works by itself. `default`: its own servers.",
+         works by itself. A name that already selects a deployment keeps it. `default`: its own servers.",
     ))
 }
 

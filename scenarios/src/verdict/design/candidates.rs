@@ -10,7 +10,6 @@ use fencepost_models::workload::Harm;
 use super::outcome::{FAILOVER, GC_PAUSE, Outcome};
 use super::{Defect, Evidence, Outage};
 use crate::definition::design::{Design, server_of};
-use crate::definition::parameters::DEPLOYMENT;
 use crate::definition::storage::Storage;
 use crate::execution::row::Verdict;
 use crate::execution::trial::Change;
@@ -30,8 +29,8 @@ pub(crate) fn durable_commits(has_standby: bool) -> &'static [&'static str] {
 }
 
 /// Proposes the variant of a lock's service that loses no acknowledged write, if there is one.
-pub(crate) fn durable_deployment(lock: &LockInfo) -> Option<Change> {
-    Some(Change::Set(DEPLOYMENT, lock.profile().deployment?.durable?.to_owned()))
+pub(crate) fn durable_deployment(lock: &'static LockInfo) -> Option<Change> {
+    catalogue::place(lock, lock.profile().deployment?.durable?).map(Change::Lock)
 }
 
 impl Design {
@@ -101,7 +100,8 @@ impl Evidence<'_> {
         // A team that fails over its database would fail over a row lock too.
         let row_locks = catalogue::built_in_locks()
             .filter(|it| it.profile().is_row_lock && it.data == DataPlacement::WithLock)
-            .filter(|it| storage.is_some() && server_of(it) == storage && it.profile().corrected.is_none());
+            .filter(|it| storage.is_some() && server_of(it) == storage && it.profile().corrected.is_none())
+            .filter(|it| storage == Some(Storage::Postgres) || it.family == lock.family);
         let row_lock = row_locks.min_by_key(|it| it.family != lock.family);
         let row_lock = row_lock.filter(|_| lock.data != DataPlacement::WithLock);
         // Without a lock, every client would repeat the external call of every job.

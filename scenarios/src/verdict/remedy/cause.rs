@@ -56,6 +56,8 @@ pub enum Cause {
         /// Whether the design already waits for a replica.
         is_synchronous: bool,
     },
+    /// The server evicted the token counter.
+    EvictedCounter,
     /// An abandoned slot migration left keys on a node that no longer serves them.
     AbandonedMigration,
     /// The server acknowledges state before it has synced it.

@@ -103,7 +103,7 @@ fn volatile_state(case: &Case<'_>) -> Diagnosis {
 }
 
 /// Returns the servers that acted on a lock.
-fn servers(case: &Case<'_>) -> Vec<NodeId> {
+pub(super) fn servers(case: &Case<'_>) -> Vec<NodeId> {
     distinct(case.entries.iter().filter_map(|entry| match &entry.event {
         Event::Grant(tenure) | Event::Renew(tenure) => Some(tenure.server),
         Event::Authority(authority) => Some(authority.server),

@@ -1,0 +1,72 @@
+//! A command tests the deployment that the user meant, or says why it cannot.
+
+use std::fs;
+
+use crate::support::{fencepost, refused, scratch};
+
+fn words(command: &str) -> Vec<&str> {
+    command.split(' ').collect()
+}
+
+#[test]
+fn fencing_tokens_survive_a_failover_only_on_the_durable_service() {
+    for (deployment, code) in [("sentinel", 1), ("cluster", 1), ("managed", 1), ("durable", 0)] {
+        let ran = fencepost(&words(&format!(
+            "scenario failover --library redisson-fenced --set deployment={deployment} --fence read-write --seeds 10 \
+             --require token_faults=0 --lock redis"
+        )));
+        assert!(ran.stdout.contains(&format!("redisson-fenced@{deployment}")), "{}", ran.stdout);
+        assert_eq!(ran.code, code, "{}", ran.stdout);
+    }
+}
+
+#[test]
+fn the_parameter_never_moves_a_lock_whose_name_selects_a_deployment() {
+    for command in ["scenario failover", "review"] {
+        for lock in ["redisson@cluster", "redis-managed"] {
+            let arguments = format!("{command} --lock {lock} --set deployment=durable");
+            refused(&words(&arguments), &["its name already selects a deployment"]);
+        }
+    }
+    let path = scratch("deployment-conflict").join("lock.toml");
+    let design =
+        "format = 'fencepost.design/1'\nlibrary = 'redisson@cluster'\nparameters.deployment = 'durable'\n";
+    fs::write(&path, design).unwrap();
+    refused(&["review", path.to_str().unwrap()], &["its name already selects a deployment"]);
+}
+
+#[test]
+fn the_expectations_of_a_file_follow_its_locks_to_their_deployment() {
+    let path = scratch("deployment-expectation").join("moved.toml");
+    let text = "format = 1\ntitle = 't'\nstory = 's'\nlocks = ['redisson']\nseeds = 2\nparameters.deployment = 'managed'\n\
+                expect = [{ lock = 'redisson', double_holders = 7 }]\n";
+    fs::write(&path, text).unwrap();
+    let ran = fencepost(&["scenario", path.to_str().unwrap()]);
+    assert!(ran.code != 0 && ran.stdout.contains("NOT AS EXPECTED: redisson@managed"), "{}", ran.stdout);
+}
+
+#[test]
+fn a_command_that_would_test_other_servers_is_refused() {
+    for (command, reason) in [
+        ("scenario cluster-migration --library redisson", "only sets cluster_migration"),
+        ("scenario failover --library redisson --vary deployment=cluster,managed", "name them instead"),
+        ("scenario failover --lock etcd --set deployment=cluster", "not modelled on that deployment"),
+        ("review --library shedlock-jdbc --storage mysql", "set deployment=mysql"),
+        ("review --library shedlock-jdbc --set mysql_flush_at_commit=off", "it needs deployment=mysql"),
+        ("review --lock redis-elasticache", "use `redis-managed`"),
+    ] {
+        refused(&words(command), &[reason]);
+    }
+}
+
+#[test]
+fn advice_to_move_to_the_durable_service_can_be_run_as_printed() {
+    let ran = fencepost(&words(
+        "replay lost-fsync --seed 0 --library redisson --set deployment=managed --fence off",
+    ));
+    let advice = ran.stdout.split("What would have helped").nth(1).unwrap();
+    assert!(
+        advice.contains("--library redisson@durable") && !advice.contains("deployment=managed"),
+        "{advice}"
+    );
+}

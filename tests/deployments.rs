@@ -62,11 +62,21 @@ fn a_command_that_would_test_other_servers_is_refused() {
 #[test]
 fn advice_to_move_to_the_durable_service_can_be_run_as_printed() {
     let ran = fencepost(&words(
-        "replay lost-fsync --seed 0 --library redisson --set deployment=managed --fence off",
+        "replay lost-fsync --seed 0 --library redisson --set deployment=managed --fence cas",
     ));
     let advice = ran.stdout.split("What would have helped").nth(1).unwrap();
-    assert!(
-        advice.contains("--library redisson@durable") && !advice.contains("deployment=managed"),
-        "{advice}"
-    );
+    let command = advice[advice.find("replay ").unwrap()..].split("\n\n").next().unwrap();
+    let ran = fencepost(&Vec::from_iter(command.split_whitespace().filter(|it| *it != "\\")));
+    assert!(ran.stdout.contains("redisson@durable") && ran.stdout.contains("No blame"), "{command}");
+}
+
+#[test]
+fn a_slot_migration_is_not_told_as_a_failover() {
+    for (ending, is_stranded) in [("completed", false), ("abandoned", true)] {
+        let ran =
+            fencepost(&words(&format!("replay cluster-migration --seed 0 --set cluster_migration={ending}")));
+        let story = Vec::from_iter(ran.stdout.split_whitespace()).join(" ");
+        assert!(story.contains("to which its slot migrates") && !story.contains("is replaced by"), "{story}");
+        assert_eq!(story.contains("the migration is abandoned"), is_stranded, "{story}");
+    }
 }

@@ -83,7 +83,9 @@ fn setting(name: &str, value: &str) -> String {
         ("redis_persistence", "always") => {
             "have Redis sync each write to disk (appendonly yes, appendfsync always)".to_owned()
         }
-        ("redis_maxmemory", "enough") => "use a Redis whose memory cannot fill".to_owned(),
+        ("redis_maxmemory", "enough") => {
+            "keep the lock on a Redis of its own, where other data cannot fill the memory".to_owned()
+        }
         ("redis_replicas", _) => format!("give the Redis primary {value} replicas"),
         ("redis_loading", "0s") => "keep the lock on a Redis with little other data".to_owned(),
         ("give_up_after", _) => {

@@ -128,6 +128,12 @@ impl<'a> Case<'a> {
         })
     }
 
+    /// Returns `true` if only a slot migration can have moved the lock between servers by `time_ns`.
+    pub fn is_migrating(&self, time_ns: u64) -> bool {
+        self.parameter("cluster_migration").is_some_and(|it| it != "none")
+            && self.faults_until(time_ns).next().is_none()
+    }
+
     /// Returns `true` if an acquire replaced the finding's older grant.
     pub fn is_takeover(&self, finding: &Finding) -> bool {
         let is_acquire = |op| operation_kind(self.entries, op) == Some(F::Acquire);

@@ -150,6 +150,13 @@ impl Narrator<'_> {
                 format!("ends {whose}'s session{early}: its health check has failed")
             }
             EndCause::Evicted => format!("evicts {whose}'s lock{early}"),
+            EndCause::Forgotten if self.plot.case.is_migrating(entry.time_ns) => match status.ended {
+                None => format!("moves {whose}'s lock to the shard to which its slot migrates"),
+                Some(_) => format!(
+                    "keeps {whose}'s lock, but the migration is abandoned: requests go to the slot's old owner, \
+                     which no longer has that key"
+                ),
+            },
             EndCause::Forgotten if status.lock.is_some() && status.ended.is_none() => {
                 format!("no longer serves the lock, but another server knows that {whose} holds it")
             }

@@ -57,9 +57,7 @@ fn lost_state(case: &Case<'_>, finding: &Finding) -> Diagnosis {
         return Diagnosis::new(cause);
     }
     // Without a fault, nothing else can have lost it.
-    if case.parameter("cluster_migration") == Some("abandoned")
-        && case.faults_until(finding.time_ns).next().is_none()
-    {
+    if case.is_migrating(finding.time_ns) && case.parameter("cluster_migration") == Some("abandoned") {
         return Diagnosis::new(Cause::AbandonedMigration).set("cluster_migration", "completed");
     }
     volatile_state(case).with(case.run.and_then(|run| durable_deployment(run.config.lock)))

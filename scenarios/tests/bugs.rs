@@ -253,13 +253,16 @@ fn section(system: &System) -> String {
         [link, scenario.title(), reports.clone()]
     });
     let (all, reproduced_count) = (bugs.len() + unreproduced.len(), bugs.len());
-    let unreproduced = unreproduced.iter().map(|(number, what, reports, why)| {
+    let rows = unreproduced.iter().map(|(number, what, reports, why)| {
         [number.to_string(), format!("{what} ({reports})"), (*why).to_owned()]
     });
+    let rest = match unreproduced.is_empty() {
+        true => String::new(),
+        false => format!("\nNot reproduced:\n\n{}", table(["Bug", "Symptom", "Reason"], rows)),
+    };
     format!(
-        "## {name}\n\n{all} bugs in {scope}, of which {reproduced_count} are reproduced.\n\n{}\nNot reproduced:\n\n{}",
+        "## {name}\n\n{all} bugs in {scope}, of which {reproduced_count} are reproduced.\n\n{}{rest}",
         table(["Bug", "Symptom", "Source"], reproduced),
-        table(["Bug", "Symptom", "Reason"], unreproduced),
     )
 }
 

@@ -19,8 +19,13 @@ const PRODUCTS: &[(&str, &[&str], &str)] = &[
     ("postgresql pgsql psql pg", &["postgres-advisory", "postgres-for-update", "postgres-lease"], ""),
     ("patroni", &["postgres-patroni-advisory", "postgres-patroni-lease"], ""),
     ("pgbouncer", &["postgres-advisory-pgbouncer"], ""),
-    ("innodb get-lock", &["mysql"], ""),
-    ("mariadb percona", &["mysql"], ", which follows MySQL and may differ from it"),
+    ("innodb", &["mysql-for-update"], ""),
+    ("get-lock", &["mysql-get-lock", "mysql-get-lock-elsewhere"], ""),
+    (
+        "mariadb percona",
+        &["mysql-for-update", "mysql-get-lock"],
+        ", which follow MySQL and may differ from it",
+    ),
     ("galera xtradb pxc", &["mysql-galera"], ""),
     ("dynamo ddb", &["dynamodb"], ""),
     ("k8s", &["kubernetes"], ""),
@@ -70,7 +75,9 @@ impl Advice {
             if nearest(name, libraries()).is_some() || !has_system && is_near(name, &names) {
                 return Some(format!("did you mean {}?", either("", &closest(name, names)[..2])));
             }
-            nearest(name, locks).map(|lock| format!("did you mean `--lock {lock}`?"))
+            // A common first word makes unrelated names look alike.
+            let is_alike = |lock: &&str| nearest(after_first_word(name), [after_first_word(lock)]).is_some();
+            nearest(name, locks).filter(is_alike).map(|lock| format!("did you mean `--lock {lock}`?"))
         };
         Advice::of(name, "--lock ", typo, "`fencepost list libraries` shows all libraries")
     }
@@ -128,6 +135,10 @@ fn first_word(name: &str) -> &str {
     name.split(['-', '@', '*']).next().unwrap_or(name)
 }
 
+fn after_first_word(name: &str) -> &str {
+    name.split_once('-').map_or(name, |(_, rest)| rest)
+}
+
 fn either(flag: &str, names: &[&str]) -> String {
     let mut names: Vec<String> = names.iter().map(|name| format!("`{flag}{name}`")).collect();
     let last = names.pop().unwrap_or_default();
@@ -161,6 +172,7 @@ mod tests {
         assert!(Advice::on_lock("redis-not-checked").reason.contains("`redis-unchecked`"));
         assert!(Advice::on_library("curater").reason.starts_with("did you mean `curator`"));
         assert!(Advice::on_library("shedlock-sql").reason.starts_with("did you mean `shedlock-"));
+        assert_eq!(Advice::on_library("redis-uncheked").reason, "did you mean `--lock redis-unchecked`?");
         assert_eq!(Advice::on_library("zookeper").reason, "did you mean `--lock zookeeper`?");
     }
 

@@ -10,7 +10,7 @@ use super::{Sandbox, assert_says};
 /// An audit runs many servers at once, and would make another one late.
 static MACHINE: Mutex<()> = Mutex::new(());
 
-/// The checks that every lock of these tests can be put to.
+/// The checks that every lock with a lease can be put to.
 const COMMON: [&str; 7] =
     ["exclusion", "acquire-owner", "release-owner", "release", "expiry", "recovery", "restart"];
 
@@ -40,7 +40,11 @@ fn audit(server: &str, client: &str, defects: &[&str]) -> Value {
     assert_eq!(names(|it| it["status"] == "failed" && it["severity"] != "caution"), defects, "{card:#}");
     assert_eq!(names(|it| it["status"] == "inconclusive"), [""; 0], "{card:#}");
     let passed = names(|it| it["status"] == "passed");
-    assert!(COMMON.iter().all(|name| passed.contains(name) || defects.contains(name)), "{card:#}");
+    let untested =
+        Vec::from_iter(COMMON.into_iter().filter(|it| !passed.contains(it) && !defects.contains(it)));
+    // That experiment waits for the holder's lease to end.
+    let needs_lease = card["behaviour"]["lease_ns"].is_null().then_some("release-owner");
+    assert_eq!(untested, needs_lease.as_slice(), "{card:#}");
     card
 }
 

@@ -155,51 +155,19 @@ fn failed_expectations(bug: &Bug) -> Vec<String> {
     }
 }
 
-fn assert_reproduced(directory: &str) {
-    let system = SYSTEMS.iter().find(|system| system.directory == directory).unwrap();
-    let messages: Vec<String> = bugs(system).values().flat_map(failed_expectations).collect();
+#[test]
+fn every_bug_reproduces_and_its_fix_works() {
+    let all = SYSTEMS.iter().flat_map(|system| bugs(system).into_values());
+    let messages: Vec<String> = all.flat_map(|bug| failed_expectations(&bug)).collect();
     assert!(messages.is_empty(), "{}", messages.join("\n"));
 }
 
 #[test]
-fn redis_bugs_reproduce_and_their_fixes_work() {
-    assert_reproduced("redis");
-}
-
-#[test]
-fn redis_cluster_and_managed_redis_bugs_reproduce_and_their_fixes_work() {
-    assert_reproduced("redis-cluster");
-    assert_reproduced("redis-managed");
-}
-
-#[test]
-fn zookeeper_bugs_reproduce_and_their_fixes_work() {
-    assert_reproduced("zookeeper");
-}
-
-#[test]
-fn etcd_bugs_reproduce_and_their_fixes_work() {
-    assert_reproduced("etcd");
-}
-
-#[test]
-fn consul_bugs_reproduce_and_their_fixes_work() {
-    assert_reproduced("consul");
-}
-
-#[test]
-fn kubernetes_bugs_reproduce_and_their_fixes_work() {
-    assert_reproduced("kubernetes");
-}
-
-#[test]
-fn dynamodb_bugs_reproduce_and_their_fixes_work() {
-    assert_reproduced("dynamodb");
-}
-
-#[test]
-fn postgres_bugs_reproduce_and_their_fixes_work() {
-    assert_reproduced("postgres");
+fn every_directory_of_bugs_is_listed() {
+    for entry in fs::read_dir(root().join("scenarios/tests/bugs")).unwrap() {
+        let name = entry.unwrap().file_name();
+        assert!(SYSTEMS.iter().any(|system| name == system.directory), "add {name:?} to SYSTEMS");
+    }
 }
 
 /// Returns the scenario of a bug in the application, with that bug corrected.

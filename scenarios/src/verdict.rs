@@ -18,7 +18,7 @@ mod standing;
 
 pub(crate) use application::application_cause;
 pub use case::Case;
-pub(crate) use case::{is_retaken, operation_kind};
+pub(crate) use case::{is_late_grant, is_retaken, operation_kind};
 pub use choice::{Choice, common_fences};
 pub(crate) use claim::Facts;
 pub use claim::{Basis, Claim, has_failed, sound_fences};

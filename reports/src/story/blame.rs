@@ -146,6 +146,13 @@ fn verdict(plot: &Plot<'_>, finding: &Finding) -> String {
                 plot.cast.worker(of)
             )
         }
+        Blame::ClientBug { of, .. } if plot.case.is_late_grant(finding) => {
+            format!(
+                "The code of {}: it accepted a grant that had already expired, because the request took longer than \
+                 the lease.",
+                plot.cast.worker(of)
+            )
+        }
         Blame::ClientBug { of, bug: ClientBug::NoLock } => {
             format!(
                 "The code of {} and the other clients: they access shared data without a lock.",

@@ -148,6 +148,11 @@ impl<'a> Case<'a> {
         is_retaken(self.entries, finding)
     }
 
+    /// Returns `true` if the blamed client accepted a grant whose lease had ended by the time of the response.
+    pub fn is_late_grant(&self, finding: &Finding) -> bool {
+        is_late_grant(self.entries, finding)
+    }
+
     /// Returns the entries up to and including `time_ns`.
     pub(super) fn until(&self, time_ns: u64) -> &'a [Entry] {
         &self.entries[..self.entries.partition_point(|entry| entry.time_ns <= time_ns)]
@@ -213,6 +218,17 @@ pub(crate) fn is_retaken(entries: &[Entry], finding: &Finding) -> bool {
     };
     matches!(finding.blame, Blame::ClientBug { bug: ClientBug::ReadBeforeLock, .. })
         && entries.iter().any(is_retaking)
+}
+
+/// See [`Case::is_late_grant`].
+pub(crate) fn is_late_grant(entries: &[Entry], finding: &Finding) -> bool {
+    let Blame::ClientBug { of, bug: ClientBug::WrongConclusion } = finding.blame else { return false };
+    entries.iter().any(|entry| {
+        matches!(&entry.event, Event::Ok(op)
+            if (op.f, op.worker) == (F::Acquire, of)
+                && [finding.older, finding.newer].contains(&op.hold)
+                && op.deadline_ns.is_some_and(|ns| ns <= entry.time_ns))
+    })
 }
 
 pub(crate) fn operation_kind(entries: &[Entry], op: OpId) -> Option<F> {

@@ -64,6 +64,7 @@ pub(super) fn client(plot: &Plot<'_>, finding: &Finding, bug: ClientBug) -> Stri
             "Count a lease only once the service has confirmed it, and from the same instant as the service. In a \
              database, read the clock after the row is locked."
         }
+        ClientBug::WrongConclusion if plot.case.is_late_grant(finding) => Check::LateGrant.repair(),
         ClientBug::WrongConclusion => {
             "Rely only on your own grants. After the last response, check that the grant is still valid."
         }

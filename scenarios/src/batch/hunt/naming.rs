@@ -6,7 +6,7 @@ use fencepost_checker::finding::{Blame, ClientBug};
 use fencepost_checker::history::{EndCause, Entry, Event, F, OpId};
 
 use crate::audit::Check;
-use crate::verdict::{is_retaken, operation_kind};
+use crate::verdict::{is_late_grant, is_retaken, operation_kind};
 
 /// Returns the check that a finding fails, if `audit` has one.
 pub(super) fn of_finding(finding: &Finding, entries: &[Entry]) -> Option<Check> {
@@ -27,6 +27,7 @@ pub(super) fn of_finding(finding: &Finding, entries: &[Entry]) -> Option<Check> 
             }
         }
         _ if is_retaken(entries, finding) => Some(Check::RenewLost),
+        _ if is_late_grant(entries, finding) => Some(Check::LateGrant),
         ClientBug::WrongConclusion => Some(Check::Exclusion),
         ClientBug::OverstatedLease => {
             has_unconfirmed_renewal(finding, entries).then_some(Check::LossReported)

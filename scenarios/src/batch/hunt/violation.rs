@@ -12,7 +12,7 @@ use crate::audit::Check;
 use crate::definition::expectation::{Count, Measure};
 use crate::execution::row::allowance::idle_allowed_ns;
 use crate::execution::row::{Liveness, Recovery, SeedResult};
-use crate::verdict::{application_cause, is_retaken};
+use crate::verdict::{application_cause, is_late_grant, is_retaken};
 
 /// The anomaly of a model that panics or records an impossible history.
 pub(super) const INTERNAL_ERROR: &str = "internal error";
@@ -185,6 +185,9 @@ fn explain(run @ Run { config, entries, .. }: Run<'_>, finding: &Finding) -> (St
     let cause = match assumption.filter(|_| blame == Blame::Holder) {
         Some(assumption) => format!("{} (assumes a {})", cause(blame), assumption.phrase()),
         None if is_retaken(entries, finding) => "client: its renewal took a lost lock again".to_owned(),
+        None if is_late_grant(entries, finding) => {
+            "client: accepted a grant that had already expired".to_owned()
+        }
         None => cause(blame),
     };
     (cause, nature::of_finding(run, finding))

@@ -55,6 +55,9 @@ pub(crate) fn answer(fits: &[Fit]) -> Label {
     options.sort();
     let option = |(fence, locks): &(Option<FenceMode>, Vec<&str>)| match fence {
         None => either(locks),
+        Some(FenceMode::Cas) if fits.iter().any(Fit::loses_data) => {
+            "version checks (cas), which need no lock but a storage that loses no write".to_owned()
+        }
         Some(FenceMode::Cas) => "version checks (cas), which need no lock".to_owned(),
         Some(_) => format!("{} with fencing tokens on reads and writes", either(locks)),
     };

@@ -1,7 +1,7 @@
 //! The first lines of a review: what goes wrong, what to change, and which design to choose.
 
-use fencepost_checker::finding::Blame;
-use fencepost_models::workload::Harm;
+use fencepost_checker::finding::{Blame, ClientBug, ResourceFault};
+use fencepost_models::workload::{Harm, Pace};
 use fencepost_scenarios::Exit;
 use fencepost_scenarios::audit::{Check, Severity};
 use fencepost_scenarios::expectation::Count;
@@ -70,9 +70,12 @@ fn describe(it: &Assessment, defect: Defect) -> String {
         }
         Defect::StallsWithoutFault => {
             let cause = it.baseline.result.obstacles.keys().next().map(|it| format!(": {it}"));
-            match cause {
-                Some(cause) => format!("Even with no fault, the work does not finish{cause}."),
-                None => format!("Even with no fault, work stalls.{}", super::outage::cause(it)),
+            match (cause, it.cause_at_rest) {
+                (Some(_), Some(Cause::Mistake(it))) => {
+                    format!("Even with no fault, the work does not finish. {}", mistake::cause(it))
+                }
+                (Some(cause), _) => format!("Even with no fault, the work does not finish{cause}."),
+                (None, _) => format!("Even with no fault, work stalls.{}", super::outage::cause(it)),
             }
         }
         Defect::Stalls => super::outage::stall(it),
@@ -126,9 +129,12 @@ fn lossy_storage(it: &Assessment) -> String {
             "With these settings, the {storage} that holds the lock and the data can lose acknowledged writes."
         );
     }
+    let has_no_setting = it.design.durability_fixes().is_some_and(|fixes| fixes.is_empty());
+    let otherwise =
+        if has_no_setting { " If not, move it to a storage that survives a failover." } else { "" };
     format!(
         "The {storage} that holds the lock can lose acknowledged writes, and no check protects data that is on the \
-         same servers. If the data is on others, add --separate-storage."
+         same servers. If the data is on others, add --separate-storage.{otherwise}"
     )
 }
 
@@ -196,14 +202,28 @@ fn corruption(it: &Assessment) -> String {
         };
         return format!("A search found that the data is corrupted{what}.");
     };
-    let overlap = first.result.tally(Count::DoubleHolders).total > 0;
-    let overlap = if overlap { "a second client takes the lock and " } else { "" };
+    let cause = match first.blame {
+        // A crash can also make holders overlap, but that is not what loses the update.
+        Some(Blame::Resource(ResourceFault::LostWrite)) => "the storage forgets a commit and ",
+        _ if first.result.tally(Count::DoubleHolders).total > 0 => "a second client takes the lock and ",
+        _ => "",
+    };
     let others = Vec::from_iter(failed.map(table::event));
     let others = Some(either(&others)).filter(|it| !it.is_empty());
     let others = others.map(|it| format!(" The data is also corrupted if {it}.")).unwrap_or_default();
     let is_pause = first.scenario.name == review::HEADLINES[0] && it.lease_ns > 0;
     let example = if is_pause { " for longer than its lease, as in a long garbage collection" } else { "" };
-    format!("If {}{example}, {overlap}{}.{others}", table::event(first), harm(it, Some(first)))
+    format!("If {}{example}, {cause}{}.{others}{}", table::event(first), harm(it, Some(first)), late_tick(it))
+}
+
+/// Returns a sentence with a leading space if a test repeated a scheduled job although the lock held, or else nothing.
+fn late_tick(it: &Assessment) -> &'static str {
+    let is_repeat =
+        |test: &FaultTest| matches!(test.blame, Some(Blame::ClientBug { bug: ClientBug::DidNotRead, .. }));
+    match it.design.row().workload.pace == Pace::AtEachTick && it.faults.iter().any(is_repeat) {
+        true => " One holder is enough: a client that comes late finds the lock free, and repeats the job.",
+        false => "",
+    }
 }
 
 /// Returns a sentence for each test that could not have shown a failure.

@@ -36,6 +36,9 @@ pub(super) fn cause(it: &Assessment) -> String {
     let Some(remedy) = &it.outage_remedy else { return String::new() };
     let blocker = remedy.stall.as_ref().and_then(|it| it.blocker);
     let text = match (remedy.cause, blocker.map(|it| (it.lapse, it.keeper))) {
+        (Cause::AwaitedExpiry, Some((Lapse::ReleaseUndone, _))) => {
+            "The server loses a release, so the other clients wait for that lease to expire."
+        }
         (Cause::AwaitedExpiry, Some((_, Keeper::Lease(ns)))) => {
             return format!(" The other clients must wait for a lease of {} to expire.", exact(ns as i64));
         }

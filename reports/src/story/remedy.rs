@@ -90,7 +90,7 @@ fn shorten(plot: &Plot<'_>, remedy: &Remedy) -> String {
         );
     }
     match remedy.cause {
-        Cause::NotRenewed { .. } => return cure(plot, remedy.cause, "grant"),
+        Cause::NotRenewed { .. } | Cause::OpenTransaction => return cure(plot, remedy.cause, "grant"),
         Cause::AwaitedExpiry | Cause::Unavailable | Cause::SilentPeer | Cause::IdleSession
             if !sentences.is_empty() => {}
         cause => sentences.insert(0, cure(plot, cause, "grant")),
@@ -217,6 +217,7 @@ fn cure(plot: &Plot<'_>, cause: Cause, item: &str) -> String {
             "Keep one connection from the lock to the unlock, or take a transaction-level lock \
              (pg_advisory_xact_lock), which the commit releases."
         }
+        Cause::OpenTransaction => "Have the server end a session that is idle inside a transaction.",
         Cause::Unavailable => {
             "A client obtains the lock only once the service has recovered and that client has reconnected to it."
         }

@@ -21,6 +21,7 @@ pub(crate) fn root_cause(cause: Cause) -> Option<&'static str> {
         Cause::BlockedWaiters => Some(
             "The server was soon back, but the waiting clients stayed blocked on connections that it had lost.",
         ),
+        Cause::OpenTransaction => Some("A client's unfinished transaction keeps the lease's row locked."),
         Cause::SlowStartup => {
             Some("After a restart, the server rejects every request until it has loaded its data.")
         }
@@ -134,6 +135,9 @@ fn lapse(plot: &Plot<'_>, blocker: Blocker) -> String {
         Lapse::Unbalanced => format!(
             "At {at}, {who} finished its work, but had released {lock} less often than it had acquired it."
         ),
+        Lapse::ReleaseUndone => {
+            released(&format!("{service} then lost that release, and the grant came back"))
+        }
         Lapse::ReleasedElsewhere => released(
             "on a different pooled connection from the one that holds it, so the release had no effect",
         ),

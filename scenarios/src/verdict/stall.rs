@@ -76,6 +76,8 @@ pub enum Lapse {
     ReleaseLost,
     /// The service answered the release, but the grant stayed.
     ReleaseIgnored,
+    /// The release took effect, but a crash or a failover brought the grant back.
+    ReleaseUndone,
     /// The release ran in another session than the one that holds the lock.
     ReleasedElsewhere,
     /// The application acquired a re-entrant lock more often than it released it.
@@ -220,6 +222,16 @@ fn lapse(case: &Case<'_>, grant: &GrantFate, node: Option<NodeId>, outage: Outag
                 |ns| grant.owned.last().is_some_and(|it| it.to.is_none_or(|(at, _)| at.time_ns > ns));
             match response {
                 _ if case.mistake() == Some(Mistake::UnbalancedReentry) => Lapse::Unbalanced,
+                _ if grant
+                    .owned
+                    .iter()
+                    .rev()
+                    .skip(1)
+                    .any(|it| matches!(it.to, Some((_, EndCause::Released))))
+                    && tenures(case, grant.hold).next_back().is_some_and(|(_, it)| it.by.op.is_none()) =>
+                {
+                    Lapse::ReleaseUndone
+                }
                 Some((ns, true)) if is_owned(ns) && case.lock(Some(grant.lock))?.by_session => {
                     Lapse::ReleasedElsewhere
                 }

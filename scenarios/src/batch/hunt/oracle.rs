@@ -147,7 +147,7 @@ impl Hunt {
     }
 
     /// Runs a configuration without its controls.
-    pub(super) fn observe_alone(&self, config: &RunConfig, stop: Stop) -> Option<Observation> {
+    pub(crate) fn observe_alone(&self, config: &RunConfig, stop: Stop) -> Option<Observation> {
         self.observe_with(runner::simulate, config, stop)
     }
 

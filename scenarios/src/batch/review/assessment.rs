@@ -335,8 +335,10 @@ fn run_test(
     let mut results = run_scenario(&scenario, &selection, options, &|| {})?;
     let result = results.rows.pop().filter(|_| !results.interrupted).ok_or(ReviewError::Interrupted)?;
     let failing = result.first_harmed_seed().map(|seed| scenario.run_config(design.row(), seed));
-    let cause = failing.and_then(|it| hunt.violations(&it).into_iter().next()).map(|(_, cause)| cause);
-    Ok(FaultTest { cause, ..FaultTest::new(design, scenario, result) })
+    let violation =
+        failing.and_then(|config| hunt.observe_alone(&config, None)?.violations.into_iter().next());
+    let (cause, blame) = violation.map_or((None, None), |it| (Some(it.cause), it.blame));
+    Ok(FaultTest { cause, blame, ..FaultTest::new(design, scenario, result) })
 }
 
 pub(super) fn finished(hunt: &Hunt, mut report: Report, options: &Options) -> Result<Report, ReviewError> {

@@ -148,8 +148,12 @@ impl Design {
         });
         let Design { scenario, .. } = Design::new(&self.scenario, row).ok()?;
         let is_separate = self.is_separate && row.lock.data == DataPlacement::Elsewhere;
+        // The data stays where the old lock implied that it is.
+        let storage = self.storage();
         let mut settings = changes.iter().filter(|it| matches!(it, Change::Set(..)));
-        settings.try_fold(Design { row, scenario, is_separate, ..self.clone() }, |design, it| design.with(it))
+        settings.try_fold(Design { row, scenario, is_separate, storage, ..self.clone() }, |design, it| {
+            design.with(it)
+        })
     }
 
     /// Returns the changed design, or `None` if the change is invalid or already in effect.

@@ -72,7 +72,7 @@ fn outage_cause(cause: Cause) -> &'static str {
         Cause::PooledSession | Cause::OtherConnection | Cause::Mistake(Mistake::ReleaseOnOtherConnection) => {
             "other-connection"
         }
-        Cause::IdleSession => "idle-session",
+        Cause::IdleSession | Cause::OpenTransaction => "idle-session",
         Cause::SilentPeer => "dead-connection",
         Cause::NotRenewed { .. } => "job-outlasts-lease",
         Cause::FencedOut => "fenced-out",

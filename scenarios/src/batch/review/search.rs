@@ -149,6 +149,7 @@ impl Assessment {
         let is_loss = outcome == Outcome::Corrupted;
         if let Some(it) = self.faults.iter_mut().find(|it| Some(&*it.scenario.name) == test) {
             (it.outcome, it.cause) = (outcome.clone(), is_loss.then(|| violation.cause.clone()));
+            it.blame = violation.blame.filter(|_| is_loss);
         }
         if outcome != Outcome::Overlapped {
             let property = if is_loss { Property::Data } else { Property::Contract };

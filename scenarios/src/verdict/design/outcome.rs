@@ -1,5 +1,6 @@
 //! Judges the runs of one test of a design.
 
+use fencepost_checker::finding::Blame;
 use fencepost_models::catalogue::base_lock;
 use fencepost_models::catalogue::behaviour::has_lease;
 use fencepost_models::client::lock::LockInfo;
@@ -57,6 +58,8 @@ pub struct FaultTest {
     pub outcome: Outcome,
     /// The blamed party and its error in the first run with a data anomaly, if there is one.
     pub cause: Option<String>,
+    /// The blame for that anomaly.
+    pub blame: Option<Blame>,
     /// Whether the storage accepted no write for as long as the fault lasted.
     pub blocks_writes: bool,
 }
@@ -64,7 +67,7 @@ pub struct FaultTest {
 impl FaultTest {
     pub(crate) fn new(design: &Design, scenario: Scenario, result: RowResult) -> FaultTest {
         let outcome = outcome(design, &scenario, &result);
-        FaultTest { scenario, result, outcome, cause: None, blocks_writes: false }
+        FaultTest { scenario, result, outcome, cause: None, blame: None, blocks_writes: false }
     }
 
     /// Returns the claim about data safety under this fault.
@@ -148,6 +151,12 @@ fn explanation<'s>(scenario: &'s Scenario, lock: &LockInfo) -> Option<&'s (&'sta
     related.max_by_key(|(it, _)| it.name.len())
 }
 
+fn needs_its_only_replica(design: &Design) -> bool {
+    let config = design.scenario.run_config(design.row(), 0);
+    let replicas = config.lock.family.settings.iter().find(|it| it.name == "redis_replicas");
+    config.lock.profile().waits_for_replica && replicas.is_some_and(|it| config.settings.count(it) == 1)
+}
+
 fn outcome(design: &Design, scenario: &Scenario, result: &RowResult) -> Outcome {
     let reason = || result.inconclusive_reason(scenario).unwrap_or("the lock stayed stuck".to_owned());
     let lacks_handovers =
@@ -160,6 +169,13 @@ fn outcome(design: &Design, scenario: &Scenario, result: &RowResult) -> Outcome 
     match (Basis::of(result), result.exclusion()) {
         (Basis::Corrupted, _) => Outcome::Corrupted,
         _ if stalls => Outcome::Stalled,
+        _ if result.jobs == 0 && scenario.name == FAILOVER && needs_its_only_replica(design) => {
+            Outcome::Inconclusive(
+                "no replica was left to confirm a grant, so no client obtained the lock. Add a second replica \
+                 (redis_replicas=2)"
+                    .to_owned(),
+            )
+        }
         _ if result.jobs == 0 => {
             Outcome::Inconclusive("no client obtained the lock with these settings".to_owned())
         }

@@ -97,6 +97,8 @@ pub enum Cause {
     SlowStartup,
     /// The server's memory was full, so it rejected every new grant.
     FullMemory,
+    /// The lease was free, but a transaction that a client had left open kept its row locked.
+    OpenTransaction,
     /// The lock was free, but the service did not grant it.
     Unavailable,
 }

@@ -167,6 +167,9 @@ fn unused(case: &Case<'_>, keeper: Keeper, lapse: Lapse) -> Diagnosis {
             Diagnosis::new(Cause::AwaitedExpiry).with(shorter_lease(case)).with(corrected(case))
         }
     };
+    let safeguards = [false, true].into_iter().filter(|_| lapse == Lapse::ReleaseUndone);
+    let diagnosis =
+        diagnosis.with(safeguards.filter_map(|is_for_failover| case.missing_safeguard(is_for_failover)));
     diagnosis.with((lapse == Lapse::Exited).then(|| set("on_sigterm", "release")))
 }
 
@@ -204,6 +207,18 @@ fn unavailable(case: &Case<'_>) -> Diagnosis {
         .with(timeouts.into_iter().flatten())
         .with(both)
         .with(corrected(case))
+}
+
+/// Narrows a cause by the changes that fixed the run. The history does not record the lock on a lease's row, so it shows
+/// only in a stall that the server's idle timeout ends and a client's request timeout does not.
+pub(super) fn refined(case: &Case<'_>, cause: Cause, fixes: &[Change]) -> Cause {
+    let is_fixed_by = |name: &str| fixes.iter().any(|fix| matches!(fix, Change::Set(set, _) if *set == name));
+    let is_row_locked = cause == Cause::Unavailable
+        && case.is_lease(None)
+        && case.fails_liveness()
+        && case.idle_setting().is_some_and(is_fixed_by)
+        && !is_fixed_by("request_timeout");
+    if is_row_locked { Cause::OpenTransaction } else { cause }
 }
 
 /// Proposes a third of the lease at most, with renewal so that it need not outlast the work.

@@ -131,7 +131,8 @@ fn libraries(listing: &mut Listing) {
             Item::new(lock.name, text)
                 .with_facts(format!("version {} of {}", library.version, library.source))
         });
-    listing.add("Libraries: --library NAME (not on Redis Cluster, ElastiCache or MySQL)", items.collect());
+    listing
+        .add("Libraries: --library NAME (for other servers, see the parameter deployment)", items.collect());
 }
 
 fn faults(listing: &mut Listing) {

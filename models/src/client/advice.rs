@@ -46,3 +46,15 @@ impl Safeguard {
         settings.count(self.setting) as i64 == self.value
     }
 }
+
+/// A setting that takes effect only under some options of another.
+#[derive(Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Prerequisite {
+    /// The name of the dependent setting.
+    pub of: &'static str,
+    /// The setting on which it depends.
+    pub setting: &'static Setting,
+    /// The options under which it takes effect.
+    pub options: &'static [&'static str],
+}

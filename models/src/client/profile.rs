@@ -5,7 +5,7 @@
 
 use std::time::Duration;
 
-use super::advice::{KnownDefect, Safeguard};
+use super::advice::{KnownDefect, Prerequisite, Safeguard};
 use super::lock::LockInfo;
 use crate::base::policy::{RequestPolicy, Variation};
 use crate::base::setting::Setting;
@@ -121,6 +121,8 @@ pub struct Profile {
     pub idle_setting: Option<&'static Setting>,
     /// The values that server settings need so that no acknowledged commit is lost.
     pub safeguards: &'static [Safeguard],
+    /// The server settings that depend on another.
+    pub prerequisites: &'static [Prerequisite],
     /// The setting for the idle time after which the service probes a client's connection.
     pub keepalive_setting: Option<&'static str>,
     /// The setting for the time in which a restarted server loads its data and grants nothing.
@@ -166,6 +168,7 @@ impl Profile {
             defect: None,
             idle_setting: None,
             safeguards: &[],
+            prerequisites: &[],
             keepalive_setting: None,
             startup_setting: None,
             failover_setting: None,

@@ -6,7 +6,7 @@ use fencepost_models::catalogue::{self, Library, WORKLOADS, behaviour};
 use fencepost_models::client::lock::{ClientMisuse, LockInfo};
 use fencepost_models::harness::config::RunConfig;
 
-use crate::definition::parameters::{DEPLOYMENT, Origin, library_defaults};
+use crate::definition::parameters::{DEPLOYMENT, Origin, known, library_defaults};
 use crate::definition::scenario::{Row, Scenario, names_deployment};
 use crate::syntax::distinct::distinct;
 use crate::syntax::quantity::{Kind, Span};
@@ -100,7 +100,27 @@ impl Scenario {
             let names: Vec<&str> = affected.map(|(name, _)| *name).collect();
             notes.push(format!("{flag} does not apply to {}: {reason}.", names.join(", ")));
         }
+        notes.extend(
+            distinct(&self.overridden).into_iter().filter_map(|name| self.unused_setting(name, &locks)),
+        );
         notes
+    }
+
+    /// States that an overridden server setting changes none of `locks`, if that is so. Releases accepted such a
+    /// command, so this is no error.
+    fn unused_setting(&self, name: &str, locks: &[&'static LockInfo]) -> Option<String> {
+        // A fault can take its size from any parameter.
+        let known = known(name).filter(|_| !self.source.contains(&format!("${name}")))?;
+        let unmet = |lock: &&'static LockInfo| {
+            let needed = lock.profile().prerequisites.iter().find(|it| it.of == name)?;
+            let chosen = self.client_config(lock).settings.choice(needed.setting);
+            (!needed.options.contains(&chosen))
+                .then(|| format!("it needs {}={}", needed.setting.name, needed.options.join(" or ")))
+        };
+        let owners = locks.iter().filter(|lock| known.is_set_by(lock.family));
+        let reason = owners.map(unmet).collect::<Option<Vec<_>>>()?.pop();
+        let reason = reason.or_else(|| Some(format!("it applies to {}", known.belongs_to()?)))?;
+        Some(format!("{name} has no effect here: {reason}."))
     }
 
     /// Checks that at least one of `locks` can follow each overridden client setting.

@@ -5,7 +5,7 @@ use std::time::Duration;
 use super::replicated::{FAILOVER_AFTER, SEMI_SYNC, SEMI_SYNC_TIMEOUT};
 use super::variants::{Algorithm, Variant, variant};
 use super::{FAMILY, FLUSH, ISOLATION, KEEPALIVE, WAIT_TIMEOUT, replicated};
-use crate::client::advice::Safeguard;
+use crate::client::advice::{Prerequisite, Safeguard};
 use crate::client::lock::{DataPlacement, LockInfo};
 use crate::client::profile::{Deployment, Lifetime, Profile};
 use crate::systems::postgres::engine::{LeaseVariant, SILENCE_MAX};
@@ -79,6 +79,11 @@ pub(crate) fn profile(lock: &LockInfo) -> Profile {
         Profile {
             has_async_replicas: true,
             safeguards: LOSSLESS,
+            prerequisites: &[Prerequisite {
+                of: SEMI_SYNC_TIMEOUT.name,
+                setting: &SEMI_SYNC,
+                options: &["after-sync", "after-commit"],
+            }],
             failover_setting: Some((FAILOVER_AFTER.name, Duration::from_secs(5))),
             omits: Some(
                 "any particular failover controller, whose timings are assumptions; further replicas; relaxed log \

@@ -37,6 +37,7 @@ use super::replication::{self, MIN_REPLICAS, REPLICA, REPLICA_LAG};
 use super::server::Server;
 use crate::base::aims::{FaultTargets, NodeCount, NodeInfo, PRIMARY, Role, SERVERS};
 use crate::base::setting::Setting;
+use crate::client::advice::Prerequisite;
 use crate::client::lock::{Family, LockInfo};
 use crate::client::profile::{Deployment, Profile};
 use crate::harness::config::RunConfig;
@@ -109,6 +110,9 @@ const DEPLOYMENT: Deployment = Deployment {
     ..Deployment::new("cluster", "Redis Cluster")
 };
 
+const MIGRATES: Prerequisite =
+    Prerequisite { of: MIGRATION_AT.name, setting: &MIGRATION, options: &["completed", "abandoned"] };
+
 pub(crate) fn profile(lock: &LockInfo) -> Profile {
     Profile {
         has_async_replicas: true,
@@ -120,6 +124,7 @@ pub(crate) fn profile(lock: &LockInfo) -> Profile {
             "a cluster driver's own retry rules (every client here reloads the slot map after an error, which Lettuce \
              does only if configured to), and manual failover",
         ),
+        prerequisites: &[MIGRATES, Prerequisite { of: MIGRATION_PAUSE.name, ..MIGRATES }],
         deployment: Some(&DEPLOYMENT),
         ..LEASE
     }

@@ -24,6 +24,8 @@ mod sentences;
 mod tests;
 
 use fencepost_checker::history::FenceMode;
+use fencepost_models::client::lock::{DataPlacement, LockInfo};
+use fencepost_models::client::profile::Lifetime;
 use fencepost_scenarios::storage::Storage;
 
 /// Instructions for one fix, for an account from which debits are taken. All prose is plain text without markup.
@@ -78,14 +80,16 @@ impl Recipe {
         })
     }
 
-    /// Returns the recipe for the lock `postgres-for-update`.
-    pub(crate) fn row_lock() -> Recipe {
-        postgres::row_lock()
-    }
-
-    /// Returns the recipe for the lock `postgres-advisory-xact`.
-    pub(crate) fn transaction_lock() -> Recipe {
-        postgres::transaction_lock()
+    /// Returns the recipe for a lock that ends with the transaction that writes the data, or `None` for any other.
+    pub(crate) fn lock(lock: &LockInfo) -> Option<Recipe> {
+        let profile = lock.profile();
+        match (profile.storage?, profile.is_row_lock) {
+            _ if (lock.data, profile.lifetime) != (DataPlacement::WithLock, Lifetime::Transaction) => None,
+            ("postgres", true) => Some(postgres::row_lock()),
+            ("postgres", false) => Some(postgres::transaction_lock()),
+            ("mysql", true) => Some(mysql::row_lock()),
+            _ => None,
+        }
     }
 
     /// Renders the whole recipe, under a heading with `heading_level` number signs. The text ends in a line break.

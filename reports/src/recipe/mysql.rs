@@ -101,3 +101,42 @@ pub(super) fn key() -> Recipe {
         evidence: EVIDENCE,
     }
 }
+
+pub(super) fn row_lock() -> Recipe {
+    Recipe {
+        title: "A row lock in MySQL".to_owned(),
+        change: ROW_LOCK,
+        steps: vec![
+            Step::with_code(&[DEBITS_TABLE, DEBIT_ID], code!("sql", "mysql/debits.sql")),
+            Step::with_code(
+                &[
+                    "Lock the row in the first statement of a new transaction. The row must already exist.",
+                    IDLE_TIMEOUT,
+                    "It also closes an idle pooled connection, so restore it when the transaction ends.",
+                    ROLL_BACK_IF_APPLIED,
+                ],
+                code!("sql", "mysql/row-lock-read.sql"),
+            ),
+            Step::with_code(
+                &["Write on the same connection. The debit is applied only once COMMIT succeeds."],
+                code!("sql", "mysql/lock-write.sql"),
+            ),
+            Step::prose(&[
+                "After any error, roll back and start a new transaction. Error 1205 (lock wait timeout) undoes only \
+                 its statement, so the transaction would go on without the lock. Turn off automatic reconnection: a \
+                 new connection does not hold the lock.",
+            ]),
+            Step::prose(&[
+                "After a timeout or a lost connection, the COMMIT may have succeeded or may still arrive. Start again \
+                 with the same debit ID, which waits for the earlier transaction.",
+            ]),
+            Step::prose(&[
+                EVERY_WRITER,
+                "All must use one server: a row lock does not span the nodes of Galera or another multi-primary cluster.",
+                OUTSIDE_EFFECTS,
+                FAILOVER,
+            ]),
+        ],
+        evidence: EVIDENCE,
+    }
+}

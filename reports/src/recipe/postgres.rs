@@ -99,7 +99,7 @@ pub(super) fn key() -> Recipe {
 pub(super) fn row_lock() -> Recipe {
     lock(
         "A row lock in PostgreSQL",
-        "Replace the lock with SELECT ... FOR UPDATE on the row, in the transaction that writes it.",
+        ROW_LOCK,
         "Begin a transaction and lock the row, which must already exist.",
         code!("sql", "postgres/row-lock-read.sql"),
         "Under REPEATABLE READ, waiting for the lock can end in error 40001, which you retry in the same way.",
@@ -122,14 +122,7 @@ fn lock(title: &str, change: &'static str, begin: &str, read: Code, isolation: &
         change,
         steps: vec![
             Step::with_code(&[DEBITS_TABLE, DEBIT_ID], code!("sql", "postgres/debits.sql")),
-            Step::with_code(
-                &[
-                    begin,
-                    "The timeout frees the lock of a paused holder, so set it above your longest job.",
-                    "If the value named applied is true, the debit is already done: roll back.",
-                ],
-                read,
-            ),
+            Step::with_code(&[begin, IDLE_TIMEOUT, ROLL_BACK_IF_APPLIED], read),
             Step::with_code(
                 &[
                     "Write on the same connection, and check that the UPDATE's row count is 1. The debit is applied \

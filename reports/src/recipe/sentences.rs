@@ -39,3 +39,12 @@ pub(super) const OUTSIDE_EFFECTS: &str =
 pub(super) const KEY_SCOPE: &str = "The ID protects only the changes that are committed with it. An email or an API call can still happen twice.";
 
 pub(super) const NOT_RUN: &str = "Fencepost's tests do not run this code. Test it before you rely on it.";
+
+pub(super) const ROW_LOCK: &str =
+    "Replace the lock with SELECT ... FOR UPDATE on the row, in the transaction that writes it.";
+
+pub(super) const IDLE_TIMEOUT: &str =
+    "The timeout frees the lock of a paused holder, so set it above your longest job.";
+
+pub(super) const ROLL_BACK_IF_APPLIED: &str =
+    "If the value named applied is true, the debit is already done: roll back.";

@@ -5,6 +5,8 @@
 use std::path::{Path, PathBuf};
 use std::{env, fs};
 
+use fencepost_models::catalogue;
+
 use super::*;
 
 fn path(relative: &str) -> PathBuf {
@@ -13,8 +15,9 @@ fn path(relative: &str) -> PathBuf {
 
 fn recipes(storage: Storage) -> Vec<Recipe> {
     let fences = storage.fences().iter().map(|&fence| Recipe::fence(storage, fence).unwrap());
-    let locks = [Recipe::row_lock(), Recipe::transaction_lock()];
-    fences.chain(locks.into_iter().filter(|_| storage == Storage::Postgres)).collect()
+    let locks = ["postgres-for-update", "postgres-advisory-xact", "mysql-for-update"].into_iter();
+    let locks = locks.filter(|name| name.starts_with(storage.name()));
+    fences.chain(locks.map(|name| Recipe::lock(catalogue::lock(name).unwrap()).unwrap())).collect()
 }
 
 #[test]

@@ -1,8 +1,7 @@
 //! Turns a change to a simulated design into an instruction, and a recipe, for the real one.
 
 use fencepost_checker::history::FenceMode;
-use fencepost_models::client::lock::{DataPlacement, LockInfo};
-use fencepost_models::client::profile::Lifetime;
+use fencepost_models::client::lock::LockInfo;
 use fencepost_scenarios::parameters::known;
 use fencepost_scenarios::quantity::{self, Kind};
 use fencepost_scenarios::review::{Candidate, Design, Review};
@@ -125,15 +124,9 @@ fn setting(name: &str, value: &str) -> String {
 }
 
 fn recipe(change: &Change, storage: Option<Storage>) -> Option<Recipe> {
-    let is_with_data = |lock: &LockInfo| {
-        lock.data == DataPlacement::WithLock && lock.profile().storage == Some(Storage::Postgres.name())
-    };
     match change {
         Change::Fence(fence) => Recipe::fence(storage?, *fence),
-        Change::Lock(lock) if is_with_data(lock) && lock.profile().is_row_lock => Some(Recipe::row_lock()),
-        Change::Lock(lock) if is_with_data(lock) && lock.profile().lifetime == Lifetime::Transaction => {
-            Some(Recipe::transaction_lock())
-        }
+        Change::Lock(lock) => Recipe::lock(lock),
         _ => None,
     }
 }

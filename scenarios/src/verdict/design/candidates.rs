@@ -94,14 +94,14 @@ impl Evidence<'_> {
     /// conditional writes alone.
     pub fn other_approaches(&self) -> Vec<Vec<Change>> {
         let (design, lock) = (self.design, self.design.row.lock);
-        // Only PostgreSQL's row lock has a recipe, so another is offered only to a team that already locks there.
         let storage = design.storage().or(server_of(lock));
-        let storage = storage.filter(|it| *it == Storage::Postgres || Some(*it) == server_of(lock));
-        // A team that fails over its database would fail over a row lock too.
+        // A team that already locks in its database keeps those servers, and with them any failover.
         let row_locks = catalogue::built_in_locks()
             .filter(|it| it.profile().is_row_lock && it.data == DataPlacement::WithLock)
             .filter(|it| storage.is_some() && server_of(it) == storage && it.profile().corrected.is_none())
-            .filter(|it| storage == Some(Storage::Postgres) || it.family == lock.family);
+            .filter(|it| {
+                storage != server_of(lock) || !catalogue::is_built_in(lock.family) || it.family == lock.family
+            });
         let row_lock = row_locks.min_by_key(|it| it.family != lock.family);
         let row_lock = row_lock.filter(|_| lock.data != DataPlacement::WithLock);
         // Without a lock, every client would repeat the external call of every job.

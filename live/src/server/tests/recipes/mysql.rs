@@ -172,6 +172,34 @@ fn real_unique_key_applies_each_debit_once() {
     server.assert_shows(Anomaly::Doubled, &recipe, &Case::TWO_DEBITS.timeouts(&recipe));
 }
 
+#[test]
+#[ignore = "needs MySQL: .ci/full runs it"]
+fn real_row_lock_applies_each_debit_once() {
+    let recipe = procedure(&[], &["row-lock-read", "lock-write"]);
+    let mut server = Mysql::start();
+    server.assert_safe(&recipe);
+    server.assert_shows(Anomaly::Lost, &recipe.edited(" FOR UPDATE", ""), &[Case::OVERLAP]);
+    server.assert_shows(Anomaly::Doubled, &recipe.retrying_blindly(), &Case::TWO_DEBITS.timeouts(&recipe));
+    let early_read = recipe.edited("START TRANSACTION;", "START TRANSACTION WITH CONSISTENT SNAPSHOT;");
+    server.assert_shows(Anomaly::Doubled, &early_read, &[Case::SAME_DEBIT]);
+}
+
+#[test]
+#[ignore = "needs MySQL: .ci/full runs it"]
+fn real_wait_timeout_frees_the_row_and_discards_the_paused_holders_write() {
+    let debit = |amount| values([("account", 42), ("debit", amount), ("balance", 100 - amount)]);
+    let recipe = procedure(&[], &["row-lock-read", "lock-write"]);
+    let mut server = Mysql::start();
+    server.prepare(&recipe, DEFAULTS).reset(100);
+    let [paused, next, _] = &mut server.writers;
+    let impatient = recipe.edited("wait_timeout = 30", "wait_timeout = 1");
+    let (commit, work) = impatient.requests.split_last().unwrap();
+    paused.client.query(&bind(&work.join("\n"), &debit(1))).unwrap();
+    next.client.query(&bind(&recipe.requests.join("\n"), &debit(10))).unwrap();
+    assert!(paused.client.query(commit).is_err());
+    assert_eq!(server.balance(), 90);
+}
+
 /// This is why each recipe says to roll back after any error.
 #[test]
 #[ignore = "needs MySQL: .ci/full runs it"]

@@ -44,14 +44,15 @@ def queue_length() -> int:
 
 
 def lock(stack: ExitStack, ttl: int, flag: Path) -> subprocess.Popen[str]:
-    """Run a command under the lock. It prints a line, and lasts for as long as a file exists."""
+    """Run a command under the lock. It prints its revision, and lasts for as long as a file exists."""
     flag.touch()
-    script = 'echo entered; while [ -e "$0" ]; do sleep 0.1; done'
+    script = 'echo "$ETCD_LOCK_REV"; while [ -e "$0" ]; do sleep 0.1; done'
     return start(stack, *etcdctl, "lock", f"--ttl={ttl}", "job", "--", "sh", "-c", script, str(flag))
 
 
-def has_entered(process: subprocess.Popen[str]) -> bool:
-    return process.stdout is not None and process.stdout.readline() == "entered\n"
+def revision(process: subprocess.Popen[str]) -> str:
+    """Return the revision with which the command entered, or nothing if it did not run."""
+    return process.stdout.readline().strip() if process.stdout else ""
 
 
 with ExitStack() as stack:
@@ -72,11 +73,14 @@ with ExitStack() as stack:
 
     Path(directory, "first").unlink()
     second = lock(stack, 60, Path(directory, "second"))
-    if not has_entered(second):
+    if not (holders := revision(second)):
         sys.exit("not reproduced: the next client did not acquire the lock")
     print("The holder releases the lock, and another client acquires it")
 
     waiter.send_signal(signal.SIGCONT)
-    if not has_entered(waiter) or second.poll() is not None:
+    if not (waiters := revision(waiter)) or second.poll() is not None:
         sys.exit("not reproduced: the waiter noticed that its key was gone")
     print("The waiter resumes, and runs its command while that client holds the lock")
+    if waiters != holders:
+        sys.exit(f"not reproduced: the two have the revisions {waiters} and {holders}")
+    print(f"Both have the revision {holders}, so a fence cannot distinguish them")

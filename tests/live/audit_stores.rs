@@ -124,7 +124,8 @@ fn real_etcd_mutex_fails_only_where_a_waiter_ignores_its_expired_key() {
     // Version 3.4 has the defect of etcd-io/etcd#11456.
     let version = Command::new("etcdctl").arg("version").output().unwrap().stdout;
     let is_affected = String::from_utf8_lossy(&version).contains("version: 3.4.");
-    let card = audit("etcd", "etcd-concurrency", if is_affected { &["exclusion"] } else { &[] });
+    let card =
+        audit("etcd", "etcd-concurrency", if is_affected { &["exclusion", "token-order"] } else { &[] });
     assert_eq!(card["behaviour"]["renews"], true);
 }
 

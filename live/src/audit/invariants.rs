@@ -24,7 +24,7 @@ pub(super) fn judge(log: &Log, profile: &Profile, observations: &mut Observation
     if retaken.is_some() || overlap.is_some() {
         observations.findings.retain(|finding| finding.check != Check::LossReported);
     }
-    let tokens = judge.token_out_of_order().filter(|_| overlap.is_none());
+    let tokens = judge.token_out_of_order(overlap.is_some());
     let late_grant = judge.late_grant().filter(|late| overlap.as_ref().is_none_or(|it| it.at != late.at));
     let others = [overlap, retaken, tokens, late_grant];
     observations.findings.extend(intrusions.into_iter().chain(others.into_iter().flatten()));
@@ -171,9 +171,11 @@ impl Judge<'_> {
         pairs.filter(|[earlier, later]| is_before(earlier.0) == is_before(later.0)).collect()
     }
 
-    fn token_out_of_order(&self) -> Option<Finding> {
+    /// Holders that overlap have no order, but a fence still needs their tokens to differ.
+    fn token_out_of_order(&self, has_overlap: bool) -> Option<Finding> {
+        let is_wrong = |earlier: u64, later: u64| earlier == later || earlier > later && !has_overlap;
         let [(earlier, high), (later, low)] =
-            self.token_pairs().into_iter().find(|pair| pair[0].1 >= pair[1].1)?;
+            self.token_pairs().into_iter().find(|pair| is_wrong(pair[0].1, pair[1].1))?;
         let explanation = format!(
             "{} gets the token {high} and the next holder, {}, gets {low}. A fence would not reject the earlier holder.",
             name(earlier.client),

@@ -83,3 +83,25 @@ fn a_slot_migration_is_not_told_as_a_failover() {
         assert_eq!(story.contains("the migration is abandoned"), is_stranded, "{story}");
     }
 }
+
+#[test]
+fn a_server_setting_that_changes_no_selected_lock_is_named() {
+    for (flags, is_unused) in [
+        ("--lock etcd --set redis_persistence=always", true),
+        ("--lock etcd --lock redis --set redis_persistence=always", false),
+        ("--lock redis --vary cluster_node_timeout=1s,2s", true),
+        ("--lock redis-cluster --set cluster_migration_at=2s", true),
+        ("--lock mysql-replicated-lease --set mysql_semi_sync_timeout=1s --set mysql_semi_sync=strict", true),
+        (
+            "--lock mysql-replicated-lease --set mysql_semi_sync_timeout=1s --set mysql_semi_sync=after-sync",
+            false,
+        ),
+    ] {
+        let ran = fencepost(&words(&format!("scenario calm --seeds 1 --fence off {flags}")));
+        assert_eq!(
+            (ran.code, (ran.stdout + &ran.stderr).contains("has no effect here")),
+            (0, is_unused),
+            "{flags}"
+        );
+    }
+}

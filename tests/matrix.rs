@@ -219,3 +219,11 @@ fn a_lock_that_fails_without_a_fault_is_fit_for_nothing() {
         assert_eq!(keys.map(|key| lock(&document, name)[key] == true), [true, false, false, false], "{name}");
     }
 }
+
+#[test]
+fn clean_searches_do_not_recommend_asynchronous_replicas() {
+    for (name, is_recommended) in [("mysql-for-update", true), ("mysql-replicated-for-update", false)] {
+        let (lock, cells) = (catalogue::lock(name).unwrap(), vec![Cell::Held; FAMILIES.len()]);
+        assert_eq!(Fit { lock, cells, duplicates: Some(0.0) }.is_recommended(), is_recommended, "{name}");
+    }
+}

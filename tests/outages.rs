@@ -439,3 +439,28 @@ fn a_new_idle_timeout_can_make_a_built_in_pause_too_small() {
         run(&format!("scenario gc-pause {row} --set postgres_idle_timeout=1min --require lost_debits=0"));
     assert!(code == 5 && text.contains("--set pause="), "{text}");
 }
+
+#[test]
+fn a_release_that_a_crash_undoes_is_no_defect_of_the_client() {
+    let parameters = "clients = 2, jobs = 2, work = '3s', lease = '5min', mysql_flush_at_commit = 'off'";
+    let crash = "kind = 'kill', target = 'mysql', at = 'first-grant + 3020ms', duration = '1s'";
+    assert_says(
+        &format!("replay {} --seed 0", file("undone", "mysql-lease", parameters, crash)),
+        &["mysql then lost that release", "mysql_flush_at_commit=sync"],
+        &["Make sure that each grant is released"],
+    );
+}
+
+#[test]
+fn a_transaction_that_a_dead_host_left_open_is_named() {
+    for lock in ["mysql-lease", "postgres-lease"] {
+        let crash = "kind = 'power-off', target = 'waiter', at = { point = 'row-locked', occurrence = 1 }";
+        let path =
+            file(&format!("open-{lock}"), lock, "jobs = 1, give_up_after = '24h', limit = '20min'", crash);
+        assert_says(
+            &format!("replay {path} --seed 0"),
+            &["unfinished transaction keeps the lease's row locked"],
+            &[],
+        );
+    }
+}

@@ -1,6 +1,7 @@
 //! `fencepost review`: verdicts, fixes and the commands that it prints.
 
 mod agreement;
+mod causes;
 mod files;
 mod page;
 mod reasoning;

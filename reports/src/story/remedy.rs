@@ -9,7 +9,7 @@ use fencepost_checker::history::{CheckDepth, FenceMode, FencePromise};
 use fencepost_models::client::lock::ClientMisuse;
 use fencepost_models::workload::Words;
 use fencepost_scenarios::trial::Change;
-use fencepost_scenarios::verdict::{Cause, Remedy};
+use fencepost_scenarios::verdict::{Cause, Lapse, Remedy};
 
 use super::narrator::Narrator;
 use super::plot::Plot;
@@ -54,12 +54,20 @@ fn shorten(plot: &Plot<'_>, remedy: &Remedy) -> String {
             .any(|it| matches!(it, Change::Set(set, _) if *set == name))
     };
     let keepalive = plot.case.run.and_then(|run| run.config.lock.profile().keepalive_setting);
+    let is_undone =
+        remedy.stall.as_ref().and_then(|it| it.blocker).is_some_and(|it| it.lapse == Lapse::ReleaseUndone);
+    let safeguards =
+        plot.case.run.filter(|_| is_undone).map_or(&[][..], |run| run.config.lock.profile().safeguards);
     let lease = match has("renew") {
         true => "Use a shorter lease, and renew it while the job runs, so that it need not outlast the work.",
         false => "Use a shorter lease, so that an unused grant expires sooner.",
     };
     let advice = [
         (has("give_up_after"), "A client then also abandons a job after that long without a response."),
+        (
+            safeguards.iter().any(|it| has(it.setting.name)),
+            "Make each commit durable, so that no release is lost.",
+        ),
         (has("on_sigterm"), "Release the lock on SIGTERM, before the process exits."),
         (has("lease"), lease),
         (has("lease"), "A shorter pause can then outlast the lease, so protect the data with a fence."),

@@ -222,16 +222,7 @@ fn lapse(case: &Case<'_>, grant: &GrantFate, node: Option<NodeId>, outage: Outag
                 |ns| grant.owned.last().is_some_and(|it| it.to.is_none_or(|(at, _)| at.time_ns > ns));
             match response {
                 _ if case.mistake() == Some(Mistake::UnbalancedReentry) => Lapse::Unbalanced,
-                _ if grant
-                    .owned
-                    .iter()
-                    .rev()
-                    .skip(1)
-                    .any(|it| matches!(it.to, Some((_, EndCause::Released))))
-                    && tenures(case, grant.hold).next_back().is_some_and(|(_, it)| it.by.op.is_none()) =>
-                {
-                    Lapse::ReleaseUndone
-                }
+                _ if is_release_undone(case, grant) => Lapse::ReleaseUndone,
                 Some((ns, true)) if is_owned(ns) && case.lock(Some(grant.lock))?.by_session => {
                     Lapse::ReleasedElsewhere
                 }
@@ -247,6 +238,13 @@ fn lapse(case: &Case<'_>, grant: &GrantFate, node: Option<NodeId>, outage: Outag
         }
     };
     Some((at_ns, lapse))
+}
+
+/// Returns `true` if a released grant came back without a request, as from a log that lacks the release.
+fn is_release_undone(case: &Case<'_>, grant: &GrantFate) -> bool {
+    let [.., earlier, latest] = grant.owned[..] else { return false };
+    let is_requested = |(ns, tenure): (u64, &Tenure)| ns == latest.from.time_ns && tenure.by.op.is_some();
+    matches!(earlier.to, Some((_, EndCause::Released))) && !tenures(case, grant.hold).any(is_requested)
 }
 
 fn keeper(case: &Case<'_>, grant: &GrantFate, since_ns: u64, until_ns: u64) -> Option<Keeper> {

@@ -45,3 +45,10 @@ fn a_scheduled_job_can_repeat_under_one_holder() {
 fn a_client_that_waits_for_its_only_replica_is_advised_to_add_one() {
     assert_says("--lock redis-cluster-wait --fence cas", "redis_replicas=2", "PASSES");
 }
+
+#[test]
+fn the_outage_covers_a_waiter_whose_call_gives_up_and_starts_again() {
+    let flags = "--library dynamodb-lock-client --fence cas --max-outage 30s";
+    assert_says(flags, "FAILS. If the holder", "PASSES");
+    assert_says(&format!("{flags} --set dynamodb_additional_wait=60s"), "PASSES", "FAILS");
+}

@@ -74,8 +74,13 @@ impl Probe {
         let mut longest = None;
         // Without a lease the runs are hours long, and it only matters whether a response is in flight.
         let step = if self.lease.is_zero() { INSTANTS.div_ceil(2) } else { OUTAGE_STEP };
-        for instant in (0..INSTANTS).step_by(step as usize) {
-            let (result, liveness) = self.run(&self.config(instant, fault.clone(), None))?;
+        // A waiter that has already waited through a job can be slower: it has backed off, or its call is about to give
+        // up and forget how long it has watched the lease.
+        let holders = if self.lease.is_zero() { 1..=1 } else { 1..=2 };
+        let cases =
+            holders.flat_map(|holder| (0..INSTANTS).step_by(step as usize).map(move |it| (holder, it)));
+        for (holder, instant) in cases {
+            let (result, liveness) = self.run(&self.config(holder, instant, fault.clone(), None))?;
             let is_open = liveness.availability.open.is_some();
             longest =
                 longest.max(result.struck[0].then(|| Outage { is_open, ns: liveness.longest_outage_ns() }));
@@ -88,11 +93,12 @@ impl Probe {
 
     /// Returns `true` if a pause that begins at one of the [`INSTANTS`] leads to a double holder.
     pub fn overlaps(&self, instant: u32, pause_ns: i64) -> Result<bool, ReviewError> {
-        let (result, _) = self.run(&self.config(instant, PAUSE, Some(pause_ns)))?;
+        let (result, _) = self.run(&self.config(1, instant, PAUSE, Some(pause_ns)))?;
         Ok(result.analysis.counts.double_holders > 0)
     }
 
-    fn config(&self, instant: u32, what: FaultKind, lasts_ns: Option<i64>) -> RunConfig {
+    /// Returns a run in which a fault stops the first or a later `holder`, while the last client waits.
+    fn config(&self, holder: u32, instant: u32, what: FaultKind, lasts_ns: Option<i64>) -> RunConfig {
         let base = self.scenario.run_config(self.row, instant.into());
         // The last instant is the worst case: the end of the longest job.
         let job = job_length(&base, ((instant + 1) * STRIDE - 1) % INSTANTS);
@@ -101,14 +107,15 @@ impl Probe {
         let period = if self.renews && self.is_long_lived { self.lease * 2 } else { job };
         let elapsed = period * instant / INSTANTS;
         let work = elapsed + job * (INSTANTS - instant) / INSTANTS + Duration::from_millis(1);
-        let when = Trigger::Event { name: "grant".to_owned(), occurrence: 1, after_ns: nanos(elapsed) };
+        let when =
+            Trigger::Event { name: "grant".to_owned(), occurrence: holder.into(), after_ns: nanos(elapsed) };
         let faults = vec![Fault { what, target: Target::Role("holder".to_owned()), when, lasts_ns }];
         let timers =
             self.row.lock.family.settings.iter().filter(|it| it.kind == SettingKind::Duration && !it.varies);
         let longest_timer = timers.map(|it| base.settings.duration(it)).max().unwrap_or_default();
-        let limit = work * 2 + self.lease * 3 + longest_timer + GRACE;
+        let limit = work * (holder + 1) + self.lease * 3 + longest_timer + GRACE;
         RunConfig {
-            clients: 2,
+            clients: holder + 1,
             jobs: 1,
             attempts: 1,
             work: work..=work,

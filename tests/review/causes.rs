@@ -10,7 +10,7 @@ fn assert_says(flags: &str, wanted: &str, unwanted: &str) {
 }
 
 #[test]
-fn a_grant_that_arrives_late_is_no_failure_of_exclusion() {
+fn neither_a_late_grant_nor_a_wrong_clock_is_taken_for_a_flawed_statement() {
     assert_says(
         "--library spring-jdbc@mysql --verbose",
         "accepted a grant that had already expired",
@@ -32,7 +32,7 @@ fn a_commit_that_the_storage_forgets_is_not_blamed_on_a_second_holder() {
 
 #[test]
 fn a_mistake_is_not_blamed_on_the_service_and_dropping_the_lock_needs_a_durable_storage() {
-    let flags = "--lock mysql-get-lock --set mistake=release-on-other-connection";
+    let flags = "--lock mysql-get-lock --set mistake=release-on-other-connection --verbose";
     assert_says(flags, "the MySQL that holds the data never loses a write", "a service did not respond");
 }
 

@@ -46,10 +46,17 @@ fn lock_defect(it: &Assessment) -> Option<String> {
     it.hunt.iter().flat_map(|report| &report.findings).find_map(|finding| {
         let check = finding.counterexample.check.as_deref().and_then(Check::named);
         let check = check.filter(|check| check.severity() == Severity::Safety)?;
+        let faults = &finding.counterexample.faults;
+        let needs_wrong_clock = !faults.is_empty() && faults.iter().all(|fault| fault.starts_with("clock-"));
         let evicts = it.design.settings().contains(&"redis_maxmemory=allkeys-lru".to_owned());
         Some(match it.design.row().lock.profile().defect {
             Some(defect) => format!("{} {}", defect.cause, defect.correction),
             None if evicts && check == Check::TokenOrder => crate::story::blame::EVICTED_COUNTER.to_owned(),
+            // The usual repair is an atomic acquire, which such a lock already has.
+            None if needs_wrong_clock && check == Check::AcquireOwner => {
+                "The lock trusts its clients' clocks, so a wrong one lets a client take over a held lock."
+                    .to_owned()
+            }
             None => format!("The lock has a defect ({}). {}", finding.cause, check.repair()),
         })
     })

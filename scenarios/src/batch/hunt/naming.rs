@@ -3,7 +3,7 @@
 use fencepost_checker::Finding;
 use fencepost_checker::analysis::Promise;
 use fencepost_checker::finding::{Blame, ClientBug};
-use fencepost_checker::history::{EndCause, Entry, Event, F, OpId};
+use fencepost_checker::history::{EndCause, Entry, Event, F, Nemesis, OpId};
 
 use crate::audit::Check;
 use crate::verdict::{is_late_grant, is_retaken, operation_kind};
@@ -28,6 +28,8 @@ pub(super) fn of_finding(finding: &Finding, entries: &[Entry]) -> Option<Check> 
         }
         _ if is_retaken(entries, finding) => Some(Check::RenewLost),
         _ if is_late_grant(entries, finding) => Some(Check::LateGrant),
+        // A client whose clock is behind writes a lease that has already ended. The server did confirm that grant.
+        ClientBug::WrongConclusion if entries.iter().any(is_backward_step) => None,
         ClientBug::WrongConclusion => Some(Check::Exclusion),
         ClientBug::OverstatedLease => {
             has_unconfirmed_renewal(finding, entries).then_some(Check::LossReported)
@@ -36,6 +38,10 @@ pub(super) fn of_finding(finding: &Finding, entries: &[Entry]) -> Option<Check> 
         ClientBug::NoCheck | ClientBug::WrongCheck => Some(Check::LocalDeadline),
         _ => None,
     }
+}
+
+fn is_backward_step(entry: &Entry) -> bool {
+    matches!(entry.event, Event::Nemesis(Nemesis::ClockStep { by_ns: ..0, .. }))
 }
 
 /// Returns the check for a guarantee, if `audit` has one.

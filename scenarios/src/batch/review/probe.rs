@@ -1,4 +1,4 @@
-//! Measures how a design treats a holder that stops, in runs with one holder and one waiter. The simulator thereby
+//! Measures how a design treats a holder that stops, in runs with a waiting client. The simulator thereby
 //! accounts for renewal, minimum TTLs, late expiry and lock-delays.
 
 use std::time::Duration;
@@ -24,7 +24,7 @@ use crate::verdict::design::outcome::GC_PAUSE;
 pub(super) const INSTANTS: u32 = 47;
 /// The stride that pairs instants with job lengths. A ratio near the golden one spreads the pairs evenly.
 const STRIDE: u32 = 29;
-/// An outage varies little, so it is measured at every seventh instant.
+/// Most outages vary little, so they are measured at every seventh instant.
 const OUTAGE_STEP: u32 = 7;
 /// The wait beyond all timers after which an outage counts as open. TCP gives up after about 15 minutes.
 const GRACE: Duration = Duration::from_secs(20 * 60);
@@ -71,15 +71,28 @@ impl Probe {
 
     /// Returns the longest outage after a permanent fault of the holder, or `None` if the fault never fired.
     pub fn outage(&self, fault: &FaultKind) -> Result<Option<Outage>, ReviewError> {
-        let mut longest = None;
         // Without a lease the runs are hours long, and it only matters whether a response is in flight.
-        let step = if self.lease.is_zero() { INSTANTS.div_ceil(2) } else { OUTAGE_STEP };
-        // A waiter that has already waited through a job can be slower: it has backed off, or its call is about to give
-        // up and forget how long it has watched the lease.
-        let holders = if self.lease.is_zero() { 1..=1 } else { 1..=2 };
-        let cases =
-            holders.flat_map(|holder| (0..INSTANTS).step_by(step as usize).map(move |it| (holder, it)));
-        for (holder, instant) in cases {
+        if self.lease.is_zero() {
+            return self.longest_outage(fault, 1, INSTANTS.div_ceil(2));
+        }
+        let first = self.longest_outage(fault, 1, OUTAGE_STEP)?;
+        let Some(Outage { is_open: false, ns: first_ns }) = first else { return Ok(first) };
+        // A client that has already waited through a job can be slower: it has backed off, or its call is about to give
+        // up and forget how long it has watched the lease. Its delay then depends on the instant, so all are tried.
+        match self.longest_outage(fault, 2, OUTAGE_STEP)? {
+            Some(second) if second.ns > first_ns + first_ns / 10 => self.longest_outage(fault, 2, 1),
+            second => Ok(first.max(second)),
+        }
+    }
+
+    fn longest_outage(
+        &self,
+        fault: &FaultKind,
+        holder: u32,
+        step: u32,
+    ) -> Result<Option<Outage>, ReviewError> {
+        let mut longest = None;
+        for instant in (0..INSTANTS).step_by(step as usize) {
             let (result, liveness) = self.run(&self.config(holder, instant, fault.clone(), None))?;
             let is_open = liveness.availability.open.is_some();
             longest =

@@ -75,7 +75,8 @@ impl Procedure {
     }
 
     fn has_transactions(&self) -> bool {
-        self.requests.iter().any(|request| request.starts_with("BEGIN") || request.starts_with("START"))
+        let mut lines = self.requests.iter().flat_map(|request| request.lines());
+        lines.any(|line| line.starts_with("BEGIN") || line.starts_with("START"))
     }
 }
 

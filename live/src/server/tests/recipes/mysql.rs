@@ -175,7 +175,9 @@ fn real_unique_key_applies_each_debit_once() {
 #[test]
 #[ignore = "needs MySQL: .ci/full runs it"]
 fn real_row_lock_applies_each_debit_once() {
-    let recipe = procedure(&[], &["row-lock-read", "lock-write"]);
+    // The timeout has a test of its own. Here it would close a connection that some cases leave idle.
+    let recipe =
+        procedure(&[], &["row-lock-read", "lock-write"]).edited("wait_timeout = 30", "wait_timeout = 3000");
     let mut server = Mysql::start();
     server.assert_safe(&recipe);
     server.assert_shows(Anomaly::Lost, &recipe.edited(" FOR UPDATE", ""), &[Case::OVERLAP]);

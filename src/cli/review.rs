@@ -39,7 +39,7 @@ pub(super) struct Arguments {
     /// Where the protected data is: postgres, mysql, redis, dynamodb, s3 or http. The advice is limited to what it can do
     #[arg(long)]
     storage: Option<Storage>,
-    /// The data is on other servers than the lock, although both are in Redis or both in PostgreSQL
+    /// The data is on other servers than the lock, although both are in Redis, PostgreSQL or MySQL
     #[arg(long)]
     separate_storage: bool,
     /// The check that your storage already makes (see `fencepost list fences`) [default: off]
@@ -51,7 +51,8 @@ pub(super) struct Arguments {
     /// A value of your design, such as lease=30s, work=1s..2s or redis_persistence=always; repeatable
     #[arg(long, value_name = "KEY=VALUE")]
     set: Vec<String>,
-    /// The longest acceptable outage after a holder dies or a server fails over, such as 45s. Exits with 3 if exceeded
+    /// The longest acceptable outage after a holder dies or pauses, or a server crashes and fails over, such as 45s.
+    /// Exits with 3 if exceeded
     #[arg(long, value_name = "DURATION", value_parser = pauses::duration)]
     max_outage: Option<i64>,
     /// Print the design as a file, without testing it

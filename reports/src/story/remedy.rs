@@ -166,7 +166,7 @@ fn cure(plot: &Plot<'_>, cause: Cause, item: &str) -> String {
         Cause::EvictedCounter => super::blame::EVICTED_COUNTER,
         Cause::AbandonedMigration => {
             "The slot was closed after some of its keys had moved, which strands them on the other node. Finish an \
-             interrupted migration, for example with redis-cli --cluster fix, instead of setting the slot to STABLE."
+             interrupted migration, for example with redis-cli's cluster fix command, instead of setting the slot to STABLE."
         }
         Cause::Unsynced => "Sync each {item} to disk before acknowledging it.",
         Cause::UnsyncedReplica => {

@@ -27,6 +27,12 @@ pub(super) fn section(plot: &Plot<'_>, narrator: &Narrator<'_>, analysis: &Analy
     if let Some(reasons) = unfinished {
         paragraphs.push(format!("But WORK IS UNFINISHED. {}", reasons.join(" ")));
     }
+    if plot.case.run.is_some_and(|run| run.result.is_cut_off()) && !plot.case.fails_liveness() {
+        paragraphs.push(
+            "The run hit its time limit, so this outcome may not be final. Raise the parameter limit."
+                .to_owned(),
+        );
+    }
     paragraphs.extend(skipped_ticks(plot, analysis));
     paragraphs.extend(overwritten(plot));
     paragraphs.extend(double_holders(plot, analysis));

@@ -4,11 +4,16 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::time::Duration;
 
-use fencepost_checker::history::{CeaseReason, CheckDepth, Event, GiveUp, GiveUpReason, Nemesis, NodeId};
+use fencepost_checker::history::{
+    CeaseReason, CheckDepth, Event, F, GiveUp, GiveUpReason, Nemesis, NodeId, Op, RestartPolicy,
+};
 use fencepost_models::harness::config::RunConfig;
 use fencepost_models::harness::run::RunOutput;
 use fencepost_sim::RunEnd;
+use fencepost_sim::fault::FaultKind;
 
+use crate::definition::fault::kinds::is_in_network;
+use crate::execution::row::allowance::longest_hold_ns;
 use crate::execution::row::liveness::end_of_work;
 use crate::syntax::quantity::Kind;
 
@@ -59,11 +64,50 @@ impl Obstacle {
             Event::GiveUp(GiveUp { reason: GiveUpReason::Refused, .. }) => Some(Obstacle::Refused),
             _ => None,
         }));
-        if end_of_work(config, output) == RunEnd::TimeLimit {
+        if end_of_work(config, output) == RunEnd::TimeLimit || holds_back_client(config, output) {
             obstacles.insert(Obstacle::Limit(written(config.deadline(&output.entries))));
         }
         obstacles
     }
+
+    pub(crate) fn is_limit(&self) -> bool {
+        matches!(self, Obstacle::Limit(_))
+    }
+}
+
+/// Returns `true` if the time limit ended a run while a temporary fault held back a client or its request. That client
+/// may yet write, even if the others have done all of its jobs.
+pub(crate) fn holds_back_client(config: &RunConfig, output: &RunOutput) -> bool {
+    if output.end != RunEnd::TimeLimit {
+        return false;
+    }
+    let ends = |is_kind: fn(&FaultKind) -> bool| {
+        config.faults.iter().any(|it| it.lasts_ns.is_some() && is_kind(&it.what))
+    };
+    let is_client = |name: &String| {
+        output.header.workers.iter().any(|it| output.header.nodes.get(it.node.0 as usize) == Some(name))
+    };
+    let last = |is_one: fn(&Event) -> bool| output.entries.iter().rfind(|it| is_one(&it.event));
+    let has_open_write =
+        || last(|it| matches!(it, Event::Info(Op { f: F::Write | F::Charge, .. }))).is_some();
+    let is_pending = |obstacle: &Obstacle| match obstacle {
+        Obstacle::Stopped(node) | Obstacle::Busy(node) if is_client(node) => {
+            ends(|it| matches!(it, FaultKind::Pause { .. } | FaultKind::Busy))
+        }
+        Obstacle::Dead(node) if is_client(node) && config.restart == RestartPolicy::Redo => {
+            ends(|it| matches!(it, FaultKind::Kill | FaultKind::PowerOff | FaultKind::Terminate))
+        }
+        Obstacle::CutOff(node) | Obstacle::Link(node, _) if is_client(node) => {
+            ends(is_in_network) && has_open_write()
+        }
+        _ => false,
+    };
+    // The sum overflows for a message that is held for good.
+    let held = last(|it| matches!(it, Event::Nemesis(Nemesis::HoldMessage { .. })));
+    let delivery =
+        held.and_then(|it| it.time_ns.checked_add(longest_hold_ns(config))).map(Duration::from_nanos);
+    unhealed(output).iter().any(is_pending)
+        || delivery.is_some_and(|it| it > config.deadline(&output.entries)) && has_open_write()
 }
 
 /// Formats a duration for prose, with a non-breaking space: `3 s`.

@@ -18,7 +18,7 @@ use crate::definition::scenario::{Row, Scenario, fence_name};
 use crate::definition::selection::Selection;
 use crate::execution::exit::Exit;
 use crate::execution::fired::fired_in_time;
-use crate::execution::obstacle::Obstacle;
+use crate::execution::obstacle::{Obstacle, holds_back_client};
 use crate::execution::row::allowance::allowance_ns;
 use crate::execution::row::liveness::end_of_work;
 use crate::execution::row::{Liveness, RowResult, SeedResult};
@@ -284,12 +284,14 @@ fn summarise(config: &RunConfig, output: &RunOutput, mut analysis: Analysis, dig
     counts.jobs_unfinished += unrecorded;
     counts.jobs_missed += unrecorded;
     let is_finished = counts.jobs_unfinished == 0 && analysis.waiting_at_end == 0;
+    let (is_held_back, mut obstacles) = (holds_back_client(config, output), Obstacle::all(config, output));
+    obstacles.retain(|it| !it.is_limit() || !is_finished || is_held_back);
     SeedResult {
         seed: config.seed,
         digest,
         engine_digest: output.engine_digest,
-        end: end_of_work(config, output),
-        obstacles: Obstacle::all(config, output),
+        end: if is_held_back { output.end } else { end_of_work(config, output) },
+        obstacles,
         struck: if is_finished { fired_in_time(&config.faults, output) } else { output.struck.clone() },
         planned_jobs: config.planned_jobs(),
         analysis,

@@ -9,12 +9,14 @@ use fencepost_checker::analysis::{Counts, Outage};
 use fencepost_checker::history::FenceMode;
 use fencepost_models::client::lock::LockInfo;
 use fencepost_models::harness::config::RunConfig;
+use fencepost_models::harness::run::run_compact;
 use fencepost_models::workload::Pace;
 
 use crate::definition::scenario::{Row, Scenario, fence_name};
 use crate::definition::selection::{RowFilter, Selection};
+use crate::execution::obstacle::holds_back_client;
 use crate::execution::row::{Liveness, Recovery, SeedResult, Verdict};
-use crate::execution::runner::run_with_liveness;
+use crate::execution::runner::{judge, run_with_liveness};
 use crate::syntax::lock_names::lock_flag;
 use crate::syntax::shell::quoted;
 
@@ -188,7 +190,9 @@ impl<'a> Baseline<'a> {
                 && config.unsupported().len() <= self.config.unsupported().len()
         };
         let config = config.filter(is_comparable).ok_or(Outcome::NotApplicable)?;
-        let (result, after) = run_with_liveness(&config).map_err(|_| Outcome::Persists)?;
+        let output = run_compact(&config);
+        let result = judge(&config, &output).map_err(|_| Outcome::Persists)?;
+        let after = Liveness::of(&config, &output, &result.analysis);
         let (new, old) = (&result.analysis.counts, &self.result.analysis.counts);
         let is_met = match goal {
             Goal::Data => data_anomalies(new) == [0; 4],
@@ -208,7 +212,11 @@ impl<'a> Baseline<'a> {
             Err(Outcome::Persists)
         } else if self.result.struck.iter().zip(&result.struck).any(|(&before, &after)| before && !after) {
             Err(Outcome::FaultMissed)
-        } else if is_stuck || after.is_unfinished && !is_excused || new.jobs_finished == 0 {
+        } else if is_stuck
+            || after.is_unfinished && !is_excused
+            || new.jobs_finished == 0
+            || holds_back_client(&config, &output)
+        {
             Err(Outcome::Unfinished)
         } else {
             Ok(after)

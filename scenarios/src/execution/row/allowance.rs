@@ -115,7 +115,7 @@ pub(crate) fn extent_ns(fault: &Fault) -> i64 {
 }
 
 /// Returns the longest delay of a held message. The history omits its delivery if the connection closed first.
-pub(super) fn longest_hold_ns(config: &RunConfig) -> u64 {
+pub(crate) fn longest_hold_ns(config: &RunConfig) -> u64 {
     let holds = config.faults.iter().filter(|fault| matches!(fault.what, FaultKind::HoldMessage { .. }));
     holds.map(|fault| fault.lasts_ns.map_or(u64::MAX, i64::unsigned_abs)).max().unwrap_or(0)
 }

@@ -33,9 +33,9 @@ pub struct SeedResult {
 
 impl SeedResult {
     /// Returns `true` if the run hit its time limit with work remaining, so its outcome is unknown. The pending
-    /// expiry of an unused lease does not count as work.
+    /// expiry of an unused lease does not count as work, but a write that a temporary fault still holds back does.
     pub fn is_cut_off(&self) -> bool {
         let is_all_done = self.analysis.counts.jobs_unfinished == 0 && self.analysis.waiting_at_end == 0;
-        self.end == RunEnd::TimeLimit && !is_all_done
+        self.end == RunEnd::TimeLimit && (!is_all_done || self.obstacles.iter().any(Obstacle::is_limit))
     }
 }

@@ -11,7 +11,7 @@ use crate::batch::hunt::trial::{SECOND, nanos};
 use crate::definition::design::overrides;
 use crate::definition::scenario::{Row, Scenario};
 use crate::syntax::quantity::Span;
-use crate::verdict::design::outcome::{CLOCK_STEP, FAILOVER, GC_PAUSE};
+use crate::verdict::design::outcome::{CLOCK_STEP, FAILOVER, GC_PAUSE, LOST_FSYNC};
 
 /// The most jobs per client with which short jobs are made to last until a fault.
 const JOBS_MAX: i64 = 200;
@@ -31,6 +31,10 @@ pub(super) fn scaled(
     if name == CLOCK_STEP {
         let step_ns = nanos(probe.lease).max(30 * SECOND) + SECOND;
         design.adjust(&mut scenario, "step", Span::exactly(step_ns))?;
+    }
+    // A leader keeps its first grant until the work is done.
+    if name == LOST_FSYNC && design.row().workload.elects_leader() {
+        design.adjust(&mut scenario, "nth_grant", Span::exactly(1))?;
     }
     if name == GC_PAUSE {
         let is_remote =

@@ -78,8 +78,8 @@ impl FaultTest {
             Outcome::BadToken | Outcome::NoneSeen => Claim::NoneSeen,
             Outcome::Held => Claim::Withstands,
             Outcome::Overlapped => match Basis::of(&self.result) {
-                // Only the search made holders overlap, and the data survived that.
-                Basis::NoAnomaly if is_fenced(self.result.row) => Claim::Withstands,
+                // Only the search, or only one of the scenario's faults, made holders overlap. The data survived that.
+                Basis::NoAnomaly | Basis::Untested if is_fenced(self.result.row) => Claim::Withstands,
                 basis => basis.claim().max(Claim::NoneSeen),
             },
         }

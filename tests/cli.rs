@@ -120,7 +120,7 @@ fn invalid_arguments_get_a_suggestion() {
     refused(&["scenario", "gc-pause", "--require", "lost=0"], &["did you mean `lost_debits`?"]);
     refused(&["scenario", "gc-pause", "--require", "lost_debits=few"], &["few"]);
     refused(&["scenario", "gc-pause", "--set=lease=1ms..0s"], &["--set lease=1ms..0s"]);
-    refused(&["scenario", "gc-pause", "--lock", "none", "--fence", "write"], &["no row is left", "tokens"]);
+    refused(&["scenario", "gc-pause", "--lock", "none", "--fence", "write"], &["nothing to test", "tokens"]);
     refused(&["scenario", "./nowhere.toml"], &["./nowhere.toml", "no such file"]);
     refused(&["suite", "./nowhere"], &["./nowhere"]);
     refused(&["replay", "./nowhere.json"], &["./nowhere.json"]);

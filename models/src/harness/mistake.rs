@@ -58,7 +58,7 @@ impl RunConfig {
             Mistake::ReleaseBeforeCommit | Mistake::IgnoreFailedTry
                 if self.lock.data != DataPlacement::Elsewhere =>
             {
-                "the model makes this mistake only if the data is outside the lock's server"
+                "the model makes this mistake only if the data is outside the lock's server, as with an -elsewhere lock"
             }
             Mistake::ReleaseOnOtherConnection if !is_session => {
                 "the lock does not belong to a database session"

@@ -55,7 +55,7 @@ pub enum SelectionError {
         all: String,
     },
     /// No selected fence applies to the selected locks and workloads.
-    #[error("no row is left: {0}")]
+    #[error("nothing to test: {0}")]
     Nothing(String),
     /// No fault can fire in a selected row.
     #[error(

@@ -76,7 +76,8 @@ impl Design {
         let checks_tokens = storage == Storage::Http || storage.fences().contains(&FenceMode::ReadWrite);
         let why = if lock.data != DataPlacement::Elsewhere && server_of(lock) != Some(storage) {
             format!(
-                "{name} keeps the data in the lock's own store, not in {title}\nselect a lock for external data"
+                "{name} keeps the data in the lock's own store, not in {title}\n{}",
+                for_external_data(lock)
             )
         } else if let Some(deployment) = deployment_in(lock, storage).filter(|_| !self.is_separate) {
             let home = server_of(lock).map_or("", Storage::title);
@@ -104,8 +105,9 @@ impl Design {
         match self.row.lock {
             lock if lock.data == DataPlacement::Elsewhere => Ok(Design { is_separate: true, ..self }),
             lock => Err(ReviewError::Invalid(format!(
-                "{} keeps the data in the lock's own store, so the storage is not separate\nselect a lock for external data",
-                lock.name
+                "{} keeps the data in the lock's own store, so the storage is not separate\n{}",
+                lock.name,
+                for_external_data(lock)
             ))),
         }
     }
@@ -235,6 +237,15 @@ impl Design {
         };
         Ok(Hunt::new(&scenario, &request)?)
     }
+}
+
+/// Suggests a lock of the same kind that protects data in another system.
+fn for_external_data(lock: &LockInfo) -> String {
+    let external = catalogue::built_in_locks()
+        .filter(|it| it.family == lock.family && it.data == DataPlacement::Elsewhere)
+        .find(|it| it.profile().lifetime == lock.profile().lifetime);
+    let example = external.map(|it| format!(", such as {}", it.name)).unwrap_or_default();
+    format!("select a lock for external data{example}")
 }
 
 /// Returns the deployment on which a library would keep its lock in `storage`, if it does not already.

@@ -13,6 +13,7 @@ use fencepost_models::prelude::{Lifetime, Profile};
 use fencepost_models::workload::Pace;
 
 use super::{Cause, Diagnosis, corrected, fences, repaired_fence};
+use crate::execution::row::allowance::timer;
 use crate::execution::trial::Change;
 use crate::verdict::{Case, safeguards};
 
@@ -151,7 +152,15 @@ fn needs_renewal(case: &Case<'_>, finding: &Finding) -> bool {
 
 fn keep_session(case: &Case<'_>) -> Diagnosis {
     let no_limit = case.run.and_then(|run| safeguards::no_idle_limit(run.config.lock));
-    Diagnosis::new(Cause::SessionEnded).with(no_limit).with(corrected(case))
+    // A team that has set a timeout wants one, so the first choice is one that a job does not reach.
+    let is_too_short = |name: &&str| {
+        case.run.is_some_and(|run| {
+            let idle = timer(run.config, Some(name));
+            !idle.is_zero() && idle <= *run.config.work.end()
+        })
+    };
+    let longer = case.idle_setting().filter(is_too_short).and_then(|name| beyond_work(case, name));
+    Diagnosis::new(Cause::SessionEnded).with(longer).with(no_limit).with(corrected(case))
 }
 
 /// Diagnoses a lease that is not renewed.

@@ -76,7 +76,9 @@ impl KvLock for DynamoDbLease {
 const LOCK: LockInfo = kv_lock::<DynamoDbLease>();
 
 fn main() -> Result<ExitCode, CatalogueError> {
-    Ok(fencepost::cli::run(Catalogue::builtin().with(LOCK)?))
+    let mut profile = Profile::new(Lifetime::Renewable);
+    profile.is_timed_by_waiters = true;
+    Ok(fencepost::cli::run(Catalogue::builtin().with_profile(LOCK, profile)?))
 }
 
 #[test]

@@ -464,3 +464,29 @@ fn a_transaction_that_a_dead_host_left_open_is_named() {
         );
     }
 }
+
+#[test]
+fn the_time_between_ticks_is_no_stall_of_a_waiter_that_times_the_lease() {
+    for (lock, code) in [("dynamodb-rvn", 0), ("kubernetes", 0), ("dynamodb-skip-1.2", 3)] {
+        let (found, text) = run(&format!(
+            "scenario tick-crash --lock {lock} --set lease=20s --set tick_every=5min --fence off --seeds 4"
+        ));
+        assert_eq!(found, code, "{text}");
+    }
+}
+
+#[test]
+fn a_run_that_ends_before_its_holder_resumes_proves_nothing() {
+    let command = "scenario gc-pause --lock redis --workload invoice --fence off --seeds 3 --set pause=1h";
+    assert_eq!(run(command).0, 5);
+    assert_eq!(run(&format!("{command} --set limit=2h --require double_debits=0")).0, 1);
+    for workload in ["invoice", "ledger"] {
+        assert_says(
+            &format!(
+                "replay gc-pause --lock mysql-get-lock-elsewhere --set pause=9h --workload {workload} --fence off --seed 0"
+            ),
+            &["The run hit its time limit"],
+            &["the data stays correct"],
+        );
+    }
+}

@@ -49,6 +49,71 @@ fn a_client_that_waits_for_its_only_replica_is_advised_to_add_one() {
 #[test]
 fn the_outage_covers_a_waiter_whose_call_gives_up_and_starts_again() {
     let flags = "--library dynamodb-lock-client --fence cas --max-outage 30s";
-    assert_says(flags, "FAILS. If the holder", "PASSES");
-    assert_says(&format!("{flags} --set dynamodb_additional_wait=60s"), "PASSES", "FAILS");
+    assert_says(flags, "Fix: Set additionalTimeToWaitForLock", "PASSES");
+    assert_says(
+        &format!("{flags} --set dynamodb_additional_wait=60s"),
+        "outage limit during a network partition",
+        "FAILS",
+    );
+}
+
+#[test]
+fn a_waiter_that_times_the_lease_skips_a_tick_but_is_not_stuck() {
+    let flags = "--library dynamodb-lock-client --workload tick --fence idempotency --set tick_every=5min";
+    assert_says(flags, "you accept an outage of 10.0 min", "FAILS");
+    assert_says(&format!("{flags} --max-outage 1min"), "Fix: Turn shouldSkipBlockingWait off", "PASSES");
+}
+
+#[test]
+fn a_client_that_never_takes_over_is_told_to_upgrade() {
+    let flags = "--lock dynamodb-skip-1.2 --workload tick --fence idempotency";
+    assert_says(flags, "never sees a lease expire. Fix: Upgrade the lock client", "PASSES");
+}
+
+#[test]
+fn no_advice_leaves_the_data_on_a_full_redis() {
+    for policy in ["allkeys-lru", "noeviction"] {
+        let flags = format!(
+            "--lock redis --storage redis --fence cas --set redis_persistence=always --set redis_maxmemory={policy}"
+        );
+        assert_says(&flags, "Keep both the lock and the data", "remove the lock");
+    }
+}
+
+#[test]
+fn a_session_that_can_time_out_does_not_keep_one_holder_by_design() {
+    let by_design = "The holder pauses one holder, by design";
+    assert_says("--lock mysql-for-update", "A holder that pauses for 8.0 h loses the lock", by_design);
+    assert_says("--lock postgres-for-update", by_design, "A holder that pauses");
+}
+
+#[test]
+fn an_idempotency_key_does_not_cover_other_side_effects() {
+    assert_says(
+        "--lock mysql-get-lock-elsewhere --workload tick --fence idempotency",
+        "can happen twice",
+        "FAILS",
+    );
+}
+
+#[test]
+fn an_idle_timeout_is_raised_only_as_far_as_the_work_needs() {
+    let flags = "--lock mysql-for-update --set mysql_wait_timeout=8s --set work=1s..9s";
+    assert_says(flags, "Fix: Set wait_timeout to 18 s", "PASSES");
+}
+
+#[test]
+fn a_leader_meets_the_power_loss_in_its_only_term() {
+    assert_says("--lock redis --workload leader --fence idempotency", "PASSES", "at risk");
+}
+
+#[test]
+fn a_refusal_names_what_to_review_instead() {
+    for (flags, advice) in [
+        ("--lock mysql-for-update --storage s3", "such as mysql-for-update-elsewhere"),
+        ("--lock mysql-get-lock-early-snapshot --workload tick", "use ledger"),
+    ] {
+        let ran = fencepost(&words(&format!("review {flags}")));
+        assert!(ran.code == 2 && ran.stderr.contains(advice), "{}", ran.stderr);
+    }
 }

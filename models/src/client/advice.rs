@@ -1,6 +1,6 @@
 //! What a lock declares for the advice of reviews and replays, so that these need not know the lock.
 
-use fencepost_checker::finding::Blame;
+use fencepost_checker::finding::{Blame, ClientBug};
 
 use crate::base::setting::{Setting, Settings};
 
@@ -8,8 +8,8 @@ use crate::base::setting::{Setting, Settings};
 #[derive(Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct KnownDefect {
-    /// The blame that it earns. A client's worker is ignored.
-    pub(crate) blame: Blame,
+    /// The blame that it earns, or `None` if it only makes the lock stay stuck. A client's worker is ignored.
+    pub(crate) blame: Option<Blame>,
     /// The cause, in full sentences.
     pub cause: &'static str,
     /// The instruction that corrects it, in full sentences.
@@ -22,9 +22,18 @@ impl KnownDefect {
     /// Returns `true` if a finding with this blame is due to the defect.
     pub fn explains(&self, blame: Blame) -> bool {
         match (self.blame, blame) {
-            (Blame::ClientBug { bug: own, .. }, Blame::ClientBug { bug, .. }) => own == bug,
-            (own, blame) => own == blame,
+            (Some(Blame::ClientBug { bug: own, .. }), Blame::ClientBug { bug, .. }) => own == bug,
+            (own, blame) => own == Some(blame),
         }
+    }
+
+    /// Returns `true` if the defect keeps a dead holder's lock from passing on, and does not affect safety.
+    pub fn prevents_takeover(&self) -> bool {
+        self.blame.is_none()
+    }
+
+    pub(crate) fn needs_read(&self) -> bool {
+        matches!(self.blame, Some(Blame::ClientBug { bug: ClientBug::ReadBeforeLock, .. }))
     }
 }
 

@@ -92,6 +92,8 @@ pub struct Profile {
     pub renews_session: bool,
     /// Whether a server can acknowledge a renewal that arrives too late to prevent the expiry.
     pub acknowledges_late_renewals: bool,
+    /// Whether each waiter times the lease from its own first attempt, so that no single attempt can take over.
+    pub is_timed_by_waiters: bool,
     /// Whether the client ignores the `retry` parameter while it waits for the lock.
     pub has_own_retry_delay: bool,
     /// Whether the holder can acquire the lock again, and must then release it as often.
@@ -129,6 +131,8 @@ pub struct Profile {
     pub startup_setting: Option<&'static str>,
     /// The setting that determines how soon a failed primary is replaced, with a short value that is still usual.
     pub failover_setting: Option<(&'static str, Duration)>,
+    /// Settings, each with its value, that may let a waiter replace a dead holder sooner under the same lease.
+    pub takeover_settings: &'static [(&'static str, &'static str)],
     /// The server settings on which a verdict or an outage most often depends. A review lists those that it assumed.
     pub decisive_settings: &'static [&'static str],
     /// The parts of the service that are not modelled or only assumed, as a noun phrase.
@@ -154,6 +158,7 @@ impl Profile {
             lease_limits: (Duration::ZERO, Duration::MAX),
             renews_session: false,
             acknowledges_late_renewals: false,
+            is_timed_by_waiters: false,
             has_own_retry_delay: false,
             is_reentrant: false,
             is_row_lock: false,
@@ -172,6 +177,7 @@ impl Profile {
             keepalive_setting: None,
             startup_setting: None,
             failover_setting: None,
+            takeover_settings: &[],
             decisive_settings: &[],
             omits: None,
             deployment: None,

@@ -98,10 +98,18 @@ const fn lock(name: &'static str, summary: &'static str) -> LockInfo {
 }
 
 const HOLDS_ON: KnownDefect = KnownDefect {
-    blame: Blame::ClientBug { of: WorkerId(0), bug: ClientBug::WrongConclusion },
+    blame: Some(Blame::ClientBug { of: WorkerId(0), bug: ClientBug::WrongConclusion }),
     cause: "With holdLockOnServiceUnavailable, a heartbeat that fails with HTTP 503 restarts the holder's lease. The item \
             does not change, so a waiter takes it over.",
     correction: "Turn holdLockOnServiceUnavailable off.",
+    setting: None,
+};
+
+const NEVER_TAKES_OVER: KnownDefect = KnownDefect {
+    blame: None,
+    cause: "Up to version 1.2, a call with shouldSkipBlockingWait forgets the item that it has read, so it never sees a \
+            lease expire.",
+    correction: "Upgrade the lock client, and use one client for all calls.",
     setting: None,
 };
 
@@ -115,7 +123,13 @@ pub(crate) fn profile(lock: &LockInfo) -> Profile {
             BY_RVN => Some(STANDARD),
             _ => Some(BY_RVN),
         },
-        defect: (lock.name == HOLDS_ON_503).then_some(&HOLDS_ON),
+        defect: match lock.name {
+            HOLDS_ON_503 => Some(&HOLDS_ON),
+            SKIPS_WITHOUT_MEMORY => Some(&NEVER_TAKES_OVER),
+            _ => None,
+        },
+        is_timed_by_waiters: true,
+        takeover_settings: &[(ADDITIONAL_WAIT.name, "60s"), (SKIP_BLOCKING_WAIT.name, "off")],
         omits: Some(
             "throttling, and any loss of data inside DynamoDB, whose failures are taken to be outages",
         ),

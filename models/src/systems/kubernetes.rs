@@ -60,6 +60,7 @@ pub(crate) fn profile(lock: &LockInfo) -> Profile {
     Profile {
         // `RetryPeriod` is 2 s, and `LeaseDuration` 15 s.
         renewal_interval: Some((2, 15)),
+        is_timed_by_waiters: true,
         has_own_retry_delay: true,
         ..Profile::new(Lifetime::Election).corrected_by("kubernetes", lock)
     }

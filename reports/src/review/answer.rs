@@ -49,7 +49,7 @@ fn lock_defect(it: &Assessment) -> Option<String> {
         let faults = &finding.counterexample.faults;
         let needs_wrong_clock = !faults.is_empty() && faults.iter().all(|fault| fault.starts_with("clock-"));
         let evicts = it.design.settings().contains(&"redis_maxmemory=allkeys-lru".to_owned());
-        Some(match it.design.row().lock.profile().defect {
+        Some(match it.design.row().lock.profile().defect.filter(|it| !it.prevents_takeover()) {
             Some(defect) => format!("{} {}", defect.cause, defect.correction),
             None if evicts && check == Check::TokenOrder => crate::story::blame::EVICTED_COUNTER.to_owned(),
             // The usual repair is an atomic acquire, which such a lock already has.

@@ -6,8 +6,9 @@ use fencepost_models::client::lock::LockInfo;
 use fencepost_scenarios::review::{Assessment, Condition, Defect, FaultTest, Outcome, Review};
 use fencepost_scenarios::verdict::Claim;
 
-use super::{Paragraph, answer, exact, listed, table};
+use super::{Paragraph, answer, exact, listed, table, unbroken};
 use crate::grouping::group;
+use crate::numbers::long_time;
 
 const NEVER_TESTED: &str = "Your real code, and faults in the storage, disks or backups.";
 
@@ -74,9 +75,12 @@ fn repeats(best: &Assessment) -> Option<String> {
         .rev()
         .max_by_key(|it| it.runs_with_repeats())?;
     match (worst.runs_with_repeats(), worst.result.seeds) {
-        (0, _) => {
-            best.has_overlaps().then(|| format!("{exposed} can happen twice, because holders can overlap."))
+        (0, _) if best.has_overlaps() => {
+            Some(format!("{exposed} can happen twice, because holders can overlap."))
         }
+        // A key is needed only because jobs can repeat, even if no scripted fault made one do so.
+        (0, _) => (best.design.row().fence == FenceMode::Idempotency)
+            .then(|| format!("{exposed} can happen twice, because no lock keeps a job from being repeated.")),
         (runs, all) => Some(format!(
             "{exposed} can happen twice: a job was repeated in {runs} of {all} runs of {}.",
             table::noun(worst)
@@ -103,7 +107,10 @@ fn remaining(review: &Review) -> Vec<String> {
         best.is_outlasted.then(|| "A job can outlast the lease, which is not renewed.".to_owned());
     let missed = best.faults.iter().filter_map(FaultTest::weak_spot);
     let missed = missed.map(|(why, scenario)| format!("{why} (see the scenario {scenario})."));
-    repeats(best).into_iter().chain(outages).chain(outlasted).chain(missed).collect()
+    let pause = best.untested_pause_ns().map(|ns| {
+        format!("A holder that pauses for {} loses the lock to another client.", unbroken(&long_time(ns)))
+    });
+    repeats(best).into_iter().chain(pause).chain(outages).chain(outlasted).chain(missed).collect()
 }
 
 /// Returns the name of the same client on servers with replicas, or else that of the nearest lock that has them.
@@ -127,7 +134,9 @@ fn untested(review: &Review) -> Vec<String> {
     };
     let reasons = review.best().faults.iter().filter_map(|it| Some((reason(it)?, table::noun(it))));
     let tests = group(reasons).into_iter().map(|(reason, tests)| format!("In {}, {reason}.", listed(tests)));
-    tests.chain(hangs(review.best())).collect()
+    let partitions = review.best().design.max_outage_ns().filter(|_| !review.best().needs_fix());
+    let partitions = partitions.map(|_| "Your outage limit during a network partition.".to_owned());
+    tests.chain(partitions).chain(hangs(review.best())).collect()
 }
 
 /// Returns the known ways in which a lost connection stops work, which a short search is unlikely to find.

@@ -32,6 +32,9 @@ pub(crate) fn instructions(original: &Design, candidate: &Candidate) -> String {
         Change::Lock(lock) if is_durable(lock) => {
             Some("Move to a managed Redis with a durable log, such as MemoryDB.")
         }
+        Change::Set("redis_maxmemory", value) if value == "enough" && original.may_share_servers() => {
+            Some("Keep both the lock and the data on a Redis whose memory never fills, apart from any cache.")
+        }
         _ => None,
     };
     let sentence = |change: &Change| match (recipe(change, storage), original.mistake()) {
@@ -111,6 +114,8 @@ fn setting(name: &str, value: &str) -> String {
             "turn on semi-synchronous replication (AFTER_SYNC, the largest timeout, sync_relay_log=1)"
                 .to_owned()
         }
+        ("dynamodb_additional_wait", _) => format!("set additionalTimeToWaitForLock to {time}"),
+        ("dynamodb_skip_blocking_wait", "off") => "turn shouldSkipBlockingWait off".to_owned(),
         ("pgbouncer_tcp_keepidle", _) => format!("set tcp_keepidle to {time} in PgBouncer"),
         ("request_timeout", _) => format!("have the client give up a request after {time}"),
         ("renew_every", _) => format!("renew the lease every {time}"),

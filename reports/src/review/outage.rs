@@ -33,7 +33,10 @@ pub(super) fn stall(it: &Assessment) -> String {
 
 /// Returns a sentence with a leading space on the cause of the design's worst outage, or nothing if that is unknown.
 pub(super) fn cause(it: &Assessment) -> String {
-    let Some(remedy) = &it.outage_remedy else { return String::new() };
+    let Some(remedy) = &it.outage_remedy else {
+        let skip = " A client times the lease from its own first attempt, so it skips that tick however old the lease is.";
+        return if it.skips_tick { skip } else { "" }.to_owned();
+    };
     let blocker = remedy.stall.as_ref().and_then(|it| it.blocker);
     let text = match (remedy.cause, blocker.map(|it| (it.lapse, it.keeper))) {
         (Cause::AwaitedExpiry, Some((Lapse::ReleaseUndone, _))) => {
@@ -42,6 +45,7 @@ pub(super) fn cause(it: &Assessment) -> String {
         (Cause::AwaitedExpiry, Some((_, Keeper::Lease(ns)))) => {
             return format!(" The other clients must wait for a lease of {} to expire.", exact(ns as i64));
         }
+        (Cause::Known(defect), _) => defect.cause,
         (Cause::Mistake(it), _) => mistake::cause(it),
         (Cause::AwaitedExpiry, _) => "An unused grant stays in force for longer than its lease.",
         (Cause::NoExpiry, _) => "A grant that is not released has no expiry, or one far beyond the lease.",
@@ -76,8 +80,8 @@ pub(super) fn cause(it: &Assessment) -> String {
 /// Explains the long outage that a passing design has after a holder dies, and names the change that shortened it.
 pub(super) fn advice(it: &Assessment) -> Option<String> {
     let is_accepted = !it.needs_fix() && it.conditions().contains(&Condition::OutageAccepted);
-    let remedy = it.outage_remedy.as_ref().filter(|_| is_accepted)?;
-    let fix = remedy.fixes.first().zip(remedy.outages_ns.first()).map(|(fix, ns)| {
+    let remedy = is_accepted.then_some(it.outage_remedy.as_ref())?;
+    let fix = remedy.and_then(|it| it.fixes.first().zip(it.outages_ns.first())).map(|(fix, ns)| {
         format!(
             " To shorten that, {} ({}). In one simulated crash, the outage then lasted {}.",
             listed(fix.parts().iter().map(changes::action)),

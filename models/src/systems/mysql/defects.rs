@@ -6,8 +6,8 @@ use fencepost_checker::history::WorkerId;
 use super::ISOLATION;
 use crate::client::advice::KnownDefect;
 
-const fn client(bug: ClientBug) -> Blame {
-    Blame::ClientBug { of: WorkerId(0), bug }
+const fn client(bug: ClientBug) -> Option<Blame> {
+    Some(Blame::ClientBug { of: WorkerId(0), bug })
 }
 
 pub(super) const EARLY_SNAPSHOT: KnownDefect = KnownDefect {
@@ -35,7 +35,7 @@ pub(super) const IGNORED_TIMEOUT: KnownDefect = KnownDefect {
 };
 
 pub(super) const ANY_NODE: KnownDefect = KnownDefect {
-    blame: Blame::Service(ServiceFault::DoubleGrant),
+    blame: Some(Blame::Service(ServiceFault::DoubleGrant)),
     cause: "Galera does not replicate GET_LOCK, so clients on different nodes each get the lock.",
     correction: "Send every lock connection to the same node. The lock is still lost whenever that node changes.",
     setting: None,

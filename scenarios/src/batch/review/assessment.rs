@@ -19,7 +19,7 @@ use crate::execution::exit::Exit;
 use crate::execution::row::Example;
 use crate::execution::runner::{Options, judge, run_scenario};
 use crate::execution::trial::{Baseline, Change};
-use crate::verdict::design::outcome::CALM;
+use crate::verdict::design::outcome::{CALM, GC_PAUSE};
 use crate::verdict::design::{Evidence, Searched};
 use crate::verdict::{Case, Cause, Claim, Remedy};
 
@@ -62,6 +62,8 @@ pub struct Assessment {
     pub trials: u64,
     /// The outage after the holder's host dies. `None` if no client ever held the lock.
     pub outage: Option<Outage>,
+    /// Whether that outage includes a tick that is skipped although the dead holder's lease has run out.
+    pub skips_tick: bool,
     /// The diagnosis of the failure without a fault, if there is one and its cause is known.
     pub cause_at_rest: Option<Cause>,
     takeover: Option<Outage>,
@@ -126,6 +128,8 @@ impl Assessment {
         }
         let failovers = measure_failovers(design, &probe, &prepared, options)?;
         let cost = if probe.servers > 1 { probe.servers * probe.lease.as_secs().max(20) } else { 1 };
+        let waited = probe.outage(&FaultKind::PowerOff)?;
+        let scheduled = waited.and_then(|it| probe.scheduled_outage(design, it));
         let mut assessment = Assessment {
             design: design.clone(),
             lease_ns: probe.lease.as_nanos() as u64,
@@ -139,7 +143,8 @@ impl Assessment {
             hunt_broke_tokens: false,
             liveness_hunt: None,
             outage_remedy: None,
-            outage: probe.outage(&FaultKind::PowerOff)?,
+            outage: scheduled.or(waited),
+            skips_tick: scheduled.is_some(),
             prepared,
             trials: (CLUSTER_BUDGET / cost).clamp(TRIALS_MIN, TRIALS_MAX),
             cause_at_rest: None,
@@ -230,6 +235,12 @@ impl Assessment {
     /// Returns the outages that a limit applies to, each with its test, or with `None` for a dead holder.
     pub fn outages(&self) -> Vec<(Option<&FaultTest>, Outage)> {
         self.evidence().outages().collect()
+    }
+
+    /// Returns the length of a pause that admits a second holder, in nanoseconds, if the tests had none so long.
+    pub fn untested_pause_ns(&self) -> Option<u64> {
+        let is_clean = self.faults_with(Outcome::NoneSeen).any(|it| it.scenario.name == GC_PAUSE);
+        self.takeover.filter(|it| is_clean && !it.is_open).map(|it| it.ns)
     }
 
     /// Returns `true` if a failover may exceed the team's limit, because its runs ended during the outage.

@@ -66,7 +66,7 @@ fn assessment(it: &Assessment) -> Value {
 fn outage_cause(cause: Cause) -> &'static str {
     match cause {
         Cause::AwaitedExpiry => "lease",
-        Cause::NoExpiry => "no-expiry",
+        Cause::NoExpiry | Cause::Known(_) => "no-expiry",
         Cause::OrphanRenewal | Cause::Mistake(Mistake::UnbalancedReentry) => "unused-renewal",
         Cause::BrokenRelease => "broken-release",
         Cause::PooledSession | Cause::OtherConnection | Cause::Mistake(Mistake::ReleaseOnOtherConnection) => {

@@ -131,6 +131,8 @@ impl Assessment {
                 row: self.design.row(),
                 example: Example::of(finding.counterexample.seed),
             }),
+            // The clients of these runs keep asking, so they would show another outage.
+            None if self.skips_tick => None,
             None if self.defects().iter().any(|it| it.is_outage()) => {
                 match self.evidence().outages().max_by_key(|(_, outage)| *outage)?.0 {
                     None => holder_stops(&self.design, "power-off"),

@@ -4,12 +4,12 @@
 use std::time::Duration;
 
 use fencepost_checker::Digest;
-use fencepost_checker::history::FenceMode;
+use fencepost_checker::history::{Event, F, FenceMode, Op};
 use fencepost_models::base::setting::SettingKind;
 use fencepost_models::catalogue::behaviour::has_lease;
 use fencepost_models::harness::config::RunConfig;
 use fencepost_models::harness::run::run_compact;
-use fencepost_models::workload::WORKLOADS;
+use fencepost_models::workload::{Pace, WORKLOADS};
 use fencepost_sim::fault::{Fault, FaultKind, Target, Trigger};
 
 use super::{Design, Outage, ReviewError};
@@ -28,6 +28,8 @@ const STRIDE: u32 = 29;
 const OUTAGE_STEP: u32 = 7;
 /// The wait beyond all timers after which an outage counts as open. TCP gives up after about 15 minutes.
 const GRACE: Duration = Duration::from_secs(20 * 60);
+/// The ticks that a schedule has beyond the wait of a client that keeps asking.
+const SPARE_TICKS: u32 = 5;
 
 pub(super) struct Probe {
     scenario: Scenario,
@@ -83,6 +85,30 @@ impl Probe {
             Some(second) if second.ns > first_ns + first_ns / 10 => self.longest_outage(fault, 2, 1),
             second => Ok(first.max(second)),
         }
+    }
+
+    /// Returns the longest time from the death of a scheduled task's holder to the next grant, if a tick was skipped even
+    /// after `waited`, the outage for a client that keeps asking.
+    pub fn scheduled_outage(&self, design: &Design, waited: Outage) -> Option<Outage> {
+        let Row { workload, lock, .. } = design.row();
+        if workload.pace != Pace::AtEachTick || !lock.profile().is_timed_by_waiters || waited.is_open {
+            return None;
+        }
+        let mut longest = None;
+        for instant in (0..INSTANTS).step_by(OUTAGE_STEP as usize) {
+            let base = self.config(1, instant, FaultKind::PowerOff, None);
+            let tick_ns = nanos(base.tick_every).unsigned_abs().max(1);
+            let jobs = ((nanos(*base.work.end()).unsigned_abs() + waited.ns) / tick_ns) as u32 + SPARE_TICKS;
+            let config = RunConfig { workload, jobs, limit: base.limit + base.tick_every * jobs, ..base };
+            let output = runner::simulate(&config, self.stop);
+            let mut later = output.entries.iter().skip_while(|it| !matches!(it.event, Event::Nemesis(_)));
+            let (Some(death), Some(last)) = (later.next(), output.entries.last()) else { continue };
+            let grant = later.find(|it| matches!(it.event, Event::Ok(Op { f: F::Acquire, .. })));
+            let outage =
+                Outage { is_open: grant.is_none(), ns: grant.unwrap_or(last).time_ns - death.time_ns };
+            longest = longest.max((outage.ns > waited.ns + tick_ns).then_some(outage));
+        }
+        longest
     }
 
     fn longest_outage(

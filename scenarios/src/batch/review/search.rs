@@ -73,6 +73,10 @@ impl Assessment {
             let scripted = known.iter().filter(|(it, _)| self.test_of(&it.faults) == test).cloned();
             let leads = Vec::from_iter(forms.into_iter().map(|it| (it, None)).chain(scripted));
             let is_searched = self.follow(&leads, test, shrinks, options)?;
+            // The probe has seen an exception that takes longer than any run of the search.
+            if test == Some(GC_PAUSE) && self.untested_pause_ns().is_some() {
+                continue;
+            }
             if let Some(it) =
                 self.faults.iter_mut().find(|it| is_searched && Some(&*it.scenario.name) == test)
             {

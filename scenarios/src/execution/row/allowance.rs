@@ -7,6 +7,7 @@ use fencepost_checker::history::{Entry, Event, Header, Lock, Nemesis};
 use fencepost_models::base::setting::SettingKind;
 use fencepost_models::harness::config::RunConfig;
 use fencepost_models::harness::run::RunOutput;
+use fencepost_models::workload::Pace;
 use fencepost_sim::fault::{Fault, FaultKind};
 
 use crate::definition::fault::kinds::is_in_network;
@@ -53,8 +54,11 @@ fn allowance_of(config: &RunConfig, lock: Option<&Lock>, is_silenced: impl FnOnc
     let tenure = if is_exposed && by_session { ttl.max(silence(config, ttl)) } else { ttl };
     // A client that waits for a lease's row takes as long as any other waiter to notice that its server is gone.
     let blocked = if is_exposed && !by_session { waiter_timeout } else { Duration::ZERO };
+    // Such a waiter starts its timer at one tick, and can take over only at a later one.
+    let needs_ticks = config.workload.pace == Pace::AtEachTick && config.lock.profile().is_timed_by_waiters;
+    let tick = if needs_ticks { config.tick_every } else { Duration::ZERO };
     nanos(
-        2 * (tenure.max(config.lock_at_least) + config.timeout)
+        2 * (tenure.max(config.lock_at_least) + config.timeout + tick)
             + lock_delay
             + blocked
             + 32 * *config.retry.end()

@@ -112,7 +112,9 @@ impl Evidence<'_> {
         let has_server_outage = self
             .outages()
             .any(|(test, it)| test.is_some_and(|it| it.scenario.name != GC_PAUSE) && is_too_long(it));
-        let hides_defect = design.holds_data() && (design.durability_fixes().is_some() || has_server_outage);
+        let is_full = design.parameters().get("redis_maxmemory").is_some_and(|it| it.written != "enough");
+        let hides_defect =
+            design.holds_data() && (design.durability_fixes().is_some() || has_server_outage || is_full);
         let no_lock = catalogue::lock("none").filter(|_| can_retry && design.has_lock() && !hides_defect);
         // Without this timeout, the lock of a dead host lasts until TCP keepalives give up, after hours.
         let work_ns = design.parameters().work().high.unsigned_abs().next_multiple_of(SECOND);
@@ -209,7 +211,10 @@ impl Evidence<'_> {
         let profile = design.row().lock.profile();
         let failover = test.filter(|it| it.scenario.name == FAILOVER).and(profile.failover_setting);
         let expiry = if profile.lifetime.has_lease() { Some("lease") } else { profile.expiry_setting };
-        failover.map(|(name, _)| name).into_iter().chain(expiry).filter_map(shortened).collect()
+        let timers = failover.map(|(name, _)| name).into_iter().chain(expiry).filter_map(shortened);
+        // These come first because a shorter lease also expires during shorter pauses.
+        let takeover = profile.takeover_settings.iter().filter(|_| !outage.is_open);
+        takeover.map(|(name, value)| Change::Set(name, (*value).to_owned())).chain(timers).collect()
     }
 
     /// Returns a sort key: fewer changes come first, and a setting before a fence before another client. If the

@@ -148,6 +148,10 @@ fn is_clock_behind(case: &Case<'_>) -> bool {
 
 /// Diagnoses a grant that kept the lock while no client used it.
 fn unused(case: &Case<'_>, keeper: Keeper, lapse: Lapse) -> Diagnosis {
+    let defect = case.run.and_then(|run| run.config.lock.profile().defect);
+    if let Some(defect) = defect.filter(|it| it.prevents_takeover() && keeper == Keeper::Overdue) {
+        return Diagnosis::new(Cause::Known(defect)).with(corrected(case));
+    }
     let diagnosis = match (keeper, lapse) {
         (Keeper::Session, Lapse::ReleasedElsewhere) if client::has_pooler(case) => client::pin_session(),
         (Keeper::Session, Lapse::ReleasedElsewhere) => Diagnosis::new(Cause::OtherConnection),

@@ -106,9 +106,9 @@ impl RequestContext {
     #[doc(hidden)]
     #[deprecated = "use `use_another_hold`"]
     pub fn another_hold(&self) -> Hold {
-        let mut ask = self.clone();
-        ask.use_another_hold();
-        ask.hold
+        let mut context = self.clone();
+        context.use_another_hold();
+        context.hold
     }
 }
 

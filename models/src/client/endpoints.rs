@@ -43,7 +43,7 @@ impl<Out: Message + Clone, In: ServerResponse> Endpoints<Out, In> {
     }
 
     /// Sends a request to the current server and waits for the response.
-    pub(crate) async fn ask(&self, header: &Traced<()>, request: Out) -> Result<Replied<In>, NoReply> {
+    pub(crate) async fn call(&self, header: &Traced<()>, request: Out) -> Result<Replied<In>, NoReply> {
         self.handle_response(self.rpc.call(header.before(request)).await)
     }
 
@@ -65,11 +65,11 @@ impl<Out: Message + Clone, In: ServerResponse> Endpoints<Out, In> {
     /// Sends an idempotent request to each server in turn. Returns the first success or the last error.
     pub(crate) async fn call_any(&self, header: &Traced<()>, request: Out) -> Result<In, NoReply> {
         for _ in 1..self.servers.len() {
-            if let Ok(replied) = self.ask(header, request.clone()).await {
+            if let Ok(replied) = self.call(header, request.clone()).await {
                 return Ok(replied.reply);
             }
         }
-        Ok(self.ask(header, request).await?.reply)
+        Ok(self.call(header, request).await?.reply)
     }
 
     fn handle_response(&self, replied: Result<Replied<In>, NoReply>) -> Result<Replied<In>, NoReply> {

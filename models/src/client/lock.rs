@@ -210,7 +210,7 @@ pub trait Lock: 'static {
     /// in that case, it does so before returning.
     fn try_acquire(
         &self,
-        ask: &mut RequestContext,
+        context: &mut RequestContext,
     ) -> impl Future<Output = Result<Option<Grant<Self::Way>>, NotGranted>>;
 
     /// Waits until the lock is granted. A client that polls can delegate to
@@ -218,24 +218,26 @@ pub trait Lock: 'static {
     ///
     /// # Errors
     /// Fails if the service rejects the request or the retry budget is exhausted.
-    fn acquire(&self, ask: &mut RequestContext)
-    -> impl Future<Output = Result<Grant<Self::Way>, NotGranted>>;
+    fn acquire(
+        &self,
+        context: &mut RequestContext,
+    ) -> impl Future<Output = Result<Grant<Self::Way>, NotGranted>>;
 
     /// Extends the lease.
     ///
     /// # Errors
     /// Fails if the client cannot determine whether the lease was extended.
-    fn renew(&self, ask: &RequestContext) -> impl Future<Output = Result<Renewed, NoReply>>;
+    fn renew(&self, context: &RequestContext) -> impl Future<Output = Result<Renewed, NoReply>>;
 
     /// Releases the lock. Returns `true` if the client still owned it.
     ///
     /// # Errors
     /// Fails if the client cannot determine whether the lock was released.
-    fn release(&self, ask: &RequestContext) -> impl Future<Output = Result<bool, NoReply>>;
+    fn release(&self, context: &RequestContext) -> impl Future<Output = Result<bool, NoReply>>;
 
     /// Returns a future that completes when the lock is lost, or `None` if the library has no loss
     /// notification. The session calls this after each grant and spawns the future.
-    fn monitor(&self, _ask: &RequestContext) -> Option<impl Future<Output = ()> + 'static> {
+    fn monitor(&self, _context: &RequestContext) -> Option<impl Future<Output = ()> + 'static> {
         None::<Pending<()>>
     }
 

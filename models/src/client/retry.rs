@@ -87,9 +87,9 @@ impl Attempts {
     pub async fn until_granted<L: Lock>(
         self,
         lock: &L,
-        ask: &mut RequestContext,
+        context: &mut RequestContext,
     ) -> Result<Grant<L::Way>, NotGranted> {
-        self.until(ask, async |ask| lock.try_acquire(ask).await).await
+        self.until(context, async |context| lock.try_acquire(context).await).await
     }
 
     /// Calls `attempt` until it returns a grant, like [`until_granted`](Self::until_granted).
@@ -98,11 +98,11 @@ impl Attempts {
     /// Fails if the service refuses or the retry budget is exhausted.
     pub async fn until<W>(
         mut self,
-        ask: &mut RequestContext,
+        context: &mut RequestContext,
         attempt: impl AsyncFn(&mut RequestContext) -> Result<Option<Grant<W>>, NotGranted>,
     ) -> Result<Grant<W>, NotGranted> {
         loop {
-            match attempt(ask).await {
+            match attempt(context).await {
                 Ok(Some(grant)) => {
                     let attempts = self.number - 1 + grant.attempts;
                     return Ok(Grant { attempts, ..grant });
@@ -111,7 +111,7 @@ impl Attempts {
                 Err(NotGranted::NoReply(no_reply)) => {
                     self.record_no_response(no_reply)?;
                     if no_reply.is_silence() {
-                        ask.use_another_hold();
+                        context.use_another_hold();
                     }
                 }
                 Err(refused) => return Err(refused),

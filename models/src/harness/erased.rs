@@ -62,11 +62,14 @@ impl AnyLock {
 
 trait DynLock {
     fn for_lock(&self, lock: LockId) -> AnyLock;
-    fn try_acquire<'a>(&'a self, ask: &'a mut RequestContext) -> Call<'a, Option<Grant<AnyWay>>, NotGranted>;
-    fn acquire<'a>(&'a self, ask: &'a mut RequestContext) -> Call<'a, Grant<AnyWay>, NotGranted>;
-    fn renew<'a>(&'a self, ask: &'a RequestContext) -> Call<'a, Renewed, NoReply>;
-    fn release<'a>(&'a self, ask: &'a RequestContext) -> Call<'a, bool, NoReply>;
-    fn monitor(&self, ask: &RequestContext) -> Option<LocalBoxFuture<'static, ()>>;
+    fn try_acquire<'a>(
+        &'a self,
+        context: &'a mut RequestContext,
+    ) -> Call<'a, Option<Grant<AnyWay>>, NotGranted>;
+    fn acquire<'a>(&'a self, context: &'a mut RequestContext) -> Call<'a, Grant<AnyWay>, NotGranted>;
+    fn renew<'a>(&'a self, context: &'a RequestContext) -> Call<'a, Renewed, NoReply>;
+    fn release<'a>(&'a self, context: &'a RequestContext) -> Call<'a, bool, NoReply>;
+    fn monitor(&self, context: &RequestContext) -> Option<LocalBoxFuture<'static, ()>>;
     fn abandon(&self);
     fn step_down(&self);
     fn renewal_due(&self) -> Option<LocalBoxFuture<'_, ()>>;
@@ -83,24 +86,27 @@ impl<L: Lock> DynLock for L {
         AnyLock::new(Lock::for_lock(self, lock))
     }
 
-    fn try_acquire<'a>(&'a self, ask: &'a mut RequestContext) -> Call<'a, Option<Grant<AnyWay>>, NotGranted> {
-        Box::pin(async { Ok(Lock::try_acquire(self, ask).await?.map(erase)) })
+    fn try_acquire<'a>(
+        &'a self,
+        context: &'a mut RequestContext,
+    ) -> Call<'a, Option<Grant<AnyWay>>, NotGranted> {
+        Box::pin(async { Ok(Lock::try_acquire(self, context).await?.map(erase)) })
     }
 
-    fn acquire<'a>(&'a self, ask: &'a mut RequestContext) -> Call<'a, Grant<AnyWay>, NotGranted> {
-        Box::pin(async { Lock::acquire(self, ask).await.map(erase) })
+    fn acquire<'a>(&'a self, context: &'a mut RequestContext) -> Call<'a, Grant<AnyWay>, NotGranted> {
+        Box::pin(async { Lock::acquire(self, context).await.map(erase) })
     }
 
-    fn renew<'a>(&'a self, ask: &'a RequestContext) -> Call<'a, Renewed, NoReply> {
-        Box::pin(Lock::renew(self, ask))
+    fn renew<'a>(&'a self, context: &'a RequestContext) -> Call<'a, Renewed, NoReply> {
+        Box::pin(Lock::renew(self, context))
     }
 
-    fn release<'a>(&'a self, ask: &'a RequestContext) -> Call<'a, bool, NoReply> {
-        Box::pin(Lock::release(self, ask))
+    fn release<'a>(&'a self, context: &'a RequestContext) -> Call<'a, bool, NoReply> {
+        Box::pin(Lock::release(self, context))
     }
 
-    fn monitor(&self, ask: &RequestContext) -> Option<LocalBoxFuture<'static, ()>> {
-        Some(Box::pin(Lock::monitor(self, ask)?))
+    fn monitor(&self, context: &RequestContext) -> Option<LocalBoxFuture<'static, ()>> {
+        Some(Box::pin(Lock::monitor(self, context)?))
     }
 
     fn abandon(&self) {
@@ -149,24 +155,24 @@ impl Lock for AnyLock {
         self.lock.for_lock(lock)
     }
 
-    async fn try_acquire(&self, ask: &mut RequestContext) -> Result<Option<Grant<AnyWay>>, NotGranted> {
-        self.lock.try_acquire(ask).await
+    async fn try_acquire(&self, context: &mut RequestContext) -> Result<Option<Grant<AnyWay>>, NotGranted> {
+        self.lock.try_acquire(context).await
     }
 
-    async fn acquire(&self, ask: &mut RequestContext) -> Result<Grant<AnyWay>, NotGranted> {
-        self.lock.acquire(ask).await
+    async fn acquire(&self, context: &mut RequestContext) -> Result<Grant<AnyWay>, NotGranted> {
+        self.lock.acquire(context).await
     }
 
-    async fn renew(&self, ask: &RequestContext) -> Result<Renewed, NoReply> {
-        self.lock.renew(ask).await
+    async fn renew(&self, context: &RequestContext) -> Result<Renewed, NoReply> {
+        self.lock.renew(context).await
     }
 
-    async fn release(&self, ask: &RequestContext) -> Result<bool, NoReply> {
-        self.releaser.as_ref().unwrap_or(&self.lock).release(ask).await
+    async fn release(&self, context: &RequestContext) -> Result<bool, NoReply> {
+        self.releaser.as_ref().unwrap_or(&self.lock).release(context).await
     }
 
-    fn monitor(&self, ask: &RequestContext) -> Option<impl Future<Output = ()> + 'static> {
-        self.lock.monitor(ask)
+    fn monitor(&self, context: &RequestContext) -> Option<impl Future<Output = ()> + 'static> {
+        self.lock.monitor(context)
     }
 
     fn abandon(&self) {

@@ -83,9 +83,9 @@ impl Lock for NoLock {
 
     async fn try_acquire(
         &self,
-        ask: &mut RequestContext,
+        context: &mut RequestContext,
     ) -> Result<Option<Grant<OwnConnection>>, NotGranted> {
-        self.acquire(ask).await.map(Some)
+        self.acquire(context).await.map(Some)
     }
 
     async fn acquire(&self, _: &mut RequestContext) -> Result<Grant<OwnConnection>, NotGranted> {

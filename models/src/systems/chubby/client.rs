@@ -62,7 +62,7 @@ impl ChubbyLock {
     ) -> Result<Response, NoReply> {
         if !waits {
             let acquire = Request::TryAcquire(self.file.clone(), id, self.lock_delay);
-            return Ok(self.endpoints.ask(header, acquire).await?.reply);
+            return Ok(self.endpoints.call(header, acquire).await?.reply);
         }
         let acquire = Request::Acquire(self.file.clone(), id, self.lock_delay);
         loop {
@@ -96,10 +96,10 @@ impl ChubbyLock {
 
     async fn lock(
         &self,
-        ask: &mut RequestContext,
+        context: &mut RequestContext,
         waits: bool,
     ) -> Result<Option<Grant<OwnConnection>>, NotGranted> {
-        let header = ask.header();
+        let header = context.header();
         let id = if waits { self.session.open(&header).await? } else { self.locate_master(&header).await? };
         let response = self.request_lock(&header, id, waits).await;
         // Without a response the client may own the lock unknowingly. Letting the session expire frees it.
@@ -108,7 +108,7 @@ impl ChubbyLock {
         }
         let Response::Sequencer(generation) = response? else { return Ok(None) };
         if !self.confirm_session(id).await {
-            ask.use_another_hold();
+            context.use_another_hold();
             return Ok(None);
         }
         let (token, sent_ns) = (Some(generation), self.session.hold());
@@ -125,14 +125,14 @@ impl Lock for ChubbyLock {
 
     async fn try_acquire(
         &self,
-        ask: &mut RequestContext,
+        context: &mut RequestContext,
     ) -> Result<Option<Grant<OwnConnection>>, NotGranted> {
-        self.lock(ask, false).await
+        self.lock(context, false).await
     }
 
-    async fn acquire(&self, ask: &mut RequestContext) -> Result<Grant<OwnConnection>, NotGranted> {
+    async fn acquire(&self, context: &mut RequestContext) -> Result<Grant<OwnConnection>, NotGranted> {
         let attempts = Attempts::new(&self.node, self.retry.clone(), self.give_up_after);
-        let outcome = attempts.until(ask, async |ask| self.lock(ask, true).await).await;
+        let outcome = attempts.until(context, async |context| self.lock(context, true).await).await;
         outcome.inspect_err(|_| self.session.abandon())
     }
 
@@ -150,11 +150,11 @@ impl Lock for ChubbyLock {
         self.session.abandon();
     }
 
-    async fn release(&self, ask: &RequestContext) -> Result<bool, NoReply> {
+    async fn release(&self, context: &RequestContext) -> Result<bool, NoReply> {
         let mut is_repeated = false;
         while let Some(OpenSession { id, .. }) = self.session.wait_until_safe().await {
             let release = Request::Release(self.file.clone(), id);
-            if let Ok(released) = self.endpoints.ask(&ask.header(), release).await {
+            if let Ok(released) = self.endpoints.call(&context.header(), release).await {
                 self.session.mark_released();
                 // If a retry finds the lock not held, an earlier attempt released it.
                 return Ok(is_repeated || released.reply == Response::Released(true));

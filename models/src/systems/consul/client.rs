@@ -114,7 +114,7 @@ impl ConsulLock {
 
     async fn acquire_key(&self, header: &Traced<()>, id: SessionId) -> Result<AcquireOutcome, NoReply> {
         let acquire = Request::Acquire(self.key.clone(), id);
-        let reply = self.endpoints.ask(header, acquire).await?.reply;
+        let reply = self.endpoints.call(header, acquire).await?.reply;
         if reply == Response::NoSession {
             return Ok(AcquireOutcome::NoSession);
         }
@@ -145,7 +145,7 @@ impl ConsulLock {
         let (mut index, mut retries) = (0, self.monitor_retries);
         loop {
             let get = Request::Get { key: self.key.clone(), index, wait: WAIT_TIME };
-            match self.monitor.ask(&header, get).await.map(|replied| replied.reply) {
+            match self.monitor.call(&header, get).await.map(|replied| replied.reply) {
                 Ok(Response::Pair(Some(pair))) if pair.session == Some(id) => {
                     (index, retries) = (pair.modify_index, self.monitor_retries);
                 }
@@ -161,10 +161,10 @@ impl ConsulLock {
 
     async fn attempt(
         &self,
-        ask: &RequestContext,
+        context: &RequestContext,
         waits: bool,
     ) -> Result<Option<Grant<OwnConnection>>, NotGranted> {
-        let header = ask.header();
+        let header = context.header();
         let id = self.session.create(&header).await?;
         let locked = self.lock(&header, id, waits).await;
         let Ok(Some(pair)) = locked else {
@@ -186,30 +186,30 @@ impl Lock for ConsulLock {
 
     async fn try_acquire(
         &self,
-        ask: &mut RequestContext,
+        context: &mut RequestContext,
     ) -> Result<Option<Grant<OwnConnection>>, NotGranted> {
-        self.attempt(ask, false).await
+        self.attempt(context, false).await
     }
 
-    async fn acquire(&self, ask: &mut RequestContext) -> Result<Grant<OwnConnection>, NotGranted> {
+    async fn acquire(&self, context: &mut RequestContext) -> Result<Grant<OwnConnection>, NotGranted> {
         let attempts = Attempts::new(&self.node, RETRY_TIME..=RETRY_TIME, self.give_up_after);
-        attempts.until(ask, async |ask| self.attempt(ask, true).await).await
+        attempts.until(context, async |context| self.attempt(context, true).await).await
     }
 
-    async fn renew(&self, ask: &RequestContext) -> Result<Renewed, NoReply> {
-        self.session.renew(&ask.header()).await
+    async fn renew(&self, context: &RequestContext) -> Result<Renewed, NoReply> {
+        self.session.renew(&context.header()).await
     }
 
-    async fn release(&self, ask: &RequestContext) -> Result<bool, NoReply> {
-        let header = ask.header();
+    async fn release(&self, context: &RequestContext) -> Result<bool, NoReply> {
+        let header = context.header();
         let Some(id) = self.session.id() else { return Ok(false) };
-        let released = self.endpoints.ask(&header, Request::Release(self.key.clone(), id)).await;
+        let released = self.endpoints.call(&header, Request::Release(self.key.clone(), id)).await;
         self.session.end(&header).await;
         Ok(released?.reply == Response::Done(true))
     }
 
-    fn monitor(&self, ask: &RequestContext) -> Option<impl Future<Output = ()> + 'static> {
-        self.session.id().map(|id| self.clone().monitor_lock(ask.header(), id))
+    fn monitor(&self, context: &RequestContext) -> Option<impl Future<Output = ()> + 'static> {
+        self.session.id().map(|id| self.clone().monitor_lock(context.header(), id))
     }
 
     fn lease(&self, requested: Duration) -> Duration {

@@ -83,10 +83,10 @@ impl EtcdLock {
 
     async fn lock(
         &self,
-        ask: &mut RequestContext,
+        context: &mut RequestContext,
         waits: bool,
     ) -> Result<Option<Grant<EtcdWay>>, NotGranted> {
-        let header = ask.header();
+        let header = context.header();
         let lease = self.session.open(&header).await?;
         let by_server = waits && self.deviation == Some(Deviation::Java);
         let locked = match waits {
@@ -98,12 +98,12 @@ impl EtcdLock {
             Ok(Some(_)) if self.waits == WaitPolicy::VerifyOwnKey && self.session.is_over() => {
                 // `<-session.Done()`: the lease has expired, but the server has not revoked it yet.
                 self.session.abandon();
-                ask.use_another_hold();
+                context.use_another_hold();
                 Ok(None)
             }
             Ok(Some(key_value)) => {
                 // The key may come from an earlier attempt whose response was lost.
-                ask.hold = key_value.by.hold.unwrap_or(ask.hold);
+                context.hold = key_value.by.hold.unwrap_or(context.hold);
                 self.session.heartbeats.hold();
                 let (token, sent_ns) = (Some(key_value.create_revision), self.session.sent_ns());
                 let decided_by = if by_server { Decider::Server } else { Decider::Client };
@@ -117,7 +117,7 @@ impl EtcdLock {
                     self.session.abandon();
                 }
                 // The failed attempt may briefly have owned the lock, so its grant ID cannot be reused.
-                ask.use_another_hold();
+                context.use_another_hold();
                 Ok(None)
             }
             Err(NotLocked::NoReply(no_reply)) => {
@@ -156,19 +156,19 @@ impl Lock for EtcdLock {
         EtcdLock { name, mutex, ..self.clone() }
     }
 
-    async fn try_acquire(&self, ask: &mut RequestContext) -> Result<Option<Grant<EtcdWay>>, NotGranted> {
-        let outcome = self.lock(ask, false).await;
+    async fn try_acquire(&self, context: &mut RequestContext) -> Result<Option<Grant<EtcdWay>>, NotGranted> {
+        let outcome = self.lock(context, false).await;
         outcome.inspect_err(|_| self.session.abandon())
     }
 
-    async fn acquire(&self, ask: &mut RequestContext) -> Result<Grant<EtcdWay>, NotGranted> {
+    async fn acquire(&self, context: &mut RequestContext) -> Result<Grant<EtcdWay>, NotGranted> {
         let attempts = Attempts::new(&self.node, self.retry_delay.clone(), self.give_up_after);
-        let outcome = attempts.until(ask, async |ask| self.lock(ask, true).await).await;
+        let outcome = attempts.until(context, async |context| self.lock(context, true).await).await;
         outcome.inspect_err(|_| self.session.abandon())
     }
 
-    async fn renew(&self, ask: &RequestContext) -> Result<Renewed, NoReply> {
-        Ok(match self.session.renew(&ask.header()).await? {
+    async fn renew(&self, context: &RequestContext) -> Result<Renewed, NoReply> {
+        Ok(match self.session.renew(&context.header()).await? {
             Some(sent_ns) => Renewed::Extended { sent_ns },
             None => Renewed::NotOwner,
         })
@@ -178,12 +178,12 @@ impl Lock for EtcdLock {
         self.session.keep_alive_due()
     }
 
-    async fn release(&self, ask: &RequestContext) -> Result<bool, NoReply> {
+    async fn release(&self, context: &RequestContext) -> Result<bool, NoReply> {
         self.session.heartbeats.release();
         let Some(lease) = self.session.lease() else { return Ok(false) };
-        let mut unlocked = self.mutex.unlock(&ask.header(), lease).await;
+        let mut unlocked = self.mutex.unlock(&context.header(), lease).await;
         if unlocked.is_err() && self.deviation == Some(Deviation::UnlockRetry) {
-            unlocked = self.mutex.unlock(&ask.header(), lease).await;
+            unlocked = self.mutex.unlock(&context.header(), lease).await;
         }
         match unlocked {
             Ok(_) => self.session.mark_released(),

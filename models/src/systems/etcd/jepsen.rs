@@ -147,10 +147,10 @@ impl JepsenLock {
     /// Performs steps 1 to 3. If `waits` is false, `try_lock` replaces step 3.
     async fn lock(
         &self,
-        ask: &RequestContext,
+        context: &RequestContext,
         waits: bool,
     ) -> Result<Option<Grant<OwnConnection>>, NotGranted> {
-        let header = ask.header();
+        let header = context.header();
         let lease = Lease::grant(&self.node, &self.server, &self.stream, self.ttl, &header).await?;
         if self.is_kept_alive {
             self.node.spawn(lease.clone().keep_alive(header.clone()));
@@ -178,7 +178,7 @@ impl JepsenLock {
 
     async fn lock_on_server(&self, header: &Traced<()>, lease: &Lease) -> Result<KeyValue, NoReply> {
         let request = Request::Lock { name: self.name.clone(), lease: lease.id(), within: None };
-        match self.server.ask(header, request).await?.reply {
+        match self.server.call(header, request).await?.reply {
             Response::Locked(key) => Ok(key),
             _ => Err(NoReply::TimedOut),
         }
@@ -195,27 +195,27 @@ impl Lock for JepsenLock {
 
     async fn try_acquire(
         &self,
-        ask: &mut RequestContext,
+        context: &mut RequestContext,
     ) -> Result<Option<Grant<OwnConnection>>, NotGranted> {
-        self.lock(ask, false).await
+        self.lock(context, false).await
     }
 
     /// Makes a single attempt per job.
-    async fn acquire(&self, ask: &mut RequestContext) -> Result<Grant<OwnConnection>, NotGranted> {
-        Ok(self.lock(ask, true).await?.expect("a blocking acquire returns a grant or an error"))
+    async fn acquire(&self, context: &mut RequestContext) -> Result<Grant<OwnConnection>, NotGranted> {
+        Ok(self.lock(context, true).await?.expect("a blocking acquire returns a grant or an error"))
     }
 
-    async fn renew(&self, ask: &RequestContext) -> Result<Renewed, NoReply> {
+    async fn renew(&self, context: &RequestContext) -> Result<Renewed, NoReply> {
         let lease = self.lease.borrow().clone();
         let Some(lease) = lease else { return Ok(Renewed::NotOwner) };
-        let sent_ns = lease.send_keep_alive(&ask.header()).await?;
+        let sent_ns = lease.send_keep_alive(&context.header()).await?;
         Ok(sent_ns.map_or(Renewed::NotOwner, |sent_ns| Renewed::Extended { sent_ns }))
     }
 
-    async fn release(&self, ask: &RequestContext) -> Result<bool, NoReply> {
+    async fn release(&self, context: &RequestContext) -> Result<bool, NoReply> {
         let Some(lease) = self.lease.take() else { return Ok(false) };
         lease.close();
-        let header = ask.header();
+        let header = context.header();
         let existed = self.mutex.unlock(&header, lease.id()).await?;
         let _ = lease.revoke(&self.server, &header).await;
         Ok(existed)

@@ -89,22 +89,23 @@ impl LeaseLock {
     }
 
     /// `tryAcquireOrRenew` for a candidate.
-    async fn try_lead(&self, ask: &mut RequestContext) -> Result<Option<Written>, NoReply> {
-        let lease = self.get(&ask.header()).await?;
+    async fn try_lead(&self, context: &mut RequestContext) -> Result<Option<Written>, NoReply> {
+        let lease = self.get(&context.header()).await?;
         if let Some(Lease { spec: Spec { holder: Some(holder), duration, .. }, .. }) = lease {
             if self.observed.indeterminate.borrow().contains(&holder) {
                 // `IsLeader`: an earlier write succeeded, but its response was lost.
-                ask.hold = holder;
+                context.hold = holder;
             } else if self.node.monotonic_ns() < self.observed.time_ns.get() + duration.as_nanos() as u64 {
                 return Ok(None);
             }
         }
         let resource_version = lease.map_or(0, |lease| lease.resource_version);
-        let written = self.update(&ask.header(), resource_version, Some(ask.hold), self.lease_duration).await;
+        let written =
+            self.update(&context.header(), resource_version, Some(context.hold), self.lease_duration).await;
         match written {
             Ok(Some(_)) => self.observed.indeterminate.borrow_mut().clear(),
             Ok(None) => {}
-            Err(_) => self.observed.indeterminate.borrow_mut().push(ask.hold),
+            Err(_) => self.observed.indeterminate.borrow_mut().push(context.hold),
         }
         written
     }
@@ -113,11 +114,11 @@ impl LeaseLock {
     /// is no longer the holder.
     async fn rewrite(
         &self,
-        ask: &RequestContext,
+        context: &RequestContext,
         holder: Option<Hold>,
         duration: Duration,
     ) -> Result<Option<Written>, NoReply> {
-        let header = ask.header();
+        let header = context.header();
         while let Some(lease) = self.get(&header).await?.filter(|lease| lease.spec.holder == header.hold) {
             let written = self.update(&header, lease.resource_version, holder, duration).await?;
             if written.is_some() {
@@ -128,7 +129,7 @@ impl LeaseLock {
     }
 
     async fn get(&self, header: &Traced<()>) -> Result<Option<Lease>, NoReply> {
-        let found = self.endpoints.ask(header, Request::Get(self.name.clone())).await?;
+        let found = self.endpoints.call(header, Request::Get(self.name.clone())).await?;
         let Response::Found(lease) = found.reply else { return Err(NoReply::TimedOut) };
         self.observe(&lease);
         Ok(lease)
@@ -144,7 +145,7 @@ impl LeaseLock {
     ) -> Result<Option<Written>, NoReply> {
         let spec = Spec { holder, duration, by: header.by() };
         let update = Update { name: self.name.clone(), resource_version, spec };
-        let replied = self.endpoints.ask(header, Request::Update(update)).await?;
+        let replied = self.endpoints.call(header, Request::Update(update)).await?;
         let Response::Updated(Some(lease)) = replied.reply else { return Ok(None) };
         self.observe(&Some(lease.clone()));
         Ok(Some((lease, replied.sent_ns)))
@@ -168,9 +169,9 @@ impl Lock for LeaseLock {
 
     async fn try_acquire(
         &self,
-        ask: &mut RequestContext,
+        context: &mut RequestContext,
     ) -> Result<Option<Grant<OwnConnection>>, NotGranted> {
-        let written = self.try_lead(ask).await?;
+        let written = self.try_lead(context).await?;
         Ok(written.map(|(lease, sent_ns)| {
             let (token, decided_by, way) = (Some(lease.since_version), Decider::Server, OwnConnection);
             Grant { token, sent_ns, attempts: 1, decided_by, way }
@@ -178,14 +179,17 @@ impl Lock for LeaseLock {
     }
 
     /// `wait.JitterUntil(…, RetryPeriod, JitterFactor)`: up to 2.2 times the period, even after errors.
-    async fn acquire(&self, ask: &mut RequestContext) -> Result<Grant<OwnConnection>, NotGranted> {
+    async fn acquire(&self, context: &mut RequestContext) -> Result<Grant<OwnConnection>, NotGranted> {
         let retry = self.retry_period..=self.retry_period * 11 / 5;
-        Attempts::new(&self.node, retry, self.give_up_after).without_backoff().until_granted(self, ask).await
+        Attempts::new(&self.node, retry, self.give_up_after)
+            .without_backoff()
+            .until_granted(self, context)
+            .await
     }
 
     /// `tryAcquireOrRenew` for the leader, which treats finding another holder like any other error.
-    async fn renew(&self, ask: &RequestContext) -> Result<Renewed, NoReply> {
-        let written = self.rewrite(ask, Some(ask.hold), self.lease_duration).await?;
+    async fn renew(&self, context: &RequestContext) -> Result<Renewed, NoReply> {
+        let written = self.rewrite(context, Some(context.hold), self.lease_duration).await?;
         let (_, sent_ns) = written.ok_or(NoReply::Error("somebody else is its holder"))?;
         Ok(Renewed::Extended { sent_ns })
     }
@@ -195,8 +199,8 @@ impl Lock for LeaseLock {
     }
 
     /// `tryRelease`: clears the holder and sets the duration to one second.
-    async fn release(&self, ask: &RequestContext) -> Result<bool, NoReply> {
-        Ok(self.rewrite(ask, None, Duration::from_secs(1)).await?.is_some())
+    async fn release(&self, context: &RequestContext) -> Result<bool, NoReply> {
+        Ok(self.rewrite(context, None, Duration::from_secs(1)).await?.is_some())
     }
 
     /// The part of the lease that remains after *RetryPeriod* and *RenewDeadline*.

@@ -62,10 +62,10 @@ impl<L: KvLock> Adapter<L> {
         Adapter { client, key, instances: Rc::default() }
     }
 
-    fn begin(&self, ask: &RequestContext, phase: Phase) -> (Rc<L>, Kv<L::Value>) {
+    fn begin(&self, context: &RequestContext, phase: Phase) -> (Rc<L>, Kv<L::Value>) {
         let lock = self.instances.borrow_mut().entry(self.key).or_default().clone();
         let token_of = |record: &Record| L::OWN_TOKEN.map_or(record.token, |own| own(&decode(record)));
-        (lock, Kv::new(&self.client, self.key, ask, phase, token_of))
+        (lock, Kv::new(&self.client, self.key, context, phase, token_of))
     }
 }
 
@@ -78,9 +78,9 @@ impl<L: KvLock> Lock for Adapter<L> {
 
     async fn try_acquire(
         &self,
-        ask: &mut RequestContext,
+        context: &mut RequestContext,
     ) -> Result<Option<Grant<OwnConnection>>, NotGranted> {
-        let (lock, kv) = self.begin(ask, Phase::Acquire);
+        let (lock, kv) = self.begin(context, Phase::Acquire);
         if !lock.acquire(&kv).await? {
             return Ok(None);
         }
@@ -95,13 +95,13 @@ impl<L: KvLock> Lock for Adapter<L> {
         }))
     }
 
-    async fn acquire(&self, ask: &mut RequestContext) -> Result<Grant<OwnConnection>, NotGranted> {
+    async fn acquire(&self, context: &mut RequestContext) -> Result<Grant<OwnConnection>, NotGranted> {
         let Client { node, config, .. } = &*self.client;
-        Attempts::new(node, config.retry.clone(), config.give_up_after).until_granted(self, ask).await
+        Attempts::new(node, config.retry.clone(), config.give_up_after).until_granted(self, context).await
     }
 
-    async fn renew(&self, ask: &RequestContext) -> Result<Renewed, NoReply> {
-        let (lock, kv) = self.begin(ask, Phase::Renew);
+    async fn renew(&self, context: &RequestContext) -> Result<Renewed, NoReply> {
+        let (lock, kv) = self.begin(context, Phase::Renew);
         Ok(if lock.renew(&kv).await? {
             Renewed::Extended { sent_ns: kv.confirm()? }
         } else {
@@ -109,8 +109,8 @@ impl<L: KvLock> Lock for Adapter<L> {
         })
     }
 
-    async fn release(&self, ask: &RequestContext) -> Result<bool, NoReply> {
-        let (lock, kv) = self.begin(ask, Phase::Release);
+    async fn release(&self, context: &RequestContext) -> Result<bool, NoReply> {
+        let (lock, kv) = self.begin(context, Phase::Release);
         lock.release(&kv).await
     }
 

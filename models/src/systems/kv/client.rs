@@ -54,7 +54,7 @@ pub struct Item<V> {
 pub struct Kv<V = ()> {
     client: Rc<Client>,
     key: LockId,
-    ask: RequestContext,
+    context: RequestContext,
     phase: Phase,
     started_ns: u64,
     /// The send time of the last successful put, or else of the first indeterminate one.
@@ -104,7 +104,7 @@ impl<V: Serialize + DeserializeOwned> Kv<V> {
 
     /// Returns `true` if the current acquisition, or one of its renewals, wrote `item`.
     pub fn owns(&self, item: &Item<V>) -> bool {
-        item.owner == Some(self.ask.hold)
+        item.owner == Some(self.context.hold)
     }
 
     /// Returns the age of `item` when it was read, by the server's wall clock: `Date` minus `Last-Modified`.
@@ -117,7 +117,7 @@ impl<V: Serialize + DeserializeOwned> Kv<V> {
 
     /// Returns the lease duration. A holder relies on the lock for this long after it sends a put.
     pub fn lease(&self) -> Duration {
-        self.ask.lease
+        self.context.lease
     }
 
     /// Returns the client's node, the only source of time and randomness that keeps a run reproducible.
@@ -133,14 +133,14 @@ impl<V: Serialize + DeserializeOwned> Kv<V> {
     pub(super) fn new(
         client: &Rc<Client>,
         key: LockId,
-        ask: &RequestContext,
+        context: &RequestContext,
         phase: Phase,
         token_of: fn(&Record) -> u64,
     ) -> Self {
         Kv {
             client: client.clone(),
             key,
-            ask: ask.clone(),
+            context: context.clone(),
             phase,
             started_ns: client.node.monotonic_ns(),
             put_sent_ns: Cell::default(),
@@ -188,8 +188,10 @@ impl<V: Serialize + DeserializeOwned> Kv<V> {
 
     async fn call(&self, write: Option<Write>) -> Result<Response, NoReply> {
         self.client.rpc.replace_ended();
-        let response = self.ask.call(&self.client.rpc, Request { key: self.key, write }).await?.reply;
-        if let Some(record) = response.record.as_ref().filter(|record| record.owner == Some(self.ask.hold)) {
+        let response = self.context.call(&self.client.rpc, Request { key: self.key, write }).await?.reply;
+        if let Some(record) =
+            response.record.as_ref().filter(|record| record.owner == Some(self.context.hold))
+        {
             self.token.set(Some((self.token_of)(record)));
         }
         Ok(response)

@@ -81,20 +81,23 @@ impl Lock for PostgresLock {
         }
     }
 
-    async fn try_acquire(&self, ask: &mut RequestContext) -> Result<Option<Grant<PostgresWay>>, NotGranted> {
-        with!(self, lock => lock.try_acquire(ask).await)
+    async fn try_acquire(
+        &self,
+        context: &mut RequestContext,
+    ) -> Result<Option<Grant<PostgresWay>>, NotGranted> {
+        with!(self, lock => lock.try_acquire(context).await)
     }
 
-    async fn acquire(&self, ask: &mut RequestContext) -> Result<Grant<PostgresWay>, NotGranted> {
-        with!(self, lock => lock.acquire(ask).await)
+    async fn acquire(&self, context: &mut RequestContext) -> Result<Grant<PostgresWay>, NotGranted> {
+        with!(self, lock => lock.acquire(context).await)
     }
 
-    async fn renew(&self, ask: &RequestContext) -> Result<Renewed, NoReply> {
-        with!(self, lock => lock.renew(ask).await)
+    async fn renew(&self, context: &RequestContext) -> Result<Renewed, NoReply> {
+        with!(self, lock => lock.renew(context).await)
     }
 
-    async fn release(&self, ask: &RequestContext) -> Result<bool, NoReply> {
-        with!(self, lock => lock.release(ask).await)
+    async fn release(&self, context: &RequestContext) -> Result<bool, NoReply> {
+        with!(self, lock => lock.release(context).await)
     }
 
     fn abandon(&self) {

@@ -93,11 +93,11 @@ impl RedisLock {
 
     /// Sends `WAIT` or `WAITAOF`, if configured, and returns whether the grant has enough copies. A server
     /// without an AOF always rejects `WAITAOF`, so that error is not retried.
-    async fn await_copies(&self, ask: &RequestContext) -> Result<bool, NotGranted> {
+    async fn await_copies(&self, context: &RequestContext) -> Result<bool, NotGranted> {
         let Some(copies) = self.copies else { return Ok(true) };
         let wait = Command::Wait { copies, timeout: self.wait };
         // `WAIT` refers to the writes of its own connection, so it cannot be resent on another.
-        match self.redis.execute_once(ask, wait).await {
+        match self.redis.execute_once(context, wait).await {
             Ok(replied) => Ok(copies.is_satisfied_by(&replied.reply)),
             Err(NoReply::Error(why)) if why == RedisError::NoAppendonly.message() => {
                 Err(NotGranted::Refused(why))
@@ -107,24 +107,24 @@ impl RedisLock {
     }
 
     /// Returns whether a grant has enough copies. If not, releases it.
-    async fn confirm(&self, ask: &mut RequestContext) -> Result<bool, NotGranted> {
-        let has_copies = self.await_copies(ask).await;
+    async fn confirm(&self, context: &mut RequestContext) -> Result<bool, NotGranted> {
+        let has_copies = self.await_copies(context).await;
         if !matches!(has_copies, Ok(true)) {
-            let _ = self.release(ask).await;
-            ask.use_another_hold();
+            let _ = self.release(context).await;
+            context.use_another_hold();
         }
         has_copies
     }
 
     /// Returns `my_random_value`.
-    fn value(&self, ask: &RequestContext) -> Text {
-        owner_value(self.owner, ask.hold)
+    fn value(&self, context: &RequestContext) -> Text {
+        owner_value(self.owner, context.hold)
     }
 
     /// `if SET resource_name my_random_value NX PX lease then return INCR counter end`. A library that resumes its own
     /// grant has no counter, and also succeeds if the key has its value.
-    fn set_nx_px_and_count(&self, ask: &RequestContext) -> Command {
-        let (key, value, px) = (self.resource_name.clone(), self.value(ask), milliseconds(ask.lease));
+    fn set_nx_px_and_count(&self, context: &RequestContext) -> Command {
+        let (key, value, px) = (self.resource_name.clone(), self.value(context), milliseconds(context.lease));
         Command::Eval(match self.unanswered_acquire {
             UnansweredAcquire::Resumed => Script::ExtendOrCreate { key, value, px },
             _ => Script::Acquire { key, value, px, counter: self.counter.clone() },
@@ -137,17 +137,17 @@ impl RedisLock {
     }
 
     /// `if GET resource_name == my_random_value then return PEXPIRE resource_name lease end`.
-    fn compare_and_extend(&self, ask: &RequestContext) -> Command {
+    fn compare_and_extend(&self, context: &RequestContext) -> Command {
         Command::Eval(Script::CompareAndExtend {
             key: self.resource_name.clone(),
-            value: self.value(ask),
-            px: milliseconds(ask.lease),
+            value: self.value(context),
+            px: milliseconds(context.lease),
         })
     }
 
     /// `DELEX resource_name IFEQ my_random_value`.
-    fn delex_ifeq(&self, ask: &RequestContext) -> Command {
-        Command::DelexIfeq { key: self.resource_name.clone(), value: self.value(ask) }
+    fn delex_ifeq(&self, context: &RequestContext) -> Command {
+        Command::DelexIfeq { key: self.resource_name.clone(), value: self.value(context) }
     }
 }
 
@@ -160,12 +160,12 @@ impl Lock for RedisLock {
 
     async fn try_acquire(
         &self,
-        ask: &mut RequestContext,
+        context: &mut RequestContext,
     ) -> Result<Option<Grant<OwnConnection>>, NotGranted> {
         self.node.point("before-acquire").await;
-        match self.redis.execute(ask, self.set_nx_px_and_count(ask)).await {
+        match self.redis.execute(context, self.set_nx_px_and_count(context)).await {
             Ok(Replied { reply: Reply::Integer(token @ 1..), sent_ns }) => {
-                if !self.confirm(ask).await? {
+                if !self.confirm(context).await? {
                     return Ok(None);
                 }
                 self.node.point("after-acquire").await;
@@ -176,24 +176,25 @@ impl Lock for RedisLock {
             Ok(_) => Ok(None),
             Err(no_reply) => {
                 if self.cleans_up_after(no_reply) {
-                    let _ = self.release(ask).await;
+                    let _ = self.release(context).await;
                 }
                 Err(NotGranted::NoReply(no_reply))
             }
         }
     }
 
-    async fn acquire(&self, ask: &mut RequestContext) -> Result<Grant<OwnConnection>, NotGranted> {
-        self.attempts().until_granted(self, ask).await
+    async fn acquire(&self, context: &mut RequestContext) -> Result<Grant<OwnConnection>, NotGranted> {
+        self.attempts().until_granted(self, context).await
     }
 
-    async fn renew(&self, ask: &RequestContext) -> Result<Renewed, NoReply> {
+    async fn renew(&self, context: &RequestContext) -> Result<Renewed, NoReply> {
         self.node.point("before-renew").await;
-        let Replied { reply, sent_ns } = self.watchdog.execute(ask, self.compare_and_extend(ask)).await?;
+        let Replied { reply, sent_ns } =
+            self.watchdog.execute(context, self.compare_and_extend(context)).await?;
         Ok(if reply == Reply::Integer(1) { Renewed::Extended { sent_ns } } else { Renewed::NotOwner })
     }
 
-    async fn release(&self, ask: &RequestContext) -> Result<bool, NoReply> {
-        Ok(self.redis.execute(ask, self.delex_ifeq(ask)).await?.reply == Reply::Integer(1))
+    async fn release(&self, context: &RequestContext) -> Result<bool, NoReply> {
+        Ok(self.redis.execute(context, self.delex_ifeq(context)).await?.reply == Reply::Integer(1))
     }
 }

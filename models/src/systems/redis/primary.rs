@@ -137,16 +137,16 @@ impl Primary {
     /// Sends a command through the driver and waits for the response.
     pub(super) async fn execute(
         &self,
-        ask: &RequestContext,
+        context: &RequestContext,
         command: Command,
     ) -> Result<Replied<Reply>, NoReply> {
-        self.execute_by(ask, command, None).await
+        self.execute_by(context, command, None).await
     }
 
     /// Like [`execute`](Self::execute), with an optional deadline.
     pub(super) async fn execute_by(
         &self,
-        ask: &RequestContext,
+        context: &RequestContext,
         command: Command,
         deadline: Option<Deadline>,
     ) -> Result<Replied<Reply>, NoReply> {
@@ -158,8 +158,8 @@ impl Primary {
                 self.server.replace_ended();
             }
             match deadline {
-                None => self.execute_once(ask, command.clone()).await,
-                Some(deadline) => Box::pin(self.execute_once_by(ask, command.clone(), deadline)).await,
+                None => self.execute_once(context, command.clone()).await,
+                Some(deadline) => Box::pin(self.execute_once_by(context, command.clone(), deadline)).await,
             }
         };
         let answered = self.driver.send(deadline.map_or(u64::MAX, |it| it.at_ns), attempt).await?;
@@ -172,7 +172,7 @@ impl Primary {
 
     async fn execute_once_by(
         &self,
-        ask: &RequestContext,
+        context: &RequestContext,
         command: Command,
         deadline: Deadline,
     ) -> Result<Replied<Reply>, NoReply> {
@@ -180,7 +180,7 @@ impl Primary {
         if deadline.interrupts {
             return self
                 .node
-                .timeout(left, self.execute_once(ask, command))
+                .timeout(left, self.execute_once(context, command))
                 .await
                 .unwrap_or(Err(NoReply::TimedOut));
         }
@@ -188,20 +188,20 @@ impl Primary {
         if self.driver.has_failed() {
             self.server.connect_within(left).await?;
         }
-        self.execute_once(ask, command).await
+        self.execute_once(context, command).await
     }
 
     /// Sends a command once, discovering the primary first if necessary.
     pub(super) async fn execute_once(
         &self,
-        ask: &RequestContext,
+        context: &RequestContext,
         command: Command,
     ) -> Result<Replied<Reply>, NoReply> {
         self.locate().await?;
         let replied = match self.locator {
             // Most deployments are not clusters, and this state would enlarge the future of every request.
-            PrimaryLocator::Slot(_) => Box::pin(self.follow_redirections(ask, command)).await?,
-            _ => ask.call(&self.server, command).await?,
+            PrimaryLocator::Slot(_) => Box::pin(self.follow_redirections(context, command)).await?,
+            _ => context.call(&self.server, command).await?,
         };
         let Reply::Error(error) = replied.reply else { return Ok(replied) };
         if error == RedisError::ReadOnly
@@ -227,7 +227,7 @@ impl Primary {
 
     async fn follow_redirections(
         &self,
-        ask: &RequestContext,
+        context: &RequestContext,
         command: Command,
     ) -> Result<Replied<Reply>, NoReply> {
         // `WAIT` has no key, and must go where the write went.
@@ -235,7 +235,7 @@ impl Primary {
         for _ in 0..REDIRECTIONS_MAX {
             self.was_asked.set(is_asked);
             let replied =
-                ask.call(if is_asked { &self.importer } else { &self.server }, command.clone()).await?;
+                context.call(if is_asked { &self.importer } else { &self.server }, command.clone()).await?;
             let Some(rejection) = Rejection::of(&replied.reply) else { return Ok(replied) };
             is_asked = matches!(rejection, Rejection::Ask(_));
             match rejection {

@@ -78,16 +78,16 @@ impl Lock for Redlock {
 
     async fn try_acquire(
         &self,
-        ask: &mut RequestContext,
+        context: &mut RequestContext,
     ) -> Result<Option<Grant<OwnConnection>>, NotGranted> {
         let t1 = self.time();
-        let votes = self.broadcast(ask, &self.servers, self.set_nx_px(ask), self.deadline()).await;
+        let votes = self.broadcast(context, &self.servers, self.set_nx_px(context), self.deadline()).await;
         self.node.point("second-look").await;
         let t2 = self.time();
-        if votes.yes >= self.quorum && self.has_time_left(ask.lease, t1, t2) {
+        if votes.yes >= self.quorum && self.has_time_left(context.lease, t1, t2) {
             if self.library.raises_if_one_fails && votes.yes + votes.no < self.servers.len() {
                 // The caller gets an exception instead of a lock to release, so the keys leak.
-                ask.use_another_hold();
+                context.use_another_hold();
                 return Ok(None);
             }
             let (decided_by, way) = (Decider::Client, OwnConnection);
@@ -97,34 +97,36 @@ impl Lock for Redlock {
         let is_reachable = votes.responses() >= if self.library.stops_at_quorum { 1 } else { self.quorum };
         let frees_its_keys = self.count_failed_try();
         if frees_its_keys || !is_reachable {
-            self.broadcast(ask, &self.servers, self.compare_and_delete(ask), self.deadline()).await;
-            ask.use_another_hold();
+            self.broadcast(context, &self.servers, self.compare_and_delete(context), self.deadline()).await;
+            context.use_another_hold();
         }
         if is_reachable { Ok(None) } else { Err(votes.no_reply.into()) }
     }
 
-    async fn acquire(&self, ask: &mut RequestContext) -> Result<Grant<OwnConnection>, NotGranted> {
+    async fn acquire(&self, context: &mut RequestContext) -> Result<Grant<OwnConnection>, NotGranted> {
         let attempts = Attempts::new(&self.node, self.retry_delay.clone(), self.give_up_after);
         self.failed_tries.set(Some(0));
-        let outcome = attempts.until_granted(self, ask).await;
+        let outcome = attempts.until_granted(self, context).await;
         self.failed_tries.set(None);
         outcome
     }
 
-    async fn renew(&self, ask: &RequestContext) -> Result<Renewed, NoReply> {
+    async fn renew(&self, context: &RequestContext) -> Result<Renewed, NoReply> {
         let t1 = self.time();
-        let votes = self.broadcast(ask, &self.watchdog, self.compare_and_extend(ask), None).await;
+        let votes = self.broadcast(context, &self.watchdog, self.compare_and_extend(context), None).await;
         let t2 = self.time();
         match self.verdict(votes)? {
-            true if self.has_time_left(ask.lease, t1, t2) => Ok(Renewed::Extended { sent_ns: votes.sent_ns }),
+            true if self.has_time_left(context.lease, t1, t2) => {
+                Ok(Renewed::Extended { sent_ns: votes.sent_ns })
+            }
             // A late renewal counts as a timeout.
             true => Err(NoReply::TimedOut),
             false => Ok(Renewed::NotOwner),
         }
     }
 
-    async fn release(&self, ask: &RequestContext) -> Result<bool, NoReply> {
-        self.verdict(self.broadcast(ask, &self.servers, self.compare_and_delete(ask), None).await)
+    async fn release(&self, context: &RequestContext) -> Result<bool, NoReply> {
+        self.verdict(self.broadcast(context, &self.servers, self.compare_and_delete(context), None).await)
     }
 
     fn margin(&self, ttl: Duration) -> Option<Duration> {
@@ -193,16 +195,16 @@ impl Redlock {
     /// Sends a command to all servers, and waits for the responses that the library needs.
     async fn broadcast(
         &self,
-        ask: &RequestContext,
+        context: &RequestContext,
         servers: &Rc<[Primary]>,
         command: Command,
         deadline: Option<Deadline>,
     ) -> Votes {
         let sent_ns = self.node.monotonic_ns();
         if self.library.stops_at_quorum || self.variation == Some(Variation::StopsAtMajority) {
-            return Votes::count(sent_ns, self.until_quorum(ask, servers, &command).await);
+            return Votes::count(sent_ns, self.until_quorum(context, servers, &command).await);
         }
-        let calls = servers.iter().map(|server| server.execute_by(ask, command.clone(), deadline));
+        let calls = servers.iter().map(|server| server.execute_by(context, command.clone(), deadline));
         let replies = if self.library.is_parallel {
             join_all(calls).await
         } else {
@@ -218,14 +220,15 @@ impl Redlock {
     /// Returns the responses up to the one that completes a quorum that the library accepts. The other calls continue.
     async fn until_quorum(
         &self,
-        ask: &RequestContext,
+        context: &RequestContext,
         servers: &Rc<[Primary]>,
         command: &Command,
     ) -> Vec<Result<Replied<Reply>, NoReply>> {
         let send = |index: usize| {
             let (sender, receiver) = oneshot::channel();
-            let (servers, ask, command) = (servers.clone(), ask.clone(), command.clone());
-            self.node.spawn(async move { drop(sender.send(servers[index].execute(&ask, command).await)) });
+            let (servers, context, command) = (servers.clone(), context.clone(), command.clone());
+            self.node
+                .spawn(async move { drop(sender.send(servers[index].execute(&context, command).await)) });
             receiver
         };
         let (mut pending, mut replies, mut yes) =
@@ -244,20 +247,20 @@ impl Redlock {
         replies
     }
 
-    fn set_nx_px(&self, ask: &RequestContext) -> Command {
-        let (key, value) = (self.resource_name.clone(), random_value(ask.hold));
-        Command::SetNxPx { key, value, px: milliseconds(ask.lease) }
+    fn set_nx_px(&self, context: &RequestContext) -> Command {
+        let (key, value) = (self.resource_name.clone(), random_value(context.hold));
+        Command::SetNxPx { key, value, px: milliseconds(context.lease) }
     }
 
     /// `if GET resource_name == my_random_value then return PEXPIRE resource_name ttl end`.
-    fn compare_and_extend(&self, ask: &RequestContext) -> Command {
-        let (key, value) = (self.resource_name.clone(), random_value(ask.hold));
-        Command::Eval(Script::CompareAndExtend { key, value, px: milliseconds(ask.lease) })
+    fn compare_and_extend(&self, context: &RequestContext) -> Command {
+        let (key, value) = (self.resource_name.clone(), random_value(context.hold));
+        Command::Eval(Script::CompareAndExtend { key, value, px: milliseconds(context.lease) })
     }
 
     /// `if GET resource_name == my_random_value then return DEL resource_name end`.
-    fn compare_and_delete(&self, ask: &RequestContext) -> Command {
-        let (key, value) = (self.resource_name.clone(), random_value(ask.hold));
+    fn compare_and_delete(&self, context: &RequestContext) -> Command {
+        let (key, value) = (self.resource_name.clone(), random_value(context.hold));
         Command::Eval(Script::CompareAndDelete { key, value })
     }
 }

@@ -72,19 +72,19 @@ impl ZooKeeperLock {
 
     async fn lock(
         &self,
-        ask: &mut RequestContext,
+        context: &mut RequestContext,
         waits: bool,
     ) -> Result<Option<Grant<OwnConnection>>, NotGranted> {
-        match self.contender.acquire(&ask.header(), waits).await {
+        match self.contender.acquire(&context.header(), waits).await {
             Ok(Some(Acquired { protection, node, checks, sent_ns })) => {
                 let decided_by = if Some(node.session) == self.session.id() {
                     // The znode may come from an earlier attempt or, for a latch, an earlier term.
-                    ask.hold = protection;
+                    context.hold = protection;
                     // Curator relays what a server listed, and makes no claim about the time that has passed since.
                     Decider::Server
                 } else {
                     // The grant belongs to the previous session, which this client no longer keeps alive.
-                    ask.use_another_hold();
+                    context.use_another_hold();
                     Decider::Client
                 };
                 self.session.heartbeats().hold();
@@ -94,7 +94,7 @@ impl ZooKeeperLock {
             Ok(None) => Ok(None),
             Err(NotLocked::SessionExpired) => {
                 // The next znode needs a prefix of its own.
-                ask.use_another_hold();
+                context.use_another_hold();
                 Ok(None)
             }
             Err(NotLocked::NoReply(no_reply)) => Err(no_reply.into()),
@@ -115,35 +115,35 @@ impl Lock for ZooKeeperLock {
 
     async fn try_acquire(
         &self,
-        ask: &mut RequestContext,
+        context: &mut RequestContext,
     ) -> Result<Option<Grant<OwnConnection>>, NotGranted> {
-        self.lock(ask, false).await.inspect_err(|_| self.contender.leave())
+        self.lock(context, false).await.inspect_err(|_| self.contender.leave())
     }
 
-    async fn acquire(&self, ask: &mut RequestContext) -> Result<Grant<OwnConnection>, NotGranted> {
+    async fn acquire(&self, context: &mut RequestContext) -> Result<Grant<OwnConnection>, NotGranted> {
         // Each request waits for the connection, so there is no need to back off.
         let attempts =
             Attempts::new(&self.node, self.retry_delay.clone(), self.give_up_after).without_backoff();
-        let outcome = attempts.until(ask, async |ask| self.lock(ask, true).await).await;
+        let outcome = attempts.until(context, async |context| self.lock(context, true).await).await;
         outcome.inspect_err(|_| self.contender.leave())
     }
 
     /// ZooKeeper has no explicit renewal: pings keep the session alive.
-    async fn renew(&self, ask: &RequestContext) -> Result<Renewed, NoReply> {
-        self.session.ping(&ask.header()).await
+    async fn renew(&self, context: &RequestContext) -> Result<Renewed, NoReply> {
+        self.session.ping(&context.header()).await
     }
 
     fn renewal_due(&self) -> Option<impl Future<Output = ()>> {
         Some(self.session.heartbeats().due())
     }
 
-    async fn release(&self, ask: &RequestContext) -> Result<bool, NoReply> {
+    async fn release(&self, context: &RequestContext) -> Result<bool, NoReply> {
         self.session.heartbeats().release();
-        self.contender.release(&ask.header()).await
+        self.contender.release(&context.header()).await
     }
 
     /// Listens to the connection state.
-    fn monitor(&self, _ask: &RequestContext) -> Option<impl Future<Output = ()> + 'static> {
+    fn monitor(&self, _context: &RequestContext) -> Option<impl Future<Output = ()> + 'static> {
         self.stops_in.map(|states| self.session.until(states))
     }
 

@@ -93,7 +93,7 @@ impl Session {
         }
         self.abandon();
         // The request is background traffic. This timer outlasts both of its timeouts and keeps the run alive.
-        let opened = self.endpoints.ask(header, Request::OpenSession(self.lease));
+        let opened = self.endpoints.call(header, Request::OpenSession(self.lease));
         let opened = self.node.timeout(2 * (self.lease + self.timeout), opened).await;
         let Replied { reply, sent_ns } = opened.unwrap_or(Err(NoReply::TimedOut))?;
         let Response::Lease(id, _) = reply else { return Err(NoReply::TimedOut) };
@@ -127,7 +127,7 @@ impl Session {
     async fn keep_alive(self: Rc<Self>, id: SessionId, header: Traced<()>) {
         let is_current = || self.current.get().is_some_and(|open| open.id == id);
         while is_current() {
-            match self.endpoints.ask(&header, Request::KeepAlive(id)).await {
+            match self.endpoints.call(&header, Request::KeepAlive(id)).await {
                 _ if !is_current() => return,
                 Ok(Replied { reply: Response::Lease(_, held), sent_ns }) => {
                     self.current.set(Some(OpenSession { id, since_ns: sent_ns + held.as_nanos() as u64 }));

@@ -77,7 +77,7 @@ impl Session {
 
     pub(super) async fn create(self: &Rc<Self>, header: &Traced<()>) -> Result<SessionId, NoReply> {
         let create = Request::CreateSession(self.entry);
-        let Replied { reply, sent_ns } = self.endpoints.ask(header, create).await?;
+        let Replied { reply, sent_ns } = self.endpoints.call(header, create).await?;
         let Response::Session(id) = reply else { return Err(NoReply::TimedOut) };
         self.open.set(Some(OpenSession { id, sent_ns, is_held: false, renewal: Renewal::OnSchedule }));
         self.node.spawn(self.clone().renew_periodic(id, header.clone()));
@@ -106,7 +106,7 @@ impl Session {
             return Err(NoReply::Error(STOPPED));
         }
         let renewed =
-            self.endpoints.ask(header, Request::RenewSession(id)).await.map(|replied| match replied {
+            self.endpoints.call(header, Request::RenewSession(id)).await.map(|replied| match replied {
                 Replied { reply: Response::NoSession, .. } => Renewed::NotOwner,
                 Replied { sent_ns, .. } => Renewed::Extended { sent_ns },
             });
@@ -133,7 +133,7 @@ impl Session {
     /// `PUT /v1/session/destroy`. If the request fails, the session expires instead.
     pub(super) async fn end(&self, header: &Traced<()>) {
         if let Some(OpenSession { id, .. }) = self.open.take() {
-            let _ = self.endpoints.ask(header, Request::DestroySession(id)).await;
+            let _ = self.endpoints.call(header, Request::DestroySession(id)).await;
         }
     }
 

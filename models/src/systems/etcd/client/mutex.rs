@@ -121,7 +121,7 @@ impl Mutex {
             by,
         };
         let reply =
-            self.endpoints.ask(header, Request::Txn(txn)).await.map_err(|no_reply| match no_reply {
+            self.endpoints.call(header, Request::Txn(txn)).await.map_err(|no_reply| match no_reply {
                 NoReply::Error(LEASE_NOT_FOUND) => NotLocked::SessionExpired,
                 _ => no_reply.into(),
             })?;
@@ -161,7 +161,7 @@ impl Mutex {
         let (key, by) = (key(&self.name, lease), header.by());
         let delete = vec![Op::Delete(key.clone())];
         let txn = Txn { key, create_revision: 0, then: Vec::new(), otherwise: delete, by };
-        let reply = self.endpoints.ask(header, Request::Txn(txn)).await?.reply;
+        let reply = self.endpoints.call(header, Request::Txn(txn)).await?.reply;
         Ok(matches!(reply, Response::Output(Output::Txn { found, .. }) if found.iter().any(Option::is_some)))
     }
 }

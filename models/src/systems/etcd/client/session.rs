@@ -96,7 +96,7 @@ impl Session {
         if let Some(lease) = self.lease.get().filter(is_alive) {
             return Ok(lease.id);
         }
-        let replied = self.endpoints.ask(header, Request::LeaseGrant { ttl_s: self.ttl_s }).await?;
+        let replied = self.endpoints.call(header, Request::LeaseGrant { ttl_s: self.ttl_s }).await?;
         let Replied { reply: Response::Lease { id, ttl_s }, sent_ns } = replied else {
             return Err(NoReply::TimedOut);
         };
@@ -196,7 +196,7 @@ impl Session {
 
     async fn send_keep_alive(&self, header: &Traced<()>) -> Result<Option<u64>, NoReply> {
         let Some(id) = self.lease() else { return Ok(None) };
-        let Replied { reply, sent_ns } = self.endpoints.ask(header, Request::LeaseKeepAlive { id }).await?;
+        let Replied { reply, sent_ns } = self.endpoints.call(header, Request::LeaseKeepAlive { id }).await?;
         let is_alive = matches!(reply, Response::Lease { ttl_s: 1.., .. });
         if !is_alive {
             self.end(id);

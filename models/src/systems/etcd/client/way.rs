@@ -70,7 +70,7 @@ impl ResourceAccess for EtcdWay {
             fence: ledger_store.fence,
             balance: ledger_store.balance,
         };
-        match endpoints.ask(&header, api::Request::IfOwner(guarded)).await?.reply {
+        match endpoints.call(&header, api::Request::IfOwner(guarded)).await?.reply {
             api::Response::Ledger(response) => Ok(response),
             other => unreachable!("unexpected ledger response: {other:?}"),
         }

@@ -55,7 +55,7 @@ impl Lease {
         header: &Traced<()>,
     ) -> Result<Rc<Self>, NoReply> {
         let ttl_s = ttl.as_millis().div_ceil(1000) as u64;
-        let replied = server.ask(header, Request::LeaseGrant { ttl_s }).await?;
+        let replied = server.call(header, Request::LeaseGrant { ttl_s }).await?;
         let Replied { reply: Response::Lease { id, .. }, sent_ns } = replied else {
             return Err(NoReply::TimedOut);
         };
@@ -93,7 +93,7 @@ impl Lease {
         server: &Endpoints<Request, Response>,
         header: &Traced<()>,
     ) -> Result<(), NoReply> {
-        server.ask(header, Request::LeaseRevoke { id: self.id }).await.map(|_| ())
+        server.call(header, Request::LeaseRevoke { id: self.id }).await.map(|_| ())
     }
 
     /// Renews the lease until it is closed or the lock is acquired.
@@ -114,7 +114,7 @@ impl Lease {
         let step_ns = DEADLINE_CHECK_INTERVAL.as_nanos() as u64;
         let given_up_ns = self.deadline_ns.get().next_multiple_of(step_ns);
         let left = Duration::from_nanos(given_up_ns.saturating_sub(self.node.monotonic_ns()));
-        let request = self.stream.ask(header, Request::LeaseKeepAlive { id: self.id });
+        let request = self.stream.call(header, Request::LeaseKeepAlive { id: self.id });
         let Ok(result) = self.node.timeout(left, request).await else {
             self.close();
             return Err(NoReply::TimedOut);

@@ -28,7 +28,7 @@ impl Stream {
     }
 
     /// Queues a request and waits for its response. The request stays queued if the caller stops waiting.
-    pub(super) async fn ask(
+    pub(super) async fn call(
         &self,
         header: &Traced<()>,
         request: Request,
@@ -39,7 +39,7 @@ impl Stream {
             if let Some(previous) = previous {
                 let _ = previous.await;
             }
-            let _ = respond.send(server.ask(&header, request).await);
+            let _ = respond.send(server.call(&header, request).await);
             let _ = done.send(());
         });
         response.await.unwrap_or(Err(NoReply::Disconnected))

@@ -172,10 +172,10 @@ impl KeptLock {
 
     async fn lock(
         &self,
-        ask: &RequestContext,
+        context: &RequestContext,
         waits: bool,
     ) -> Result<Option<Grant<PostgresWay>>, NotGranted> {
-        let header = ask.header();
+        let header = context.header();
         let grant = |sent_ns, decided_by| {
             self.has_acquired.set(true);
             Ok(Some(Grant { token: None, sent_ns, attempts: 1, decided_by, way: self.way.clone() }))
@@ -241,18 +241,21 @@ impl Lock for KeptLock {
         KeptLock { key: key(lock), ..self.clone() }
     }
 
-    async fn try_acquire(&self, ask: &mut RequestContext) -> Result<Option<Grant<PostgresWay>>, NotGranted> {
-        self.lock(ask, false).await
+    async fn try_acquire(
+        &self,
+        context: &mut RequestContext,
+    ) -> Result<Option<Grant<PostgresWay>>, NotGranted> {
+        self.lock(context, false).await
     }
 
-    async fn acquire(&self, ask: &mut RequestContext) -> Result<Grant<PostgresWay>, NotGranted> {
+    async fn acquire(&self, context: &mut RequestContext) -> Result<Grant<PostgresWay>, NotGranted> {
         let attempts = Attempts::new(&self.node, self.retry_delay.clone(), self.give_up_after);
-        attempts.until(ask, async |ask| self.lock(ask, true).await).await
+        attempts.until(context, async |context| self.lock(context, true).await).await
     }
 
-    async fn renew(&self, ask: &RequestContext) -> Result<Renewed, NoReply> {
+    async fn renew(&self, context: &RequestContext) -> Result<Renewed, NoReply> {
         let sent_ns = self.node.monotonic_ns();
-        self.link.execute(&ask.header(), PING, &[]).await?;
+        self.link.execute(&context.header(), PING, &[]).await?;
         Ok(Renewed::Extended { sent_ns })
     }
 
@@ -261,8 +264,8 @@ impl Lock for KeptLock {
     }
 
     /// Unlocks a session lock. A transaction lock is released by either commit or rollback.
-    async fn release(&self, ask: &RequestContext) -> Result<bool, NoReply> {
-        let header = ask.header();
+    async fn release(&self, context: &RequestContext) -> Result<bool, NoReply> {
+        let header = context.header();
         // A client that releases without ever having acquired stands for another connection of a pool.
         if !self.has_acquired.get() {
             self.link.open(&header).await?;

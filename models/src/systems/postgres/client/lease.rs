@@ -205,23 +205,23 @@ impl LeaseLock {
     }
 
     /// Returns the value for the `owner` column.
-    fn owner(&self, ask: &RequestContext) -> Value {
-        Value::Int(owner_value(self.owner, ask.hold))
+    fn owner(&self, context: &RequestContext) -> Value {
+        Value::Int(owner_value(self.owner, context.hold))
     }
 
-    fn parameters(&self, ask: &RequestContext) -> Vec<Value> {
-        let (lease_ns, wall_ns) = (ask.lease.as_nanos() as i64, self.node.wall_ns());
+    fn parameters(&self, context: &RequestContext) -> Vec<Value> {
+        let (lease_ns, wall_ns) = (context.lease.as_nanos() as i64, self.node.wall_ns());
         let (lease, now, then) = (Value::Interval(lease_ns), Value::Time(wall_ns), wall_ns + lease_ns);
-        let holds = if self.owner.is_some() { [Hold(0), LAST_HOLD] } else { [ask.hold; 2] };
+        let holds = if self.owner.is_some() { [Hold(0), LAST_HOLD] } else { [context.hold; 2] };
         let [lowest, highest] = holds.map(|hold| Value::Int(owner_value(self.owner, hold)));
-        vec![self.key.clone(), self.owner(ask), lease, now, Value::Time(then), lowest, highest]
+        vec![self.key.clone(), self.owner(context), lease, now, Value::Time(then), lowest, highest]
     }
 
     /// Locks the row and claims the lease. Returns the token and the send time of the update, or `None` if
     /// the lease is held.
-    async fn take(&self, ask: &RequestContext) -> Result<Option<(u64, u64)>, NoReply> {
+    async fn take(&self, context: &RequestContext) -> Result<Option<(u64, u64)>, NoReply> {
         // The client's clock is read before the wait (lukas-krecan/ShedLock#132).
-        let (header, parameters) = (ask.header(), self.parameters(ask));
+        let (header, parameters) = (context.header(), self.parameters(context));
         let begun_ns = self.node.monotonic_ns();
         self.link.open(&header).await?;
         if self.variant == LeaseVariant::TakesById {
@@ -260,22 +260,25 @@ impl Lock for LeaseLock {
         LeaseLock { key: key(lock), ..self.clone() }
     }
 
-    async fn try_acquire(&self, ask: &mut RequestContext) -> Result<Option<Grant<PostgresWay>>, NotGranted> {
-        let taken = match self.take(ask).await.inspect_err(|_| self.link.close()) {
+    async fn try_acquire(
+        &self,
+        context: &mut RequestContext,
+    ) -> Result<Option<Grant<PostgresWay>>, NotGranted> {
+        let taken = match self.take(context).await.inspect_err(|_| self.link.close()) {
             Err(error) if self.retries_errors => return Err(NotGranted::NoReply(error)),
             taken => taken?,
         };
         if let Some((_, sent_ns)) = taken
             && self.checks_deadline
-            && Duration::from_nanos(self.node.monotonic_ns() - sent_ns) >= ask.lease
+            && Duration::from_nanos(self.node.monotonic_ns() - sent_ns) >= context.lease
         {
-            ask.use_another_hold();
+            context.use_another_hold();
             return Ok(None);
         }
         Ok(taken.map(|(token, sent_ns)| {
             let route = match &self.data {
                 Some(link) => {
-                    Route::OwnerChecked { link: link.clone(), mine: [self.key.clone(), self.owner(ask)] }
+                    Route::OwnerChecked { link: link.clone(), mine: [self.key.clone(), self.owner(context)] }
                 }
                 None => Route::Own,
             };
@@ -284,23 +287,23 @@ impl Lock for LeaseLock {
         }))
     }
 
-    async fn acquire(&self, ask: &mut RequestContext) -> Result<Grant<PostgresWay>, NotGranted> {
+    async fn acquire(&self, context: &mut RequestContext) -> Result<Grant<PostgresWay>, NotGranted> {
         let attempts = Attempts::new(&self.node, self.retry_delay.clone(), self.give_up_after);
-        attempts.until_granted(self, ask).await
+        attempts.until_granted(self, context).await
     }
 
-    async fn renew(&self, ask: &RequestContext) -> Result<Renewed, NoReply> {
-        self.renewals.open(&ask.header()).await?;
+    async fn renew(&self, context: &RequestContext) -> Result<Renewed, NoReply> {
+        self.renewals.open(&context.header()).await?;
         let sent_ns = self.node.monotonic_ns();
         let renewed =
-            self.renewals.execute(&ask.header(), self.variant.renew(), &self.parameters(ask)).await?;
+            self.renewals.execute(&context.header(), self.variant.renew(), &self.parameters(context)).await?;
         Ok(if renewed.count == 1 { Renewed::Extended { sent_ns } } else { Renewed::NotOwner })
     }
 
-    async fn release(&self, ask: &RequestContext) -> Result<bool, NoReply> {
-        self.link.open(&ask.header()).await?;
+    async fn release(&self, context: &RequestContext) -> Result<bool, NoReply> {
+        self.link.open(&context.header()).await?;
         let released =
-            self.link.execute(&ask.header(), self.variant.release(), &self.parameters(ask)).await?;
+            self.link.execute(&context.header(), self.variant.release(), &self.parameters(context)).await?;
         Ok(released.count == 1)
     }
 

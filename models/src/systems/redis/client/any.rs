@@ -76,20 +76,20 @@ impl Lock for AnyRedisLock {
 
     async fn try_acquire(
         &self,
-        ask: &mut RequestContext,
+        context: &mut RequestContext,
     ) -> Result<Option<Grant<OwnConnection>>, NotGranted> {
-        with!(self, lock => lock.try_acquire(ask).await)
+        with!(self, lock => lock.try_acquire(context).await)
     }
 
-    async fn acquire(&self, ask: &mut RequestContext) -> Result<Grant<OwnConnection>, NotGranted> {
-        with!(self, lock => lock.acquire(ask).await)
+    async fn acquire(&self, context: &mut RequestContext) -> Result<Grant<OwnConnection>, NotGranted> {
+        with!(self, lock => lock.acquire(context).await)
     }
 
-    async fn renew(&self, ask: &RequestContext) -> Result<Renewed, NoReply> {
-        with!(self, lock => lock.renew(ask).await)
+    async fn renew(&self, context: &RequestContext) -> Result<Renewed, NoReply> {
+        with!(self, lock => lock.renew(context).await)
     }
 
-    async fn release(&self, ask: &RequestContext) -> Result<bool, NoReply> {
-        with!(self, lock => lock.release(ask).await)
+    async fn release(&self, context: &RequestContext) -> Result<bool, NoReply> {
+        with!(self, lock => lock.release(context).await)
     }
 }

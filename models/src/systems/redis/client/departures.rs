@@ -87,16 +87,19 @@ impl DepartingLock {
         self.documented.resource_name.clone()
     }
 
-    fn value(&self, ask: &RequestContext) -> Text {
-        self.documented.value(ask)
+    fn value(&self, context: &RequestContext) -> Text {
+        self.documented.value(context)
     }
 
     /// Acquires, which increments the counter, then reads the counter. In between, another client can get a later grant,
     /// whose token both then use.
-    async fn acquire_then_get(&self, ask: &RequestContext) -> Result<Option<Grant<OwnConnection>>, NoReply> {
-        let Some(grant) = self.acquire_with_token(ask).await? else { return Ok(None) };
+    async fn acquire_then_get(
+        &self,
+        context: &RequestContext,
+    ) -> Result<Option<Grant<OwnConnection>>, NoReply> {
+        let Some(grant) = self.acquire_with_token(context).await? else { return Ok(None) };
         let key = self.documented.counter.clone();
-        let token = match self.documented.send(ask, Command::Get { key }).await?.reply {
+        let token = match self.documented.send(context, Command::Get { key }).await?.reply {
             Reply::Bulk(token) => token.parse().ok(),
             _ => None,
         };
@@ -105,15 +108,18 @@ impl DepartingLock {
     }
 
     /// Sends `SET NX PX`, then `INCR`. In between, another client can get a later grant with a smaller token.
-    async fn acquire_then_incr(&self, ask: &RequestContext) -> Result<Option<Grant<OwnConnection>>, NoReply> {
+    async fn acquire_then_incr(
+        &self,
+        context: &RequestContext,
+    ) -> Result<Option<Grant<OwnConnection>>, NoReply> {
         let lock = &self.documented;
-        let (key, value, px) = (self.key(), self.value(ask), milliseconds(ask.lease));
-        let Replied { reply, sent_ns } = lock.take(ask, Command::SetNxPx { key, value, px }).await?;
+        let (key, value, px) = (self.key(), self.value(context), milliseconds(context.lease));
+        let Replied { reply, sent_ns } = lock.take(context, Command::SetNxPx { key, value, px }).await?;
         if reply != Reply::Ok {
             return Ok(None);
         }
         lock.after_acquire().await;
-        let counted = lock.send(ask, Command::Incr { key: lock.counter.clone() }).await?;
+        let counted = lock.send(context, Command::Incr { key: lock.counter.clone() }).await?;
         let Reply::Integer(token) = counted.reply else { return Ok(None) };
         Ok(Some(granted(Some(token.unsigned_abs()), sent_ns)))
     }
@@ -121,11 +127,11 @@ impl DepartingLock {
     /// Sends `SET NX PX`, then reads the wall clock for a token.
     async fn acquire_with_clock_token(
         &self,
-        ask: &RequestContext,
+        context: &RequestContext,
     ) -> Result<Option<Grant<OwnConnection>>, NoReply> {
-        let (key, value, px) = (self.key(), self.value(ask), milliseconds(ask.lease));
+        let (key, value, px) = (self.key(), self.value(context), milliseconds(context.lease));
         let Replied { reply, sent_ns } =
-            self.documented.take(ask, Command::SetNxPx { key, value, px }).await?;
+            self.documented.take(context, Command::SetNxPx { key, value, px }).await?;
         let now_ms = self.documented.node.wall_ns().div_euclid(1_000_000);
         Ok((reply == Reply::Ok).then(|| granted(Some(now_ms.unsigned_abs()), sent_ns)))
     }
@@ -133,38 +139,38 @@ impl DepartingLock {
     /// `if SET NX PX then return INCR end`, then `PEXPIRE` for the counter.
     async fn acquire_with_expiring_counter(
         &self,
-        ask: &RequestContext,
+        context: &RequestContext,
     ) -> Result<Option<Grant<OwnConnection>>, NoReply> {
-        let Some(grant) = self.acquire_with_token(ask).await? else { return Ok(None) };
-        let (key, px) = (self.documented.counter.clone(), milliseconds(ask.lease));
+        let Some(grant) = self.acquire_with_token(context).await? else { return Ok(None) };
+        let (key, px) = (self.documented.counter.clone(), milliseconds(context.lease));
         // The client holds the lock even if this fails.
-        let _ = self.documented.send(ask, Command::Pexpire { key, px }).await;
+        let _ = self.documented.send(context, Command::Pexpire { key, px }).await;
         Ok(Some(grant))
     }
 
     /// Acquires with a provisional TTL, then sends `PEXPIRE` without checking that the key still existed.
     async fn acquire_provisionally(
         &self,
-        ask: &RequestContext,
+        context: &RequestContext,
     ) -> Result<Option<Grant<OwnConnection>>, NoReply> {
         let lock = &self.documented;
-        let mut short = ask.clone();
+        let mut short = context.clone();
         short.lease = self.wait * 2;
         let Some(grant) = self.acquire_with_token(&short).await? else { return Ok(None) };
-        let (key, px) = (self.key(), milliseconds(ask.lease));
-        let Replied { sent_ns, .. } = lock.send(ask, Command::Pexpire { key, px }).await?;
+        let (key, px) = (self.key(), milliseconds(context.lease));
+        let Replied { sent_ns, .. } = lock.send(context, Command::Pexpire { key, px }).await?;
         Ok(Some(Grant { sent_ns, decided_by: Decider::Client, ..grant }))
     }
 
     /// `if SET NX PX then return INCR end`, as in the documented client.
     async fn acquire_with_token(
         &self,
-        ask: &RequestContext,
+        context: &RequestContext,
     ) -> Result<Option<Grant<OwnConnection>>, NoReply> {
         let lock = &self.documented;
-        let (key, value, px) = (self.key(), self.value(ask), milliseconds(ask.lease));
+        let (key, value, px) = (self.key(), self.value(context), milliseconds(context.lease));
         let script = Script::Acquire { key, value, px, counter: lock.counter.clone() };
-        let Replied { reply, sent_ns } = lock.take(ask, Command::Eval(script)).await?;
+        let Replied { reply, sent_ns } = lock.take(context, Command::Eval(script)).await?;
         let Reply::Integer(token) = reply else { return Ok(None) };
         lock.after_acquire().await;
         Ok(Some(granted(Some(token.unsigned_abs()), sent_ns)))
@@ -180,43 +186,43 @@ impl PollingLock for DepartingLock {
         DepartingLock { documented, ..self.clone() }
     }
 
-    async fn attempt(&self, ask: &RequestContext) -> Result<Option<Grant<OwnConnection>>, NoReply> {
+    async fn attempt(&self, context: &RequestContext) -> Result<Option<Grant<OwnConnection>>, NoReply> {
         let lock = &self.documented;
         match self.departure {
-            Departure::TokenApart => self.acquire_then_incr(ask).await,
-            Departure::TokenGet => self.acquire_then_get(ask).await,
-            Departure::TokenClock => self.acquire_with_clock_token(ask).await,
-            Departure::TokenExpires => self.acquire_with_expiring_counter(ask).await,
-            Departure::Provisional => self.acquire_provisionally(ask).await,
+            Departure::TokenApart => self.acquire_then_incr(context).await,
+            Departure::TokenGet => self.acquire_then_get(context).await,
+            Departure::TokenClock => self.acquire_with_clock_token(context).await,
+            Departure::TokenExpires => self.acquire_with_expiring_counter(context).await,
+            Departure::Provisional => self.acquire_provisionally(context).await,
             Departure::NoTtl => {
-                let (key, value) = (self.key(), self.value(ask));
-                let Replied { reply, sent_ns } = lock.take(ask, Command::SetNx { key, value }).await?;
+                let (key, value) = (self.key(), self.value(context));
+                let Replied { reply, sent_ns } = lock.take(context, Command::SetNx { key, value }).await?;
                 Ok((reply == Reply::Integer(1)).then(|| granted(None, sent_ns)))
             }
-            _ => self.acquire_with_token(ask).await,
+            _ => self.acquire_with_token(context).await,
         }
     }
 
-    async fn undo(&self, ask: &RequestContext) {
+    async fn undo(&self, context: &RequestContext) {
         match self.departure {
-            Departure::OrphanRenewal => renew_forever(&self.documented.node, self.clone(), ask.clone()),
-            _ => drop(self.release(ask).await),
+            Departure::OrphanRenewal => renew_forever(&self.documented.node, self.clone(), context.clone()),
+            _ => drop(self.release(context).await),
         }
     }
 
-    async fn acquire(&self, ask: &mut RequestContext) -> Result<Grant<OwnConnection>, NotGranted> {
+    async fn acquire(&self, context: &mut RequestContext) -> Result<Grant<OwnConnection>, NotGranted> {
         let node = &self.documented.node;
         let begun_ns = node.monotonic_ns();
-        let grant = self.documented.attempts().until_granted(self, ask).await?;
+        let grant = self.documented.attempts().until_granted(self, context).await?;
         let timeout_ns = u64::try_from(self.wait.as_nanos()).unwrap_or(u64::MAX);
         self.cancelled_ns.set(node.monotonic_ns().saturating_add(timeout_ns));
         let sent_ns = if self.departure == Departure::FirstTry { begun_ns } else { grant.sent_ns };
         Ok(Grant { sent_ns, ..grant })
     }
 
-    async fn renew(&self, ask: &RequestContext) -> Result<Renewed, NoReply> {
+    async fn renew(&self, context: &RequestContext) -> Result<Renewed, NoReply> {
         let lock = &self.documented;
-        let (key, value, px) = (self.key(), self.value(ask), milliseconds(ask.lease));
+        let (key, value, px) = (self.key(), self.value(context), milliseconds(context.lease));
         let command = match self.departure {
             Departure::Pexpire => Command::Pexpire { key, px },
             Departure::ExtendCreates => Command::Eval(Script::ExtendOrCreate { key, value, px }),
@@ -224,7 +230,7 @@ impl PollingLock for DepartingLock {
                 Command::Eval(Script::CompareAndExtend { key, value, px: px.saturating_mul(1000) })
             }
             Departure::GetThenSet => {
-                let found = lock.send(ask, Command::Get { key: key.clone() }).await?;
+                let found = lock.send(context, Command::Get { key: key.clone() }).await?;
                 if found.reply != Reply::Bulk(value.clone()) {
                     return Ok(Renewed::NotOwner);
                 }
@@ -232,14 +238,14 @@ impl PollingLock for DepartingLock {
             }
             _ => Command::Eval(Script::CompareAndExtend { key, value, px }),
         };
-        let Replied { reply, sent_ns } = lock.extend(ask, command).await?;
+        let Replied { reply, sent_ns } = lock.extend(context, command).await?;
         let is_extended = matches!(reply, Reply::Integer(1) | Reply::Ok);
         Ok(if is_extended { Renewed::Extended { sent_ns } } else { Renewed::NotOwner })
     }
 
-    async fn release(&self, ask: &RequestContext) -> Result<bool, NoReply> {
+    async fn release(&self, context: &RequestContext) -> Result<bool, NoReply> {
         let lock = &self.documented;
-        let (key, value) = (self.key(), self.value(ask));
+        let (key, value) = (self.key(), self.value(context));
         let command = match self.departure {
             Departure::CancelledRelease if self.cancelled_ns.get() < lock.node.monotonic_ns() => {
                 return Err(NoReply::NotSent);
@@ -251,6 +257,6 @@ impl PollingLock for DepartingLock {
             Departure::Script | Departure::EvalSha => Command::Eval(Script::CompareAndDelete { key, value }),
             _ => Command::DelexIfeq { key, value },
         };
-        Ok(lock.send(ask, command).await?.reply == Reply::Integer(1))
+        Ok(lock.send(context, command).await?.reply == Reply::Integer(1))
     }
 }

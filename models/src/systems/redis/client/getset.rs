@@ -67,21 +67,21 @@ impl PollingLock for GetsetLock {
         GetsetLock::new(documented, self.recognises)
     }
 
-    async fn attempt(&self, ask: &RequestContext) -> Result<Option<Grant<OwnConnection>>, NoReply> {
+    async fn attempt(&self, context: &RequestContext) -> Result<Option<Grant<OwnConnection>>, NoReply> {
         let lock = &self.documented;
         let key = || lock.resource_name.clone();
-        let deadline_s = self.now_s() + ask.lease.as_secs() as i64 + 1;
+        let deadline_s = self.now_s() + context.lease.as_secs() as i64 + 1;
         let value = timestamp(deadline_s);
         let concluded = |sent_ns| Grant { decided_by: Decider::Client, ..granted(None, sent_ns) };
         // 1
         let setnx = Command::SetNx { key: key(), value: value.clone() };
-        let Replied { reply, sent_ns } = lock.take(ask, setnx).await?;
+        let Replied { reply, sent_ns } = lock.take(context, setnx).await?;
         if reply == Reply::Integer(1) {
             self.written_s.set(deadline_s);
             return Ok(Some(concluded(sent_ns)));
         }
         // 2
-        let Replied { reply, sent_ns } = lock.send(ask, Command::Get { key: key() }).await?;
+        let Replied { reply, sent_ns } = lock.send(context, Command::Get { key: key() }).await?;
         if self.is_mine(&reply, &value) {
             return Ok(Some(concluded(sent_ns)));
         }
@@ -91,7 +91,7 @@ impl PollingLock for GetsetLock {
         // 3
         self.written_s.set(deadline_s);
         let getset = Command::GetSet { key: key(), value };
-        let Replied { reply, sent_ns } = lock.send(ask, getset).await?;
+        let Replied { reply, sent_ns } = lock.send(context, getset).await?;
         Ok(self.is_expired(&reply).then(|| concluded(sent_ns)))
     }
 
@@ -103,11 +103,11 @@ impl PollingLock for GetsetLock {
         Ok(Renewed::NotOwner)
     }
 
-    async fn release(&self, ask: &RequestContext) -> Result<bool, NoReply> {
+    async fn release(&self, context: &RequestContext) -> Result<bool, NoReply> {
         if self.written_s.get() < self.now_s() {
             return Ok(false);
         }
         let key = self.documented.resource_name.clone();
-        Ok(self.documented.send(ask, Command::Del { key }).await?.reply == Reply::Integer(1))
+        Ok(self.documented.send(context, Command::Del { key }).await?.reply == Reply::Integer(1))
     }
 }

@@ -19,26 +19,26 @@ pub(super) trait PollingLock: Sized + 'static {
     fn with(&self, documented: RedisLock) -> Self;
 
     /// Makes one acquire attempt. Returns `None` if the lock is held.
-    async fn attempt(&self, ask: &RequestContext) -> Result<Option<Grant<OwnConnection>>, NoReply>;
+    async fn attempt(&self, context: &RequestContext) -> Result<Option<Grant<OwnConnection>>, NoReply>;
 
     /// Cleans up after an attempt with no response, which may have acquired the lock or may yet do so.
-    async fn undo(&self, ask: &RequestContext) {
-        let _ = self.release(ask).await;
+    async fn undo(&self, context: &RequestContext) {
+        let _ = self.release(context).await;
     }
 
     /// [`Lock::acquire`].
-    async fn acquire(&self, ask: &mut RequestContext) -> Result<Grant<OwnConnection>, NotGranted> {
-        self.documented().attempts().until_granted(self, ask).await
+    async fn acquire(&self, context: &mut RequestContext) -> Result<Grant<OwnConnection>, NotGranted> {
+        self.documented().attempts().until_granted(self, context).await
     }
 
     /// [`Lock::renew`].
-    async fn renew(&self, ask: &RequestContext) -> Result<Renewed, NoReply> {
-        self.documented().renew(ask).await
+    async fn renew(&self, context: &RequestContext) -> Result<Renewed, NoReply> {
+        self.documented().renew(context).await
     }
 
     /// [`Lock::release`].
-    async fn release(&self, ask: &RequestContext) -> Result<bool, NoReply> {
-        self.documented().release(ask).await
+    async fn release(&self, context: &RequestContext) -> Result<bool, NoReply> {
+        self.documented().release(context).await
     }
 }
 
@@ -51,61 +51,61 @@ impl<Client: PollingLock> Lock for Client {
 
     async fn try_acquire(
         &self,
-        ask: &mut RequestContext,
+        context: &mut RequestContext,
     ) -> Result<Option<Grant<OwnConnection>>, NotGranted> {
-        let outcome = self.attempt(ask).await;
+        let outcome = self.attempt(context).await;
         if outcome.as_ref().is_err_and(|no_reply| self.documented().cleans_up_after(*no_reply)) {
-            self.undo(ask).await;
+            self.undo(context).await;
         }
         match outcome.map_err(NotGranted::NoReply)? {
             // Few clients wait for copies, and that state would enlarge the future of every attempt.
             Some(grant) if self.documented().copies.is_some() => {
-                Ok(Box::pin(self.documented().confirm(ask)).await?.then_some(grant))
+                Ok(Box::pin(self.documented().confirm(context)).await?.then_some(grant))
             }
             outcome => Ok(outcome),
         }
     }
 
-    async fn acquire(&self, ask: &mut RequestContext) -> Result<Grant<OwnConnection>, NotGranted> {
-        PollingLock::acquire(self, ask).await
+    async fn acquire(&self, context: &mut RequestContext) -> Result<Grant<OwnConnection>, NotGranted> {
+        PollingLock::acquire(self, context).await
     }
 
-    async fn renew(&self, ask: &RequestContext) -> Result<Renewed, NoReply> {
-        PollingLock::renew(self, ask).await
+    async fn renew(&self, context: &RequestContext) -> Result<Renewed, NoReply> {
+        PollingLock::renew(self, context).await
     }
 
-    async fn release(&self, ask: &RequestContext) -> Result<bool, NoReply> {
-        PollingLock::release(self, ask).await
+    async fn release(&self, context: &RequestContext) -> Result<bool, NoReply> {
+        PollingLock::release(self, context).await
     }
 }
 
 impl RedisLock {
     pub(super) async fn send(
         &self,
-        ask: &RequestContext,
+        context: &RequestContext,
         command: Command,
     ) -> Result<Replied<Reply>, NoReply> {
-        self.redis.execute(ask, command).await
+        self.redis.execute(context, command).await
     }
 
     /// Sends a command that may acquire the lock.
     pub(super) async fn take(
         &self,
-        ask: &RequestContext,
+        context: &RequestContext,
         command: Command,
     ) -> Result<Replied<Reply>, NoReply> {
         self.node.point("before-acquire").await;
-        self.send(ask, command).await
+        self.send(context, command).await
     }
 
     /// Sends a renewal on the background connection.
     pub(super) async fn extend(
         &self,
-        ask: &RequestContext,
+        context: &RequestContext,
         command: Command,
     ) -> Result<Replied<Reply>, NoReply> {
         self.node.point("before-renew").await;
-        self.watchdog.execute(ask, command).await
+        self.watchdog.execute(context, command).await
     }
 
     /// Passes the `after-acquire` point, where a fault can fire before the client's next step.
@@ -120,12 +120,12 @@ pub(super) fn granted(token: Option<u64>, sent_ns: u64) -> Grant<OwnConnection> 
 }
 
 /// Spawns an orphaned watchdog that renews the lock until ownership is lost, even if no worker uses it.
-pub(super) fn renew_forever<L: Lock>(node: &Node, lock: L, ask: RequestContext) {
+pub(super) fn renew_forever<L: Lock>(node: &Node, lock: L, context: RequestContext) {
     let sleeper = node.clone();
     node.spawn(async move {
         loop {
-            sleeper.sleep(ask.lease / 3).await;
-            if lock.renew(&ask).await == Ok(Renewed::NotOwner) {
+            sleeper.sleep(context.lease / 3).await;
+            if lock.renew(&context).await == Ok(Renewed::NotOwner) {
                 return;
             }
         }

@@ -35,9 +35,9 @@ impl ReentrantLock {
         ReentrantLock { documented }
     }
 
-    fn script(&self, ask: &RequestContext, step: Reentrance) -> Command {
-        let (key, value) = (self.documented.resource_name.clone(), random_value(ask.hold));
-        Command::Eval(Script::Reentrant { step, key, value, px: milliseconds(ask.lease) })
+    fn script(&self, context: &RequestContext, step: Reentrance) -> Command {
+        let (key, value) = (self.documented.resource_name.clone(), random_value(context.hold));
+        Command::Eval(Script::Reentrant { step, key, value, px: milliseconds(context.lease) })
     }
 }
 
@@ -50,8 +50,8 @@ impl PollingLock for ReentrantLock {
         ReentrantLock::new(documented)
     }
 
-    async fn attempt(&self, ask: &RequestContext) -> Result<Option<Grant<OwnConnection>>, NoReply> {
-        let enter = || self.documented.take(ask, self.script(ask, Reentrance::Enter));
+    async fn attempt(&self, context: &RequestContext) -> Result<Option<Grant<OwnConnection>>, NoReply> {
+        let enter = || self.documented.take(context, self.script(context, Reentrance::Enter));
         let mut outcome = enter().await;
         for _ in 0..RETRIES {
             if outcome.is_err() {
@@ -67,17 +67,17 @@ impl PollingLock for ReentrantLock {
         Ok(Some(granted(None, sent_ns)))
     }
 
-    async fn renew(&self, ask: &RequestContext) -> Result<Renewed, NoReply> {
+    async fn renew(&self, context: &RequestContext) -> Result<Renewed, NoReply> {
         let Replied { reply, sent_ns } =
-            self.documented.extend(ask, self.script(ask, Reentrance::Stay)).await?;
+            self.documented.extend(context, self.script(context, Reentrance::Stay)).await?;
         Ok(if reply == Reply::Integer(1) { Renewed::Extended { sent_ns } } else { Renewed::NotOwner })
     }
 
-    async fn release(&self, ask: &RequestContext) -> Result<bool, NoReply> {
-        let reply = self.documented.send(ask, self.script(ask, Reentrance::Leave)).await?.reply;
+    async fn release(&self, context: &RequestContext) -> Result<bool, NoReply> {
+        let reply = self.documented.send(context, self.script(context, Reentrance::Leave)).await?.reply;
         if reply == Reply::Integer(0) {
             // The hold count is still positive, so the library keeps renewing.
-            renew_forever(&self.documented.node, self.clone(), ask.clone());
+            renew_forever(&self.documented.node, self.clone(), context.clone());
         }
         Ok(reply != Reply::Nil)
     }

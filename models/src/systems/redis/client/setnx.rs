@@ -31,12 +31,12 @@ impl SetnxLock {
     }
 
     /// Step 2: overwrites the key if `PTTL` is negative.
-    async fn repair(&self, ask: &RequestContext) -> Result<(), NoReply> {
+    async fn repair(&self, context: &RequestContext) -> Result<(), NoReply> {
         let (lock, key) = (&self.documented, &self.documented.resource_name);
-        let pttl = lock.send(ask, Command::Pttl { key: key.clone() }).await?.reply;
+        let pttl = lock.send(context, Command::Pttl { key: key.clone() }).await?.reply;
         if matches!(pttl, Reply::Integer(..0)) {
-            let (value, px) = (lock.value(ask), Some(milliseconds(ask.lease)));
-            lock.send(ask, Command::Set { key: key.clone(), value, px }).await?;
+            let (value, px) = (lock.value(context), Some(milliseconds(context.lease)));
+            lock.send(context, Command::Set { key: key.clone(), value, px }).await?;
         }
         Ok(())
     }
@@ -51,19 +51,19 @@ impl PollingLock for SetnxLock {
         SetnxLock { documented, ..*self }
     }
 
-    async fn attempt(&self, ask: &RequestContext) -> Result<Option<Grant<OwnConnection>>, NoReply> {
+    async fn attempt(&self, context: &RequestContext) -> Result<Option<Grant<OwnConnection>>, NoReply> {
         let lock = &self.documented;
-        let (key, value) = (lock.resource_name.clone(), lock.value(ask));
-        let setnx = lock.take(ask, Command::SetNx { key: key.clone(), value }).await?.reply;
+        let (key, value) = (lock.resource_name.clone(), lock.value(context));
+        let setnx = lock.take(context, Command::SetNx { key: key.clone(), value }).await?.reply;
         if setnx == Reply::Integer(0) {
             if self.repairs {
-                self.repair(ask).await?;
+                self.repair(context).await?;
             }
             return Ok(None);
         }
         lock.after_acquire().await;
-        let px = milliseconds(ask.lease);
-        let Replied { sent_ns, .. } = lock.send(ask, Command::Pexpire { key, px }).await?;
+        let px = milliseconds(context.lease);
+        let Replied { sent_ns, .. } = lock.send(context, Command::Pexpire { key, px }).await?;
         Ok(Some(granted(None, sent_ns)))
     }
 }

@@ -144,7 +144,7 @@ impl Contender {
         let takes_sequence = self.deviation == Some(Deviation::SequenceToken);
         let token = if takes_sequence { Token::Sequence } else { Token::Czxid };
         let create = Call::Create { directory: self.directory.clone(), protection, token };
-        let Some(Response::Output(Output::Created(mine))) = self.ask(header, create).await? else {
+        let Some(Response::Output(Output::Created(mine))) = self.call(header, create).await? else {
             return Err(NotLocked::SessionExpired);
         };
         self.node.replace(Some(mine.clone()));
@@ -162,17 +162,17 @@ impl Contender {
             Some(Deviation::Herd) => Call::WatchChildren(self.directory.clone(), children),
             _ => Call::WatchDelete(children[position - 1].path.clone()),
         };
-        while self.ask(header, watch.clone()).await? == Some(Response::Progress) {}
+        while self.call(header, watch.clone()).await? == Some(Response::Progress) {}
         Ok(())
     }
 
-    async fn ask(&self, header: &Traced<()>, call: Call) -> Result<Option<Response>, NoReply> {
-        Ok(self.session.ask(header, call).await?.map(|replied| replied.reply))
+    async fn call(&self, header: &Traced<()>, call: Call) -> Result<Option<Response>, NoReply> {
+        Ok(self.session.call(header, call).await?.map(|replied| replied.reply))
     }
 
     /// Returns the children, and the monotonic send time of the request.
     async fn children(&self, header: &Traced<()>) -> Result<(Vec<Znode>, u64), NotLocked> {
-        match self.session.ask(header, Call::GetChildren(self.directory.clone())).await? {
+        match self.session.call(header, Call::GetChildren(self.directory.clone())).await? {
             Some(Replied { reply: Response::Children(children), sent_ns }) => Ok((children, sent_ns)),
             _ => Err(NotLocked::SessionExpired),
         }
@@ -187,7 +187,7 @@ impl Contender {
     /// Releases the lock or leaves the queue. Returns `true` if the znode existed.
     pub(super) async fn release(self: &Rc<Self>, header: &Traced<()>) -> Result<bool, NoReply> {
         let Some(node) = self.node.take() else { return Ok(false) };
-        let deleted = self.ask(header, Call::Delete(node.path)).await;
+        let deleted = self.call(header, Call::Delete(node.path)).await;
         match deleted {
             Ok(_) => self.forget(),
             Err(_) => self.leave(),
@@ -221,7 +221,7 @@ impl Contender {
         let session = self.session.id();
         let delete = async || {
             if let Some(node) = self.find(&header, protection).await? {
-                self.ask(&header, Call::Delete(node.path)).await?;
+                self.call(&header, Call::Delete(node.path)).await?;
             }
             Ok(())
         };

@@ -67,7 +67,7 @@ impl Session {
     }
 
     /// Sends `call`, in a new session if necessary. Returns `None` if a server reports that the session has expired.
-    pub(super) async fn ask(
+    pub(super) async fn call(
         &self,
         header: &Traced<()>,
         call: Call,

@@ -163,10 +163,15 @@ impl LedgerClient {
     }
 
     /// Sends a request and records its invocation and any failure. The caller records a success.
-    async fn call(&self, way: &impl ResourceAccess, op: &Op, request: Request) -> Result<Response, Refusal> {
+    async fn call(
+        &self,
+        access: &impl ResourceAccess,
+        op: &Op,
+        request: Request,
+    ) -> Result<Response, Refusal> {
         self.recorder.record(Event::Invoke(op.clone()));
         let traced = Traced { op: op.op, worker: self.recorder.worker(), hold: op.hold, request };
-        match way.call(&self.connection, traced).await {
+        match access.call(&self.connection, traced).await {
             Ok(Response::Refused(reason)) => {
                 let error = Some(message(reason).to_owned());
                 self.recorder.record(Event::Fail(Op { error, ..self.recorder.completion(op) }));

@@ -65,8 +65,8 @@ trait DynLock {
     fn try_acquire<'a>(
         &'a self,
         context: &'a mut RequestContext,
-    ) -> Call<'a, Option<Grant<AnyWay>>, NotGranted>;
-    fn acquire<'a>(&'a self, context: &'a mut RequestContext) -> Call<'a, Grant<AnyWay>, NotGranted>;
+    ) -> Call<'a, Option<Grant<AnyAccess>>, NotGranted>;
+    fn acquire<'a>(&'a self, context: &'a mut RequestContext) -> Call<'a, Grant<AnyAccess>, NotGranted>;
     fn renew<'a>(&'a self, context: &'a RequestContext) -> Call<'a, Renewed, NoReply>;
     fn release<'a>(&'a self, context: &'a RequestContext) -> Call<'a, bool, NoReply>;
     fn monitor(&self, context: &RequestContext) -> Option<LocalBoxFuture<'static, ()>>;
@@ -89,11 +89,11 @@ impl<L: Lock> DynLock for L {
     fn try_acquire<'a>(
         &'a self,
         context: &'a mut RequestContext,
-    ) -> Call<'a, Option<Grant<AnyWay>>, NotGranted> {
+    ) -> Call<'a, Option<Grant<AnyAccess>>, NotGranted> {
         Box::pin(async { Ok(Lock::try_acquire(self, context).await?.map(erase)) })
     }
 
-    fn acquire<'a>(&'a self, context: &'a mut RequestContext) -> Call<'a, Grant<AnyWay>, NotGranted> {
+    fn acquire<'a>(&'a self, context: &'a mut RequestContext) -> Call<'a, Grant<AnyAccess>, NotGranted> {
         Box::pin(async { Lock::acquire(self, context).await.map(erase) })
     }
 
@@ -149,17 +149,20 @@ impl<L: Lock> DynLock for L {
 // A method left at its default would silently ignore the wrapped lock.
 #[deny(clippy::missing_trait_methods)]
 impl Lock for AnyLock {
-    type Way = AnyWay;
+    type Way = AnyAccess;
 
     fn for_lock(&self, lock: LockId) -> AnyLock {
         self.lock.for_lock(lock)
     }
 
-    async fn try_acquire(&self, context: &mut RequestContext) -> Result<Option<Grant<AnyWay>>, NotGranted> {
+    async fn try_acquire(
+        &self,
+        context: &mut RequestContext,
+    ) -> Result<Option<Grant<AnyAccess>>, NotGranted> {
         self.lock.try_acquire(context).await
     }
 
-    async fn acquire(&self, context: &mut RequestContext) -> Result<Grant<AnyWay>, NotGranted> {
+    async fn acquire(&self, context: &mut RequestContext) -> Result<Grant<AnyAccess>, NotGranted> {
         self.lock.acquire(context).await
     }
 
@@ -213,15 +216,15 @@ impl Lock for AnyLock {
 }
 
 /// A [`ResourceAccess`] of any type.
-pub(super) struct AnyWay(Box<dyn DynWay>);
+pub(super) struct AnyAccess(Box<dyn DynAccess>);
 
-impl AnyWay {
-    pub(super) fn new(way: impl ResourceAccess) -> AnyWay {
-        AnyWay(Box::new(way))
+impl AnyAccess {
+    pub(super) fn new(access: impl ResourceAccess) -> AnyAccess {
+        AnyAccess(Box::new(access))
     }
 }
 
-trait DynWay {
+trait DynAccess {
     fn call<'a>(
         &'a self,
         own: &'a ResourceConnection,
@@ -230,7 +233,7 @@ trait DynWay {
     fn counts_at_release(&self) -> bool;
 }
 
-impl<W: ResourceAccess> DynWay for W {
+impl<W: ResourceAccess> DynAccess for W {
     fn call<'a>(
         &'a self,
         own: &'a ResourceConnection,
@@ -245,7 +248,7 @@ impl<W: ResourceAccess> DynWay for W {
 }
 
 #[deny(clippy::missing_trait_methods)]
-impl ResourceAccess for AnyWay {
+impl ResourceAccess for AnyAccess {
     async fn call(&self, own: &ResourceConnection, request: Traced<Request>) -> Result<Response, NoReply> {
         self.0.call(own, request).await
     }
@@ -255,7 +258,7 @@ impl ResourceAccess for AnyWay {
     }
 }
 
-fn erase(grant: Grant<impl ResourceAccess>) -> Grant<AnyWay> {
+fn erase(grant: Grant<impl ResourceAccess>) -> Grant<AnyAccess> {
     let Grant { token, sent_ns, attempts, decided_by, way } = grant;
-    Grant { token, sent_ns, attempts, decided_by, way: AnyWay::new(way) }
+    Grant { token, sent_ns, attempts, decided_by, way: AnyAccess::new(way) }
 }

@@ -13,7 +13,7 @@ impl<L: Lock> Session<L> {
     pub(crate) async fn try_and_proceed(
         self: &Rc<Self>,
         job: JobId,
-        way: L::Way,
+        access: L::Way,
     ) -> Result<Rc<Held<L>>, NotGranted> {
         let (op, mut context) = self.begin_acquire(job);
         let sent_ns = self.node.monotonic_ns();
@@ -21,7 +21,8 @@ impl<L: Lock> Session<L> {
         Ok(match self.end_acquire(&op, outcome)? {
             Some(grant) => self.start_holding(&op, &context, grant),
             None => {
-                let grant = Grant { token: None, sent_ns, attempts: 1, decided_by: Decider::Client, way };
+                let grant =
+                    Grant { token: None, sent_ns, attempts: 1, decided_by: Decider::Client, way: access };
                 let held = self.believe(&op, &context, grant);
                 held.is_granted.set(false);
                 held

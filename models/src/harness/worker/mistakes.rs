@@ -10,7 +10,7 @@ use fencepost_checker::history::JobId;
 use super::Worker;
 use crate::client::lock::NotGranted;
 use crate::client::session::Held;
-use crate::harness::erased::{AnyLock, AnyWay};
+use crate::harness::erased::{AnyAccess, AnyLock};
 use crate::harness::mistake::Mistake;
 use crate::resources::access::OwnConnection;
 
@@ -25,7 +25,7 @@ impl Worker {
     ) -> Option<Result<Rc<Held<AnyLock>>, NotGranted>> {
         match self.mistake? {
             Mistake::IgnoreFailedTry => {
-                Some(self.session.try_and_proceed(job, AnyWay::new(OwnConnection)).await)
+                Some(self.session.try_and_proceed(job, AnyAccess::new(OwnConnection)).await)
             }
             // The thread enters the lock that it still holds.
             Mistake::UnbalancedReentry => self.reentered.take().filter(|held| !held.is_over()).map(Ok),

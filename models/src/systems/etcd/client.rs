@@ -6,10 +6,10 @@
 //!   lets the old lease expire.
 //! - It uses several connections instead of several streams on one connection.
 
+mod access;
 pub(super) mod mutex;
 mod session;
 mod variants;
-mod way;
 
 use std::ops::RangeInclusive;
 use std::rc::Rc;
@@ -28,11 +28,11 @@ use crate::client::lock::{DataPlacement, Grant, Lock, NotGranted, Renewed, Reque
 use crate::client::retry::Attempts;
 use crate::consensus::LeaseId;
 use crate::harness::config::RunConfig;
+use access::{EtcdWay, LedgerConfig};
 use mutex::{Mutex, NotLocked, WaitPolicy};
 use session::Session;
 use variants::Deviation;
 pub(super) use variants::{infos, version};
-use way::{EtcdWay, LedgerConfig};
 
 /// A client's handle to an etcd lock.
 #[derive(Clone, Debug)]
@@ -109,7 +109,7 @@ impl EtcdLock {
                 let decided_by = if by_server { Decider::Server } else { Decider::Client };
                 let way = self
                     .ledger_store
-                    .map_or(EtcdWay::Own, |ledger_store| ledger_store.way(&self.endpoints, &key_value));
+                    .map_or(EtcdWay::Own, |ledger_store| ledger_store.access(&self.endpoints, &key_value));
                 Ok(Some(Grant { token, sent_ns, attempts: 1, decided_by, way }))
             }
             Ok(None) | Err(NotLocked::SessionExpired) => {

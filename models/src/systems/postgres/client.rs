@@ -3,17 +3,18 @@
 //! A lock is either managed by the server for a transaction or session (`client/kept.rs`), or stored as a
 //! lease row with an owner and an expiry time (`client/lease.rs`).
 
+mod access;
 mod kept;
 mod lease;
 mod profile;
 mod variants;
-mod way;
 
 use std::time::Duration;
 
 use fencepost_checker::history::LockId;
 use fencepost_sim::{Node, NodeId};
 
+pub use access::PostgresWay;
 pub use kept::KeptLock;
 pub(crate) use kept::{KeptSteps, Step};
 pub use lease::LeaseLock;
@@ -21,7 +22,6 @@ pub(crate) use lease::LeaseVariant;
 pub(crate) use profile::profile;
 use variants::{Algorithm, algorithm};
 pub(super) use variants::{has_pooler, infos, is_lease, uses_client_clocks};
-pub use way::PostgresWay;
 
 use super::dialect::POSTGRES;
 use super::link::Endpoint;

@@ -65,8 +65,11 @@ impl Narrator<'_> {
             Nemesis::Restore { node, age_ns } => self
                 .node_fault(node, format!("its disk IS RESTORED from a backup taken {} ago", span(age_ns))),
             Nemesis::ClockStep { node, by_ns } => {
-                let way = if by_ns < 0 { "BACK" } else { "FORWARD" };
-                self.node_fault(node, format!("its clock JUMPS {way} by {}", span(by_ns.unsigned_abs())))
+                let direction = if by_ns < 0 { "BACK" } else { "FORWARD" };
+                self.node_fault(
+                    node,
+                    format!("its clock JUMPS {direction} by {}", span(by_ns.unsigned_abs())),
+                )
             }
             Nemesis::ClockRate { node, wall_ppm, monotonic_ppm } => {
                 let (wall, timers) = (rate(wall_ppm), rate(monotonic_ppm));

@@ -18,8 +18,8 @@ use std::time::Duration;
 use fencepost_checker::history::{Decider, LockId};
 use fencepost_sim::Node;
 
+use super::access::{PostgresWay, Route};
 use super::key;
-use super::way::{PostgresWay, Route};
 use crate::base::rpc::{NoReply, Traced};
 use crate::client::lock::{DataPlacement, Grant, Lock, NotGranted, Renewed, RequestContext};
 use crate::client::retry::Attempts;
@@ -117,7 +117,7 @@ pub struct KeptLock {
     steps: &'static KeptSteps,
     /// The message of the error that ends a wait for the lock.
     timeout_message: &'static str,
-    way: PostgresWay,
+    access: PostgresWay,
     /// Transaction pooling shares a session lock between clients, so each only assumes that the grant is its own.
     decided_by: Decider,
     retry_delay: RangeInclusive<Duration>,
@@ -150,7 +150,7 @@ impl KeptLock {
             key: key(lock),
             steps,
             timeout_message: endpoint.dialect.word(LOCK_TIMEOUT).message,
-            way: PostgresWay(route),
+            access: PostgresWay(route),
             decided_by: Decider::Server,
             retry_delay: config.retry.clone(),
             give_up_after: config.give_up_after,
@@ -162,7 +162,7 @@ impl KeptLock {
     /// Adapts the client to PgBouncer, to which it has a single connection.
     pub(super) fn pooled(mut self, config: &RunConfig) -> Self {
         if config.lock.data == DataPlacement::Beside {
-            self.way = PostgresWay(Route::Session { link: self.link.clone(), is_transaction: false });
+            self.access = PostgresWay(Route::Session { link: self.link.clone(), is_transaction: false });
         }
         if !self.steps.commits() && config.settings.choice(&POOL_MODE) == "transaction" {
             self.decided_by = Decider::Client;
@@ -178,7 +178,7 @@ impl KeptLock {
         let header = context.header();
         let grant = |sent_ns, decided_by| {
             self.has_acquired.set(true);
-            Ok(Some(Grant { token: None, sent_ns, attempts: 1, decided_by, way: self.way.clone() }))
+            Ok(Some(Grant { token: None, sent_ns, attempts: 1, decided_by, way: self.access.clone() }))
         };
         let response = self.request_lock(&header, waits).await;
         let timed_out = NoReply::Error(self.timeout_message);

@@ -15,8 +15,8 @@ use std::time::Duration;
 use fencepost_checker::history::{CheckDepth, Decider, Hold, LockId};
 use fencepost_sim::Node;
 
+use super::access::{PostgresWay, Route};
 use super::key;
-use super::way::{PostgresWay, Route};
 use crate::base::policy::{Timeout, Variation};
 use crate::base::rpc::NoReply;
 use crate::client::lock::{DataPlacement, Grant, Lock, NotGranted, Renewed, RequestContext};

@@ -44,7 +44,7 @@ impl LedgerConfig {
     }
 
     /// Returns ledger access guarded by the lock key `key_value`.
-    pub(super) fn way(
+    pub(super) fn access(
         self,
         endpoints: &Rc<Endpoints<api::Request, api::Response>>,
         key_value: &KeyValue,

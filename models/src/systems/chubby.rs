@@ -28,7 +28,7 @@ use crate::consensus::raft::Config;
 use crate::harness::config::RunConfig;
 use crate::harness::run::run_with;
 use crate::recording::recorder::Recorder;
-use crate::systems::cluster::{Cluster, ClusterConfig, aims};
+use crate::systems::cluster::{Cluster, ClusterConfig, fault_targets};
 use server::Server;
 
 const SERVICE: &str = "chubby";
@@ -55,7 +55,7 @@ const LOCK_DELAY: Setting = Setting::duration(
 );
 
 const FAMILY: Family =
-    Family { name: "chubby", aims: &AIMS, settings: &[LOCK_DELAY], run: run_with::<Chubby> };
+    Family { name: "chubby", aims: &FAULT_TARGETS, settings: &[LOCK_DELAY], run: run_with::<Chubby> };
 
 const NO_DELAY: &str = "chubby-no-delay";
 
@@ -90,7 +90,7 @@ pub(crate) fn profile(lock: &LockInfo) -> Profile {
 }
 
 /// Fault targets.
-const AIMS: FaultTargets = aims(&[NodeInfo {
+const FAULT_TARGETS: FaultTargets = fault_targets(&[NodeInfo {
     name: "chubby",
     count: NodeCount::These(5),
     meaning: "a replica of the Chubby cell",
@@ -117,7 +117,7 @@ impl Service for Chubby {
         let fsync = Duration::from_millis(1)..=Duration::from_millis(10);
         let plan = ClusterConfig {
             restart: Duration::from_secs(5),
-            ..ClusterConfig::new(SERVICE, &AIMS, RULES, 5, fsync)
+            ..ClusterConfig::new(SERVICE, &FAULT_TARGETS, RULES, 5, fsync)
         };
         Chubby { cluster: Cluster::start(world, recorder, config, &plan, Server::new) }
     }

@@ -24,7 +24,7 @@ pub(crate) const REQUEST: Point =
     Point { name: "request", meaning: "in a lock server, before it handles a request", by: "server" };
 
 /// Returns the fault targets of a cluster of `nodes`.
-pub(crate) const fn aims(nodes: &'static [NodeInfo]) -> FaultTargets {
+pub(crate) const fn fault_targets(nodes: &'static [NodeInfo]) -> FaultTargets {
     FaultTargets { nodes, all: Some(SERVERS), roles: &[LEADER], points: &[REQUEST], events: &[ELECTED] }
 }
 
@@ -39,7 +39,7 @@ pub(crate) struct ClusterConfig {
     pub(crate) servers: u64,
     /// The service name that clients connect to.
     pub(crate) service: &'static str,
-    pub(crate) aims: &'static FaultTargets,
+    pub(crate) targets: &'static FaultTargets,
     pub(crate) rules: Config,
     pub(crate) disk_wait: DiskWait,
     /// Range of fsync latencies.
@@ -49,16 +49,16 @@ pub(crate) struct ClusterConfig {
 }
 
 impl ClusterConfig {
-    /// Configures a cluster whose servers are named after the first node of `aims`.
+    /// Configures a cluster whose servers are named after the first node of `targets`.
     pub(crate) fn new(
         service: &'static str,
-        aims: &'static FaultTargets,
+        targets: &'static FaultTargets,
         rules: Config,
         servers: u64,
         fsync: RangeInclusive<Duration>,
     ) -> Self {
-        let (name, disk_wait) = (aims.nodes[0].name, DiskWait::Everything);
-        ClusterConfig { name, servers, service, aims, rules, disk_wait, fsync, restart: RESTART }
+        let (name, disk_wait) = (targets.nodes[0].name, DiskWait::Everything);
+        ClusterConfig { name, servers, service, targets, rules, disk_wait, fsync, restart: RESTART }
     }
 }
 
@@ -90,7 +90,7 @@ impl Cluster {
             let (plan, group, registry, new_handler) =
                 (plan.clone(), group.clone(), registry.clone(), new_handler.clone());
             world.add_node(name, move |node| {
-                plan.aims.join(&node);
+                plan.targets.join(&node);
                 let (server_node, registry, new_handler) =
                     (node.clone(), registry.clone(), new_handler.clone());
                 let new_handler = move |member: &_| {

@@ -27,7 +27,7 @@ use crate::consensus::raft::Config;
 use crate::harness::config::RunConfig;
 use crate::harness::run::run_with;
 use crate::recording::recorder::Recorder;
-use crate::systems::cluster::{Cluster, ClusterConfig, REQUEST, aims};
+use crate::systems::cluster::{Cluster, ClusterConfig, REQUEST, fault_targets};
 use server::Server;
 
 const SERVICE: &str = "consul";
@@ -63,7 +63,7 @@ const CHECK_FAILS_AFTER: Setting = Setting::duration(
 
 const FAMILY: Family = Family {
     name: "consul",
-    aims: &AIMS,
+    aims: &FAULT_TARGETS,
     settings: &[COUNT, FSYNC, LOCK_DELAY, CHECK_FAILS_AFTER],
     run: run_with::<Consul>,
 };
@@ -132,9 +132,9 @@ const fn misused_lock(name: &'static str, summary: &'static str, slip: ClientMis
 }
 
 /// Fault targets.
-const AIMS: FaultTargets = FaultTargets {
+const FAULT_TARGETS: FaultTargets = FaultTargets {
     points: &[REQUEST, AFTER_ACQUIRE],
-    ..aims(&[NodeInfo {
+    ..fault_targets(&[NodeInfo {
         name: "consul",
         count: NodeCount::These(5),
         meaning: "a Consul server; `consul_servers` sets the number (default 3)",
@@ -173,7 +173,7 @@ impl Service for Consul {
         let fsync = config.settings.durations(&FSYNC);
         let plan = ClusterConfig {
             disk_wait: DiskWait::AllButHeartbeats,
-            ..ClusterConfig::new(SERVICE, &AIMS, RULES, config.settings.count(&COUNT), fsync)
+            ..ClusterConfig::new(SERVICE, &FAULT_TARGETS, RULES, config.settings.count(&COUNT), fsync)
         };
         let fails_after = check_fails_after(config);
         let new_handler =

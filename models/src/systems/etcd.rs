@@ -29,7 +29,7 @@ use crate::consensus::raft::Config;
 use crate::harness::config::RunConfig;
 use crate::harness::run::run_with;
 use crate::recording::recorder::Recorder;
-use crate::systems::cluster::{Cluster, ClusterConfig, aims};
+use crate::systems::cluster::{Cluster, ClusterConfig, fault_targets};
 use client::mutex::WaitPolicy;
 use server::Server;
 
@@ -76,8 +76,12 @@ const RELEASE: Setting = Setting::choice(
              last 3.5 release with the first of these bugs, has only that one.",
 );
 
-const FAMILY: Family =
-    Family { name: "etcd", aims: &AIMS, settings: &[COUNT, FSYNC, BATCH, RELEASE], run: run_with::<Etcd> };
+const FAMILY: Family = Family {
+    name: "etcd",
+    aims: &FAULT_TARGETS,
+    settings: &[COUNT, FSYNC, BATCH, RELEASE],
+    run: run_with::<Etcd>,
+};
 
 /// The etcd lock variants.
 pub const LOCKS: &[LockInfo] = &client::infos();
@@ -99,7 +103,7 @@ pub(crate) fn profile(lock: &LockInfo) -> Profile {
 }
 
 /// Fault targets.
-const AIMS: FaultTargets = aims(&[NodeInfo {
+const FAULT_TARGETS: FaultTargets = fault_targets(&[NodeInfo {
     name: "etcd",
     count: NodeCount::These(5),
     meaning: "an etcd server; `etcd_servers` sets the number (default 3)",
@@ -167,7 +171,7 @@ impl Service for Etcd {
         let (version, servers) = (Version::of(config), config.settings.count(&COUNT));
         let rules = version.rules(servers, config.settings.count(&BATCH));
         let fsync = config.settings.durations(&FSYNC);
-        let plan = ClusterConfig::new(SERVICE, &AIMS, rules, servers, fsync);
+        let plan = ClusterConfig::new(SERVICE, &FAULT_TARGETS, rules, servers, fsync);
         let cluster = Cluster::start(world, recorder, config, &plan, move |node, member, registry| {
             Server::new(node, member, version, registry)
         });

@@ -24,7 +24,7 @@ use crate::consensus::raft::Config;
 use crate::harness::config::RunConfig;
 use crate::harness::run::run_with;
 use crate::recording::recorder::Recorder;
-use crate::systems::cluster::{Cluster, ClusterConfig, aims};
+use crate::systems::cluster::{Cluster, ClusterConfig, fault_targets};
 use server::Server;
 
 const SERVICE: &str = "kubernetes";
@@ -32,7 +32,7 @@ const SERVICE: &str = "kubernetes";
 const FSYNC: Setting = Setting::fsync("kubernetes_fsync", "fsync latency of the control plane's etcd");
 
 const FAMILY: Family =
-    Family { name: "kubernetes", aims: &AIMS, settings: &[FSYNC], run: run_with::<Kubernetes> };
+    Family { name: "kubernetes", aims: &FAULT_TARGETS, settings: &[FSYNC], run: run_with::<Kubernetes> };
 
 const UNBOUNDED: &str = "kubernetes-2017";
 
@@ -82,7 +82,7 @@ const fn election(name: &'static str, summary: &'static str, slip: Option<Client
 }
 
 /// Fault targets.
-const AIMS: FaultTargets = aims(&[NodeInfo {
+const FAULT_TARGETS: FaultTargets = fault_targets(&[NodeInfo {
     name: "control-plane",
     count: NodeCount::These(3),
     meaning: "a Kubernetes API server with its etcd member",
@@ -101,7 +101,7 @@ impl Service for Kubernetes {
     fn start(world: &mut World, recorder: &Rc<Recorder>, config: &RunConfig) -> Self {
         let rules = Config { snapshot_every: 10_000, ..crate::systems::etcd::RULES };
         let fsync = config.settings.durations(&FSYNC);
-        let plan = ClusterConfig::new(SERVICE, &AIMS, rules, 3, fsync);
+        let plan = ClusterConfig::new(SERVICE, &FAULT_TARGETS, rules, 3, fsync);
         Kubernetes { cluster: Cluster::start(world, recorder, config, &plan, Server::new) }
     }
 

@@ -127,7 +127,7 @@ const POOLER_KEEPALIVE: Setting = Setting::duration(
 
 const FAMILY: Family = Family {
     name: "postgres",
-    aims: &AIMS,
+    aims: &FAULT_TARGETS,
     settings: &[
         IDLE,
         KEEPALIVE,
@@ -146,7 +146,7 @@ const FAMILY: Family = Family {
 pub const LOCKS: &[LockInfo] = &client::infos();
 
 /// The fault targets of a single server.
-const AIMS: FaultTargets = FaultTargets {
+const FAULT_TARGETS: FaultTargets = FaultTargets {
     all: Some(SERVERS),
     points: &[ROW_LOCKED],
     ..FaultTargets::server(&[
@@ -295,7 +295,7 @@ fn add_node(world: &mut World, name: &str, setup: &Rc<ServerSetup>) -> NodeId {
 
 /// Runs the server's main process (`postmaster`).
 async fn serve(node: Node, setup: Rc<ServerSetup>) {
-    AIMS.join(&node);
+    FAULT_TARGETS.join(&node);
     let database = Database::start(&node, &setup, false);
     // The previous process may have left commits in the page cache. They must be durable before they are visible.
     if database.wal.flush().await.is_err() {

@@ -34,7 +34,7 @@ use crate::consensus::raft::Config;
 use crate::harness::config::RunConfig;
 use crate::harness::run::run_with;
 use crate::recording::recorder::Recorder;
-use crate::systems::cluster::{Cluster, ClusterConfig, aims};
+use crate::systems::cluster::{Cluster, ClusterConfig, fault_targets};
 use server::Server;
 use variants::Recipe;
 
@@ -65,7 +65,7 @@ const COUNT: Setting = Setting::count("zookeeper_servers", 3, (1, 5), "number of
 const FSYNC: Setting = Setting::fsync("zookeeper_fsync", "fsync latency of a ZooKeeper server");
 
 const FAMILY: Family =
-    Family { name: "zookeeper", aims: &AIMS, settings: &[COUNT, FSYNC], run: run_with::<ZooKeeper> };
+    Family { name: "zookeeper", aims: &FAULT_TARGETS, settings: &[COUNT, FSYNC], run: run_with::<ZooKeeper> };
 
 /// Returns the profile of one of the [`LOCKS`].
 pub(crate) fn profile(lock: &LockInfo) -> Profile {
@@ -82,7 +82,7 @@ pub(crate) fn profile(lock: &LockInfo) -> Profile {
 }
 
 /// Fault targets.
-const AIMS: FaultTargets = aims(&[NodeInfo {
+const FAULT_TARGETS: FaultTargets = fault_targets(&[NodeInfo {
     name: "zookeeper",
     count: NodeCount::These(5),
     meaning: "a ZooKeeper server; `zookeeper_servers` sets the number (default 3)",
@@ -105,7 +105,7 @@ impl Service for ZooKeeper {
         let fsync = config.settings.durations(&FSYNC);
         let plan = ClusterConfig {
             disk_wait: DiskWait::Acknowledgements,
-            ..ClusterConfig::new(SERVICE, &AIMS, RULES, config.settings.count(&COUNT), fsync)
+            ..ClusterConfig::new(SERVICE, &FAULT_TARGETS, RULES, config.settings.count(&COUNT), fsync)
         };
         ZooKeeper { cluster: Cluster::start(world, recorder, config, &plan, Server::new) }
     }

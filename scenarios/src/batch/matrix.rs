@@ -244,8 +244,8 @@ fn representative(
     // a single server.
     let same_shape = || {
         catalogue::lock(match lock.family.aims {
-            aims if aims.roles.iter().any(|role| role.name == "leader") => "etcd",
-            aims if aims.points.iter().any(|point| point.name == "stream") => "redis-sentinel",
+            targets if targets.roles.iter().any(|role| role.name == "leader") => "etcd",
+            targets if targets.points.iter().any(|point| point.name == "stream") => "redis-sentinel",
             _ => "redis",
         })
     };

@@ -24,7 +24,7 @@ use super::api::{Request, Response};
 use super::client::mutex::{Mutex, NotLocked, WaitPolicy};
 use super::names::lock_name;
 use super::store::{KeyValue, Text};
-use super::{AIMS, COUNT, Etcd, FSYNC, SERVICE, Version};
+use super::{COUNT, Etcd, FAULT_TARGETS, FSYNC, SERVICE, Version};
 use crate::base::rpc::{NoReply, Traced};
 use crate::base::setting::Setting;
 use crate::client::endpoints::Endpoints;
@@ -47,7 +47,7 @@ const WITHOUT_KEEPALIVE: Setting = Setting::count(
 
 const FAMILY: Family = Family {
     name: "etcd-jepsen",
-    aims: &AIMS,
+    aims: &FAULT_TARGETS,
     settings: &[COUNT, FSYNC, WITHOUT_KEEPALIVE],
     run: run_with::<OneServerEach>,
 };

@@ -16,7 +16,7 @@ use crate::systems::cluster::REQUEST;
 const LOG: &str = "kv.wal";
 const DISK_RETRY_DELAY: Duration = Duration::from_millis(100);
 
-pub(super) const AIMS: FaultTargets = FaultTargets {
+pub(super) const FAULT_TARGETS: FaultTargets = FaultTargets {
     nodes: &[NodeInfo {
         name: SERVICE,
         count: NodeCount::One,
@@ -48,7 +48,7 @@ struct Server {
 
 impl Server {
     async fn run(mut self) {
-        AIMS.join(&self.node);
+        FAULT_TARGETS.join(&self.node);
         self.node.enter_role(PRIMARY.name);
         let inbox = self.node.bind::<Traced<Request>, Response>(SERVICE).ignoring_endings();
         self.recover().await;

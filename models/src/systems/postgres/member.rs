@@ -8,7 +8,7 @@ use std::rc::Rc;
 use fencepost_sim::{Incoming, Label, Message, Node, NodeId, Task};
 
 use super::database::Database;
-use super::replicated::AIMS;
+use super::replicated::FAULT_TARGETS;
 use super::{RESTART, ServerSetup, accept_clients, records, replication};
 use crate::base::aims::PRIMARY;
 use crate::recording::authority::Authority;
@@ -79,7 +79,7 @@ impl Member {
         authority: Rc<Authority>,
         first: Option<ControlRequest>,
     ) {
-        AIMS.join(&node);
+        FAULT_TARGETS.join(&node);
         let (database, following) = (RefCell::default(), RefCell::default());
         let (control, has_led) = (setup.settings.dialect.control, Cell::new(false));
         let member = Rc::new(Member { node: node.clone(), setup, authority, database, following, has_led });

@@ -18,7 +18,7 @@ use fencepost_sim::{Connection, Keepalive, Node, NodeId};
 use futures_channel::oneshot;
 use futures_util::future::{Either, select};
 
-use super::{AIMS, Command, Reply, SERVICE};
+use super::{Command, FAULT_TARGETS, Reply, SERVICE};
 use crate::base::rpc::Traced;
 
 /// `default_pool_size`
@@ -50,7 +50,7 @@ struct Pool {
 
 /// Runs the PgBouncer process.
 pub(super) async fn serve(node: Node, server: NodeId, by_session: bool, keepidle: Duration) {
-    AIMS.join(&node);
+    FAULT_TARGETS.join(&node);
     let listener = node.listen::<Traced<Command>, Reply>(SERVICE);
     let pool = Rc::new(Pool {
         node: node.clone(),

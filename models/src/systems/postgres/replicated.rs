@@ -43,7 +43,7 @@ const WATCHDOG: Setting = Setting::choice(
 
 pub(super) const FAMILY: Family = Family {
     name: "postgres-patroni",
-    aims: &AIMS,
+    aims: &FAULT_TARGETS,
     settings: &[
         IDLE,
         KEEPALIVE,
@@ -60,7 +60,7 @@ pub(super) const FAMILY: Family = Family {
 };
 
 /// The fault targets of a Patroni cluster.
-pub(super) const AIMS: FaultTargets = FaultTargets {
+pub(super) const FAULT_TARGETS: FaultTargets = FaultTargets {
     nodes: &[
         NodeInfo {
             name: "postgres",

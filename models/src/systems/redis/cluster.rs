@@ -71,7 +71,7 @@ const FULL_COVERAGE: Setting = Setting::choice(
 
 const FAMILY: Family = Family {
     name: "redis-cluster",
-    aims: &AIMS,
+    aims: &FAULT_TARGETS,
     settings: &[
         NODE_TIMEOUT,
         FULL_COVERAGE,
@@ -136,7 +136,7 @@ const SHARD: Role = Role {
     meaning: "a Redis Cluster node whose shard does not store the lock",
 };
 
-const AIMS: FaultTargets = FaultTargets {
+const FAULT_TARGETS: FaultTargets = FaultTargets {
     nodes: &[
         NodeInfo {
             name: "redis",

@@ -57,7 +57,7 @@ const CLOSE_ON_REPLICA_WRITE: Setting = Setting::choice(
 
 const MANAGED: Family = Family {
     name: "redis-managed",
-    aims: &AIMS,
+    aims: &FAULT_TARGETS,
     settings: &[
         DETECTION,
         PROMOTION,
@@ -138,7 +138,7 @@ pub(crate) fn profile(lock: &LockInfo) -> Profile {
     }
 }
 
-const AIMS: FaultTargets = FaultTargets {
+const FAULT_TARGETS: FaultTargets = FaultTargets {
     nodes: &[
         NodeInfo {
             name: "redis",

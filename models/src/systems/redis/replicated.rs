@@ -54,7 +54,7 @@ const FAILOVER_TIMEOUT: Setting = Setting::duration(
 
 const FAMILY: Family = Family {
     name: "redis-sentinel",
-    aims: &AIMS,
+    aims: &FAULT_TARGETS,
     settings: &[
         DOWN_AFTER,
         FAILOVER_TIMEOUT,
@@ -90,7 +90,7 @@ const fn lock(name: &'static str, summary: &'static str) -> LockInfo {
 }
 
 /// The fault targets of a Sentinel deployment.
-pub const AIMS: FaultTargets = FaultTargets {
+const FAULT_TARGETS: FaultTargets = FaultTargets {
     nodes: &[
         NodeInfo {
             name: "redis",

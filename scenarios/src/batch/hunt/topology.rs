@@ -103,27 +103,27 @@ fn clients(space: &Space) -> Vec<Victim> {
 
 /// Returns the roles, subsets and nodes of the lock service.
 fn servers(space: &Space, scene: &Scene) -> Vec<Victim> {
-    let aims = space.row.lock.family.aims;
+    let targets = space.row.lock.family.aims;
     let names = observe(space, Vec::new()).map(|output| output.header.nodes).unwrap_or_default();
     let own =
-        names.into_iter().filter_map(|name| Some((scene.node(&name).filter(|it| it.0 == aims)?.1, name)));
+        names.into_iter().filter_map(|name| Some((scene.node(&name).filter(|it| it.0 == targets)?.1, name)));
     let nodes: Vec<_> = own.collect();
-    let is_cluster = nodes.iter().filter(|(series, _)| Some(series) == aims.nodes.first()).count() > 1;
+    let is_cluster = nodes.iter().filter(|(series, _)| Some(series) == targets.nodes.first()).count() > 1;
     let mut victims = Vec::new();
     let mut add = |target, is_systematic| victims.push(Victim::new(target, false, is_systematic));
-    for role in aims.roles.iter().filter(|_| is_cluster) {
+    for role in targets.roles.iter().filter(|_| is_cluster) {
         add(Target::Role(role.name.to_owned()), true);
         add(subset(role.name, Share::All), false);
     }
-    let group = aims.all.filter(|_| is_cluster);
+    let group = targets.all.filter(|_| is_cluster);
     if let Some(role) = group {
         for share in [Share::One, Share::Minority, Share::Majority, Share::All] {
             add(subset(role.name, share), share != Share::Minority);
         }
     }
     for (index, (series, name)) in nodes.iter().enumerate() {
-        let has_role = group.is_some() && Some(series) == aims.nodes.first()
-            || is_cluster && aims.roles.iter().any(|role| role.name == series.name);
+        let has_role = group.is_some() && Some(series) == targets.nodes.first()
+            || is_cluster && targets.roles.iter().any(|role| role.name == series.name);
         add(Target::Node(name.clone()), !has_role && nodes[..index].iter().all(|(other, _)| other != series));
     }
     victims

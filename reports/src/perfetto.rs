@@ -7,7 +7,7 @@ use fencepost_checker::Analysis;
 use fencepost_checker::history::{Entry, Event, Header};
 use serde_json::{Value, json};
 
-use crate::scene::{Scene, Span, Trouble};
+use crate::scene::{Impairment, Scene, Span};
 
 /// The tracks of each node, from top to bottom.
 const TRACKS: [&str; 4] = ["operations", "believes it holds the lock", "owns the lock", "faults"];
@@ -33,11 +33,11 @@ pub fn trace(header: &Header, entries: &[Entry], analysis: &Analysis) -> String 
         events.extend(lane.owned.iter().map(|(span, token)| {
             bar(2, token.map_or_else(|| "owns".to_owned(), |token| format!("token {token}")), *span)
         }));
-        events.extend(lane.troubles.iter().map(|(span, trouble)| {
-            let name = match trouble {
-                Trouble::Stopped => "paused",
-                Trouble::Gone => "down",
-                Trouble::CutOff => "partitioned",
+        events.extend(lane.impairments.iter().map(|(span, impairment)| {
+            let name = match impairment {
+                Impairment::Paused => "paused",
+                Impairment::Down => "down",
+                Impairment::Partitioned => "partitioned",
             };
             bar(3, name.to_owned(), *span)
         }));

@@ -37,7 +37,7 @@ pub(crate) struct Lane {
     pub(crate) believed: Vec<Span>,
     pub(crate) owned: Vec<(Span, Option<u64>)>,
     /// The intervals in which it was paused, down or partitioned.
-    pub(crate) troubles: Vec<(Span, Trouble)>,
+    pub(crate) impairments: Vec<(Span, Impairment)>,
     /// The time and size of each clock step, in nanoseconds.
     pub(crate) steps: Vec<(u64, i64)>,
     /// The writes that it received, if it is a resource.
@@ -57,10 +57,10 @@ pub(crate) enum Kind {
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Trouble {
-    Stopped,
-    Gone,
-    CutOff,
+pub(crate) enum Impairment {
+    Paused,
+    Down,
+    Partitioned,
 }
 
 /// A write that reached the resource, or any rejected request.
@@ -132,8 +132,9 @@ impl Scene {
             };
         }
         // Keep only servers with a fault of their own. A partition is already visible in the other lanes.
-        let has_no_own_fault =
-            |lane: &Lane| lane.troubles.iter().all(|(_, trouble)| *trouble == Trouble::CutOff);
+        let has_no_own_fault = |lane: &Lane| {
+            lane.impairments.iter().all(|(_, impairment)| *impairment == Impairment::Partitioned)
+        };
         lanes.retain(|lane| lane.kind != Kind::Server || !has_no_own_fault(lane) || !lane.steps.is_empty());
         lanes.sort_by_key(|lane| lane.kind);
         let overlaps = analysis.windows.iter().filter_map(|it| within(it.from_ns, Some(it.to_ns))).collect();
@@ -148,7 +149,7 @@ impl Lane {
             kind: Kind::Server,
             believed: Vec::new(),
             owned: Vec::new(),
-            troubles: Vec::new(),
+            impairments: Vec::new(),
             steps: Vec::new(),
             writes: Vec::new(),
             reads: Vec::new(),
@@ -192,22 +193,22 @@ pub(crate) fn with_margin(from_ns: u64, to_ns: u64) -> (u64, u64) {
 }
 
 /// The node and kind of a fault that starts or ends.
-type Change = Option<(NodeId, Trouble)>;
+type Change = Option<(NodeId, Impairment)>;
 
 fn add_faults(lanes: &mut [Lane], entries: &[Entry], within: impl Fn(u64, Option<u64>) -> Option<Span>) {
-    let mut open: Vec<(NodeId, Trouble, u64)> = Vec::new();
-    let mut all: Vec<(NodeId, Trouble, u64, Option<u64>)> = Vec::new();
+    let mut open: Vec<(NodeId, Impairment, u64)> = Vec::new();
+    let mut all: Vec<(NodeId, Impairment, u64, Option<u64>)> = Vec::new();
     for entry in entries {
         let Event::Nemesis(nemesis) = &entry.event else { continue };
         let (begins, ends): (Change, Change) = match nemesis {
-            Nemesis::Stop { node, .. } | Nemesis::Busy { node } => (Some((*node, Trouble::Stopped)), None),
-            Nemesis::Resume { node } | Nemesis::Yield { node } => (None, Some((*node, Trouble::Stopped))),
+            Nemesis::Stop { node, .. } | Nemesis::Busy { node } => (Some((*node, Impairment::Paused)), None),
+            Nemesis::Resume { node } | Nemesis::Yield { node } => (None, Some((*node, Impairment::Paused))),
             Nemesis::Kill { node } | Nemesis::PowerOff { node } | Nemesis::Exit { node } => {
-                (Some((*node, Trouble::Gone)), None)
+                (Some((*node, Impairment::Down)), None)
             }
-            Nemesis::Restart { node } => (None, Some((*node, Trouble::Gone))),
-            Nemesis::Cut { from, .. } => (Some((*from, Trouble::CutOff)), None),
-            Nemesis::Heal { from, .. } => (None, Some((*from, Trouble::CutOff))),
+            Nemesis::Restart { node } => (None, Some((*node, Impairment::Down))),
+            Nemesis::Cut { from, .. } => (Some((*from, Impairment::Partitioned)), None),
+            Nemesis::Heal { from, .. } => (None, Some((*from, Impairment::Partitioned))),
             Nemesis::ClockStep { node, by_ns } => {
                 if within(entry.time_ns, Some(entry.time_ns + 1)).is_some() {
                     lanes[node.0 as usize].steps.push((entry.time_ns, *by_ns));
@@ -216,21 +217,21 @@ fn add_faults(lanes: &mut [Lane], entries: &[Entry], within: impl Fn(u64, Option
             }
             _ => (None, None),
         };
-        if let Some((node, trouble)) = begins
-            && !open.iter().any(|it| (it.0, it.1) == (node, trouble))
+        if let Some((node, impairment)) = begins
+            && !open.iter().any(|it| (it.0, it.1) == (node, impairment))
         {
-            open.push((node, trouble, entry.time_ns));
+            open.push((node, impairment, entry.time_ns));
         }
-        if let Some((node, trouble)) = ends
-            && let Some(index) = open.iter().position(|it| (it.0, it.1) == (node, trouble))
+        if let Some((node, impairment)) = ends
+            && let Some(index) = open.iter().position(|it| (it.0, it.1) == (node, impairment))
         {
             let (_, _, since_ns) = open.remove(index);
-            all.push((node, trouble, since_ns, Some(entry.time_ns)));
+            all.push((node, impairment, since_ns, Some(entry.time_ns)));
         }
     }
-    all.extend(open.into_iter().map(|(node, trouble, since_ns)| (node, trouble, since_ns, None)));
-    for (node, trouble, since_ns, until_ns) in all {
-        lanes[node.0 as usize].troubles.extend(within(since_ns, until_ns).map(|span| (span, trouble)));
+    all.extend(open.into_iter().map(|(node, impairment, since_ns)| (node, impairment, since_ns, None)));
+    for (node, impairment, since_ns, until_ns) in all {
+        lanes[node.0 as usize].impairments.extend(within(since_ns, until_ns).map(|span| (span, impairment)));
     }
 }
 

@@ -312,8 +312,8 @@ impl<'a> Replay<'a> {
     /// Records a node's state if it has changed. Only the last of simultaneous changes is kept.
     fn publish_node(&mut self, id: usize, now_ns: u64) {
         let node = &mut self.nodes[id];
-        let troubles = [(node.is_down, "down"), (node.is_paused, "paused"), (node.is_busy, "busy")];
-        node.state.status = Some(troubles.into_iter().find(|it| it.0).map_or("up", |it| it.1));
+        let impairments = [(node.is_down, "down"), (node.is_paused, "paused"), (node.is_busy, "busy")];
+        node.state.status = Some(impairments.into_iter().find(|it| it.0).map_or("up", |it| it.1));
         node.state.clock = Some(node.stepped_ns / 1_000).filter(|us| *us != 0);
         match node.latest.map(|latest| &mut self.changes[latest]) {
             Some(latest) if latest.state == node.state => {}

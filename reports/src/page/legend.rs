@@ -1,12 +1,12 @@
 //! The legend of timelines.
 
-use crate::scene::{Scene, Trouble};
+use crate::scene::{Impairment, Scene};
 
 /// Returns a list that explains the marks in a scene, and no others.
 pub(super) fn legend(scene: &Scene) -> String {
     let lanes = || scene.lanes.iter();
     let owned = || lanes().flat_map(|lane| &lane.owned);
-    let troubles = || lanes().flat_map(|lane| &lane.troubles).map(|(_, trouble)| *trouble);
+    let impairments = || lanes().flat_map(|lane| &lane.impairments).map(|(_, impairment)| *impairment);
     let writes = || lanes().flat_map(|lane| &lane.writes);
     let owns = if owned().any(|(_, token)| token.is_some()) { "owns it (token)" } else { "owns it" };
     let harm = if scene.has_owners { "write corrupts data" } else { "stale write accepted" };
@@ -17,8 +17,8 @@ pub(super) fn legend(scene: &Scene) -> String {
         ("led", role.unwrap_or_default(), role.is_some()),
         ("overlap", "two holders", !scene.overlaps.is_empty()),
         ("outage", "clients wait, none works", scene.outage.is_some()),
-        ("trouble", "paused or down", troubles().any(|it| it != Trouble::CutOff)),
-        ("cut", "partitioned", troubles().any(|it| it == Trouble::CutOff)),
+        ("trouble", "paused or down", impairments().any(|it| it != Impairment::Partitioned)),
+        ("cut", "partitioned", impairments().any(|it| it == Impairment::Partitioned)),
         ("read", "read", lanes().any(|lane| !lane.reads.is_empty())),
         ("write", "write accepted", writes().any(|it| it.refused.is_none() && !it.does_harm)),
         ("write harm", harm, writes().any(|it| it.does_harm)),

@@ -8,7 +8,7 @@ use std::fmt::Write;
 use fencepost_checker::history::RefuseReason;
 
 use crate::numbers::long_time;
-use crate::scene::{Kind, Lane, Scene, Span, Trouble};
+use crate::scene::{Impairment, Kind, Lane, Scene, Span};
 
 /// The width of a timeline and the left edge of its lanes, in pixels.
 #[derive(Clone, Copy, Debug)]
@@ -132,7 +132,8 @@ impl Drawing<'_> {
             let label = format!("two holders for {lasts}, starting at {}", seconds(overlap.from_ns));
             self.bar("overlap", *overlap, (TOP - 4, clients_end - TOP + 4), &label);
         }
-        let cuts = lanes.iter().flat_map(|lane| &lane.troubles).filter(|(_, it)| *it == Trouble::CutOff);
+        let cuts =
+            lanes.iter().flat_map(|lane| &lane.impairments).filter(|(_, it)| *it == Impairment::Partitioned);
         let mut cuts: Vec<Span> = cuts.map(|(span, _)| *span).collect();
         cuts.sort_by_key(|span| (span.from_ns, span.to_ns));
         cuts.dedup();
@@ -219,20 +220,20 @@ impl Drawing<'_> {
                 self.text("role", span.from_ns, top + 18, &format!("★ {role}"));
             }
         }
-        for (span, trouble) in &lane.troubles {
-            let what = match trouble {
-                Trouble::Stopped => "paused",
-                Trouble::Gone => "down",
-                Trouble::CutOff => "partitioned",
+        for (span, impairment) in &lane.impairments {
+            let what = match impairment {
+                Impairment::Paused => "paused",
+                Impairment::Down => "down",
+                Impairment::Partitioned => "partitioned",
             };
             let label = format!("{name} is {what} from {} to {}", seconds(span.from_ns), seconds(span.to_ns));
-            let class = match trouble {
-                Trouble::Stopped => "trouble",
-                Trouble::Gone => "trouble gone",
-                Trouble::CutOff => "cut",
+            let class = match impairment {
+                Impairment::Paused => "trouble",
+                Impairment::Down => "trouble gone",
+                Impairment::Partitioned => "cut",
             };
             self.bar(class, *span, (top + 2, own - 4), &label);
-            if *trouble != Trouble::CutOff && self.x(span.to_ns) - self.x(span.from_ns) > 70.0 {
+            if *impairment != Impairment::Partitioned && self.x(span.to_ns) - self.x(span.from_ns) > 70.0 {
                 self.text("trouble-label", span.to_ns, top + own - 9, what);
             }
         }

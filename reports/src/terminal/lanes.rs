@@ -3,7 +3,7 @@
 use textwrap::core::display_width;
 
 use super::paint::Paint;
-use crate::scene::{Kind, Lane, Scene, Span, Trouble, Write};
+use crate::scene::{Impairment, Kind, Lane, Scene, Span, Write};
 use crate::story::wording::instant;
 
 pub(super) const LEGEND: [&str; 2] = [
@@ -75,8 +75,8 @@ impl Ruler<'_> {
     fn belief(&self, lane: &Lane) -> String {
         let mut bar = vec!['·'; self.cells];
         self.fill(&mut bar, lane.believed.iter().copied(), '█');
-        for (pause, trouble) in &lane.troubles {
-            if *trouble == Trouble::Stopped {
+        for (pause, impairment) in &lane.impairments {
+            if *impairment == Impairment::Paused {
                 let paused_belief = lane.believed.iter().filter_map(|believed| {
                     let from_ns = believed.from_ns.max(pause.from_ns);
                     let to_ns = believed.to_ns.min(pause.to_ns);

@@ -142,7 +142,7 @@ fn a_timer_is_excused_until_the_response_to_a_request_that_it_could_not_prevent(
 
 #[test]
 fn a_call_in_flight_excuses_if_it_was_held_or_partitioned() {
-    let away = |trouble: &dyn Fn(&mut Story, OpId)| {
+    let away = |inject: &dyn Fn(&mut Story, OpId)| {
         let mut story = Story::new();
         story.takes(0, A, 1);
         let call = story.op(A, F::Call, 1);
@@ -151,7 +151,7 @@ fn a_call_in_flight_excuses_if_it_was_held_or_partitioned() {
         story.takes(11_000, B, 2);
         story.tell(13_000, Event::Ok(call.clone()));
         story.ceases(13_001, A, 1);
-        trouble(&mut story, call.op);
+        inject(&mut story, call.op);
         overlap(&story)
     };
     let held = |story: &mut Story, op: OpId| {

@@ -200,9 +200,9 @@ fn rule_3_alone_for_a_holder_paused_within_its_lease() {
     let node = node_of(A);
     let stop = |story: &mut Story| story.pause_between(900, 1_900, A);
     let step = |story: &mut Story| story.nemesis(500, Nemesis::ClockStep { node, by_ns: -1 });
-    for trouble in [&stop as &dyn Fn(&mut Story), &step] {
+    for inject in [&stop as &dyn Fn(&mut Story), &step] {
         let mut story = clock_step_at_the_service();
-        trouble(&mut story);
+        inject(&mut story);
         let analysis = story.analyse();
         for kind in HARM {
             let finding = only(&analysis, kind);

@@ -15,8 +15,8 @@ impl World {
         if !dice.rarely(3) {
             self.checks_as(worker, true);
         }
-        let trouble = self.trouble(worker, dice);
-        self.tell(Event::Nemesis(trouble.0));
+        let fault = self.draw_fault(worker, dice);
+        self.tell(Event::Nemesis(fault.0));
         let is_on_its_way = dice.rarely(4) && self.can_act(worker);
         let write = is_on_its_way.then(|| self.sent_write_as(worker, dice)).flatten();
         self.runs_out(dice);
@@ -27,7 +27,7 @@ impl World {
             self.works_as(other, dice);
         }
         self.now_ns += dice.of(&[1, 1_000]) * MS;
-        self.relieve(trouble.1);
+        self.relieve(fault.1);
         if let Some(write) = write {
             self.carry_out_one(&write, dice);
             self.answer_truly(&write);
@@ -39,7 +39,7 @@ impl World {
     }
 
     /// Picks the fault that delays a worker, and the event that ends it.
-    fn trouble(&mut self, worker: WorkerId, dice: &mut Dice) -> (Nemesis, Option<Nemesis>) {
+    fn draw_fault(&mut self, worker: WorkerId, dice: &mut Dice) -> (Nemesis, Option<Nemesis>) {
         let node = node_of(worker);
         let to = dice.of(&[SERVERS[0], BANK, SERVERS[1]]);
         let op = dice.last_of(&mut self.sent).map(|sent| sent.op.op);

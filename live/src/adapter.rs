@@ -13,7 +13,7 @@ use std::time::Duration;
 use serde_json::json;
 
 use crate::process::{Result, START_TIMEOUT, printable};
-pub(crate) use protocol::{Grant, Outcome, Ready, Setup};
+pub(crate) use protocol::{Grant, Ready, RequestOutcome, Setup};
 use protocol::{Response, VERSION};
 pub use shipped::{SHIPPED, Shipped};
 use transport::Transport;
@@ -67,7 +67,7 @@ impl Adapter {
     }
 
     /// Tries to acquire the lock for up to `wait`.
-    pub(crate) fn acquire(&self, wait: Duration) -> Result<Outcome<Grant>> {
+    pub(crate) fn acquire(&self, wait: Duration) -> Result<RequestOutcome<Grant>> {
         let fields = json!({ "wait_ms": protocol::milliseconds(wait) });
         let outcome = self.transport.request("acquire", fields, wait.saturating_add(RESPONSE_TIMEOUT))?;
         Ok(outcome.map(|response| Grant {
@@ -77,12 +77,12 @@ impl Adapter {
     }
 
     /// Checks whether the library still claims the lock. Requires [`Ready::can_check`].
-    pub(crate) fn check(&self) -> Result<Outcome> {
+    pub(crate) fn check(&self) -> Result<RequestOutcome> {
         self.call("check")
     }
 
     /// Releases the lock.
-    pub(crate) fn release(&self) -> Result<Outcome> {
+    pub(crate) fn release(&self) -> Result<RequestOutcome> {
         self.call("release")
     }
 
@@ -106,14 +106,14 @@ impl Adapter {
         self.transport.process.kill();
     }
 
-    fn call(&self, op: &str) -> Result<Outcome> {
+    fn call(&self, op: &str) -> Result<RequestOutcome> {
         Ok(self.transport.request(op, json!({}), RESPONSE_TIMEOUT)?.map(drop))
     }
 
-    fn require_ok<T>(&self, op: &str, outcome: Outcome<T>) -> Result<T> {
+    fn require_ok<T>(&self, op: &str, outcome: RequestOutcome<T>) -> Result<T> {
         match outcome {
-            Outcome::Ok(value) => Ok(value),
-            Outcome::Fail(error) | Outcome::Info(error) => {
+            RequestOutcome::Ok(value) => Ok(value),
+            RequestOutcome::Fail(error) | RequestOutcome::Info(error) => {
                 let reason = if error.is_empty() { "the response has no \"error\"" } else { &error };
                 Err(self.transport.process.fail(&format!("failed in `{op}`: {reason}")))
             }

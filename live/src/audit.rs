@@ -30,7 +30,7 @@ use crate::testbed::{POLL, Pool, cancellable};
 use experiment::Experiment;
 use finding::span;
 use log::{A, B, Phase};
-use outcome::Outcome;
+use outcome::ExperimentOutcome;
 use profile::Profile;
 use queue::{Purpose, Queue};
 use trial::Trial;
@@ -213,7 +213,8 @@ impl Session<'_> {
                 .for_each(|client| pool.discard(client));
             let trial = Trial::start(self.subject, &self.profile, pool, cancelled);
             lock(&self.queue).set_up(&job);
-            let outcome = trial.map_err(Error::from).and_then(|trial| Outcome::of(&job.experiment, trial));
+            let outcome =
+                trial.map_err(Error::from).and_then(|trial| ExperimentOutcome::of(&job.experiment, trial));
             // After a cancellation, errors and findings may come from killed adapters.
             if !cancelled.load(Ordering::Relaxed) {
                 let (outcome, mut queue) = (outcome?, lock(&self.queue));

@@ -9,7 +9,7 @@ use std::time::{Duration, Instant};
 use fencepost_checker::history::CheckDepth;
 use fencepost_models::client::lock::{DataPlacement, LockInfo};
 
-use crate::adapter::{Adapter, Grant, Outcome};
+use crate::adapter::{Adapter, Grant, RequestOutcome};
 use crate::error::Error;
 use crate::plan::Plan;
 use crate::server::Kind;
@@ -89,7 +89,7 @@ fn run(plan: &Plan, pool: &Pool) -> Result<Control, Error> {
             granted.as_millis()
         )));
     }
-    if ready.can_check && !matches!(first.check()?, Outcome::Ok(())) {
+    if ready.can_check && !matches!(first.check()?, RequestOutcome::Ok(())) {
         return Err(Error::NoGrant("`check` failed right after a grant".to_owned()));
     }
     probe_other_lock(other_lock, &second, lease)?;
@@ -162,8 +162,8 @@ fn acquire(testbed: &Testbed<'_>, adapter: &Adapter, wait: Duration) -> Result<R
         // A library may sleep through the end of the wait, so the last attempt starts after it.
         let is_last = started.elapsed() >= wait;
         match adapter.acquire(wait.saturating_sub(started.elapsed()).clamp(POLL, testbed.acquire_wait()))? {
-            Outcome::Ok(grant) => return Ok(Ok(grant)),
-            Outcome::Fail(error) | Outcome::Info(error) if is_last => {
+            RequestOutcome::Ok(grant) => return Ok(Ok(grant)),
+            RequestOutcome::Fail(error) | RequestOutcome::Info(error) if is_last => {
                 return Ok(Err(error));
             }
             _ => thread::sleep(POLL),

@@ -57,13 +57,13 @@ struct Notes {
     is_silence: bool,
 }
 
-struct Outcome {
+struct GroupRun {
     notes: Notes,
     breaches: Vec<Breach>,
 }
 
 /// A group whose members propose continuously and read occasionally.
-fn talk(seed: u64, members: usize, rules: Config, faults: &[Fault], trusts_disks: bool) -> Outcome {
+fn talk(seed: u64, members: usize, rules: Config, faults: &[Fault], trusts_disks: bool) -> GroupRun {
     let mut world = World::new(seed);
     world.set_latency(Latency::Uniform(Duration::from_micros(100)..=Duration::from_micros(900)));
     let names: Vec<String> = (1..=members).map(|number| format!("raft-{number}")).collect();
@@ -85,7 +85,7 @@ fn talk(seed: u64, members: usize, rules: Config, faults: &[Fault], trusts_disks
     world.run(Duration::from_secs(60));
     let breaches = group.breaches();
     drop(world);
-    Outcome { notes: Rc::into_inner(notes).unwrap().into_inner(), breaches }
+    GroupRun { notes: Rc::into_inner(notes).unwrap().into_inner(), breaches }
 }
 
 async fn serve(node: Node, group: Rc<Group<Words>>, notes: Rc<RefCell<Notes>>) {
@@ -167,7 +167,7 @@ proptest! {
         seed in 0_u64..1_000_000, members in select(vec![3_usize, 5]), pre_vote: bool, quorum: bool, faults in faults(),
     ) {
         let rules = Config { pre_vote, quorum: quorum.then_some(10), ..RULES };
-        let Outcome { notes, .. } = talk(seed, members, rules, &faults, true);
+        let GroupRun { notes, .. } = talk(seed, members, rules, &faults, true);
         prop_assert!(notes.confirmed.len() > 20, "they get on: {}", notes.confirmed.len());
         prop_assert_eq!(notes.stale, 0, "a read shows all that was done before it");
         prop_assert_eq!(notes.states.len(), members, "all members rejoin");

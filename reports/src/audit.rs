@@ -15,7 +15,7 @@ pub(crate) use conclusion::Conclusion;
 pub use design::DesignFile;
 pub use json::json;
 pub use markdown::markdown;
-pub(crate) use outcome::Outcome;
+pub(crate) use outcome::CheckOutcome;
 
 pub(crate) const STEP_HEADER: [&str; 4] = ["time", "actor", "action", "result"];
 pub(crate) const CAST: &str = "Client A suffers the fault, and client B competes for the lock.";
@@ -44,7 +44,7 @@ pub(crate) struct Group {
 /// The result of one check.
 pub(crate) struct Line {
     pub(crate) check: Check,
-    pub(crate) outcome: Outcome,
+    pub(crate) outcome: CheckOutcome,
     pub(crate) explanation: String,
     /// The cells under [`STEP_HEADER`].
     pub(crate) evidence: Vec<[String; 4]>,
@@ -97,7 +97,7 @@ impl Line {
     fn new(result: &CheckResult, audit: &Audit) -> Line {
         Line {
             check: result.check,
-            outcome: Outcome::of(result, audit),
+            outcome: CheckOutcome::of(result, audit),
             explanation: one_line(outcome::explanation(result, audit)),
             evidence: result.evidence.iter().map(cells).collect(),
         }
@@ -106,7 +106,7 @@ impl Line {
     /// Returns the text beside the check's name: the property if that was decided, and otherwise the reason.
     pub(crate) fn summary(&self) -> String {
         match self.outcome {
-            Outcome::Passed => self.check.claim().to_owned(),
+            CheckOutcome::Passed => self.check.claim().to_owned(),
             _ if self.outcome.is_finding() || self.explanation.is_empty() => self.expectation(),
             _ => self.explanation.clone(),
         }
@@ -125,7 +125,7 @@ impl Line {
             Severity::Availability => "Availability defect",
             _ => "Caution",
         };
-        let allowed = if self.outcome == Outcome::Allowed { " (allowed)" } else { "" };
+        let allowed = if self.outcome == CheckOutcome::Allowed { " (allowed)" } else { "" };
         format!("{kind}: {}{allowed}", self.check.name())
     }
 

@@ -54,7 +54,7 @@ pub(crate) struct Entry {
 
 /// The result of firing a queue entry.
 #[derive(Debug)]
-pub(crate) enum Outcome {
+pub(crate) enum TimerOutcome {
     /// The entry no longer belongs to an armed timer.
     Stale,
     /// The deadline is later, so the caller must queue this entry.
@@ -212,22 +212,22 @@ impl Timers {
 
     /// Handles a queue entry that has fired.
     #[inline(always)]
-    pub(crate) fn fire(&mut self, now_ns: u64, event: Event) -> Outcome {
+    pub(crate) fn fire(&mut self, now_ns: u64, event: Event) -> TimerOutcome {
         let slot = &mut self.slots[event.slot as usize];
         if slot.generation != event.generation {
-            return Outcome::Stale;
+            return TimerOutcome::Stale;
         }
         slot.entry_at = None;
         match slot.state {
             State::Armed { at_ns, sequence } if at_ns > now_ns => {
-                Outcome::Rescheduled(slot.entry(event.slot, at_ns, sequence))
+                TimerOutcome::Rescheduled(slot.entry(event.slot, at_ns, sequence))
             }
             State::Armed { .. } => {
-                let outcome = Outcome::Due(slot.waiter.take(), slot.basis);
+                let outcome = TimerOutcome::Due(slot.waiter.take(), slot.basis);
                 self.disarm(event.slot, State::Due);
                 outcome
             }
-            State::Free | State::Idle | State::Frozen { .. } | State::Due => Outcome::Stale,
+            State::Free | State::Idle | State::Frozen { .. } | State::Due => TimerOutcome::Stale,
         }
     }
 
@@ -350,12 +350,12 @@ mod tests {
         }
 
         /// Fires the earliest entry and returns its time and outcome.
-        fn next(&mut self) -> (u64, Outcome) {
+        fn next(&mut self) -> (u64, TimerOutcome) {
             let first =
                 self.heap.iter().enumerate().min_by_key(|(_, entry)| entry.at_ns).expect("an entry").0;
             let entry = self.heap.remove(first);
             let outcome = self.timers.fire(entry.at_ns, entry.event);
-            if let Outcome::Rescheduled(entry) = outcome {
+            if let TimerOutcome::Rescheduled(entry) = outcome {
                 self.heap.push(entry);
             }
             (entry.at_ns, outcome)
@@ -375,8 +375,8 @@ mod tests {
         }
         let last = fixture.begin(Basis::Monotonic(NODE), 9_000);
         assert_eq!(fixture.heap.len(), 1);
-        assert!(matches!(fixture.next(), (5_000, Outcome::Rescheduled(_))) && !fixture.poll_due(last));
-        assert!(matches!(fixture.next(), (9_000, Outcome::Due(..))) && fixture.poll_due(last));
+        assert!(matches!(fixture.next(), (5_000, TimerOutcome::Rescheduled(_))) && !fixture.poll_due(last));
+        assert!(matches!(fixture.next(), (9_000, TimerOutcome::Due(..))) && fixture.poll_due(last));
     }
 
     #[test]
@@ -385,8 +385,8 @@ mod tests {
         let slot = fixture.begin(Basis::True, 5_000);
         fixture.timers.free(slot);
         let early = fixture.begin(Basis::True, 100);
-        assert!(matches!(fixture.next(), (100, Outcome::Due(..))) && fixture.poll_due(early));
-        assert!(matches!(fixture.next(), (5_000, Outcome::Stale)));
+        assert!(matches!(fixture.next(), (100, TimerOutcome::Due(..))) && fixture.poll_due(early));
+        assert!(matches!(fixture.next(), (5_000, TimerOutcome::Stale)));
     }
 
     #[test]
@@ -395,13 +395,13 @@ mod tests {
         let work = fixture.begin(Basis::Running(NODE), 1_000);
         let other = fixture.begin(Basis::Running(NodeId(1)), 1_500);
         fixture.timers.freeze(400, NODE);
-        assert!(matches!(fixture.next(), (1_000, Outcome::Stale)));
+        assert!(matches!(fixture.next(), (1_000, TimerOutcome::Stale)));
         let (queue, mut entries) = (&fixture.queue, Vec::new());
         let due = fixture.timers.thaw(2_000, NODE, || queue.reserve(), &mut entries);
         assert!(due.is_empty());
         fixture.heap.extend(entries);
-        assert!(matches!(fixture.next(), (1_500, Outcome::Due(..))) && fixture.poll_due(other));
-        assert!(matches!(fixture.next(), (2_600, Outcome::Due(..))) && fixture.poll_due(work));
+        assert!(matches!(fixture.next(), (1_500, TimerOutcome::Due(..))) && fixture.poll_due(other));
+        assert!(matches!(fixture.next(), (2_600, TimerOutcome::Due(..))) && fixture.poll_due(work));
     }
 
     #[test]
@@ -413,7 +413,7 @@ mod tests {
         let when = |basis, target: i64| (basis == Basis::Wall(NODE)).then_some(target as u64 - 600);
         fixture.timers.clocks_changed(when, || queue.reserve(), &mut entries);
         fixture.heap.extend(entries);
-        assert!(matches!(fixture.next(), (400, Outcome::Due(..))));
+        assert!(matches!(fixture.next(), (400, TimerOutcome::Due(..))));
         assert!(fixture.poll_due(wall) && !fixture.poll_due(monotonic));
     }
 }

@@ -66,7 +66,7 @@ pub(crate) struct Grant {
 
 /// The outcome of a request, as in Jepsen. The strings are the adapter's explanations and can be empty.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum Outcome<T = ()> {
+pub(crate) enum RequestOutcome<T = ()> {
     /// The operation took effect.
     Ok(T),
     /// The operation did not take effect.
@@ -75,12 +75,12 @@ pub(crate) enum Outcome<T = ()> {
     Info(String),
 }
 
-impl<T> Outcome<T> {
-    pub(crate) fn map<U>(self, convert: impl FnOnce(T) -> U) -> Outcome<U> {
+impl<T> RequestOutcome<T> {
+    pub(crate) fn map<U>(self, convert: impl FnOnce(T) -> U) -> RequestOutcome<U> {
         match self {
-            Self::Ok(value) => Outcome::Ok(convert(value)),
-            Self::Fail(error) => Outcome::Fail(error),
-            Self::Info(error) => Outcome::Info(error),
+            Self::Ok(value) => RequestOutcome::Ok(convert(value)),
+            Self::Fail(error) => RequestOutcome::Fail(error),
+            Self::Info(error) => RequestOutcome::Info(error),
         }
     }
 }
@@ -101,7 +101,7 @@ pub(super) struct Response {
 
 impl Response {
     /// Parses the response to request `id`, or returns the reason why the line is not one.
-    pub(super) fn parse(line: &[u8], id: u64) -> Result<Outcome<Self>, String> {
+    pub(super) fn parse(line: &[u8], id: u64) -> Result<RequestOutcome<Self>, String> {
         if !line.trim_ascii_start().starts_with(b"{") {
             return Err("expected a JSON object; logs belong on stderr".to_owned());
         }
@@ -111,9 +111,9 @@ impl Response {
         }
         let error = printable(response.error.as_deref().unwrap_or_default());
         match response.outcome.as_str() {
-            "ok" => Ok(Outcome::Ok(response)),
-            "fail" => Ok(Outcome::Fail(error)),
-            "info" => Ok(Outcome::Info(error)),
+            "ok" => Ok(RequestOutcome::Ok(response)),
+            "fail" => Ok(RequestOutcome::Fail(error)),
+            "info" => Ok(RequestOutcome::Info(error)),
             _ => Err(r#"the outcome must be "ok", "fail" or "info""#.to_owned()),
         }
     }

@@ -3,7 +3,7 @@
 use std::time::Duration;
 use std::{fs, thread};
 
-use crate::adapter::{Adapter, Launch, Outcome, Setup};
+use crate::adapter::{Adapter, Launch, RequestOutcome, Setup};
 
 pub(crate) const READY: &str = r#"read -r _; echo '{"id":1,"outcome":"ok","protocol":1}'"#;
 
@@ -26,10 +26,10 @@ fn responses_carry_their_fields() {
     );
     let ready = adapter.setup(&setup()).unwrap();
     assert_eq!((ready.library.as_deref(), ready.can_check), (Some("mine 1.0"), true));
-    let Outcome::Ok(grant) = adapter.acquire(Duration::ZERO).unwrap() else { panic!("no grant") };
+    let RequestOutcome::Ok(grant) = adapter.acquire(Duration::ZERO).unwrap() else { panic!("no grant") };
     assert_eq!((grant.token, grant.lease), (Some(7), Some(Duration::from_secs(2))));
-    assert_eq!(adapter.check().unwrap(), Outcome::Fail(String::new()));
-    assert_eq!(adapter.release().unwrap(), Outcome::Info("timeout".to_owned()));
+    assert_eq!(adapter.check().unwrap(), RequestOutcome::Fail(String::new()));
+    assert_eq!(adapter.release().unwrap(), RequestOutcome::Info("timeout".to_owned()));
 }
 
 #[test]
@@ -77,12 +77,12 @@ fn real_sqlite_example_in_the_manual_is_a_lock() {
     let command = format!("cd '{}' && python3 adapter.py locks.db", directory.path().display());
     let [first, second] = [spawn(&command), spawn(&command)];
     let token = |adapter: &Adapter| match adapter.acquire(Duration::from_secs(1)).unwrap() {
-        Outcome::Ok(grant) => grant.token,
+        RequestOutcome::Ok(grant) => grant.token,
         _ => None,
     };
     first.setup(&setup()).unwrap();
     second.setup(&setup()).unwrap();
     assert_eq!((token(&first), token(&second)), (Some(1), None));
-    assert_eq!(first.release().unwrap(), Outcome::Ok(()));
+    assert_eq!(first.release().unwrap(), RequestOutcome::Ok(()));
     assert_eq!(token(&second), Some(2));
 }

@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use serde_json::Value;
 
-use super::{Outcome, Response};
+use super::{RequestOutcome, Response};
 use crate::process::{Context, Process, Result, background, lock, poll, printable};
 
 const MAX_LINE_KIB: u64 = 64;
@@ -40,7 +40,7 @@ impl Transport {
         op: &str,
         mut fields: Value,
         timeout: Duration,
-    ) -> Result<Outcome<Response>> {
+    ) -> Result<RequestOutcome<Response>> {
         let mut channel = lock(&self.channel);
         channel.last_id += 1;
         fields["id"] = channel.last_id.into();

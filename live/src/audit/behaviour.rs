@@ -6,12 +6,16 @@ use fencepost_scenarios::audit::{Behaviour, Check, CheckResult, LossDetection, S
 
 use super::experiment::{Experiment, Outage};
 use super::log::{A, B, Log, Mark, Phase};
-use super::outcome::Outcome;
+use super::outcome::ExperimentOutcome;
 use super::profile::{Profile, RETRY, has_second_attempt, median, trace};
 use crate::tap::{Exchange, Interference};
 use crate::wire::Role;
 
-pub(super) fn measure(profile: &Profile, outcomes: &[Outcome], results: &[CheckResult]) -> Behaviour {
+pub(super) fn measure(
+    profile: &Profile,
+    outcomes: &[ExperimentOutcome],
+    results: &[CheckResult],
+) -> Behaviour {
     let logs = |is_selected: fn(&Experiment) -> bool| {
         outcomes
             .iter()

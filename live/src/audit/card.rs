@@ -8,7 +8,7 @@ use fencepost_scenarios::audit::{Check, CheckResult, Status, Step};
 use super::evidence;
 use super::experiment::Experiment;
 use super::log::{A, B, Phase};
-use super::outcome::Outcome;
+use super::outcome::ExperimentOutcome;
 use super::profile::{Profile, trace};
 use crate::server::Kind;
 
@@ -16,30 +16,30 @@ use crate::server::Kind;
 #[derive(Default)]
 pub(super) struct Card {
     /// The first run of each experiment, and those that replaced a doubtful one.
-    pub(super) outcomes: Vec<Outcome>,
+    pub(super) outcomes: Vec<ExperimentOutcome>,
     /// The runs, with new processes, of experiments that had a finding.
-    pub(super) repetitions: Vec<Outcome>,
+    pub(super) repetitions: Vec<ExperimentOutcome>,
 }
 
 impl Card {
-    pub(super) fn all(&self) -> impl DoubleEndedIterator<Item = &Outcome> {
+    pub(super) fn all(&self) -> impl DoubleEndedIterator<Item = &ExperimentOutcome> {
         self.outcomes.iter().chain(&self.repetitions)
     }
 
     /// Returns the last run of an experiment.
-    pub(super) fn last(&self, experiment: &Experiment) -> Option<&Outcome> {
+    pub(super) fn last(&self, experiment: &Experiment) -> Option<&ExperimentOutcome> {
         self.outcomes.iter().rfind(|outcome| outcome.experiment == *experiment)
     }
 
     /// Returns the runs that can decide a check. A client that recovers from no lost lock also fails after a restart
     /// that takes its lock, so only a restart while the lock is free can show a second defect.
-    fn witnesses(&self, check: Check) -> impl Iterator<Item = &Outcome> {
+    fn witnesses(&self, check: Check) -> impl Iterator<Item = &ExperimentOutcome> {
         let is_confounded = check == Check::Restart
             && self.all().any(|it| it.observations.finding(Check::Recovery).is_some());
         self.all().filter(move |it| !(is_confounded && it.experiment == Experiment::HELD_RESTART))
     }
 
-    pub(super) fn failing(&self, check: Check) -> impl Iterator<Item = &Outcome> {
+    pub(super) fn failing(&self, check: Check) -> impl Iterator<Item = &ExperimentOutcome> {
         self.witnesses(check).filter(move |outcome| outcome.observations.finding(check).is_some())
     }
 
@@ -50,9 +50,10 @@ impl Card {
     }
 
     /// Returns the repetition of an experiment that has now failed a check twice.
-    pub(super) fn confirmation(&self, check: Check) -> Option<&Outcome> {
-        let failures =
-            |outcome: &Outcome| self.failing(check).filter(|it| it.experiment == outcome.experiment).count();
+    pub(super) fn confirmation(&self, check: Check) -> Option<&ExperimentOutcome> {
+        let failures = |outcome: &ExperimentOutcome| {
+            self.failing(check).filter(|it| it.experiment == outcome.experiment).count()
+        };
         self.repetitions.iter().find(|it| it.observations.finding(check).is_some() && failures(it) > 1)
     }
 
@@ -62,7 +63,8 @@ impl Card {
             .witnesses(check)
             .filter(|it| it.observations.passed.contains(&check) || it.observations.finding(check).is_some());
         let experiments = tested.count() as u64;
-        let is_last = |it: &&Outcome| self.last(&it.experiment).is_some_and(|last| std::ptr::eq(last, *it));
+        let is_last =
+            |it: &&ExperimentOutcome| self.last(&it.experiment).is_some_and(|last| std::ptr::eq(last, *it));
         let mut doubts = self
             .outcomes
             .iter()
@@ -104,7 +106,7 @@ impl Card {
         let mut steps = Vec::new();
         for phase in [Phase::Acquire, Phase::Check, Phase::Renew, Phase::Release] {
             let experiment = if phase == Phase::Renew { Experiment::Overstay } else { Experiment::Cycle };
-            let Some(Outcome { log, .. }) = self.last(&experiment) else { continue };
+            let Some(ExperimentOutcome { log, .. }) = self.last(&experiment) else { continue };
             let handover = log.calls_of(B).next().filter(|_| phase != Phase::Renew);
             let mut exchanges = trace(log, A, phase, handover.map_or_else(Instant::now, |call| call.invoked));
             exchanges.retain(|exchange| !exchange.is_preliminary());
@@ -120,7 +122,7 @@ impl Card {
 
     pub(super) fn adapter_errors(&self) -> Vec<(String, u64)> {
         let mut counts = BTreeMap::new();
-        for Outcome { log, .. } in self.all() {
+        for ExperimentOutcome { log, .. } in self.all() {
             for error in log.calls.iter().filter_map(|call| call.error()) {
                 *counts.entry(log.generic(error)).or_insert(0) += 1;
             }
@@ -131,7 +133,7 @@ impl Card {
     }
 }
 
-fn failure(check: Check, status: Status, outcome: &Outcome, profile: &Profile) -> CheckResult {
+fn failure(check: Check, status: Status, outcome: &ExperimentOutcome, profile: &Profile) -> CheckResult {
     let mut result = CheckResult::new(check, status, String::new());
     if let Some(finding) = outcome.observations.finding(check) {
         result.explanation = format!("When {}, {}", outcome.experiment.condition(), finding.explanation);

@@ -6,7 +6,7 @@ use fencepost_scenarios::audit::Step;
 
 use super::log::{Call, Log, Mark, Phase, name};
 use super::profile::Profile;
-use crate::adapter::Outcome;
+use crate::adapter::RequestOutcome;
 use crate::process::printable;
 use crate::tap::{Change, Effect, Exchange, Interference};
 
@@ -171,11 +171,11 @@ impl Writer<'_> {
         let (time, outcome) = call.end.as_ref()?;
         let token = |token| format!(", token {token}");
         let result = match outcome {
-            Outcome::Ok(grant) => {
+            RequestOutcome::Ok(grant) => {
                 format!("ok{}", grant.and_then(|it| it.token).map(token).unwrap_or_default())
             }
-            Outcome::Fail(_) => "fails".to_owned(),
-            Outcome::Info(_) => "error".to_owned(),
+            RequestOutcome::Fail(_) => "fails".to_owned(),
+            RequestOutcome::Info(_) => "error".to_owned(),
         };
         let result = call.error().map_or(result.clone(), |error| format!("{result}: {error}"));
         Some(self.step(*time, name(call.client), &format!("{} returns", call.phase.name()), &result))

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
-use crate::adapter::{Grant, Outcome};
+use crate::adapter::{Grant, RequestOutcome};
 use crate::tap::{Effect, Exchange, Traffic};
 
 /// The client that suffers the fault.
@@ -44,12 +44,12 @@ pub(super) struct Call {
     pub(super) phase: Phase,
     pub(super) invoked: Instant,
     /// The time and outcome of the response. Only an acquire has a grant.
-    pub(super) end: Option<(Instant, Outcome<Option<Grant>>)>,
+    pub(super) end: Option<(Instant, RequestOutcome<Option<Grant>>)>,
 }
 
 impl Call {
     pub(super) fn is_ok(&self) -> bool {
-        matches!(self.end, Some((_, Outcome::Ok(_))))
+        matches!(self.end, Some((_, RequestOutcome::Ok(_))))
     }
 
     pub(super) fn ended(&self) -> Option<Instant> {
@@ -58,7 +58,9 @@ impl Call {
 
     pub(super) fn error(&self) -> Option<&str> {
         match &self.end {
-            Some((_, Outcome::Fail(error) | Outcome::Info(error))) if !error.is_empty() => Some(error),
+            Some((_, RequestOutcome::Fail(error) | RequestOutcome::Info(error))) if !error.is_empty() => {
+                Some(error)
+            }
             _ => None,
         }
     }
@@ -130,7 +132,7 @@ impl Log {
     /// Returns the tenures in the order of their calls.
     pub(super) fn tenures(&self) -> Vec<Tenure> {
         let tenure = |&Call { client, invoked, ref end, .. }| {
-            let &Some((granted, Outcome::Ok(Some(grant)))) = end else { return None };
+            let &Some((granted, RequestOutcome::Ok(Some(grant)))) = end else { return None };
             let releases = self.calls_of(client).filter(|it| it.phase == Phase::Release).map(|it| it.invoked);
             let kills = self.marks.iter().filter(|it| it.1 == Mark::Kill(client)).map(|it| it.0);
             let ended = releases.chain(kills).filter(|time| *time >= invoked).min();

@@ -21,7 +21,7 @@ use crate::testbed::POLL;
 use crate::wire::{Role, is_row_lock};
 
 /// The results of one run of an experiment.
-pub(super) struct Outcome {
+pub(super) struct ExperimentOutcome {
     pub(super) experiment: Experiment,
     pub(super) log: Log,
     pub(super) ready: Ready,
@@ -34,7 +34,7 @@ pub(super) struct Outcome {
     pub(super) has_crashed: bool,
 }
 
-impl Outcome {
+impl ExperimentOutcome {
     /// # Errors
     /// Fails if a server fails, if the client does not work without a fault, or if the trial is cancelled.
     pub(super) fn of(experiment: &Experiment, mut trial: Trial<'_>) -> Result<Self, Error> {

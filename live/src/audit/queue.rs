@@ -6,7 +6,7 @@ use fencepost_scenarios::audit::Check;
 
 use super::card::Card;
 use super::experiment::Experiment;
-use super::outcome::Outcome;
+use super::outcome::ExperimentOutcome;
 
 /// The number of runs that an experiment gets to reach its goal, and that a finding gets to recur.
 const ATTEMPTS: usize = 3;
@@ -80,7 +80,7 @@ impl Queue {
         (self.card.all().count() as u64, (self.started.len() + self.waiting.len()) as u64)
     }
 
-    pub(super) fn finish(&mut self, job: &Job, outcome: Outcome) {
+    pub(super) fn finish(&mut self, job: &Job, outcome: ExperimentOutcome) {
         self.running.retain(|running| running != job);
         if let Purpose::Confirm(_) = job.purpose {
             self.card.repetitions.push(outcome);

@@ -3,7 +3,7 @@
 use std::time::{Duration, Instant};
 
 use super::{acquire, must_acquire};
-use crate::adapter::Outcome;
+use crate::adapter::RequestOutcome;
 use crate::error::Error;
 use crate::testbed::Testbed;
 
@@ -43,9 +43,11 @@ fn trial(testbed: &Testbed<'_>, lease: Duration) -> Result<Trial, Error> {
     let released = holder.release()?;
     let is_prompt = acquired < lease / 4 && started.elapsed() < lease / 2;
     let problem = match released {
-        Outcome::Fail(error) | Outcome::Info(error) if error.is_empty() => "`release` failed".to_owned(),
-        Outcome::Fail(error) | Outcome::Info(error) => format!("`release` failed: {error}"),
-        Outcome::Ok(()) => {
+        RequestOutcome::Fail(error) | RequestOutcome::Info(error) if error.is_empty() => {
+            "`release` failed".to_owned()
+        }
+        RequestOutcome::Fail(error) | RequestOutcome::Info(error) => format!("`release` failed: {error}"),
+        RequestOutcome::Ok(()) => {
             let has_lock = acquire(testbed, &waiter, lease / 2)?.is_ok();
             let is_before_expiry = started.elapsed() < lease * 9 / 10;
             if has_lock {

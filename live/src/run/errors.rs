@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use fencepost_scenarios::measurement::AdapterError;
 
-use crate::adapter::Outcome;
+use crate::adapter::RequestOutcome;
 
 /// The number of kinds that are told apart. Messages with random content would otherwise grow without bound.
 const KINDS_MAX: usize = 20;
@@ -16,11 +16,11 @@ pub(crate) struct Errors(BTreeMap<(&'static str, &'static str, String), AdapterE
 
 impl Errors {
     /// Counts a response of one run. A refusal without a message is no error.
-    pub(super) fn count<T>(&mut self, op: &'static str, outcome: &Outcome<T>, lock: &str) {
+    pub(super) fn count<T>(&mut self, op: &'static str, outcome: &RequestOutcome<T>, lock: &str) {
         let (outcome, message) = match outcome {
-            Outcome::Fail(message) if !message.is_empty() => ("fail", message),
-            Outcome::Info(message) => ("info", message),
-            Outcome::Ok(_) | Outcome::Fail(_) => return,
+            RequestOutcome::Fail(message) if !message.is_empty() => ("fail", message),
+            RequestOutcome::Info(message) => ("info", message),
+            RequestOutcome::Ok(_) | RequestOutcome::Fail(_) => return,
         };
         let total = self.entry(op, outcome, &message.replace(lock, "LOCK"));
         (total.count, total.runs) = (total.count + 1, 1);
@@ -57,7 +57,7 @@ impl Errors {
 mod tests {
     use super::*;
 
-    fn run(outcomes: impl IntoIterator<Item = Outcome>) -> Errors {
+    fn run(outcomes: impl IntoIterator<Item = RequestOutcome>) -> Errors {
         let mut errors = Errors::default();
         outcomes.into_iter().for_each(|it| errors.count("acquire", &it, "a-lock"));
         errors
@@ -65,10 +65,13 @@ mod tests {
 
     #[test]
     fn instances_of_one_error_are_summed_over_runs() {
-        let info = |port: u16| Outcome::Info(format!("a-lock: no route to 127.0.0.1:{port}"));
-        let fail = |message: &str| Outcome::Fail(message.to_owned());
-        let runs =
-            [run([info(1), info(2), fail(""), Outcome::Ok(())]), run([info(3)]), run(vec![fail("taken"); 9])];
+        let info = |port: u16| RequestOutcome::Info(format!("a-lock: no route to 127.0.0.1:{port}"));
+        let fail = |message: &str| RequestOutcome::Fail(message.to_owned());
+        let runs = [
+            run([info(1), info(2), fail(""), RequestOutcome::Ok(())]),
+            run([info(3)]),
+            run(vec![fail("taken"); 9]),
+        ];
         let sum = Errors::sum(runs.iter());
         let sum: Vec<_> = sum.iter().map(|it| (it.outcome, &*it.message, it.count, it.runs)).collect();
         assert_eq!(sum, [("info", "LOCK: no route to 127.0.0.1:1", 3, 2), ("fail", "taken", 9, 1)]);
@@ -76,7 +79,7 @@ mod tests {
 
     #[test]
     fn distinct_messages_are_bounded_but_all_counted() {
-        let sum = Errors::sum([run((1..=100).map(|length| Outcome::Info("x".repeat(length))))].iter());
+        let sum = Errors::sum([run((1..=100).map(|length| RequestOutcome::Info("x".repeat(length))))].iter());
         assert!((KINDS_MAX..=KINDS_MAX + 1).contains(&sum.len()), "{sum:?}");
         assert_eq!(sum.iter().map(|it| it.count).sum::<u64>(), 100);
     }

@@ -10,7 +10,7 @@ use std::time::{Duration, Instant};
 
 use fencepost_scenarios::Scenario;
 
-use crate::adapter::{Adapter, Launch, Outcome, SHIPPED, Setup, Shipped};
+use crate::adapter::{Adapter, Launch, RequestOutcome, SHIPPED, Setup, Shipped};
 use crate::server::{Cluster, Config, Fault, Kind, Peer, Persistence};
 
 use crate::adapter::tests::setup;
@@ -54,13 +54,15 @@ fn start(kind: Kind, configure: impl FnOnce(&mut Config)) -> (Cluster, [Adapter;
 
 #[track_caller]
 fn assert_acquires(client: &Adapter) {
-    eventually("a grant", || matches!(client.acquire(Duration::from_secs(5)).unwrap(), Outcome::Ok(_)));
+    eventually("a grant", || {
+        matches!(client.acquire(Duration::from_secs(5)).unwrap(), RequestOutcome::Ok(_))
+    });
 }
 
 #[track_caller]
 fn assert_excluded(client: &Adapter) {
     let outcome = client.acquire(Duration::from_secs(1)).unwrap();
-    assert!(matches!(outcome, Outcome::Fail(_)), "{outcome:?}");
+    assert!(matches!(outcome, RequestOutcome::Fail(_)), "{outcome:?}");
 }
 
 /// Asserts that a release completes only after `unblock`.
@@ -90,7 +92,7 @@ fn real_libraries_exclude_a_second_client_on_each_of_their_servers() {
             assert_acquires(&first);
             assert_excluded(&second);
             first.ping().unwrap();
-            assert_eq!(first.release().unwrap(), Outcome::Ok(()));
+            assert_eq!(first.release().unwrap(), RequestOutcome::Ok(()));
             assert_acquires(&second);
             let servers = || (0..kind.servers()).map(Peer::Node);
             servers().for_each(|server| cluster.cut(Peer::Client(1), server));
@@ -144,7 +146,7 @@ fn real_redis_loses_an_unsynced_grant_with_the_power() {
         assert_acquires(&first);
         let lost = cluster.power_off(0).unwrap();
         cluster.restart(0).unwrap();
-        lost > 0 && matches!(second.acquire(Duration::from_secs(1)).unwrap(), Outcome::Ok(_))
+        lost > 0 && matches!(second.acquire(Duration::from_secs(1)).unwrap(), RequestOutcome::Ok(_))
     });
 }
 
@@ -160,12 +162,12 @@ fn real_sentinel_loses_a_grant_only_if_replication_is_cut() {
         assert_acquires(&first);
         assert_excluded(&second);
         cluster.kill(0);
-        let mut outcome = Outcome::Info(String::new());
+        let mut outcome = RequestOutcome::Info(String::new());
         eventually("a failover", || {
             outcome = second.acquire(Duration::from_secs(1)).unwrap();
-            !matches!(outcome, Outcome::Info(_))
+            !matches!(outcome, RequestOutcome::Info(_))
         });
-        assert_eq!(matches!(outcome, Outcome::Ok(_)), is_cut);
+        assert_eq!(matches!(outcome, RequestOutcome::Ok(_)), is_cut);
         assert!(matches!(cluster.leader(), Some(1 | 2)));
     }
 }
@@ -194,7 +196,7 @@ fn real_etcd_keeps_a_lock_through_a_leader_kill() {
     eventually("an election", || cluster.leader().is_some());
     assert_excluded(&second);
     cluster.restart(leader).unwrap();
-    assert_eq!(first.release().unwrap(), Outcome::Ok(()));
+    assert_eq!(first.release().unwrap(), RequestOutcome::Ok(()));
     assert_acquires(&second);
 }
 
@@ -210,7 +212,7 @@ fn real_postgres_pauses_with_its_backends_and_loses_advisory_locks_with_the_prim
     cluster.kill(0);
     cluster.restart(0).unwrap();
     assert_acquires(&second);
-    assert!(matches!(first.release().unwrap(), Outcome::Info(_)));
+    assert!(matches!(first.release().unwrap(), RequestOutcome::Info(_)));
     cluster.kill(0);
     assert_eq!(cluster.leader(), None);
     cluster.promote(1).unwrap();

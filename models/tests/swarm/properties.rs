@@ -19,7 +19,7 @@ use super::causes::{Causes, choice};
 use super::flaws::{Flaw, flaws};
 use crate::support::Witness;
 
-type Outcome = Result<(), String>;
+type PropertyResult = Result<(), String>;
 
 macro_rules! ensure {
     ($holds:expr, $($message:tt)+) => {
@@ -59,7 +59,7 @@ struct Run<'a> {
     analysis: Analysis,
 }
 
-pub fn check(case: &Case) -> Outcome {
+pub fn check(case: &Case) -> PropertyResult {
     let mut config = case.config();
     if !can_recover(case, &config) {
         config.limit = Duration::from_secs(100);
@@ -83,7 +83,7 @@ pub fn check(case: &Case) -> Outcome {
 
 /// Safety.
 impl Run<'_> {
-    fn is_consistent(&self) -> Outcome {
+    fn is_consistent(&self) -> PropertyResult {
         if self.config.lock.data == DataPlacement::Elsewhere && !self.causes.can_lose_data() {
             Witness::default().follow(&self.output);
         }
@@ -112,7 +112,7 @@ impl Run<'_> {
         Ok(())
     }
 
-    fn blames_only_the_guilty(&self) -> Outcome {
+    fn blames_only_the_guilty(&self) -> PropertyResult {
         ensure!(!self.analysis.blame.unexplained, "a finding is unexplained");
         for Finding { blame, assumption, also, index, .. } in &self.analysis.findings {
             ensure!(
@@ -131,7 +131,7 @@ impl Run<'_> {
     }
 
     /// A broken guarantee needs a cause even if it leads to no finding.
-    fn guarantees_hold(&self) -> Outcome {
+    fn guarantees_hold(&self) -> PropertyResult {
         let contract = &self.analysis.contract;
         let makes_tokens = flaws(self.config.lock).iter().any(|flaw| matches!(flaw, Flaw::ClientTokens(_)));
         ensure!(contract.exclusion != Line::Broken || self.causes.can_diverge(), "two owners");
@@ -151,7 +151,7 @@ impl Run<'_> {
 /// Liveness.
 impl Run<'_> {
     /// No healthy client waits for ever, and the latecomer finishes its last job.
-    fn work_resumes(&self) -> Outcome {
+    fn work_resumes(&self) -> PropertyResult {
         let impaired = self.impaired();
         // After tokens restart from a lower value, a fence is right to reject every holder.
         let is_fenced_out = self.analysis.counts.token_faults > 0 && self.case.fence.promise().has_bar();

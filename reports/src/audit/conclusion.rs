@@ -3,7 +3,7 @@
 use fencepost_scenarios::Exit;
 use fencepost_scenarios::audit::{Audit, CheckResult, Severity};
 
-use super::Outcome;
+use super::CheckOutcome;
 use crate::numbers::counted;
 use crate::signal::Signal;
 use crate::story::wording::enumeration;
@@ -22,15 +22,16 @@ impl Conclusion {
     pub(super) fn new(audit: &Audit) -> Conclusion {
         let names = |outcome, severities: &[Severity]| {
             let is_wanted = |it: &&CheckResult| {
-                Outcome::of(it, audit) == outcome && severities.contains(&it.check.severity())
+                CheckOutcome::of(it, audit) == outcome && severities.contains(&it.check.severity())
             };
             Vec::from_iter(audit.results.iter().filter(is_wanted).map(|it| it.check.name().to_owned()))
         };
         let defects = [Severity::Safety, Severity::Availability];
-        let [safety, availability] = defects.map(|it| names(Outcome::Defect, &[it]));
-        let [allowed, undecided] = [Outcome::Allowed, Outcome::Inconclusive].map(|it| names(it, &defects));
+        let [safety, availability] = defects.map(|it| names(CheckOutcome::Defect, &[it]));
+        let [allowed, undecided] =
+            [CheckOutcome::Allowed, CheckOutcome::Inconclusive].map(|it| names(it, &defects));
         let untested =
-            names(Outcome::NotTested, &[Severity::Safety, Severity::Availability, Severity::Caution]);
+            names(CheckOutcome::NotTested, &[Severity::Safety, Severity::Availability, Severity::Caution]);
 
         let (signal, answer) = match audit.exit() {
             Exit::Interrupted => {

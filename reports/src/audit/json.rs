@@ -5,7 +5,7 @@ use std::time::Duration;
 use fencepost_scenarios::audit::{Audit, Behaviour, CheckResult, LossDetection, Severity, Step};
 use serde_json::{Value, json};
 
-use super::{Conclusion, Outcome, measured, outcome};
+use super::{CheckOutcome, Conclusion, measured, outcome};
 
 /// Renders an audit as JSON.
 pub fn json(audit: &Audit) -> String {
@@ -41,11 +41,11 @@ fn check(result: &CheckResult, audit: &Audit) -> Value {
             _ => "caution",
         },
         "claim": result.check.claim(),
-        "status": match Outcome::of(result, audit) {
-            Outcome::Passed => "passed",
-            Outcome::Defect | Outcome::Allowed | Outcome::Caution => "failed",
-            Outcome::NotTested => "not-tested",
-            Outcome::Inconclusive => "inconclusive",
+        "status": match CheckOutcome::of(result, audit) {
+            CheckOutcome::Passed => "passed",
+            CheckOutcome::Defect | CheckOutcome::Allowed | CheckOutcome::Caution => "failed",
+            CheckOutcome::NotTested => "not-tested",
+            CheckOutcome::Inconclusive => "inconclusive",
         },
         "allowed": result.is_allowed,
         "explanation": outcome::explanation(result, audit),

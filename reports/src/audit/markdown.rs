@@ -2,7 +2,7 @@
 
 use fencepost_scenarios::audit::Audit;
 
-use super::{CAST, Card, ERRORS_TITLE, Line, Outcome, STEP_HEADER, TRACE_TITLE};
+use super::{CAST, Card, CheckOutcome, ERRORS_TITLE, Line, STEP_HEADER, TRACE_TITLE};
 use crate::markdown::{escaped, grid};
 
 const ERRORS_SHOWN: usize = 10;
@@ -21,7 +21,7 @@ pub fn markdown(audit: &Audit) -> String {
     }
     for line in card.findings() {
         blocks.extend([format!("### {}", line.heading()), escaped(&line.explanation)]);
-        if line.outcome != Outcome::Caution && !line.evidence.is_empty() {
+        if line.outcome != CheckOutcome::Caution && !line.evidence.is_empty() {
             blocks.extend([CAST.to_owned(), steps(&line.evidence)]);
         }
         blocks.push(format!("**{}:** {}", line.repair_label(), escaped(line.check.repair())));

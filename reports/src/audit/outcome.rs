@@ -6,7 +6,7 @@ use fencepost_scenarios::audit::{Audit, CheckResult, Status};
 use crate::signal::{Label, Signal};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Outcome {
+pub(crate) enum CheckOutcome {
     Passed,
     /// A failure that affects the exit status.
     Defect,
@@ -18,30 +18,30 @@ pub(crate) enum Outcome {
     Inconclusive,
 }
 
-impl Outcome {
-    pub(super) fn of(result: &CheckResult, audit: &Audit) -> Outcome {
+impl CheckOutcome {
+    pub(super) fn of(result: &CheckResult, audit: &Audit) -> CheckOutcome {
         match result.status {
-            Status::Passed if !audit.interrupted => Outcome::Passed,
-            Status::Failed if result.exit() != Exit::AsExpected => Outcome::Defect,
-            Status::Failed if result.is_allowed => Outcome::Allowed,
-            Status::Failed => Outcome::Caution,
-            Status::NotTested => Outcome::NotTested,
-            _ => Outcome::Inconclusive,
+            Status::Passed if !audit.interrupted => CheckOutcome::Passed,
+            Status::Failed if result.exit() != Exit::AsExpected => CheckOutcome::Defect,
+            Status::Failed if result.is_allowed => CheckOutcome::Allowed,
+            Status::Failed => CheckOutcome::Caution,
+            Status::NotTested => CheckOutcome::NotTested,
+            _ => CheckOutcome::Inconclusive,
         }
     }
 
     pub(crate) fn is_finding(self) -> bool {
-        matches!(self, Outcome::Defect | Outcome::Allowed | Outcome::Caution)
+        matches!(self, CheckOutcome::Defect | CheckOutcome::Allowed | CheckOutcome::Caution)
     }
 
     pub(crate) fn label(self) -> Label {
         match self {
-            Outcome::Passed => Label::new("passed", Signal::Pass),
-            Outcome::Defect => Label::new("FAILED", Signal::Fail),
-            Outcome::Allowed => Label::new("allowed", Signal::Warn),
-            Outcome::Caution => Label::new("caution", Signal::Warn),
-            Outcome::NotTested => Label::new("not tested", None),
-            Outcome::Inconclusive => Label::new("inconclusive", Signal::Unknown),
+            CheckOutcome::Passed => Label::new("passed", Signal::Pass),
+            CheckOutcome::Defect => Label::new("FAILED", Signal::Fail),
+            CheckOutcome::Allowed => Label::new("allowed", Signal::Warn),
+            CheckOutcome::Caution => Label::new("caution", Signal::Warn),
+            CheckOutcome::NotTested => Label::new("not tested", None),
+            CheckOutcome::Inconclusive => Label::new("inconclusive", Signal::Unknown),
         }
     }
 }

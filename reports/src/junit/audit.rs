@@ -5,7 +5,7 @@ use fencepost_scenarios::{Exit, escape};
 use quick_junit::{NonSuccessKind, Property, Report, SerializeError, TestCase, TestCaseStatus, TestSuite};
 
 use super::{error, skipped};
-use crate::audit::{CAST, Card, Line, Outcome};
+use crate::audit::{CAST, Card, CheckOutcome, Line};
 use crate::terminal::audit::steps;
 
 const WIDTH: usize = 120;
@@ -49,9 +49,9 @@ pub fn junit(audit: &Audit) -> Result<String, SerializeError> {
 fn status(line: &Line, is_decisive: bool) -> TestCaseStatus {
     let reason = format!("{}: {}", line.outcome.label().text, line.explanation);
     match line.outcome {
-        Outcome::Passed => TestCaseStatus::success(),
-        Outcome::Defect => failure(line),
-        Outcome::Inconclusive if is_decisive => error("inconclusive", &reason),
+        CheckOutcome::Passed => TestCaseStatus::success(),
+        CheckOutcome::Defect => failure(line),
+        CheckOutcome::Inconclusive if is_decisive => error("inconclusive", &reason),
         _ => skipped(&reason),
     }
 }

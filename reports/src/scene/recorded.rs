@@ -1,6 +1,6 @@
 //! The timeline of a history that only its clients recorded. It shows belief and writes, but no ownership.
 
-use fencepost_linear::event::{Kind as Outcome, Name};
+use fencepost_linear::event::{Kind as EventKind, Name};
 use fencepost_linear::operation::Moment;
 use fencepost_logs::{Hold, Labels, Report};
 
@@ -40,7 +40,7 @@ impl Scene {
         let lane = |(client, believed)| Lane { kind: Kind::Client, believed, ..Lane::new(&name(client)) };
         let mut lanes: Vec<Lane> = clients.into_iter().map(lane).collect();
         let of_lock = |index: usize| Some(&holders.holds[index]).filter(|it: &&Hold| it.lock == older.lock);
-        let writes = report.writes.iter().filter(|it| it.outcome == Outcome::Ok).filter_map(|write| {
+        let writes = report.writes.iter().filter(|it| it.outcome == EventKind::Ok).filter_map(|write| {
             let (hold, Span { from_ns: sent_ns, to_ns: at_ns }) =
                 (of_lock(write.hold?)?, span(write.invoked, write.completed)?);
             let (by, token) = (name(&hold.client), hold.token.and_then(|it| it.try_into().ok()));

@@ -45,12 +45,12 @@ pub(super) struct Lifecycle<'a> {
     /// Whether it is a read that saw an outdated snapshot of its own transaction.
     pub(super) is_from_snapshot: bool,
     pub(super) completed_ns: Option<u64>,
-    pub(super) outcome: Option<Outcome>,
+    pub(super) outcome: Option<OpOutcome>,
 }
 
 /// The result of an operation, as its client saw it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Outcome {
+pub(super) enum OpOutcome {
     Done,
     Failed,
     Unknown,
@@ -86,9 +86,9 @@ impl<'a> Plot<'a> {
                 lifecycle.outcome.get_or_insert(outcome);
             };
             match &entry.event {
-                Event::Ok(op) => complete(op, Outcome::Done),
-                Event::Fail(op) => complete(op, Outcome::Failed),
-                Event::Info(op) => complete(op, Outcome::Unknown),
+                Event::Ok(op) => complete(op, OpOutcome::Done),
+                Event::Fail(op) => complete(op, OpOutcome::Failed),
+                Event::Info(op) => complete(op, OpOutcome::Unknown),
                 Event::Invoke(op) => {
                     let lifecycle = lifecycles.entry(op.op).or_default();
                     lifecycle.op.get_or_insert(op);

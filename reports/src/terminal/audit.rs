@@ -3,7 +3,7 @@
 use fencepost_scenarios::audit::{Audit, Check};
 
 use super::paint::Paint;
-use crate::audit::{CAST, Card, ERRORS_TITLE, Line, Outcome, TRACE_TITLE};
+use crate::audit::{CAST, Card, CheckOutcome, ERRORS_TITLE, Line, TRACE_TITLE};
 use crate::numbers::wrapped;
 use crate::signal::Label;
 
@@ -57,7 +57,7 @@ impl Layout {
         let names = Check::ALL.iter().map(|it| it.name().len()).max().unwrap_or_default();
         let label = line.outcome.label();
         let start = format!("  {:column$} {:names$} ", label.text, line.check.name());
-        let text = if line.outcome == Outcome::Caution && !self.is_verbose {
+        let text = if line.outcome == CheckOutcome::Caution && !self.is_verbose {
             self.wrap(&format!("{} {}", line.explanation, line.check.repair()), &start, "      ")
         } else {
             // A narrow terminal has no room for a third column.

@@ -6,7 +6,7 @@ use crate::engine::Activity;
 use crate::event;
 use crate::hosts::Hosts;
 use crate::ids::{HostId, NodeId};
-use crate::timers::{Basis, Due, Entry, Outcome, Timers};
+use crate::timers::{Basis, Due, Entry, TimerOutcome, Timers};
 use crate::trace::Trace;
 use crate::waiting::Waiter;
 
@@ -71,9 +71,9 @@ impl Core {
     pub(super) fn fire_timer(&self, event: event::Timer) {
         let outcome = self.timers.borrow_mut().fire(self.agenda.now_ns(), event);
         match outcome {
-            Outcome::Stale => {}
-            Outcome::Rescheduled(entry) => self.put([entry]),
-            Outcome::Due(waiter, basis) => {
+            TimerOutcome::Stale => {}
+            TimerOutcome::Rescheduled(entry) => self.put([entry]),
+            TimerOutcome::Due(waiter, basis) => {
                 if let (true, Some(node)) = (self.agenda.is_traced(), basis.node()) {
                     self.emit_trace(&Trace::Timer { node });
                 }

@@ -7,7 +7,7 @@ use fencepost_checker::history::{
 };
 
 use super::{Held, Worker};
-use crate::adapter::{Adapter, Grant, Outcome};
+use crate::adapter::{Adapter, Grant, RequestOutcome};
 use crate::plan::STREAM;
 use crate::process;
 use crate::run::Step;
@@ -30,12 +30,12 @@ impl Worker<'_> {
         loop {
             let requested = Instant::now();
             match self.operate("acquire", |adapter| adapter.acquire(self.run.testbed.acquire_wait()))? {
-                Outcome::Ok(grant) => {
+                RequestOutcome::Ok(grant) => {
                     self.accept(op, &grant, requested)?;
                     return Ok(Some(Held { hold, token: grant.token, job }));
                 }
-                Outcome::Fail(_) => failing_since = None,
-                Outcome::Info(error) => {
+                RequestOutcome::Fail(_) => failing_since = None,
+                RequestOutcome::Info(error) => {
                     if failing_since.get_or_insert_with(Instant::now).elapsed() >= config.give_up_after {
                         return self.enter(None, Event::Info(Op { error: Some(error), ..op })).map(|()| None);
                     }
@@ -72,7 +72,7 @@ impl Worker<'_> {
         if self.run.config.lock.check == CheckDepth::None {
             return Ok(true);
         }
-        let passed = matches!(self.operate("check", Adapter::check)?, Outcome::Ok(()));
+        let passed = matches!(self.operate("check", Adapter::check)?, RequestOutcome::Ok(()));
         self.record(Event::Check(Check {
             worker: self.id(),
             lock: LOCK,
@@ -88,9 +88,9 @@ impl Worker<'_> {
         self.enter(None, Event::Invoke(op.clone()))?;
         self.pass("release")?;
         match self.operate("release", Adapter::release)? {
-            Outcome::Ok(()) => self.record(Event::Ok(op)).and_then(|()| self.pass(STREAM)),
-            Outcome::Fail(error) => self.record(Event::Fail(Op { error: Some(error), ..op })),
-            Outcome::Info(error) => self.record(Event::Info(Op { error: Some(error), ..op })),
+            RequestOutcome::Ok(()) => self.record(Event::Ok(op)).and_then(|()| self.pass(STREAM)),
+            RequestOutcome::Fail(error) => self.record(Event::Fail(Op { error: Some(error), ..op })),
+            RequestOutcome::Info(error) => self.record(Event::Info(Op { error: Some(error), ..op })),
         }
     }
 
@@ -109,8 +109,8 @@ impl Worker<'_> {
     fn operate<T>(
         &self,
         op: &'static str,
-        request: impl FnOnce(&Adapter) -> process::Result<Outcome<T>>,
-    ) -> Step<Outcome<T>> {
+        request: impl FnOnce(&Adapter) -> process::Result<RequestOutcome<T>>,
+    ) -> Step<RequestOutcome<T>> {
         let outcome = self.call(request)?;
         self.state()?.errors.count(op, &outcome, &self.run.testbed.lock);
         Ok(outcome)

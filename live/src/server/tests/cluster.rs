@@ -7,7 +7,7 @@ use fencepost_checker::history::Event;
 use fencepost_models::harness::run::run;
 
 use super::{assert_acquires, assert_excluded, eventually, scenario, start};
-use crate::adapter::Outcome;
+use crate::adapter::RequestOutcome;
 use crate::process::poll;
 use crate::proxy::connect;
 use crate::server::redis::query;
@@ -32,12 +32,12 @@ fn real_cluster_loses_a_grant_only_if_replication_is_cut() {
         assert_excluded(&second);
         cluster.kill(PRIMARY);
         eventually("a promotion", || cluster.leader() == Some(REPLICA));
-        let mut outcome = Outcome::Info(String::new());
+        let mut outcome = RequestOutcome::Info(String::new());
         eventually("a response", || {
             outcome = second.acquire(Duration::from_secs(1)).unwrap();
-            !matches!(outcome, Outcome::Info(_))
+            !matches!(outcome, RequestOutcome::Info(_))
         });
-        assert_eq!(matches!(outcome, Outcome::Ok(_)), is_cut);
+        assert_eq!(matches!(outcome, RequestOutcome::Ok(_)), is_cut);
     }
 }
 

@@ -7,7 +7,7 @@ use fencepost_models::client::lock::ClientMisuse;
 
 use crate::story::Emphasis;
 use crate::story::narrator::{Action, Narrator, Repeat};
-use crate::story::plot::{AT_ONCE_NS, Outcome, noun};
+use crate::story::plot::{AT_ONCE_NS, OpOutcome, noun};
 use crate::story::wording::{enumeration, in_words, instant, is_or_are, plain, span, token};
 
 /// Shorter waits for the lock are not mentioned.
@@ -224,28 +224,28 @@ impl Narrator<'_> {
         let text = match lifecycle.outcome.filter(|_| is_prompt) {
             _ if !cast.has_service(op.lock) => "finishes this job".to_owned(),
             _ if commits => "sends COMMIT to apply its write and release the lock".to_owned(),
-            Some(Outcome::Done) => format!("releases {name}"),
+            Some(OpOutcome::Done) => format!("releases {name}"),
             _ if self.ignored_refusal(op) => format!("finishes this job, without ever having held {name}"),
-            Some(Outcome::Failed) if mistake == Some(Mistake::ReleaseOnOtherConnection) => {
+            Some(OpOutcome::Failed) if mistake == Some(Mistake::ReleaseOnOtherConnection) => {
                 format!("sends its unlock on another connection, whose session does not hold {name}")
             }
-            Some(Outcome::Failed) if mistake == Some(Mistake::UnbalancedReentry) => {
+            Some(OpOutcome::Failed) if mistake == Some(Mistake::UnbalancedReentry) => {
                 format!("finishes its work, but has released {name} less often than it acquired it")
             }
-            Some(Outcome::Failed) if cast.is_measured() => {
+            Some(OpOutcome::Failed) if cast.is_measured() => {
                 format!("tries to release {name}, but its library reports a failure")
             }
-            Some(Outcome::Failed) if self.outlives(op, lifecycle.completed_ns) => {
+            Some(OpOutcome::Failed) if self.outlives(op, lifecycle.completed_ns) => {
                 format!("tries to release {name}, but the release fails and the grant remains")
             }
-            Some(Outcome::Failed) => {
+            Some(OpOutcome::Failed) => {
                 note = self.first_sign(entry, op);
                 format!(
                     "tries to release {name}, but {} responds that it is no longer the holder",
                     cast.service(op.lock)
                 )
             }
-            Some(Outcome::Unknown) | None => format!("tries to release {name}"),
+            Some(OpOutcome::Unknown) | None => format!("tries to release {name}"),
         };
         let line = self.push_line(entry, self.plot.cast.worker(op.worker), text).about(op.hold);
         if let Some(note) = note {

@@ -5,7 +5,7 @@ use fencepost_scenarios::verdict::{Blocker, Keeper, Lapse};
 
 use crate::story::Emphasis;
 use crate::story::narrator::{Action, Narrator, Repeat};
-use crate::story::plot::{AT_ONCE_NS, Outcome, Plot};
+use crate::story::plot::{AT_ONCE_NS, OpOutcome, Plot};
 use crate::story::servers::Design;
 use crate::story::state::GrantState;
 use crate::story::wording::{instant, span, token};
@@ -19,7 +19,7 @@ impl Narrator<'_> {
         self.state.set_authority(tenure.server, tenure.hold, true);
         let is_reissued = self.state.record_grant(tenure.hold, entry);
         self.state.record_expiry(entry.time_ns, tenure);
-        let acknowledged = lifecycle.outcome == Some(Outcome::Done)
+        let acknowledged = lifecycle.outcome == Some(OpOutcome::Done)
             && lifecycle
                 .completed_ns
                 .is_some_and(|completed_ns| completed_ns.saturating_sub(entry.time_ns) < AT_ONCE_NS);
@@ -63,7 +63,7 @@ impl Narrator<'_> {
         self.state.record_expiry(entry.time_ns, tenure);
         let lifecycle = tenure.by.op.map(|op| self.plot.lifecycle(op)).unwrap_or_default();
         let is_own = tenure.by.hold.is_none_or(|by| by == tenure.hold);
-        let acknowledged = lifecycle.outcome == Some(Outcome::Done)
+        let acknowledged = lifecycle.outcome == Some(OpOutcome::Done)
             && lifecycle
                 .completed_ns
                 .is_some_and(|completed_ns| completed_ns.saturating_sub(entry.time_ns) < AT_ONCE_NS);

@@ -35,11 +35,11 @@ fn later_answers(kill: bool) -> [Result<(), NoReply>; 2] {
         let told = told.clone();
         async move {
             let rpc = Rpc::<_, Answer>::new(&node, node.lookup("server"), "service", Duration::from_secs(1));
-            let ask = || Traced { op: OpId(1), worker: WorkerId(0), hold: None, request: 7_u32 };
-            assert!(rpc.call(ask()).await.is_ok());
+            let request = || Traced { op: OpId(1), worker: WorkerId(0), hold: None, request: 7_u32 };
+            assert!(rpc.call(request()).await.is_ok());
             node.sleep(Duration::from_secs(60)).await;
-            let second = rpc.call(ask()).await.map(|_| ());
-            told.set(Some([second, rpc.call(ask()).await.map(|_| ())]));
+            let second = rpc.call(request()).await.map(|_| ());
+            told.set(Some([second, rpc.call(request()).await.map(|_| ())]));
         }
     });
     if kill {

@@ -145,13 +145,13 @@ fn agree<S: Storage>(mode: FenceMode, steps: &[(usize, Step)]) -> Result<(), Tes
     let mut holders = [None; 3];
     for (number, (holder, step)) in steps.iter().enumerate() {
         let token = *holder as u64 + 1;
-        let mut ask = |request| {
+        let mut send = |request| {
             let (op, hold) = (OpId(number as u64), Some(Hold(token)));
             ledger.handle(&Traced { op, worker: WorkerId(0), hold, request }).1
         };
         match (step, holders[*holder]) {
             (Step::Read, None) => {
-                let answer = ask(Request::Read { token: Some(token), serial: 0 });
+                let answer = send(Request::Read { token: Some(token), serial: 0 });
                 prop_assert_eq!(real.read(token), matches!(answer, Response::Record(_)));
                 if let Response::Record(record) = answer {
                     holders[*holder] = Some((record.version, 0));
@@ -161,7 +161,7 @@ fn agree<S: Storage>(mode: FenceMode, steps: &[(usize, Step)]) -> Result<(), Tes
                 let debit = Debit { id: DebitId(number as u64), invoice: JobId(0), amount: 1 };
                 let write = Write { base_version: Some(version), debit, balance: 0, debits: Vec::new() };
                 let answer =
-                    ask(Request::Write { token: Some(token), serial: 0, write, only_if_unchanged: false });
+                    send(Request::Write { token: Some(token), serial: 0, write, only_if_unchanged: false });
                 let is_accepted = answer == Response::Done;
                 prop_assert_eq!(real.write(token, written + 1, version), is_accepted);
                 // The writer knows the version that it created.
@@ -207,7 +207,7 @@ proptest! {
 #[test]
 fn an_etag_has_the_aba_problem() {
     let mut ledger = Ledger::new(fence(FenceMode::Cas), 100);
-    let mut ask =
+    let mut send =
         |request| ledger.handle(&Traced { op: OpId(0), worker: WorkerId(0), hold: Some(Hold(1)), request }).1;
     let read = || Request::Read { token: None, serial: 0 };
     let write = |base_version, balance| {
@@ -215,11 +215,11 @@ fn an_etag_has_the_aba_problem() {
         let write = Write { base_version: Some(base_version), debit, balance, debits: Vec::new() };
         Request::Write { token: None, serial: 0, write, only_if_unchanged: false }
     };
-    let before = ask(read());
-    assert_eq!([ask(write(0, 50)), ask(write(1, 100))], [Response::Done, Response::Done]);
-    let (Response::Record(before), Response::Record(after)) = (before, ask(read())) else {
+    let before = send(read());
+    assert_eq!([send(write(0, 50)), send(write(1, 100))], [Response::Done, Response::Done]);
+    let (Response::Record(before), Response::Record(after)) = (before, send(read())) else {
         panic!("a record")
     };
     assert_eq!((before.balance, &before.debits), (after.balance, &after.debits), "it has the same checksum");
-    assert_eq!(ask(write(before.version, 70)), Response::Refused(RefuseReason::VersionMismatch));
+    assert_eq!(send(write(before.version, 70)), Response::Refused(RefuseReason::VersionMismatch));
 }

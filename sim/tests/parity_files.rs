@@ -45,8 +45,8 @@ where
     T: Debug + PartialEq + 'static,
 {
     let story = Rc::new(story);
-    let real = real::tell(room, story.clone())?;
-    let simulated = simulated::tell(room, story);
+    let real = real::run(room, story.clone())?;
+    let simulated = simulated::run(room, story);
     assert_eq!(simulated, real, "the simulated disk on the left, the real one on the right");
     Some(real)
 }

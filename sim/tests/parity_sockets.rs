@@ -69,8 +69,8 @@ where
     T: Debug + PartialEq + 'static,
 {
     let story = Rc::new(story);
-    let simulated = simulated::tell(cut, story.clone());
-    if let Some(real) = real::tell(cut, story) {
+    let simulated = simulated::run(cut, story.clone());
+    if let Some(real) = real::run(cut, story) {
         assert_eq!(simulated, real, "the simulated hosts on the left, real sockets on the right");
     }
     simulated

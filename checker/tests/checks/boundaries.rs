@@ -71,7 +71,7 @@ fn after_a_failed_check_a_write_ignores_it_and_a_read_is_an_act_after_the_loss()
 fn a_response_at_the_deadline_is_late() {
     for (told, expected) in [(9_999, (7, client(A, ClientBug::Overstayed))), (10_000, (8, Blame::Holder))] {
         let mut story = Story::new();
-        let op = story.asks(0, A, 1);
+        let op = story.invoke_acquire(0, A, 1);
         story.granted(1, &op);
         story.acknowledge_grant(told, &op, 10_000, Some(1));
         story.expires(10_001, 1);
@@ -89,7 +89,7 @@ fn a_lock_delay_is_kept_from_its_last_instant_on() {
         story.takes(0, A, 1);
         story.ceases(500, A, 1);
         story.expires(10_001, 1);
-        let op = story.asks(11_000, B, 2);
+        let op = story.invoke_acquire(11_000, B, 2);
         story.granted(granted, &op);
         assert_eq!(story.analyse().contract.delay, line, "{granted}");
     }

@@ -55,13 +55,13 @@ fn has(intervals: &[Interval], t: u64) -> bool {
 }
 
 impl Scene {
-    fn tell(&self) -> Story {
+    fn to_story(&self) -> Story {
         let mut story = Story::new();
         story.lock().granularity_ns = TOLERANCE * MS;
         for (hold, scene) in (0..).zip(&self.holds) {
             // The grant's worker is known from the start.
             let op = story.op(WorkerId(scene.worker), F::Read, hold);
-            story.tell(0, Event::Invoke(op));
+            story.record(0, Event::Invoke(op));
         }
         for (hold, scene) in (0..).zip(&self.holds) {
             for (n, &(from, to)) in scene.owns.iter().enumerate() {
@@ -73,7 +73,7 @@ impl Scene {
                     ttl_ns: None,
                     by: By::default(),
                 };
-                story.tell(from, if n == 0 { Event::Grant(tenure) } else { Event::Revive(tenure) });
+                story.record(from, if n == 0 { Event::Grant(tenure) } else { Event::Revive(tenure) });
                 story.expires(to, hold);
             }
             for &(from, to) in &scene.believes {
@@ -82,12 +82,12 @@ impl Scene {
             }
         }
         for &(from, to) in &self.waits {
-            let op = story.asks(from, C, 1_000 + from);
-            story.tell(to, Event::Fail(op));
+            let op = story.invoke_acquire(from, C, 1_000 + from);
+            story.record(to, Event::Fail(op));
         }
         for &(from, to) in &self.blocks {
             for (t, blocked) in [(from, true), (to, false)] {
-                story.tell(t, Event::Block(Block { server: SERVER, lock: LOCK, blocked }));
+                story.record(t, Event::Block(Block { server: SERVER, lock: LOCK, blocked }));
             }
         }
         for (worker, stops) in [A, B, C].into_iter().zip(&self.stops) {
@@ -166,7 +166,7 @@ fn sums(runs: &[Interval]) -> (u64, u64) {
 proptest! {
     #[test]
     fn beliefs_match_the_reference(scene in scenes()) {
-        let analysis = scene.tell().analyse();
+        let analysis = scene.to_story().analyse();
         let windows: Vec<_> = runs(|t| scene.believing_workers(t) > 1);
         let found: Vec<_> = analysis.windows.iter().map(|w| (w.from_ns / MS, w.to_ns / MS)).collect();
         prop_assert_eq!(&found, &windows);
@@ -185,7 +185,7 @@ proptest! {
 
     #[test]
     fn ownership_and_belief_times_match_the_reference(scene in scenes()) {
-        let times = scene.tell().analyse().times;
+        let times = scene.to_story().analyse().times;
         let (mut stale, mut ghost) = ((0, 0), (0, 0));
         for hold in &scene.holds {
             let add = |sum: &mut (u64, u64), (all, over): (u64, u64)| { sum.0 += all; sum.1 += over; };
@@ -199,7 +199,7 @@ proptest! {
 
     #[test]
     fn waiting_times_match_the_reference(scene in scenes()) {
-        let times = scene.tell().analyse().times;
+        let times = scene.to_story().analyse().times;
         let (stuck, blocked) = (runs(|t| scene.is_stuck(t)), runs(|t| scene.is_blocked(t)));
         prop_assert_eq!((times.stuck_ns, times.stuck_over_ns), sums(&stuck));
         prop_assert_eq!((times.blocked_ns, times.blocked_over_ns), sums(&blocked));
@@ -211,7 +211,7 @@ proptest! {
 
     #[test]
     fn every_overlap_is_blamed_or_marked_unexplained(scene in scenes()) {
-        let analysis = scene.tell().analyse();
+        let analysis = scene.to_story().analyse();
         prop_assert_eq!(analysis.findings_total as usize, analysis.pairs.len());
         for finding in &analysis.findings {
             prop_assert!(finding.also.iter().all(|(rule, _)| *rule != finding.rule));

@@ -68,7 +68,7 @@ fn a_declared_rate_bound_shortens_the_guarantee_proportionally() {
 #[test]
 fn tokens_never_returned_to_a_client_are_unknown() {
     let mut story = Story::new();
-    let op = story.asks(0, A, 1);
+    let op = story.invoke_acquire(0, A, 1);
     story.granted(1, &op);
     assert_eq!(contract(&story).tokens, Line::Unknown);
     story.acknowledge_grant(2, &op, 10_000, None);
@@ -97,11 +97,11 @@ fn tenure_counts_from_the_last_acknowledged_renewal() {
 #[test]
 fn a_tenure_that_does_not_expire_must_not_be_ended() {
     let mut story = Story::new();
-    let op = story.asks(0, A, 1);
+    let op = story.invoke_acquire(0, A, 1);
     let by = By { op: Some(op.op), hold: op.hold };
     let tenure = Tenure { server: SERVER, lock: LOCK, hold: Hold(1), token: None, ttl_ns: None, by };
-    story.tell(1, Event::Grant(tenure));
-    story.tell(2, Event::Ok(op));
+    story.record(1, Event::Grant(tenure));
+    story.record(2, Event::Ok(op));
     story.ends(90_000_000, 1, EndCause::Evicted, By::default());
     assert_eq!(contract(&story).tenure, Line::Broken);
 }
@@ -132,8 +132,8 @@ fn only_a_dead_holder_with_nothing_in_flight_may_be_evicted() {
 #[test]
 fn truth_breaks_with_an_acknowledgement_without_a_grant() {
     let mut story = in_order();
-    let op = story.asks(20_000, A, 3);
-    story.tell(20_002, Event::Ok(op));
+    let op = story.invoke_acquire(20_000, A, 3);
+    story.record(20_002, Event::Ok(op));
     assert_eq!(contract(&story).truth, Line::Broken);
 }
 
@@ -141,7 +141,7 @@ fn truth_breaks_with_an_acknowledgement_without_a_grant() {
 fn truth_breaks_with_an_acknowledgement_before_the_grant() {
     for (granted, line) in [(3_000, Line::Broken), (1, Line::Kept)] {
         let mut story = Story::new();
-        let op = story.asks(0, A, 1);
+        let op = story.invoke_acquire(0, A, 1);
         story.granted(granted, &op);
         story.acknowledge_grant(2, &op, 10_000, Some(1));
         assert_eq!(contract(&story).truth, line, "granted at {granted}");
@@ -151,7 +151,7 @@ fn truth_breaks_with_an_acknowledgement_before_the_grant() {
 #[test]
 fn truth_is_kept_by_an_acknowledgement_of_past_ownership() {
     let mut story = in_order();
-    let op = story.asks(20_000, A, 3);
+    let op = story.invoke_acquire(20_000, A, 3);
     story.granted(20_001, &op);
     story.expires(30_001, 3);
     story.acknowledge_grant(40_000, &op, 30_000, Some(3));
@@ -163,12 +163,12 @@ fn truth_is_kept_by_an_acknowledgement_of_past_ownership() {
 fn truth_breaks_when_a_library_concludes_what_its_own_clock_denies() {
     let told = |decider, set_back_ms: i64| {
         let mut story = Story::new();
-        let op = story.asks(0, A, 1);
+        let op = story.invoke_acquire(0, A, 1);
         story.granted(1, &op);
         story.nemesis(5_000, Nemesis::ClockStep { node: node_of(A), by_ns: -set_back_ms * MS as i64 });
         story.expires(10_001, 1);
         let deadline_ns = Some(10_000 * MS);
-        story.tell(12_000, Event::Ok(Op { decided_by: Some(decider), deadline_ns, ..op }));
+        story.record(12_000, Event::Ok(Op { decided_by: Some(decider), deadline_ns, ..op }));
         contract(&story).truth
     };
     assert_eq!(told(Decider::Client, 0), Line::Broken);
@@ -197,8 +197,8 @@ fn tokens_break_when_they_repeat() {
 #[test]
 fn guarantees_are_unknown_without_service_records() {
     let mut story = Story::new();
-    let op = story.asks(0, A, 1);
-    story.tell(2, Event::Ok(Op { token: Some(1), ..op }));
+    let op = story.invoke_acquire(0, A, 1);
+    story.record(2, Event::Ok(Op { token: Some(1), ..op }));
     let analysis = story.analyse();
     let Contract { exclusion, tenure, truth, tokens, .. } = analysis.contract;
     assert_eq!([exclusion, tenure, truth], [Line::Unknown; 3]);
@@ -210,8 +210,8 @@ fn guarantees_are_unknown_without_service_records() {
 fn without_a_service_no_guarantee_applies() {
     let mut story = Story::new();
     story.lock().service = false;
-    let op = story.asks(0, A, 1);
-    story.tell(2, Event::Ok(op));
+    let op = story.invoke_acquire(0, A, 1);
+    story.record(2, Event::Ok(op));
     let Contract { exclusion, tenure, truth, delay, tokens, resource } = contract(&story);
     assert_eq!([exclusion, tenure, truth, delay, tokens, resource], [Line::NotApplicable; 6]);
 }
@@ -227,7 +227,7 @@ fn a_resource_that_recorded_nothing_cannot_be_judged() {
 fn fenced(fence: FenceMode, read: Option<u64>, tokens: [Option<u64>; 2], bases: [u64; 2]) -> Line {
     let mut story = Story::fenced(fence);
     let read = Op { token: read, ..story.op(A, F::Read, 1) };
-    story.tell(0, Event::Invoke(read.clone()));
+    story.record(0, Event::Invoke(read.clone()));
     let read = Sent::new(read);
     story.applied(1, &read, 0);
     for (n, (token, base)) in (1..).zip(tokens.into_iter().zip(bases)) {

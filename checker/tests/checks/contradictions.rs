@@ -33,20 +33,20 @@ fn ok(token: Option<u64>) -> Answer {
 fn a_completion_before_its_invocation() {
     let mut story = Story::new();
     let op = story.op(A, F::Read, 1);
-    story.tell(10, Event::Ok(op.clone()));
+    story.record(10, Event::Ok(op.clone()));
     let never = Conflict::NeverAsked { op: op.op, answer: ok(None) };
     assert_eq!(said(&story), (None, Some(0), never));
-    story.tell(20, Event::Invoke(op));
+    story.record(20, Event::Invoke(op));
     assert_eq!(said(&story), (None, Some(0), never));
 }
 
 #[test]
 fn two_completions_of_one_invocation() {
     let mut story = Story::new();
-    let op = story.asks(0, A, 1);
+    let op = story.invoke_acquire(0, A, 1);
     story.granted(1, &op);
     story.acknowledge_grant(2, &op, LEASE_MS, Some(1));
-    story.tell(5, Event::Fail(op.clone()));
+    story.record(5, Event::Fail(op.clone()));
     let conflict = Conflict::AnsweredTwice { op: op.op, before: ok(Some(1)), now: Answer::Fail };
     assert_eq!(said(&story), (Some(2), Some(3), conflict));
     assert_eq!(
@@ -60,7 +60,7 @@ fn resolved_and_repeated_outcomes_are_consistent() {
     let mut story = Story::new();
     story.takes(0, A, 1);
     let write = story.sends(10, A, 1, 0, &[1]);
-    story.tell(500, Event::Info(write.op.clone()));
+    story.record(500, Event::Info(write.op.clone()));
     story.applied(600, &write, 1);
     story.acknowledged(601, &write);
     story.acknowledged(602, &write);
@@ -70,13 +70,13 @@ fn resolved_and_repeated_outcomes_are_consistent() {
 #[test]
 fn an_operation_number_that_is_used_twice() {
     let mut story = Story::new();
-    let first = story.asks(0, A, 1);
+    let first = story.invoke_acquire(0, A, 1);
     let second = Op { hold: Some(Hold(2)), ..first.clone() };
     for is_answered in [false, true] {
         if is_answered {
-            story.tell(2, Event::Fail(first.clone()));
+            story.record(2, Event::Fail(first.clone()));
         } else {
-            story.tell(5, Event::Invoke(second.clone()));
+            story.record(5, Event::Invoke(second.clone()));
         }
         let twice = Conflict::AskedTwice { op: first.op };
         assert_eq!(said(&story), (Some(0), Some(1 + u64::from(is_answered)), twice));
@@ -105,10 +105,10 @@ fn a_completion_that_differs_from_its_invocation() {
         let mut story = Story::new();
         let mut op = story.op(A, F::Renew, 1);
         op.resource = Some(LEDGER);
-        story.tell(0, Event::Invoke(op.clone()));
+        story.record(0, Event::Invoke(op.clone()));
         let conflict = conflict(op.clone());
         edit(&mut op);
-        story.tell(5, Event::Fail(op));
+        story.record(5, Event::Fail(op));
         assert_eq!(said(&story), (Some(0), Some(1), conflict));
     }
 }
@@ -123,7 +123,7 @@ fn an_effect_before_its_invocation() {
     assert_eq!(said(&story), (Some(3), Some(4), early));
 
     let mut story = Story::new();
-    let acquire = story.asks(20, A, 1);
+    let acquire = story.invoke_acquire(20, A, 1);
     story.granted(10, &acquire);
     let early = Conflict::EffectBeforeQuestion { op: acquire.op };
     assert_eq!(said(&story), (Some(0), Some(1), early));
@@ -170,7 +170,7 @@ fn an_end_without_a_grant() {
     );
 
     let mut story = Story::new();
-    let op = story.asks(0, A, 1);
+    let op = story.invoke_acquire(0, A, 1);
     story.granted_by(1, &op, OTHER_SERVER);
     story.expires(10_001, 1);
     let (hold, server) = (Hold(1), SERVER);
@@ -183,11 +183,11 @@ fn an_end_at_any_server_that_had_the_grant_is_consistent() {
     story.takes(0, A, 1);
     story.authority(1_000, 1, OTHER_SERVER, true);
     let end = |server, cause| Event::End(End { server, lock: LOCK, hold: Hold(1), cause, by: By::default() });
-    story.tell(2_000, end(SERVER, EndCause::Forgotten));
-    story.tell(3_000, end(OTHER_SERVER, EndCause::Expired));
+    story.record(2_000, end(SERVER, EndCause::Forgotten));
+    story.record(3_000, end(OTHER_SERVER, EndCause::Expired));
     // The end is recorded again, and by a server of the same service that never had the grant.
-    story.tell(3_001, end(OTHER_SERVER, EndCause::Expired));
-    story.tell(4_000, end(node_of(C), EndCause::Forgotten));
+    story.record(3_001, end(OTHER_SERVER, EndCause::Expired));
+    story.record(4_000, end(node_of(C), EndCause::Forgotten));
     passes(&story);
 }
 
@@ -203,7 +203,7 @@ fn a_revival_without_an_end() {
     let revive = |story: &mut Story, t| {
         let (server, lock, hold) = (SERVER, LOCK, Hold(1));
         let revived = Tenure { server, lock, hold, token: None, ttl_ns: Some(MS), by: By::default() };
-        story.tell(t, Event::Revive(revived));
+        story.record(t, Event::Revive(revived));
     };
     let conflict = Conflict::RevivalWithoutEnd { hold: Hold(1), server: SERVER };
     let mut story = Story::new();
@@ -237,7 +237,7 @@ fn a_grant_of_two_locks() {
         ttl_ns: Some(MS),
         by: By::default(),
     };
-    story.tell(10, Event::Grant(tenure));
+    story.record(10, Event::Grant(tenure));
     let conflict = Conflict::TwoLocks { hold: Hold(1), before: LOCK, now: LockId(1) };
     assert_eq!(said(&story), (Some(1), Some(3), conflict));
 }
@@ -245,7 +245,7 @@ fn a_grant_of_two_locks() {
 #[test]
 fn a_token_that_differs_from_the_grants() {
     let mut story = Story::new();
-    let op = story.asks(0, A, 1);
+    let op = story.invoke_acquire(0, A, 1);
     story.granted(1, &op);
     story.acknowledge_grant(2, &op, LEASE_MS, Some(7));
     let conflict = Conflict::OtherToken { hold: Hold(1), granted: 1, told: 7 };
@@ -258,7 +258,7 @@ fn a_token_that_differs_from_the_grants() {
 #[test]
 fn a_token_from_any_of_several_servers_is_consistent() {
     let mut story = Story::new();
-    let op = story.asks(0, A, 1);
+    let op = story.invoke_acquire(0, A, 1);
     story.granted(1, &op);
     let tenure = Tenure {
         server: OTHER_SERVER,
@@ -268,7 +268,7 @@ fn a_token_from_any_of_several_servers_is_consistent() {
         ttl_ns: Some(MS),
         by: By::default(),
     };
-    story.tell(1, Event::Grant(tenure));
+    story.record(1, Event::Grant(tenure));
     story.acknowledge_grant(2, &op, LEASE_MS, Some(5));
     passes(&story);
 }
@@ -319,7 +319,7 @@ fn a_resource_that_lost_data_may_reuse_versions() {
     let mut story = Story::new();
     story.takes(0, A, 1);
     for (t, id) in [(100, 1), (200, 2)] {
-        story.asks_whether_charged(t, A, 1, (0, 77), &[]);
+        story.reads_invoice(t, A, 1, (0, 77), &[]);
         let charge = story.charges(t + 10, A, 1, id, 77);
         story.applied(t + 11, &charge, 1);
         story.acknowledged(t + 12, &charge);
@@ -332,10 +332,10 @@ fn a_delayed_read_response_shows_an_older_version() {
     let mut story = Story::new();
     story.takes(0, A, 1);
     let read = story.op(B, F::Read, 2);
-    story.tell(50, Event::Invoke(read.clone()));
+    story.record(50, Event::Invoke(read.clone()));
     story.writes(100, A, 1, (0, 1), &[1]);
     let record = Arc::new(Record { version: 0, balance: 1000, debits: vec![] });
-    story.tell(150, Event::Ok(Op { value: Some(Value::Record(record)), ..read }));
+    story.record(150, Event::Ok(Op { value: Some(Value::Record(record)), ..read }));
     story.writes(200, A, 1, (0, 1), &[2]);
     let conflict = Conflict::TwoValues { resource: LEDGER, version: 1 };
     assert_eq!(said(&story).2, conflict, "that read was no sign of a loss");
@@ -356,11 +356,11 @@ fn a_lease_of_zero_duration() {
         let mut story = Story::new();
         let op = story.op(A, F::Acquire, 1);
         let none = |it| (it == step).then_some(0);
-        story.tell(0, Event::Invoke(Op { ttl_ns: none(0), ..op.clone() }));
+        story.record(0, Event::Invoke(Op { ttl_ns: none(0), ..op.clone() }));
         let (server, lock, hold) = (SERVER, LOCK, Hold(1));
         let tenure = Tenure { server, lock, hold, token: None, ttl_ns: none(1), by: By::default() };
-        story.tell(1, Event::Grant(tenure));
-        story.tell(2, Event::Ok(Op { ttl_ns: none(2), ..op }));
+        story.record(1, Event::Grant(tenure));
+        story.record(2, Event::Ok(Op { ttl_ns: none(2), ..op }));
         assert_eq!(said(&story), (None, Some(step), Conflict::NoLease));
     }
 }
@@ -410,17 +410,17 @@ fn evicted_records_cause_no_false_contradiction() {
     story.takes(0, A, 0);
     story.expires(5, 0);
     let late = story.op(A, F::Read, 0);
-    story.tell(6, Event::Invoke(late.clone()));
-    story.tell(7, Event::Ok(late.clone()));
+    story.record(6, Event::Invoke(late.clone()));
+    story.record(7, Event::Ok(late.clone()));
     for n in 1..5_000 {
         story.takes(10 * n, A, n);
         story.releases(10 * n + 5, A, n);
     }
-    story.tell(60_000, Event::Ok(late));
+    story.record(60_000, Event::Ok(late));
     story.expires(60_001, 0);
     let (server, lock, hold) = (SERVER, LOCK, Hold(0));
     let revived = Tenure { server, lock, hold, token: None, ttl_ns: Some(MS), by: By::default() };
-    story.tell(60_002, Event::Revive(revived));
+    story.record(60_002, Event::Revive(revived));
     passes(&story);
     // New IDs are still recognised as new.
     story.expires(60_003, 9_999);
@@ -430,8 +430,8 @@ fn evicted_records_cause_no_false_contradiction() {
 #[test]
 fn messages_include_line_numbers_if_available() {
     let mut story = Story::new();
-    let op = story.asks(0, A, 1);
-    story.tell(5, Event::Invoke(op));
+    let op = story.invoke_acquire(0, A, 1);
+    story.record(5, Event::Invoke(op));
     let mut text = Vec::new();
     jsonl::write(&story.header, &story.entries(), &mut text).unwrap();
     let text = String::from_utf8(text).unwrap().replacen('\n', "\n\n", 1);

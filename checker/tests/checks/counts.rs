@@ -77,7 +77,7 @@ fn a_zero_length_overlap_does_not_count() {
 fn a_zero_length_double_grant_does_not_count() {
     let mut story = Story::new();
     story.takes(0, A, 1);
-    let op = story.asks(9_000, B, 2);
+    let op = story.invoke_acquire(9_000, B, 2);
     story.granted(10_001, &op);
     story.expires(10_001, 1);
     let analysis = story.analyse();
@@ -90,10 +90,10 @@ fn belief_ends_when_the_release_is_invoked() {
     let mut story = Story::new();
     story.takes(0, A, 1);
     let release = story.op(A, F::Release, 1);
-    story.tell(100, Event::Invoke(release.clone()));
+    story.record(100, Event::Invoke(release.clone()));
     story.ends(101, 1, EndCause::Released, By { op: Some(release.op), hold: Some(Hold(1)) });
     story.takes(102, B, 2);
-    story.tell(500, Event::Ok(release));
+    story.record(500, Event::Ok(release));
     assert_eq!(story.analyse().counts.double_holders, 0);
 }
 
@@ -125,7 +125,7 @@ fn a_refused_write_is_stale_or_a_conflict() {
         story.refused(t + 1, &write, RefuseReason::StaleToken);
     }
     let read = Op { token: Some(1), ..story.op(A, F::Read, 1) };
-    story.tell(12_200, Event::Invoke(read.clone()));
+    story.record(12_200, Event::Invoke(read.clone()));
     story.refused(12_201, &Sent::new(read), RefuseReason::StaleToken);
     let counts = story.analyse().counts;
     assert_eq!((counts.stale_rejected, counts.conflicts), (1, 1));
@@ -152,7 +152,7 @@ fn a_stale_write_without_a_token_is_undetectable() {
 fn a_job_that_is_begun_twice() {
     let mut story = Story::new();
     for (t, worker, job) in [(0, A, 1), (10, B, 1), (20, A, 2), (30, C, 1), (40, A, 1)] {
-        story.tell(t, Event::Begin(Begin { worker, job: JobId(job), hold: None }));
+        story.record(t, Event::Begin(Begin { worker, job: JobId(job), hold: None }));
     }
     let counts = story.analyse().counts;
     assert_eq!((counts.jobs, counts.duplicate_runs), (2, 3));
@@ -178,7 +178,7 @@ fn an_indeterminate_debit_may_be_missing_unless_it_was_read() {
         story.takes(0, A, 1);
         let write = story.sends(100, A, 1, 0, &[1]);
         story.applied(101, &write, 1);
-        story.tell(500, Event::Info(write.op.clone()));
+        story.record(500, Event::Info(write.op.clone()));
         if was_read {
             story.reads(600, A, 1, &[1]);
         }
@@ -219,7 +219,7 @@ fn a_debit_that_certainly_failed_is_in_the_ledger() {
     story.takes(0, A, 1);
     let write = story.sends(100, A, 1, 0, &[1]);
     story.applied(101, &write, 1);
-    story.tell(102, Event::Fail(write.op));
+    story.record(102, Event::Fail(write.op));
     let analysis = story.analyse();
     assert_eq!(analysis.counts.phantom_debits, 1);
     let finding = &analysis.findings[0];
@@ -257,14 +257,14 @@ fn a_round_trip_under_a_fault_is_not_measured() {
     story.takes(0, A, 1);
     story.reads(100, A, 1, &[]);
     let read = story.op(A, F::Read, 1);
-    story.tell(1_000, Event::Invoke(read.clone()));
+    story.record(1_000, Event::Invoke(read.clone()));
     story.pause_between(1_500, 1_600, B);
-    story.tell(3_000, Event::Ok(read));
+    story.record(3_000, Event::Ok(read));
     let mut held = story.op(A, F::Read, 1);
     held.op = OpId(999);
     story.nemesis(4_000, Nemesis::HoldMessage { from: SERVER, to: node_of(A), op: Some(OpId(999)) });
-    story.tell(4_001, Event::Invoke(held.clone()));
-    story.tell(8_000, Event::Ok(held));
+    story.record(4_001, Event::Invoke(held.clone()));
+    story.record(8_000, Event::Ok(held));
     assert_eq!(story.analyse().times.round_trip_ns, 2 * MS);
 }
 
@@ -291,8 +291,8 @@ fn a_round_trip_with_a_degraded_link_or_disk_is_not_measured() {
         story.nemesis(100, bad.clone());
         let slow_read = |story: &mut Story, t| {
             let read = story.op(A, F::Read, 1);
-            story.tell(t, Event::Invoke(read.clone()));
-            story.tell(t + 3_000, Event::Ok(read));
+            story.record(t, Event::Invoke(read.clone()));
+            story.record(t + 3_000, Event::Ok(read));
             story.analyse().counts.double_holders_short
         };
         story.takes(11_000, B, 2);

@@ -95,12 +95,12 @@ const STEPS: &[fn(&mut World, &mut Dice)] = &[
     World::writes,
     World::runs_out,
     World::renews,
-    World::ask,
+    World::send_acquire,
     World::grant,
     World::answer_lease,
-    World::ask_renewal,
+    World::send_renewal,
     World::renew,
-    World::ask_release,
+    World::send_release,
     World::end,
     World::revive,
     World::authority,
@@ -206,7 +206,7 @@ impl World {
         }
     }
 
-    fn tell(&mut self, event: Event) {
+    fn record(&mut self, event: Event) {
         let index = self.entries.len() as u64;
         self.entries.push(Entry { index, time_ns: self.now_ns, event });
     }
@@ -260,7 +260,7 @@ impl World {
         let Some(worker) = self.worker(dice) else { return };
         let hold = self.tenancy(worker, dice).map(|tenancy| tenancy.hold);
         let job = JobId(dice.below(4) as u64);
-        self.tell(Event::Begin(Begin { worker, job, hold }));
+        self.record(Event::Begin(Begin { worker, job, hold }));
     }
 
     fn stops(&mut self, dice: &mut Dice) {
@@ -271,7 +271,7 @@ impl World {
             self.still.insert(node);
             Nemesis::Stop { node, kind: StopKind::Gc }
         };
-        self.tell(Event::Nemesis(fault));
+        self.record(Event::Nemesis(fault));
     }
 
     fn die(&mut self, dice: &mut Dice) {
@@ -282,7 +282,7 @@ impl World {
             self.still.insert(node);
             dice.of(&[Nemesis::Exit { node }, Nemesis::Kill { node }, Nemesis::PowerOff { node }])
         };
-        self.tell(Event::Nemesis(fault));
+        self.record(Event::Nemesis(fault));
     }
 
     fn clock(&mut self, dice: &mut Dice) {
@@ -291,7 +291,7 @@ impl World {
         let ppm = dice.of(&[0, -500_000, 1_000_000, 200]);
         let rate = Nemesis::ClockRate { node, wall_ppm: ppm, monotonic_ppm: ppm };
         let fault = if dice.rarely(3) { rate } else { Nemesis::ClockStep { node, by_ns } };
-        self.tell(Event::Nemesis(fault));
+        self.record(Event::Nemesis(fault));
     }
 
     fn message(&mut self, dice: &mut Dice) {
@@ -299,12 +299,12 @@ impl World {
         let op = dice.last_of(&mut self.sent).map(|sent| sent.op.op);
         let op = op.filter(|_| !dice.rarely(4));
         let held = Nemesis::HoldMessage { from, to, op };
-        self.tell(Event::Nemesis(dice.of(&[held, Nemesis::DeliverMessage { from, to, op }])));
+        self.record(Event::Nemesis(dice.of(&[held, Nemesis::DeliverMessage { from, to, op }])));
     }
 
     fn link(&mut self, dice: &mut Dice) {
         let (from, to) = Self::ends_of_a_link(dice);
-        self.tell(Event::Nemesis(dice.of(&[Nemesis::Cut { from, to }, Nemesis::Heal { from, to }])));
+        self.record(Event::Nemesis(dice.of(&[Nemesis::Cut { from, to }, Nemesis::Heal { from, to }])));
     }
 
     fn ends_of_a_link(dice: &mut Dice) -> (NodeId, NodeId) {

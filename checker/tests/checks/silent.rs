@@ -9,7 +9,7 @@ use crate::verdict::*;
 
 /// Records a complete acquire without any service event.
 fn is_told_so(story: &mut Story, t: u64, worker: WorkerId, hold: u64) {
-    let op = story.asks(t, worker, hold);
+    let op = story.invoke_acquire(t, worker, hold);
     story.acknowledge_grant(t + 2, &op, t + LEASE_MS, Some(hold));
 }
 
@@ -40,7 +40,7 @@ fn a_removal_without_grants_blames_its_client_and_leaves_the_service_unknown() {
     ] {
         let mut story = Story::new();
         is_told_so(&mut story, 0, A, 1);
-        let acquire = story.asks(1_000, B, 2);
+        let acquire = story.invoke_acquire(1_000, B, 2);
         story.ends(1_001, 1, cause, By { op: Some(acquire.op), hold: Some(Hold(2)) });
         story.acknowledge_grant(1_002, &acquire, 11_000, Some(2));
         story.ceases(2_000, A, 1);
@@ -87,7 +87,7 @@ fn giving_up_before_the_next_acknowledgement_is_no_double_grant() {
             is_told_so(&mut story, 4_998, B, 2);
             if is_release {
                 let release = story.op(A, F::Release, 1);
-                story.tell(gone, Event::Invoke(release));
+                story.record(gone, Event::Invoke(release));
             } else {
                 story.ceases(gone, A, 1);
             }
@@ -130,7 +130,7 @@ fn renews_late(told: u64, renewed: (u64, u64)) -> Story {
     is_told_so(&mut story, 0, A, 1);
     is_told_so(&mut story, told - 2, B, 2);
     let renewal = story.op(A, F::Renew, 1);
-    story.tell(renewed.0, Event::Invoke(renewal.clone()));
+    story.record(renewed.0, Event::Invoke(renewal.clone()));
     story.acknowledge_grant(renewed.1, &renewal, renewed.0 + LEASE_MS, None);
     story.ceases(13_000, A, 1);
     story
@@ -165,7 +165,7 @@ fn a_belief_is_not_stale_where_no_owner_is_recorded() {
     is_told_so(&mut story, 0, A, 1);
     story.ceases(5_000, A, 1);
     assert_eq!(story.analyse().times.stale_belief_ns, 0);
-    let op = story.asks(6_000, B, 2);
+    let op = story.invoke_acquire(6_000, B, 2);
     story.granted(6_001, &op);
     assert_eq!(story.analyse().times.stale_belief_ns, 4_998 * MS, "it could have recorded A's grant");
 }
@@ -173,9 +173,9 @@ fn a_belief_is_not_stale_where_no_owner_is_recorded() {
 #[test]
 fn a_grant_without_a_recorded_cause_still_carries_its_guarantee() {
     let mut story = Story::new();
-    let op = story.asks(0, A, 1);
+    let op = story.invoke_acquire(0, A, 1);
     let (server, lock, hold, ttl_ns) = (SERVER, LOCK, Hold(1), Some(LEASE_MS * MS));
-    story.tell(1, Event::Grant(Tenure { server, lock, hold, token: Some(1), ttl_ns, by: By::default() }));
+    story.record(1, Event::Grant(Tenure { server, lock, hold, token: Some(1), ttl_ns, by: By::default() }));
     story.acknowledge_grant(2, &op, 10_000, Some(1));
     story.expires(10_000, 1);
     assert_eq!(story.analyse().contract.tenure, Line::Broken, "a millisecond early");

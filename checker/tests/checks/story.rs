@@ -111,7 +111,7 @@ impl Story {
         self.judge().unwrap_or_else(|contradiction| panic!("{contradiction}"))
     }
 
-    pub fn tell(&mut self, t: u64, event: Event) {
+    pub fn record(&mut self, t: u64, event: Event) {
         self.entries.push(Entry { index: 0, time_ns: t * MS, event });
     }
 
@@ -144,32 +144,32 @@ impl Story {
     }
 
     pub fn takes_with_token(&mut self, t: u64, worker: WorkerId, hold: u64, token: u64) -> Op {
-        let op = self.asks(t, worker, hold);
+        let op = self.invoke_acquire(t, worker, hold);
         let tenure = self.tenure(hold, Some(op.op));
         let token = Some(token);
-        self.tell(t + 1, Event::Grant(Tenure { token: tenure.token.and(token), ..tenure }));
+        self.record(t + 1, Event::Grant(Tenure { token: tenure.token.and(token), ..tenure }));
         self.acknowledge_grant(t + 2, &op, t + LEASE_MS, token);
         op
     }
 
-    pub fn asks(&mut self, t: u64, worker: WorkerId, hold: u64) -> Op {
+    pub fn invoke_acquire(&mut self, t: u64, worker: WorkerId, hold: u64) -> Op {
         let op = self.op(worker, F::Acquire, hold);
-        self.tell(t, Event::Invoke(op.clone()));
+        self.record(t, Event::Invoke(op.clone()));
         op
     }
 
     pub fn granted(&mut self, t: u64, op: &Op) {
         let hold = op.hold.map_or(0, |hold| hold.0);
-        self.tell(t, Event::Grant(self.tenure(hold, Some(op.op))));
+        self.record(t, Event::Grant(self.tenure(hold, Some(op.op))));
     }
 
     pub fn granted_by(&mut self, t: u64, op: &Op, server: NodeId) {
         let hold = op.hold.map_or(0, |hold| hold.0);
-        self.tell(t, Event::Grant(Tenure { server, ..self.tenure(hold, Some(op.op)) }));
+        self.record(t, Event::Grant(Tenure { server, ..self.tenure(hold, Some(op.op)) }));
     }
 
     pub fn acknowledge_grant(&mut self, t: u64, op: &Op, deadline: u64, token: Option<u64>) {
-        self.tell(t, Event::Ok(Op { deadline_ns: Some(deadline * MS), token, ..op.clone() }));
+        self.record(t, Event::Ok(Op { deadline_ns: Some(deadline * MS), token, ..op.clone() }));
     }
 
     pub fn renews(&mut self, t: u64, worker: WorkerId, hold: u64) -> Op {
@@ -181,17 +181,17 @@ impl Story {
     /// Records a renewal that executes at `t + 1`, without its response.
     pub fn start_renewal(&mut self, t: u64, worker: WorkerId, hold: u64) -> Op {
         let op = self.op(worker, F::Renew, hold);
-        self.tell(t, Event::Invoke(op.clone()));
-        self.tell(t + 1, Event::Renew(self.tenure(hold, Some(op.op))));
+        self.record(t, Event::Invoke(op.clone()));
+        self.record(t + 1, Event::Renew(self.tenure(hold, Some(op.op))));
         op
     }
 
     pub fn releases(&mut self, t: u64, worker: WorkerId, hold: u64) -> Op {
         let op = self.op(worker, F::Release, hold);
-        self.tell(t, Event::Invoke(op.clone()));
+        self.record(t, Event::Invoke(op.clone()));
         let by = By { op: Some(op.op), hold: Some(Hold(hold)) };
         self.ends(t + 1, hold, EndCause::Released, by);
-        self.tell(t + 2, Event::Ok(op.clone()));
+        self.record(t + 2, Event::Ok(op.clone()));
         op
     }
 
@@ -200,34 +200,34 @@ impl Story {
     }
 
     pub fn ends(&mut self, t: u64, hold: u64, cause: EndCause, by: By) {
-        self.tell(t, Event::End(End { server: SERVER, lock: LOCK, hold: Hold(hold), cause, by }));
+        self.record(t, Event::End(End { server: SERVER, lock: LOCK, hold: Hold(hold), cause, by }));
     }
 
     pub fn authority(&mut self, t: u64, hold: u64, server: NodeId, acknowledges: bool) {
-        self.tell(t, Event::Authority(Authority { server, lock: LOCK, hold: Hold(hold), acknowledges }));
+        self.record(t, Event::Authority(Authority { server, lock: LOCK, hold: Hold(hold), acknowledges }));
     }
 
     pub fn checks(&mut self, t: u64, worker: WorkerId, hold: u64, passed: bool) {
         let check = Check { worker, lock: LOCK, hold: Hold(hold), passed, deadline_ns: None };
-        self.tell(t, Event::Check(check));
+        self.record(t, Event::Check(check));
     }
 
     pub fn learns(&mut self, t: u64, worker: WorkerId, hold: u64) {
         let reason = LossReason::NotOwner;
-        self.tell(t, Event::Lost(Lost { worker, lock: LOCK, hold: Hold(hold), reason }));
+        self.record(t, Event::Lost(Lost { worker, lock: LOCK, hold: Hold(hold), reason }));
     }
 
     pub fn ceases(&mut self, t: u64, worker: WorkerId, hold: u64) {
         let reason = CeaseReason::DeadlinePassed;
-        self.tell(t, Event::Cease(Cease { worker, lock: LOCK, hold: Hold(hold), reason }));
+        self.record(t, Event::Cease(Cease { worker, lock: LOCK, hold: Hold(hold), reason }));
     }
 
     pub fn believes(&mut self, t: u64, worker: WorkerId, hold: u64) {
-        self.tell(t, Event::Believe(Belief { worker, lock: LOCK, hold: Hold(hold) }));
+        self.record(t, Event::Believe(Belief { worker, lock: LOCK, hold: Hold(hold) }));
     }
 
     pub fn nemesis(&mut self, t: u64, fault: Nemesis) {
-        self.tell(t, Event::Nemesis(fault));
+        self.record(t, Event::Nemesis(fault));
     }
 
     pub fn pause_between(&mut self, from: u64, to: u64, worker: WorkerId) {
@@ -239,17 +239,17 @@ impl Story {
     /// Records a complete read that returns these debits.
     pub fn reads(&mut self, t: u64, worker: WorkerId, hold: u64, debits: &[u64]) -> Op {
         let op = self.op(worker, F::Read, hold);
-        self.tell(t, Event::Invoke(op.clone()));
+        self.record(t, Event::Invoke(op.clone()));
         let version = debits.len() as u64;
         let sent = Sent { op: op.clone(), base: None };
         self.applied(t + 1, &sent, version);
         let record = Record { version, balance: balance(debits), debits: ids(debits) };
-        self.tell(t + 2, Event::Ok(Op { value: Some(Value::Record(Arc::new(record))), ..op.clone() }));
+        self.record(t + 2, Event::Ok(Op { value: Some(Value::Record(Arc::new(record))), ..op.clone() }));
         op
     }
 
     /// Records a query that returns an invoice's debits at a version of the ledger.
-    pub fn asks_whether_charged(
+    pub fn reads_invoice(
         &mut self,
         t: u64,
         worker: WorkerId,
@@ -258,9 +258,9 @@ impl Story {
         debits: &[u64],
     ) {
         let op = self.op(worker, F::Read, hold);
-        self.tell(t, Event::Invoke(op.clone()));
+        self.record(t, Event::Invoke(op.clone()));
         let charged = Charged { version, invoice: JobId(invoice), debits: ids(debits) };
-        self.tell(t + 2, Event::Ok(Op { value: Some(Value::Charged(charged)), ..op }));
+        self.record(t + 2, Event::Ok(Op { value: Some(Value::Charged(charged)), ..op }));
     }
 
     /// Records a complete write from one version to the next. The last debit is the new one.
@@ -289,7 +289,7 @@ impl Story {
         let base = write.base_version;
         op.value = Some(Value::Write(write));
         op.token = Some(hold);
-        self.tell(t, Event::Invoke(op.clone()));
+        self.record(t, Event::Invoke(op.clone()));
         Sent { op, base }
     }
 
@@ -312,13 +312,13 @@ impl Story {
         let debit = Debit { invoice: JobId(invoice), ..debit(id) };
         op.value = Some(Value::Charge(Charge { base_version: None, debit }));
         op.token = Some(hold);
-        self.tell(t, Event::Invoke(op.clone()));
+        self.record(t, Event::Invoke(op.clone()));
         Sent { op, base: None }
     }
 
     pub fn applied(&mut self, t: u64, sent: &Sent, version: u64) {
         let Sent { op, base } = sent;
-        self.tell(
+        self.record(
             t,
             Event::Apply(Apply {
                 resource: LEDGER,
@@ -341,7 +341,7 @@ impl Story {
 
     pub fn refused(&mut self, t: u64, sent: &Sent, reason: RefuseReason) {
         let Sent { op, base } = sent;
-        self.tell(
+        self.record(
             t,
             Event::Refuse(Refuse {
                 resource: LEDGER,
@@ -357,7 +357,7 @@ impl Story {
                 reason,
             }),
         );
-        self.tell(t + 1, Event::Fail(op.clone()));
+        self.record(t + 1, Event::Fail(op.clone()));
     }
 
     /// Removes the recorded invocation of a request.
@@ -366,12 +366,12 @@ impl Story {
     }
 
     pub fn acknowledged(&mut self, t: u64, sent: &Sent) {
-        self.tell(t, Event::Ok(sent.op.clone()));
+        self.record(t, Event::Ok(sent.op.clone()));
     }
 
     pub fn recovers(&mut self, t: u64, bar: Option<u64>, debits: &[u64]) {
         let record = Record { version: debits.len() as u64, balance: balance(debits), debits: ids(debits) };
-        self.tell(t, Event::Recover(Recover { resource: LEDGER, bar, record: Arc::new(record) }));
+        self.record(t, Event::Recover(Recover { resource: LEDGER, bar, record: Arc::new(record) }));
     }
 
     /// Records the classic lost update. *A* reads an empty ledger under hold 1, and its lease expires at

@@ -123,9 +123,9 @@ fn sigterm_saves_a_snapshot() {
         let client = async |redis: Client| {
             assert!(redis.acquires("key", 60_000).await);
             redis.at(1_000).await;
-            redis.tell(redis.impatient(100).pttl("key").await);
+            redis.report(redis.impatient(100).pttl("key").await);
         };
-        Stage::new(persistence).fault(what, 300, 900).client(client).run().told.take()[0]
+        Stage::new(persistence).fault(what, 300, 900).client(client).run().reported.take()[0]
     };
     assert!(left("rdb", FaultKind::Terminate) > 58_000);
     assert_eq!(left("rdb", FaultKind::Kill), GONE);
@@ -139,7 +139,7 @@ fn shutdown_makes_data_durable_before_exit() {
     let client = async |redis: Client| {
         assert!(redis.acquires("key", 60_000).await);
         redis.at(1_000).await;
-        redis.tell(redis.impatient(100).pttl("key").await);
+        redis.report(redis.impatient(100).pttl("key").await);
     };
     for persistence in ["no", "everysec", "always"] {
         let stage = Stage::new(persistence).fault(FaultKind::Terminate, 300, 900).fault(
@@ -147,15 +147,15 @@ fn shutdown_makes_data_durable_before_exit() {
             400,
             500,
         );
-        assert!(stage.client(client).run().told.take()[0] > 58_000, "{persistence}");
+        assert!(stage.client(client).run().reported.take()[0] > 58_000, "{persistence}");
     }
     let full =
         || Stage::new("rdb").fault(FaultKind::FullDisk, 200, 2_000).fault(FaultKind::Terminate, 300, 300);
-    assert!(full().client(client).run().told.take()[0] > 58_000);
+    assert!(full().client(client).run().reported.take()[0] > 58_000);
     let is_gone = async |redis: Client| {
         redis.at(3_000).await;
         assert!(
-            redis.impatient(100).try_ask(set_nx("key", 60_000)).await.is_err(),
+            redis.impatient(100).try_call(set_nx("key", 60_000)).await.is_err(),
             "asked once more, it ends"
         );
     };
@@ -166,7 +166,7 @@ fn shutdown_makes_data_durable_before_exit() {
 /// missing after the restart.
 async fn acknowledged_and_lost(redis: &Client) -> (usize, usize) {
     let (mut acknowledged, mut lost) = (0, 0);
-    while redis.try_ask(set_nx(&acknowledged.to_string(), 1_000_000)).await.is_ok() {
+    while redis.try_call(set_nx(&acknowledged.to_string(), 1_000_000)).await.is_ok() {
         acknowledged += 1;
         redis.node.sleep(Duration::from_millis(25)).await;
     }
@@ -205,7 +205,7 @@ fn a_kill_during_an_fsync_loses_writes_acknowledged_meanwhile() {
 fn everysec_does_not_sync_until_a_clock_that_was_set_back_has_caught_up() {
     let client = async |redis: Client| {
         while redis.node.monotonic_ns() < 35 * SECOND as u64 {
-            redis.ask(Command::Set { key: "key".into(), value: "x".into(), px: None }).await;
+            redis.call(Command::Set { key: "key".into(), value: "x".into(), px: None }).await;
             redis.node.sleep(Duration::from_micros(6_150)).await;
         }
     };
@@ -222,7 +222,7 @@ fn everysec_does_not_sync_until_a_clock_that_was_set_back_has_caught_up() {
 fn a_buffered_command_executes_after_its_client_is_gone() {
     let gives_up = async |redis: Client| {
         redis.at(200).await;
-        let reply = redis.impatient(100).try_ask(set_nx("given up", 5_000)).await;
+        let reply = redis.impatient(100).try_call(set_nx("given up", 5_000)).await;
         assert_eq!(reply, Err(NoReply::TimedOut));
         redis.at(3_100).await;
         assert_eq!(redis.pttl("given up").await, 4_900);
@@ -231,7 +231,7 @@ fn a_buffered_command_executes_after_its_client_is_gone() {
     let is_killed = async |redis: Client| {
         if redis.node.monotonic_ns() < SECOND as u64 / 10 {
             redis.at(200).await;
-            redis.ask(set_nx("killed", 5_000)).await;
+            redis.call(set_nx("killed", 5_000)).await;
         }
     };
     let stage = Stage::new("none").fault(STOP, 100, 3_000).client(gives_up).client(is_killed);
@@ -245,14 +245,14 @@ fn a_release_on_another_connection_can_overtake_its_acquire() {
     let left = |seed| {
         let client = async |redis: Client| {
             redis.at(200).await;
-            let _ = redis.impatient(50).try_ask(set_nx("key", 60_000)).await;
+            let _ = redis.impatient(50).try_call(set_nx("key", 60_000)).await;
             let release = Command::DelexIfeq { key: "key".into(), value: "x".into() };
-            let _ = redis.impatient(50).try_ask(release).await;
+            let _ = redis.impatient(50).try_call(release).await;
             redis.at(600).await;
-            redis.tell(redis.pttl("key").await);
+            redis.report(redis.pttl("key").await);
         };
         let stage = Stage::of(&config(seed, "redis", &[])).fault(STOP, 100, 500).client(client);
-        stage.run().told.take() != [GONE]
+        stage.run().reported.take() != [GONE]
     };
     let left = (0..100).filter(|seed| left(*seed)).count();
     assert!((1..100).contains(&left), "{left} of 100");
@@ -355,11 +355,11 @@ fn a_restart_keeps_keys_but_not_scripts() {
     let client = async |redis: Client| {
         assert!(redis.acquires("key", 60_000).await);
         let release = || Script::CompareAndDelete { key: "key".into(), value: "x".into() };
-        redis.ask(Command::Eval(Script::CompareAndDelete { key: "other".into(), value: "x".into() })).await;
+        redis.call(Command::Eval(Script::CompareAndDelete { key: "other".into(), value: "x".into() })).await;
         redis.at(200).await;
         let redis = redis.impatient(100);
-        assert_eq!(redis.ask(Command::EvalSha(release())).await, Reply::Error(RedisError::NoScript));
-        assert_eq!(redis.ask(Command::Eval(release())).await, Reply::Integer(1));
+        assert_eq!(redis.call(Command::EvalSha(release())).await, Reply::Error(RedisError::NoScript));
+        assert_eq!(redis.call(Command::Eval(release())).await, Reply::Integer(1));
     };
     Stage::new("everysec").fault(FaultKind::Kill, 100, 150).client(client).run();
 }
@@ -375,8 +375,8 @@ fn the_fsync_policy_determines_what_a_power_loss_discards() {
         assert!(redis.acquires("new", 60_000).await);
         redis.at(2_000).await;
         let redis = redis.impatient(100);
-        redis.tell(redis.pttl("old").await);
-        redis.tell(redis.pttl("new").await);
+        redis.report(redis.pttl("old").await);
+        redis.report(redis.pttl("new").await);
     };
     // How often each of them was lost.
     let lost = |persistence, lies: bool| {
@@ -384,8 +384,9 @@ fn the_fsync_policy_determines_what_a_power_loss_discards() {
         for seed in 0..30 {
             let stage = Stage::of(&config(seed, "redis", &[("redis_persistence", persistence)]));
             let stage = if lies { stage.fault(FaultKind::LyingFsync, 0, 10_000) } else { stage };
-            let told = stage.fault(FaultKind::PowerOff, 1_800, 1_900).client(client).run().told.take();
-            (0..2).for_each(|key| lost[key] += i32::from(told[key] == GONE));
+            let reported =
+                stage.fault(FaultKind::PowerOff, 1_800, 1_900).client(client).run().reported.take();
+            (0..2).for_each(|key| lost[key] += i32::from(reported[key] == GONE));
         }
         lost
     };
@@ -405,15 +406,15 @@ fn waitaof(words: &[(&str, &str)]) -> Vec<i64> {
         redis.at(1_500).await;
         assert!(redis.acquires("key", 60_000).await);
         let copies = Copies::on_disk(1, 0);
-        let reply = redis.ask(Command::Wait { copies, timeout: Duration::from_secs(3) }).await;
-        redis.tell((redis.node.monotonic_ns() / 1_000_000) as i64);
-        redis.tell(match reply {
+        let reply = redis.call(Command::Wait { copies, timeout: Duration::from_secs(3) }).await;
+        redis.report((redis.node.monotonic_ns() / 1_000_000) as i64);
+        redis.report(match reply {
             Reply::Integers([local, 0]) => local,
             Reply::Error(RedisError::NoAppendonly) => -1,
             reply => panic!("WAITAOF replies {reply:?}"),
         });
     };
-    Stage::of(&config(1, "redis", words)).client(client).run().told.take()
+    Stage::of(&config(1, "redis", words)).client(client).run().reported.take()
 }
 
 /// Sources: the `WAITAOF` documentation and `waitaofCommand`.
@@ -441,7 +442,7 @@ fn a_full_disk_stops_the_writers() {
         // This one is acknowledged, and waits in the server's memory.
         assert!(redis.acquires("unwritten", 60_000).await);
         redis.at(300).await;
-        assert_eq!(redis.ask(set_nx("refused", 60_000)).await, Reply::Error(RedisError::Misconf));
+        assert_eq!(redis.call(set_nx("refused", 60_000)).await, Reply::Error(RedisError::Misconf));
         assert!(redis.pttl("unwritten").await > 0);
         redis.at(1_200).await;
         assert!(redis.acquires("after", 60_000).await);
@@ -450,7 +451,7 @@ fn a_full_disk_stops_the_writers() {
     let client = async |redis: Client| {
         assert!(redis.acquires("before", 60_000).await);
         redis.at(200).await;
-        assert_eq!(redis.try_ask(set_nx("key", 60_000)).await, Err(NoReply::Disconnected));
+        assert_eq!(redis.try_call(set_nx("key", 60_000)).await, Err(NoReply::Disconnected));
         redis.at(1_200).await;
         assert!(redis.pttl("before").await > 0);
         assert!(redis.acquires("key", 60_000).await);
@@ -468,9 +469,9 @@ fn a_loading_server_returns_an_error() {
         redis.at(1_000).await;
         let redis = redis.impatient(100);
         let get = || Command::Get { key: "key".into() };
-        assert_eq!(redis.ask(get()).await, Reply::Error(RedisError::Loading));
+        assert_eq!(redis.call(get()).await, Reply::Error(RedisError::Loading));
         redis.at(2_300).await;
-        assert_eq!(redis.ask(get()).await, Reply::Bulk("x".into()));
+        assert_eq!(redis.call(get()).await, Reply::Bulk("x".into()));
     };
     Stage::of(&config).fault(FaultKind::Kill, 100, 200).client(client).run();
 }
@@ -505,13 +506,13 @@ fn full_memory_without_eviction_rejects_acquires_but_allows_releases() {
     let client = async |redis: Client| {
         assert!(redis.acquires("key", 60_000).await);
         redis.at(11_000).await;
-        assert_eq!(redis.ask(set_nx("other", 60_000)).await, Reply::Error(RedisError::Oom));
+        assert_eq!(redis.call(set_nx("other", 60_000)).await, Reply::Error(RedisError::Oom));
         let (key, value) = ("key".into(), "x".into());
         let extend = Script::CompareAndExtend { key, value, px: 60_000 };
-        assert_eq!(redis.ask(Command::Eval(extend)).await, Reply::Integer(1));
+        assert_eq!(redis.call(Command::Eval(extend)).await, Reply::Integer(1));
         let release = Script::CompareAndDelete { key: "key".into(), value: "x".into() };
-        assert_eq!(redis.ask(Command::Eval(release)).await, Reply::Integer(1));
-        assert_eq!(redis.ask(set_nx("key", 60_000)).await, Reply::Error(RedisError::Oom));
+        assert_eq!(redis.call(Command::Eval(release)).await, Reply::Integer(1));
+        assert_eq!(redis.call(set_nx("key", 60_000)).await, Reply::Error(RedisError::Oom));
     };
     crowded("noeviction").client(client).run();
 }

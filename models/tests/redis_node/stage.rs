@@ -31,7 +31,7 @@ pub struct Seen {
     /// When fsyncs began, in milliseconds from the start.
     pub fsyncs_ms: RefCell<Vec<u64>>,
     /// The values that clients reported.
-    pub told: RefCell<Vec<i64>>,
+    pub reported: RefCell<Vec<i64>>,
 }
 
 /// Builds a run's settings from these choices.
@@ -121,8 +121,8 @@ impl Client {
     }
 
     /// Reports a value to the test.
-    pub fn tell(&self, what: i64) {
-        self.seen.told.borrow_mut().push(what);
+    pub fn report(&self, what: i64) {
+        self.seen.reported.borrow_mut().push(what);
     }
 
     /// Waits until a time given in milliseconds from the start.
@@ -131,23 +131,23 @@ impl Client {
         self.node.sleep(Duration::from_millis(ms).saturating_sub(now)).await;
     }
 
-    pub async fn try_ask(&self, request: Command) -> Result<Reply, NoReply> {
+    pub async fn try_call(&self, request: Command) -> Result<Reply, NoReply> {
         let traced = Traced { op: OpId(1), worker: WorkerId(0), hold: None, request };
         self.redis.call(traced).await.map(|replied| replied.reply)
     }
 
-    pub async fn ask(&self, request: Command) -> Reply {
-        self.try_ask(request).await.unwrap()
+    pub async fn call(&self, request: Command) -> Reply {
+        self.try_call(request).await.unwrap()
     }
 
     /// `SET key x NX PX px`.
     pub async fn acquires(&self, key: &str, px: i64) -> bool {
-        self.ask(set_nx(key, px)).await == Reply::Ok
+        self.call(set_nx(key, px)).await == Reply::Ok
     }
 
     /// `PTTL key`.
     pub async fn pttl(&self, key: &str) -> i64 {
-        match self.ask(Command::Pttl { key: key.into() }).await {
+        match self.call(Command::Pttl { key: key.into() }).await {
             Reply::Integer(ms) => ms,
             reply => panic!("PTTL replies {reply:?}"),
         }

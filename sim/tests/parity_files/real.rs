@@ -15,7 +15,7 @@ use tempfile::TempDir;
 use super::{Files, Result, Syncing};
 
 /// Runs a script in a temporary directory, on its own file system if the capacity is limited.
-pub fn tell<T>(room: Option<usize>, story: Rc<impl AsyncFn(Rc<dyn Files>) -> T>) -> Option<T> {
+pub fn run<T>(room: Option<usize>, story: Rc<impl AsyncFn(Rc<dyn Files>) -> T>) -> Option<T> {
     let folder = tempfile::tempdir().expect("a temporary folder");
     let _mounted = match room {
         Some(bytes) => Some(Mounted::new(&folder, bytes)?),

@@ -9,7 +9,7 @@ use fencepost_sim::{Disk, World};
 use super::{Files, Result, Syncing};
 
 /// Runs a script on the disk of a simulated host.
-pub fn tell<T: 'static>(room: Option<usize>, story: Rc<impl AsyncFn(Rc<dyn Files>) -> T + 'static>) -> T {
+pub fn run<T: 'static>(room: Option<usize>, story: Rc<impl AsyncFn(Rc<dyn Files>) -> T + 'static>) -> T {
     let end = Rc::new(RefCell::new(None));
     let mut world = World::new(1);
     let told = end.clone();

@@ -21,7 +21,7 @@ use rustix::thread::{LinkNameSpaceType, move_into_link_name_space};
 use super::{Cut, FOR_EVER, Hosts, Later, Socket, ms, secs};
 
 /// Runs a script between two namespaces, if they can be created.
-pub fn tell<T>(cut: Option<Cut>, story: Rc<impl AsyncFn(Rc<dyn Hosts>) -> T>) -> Option<T> {
+pub fn run<T>(cut: Option<Cut>, story: Rc<impl AsyncFn(Rc<dyn Hosts>) -> T>) -> Option<T> {
     let cable = Rc::new(Cable::new()?);
     let story = pin!(story(Rc::new(Namespaces { cable, cut, began: Instant::now() })));
     match story.poll(&mut Context::from_waker(Waker::noop())) {

@@ -27,7 +27,7 @@ struct Stage {
 struct End(Rc<RefCell<Option<Connection<Byte, Byte>>>>, Probe);
 
 /// Runs a script on two simulated hosts.
-pub fn tell<T: 'static>(cut: Option<Cut>, story: Rc<impl AsyncFn(Rc<dyn Hosts>) -> T + 'static>) -> T {
+pub fn run<T: 'static>(cut: Option<Cut>, story: Rc<impl AsyncFn(Rc<dyn Hosts>) -> T + 'static>) -> T {
     let (end, accepted) = (Rc::new(RefCell::new(None)), Rc::new(RefCell::default()));
     let mut world = World::new(1);
     let (told, probe, queue) = (end.clone(), world.probe(), accepted.clone());

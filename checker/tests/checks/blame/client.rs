@@ -87,7 +87,7 @@ fn rule_7_releases_with_a_write_in_flight() {
     let mut story = Story::new();
     story.takes(0, A, 1);
     let write = story.sends(10, A, 1, 0, &[1]);
-    story.tell(500, Event::Info(write.op.clone()));
+    story.record(500, Event::Info(write.op.clone()));
     story.releases(600, A, 1);
     story.takes(700, B, 2);
     story.writes(800, B, 2, (0, 1), &[2]);
@@ -101,7 +101,7 @@ fn rule_7_retries_without_idempotence() {
     story.takes(0, A, 1);
     let charge = story.charges(10, A, 1, 1, 77);
     story.applied(11, &charge, 1);
-    story.tell(500, Event::Info(charge.op.clone()));
+    story.record(500, Event::Info(charge.op.clone()));
     let again = story.charges_again(600, (A, 1), 2, 77, Some(charge.op.op));
     story.applied(601, &again, 2);
     story.acknowledged(602, &again);
@@ -138,8 +138,8 @@ fn rule_7_no_lock_at_all() {
     let mut story = Story::new();
     story.lock().service = false;
     for (t, worker, hold) in [(0, A, 1), (1, B, 2)] {
-        let op = story.asks(t, worker, hold);
-        story.tell(t + 2, Event::Ok(op));
+        let op = story.invoke_acquire(t, worker, hold);
+        story.record(t + 2, Event::Ok(op));
     }
     story.writes(10, B, 2, (0, 1), &[2]);
     story.writes(20, A, 1, (0, 2), &[1]);
@@ -190,8 +190,8 @@ fn a_rejected_renewal_signals_the_loss_without_a_lost_entry() {
     story.takes(11_000, B, 2);
     story.writes(11_500, B, 2, (0, 1), &[2]);
     let renewal = story.op(A, F::Renew, 1);
-    story.tell(12_100, Event::Invoke(renewal.clone()));
-    story.tell(12_102, Event::Fail(renewal));
+    story.record(12_100, Event::Invoke(renewal.clone()));
+    story.record(12_102, Event::Fail(renewal));
     story.writes(12_200, A, 1, (0, 2), &[1]);
     assert_eq!(verdict(&story, FindingKind::LostDebit), bug(A, ClientBug::ActedAfterLoss));
 }

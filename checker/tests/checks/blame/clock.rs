@@ -11,7 +11,7 @@ use crate::verdict::*;
 #[test]
 fn rule_8_a_clock_that_runs_slow() {
     let mut story = Story::new();
-    let op = story.asks(0, A, 1);
+    let op = story.invoke_acquire(0, A, 1);
     story.granted(1, &op);
     // Ten seconds of its clock are twenty of true time.
     story.acknowledge_grant(2, &op, 20_000, Some(1));
@@ -120,7 +120,7 @@ fn a_check_under_a_clock_fault_is_judged_by_the_clients_clock() {
         }
         let deadline_ns = Some(deadline * MS);
         let check = Check { worker: A, lock: LOCK, hold: Hold(1), passed: true, deadline_ns };
-        story.tell(10_500, Event::Check(check));
+        story.record(10_500, Event::Check(check));
         story.expires(10_001, 1);
         story.takes(11_000, B, 2);
         story.ceases(12_000, A, 1);

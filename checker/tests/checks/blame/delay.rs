@@ -12,8 +12,8 @@ const LEDGER_NODE: NodeId = NodeId(4);
 /// Records a renewal by *A* that gets no response.
 pub fn renewal_without_answer(story: &mut Story, t: u64) -> Op {
     let op = story.op(A, F::Renew, 1);
-    story.tell(t, Event::Invoke(op.clone()));
-    story.tell(t + 1_000, Event::Info(op.clone()));
+    story.record(t, Event::Invoke(op.clone()));
+    story.record(t + 1_000, Event::Info(op.clone()));
     op
 }
 
@@ -159,7 +159,7 @@ fn an_acknowledged_renewal_leaves_only_those_that_were_sent_after_it() {
 fn a_response_after_the_deadline_excuses_until_the_first_due_check() {
     let told_late = || {
         let mut story = Story::new();
-        let op = story.asks(0, A, 1);
+        let op = story.invoke_acquire(0, A, 1);
         story.granted(1, &op);
         story.expires(10_001, 1);
         story.acknowledge_grant(10_500, &op, 10_000, Some(1));
@@ -206,8 +206,8 @@ fn a_renewal_that_a_fault_made_too_late_excuses_until_the_next_check() {
     let mut story = overstayer(60_000);
     story.habits(A).renew_every_ns = Some(3_000 * MS);
     let renewal = story.op(A, F::Renew, 1);
-    story.tell(3_000, Event::Invoke(renewal.clone()));
-    story.tell(10_500, Event::Fail(renewal));
+    story.record(3_000, Event::Invoke(renewal.clone()));
+    story.record(10_500, Event::Fail(renewal));
     assert_eq!(overlap(&story), bug(A, ClientBug::Overstayed));
     story.nemesis(1_000, packet_loss(SERVER));
     assert_eq!(overlap(&story), holder(DELAY));
@@ -218,7 +218,7 @@ fn a_stalled_acquire_of_another_client_excuses_a_renewal_that_timed_out() {
     for (stalled, expected) in [(C, holder(DELAY)), (B, bug(A, ClientBug::Overstayed))] {
         let mut story = overstayer(12_000);
         story.habits(A).renew_every_ns = Some(3_000 * MS);
-        story.asks(2_000, C, 3);
+        story.invoke_acquire(2_000, C, 3);
         story.pause_between(2_001, 9_000, stalled);
         renewal_without_answer(&mut story, 3_000);
         assert_eq!(overlap(&story), expected, "only C is waiting, and {stalled:?} is paused");

@@ -41,7 +41,7 @@ fn a_write_without_a_response_is_in_flight() {
     let write = story.sends(9_000, A, 1, 0, &[1]);
     story.expires(10_001, 1);
     story.takes(11_000, B, 2);
-    story.tell(17_000, Event::Info(write.op));
+    story.record(17_000, Event::Info(write.op));
     story.ceases(17_001, A, 1);
     assert_eq!(overlap(&story), holder(DELAY));
 }
@@ -78,8 +78,8 @@ fn an_instantaneous_request_is_not_in_flight() {
         story.takes(11_000, B, 2);
         story.pause_between(1_000, 4_000, A);
         let read = story.op(A, F::Read, 1);
-        story.tell(12_000, Event::Invoke(read.clone()));
-        story.tell(answered, Event::Fail(read));
+        story.record(12_000, Event::Invoke(read.clone()));
+        story.record(answered, Event::Fail(read));
         story.ceases(12_100, A, 1);
         assert_eq!(overlap(&story), expected, "answered at {answered}");
     }
@@ -98,7 +98,7 @@ fn a_request_in_flight_excuses_a_client_with_an_undeclared_check() {
             let write = story.sends(9_000, A, 1, 0, &[1]);
             story.expires(10_001, 1);
             story.takes(11_000, B, 2);
-            story.tell(13_000, Event::Fail(write.op));
+            story.record(13_000, Event::Fail(write.op));
             story.ceases(13_001, A, 1);
             assert_eq!(overlap(&story), expected, "{depth:?}, checked: {is_checked}");
         }
@@ -129,8 +129,8 @@ fn a_timer_is_excused_until_the_response_to_a_request_that_it_could_not_prevent(
             story.pause_between(from, to, A);
         }
         let read = story.op(A, F::Read, 1);
-        story.tell(sent, Event::Invoke(read.clone()));
-        story.tell(11_200, Event::Fail(read));
+        story.record(sent, Event::Invoke(read.clone()));
+        story.record(11_200, Event::Fail(read));
         story.ceases(stops, A, 1);
         assert_eq!(
             overlap(&story),
@@ -146,10 +146,10 @@ fn a_call_in_flight_excuses_if_it_was_held_or_partitioned() {
         let mut story = Story::new();
         story.takes(0, A, 1);
         let call = story.op(A, F::Call, 1);
-        story.tell(9_000, Event::Invoke(call.clone()));
+        story.record(9_000, Event::Invoke(call.clone()));
         story.expires(10_001, 1);
         story.takes(11_000, B, 2);
-        story.tell(13_000, Event::Ok(call.clone()));
+        story.record(13_000, Event::Ok(call.clone()));
         story.ceases(13_001, A, 1);
         inject(&mut story, call.op);
         overlap(&story)
@@ -170,8 +170,8 @@ fn a_call_that_is_begun_at_the_deadline_is_no_excuse() {
     for (sent, expected) in [(9_999, holder(DELAY)), (10_000, bug(A, ClientBug::Overstayed))] {
         let mut story = overstayer(12_000);
         let call = story.op(A, F::Call, 1);
-        story.tell(sent, Event::Invoke(call.clone()));
-        story.tell(12_000, Event::Ok(call));
+        story.record(sent, Event::Invoke(call.clone()));
+        story.record(12_000, Event::Ok(call));
         cut(&mut story, 11_000, 20_000, OTHER_SERVER);
         assert_eq!(overlap(&story), expected, "sent at {sent}");
     }

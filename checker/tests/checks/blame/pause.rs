@@ -96,7 +96,7 @@ fn a_belief_shares_the_excuse_of_its_late_request() {
         let write = story.sends(if is_stopped { 10_500 } else { 9_999 }, A, 1, 0, &[1]);
         story.expires(10_001, 1);
         story.takes(11_000, B, 2);
-        story.tell(13_000, Event::Fail(write.op));
+        story.record(13_000, Event::Fail(write.op));
         story.ceases(13_001, A, 1);
         overlap(&story)
     };
@@ -128,7 +128,7 @@ fn a_response_that_does_not_extend_the_deadline_changes_nothing() {
     let mut story = overstayer(12_000);
     story.pause_between(1_000, 4_000, A);
     let renewal = story.op(A, F::Renew, 1);
-    story.tell(5_000, Event::Invoke(renewal.clone()));
+    story.record(5_000, Event::Invoke(renewal.clone()));
     story.acknowledge_grant(5_002, &renewal, 10_000, None);
     assert_eq!(overlap(&story), holder(PAUSE), "its time still runs from 0");
 }
@@ -140,7 +140,7 @@ fn a_pause_excuses_a_timer_only_by_as_much_as_it_postponed_the_failing_renewal()
         (story.habits(A).check, story.habits(A).renew_every_ns) = (CheckDepth::Timer, Some(2_000 * MS));
         story.pause_between(100, resumes, A);
         let renewal = story.op(A, F::Renew, 1);
-        story.tell(resumes, Event::Invoke(renewal));
+        story.record(resumes, Event::Invoke(renewal));
         assert_eq!(overlap(&story), expected);
     }
 }
@@ -162,12 +162,12 @@ fn a_timer_that_starts_with_a_postponed_renewal_is_also_late_by_the_previous_rou
     ] {
         let mut story = Story::new();
         (story.habits(A).check, story.habits(A).renew_every_ns) = (CheckDepth::Timer, Some(2_000 * MS));
-        let acquire = story.asks(0, A, 1);
+        let acquire = story.invoke_acquire(0, A, 1);
         story.granted(1, &acquire);
         story.acknowledge_grant(answered, &acquire, 10_000, Some(1));
         pauses.iter().for_each(|&(from, to)| story.pause_between(from, to, A));
         let renewal = story.op(A, F::Renew, 1);
-        story.tell(renews, Event::Invoke(renewal));
+        story.record(renews, Event::Invoke(renewal));
         story.expires(10_001, 1);
         story.takes(11_000, B, 2);
         story.ceases(stops, A, 1);

@@ -84,7 +84,7 @@ fn a_stale_write_that_survives_a_crash_is_not_a_lost_write() {
         story.takes(100, B, 2);
         story.writes(120, B, 2, (0, 1), &[2]);
         let record = Record { version, balance: balance(&[1]), debits: ids(&[1]) }.into();
-        story.tell(1_000, Event::Recover(Recover { resource: LEDGER, bar: None, record }));
+        story.record(1_000, Event::Recover(Recover { resource: LEDGER, bar: None, record }));
         verdict(&story, FindingKind::LostDebit)
     };
     assert_eq!(recovered_at(2), bug(A, ClientBug::ReleasedWithOpenWrite));

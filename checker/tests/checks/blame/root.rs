@@ -19,11 +19,11 @@ fn two_locks() -> Story {
 fn takes_other(story: &mut Story, t: u64, worker: WorkerId, hold: u64) {
     let lock = LockId(1);
     let op = Op { lock: Some(lock), ..story.op(worker, F::Acquire, hold) };
-    story.tell(t, Event::Invoke(op.clone()));
+    story.record(t, Event::Invoke(op.clone()));
     let by = By { op: Some(op.op), hold: op.hold };
     let ttl_ns = Some(LEASE_MS * MS);
     let tenure = Tenure { server: SERVER, lock, hold: Hold(hold), token: Some(hold), ttl_ns, by };
-    story.tell(t + 1, Event::Grant(tenure));
+    story.record(t + 1, Event::Grant(tenure));
     story.acknowledge_grant(t + 2, &op, t + LEASE_MS, Some(hold));
 }
 
@@ -81,7 +81,7 @@ fn a_deleted_key_is_not_the_cause_when_the_next_grant_comes_after_the_lease() {
     let mut story = Story::new();
     story.takes(0, A, 1);
     let delete = story.op(C, F::Release, 3);
-    story.tell(5_000, Event::Invoke(delete.clone()));
+    story.record(5_000, Event::Invoke(delete.clone()));
     story.ends(5_001, 1, EndCause::Deleted, By { op: Some(delete.op), hold: Some(Hold(3)) });
     story.takes(11_000, B, 2);
     story.ceases(12_000, A, 1);
@@ -106,10 +106,10 @@ fn a_violation_does_not_explain_requests_after_both_leases() {
 #[test]
 fn a_service_that_applies_a_shorter_ttl_than_it_reports_ends_a_tenure_early() {
     let mut story = Story::new();
-    let op = Op { ttl_ns: Some(LEASE_MS * MS), ..story.asks(0, A, 1) };
+    let op = Op { ttl_ns: Some(LEASE_MS * MS), ..story.invoke_acquire(0, A, 1) };
     let by = By { op: Some(op.op), hold: op.hold };
     let ttl_ns = Some(4_000 * MS);
-    story.tell(
+    story.record(
         1,
         Event::Grant(Tenure { server: SERVER, lock: LOCK, hold: Hold(1), token: Some(1), ttl_ns, by }),
     );
@@ -163,9 +163,9 @@ fn a_write_that_follows_its_release_counts_as_delayed_only_after_a_fault() {
 /// The service grants *A* 9 s, and its library claims 10 s. *B* acquires at `taken`, and *A* writes at `written`.
 fn overstated(taken: u64, written: u64) -> Story {
     let mut story = Story::new();
-    let op = story.asks(0, A, 1);
+    let op = story.invoke_acquire(0, A, 1);
     let granted = Tenure { ttl_ns: Some(9_000 * MS), ..story.tenure(1, Some(op.op)) };
-    story.tell(1, Event::Grant(granted));
+    story.record(1, Event::Grant(granted));
     let (ttl_ns, decided_by) = (Some(LEASE_MS * MS), Some(Decider::Client));
     story.acknowledge_grant(2, &Op { ttl_ns, decided_by, ..op }, LEASE_MS, Some(1));
     story.expires(9_001, 1);
@@ -181,7 +181,7 @@ fn unconfirmed_renewal(decided_by: Decider) -> Story {
     let mut story = Story::new();
     story.takes(0, A, 1);
     let op = Op { decided_by: Some(decided_by), ..story.op(A, F::Renew, 1) };
-    story.tell(3_000, Event::Invoke(op.clone()));
+    story.record(3_000, Event::Invoke(op.clone()));
     story.acknowledge_grant(4_000, &op, 3_000 + LEASE_MS, None);
     story.expires(10_001, 1);
     story.takes(10_100, B, 2);
@@ -209,9 +209,9 @@ fn an_unconfirmed_renewal_is_no_clock_fault_if_a_waiter_takes_the_lock_over() {
     let mut story = Story::new();
     story.takes(0, A, 1);
     let op = Op { decided_by: Some(Decider::Client), ..story.op(A, F::Renew, 1) };
-    story.tell(3_000, Event::Invoke(op.clone()));
+    story.record(3_000, Event::Invoke(op.clone()));
     story.acknowledge_grant(4_000, &op, 3_000 + LEASE_MS, None);
-    let takeover = story.asks(10_100, B, 2);
+    let takeover = story.invoke_acquire(10_100, B, 2);
     story.ends(10_101, 1, EndCause::Extended, By { op: Some(takeover.op), hold: takeover.hold });
     story.granted(10_101, &takeover);
     story.acknowledge_grant(10_102, &takeover, 10_100 + LEASE_MS, Some(2));

@@ -15,9 +15,9 @@ fn rule_1_a_plain_delete_ends_another_holders_tenure() {
     story.expires(10_001, 1);
     story.takes(11_000, B, 2);
     let delete = story.op(A, F::Release, 1);
-    story.tell(12_000, Event::Invoke(delete.clone()));
+    story.record(12_000, Event::Invoke(delete.clone()));
     story.ends(12_001, 2, EndCause::Deleted, By { op: Some(delete.op), hold: Some(Hold(1)) });
-    story.tell(12_002, Event::Ok(delete));
+    story.record(12_002, Event::Ok(delete));
     story.takes(12_500, C, 3);
     story.releases(13_000, C, 3);
     story.releases(14_000, B, 2);
@@ -36,7 +36,7 @@ fn rule_1_spares_a_candidate_that_waited_out_the_lease_on_a_fast_clock() {
         let mut story = Story::new();
         story.takes(0, A, 1);
         story.nemesis(100, Nemesis::ClockRate { node: node_of(B), wall_ppm, monotonic_ppm });
-        let op = story.asks(8_999, B, 2);
+        let op = story.invoke_acquire(8_999, B, 2);
         story.ends(9_000, 1, EndCause::Extended, By { op: Some(op.op), hold: Some(Hold(2)) });
         story.granted(9_000, &op);
         story.acknowledge_grant(9_001, &op, 18_999, Some(2));
@@ -52,7 +52,7 @@ fn rule_1_spares_a_candidate_that_waited_out_the_lease_on_a_fast_clock() {
 #[test]
 fn rule_4_a_library_counts_its_lease_from_a_request_that_came_too_late() {
     let mut story = Story::new();
-    let op = story.asks(0, A, 1);
+    let op = story.invoke_acquire(0, A, 1);
     story.granted(1, &op);
     story.expires(10_001, 1);
     story.takes(11_000, B, 2);
@@ -70,10 +70,10 @@ fn rule_1_an_extension_without_owner_check_takes_anothers_lock_for_its_own() {
     story.expires(10_001, 1);
     story.takes(11_000, B, 2);
     let renewal = story.op(A, F::Renew, 1);
-    story.tell(11_500, Event::Invoke(renewal.clone()));
+    story.record(11_500, Event::Invoke(renewal.clone()));
     let by = By { op: Some(renewal.op), hold: Some(Hold(1)) };
     let (server, lock, hold) = (SERVER, LOCK, Hold(2));
-    story.tell(11_501, Event::Renew(Tenure { server, lock, hold, token: None, ttl_ns: Some(MS), by }));
+    story.record(11_501, Event::Renew(Tenure { server, lock, hold, token: None, ttl_ns: Some(MS), by }));
     story.acknowledge_grant(11_502, &renewal, 21_500, None);
     story.releases(12_000, A, 1);
 
@@ -94,9 +94,9 @@ fn rule_1_a_lock_is_deleted_while_a_non_owner_believes() {
     story.reads(120, B, 2, &[]);
     story.writes(500, A, 1, (0, 1), &[1]);
     let delete = story.op(C, F::Release, 3);
-    story.tell(600, Event::Invoke(delete.clone()));
+    story.record(600, Event::Invoke(delete.clone()));
     story.ends(601, 2, EndCause::Deleted, By { op: Some(delete.op), hold: Some(Hold(3)) });
-    story.tell(602, Event::Ok(delete));
+    story.record(602, Event::Ok(delete));
     story.writes(700, B, 2, (0, 2), &[2]);
     story.releases(800, B, 2);
     let analysis = story.analyse();
@@ -109,7 +109,7 @@ fn a_takeover_after_expiry_is_not_a_bug() {
     let mut story = Story::new();
     // A candidate judges the lease, and waits long enough: the holder overstayed.
     story.takes(0, A, 1);
-    let takeover = story.asks(11_000, B, 2);
+    let takeover = story.invoke_acquire(11_000, B, 2);
     story.ends(11_001, 1, EndCause::Deleted, By { op: Some(takeover.op), hold: takeover.hold });
     story.granted(11_001, &takeover);
     story.acknowledge_grant(11_002, &takeover, 21_000, Some(2));
@@ -247,8 +247,8 @@ fn rule_4_a_library_concludes_what_is_not_true() {
     ] {
         let mut story = Story::new();
         story.takes(0, B, 2);
-        let op = story.asks(1_000, A, 1);
-        story.tell(1_002, Event::Ok(Op { decided_by: Some(decider), ..op }));
+        let op = story.invoke_acquire(1_000, A, 1);
+        story.record(1_002, Event::Ok(Op { decided_by: Some(decider), ..op }));
         story.ceases(2_000, A, 1);
         let analysis = story.analyse();
         let finding = only(&analysis, FindingKind::Overlap);
@@ -261,7 +261,7 @@ fn rule_4_a_library_concludes_what_is_not_true() {
 #[test]
 fn an_unacknowledged_lease_does_not_shorten_the_next_one() {
     let mut story = Story::new();
-    let first = story.asks(0, A, 1);
+    let first = story.invoke_acquire(0, A, 1);
     story.granted(1, &first);
     story.expires(10_001, 1);
     let again = Op { hold: Some(Hold(2)), ..first };
@@ -307,9 +307,9 @@ fn two_workers_under_one_hold_are_two_holders() {
 #[test]
 fn a_correct_conclusion_after_an_indeterminate_acquire_makes_a_holder() {
     let mut story = Story::new();
-    let op = story.asks(0, A, 1);
+    let op = story.invoke_acquire(0, A, 1);
     story.granted(1, &op);
-    story.tell(500, Event::Info(op));
+    story.record(500, Event::Info(op));
     story.believes(600, A, 1);
     story.releases(700, A, 1);
     let analysis = story.analyse();
@@ -321,7 +321,7 @@ fn a_correct_conclusion_after_an_indeterminate_acquire_makes_a_holder() {
 fn a_late_report_is_false_only_if_the_tenure_has_ended() {
     for (expires, truth) in [(4_000, Line::Broken), (10_001, Line::Kept)] {
         let mut story = Story::new();
-        let op = story.asks(0, A, 1);
+        let op = story.invoke_acquire(0, A, 1);
         story.granted(1, &op);
         story.expires(expires, 1);
         story.acknowledge_grant(5_000, &Op { decided_by: Some(Decider::Client), ..op }, 3_000, Some(1));
@@ -338,11 +338,11 @@ fn rule_4_a_renewal_of_an_abandoned_attempt_is_the_services_fault_only_at_anothe
         let mut story = Story::new();
         let acquire = story.takes(0, A, 1);
         story.expires(10_001, 1);
-        story.tell(10_002, Event::Grant(Tenure { server, ..story.tenure(9, Some(acquire.op)) }));
+        story.record(10_002, Event::Grant(Tenure { server, ..story.tenure(9, Some(acquire.op)) }));
         let renewal = story.op(A, F::Renew, 1);
-        story.tell(10_003, Event::Invoke(renewal.clone()));
+        story.record(10_003, Event::Invoke(renewal.clone()));
         let by = By { op: Some(renewal.op), hold: Some(Hold(1)) };
-        story.tell(10_004, Event::Renew(Tenure { server, by, ..story.tenure(9, None) }));
+        story.record(10_004, Event::Renew(Tenure { server, by, ..story.tenure(9, None) }));
         story.acknowledge_grant(10_005, &renewal, 20_003, None);
         story.takes(11_000, B, 10);
         story.releases(12_000, A, 1);
@@ -353,7 +353,7 @@ fn rule_4_a_renewal_of_an_abandoned_attempt_is_the_services_fault_only_at_anothe
 #[test]
 fn rule_3_a_quorum_that_has_already_lost_a_vote_forms_during_anothers_tenure() {
     let mut story = Story::new();
-    let op = story.asks(0, A, 2);
+    let op = story.invoke_acquire(0, A, 2);
     story.takes(100, B, 1);
     story.granted(200, &op);
     story.ends(200, 2, EndCause::Forgotten, By::default());

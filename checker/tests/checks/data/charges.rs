@@ -31,7 +31,7 @@ fn charging_an_invoice_seen_as_charged_is_a_client_bug() {
         let mut charge = story.op(B, F::Charge, 2);
         let value = Charge { base_version, debit: Debit { invoice: JobId(77), ..debit(2) } };
         charge.value = Some(Value::Charge(value));
-        story.tell(120, Event::Invoke(charge.clone()));
+        story.record(120, Event::Invoke(charge.clone()));
         let sent = Sent::new(charge);
         story.applied(121, &sent, 2);
         story.acknowledged(122, &sent);
@@ -54,7 +54,7 @@ fn repeating_an_acknowledged_charge_is_not_a_retry() {
             story.acknowledged(12, &charge);
         }
         if reads {
-            story.asks_whether_charged(20, A, 1, (1, 77), &[1]);
+            story.reads_invoice(20, A, 1, (1, 77), &[1]);
         }
         let again = story.charges(30, A, 1, 2, 77);
         story.applied(31, &again, 2);
@@ -71,7 +71,7 @@ fn attempts_at_one_job_are_retries_regardless_of_their_labels() {
         let mut charge = story.charges(t, A, 1, id, 77);
         charge.op.idempotency_key = Some(id);
         story.applied(t + 1, &charge, id);
-        story.tell(t + 500, Event::Info(charge.op.clone()));
+        story.record(t + 500, Event::Info(charge.op.clone()));
     }
     assert_eq!(verdict(&story, FindingKind::DoubleDebit), bug(A, ClientBug::RetriedWithoutIdempotence));
 }

@@ -58,7 +58,7 @@ fn losing_unacknowledged_state_in_a_crash_is_no_violation() {
         }
         story.recovers(1_000, None, &[]);
         if !was_told {
-            story.tell(1_100, Event::Info(write.op.clone()));
+            story.record(1_100, Event::Info(write.op.clone()));
         }
         let analysis = story.analyse();
         let line = if was_told { Line::Broken } else { Line::Kept };
@@ -100,17 +100,17 @@ fn a_write_fence_ignores_reads() {
     story.takes(0, A, 1);
     story.writes(10, A, 1, (0, 1), &[1]);
     let read = story.op(A, F::Read, 1);
-    story.tell(20, Event::Invoke(read.clone()));
-    story.tell(21, applied_read(&read, 0));
+    story.record(20, Event::Invoke(read.clone()));
+    story.record(21, applied_read(&read, 0));
     assert_eq!(story.analyse().contract.resource, Line::Kept);
     // A read does not raise the highest token, so its token need not survive a crash.
     let mut story = Story::fenced(FenceMode::Write);
     story.takes(0, A, 1);
     let read = Op { token: Some(1), ..story.op(A, F::Read, 1) };
-    story.tell(20, Event::Invoke(read.clone()));
-    story.tell(21, applied_read(&read, 0));
+    story.record(20, Event::Invoke(read.clone()));
+    story.record(21, applied_read(&read, 0));
     let record = Record { version: 0, balance: 1000, debits: vec![] };
-    story.tell(22, Event::Ok(Op { value: Some(Value::Record(record.into())), ..read }));
+    story.record(22, Event::Ok(Op { value: Some(Value::Record(record.into())), ..read }));
     story.recovers(30, None, &[]);
     assert_eq!(story.analyse().contract.resource, Line::Kept);
 }

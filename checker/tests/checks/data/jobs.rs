@@ -17,8 +17,8 @@ fn story() -> Story {
     let mut story = Story::new();
     story.takes(0, A, 1);
     let read = Op { job: Some(JobId(7)), ..story.op(A, F::Read, 1) };
-    story.tell(10, Event::Invoke(read.clone()));
-    story.tell(12, Event::Ok(read));
+    story.record(10, Event::Invoke(read.clone()));
+    story.record(12, Event::Ok(read));
     story
 }
 
@@ -34,7 +34,7 @@ fn a_finished_job_stays_finished_after_further_attempts() {
     let again = story.sends(20, A, 1, 1, &[1]);
     let counts = story.analyse().counts;
     assert_eq!((counts.jobs_finished, counts.jobs_unknown, counts.jobs_given_up), (1, 0, 0));
-    story.tell(30, Event::Fail(again.op));
+    story.record(30, Event::Fail(again.op));
     assert_eq!(story.analyse().counts.jobs_finished, 1);
 }
 
@@ -54,7 +54,7 @@ fn an_indeterminate_write_gives_up_its_job_until_the_debit_is_read() {
     let mut story = story();
     let sent = story.sends(20, A, 1, 0, &[7]);
     assert_eq!(jobs(&story), (0, 1, 0), "still in flight");
-    story.tell(1_000, Event::Info(sent.op.clone()));
+    story.record(1_000, Event::Info(sent.op.clone()));
     assert_eq!(jobs(&story), (0, 1, 0));
     story.applied(2_000, &sent, 1);
     story.expires(10_001, 1);
@@ -67,7 +67,7 @@ fn an_indeterminate_write_gives_up_its_job_until_the_debit_is_read() {
 #[test]
 fn a_job_that_one_worker_gives_up_is_given_up_until_another_one_finishes_it() {
     let mut story = story();
-    story.tell(15, Event::GiveUp(GiveUp { worker: A, job: JobId(7), reason: GiveUpReason::Attempts }));
+    story.record(15, Event::GiveUp(GiveUp { worker: A, job: JobId(7), reason: GiveUpReason::Attempts }));
     assert_eq!(jobs(&story), (0, 1, 0));
     assert_eq!(story.analyse().counts.jobs_unknown, 0);
     story.expires(10_001, 1);
@@ -95,7 +95,7 @@ fn a_job_is_missed_if_no_worker_starts_it() {
     assert_eq!(missed(&story()), 1);
 
     let mut begun = story();
-    begun.tell(15, Event::Begin(Begin { worker: A, job: JobId(7), hold: Some(Hold(1)) }));
+    begun.record(15, Event::Begin(Begin { worker: A, job: JobId(7), hold: Some(Hold(1)) }));
     assert_eq!(missed(&begun), 0);
 
     let mut charged = story();
@@ -122,9 +122,9 @@ fn a_job_is_finished_if_a_worker_finds_it_done() {
     let found = |debits: Vec<DebitId>| {
         let mut story = story();
         let read = Op { job: Some(JobId(7)), ..story.op(A, F::Read, 1) };
-        story.tell(20, Event::Invoke(read.clone()));
+        story.record(20, Event::Invoke(read.clone()));
         let charged = Charged { version: 1, invoice: JobId(7), debits };
-        story.tell(22, Event::Ok(Op { value: Some(Value::Charged(charged)), ..read }));
+        story.record(22, Event::Ok(Op { value: Some(Value::Charged(charged)), ..read }));
         jobs(&story)
     };
     assert_eq!(found(ids(&[1])), (1, 0, 0));

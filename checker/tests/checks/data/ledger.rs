@@ -44,7 +44,7 @@ fn a_concurrent_read_proves_nothing_about_a_debit() {
     let mut story = denied();
     let mut read = |t| {
         let op = story.op(B, F::Read, 2);
-        story.tell(t, Event::Invoke(op.clone()));
+        story.record(t, Event::Invoke(op.clone()));
         story.applied(t + 1, &Sent::new(op), 1);
         lost(&story)
     };
@@ -52,7 +52,7 @@ fn a_concurrent_read_proves_nothing_about_a_debit() {
     let mut story = denied();
     story.reads(120, B, 2, &[1]);
     let op = story.op(B, F::Read, 2);
-    story.tell(130, Event::Invoke(op.clone()));
+    story.record(130, Event::Invoke(op.clone()));
     story.applied(131, &Sent::new(op), 1);
     assert_eq!(lost(&story), 0, "it was shown before");
 }
@@ -64,10 +64,10 @@ fn a_read_can_omit_only_debits_that_preceded_its_invocation() {
     story.takes(0, A, 1);
     story.writes(10, A, 1, (0, 1), &[1]);
     let read = story.op(A, F::Read, 1);
-    story.tell(15, Event::Invoke(read.clone()));
+    story.record(15, Event::Invoke(read.clone()));
     story.writes(20, A, 1, (1, 2), &[1, 2]);
     let record = Record { version: 0, balance: balance(&[]), debits: Vec::new() };
-    story.tell(30, Event::Ok(Op { value: Some(Value::Record(record.into())), ..read }));
+    story.record(30, Event::Ok(Op { value: Some(Value::Record(record.into())), ..read }));
     assert_eq!(lost(&story), 1);
 }
 
@@ -112,9 +112,9 @@ fn reads_version_0(crash: Option<(u64, &[u64])>) -> (u8, Blame) {
     let write = story.sends(10, A, 1, 0, &[1]);
     story.applied(11, &write, 1);
     let read = story.op(A, F::Read, 1);
-    story.tell(110, Event::Invoke(read.clone()));
+    story.record(110, Event::Invoke(read.clone()));
     let record = Record { version: 0, balance: balance(&[]), debits: Vec::new() };
-    story.tell(150, Event::Ok(Op { value: Some(Value::Record(record.into())), ..read }));
+    story.record(150, Event::Ok(Op { value: Some(Value::Record(record.into())), ..read }));
     if let Some((t, debits)) = crash {
         story.recovers(t, None, debits);
     }
@@ -159,13 +159,13 @@ fn a_finding_in_a_ledger_names_the_resource_and_the_debit() {
 fn denied_charge(version: u64) -> Story {
     let mut story = Story::new();
     story.takes(0, A, 1);
-    story.asks_whether_charged(10, A, 1, (0, 77), &[]);
+    story.reads_invoice(10, A, 1, (0, 77), &[]);
     let charge = story.charges(20, A, 1, 1, 77);
     story.applied(21, &charge, 1);
     story.acknowledged(22, &charge);
     story.releases(30, A, 1);
     story.takes(100, B, 2);
-    story.asks_whether_charged(110, B, 2, (version, 77), &[]);
+    story.reads_invoice(110, B, 2, (version, 77), &[]);
     story
 }
 
@@ -175,9 +175,9 @@ fn an_omitted_charge_is_lost_unless_a_later_response_shows_it() {
         let mut story = denied_charge(version);
         let expected = (6, Blame::Resource(ResourceFault::LostWrite), None);
         assert_eq!(verdict(&story, FindingKind::LostDebit), expected, "denied in version {version}");
-        story.asks_whether_charged(120, B, 2, (1, 88), &[]);
+        story.reads_invoice(120, B, 2, (1, 88), &[]);
         assert_eq!(lost(&story), 1, "that is another invoice");
-        story.asks_whether_charged(130, B, 2, (1, 77), &[1]);
+        story.reads_invoice(130, B, 2, (1, 77), &[1]);
         assert_eq!(lost(&story), 0);
     }
 }

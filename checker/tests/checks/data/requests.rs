@@ -92,7 +92,7 @@ fn a_read_in_an_earlier_tenure_of_the_same_grant_predates_the_lock() {
     let wrong = client(A, ClientBug::WrongCheck);
     assert_eq!((found.rule, found.blame), (7, wrong), "its deadline is over");
     let renewal = story.op(A, F::Renew, 1);
-    story.tell(12_010, Event::Invoke(renewal.clone()));
+    story.record(12_010, Event::Invoke(renewal.clone()));
     story.acknowledge_grant(12_012, &renewal, 22_010, None);
     assert_eq!(verdict(&story, FindingKind::DestroyedUpdate), bug(A, ClientBug::ReadBeforeLock));
 }
@@ -199,7 +199,7 @@ fn a_write_held_past_an_early_end_is_late_but_one_merely_in_flight_is_not() {
 
 /// The worker assumes a 20 s lease, but the service grants 10 s.
 fn takes_for_20_s(story: &mut Story, t: u64, worker: WorkerId, hold: u64) {
-    let op = story.asks(t, worker, hold);
+    let op = story.invoke_acquire(t, worker, hold);
     story.granted(t + 1, &op);
     story.acknowledge_grant(t + 2, &op, t + 20_000, Some(hold));
 }
@@ -230,7 +230,7 @@ fn a_write_of_an_earlier_tenure_is_late_in_the_next_one() {
     story.takes(11_000, B, 2);
     story.writes(11_100, B, 2, (0, 1), &[2]);
     story.releases(11_200, B, 2);
-    let op = story.asks(12_000, A, 1);
+    let op = story.invoke_acquire(12_000, A, 1);
     story.granted(12_001, &op);
     story.acknowledge_grant(12_002, &op, 22_000, None);
     story.applied(12_500, &write, 2);
@@ -268,7 +268,7 @@ fn a_wrong_sum_is_blamed_on_the_recovery_or_on_its_first_writer() {
     let mut story = Story::new();
     story.takes(0, A, 1);
     let record = Record { version: 0, balance: 990, debits: vec![] };
-    story.tell(50, Event::Recover(Recover { resource: LEDGER, bar: None, record: record.into() }));
+    story.record(50, Event::Recover(Recover { resource: LEDGER, bar: None, record: record.into() }));
     let made_up = (6, Blame::Resource(ResourceFault::MadeUp), None);
     assert_eq!(verdict(&story, FindingKind::SumMismatch), made_up);
 
@@ -340,9 +340,9 @@ fn reads_are_remembered_for_each_resource() {
     story.releases(300, B, 2);
     story.takes(400, A, 1);
     let other = Op { resource: Some(ResourceId(1)), ..story.op(A, F::Read, 1) };
-    story.tell(500, Event::Invoke(other.clone()));
+    story.record(500, Event::Invoke(other.clone()));
     let record = Record { version: 0, balance: 0, debits: Vec::new() };
-    story.tell(501, Event::Ok(Op { value: Some(Value::Record(record.into())), ..other }));
+    story.record(501, Event::Ok(Op { value: Some(Value::Record(record.into())), ..other }));
     story.writes(600, A, 1, (0, 2), &[1]);
     assert_eq!(verdict(&story, FindingKind::DestroyedUpdate), bug(A, ClientBug::ReadBeforeLock));
 }

@@ -23,14 +23,14 @@ fn held_by_a() -> Story {
 }
 
 fn refuse(story: &mut Story, t: u64) {
-    let op = story.asks(t, B, t);
-    story.tell(t + 1, Event::Fail(op));
+    let op = story.invoke_acquire(t, B, t);
+    story.record(t + 1, Event::Fail(op));
 }
 
 #[test]
 fn waiting_is_an_outage_only_while_the_holder_is_not_running() {
     let mut story = held_by_a();
-    story.asks(100, B, 2);
+    story.invoke_acquire(100, B, 2);
     assert_eq!(outages(&story), [Some((0, 2)), None]);
     story.pause_between(1_000, 4_000, A);
     assert_eq!(outages(&story), [Some((1_000, 4_000)), None]);
@@ -41,7 +41,7 @@ fn waiting_is_an_outage_only_while_the_holder_is_not_running() {
 #[test]
 fn a_grant_ends_an_outage_only_when_the_waiter_learns_of_it() {
     let mut story = Story::new();
-    let wait = story.asks(0, A, 1);
+    let wait = story.invoke_acquire(0, A, 1);
     story.granted(1, &wait);
     story.acknowledge_grant(7_000, &wait, 10_000, Some(1));
     assert_eq!(outages(&story), [Some((0, 7_000)), None]);
@@ -66,9 +66,9 @@ fn a_refusal_during_a_lock_delay_continues_the_outage() {
     story.nemesis(500, Nemesis::Kill { node: node_of(A) });
     refuse(&mut story, 1_000);
     story.expires(10_001, 1);
-    story.tell(10_001, Event::Block(Block { server: SERVER, lock: LOCK, blocked: true }));
+    story.record(10_001, Event::Block(Block { server: SERVER, lock: LOCK, blocked: true }));
     refuse(&mut story, 20_000);
-    story.tell(25_001, Event::Block(Block { server: SERVER, lock: LOCK, blocked: false }));
+    story.record(25_001, Event::Block(Block { server: SERVER, lock: LOCK, blocked: false }));
     story.takes(60_000, B, 2);
     assert_eq!(outages(&story), [Some((1_000, 20_001)), None]);
 }
@@ -79,8 +79,8 @@ fn failures_on_different_locks_form_one_outage() {
     story.header.locks.push(story.header.locks[0].clone());
     refuse(&mut story, 1_000);
     let op = Op { lock: Some(LockId(1)), ..story.op(B, F::Acquire, 2) };
-    story.tell(5_000, Event::Invoke(op.clone()));
-    story.tell(6_000, Event::Info(op));
+    story.record(5_000, Event::Invoke(op.clone()));
+    story.record(6_000, Event::Info(op));
     assert_eq!(outages(&story), [Some((1_000, 6_000)); 2]);
 }
 
@@ -115,9 +115,9 @@ fn a_grant_is_uncontended_once_every_waiter_has_given_up() {
     refuse(&mut story, 1_000);
     story.releases(5_000, A, 1);
     assert!(!measure(&story).waiters_gave_up);
-    story.tell(1_001, Event::GiveUp(GiveUp { worker: B, job: JobId(1), reason: GiveUpReason::NoAnswer }));
+    story.record(1_001, Event::GiveUp(GiveUp { worker: B, job: JobId(1), reason: GiveUpReason::NoAnswer }));
     assert!(measure(&story).waiters_gave_up);
-    story.asks(2_000, C, 3);
+    story.invoke_acquire(2_000, C, 3);
     assert!(!measure(&story).waiters_gave_up);
 }
 

@@ -28,13 +28,13 @@ fn mentions(story: &Story, rule: u8) -> bool {
 
 #[test]
 fn the_requester_of_a_shared_grant_is_the_older_holder() {
-    for (asks, believes) in [(A, B), (B, A)] {
-        for (acts, dormant) in [(asks, 0), (believes, 1)] {
+    for (requester, believer) in [(A, B), (B, A)] {
+        for (acts, dormant) in [(requester, 0), (believer, 1)] {
             let mut story = Story::new();
-            story.takes(0, asks, 1);
-            story.believes(500, believes, 1);
+            story.takes(0, requester, 1);
+            story.believes(500, believer, 1);
             story.reads(600, acts, 1, &[]);
-            story.ceases(1_000, believes, 1);
+            story.ceases(1_000, believer, 1);
             assert_eq!(double_holders(&story), (1, dormant), "{acts:?} acts");
         }
     }
@@ -111,7 +111,7 @@ fn ending_another_holders_tenure_is_not_extending_it() {
     story.expires(10_001, 1);
     story.takes(11_000, B, 2);
     let delete = story.op(A, F::Release, 1);
-    story.tell(12_000, Event::Invoke(delete.clone()));
+    story.record(12_000, Event::Invoke(delete.clone()));
     story.ends(12_001, 2, EndCause::Deleted, By { op: Some(delete.op), hold: Some(Hold(1)) });
     assert_eq!(rulings(&story), (7, vec![]), "A met B before it deleted B's key");
 }
@@ -123,10 +123,10 @@ fn extending_a_third_tenure_does_not_explain_an_unrelated_overlap() {
     story.expires(10_001, 1);
     story.takes(11_000, B, 2);
     let renewal = story.op(C, F::Renew, 3);
-    story.tell(11_500, Event::Invoke(renewal.clone()));
+    story.record(11_500, Event::Invoke(renewal.clone()));
     let by = By { op: Some(renewal.op), hold: Some(Hold(3)) };
     let (server, lock, hold) = (SERVER, LOCK, Hold(2));
-    story.tell(11_501, Event::Renew(Tenure { server, lock, hold, token: None, ttl_ns: Some(MS), by }));
+    story.record(11_501, Event::Renew(Tenure { server, lock, hold, token: None, ttl_ns: Some(MS), by }));
     story.ceases(12_000, A, 1);
     assert_eq!(rulings(&story), (7, vec![]));
 }
@@ -176,7 +176,7 @@ fn an_acknowledgement_before_its_grant_is_false() {
     // If the service has recorded nothing yet, the violation is detected at the grant.
     for (granted, is_wrong) in [(1_000, true), (2, false)] {
         let mut story = Story::new();
-        let op = story.asks(0, A, 1);
+        let op = story.invoke_acquire(0, A, 1);
         story.acknowledge_grant(5, &op, 10_000, Some(1));
         story.granted(granted, &op);
         story.expires(11_000, 1);
@@ -209,9 +209,9 @@ fn two_authorities_for_one_unrequested_grant_are_no_double_grant() {
 fn without_a_recorded_deadline_the_lease_starts_at_the_send_time() {
     for (until, beside) in [(10_000, vec![]), (10_001, vec![7])] {
         let mut story = Story::new();
-        let op = story.asks(0, A, 1);
+        let op = story.invoke_acquire(0, A, 1);
         story.granted(1, &op);
-        story.tell(2, Event::Ok(op));
+        story.record(2, Event::Ok(op));
         story.ends(9_000, 1, EndCause::Clock, By::default());
         story.takes(9_500, B, 2);
         story.ceases(until, A, 1);

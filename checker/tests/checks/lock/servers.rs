@@ -9,7 +9,7 @@ use crate::story::*;
 fn a_demoted_primary_that_still_acknowledges_is_a_second_authority() {
     let mut story = Story::new();
     story.takes(0, A, 1);
-    let op = story.asks(3_000, B, 2);
+    let op = story.invoke_acquire(3_000, B, 2);
     story.granted_by(3_001, &op, OTHER_SERVER);
     story.acknowledge_grant(3_002, &op, 13_000, Some(2));
     story.renews(4_000, A, 1);
@@ -44,7 +44,7 @@ fn a_key_that_a_backward_step_brings_back_owns_again() {
     let (server, lock, hold) = (SERVER, LOCK, Hold(1));
     let revived =
         Tenure { server, lock, hold, token: Some(1), ttl_ns: Some(LEASE_MS * MS), by: By::default() };
-    story.tell(11_000, Event::Revive(revived));
+    story.record(11_000, Event::Revive(revived));
     story.expires(12_000, 1);
     story.releases(13_000, A, 1);
     let analysis = story.analyse();
@@ -62,18 +62,18 @@ fn recorded_availability_overrides_the_majority_rule() {
         story.takes(0, A, 1);
         story.releases(1_000, A, 1);
         let block = |blocked| Event::Block(Block { server: SERVER, lock: LOCK, blocked });
-        story.tell(2_000, Event::Nemesis(Nemesis::Kill { node: SERVER }));
-        let op = story.asks(3_000, B, 2);
+        story.record(2_000, Event::Nemesis(Nemesis::Kill { node: SERVER }));
+        let op = story.invoke_acquire(3_000, B, 2);
         if is_told {
-            story.tell(3_500, block(true));
-            story.tell(4_000, block(false));
+            story.record(3_500, block(true));
+            story.record(4_000, block(false));
         }
         story.granted_by(5_000, &op, OTHER_SERVER);
         story.acknowledge_grant(5_000, &op, 15_000, Some(2));
         story.ceases(6_000, B, 2);
         let (cause, by) = (EndCause::Expired, By::default());
-        story.tell(6_000, Event::End(End { server: OTHER_SERVER, lock: LOCK, hold: Hold(2), cause, by }));
-        let op = story.asks(7_000, A, 3);
+        story.record(6_000, Event::End(End { server: OTHER_SERVER, lock: LOCK, hold: Hold(2), cause, by }));
+        let op = story.invoke_acquire(7_000, A, 3);
         story.granted_by(8_000, &op, OTHER_SERVER);
         story.acknowledge_grant(8_000, &op, 18_000, Some(3));
         story.analyse().times.stuck_ns / MS

@@ -52,7 +52,7 @@ fn a_holder_may_delete_its_own_key_at_any_time() {
         let mut story = Story::new();
         story.takes(0, A, 1);
         let delete = story.op(if owner == 1 { A } else { C }, F::Release, owner);
-        story.tell(5_000, Event::Invoke(delete.clone()));
+        story.record(5_000, Event::Invoke(delete.clone()));
         story.ends(5_001, 1, EndCause::Deleted, By { op: Some(delete.op), hold: Some(Hold(owner)) });
         assert_eq!(story.analyse().contract.tenure, line, "by hold {owner}");
     }
@@ -66,7 +66,7 @@ fn a_takeover_is_early_until_the_lease_is_over() {
     ] {
         let mut story = Story::new();
         story.takes(0, A, 1);
-        let takeover = story.asks(taken - 1, B, 2);
+        let takeover = story.invoke_acquire(taken - 1, B, 2);
         story.ends(taken, 1, EndCause::Deleted, By { op: Some(takeover.op), hold: takeover.hold });
         story.granted(taken, &takeover);
         story.acknowledge_grant(taken + 1, &takeover, 20_000, Some(2));
@@ -77,7 +77,7 @@ fn a_takeover_is_early_until_the_lease_is_over() {
 
 /// *A* reacquires at `t` with its previous grant ID.
 fn takes_again(story: &mut Story, t: u64) -> Op {
-    let op = story.asks(t, A, 1);
+    let op = story.invoke_acquire(t, A, 1);
     story.granted(t + 1, &op);
     op
 }
@@ -100,7 +100,7 @@ fn a_regrant_of_an_old_id_respects_the_delay_and_becomes_the_latest() {
         }
         story.takes(11_000, B, 2);
         // A second server's record of an existing grant changes nothing.
-        let op = story.asks(12_000, A, 1);
+        let op = story.invoke_acquire(12_000, A, 1);
         story.granted_by(12_001, &op, OTHER_SERVER);
         story.writes(12_500, B, 2, (0, 1), &[2]);
         let counts = story.analyse().counts;
@@ -112,7 +112,7 @@ fn a_regrant_of_an_old_id_respects_the_delay_and_becomes_the_latest() {
 fn a_hold_acknowledged_before_its_grant_becomes_the_latest_when_granted() {
     let mut story = Story::new();
     story.takes(0, A, 1);
-    let op = story.asks(1_000, B, 2);
+    let op = story.invoke_acquire(1_000, B, 2);
     story.authority(1_001, 2, SERVER, true);
     story.writes(1_100, A, 1, (0, 1), &[1]);
     assert_eq!(story.analyse().counts.stale_accepted, 0);
@@ -127,7 +127,7 @@ fn a_token_in_the_response_identifies_a_stale_write() {
         story.tokens_come_with_grants = false;
         story.takes(0, A, 1);
         story.expires(10_001, 1);
-        let op = story.asks(11_000, B, 2);
+        let op = story.invoke_acquire(11_000, B, 2);
         story.granted(11_001, &op);
         if is_told {
             story.acknowledge_grant(11_002, &op, 21_000, Some(2));
@@ -165,9 +165,9 @@ fn without_a_deadline_in_the_history_the_end_of_the_tenure_is_the_deadline() {
         (5_000, EndCause::Forgotten, holder(CLOCK)),
     ] {
         let mut story = Story::new();
-        let op = story.asks(0, A, 1);
+        let op = story.invoke_acquire(0, A, 1);
         story.granted(1, &op);
-        story.tell(2, Event::Info(op));
+        story.record(2, Event::Info(op));
         story.believes(3, A, 1);
         story.ends(ended, 1, cause, By::default());
         story.takes(11_000, B, 2);
@@ -211,7 +211,7 @@ fn a_token_is_minted_once_for_each_grant_and_not_for_a_lock_without_tokens() {
     let again = |tokens: TokenOrigin| {
         let mut story = Story::new();
         story.lock().tokens = tokens;
-        let op = story.asks(0, A, 1);
+        let op = story.invoke_acquire(0, A, 1);
         story.granted_by(1, &op, SERVER);
         story.granted_by(2, &op, OTHER_SERVER);
         story
@@ -231,10 +231,10 @@ fn a_server_that_grants_is_alive_whether_or_not_its_restart_was_recorded() {
         let mut story = Story::new();
         story.takes(0, A, 1);
         story.releases(100, A, 1);
-        story.asks(1_000, B, 2);
+        story.invoke_acquire(1_000, B, 2);
         story.nemesis(2_000, Nemesis::Kill { node: SERVER });
         if is_heard {
-            let other = story.asks(3_000, C, 3);
+            let other = story.invoke_acquire(3_000, C, 3);
             story.granted(3_001, &other);
             story.acknowledge_grant(3_001, &other, 13_000, Some(3));
             story.releases(3_100, C, 3);
@@ -252,7 +252,7 @@ fn a_release_without_a_grant_id_is_matched_by_worker() {
         story.takes(0, A, 1);
         let mut release = story.op(worker, F::Release, 1);
         release.hold = None;
-        story.tell(5_000, Event::Invoke(release.clone()));
+        story.record(5_000, Event::Invoke(release.clone()));
         story.ends(5_001, 1, EndCause::Deleted, By { op: Some(release.op), hold: None });
         assert_eq!(story.analyse().contract.tenure, line, "{worker:?}");
     }
@@ -264,7 +264,7 @@ fn each_refused_read_counts() {
     story.takes(0, A, 1);
     for t in [100, 200] {
         let read = story.op(A, F::Read, 1);
-        story.tell(t, Event::Invoke(read.clone()));
+        story.record(t, Event::Invoke(read.clone()));
         story.refused(t + 1, &Sent::new(read), RefuseReason::StaleToken);
     }
     let counts = story.analyse().counts;
@@ -274,11 +274,11 @@ fn each_refused_read_counts() {
 #[test]
 fn a_revived_tenure_that_overlaps_and_ends_at_once_was_cut_short() {
     let mut story = Story::new();
-    let op = story.asks(0, A, 1);
+    let op = story.invoke_acquire(0, A, 1);
     let by = By { op: Some(op.op), hold: op.hold };
     // It does not expire.
     let tenure = Tenure { server: SERVER, lock: LOCK, hold: Hold(1), token: Some(1), ttl_ns: None, by };
-    story.tell(1, Event::Grant(tenure));
+    story.record(1, Event::Grant(tenure));
     story.acknowledge_grant(2, &op, 20_000, Some(1));
     story.expires(10_001, 1);
     story.takes(10_002, B, 2);
@@ -302,7 +302,7 @@ fn an_immediately_lost_grant_explains_only_anomalies_during_another_tenure() {
         story.takes(0, A, 1);
         let write = story.sends(lands - 10, A, 1, 0, &[1]);
         story.applied(lands, &write, 1);
-        let op = story.asks(5_000, B, 2);
+        let op = story.invoke_acquire(5_000, B, 2);
         story.granted(5_001, &op);
         story.ends(5_001, 2, EndCause::Forgotten, By::default());
         story.acknowledge_grant(5_002, &op, 15_000, Some(2));

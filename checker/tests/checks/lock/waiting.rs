@@ -9,11 +9,11 @@ fn a_dead_holder_keeps_a_waiter_stuck() {
     let mut story = Story::new();
     story.takes(0, A, 1);
     story.nemesis(1_000, Nemesis::Kill { node: node_of(A) });
-    let wait = story.asks(2_000, B, 2);
+    let wait = story.invoke_acquire(2_000, B, 2);
     story.expires(10_001, 1);
     story.granted(10_500, &wait);
     story.acknowledge_grant(10_502, &wait, 20_500, Some(2));
-    story.asks(11_000, C, 3);
+    story.invoke_acquire(11_000, C, 3);
     let analysis = story.analyse();
     let times = analysis.times;
     // Until the lease expires, plus the time in which each grant's response is in flight.
@@ -29,8 +29,8 @@ fn a_paused_holder_blocks_a_waiter() {
     let mut story = Story::new();
     story.takes(0, A, 1);
     story.pause_between(1_000, 4_000, A);
-    let wait = story.asks(2_000, B, 2);
-    story.tell(9_000, Event::Fail(wait));
+    let wait = story.invoke_acquire(2_000, B, 2);
+    story.record(9_000, Event::Fail(wait));
     let times = story.analyse().times;
     assert_eq!((times.stuck_ns, times.blocked_ns), (MS, 2_000 * MS));
 }
@@ -40,7 +40,7 @@ fn a_crash_ends_the_wait() {
     let mut story = Story::new();
     story.takes(0, A, 1);
     story.ceases(1_000, A, 1);
-    story.asks(2_000, B, 2);
+    story.invoke_acquire(2_000, B, 2);
     story.nemesis(3_000, Nemesis::Kill { node: node_of(B) });
     story.expires(10_001, 1);
     let analysis = story.analyse();
@@ -50,9 +50,9 @@ fn a_crash_ends_the_wait() {
 #[test]
 fn an_indeterminate_acquire_ends_the_wait() {
     let mut story = Story::new();
-    let op = story.asks(0, A, 1);
+    let op = story.invoke_acquire(0, A, 1);
     assert_eq!(story.analyse().waiting_at_end, 1);
-    story.tell(500, Event::Info(op));
+    story.record(500, Event::Info(op));
     assert_eq!(story.analyse().waiting_at_end, 0);
 }
 
@@ -69,7 +69,7 @@ fn a_waiter_whose_server_is_dead_or_unreachable_is_stuck() {
         let mut story = Story::new();
         story.takes(0, A, 1);
         story.releases(100, A, 1);
-        story.asks(1_000, B, 2);
+        story.invoke_acquire(1_000, B, 2);
         story.nemesis(2_000, begin.clone());
         story.nemesis(62_000, end);
         story.ceases(70_000, C, 9);
@@ -87,7 +87,7 @@ fn an_unrelated_partition_does_not_make_a_waiter_stuck() {
     let mut story = Story::new();
     story.takes(0, A, 1);
     story.releases(100, A, 1);
-    story.asks(1_000, B, 2);
+    story.invoke_acquire(1_000, B, 2);
     let (from, to) = (node_of(C), SERVER);
     story.nemesis(2_000, Nemesis::Cut { from, to });
     story.nemesis(62_000, Nemesis::Heal { from, to });
@@ -99,11 +99,11 @@ fn lock_delay_keeps_a_waiter_stuck_without_an_owner() {
     let mut story = Story::new();
     story.lock().lock_delay_ns = 15_000 * MS;
     story.takes(0, A, 1);
-    let wait = story.asks(5_000, B, 2);
+    let wait = story.invoke_acquire(5_000, B, 2);
     story.expires(10_001, 1);
     let block = |blocked| Event::Block(Block { server: SERVER, lock: LOCK, blocked });
-    story.tell(10_001, block(true));
-    story.tell(25_001, block(false));
+    story.record(10_001, block(true));
+    story.record(25_001, block(false));
     story.granted(26_000, &wait);
     story.acknowledge_grant(26_000, &wait, 36_000, Some(2));
     let analysis = story.analyse();

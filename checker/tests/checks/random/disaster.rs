@@ -16,7 +16,7 @@ impl World {
             self.checks_as(worker, true);
         }
         let fault = self.draw_fault(worker, dice);
-        self.tell(Event::Nemesis(fault.0));
+        self.record(Event::Nemesis(fault.0));
         let is_on_its_way = dice.rarely(4) && self.can_act(worker);
         let write = is_on_its_way.then(|| self.sent_write_as(worker, dice)).flatten();
         self.runs_out(dice);
@@ -64,7 +64,7 @@ impl World {
         if let Nemesis::Resume { node } = end {
             self.still.remove(&node);
         }
-        self.tell(Event::Nemesis(end));
+        self.record(Event::Nemesis(end));
     }
 
     fn works_as(&mut self, worker: WorkerId, dice: &mut Dice) {

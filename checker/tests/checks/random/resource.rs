@@ -103,7 +103,7 @@ impl World {
             value: debit.and(op.value.clone()),
             idempotency_key: op.idempotency_key,
         };
-        self.tell(Event::Apply(apply));
+        self.record(Event::Apply(apply));
         let shown = (op.f == F::Read).then(|| self.shown(resource, dice));
         self.say(op.op, Said::Yes(shown));
     }
@@ -141,7 +141,7 @@ impl World {
             version: account.record.version,
             reason,
         };
-        self.tell(Event::Refuse(refuse));
+        self.record(Event::Refuse(refuse));
         self.say(op.op, Said::No);
     }
 
@@ -157,7 +157,7 @@ impl World {
         account.bar = dice.of(&[account.bar, None]);
         let (bar, record) = (account.bar, Arc::new(account.record.clone()));
         if self.is_honest || !dice.rarely(2) {
-            self.tell(Event::Recover(Recover { resource, bar, record }));
+            self.record(Event::Recover(Recover { resource, bar, record }));
         }
     }
 }

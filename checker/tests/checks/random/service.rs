@@ -31,7 +31,7 @@ impl World {
         );
         // A second grant with the same ID does not mint a second token.
         let token = tenancy.token;
-        self.tell(Event::Grant(Tenure { server, lock, hold, token, ttl_ns, by }));
+        self.record(Event::Grant(Tenure { server, lock, hold, token, ttl_ns, by }));
         let mut tenancy = Tenancy { executed_ns, ..tenancy };
         tenancy.servers.insert(server);
         tenancy.ended.remove(&server);
@@ -70,7 +70,7 @@ impl World {
         tenancy.ended.remove(&server);
         tenancy.executed_ns = now_ns;
         let (lock, hold) = (tenancy.lock, tenancy.hold);
-        self.tell(Event::Renew(Tenure { server, lock, hold, token: None, ttl_ns, by }));
+        self.record(Event::Renew(Tenure { server, lock, hold, token: None, ttl_ns, by }));
         self.say(op.op, Said::Yes(None));
     }
 
@@ -97,7 +97,7 @@ impl World {
         let servers = std::mem::take(&mut self.tenancies[place].servers);
         for server in servers {
             let cause = EndCause::Expired;
-            self.tell(Event::End(End { server, lock, hold, cause, by: By::default() }));
+            self.record(Event::End(End { server, lock, hold, cause, by: By::default() }));
             self.tenancies[place].ended.insert(server);
         }
     }
@@ -142,7 +142,7 @@ impl World {
         let Some(server) = tenancy.servers.pop_first() else { return };
         tenancy.ended.insert(server);
         let (lock, hold) = (tenancy.lock, tenancy.hold);
-        self.tell(Event::End(End { server, lock, hold, cause, by }));
+        self.record(Event::End(End { server, lock, hold, cause, by }));
     }
 
     /// Returns the causing operation, which not every service records.
@@ -171,7 +171,7 @@ impl World {
         tenancy.servers.insert(server);
         let (lock, hold, token) = (tenancy.lock, tenancy.hold, tenancy.token);
         let ttl_ns = dice.of(&[Some(LEASE_MS * MS), None]);
-        self.tell(Event::Revive(Tenure { server, lock, hold, token, ttl_ns, by: By::default() }));
+        self.record(Event::Revive(Tenure { server, lock, hold, token, ttl_ns, by: By::default() }));
     }
 
     pub(super) fn authority(&mut self, dice: &mut Dice) {
@@ -184,12 +184,12 @@ impl World {
             tenancy.ended.insert(server);
         }
         let (lock, hold) = (tenancy.lock, tenancy.hold);
-        self.tell(Event::Authority(Authority { server, lock, hold, acknowledges }));
+        self.record(Event::Authority(Authority { server, lock, hold, acknowledges }));
     }
 
     pub(super) fn block(&mut self, dice: &mut Dice) {
         let (server, lock) = (Self::server(dice), self.lock(dice));
         let blocked = !dice.rarely(2);
-        self.tell(Event::Block(Block { server, lock, blocked }));
+        self.record(Event::Block(Block { server, lock, blocked }));
     }
 }

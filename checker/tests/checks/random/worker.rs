@@ -7,7 +7,7 @@ use crate::story::{LEASE_MS, MS};
 
 impl World {
     fn send(&mut self, op: Op) {
-        self.tell(Event::Invoke(op.clone()));
+        self.record(Event::Invoke(op.clone()));
         self.sent.push(Sent { op, at_ns: self.now_ns, is_answered: false, said: None });
     }
 
@@ -28,7 +28,7 @@ impl World {
         Op::new(OpId(op), worker, f)
     }
 
-    fn asked(&mut self, worker: WorkerId, dice: &mut Dice) -> Op {
+    fn sent_acquire_as(&mut self, worker: WorkerId, dice: &mut Dice) -> Op {
         let lock = self.lock(dice);
         // Most grants have a fresh ID, but a worker may reuse its previous one.
         let known = self.tenancies.iter().rev().find(|it| it.worker == worker && it.lock == lock);
@@ -39,9 +39,9 @@ impl World {
         op
     }
 
-    pub(super) fn ask(&mut self, dice: &mut Dice) {
+    pub(super) fn send_acquire(&mut self, dice: &mut Dice) {
         if let Some(worker) = self.worker(dice) {
-            self.asked(worker, dice);
+            self.sent_acquire_as(worker, dice);
         }
     }
 
@@ -53,7 +53,7 @@ impl World {
     }
 
     pub(super) fn takes_as(&mut self, worker: WorkerId, dice: &mut Dice) {
-        let op = self.asked(worker, dice);
+        let op = self.sent_acquire_as(worker, dice);
         self.travel();
         // Most services wait for the previous tenure to end.
         if !dice.rarely(4) {
@@ -117,14 +117,14 @@ impl World {
         if let Some(sent) = self.sent.iter_mut().find(|sent| sent.op.op == op.op) {
             sent.is_answered |= is_final;
         }
-        self.tell(event);
+        self.record(event);
     }
 
-    pub(super) fn ask_renewal(&mut self, dice: &mut Dice) {
+    pub(super) fn send_renewal(&mut self, dice: &mut Dice) {
         self.lease_op(F::Renew, dice);
     }
 
-    pub(super) fn ask_release(&mut self, dice: &mut Dice) {
+    pub(super) fn send_release(&mut self, dice: &mut Dice) {
         self.lease_op(F::Release, dice);
     }
 
@@ -161,7 +161,7 @@ impl World {
             Some(own) if !dice.rarely(3) => own,
             _ => (self.lock(dice), Hold(self.number())),
         };
-        self.tell(Event::Believe(Belief { worker, lock, hold }));
+        self.record(Event::Believe(Belief { worker, lock, hold }));
     }
 
     /// Picks the worker and grant for a client-side event.
@@ -174,10 +174,10 @@ impl World {
     pub(super) fn checks(&mut self, dice: &mut Dice) {
         let Some((worker, lock, hold)) = self.note(dice) else { return };
         let passed = !dice.rarely(3);
-        self.tell(Event::Check(Check { worker, lock, hold, passed, deadline_ns: None }));
+        self.record(Event::Check(Check { worker, lock, hold, passed, deadline_ns: None }));
         if !passed && !dice.rarely(3) {
             let reason = CeaseReason::DeadlinePassed;
-            self.tell(Event::Cease(Cease { worker, lock, hold, reason }));
+            self.record(Event::Cease(Cease { worker, lock, hold, reason }));
         }
     }
 
@@ -185,20 +185,20 @@ impl World {
         let own = self.tenancies.iter().rev().find(|tenancy| tenancy.worker == worker);
         let Some((lock, hold)) = own.map(|tenancy| (tenancy.lock, tenancy.hold)) else { return };
         if self.can_act(worker) {
-            self.tell(Event::Check(Check { worker, lock, hold, passed, deadline_ns: None }));
+            self.record(Event::Check(Check { worker, lock, hold, passed, deadline_ns: None }));
         }
     }
 
     pub(super) fn lost(&mut self, dice: &mut Dice) {
         let Some((worker, lock, hold)) = self.note(dice) else { return };
         let reason = dice.of(&[LossReason::NotOwner, LossReason::StaleToken, LossReason::SessionLost]);
-        self.tell(Event::Lost(Lost { worker, lock, hold, reason }));
+        self.record(Event::Lost(Lost { worker, lock, hold, reason }));
     }
 
     pub(super) fn cease(&mut self, dice: &mut Dice) {
         let Some((worker, lock, hold)) = self.note(dice) else { return };
         let reason = dice.of(&[CeaseReason::DeadlinePassed, CeaseReason::Lost, CeaseReason::UnknownOutcome]);
-        self.tell(Event::Cease(Cease { worker, lock, hold, reason }));
+        self.record(Event::Cease(Cease { worker, lock, hold, reason }));
     }
 
     pub(super) fn call(&mut self, dice: &mut Dice) {

@@ -102,7 +102,7 @@ pub fn disagreement(result: Linearizability, analysis: &Analysis) -> Option<&'st
     let Analysis { counts, contract, .. } = analysis;
     let bad_tokens = counts.token_faults > 0 || contract.tokens == Line::Broken;
     let service_kept = [contract.exclusion, contract.tenure, contract.truth] == [Line::Kept; 3];
-    let is_blamed = |party| analysis.blame.iter().any(|it| it == party);
+    let is_blamed = |party| analysis.blame.iter().any(|blamed| blamed == party);
     // A faulty library can report a lease that the service never granted.
     let library_faulty = is_blamed(Party::Client) || result.renewal_reacquired;
     let resource_broken = contract.resource == Line::Broken || is_blamed(Party::Resource);

@@ -57,7 +57,7 @@ pub fn find<M: Orders>(model: &M, operations: &[Operation]) -> Vec<OrderingEdge>
             return cycle;
         }
         let new = model.follows(operations, &|one, other| reach[one][other]);
-        let new: Vec<OrderingEdge> = new.into_iter().filter(|it| !reach[it.first][it.then]).collect();
+        let new: Vec<OrderingEdge> = new.into_iter().filter(|edge| !reach[edge.first][edge.then]).collect();
         if new.is_empty() {
             return Vec::new();
         }
@@ -137,7 +137,7 @@ impl Orders for Register {
                 .filter(|index| *index != read && written(*index) == Some(value))
                 .collect();
             let others = (0..operations.len())
-                .filter(|index| *index != read && written(*index).is_some_and(|it| it != value));
+                .filter(|index| *index != read && written(*index).is_some_and(|other| other != value));
             match writers[..] {
                 // The read observed the initial value.
                 [] if *value == self.initial => new.extend(others.map(|then| {

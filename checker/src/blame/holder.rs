@@ -143,7 +143,8 @@ fn excuse_in_overlap(case: &Case<'_>, since: Moment) -> Option<Assumption> {
 /// elapsed.
 fn was_over_by_other_clocks(side: &Side<'_>, at: Moment) -> bool {
     side.snapshot().is_some_and(|then| {
-        let was_cut_short = then.tampering.map_or(then.early_end.is_some(), |it| !it.by_fast_clock);
+        let was_cut_short =
+            then.tampering.map_or(then.early_end.is_some(), |tampering| !tampering.by_fast_clock);
         let is_past_promise = then.guaranteed_until_ns <= at.time_ns;
         let has_ended = then.ended.is_some_and(|ended| ended <= at);
         let was_released = has_ended && then.released;
@@ -176,7 +177,8 @@ fn bug_in_data<'a>(case: &Case<'a>, kind: FindingKind, fence: FenceMode) -> Opti
         .find_map(|side| Some((side, bug_in_act(case, side.act?, side.grant?)?)))
         .or_else(|| bug_in_later_act(case, kind, fence))
         .or_else(|| {
-            let has_believed = |side: &Side<'_>| side.holding().is_some_and(|it| it.believed_from.is_some());
+            let has_believed =
+                |side: &Side<'_>| side.holding().is_some_and(|holding| holding.believed_from.is_some());
             acting().find(|side| !has_believed(side)).map(|side| (side, ClientBug::ActedBeforeLock))
         })
 }

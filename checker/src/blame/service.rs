@@ -112,7 +112,8 @@ fn early_end_during_overlap(case: &Case<'_>) -> Option<EarlyEnd> {
 fn early_end_at_birth(case: &Case<'_>) -> Option<EarlyEnd> {
     let (older, newer) = (case.older.snapshot()?, case.newer.snapshot()?);
     let (granted, ended) = (newer.granted?, newer.ended?);
-    let is_beside = older.ended.is_none_or(|it| granted < it) && granted.time_ns == ended.time_ns;
+    let is_beside =
+        older.ended.is_none_or(|older_end| granted < older_end) && granted.time_ns == ended.time_ns;
     newer.early_end.filter(|_| is_beside && matches!(case.anomaly, Anomaly::Overlap { .. }))
 }
 
@@ -132,7 +133,8 @@ pub(super) fn false_acknowledgement(case: &Case<'_>) -> Option<RuleMatch> {
         let too_early = grant.concluded.filter(|concluded| {
             grant.was_concluded_too_early() && (concluded.is_inferred || case.is_service_recorded(grant))
         });
-        let too_early = too_early.filter(|it| it.worker == worker).map(|it| it.decider);
+        let too_early =
+            too_early.filter(|concluded| concluded.worker == worker).map(|concluded| concluded.decider);
         // A newer holder that owned the lock when the overlap began did not cause it by a later mistake.
         let was_owner = matches!(case.anomaly, Anomaly::Overlap { .. })
             && case.older.worker() != Some(worker)
@@ -158,7 +160,8 @@ fn newer_began_within_lease(case: &Case<'_>) -> bool {
     let first_seen = case.newer.grant.map_or(0, |grant| grant.first_seen.time_ns);
     // A clock that steps back and forth revives a grant, but its holder has been working since it first owned the lock.
     let first_owned = case.newer.grant.and_then(|grant| grant.first_owned);
-    let began = first_owned.filter(|first| older.granted.is_some_and(|it| it < *first)).or(newer.granted);
+    let began =
+        first_owned.filter(|first| older.granted.is_some_and(|granted| granted < *first)).or(newer.granted);
     began.map_or(first_seen, |began| began.time_ns) < older.guaranteed_until_ns
 }
 

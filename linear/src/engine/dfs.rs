@@ -30,7 +30,8 @@ impl<const W: usize> Search<'_, W> {
     pub(super) fn run_dfs(mut self, from: usize) -> CheckResult {
         let layers = self.layers(from);
         let mut seen: Vec<Frontier<W>> = layers.iter().map(|_| Frontier::new(self.problem.slots)).collect();
-        let mut stack: Vec<(usize, Configuration<W>)> = self.current.iter().map(|it| (0, *it)).collect();
+        let mut stack: Vec<(usize, Configuration<W>)> =
+            self.current.iter().map(|configuration| (0, *configuration)).collect();
         let (mut deepest, mut dead_ends) = (0, Vec::new());
         while let Some((depth, before)) = stack.pop() {
             let layer = &layers[depth];
@@ -86,15 +87,15 @@ impl<const W: usize> Search<'_, W> {
         self.reads.clone_from(&layer.reads);
         for (action, operations) in &layer.indeterminate {
             let first = self.problem.indeterminate_offsets[*action as usize];
-            let Some(unused) = (0..operations.len()).find(|it| !before.has(first + it)) else { continue };
+            let Some(unused) = (0..operations.len()).find(|nth| !before.has(first + nth)) else { continue };
             if let Some(state) = self.table.step(before.state, *action).filter(|state| *state != before.state)
             {
                 successors.push(self.linearize(before, state, operations[unused]).with(first + unused));
             }
         }
-        let last = layer.writes.iter().filter(|it| it.slot == layer.completed.slot);
+        let last = layer.writes.iter().filter(|write| write.slot == layer.completed.slot);
         for &Pending { slot, action, operation } in
-            layer.writes.iter().filter(|it| it.slot != layer.completed.slot).chain(last)
+            layer.writes.iter().filter(|write| write.slot != layer.completed.slot).chain(last)
         {
             if !before.has(slot)
                 && let Some(state) = self.table.step(before.state, action)

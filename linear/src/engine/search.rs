@@ -92,7 +92,7 @@ impl<'p, const W: usize> Search<'p, W> {
                 Step::Invoke(pending) if self.problem.read_only[pending.action as usize] => {
                     self.reads.push(pending);
                     let (table, paths) = (&mut self.table, &mut self.paths);
-                    self.current.update(|it| try_read(table, paths, it, pending));
+                    self.current.update(|configuration| try_read(table, paths, configuration, pending));
                 }
                 Step::Invoke(pending) => self.writes.push(pending),
                 Step::Indeterminate { operation, action } => self.add_indeterminate(operation, action),
@@ -122,7 +122,7 @@ impl<'p, const W: usize> Search<'p, W> {
     }
 
     pub(super) fn add_indeterminate(&mut self, operation: usize, action: u32) {
-        match self.indeterminate.iter_mut().find(|it| it.0 == action) {
+        match self.indeterminate.iter_mut().find(|(id, _)| *id == action) {
             Some((_, operations)) => operations.push(operation),
             None => self.indeterminate.push((action, vec![operation])),
         }
@@ -169,7 +169,7 @@ impl<'p, const W: usize> Search<'p, W> {
             for index in 0..self.indeterminate.len() {
                 let (action, invoked) = (self.indeterminate[index].0, self.indeterminate[index].1.len());
                 let first = self.problem.indeterminate_offsets[action as usize];
-                let Some(unused) = (0..invoked).find(|it| !before.has(first + it)) else { continue };
+                let Some(unused) = (0..invoked).find(|nth| !before.has(first + nth)) else { continue };
                 let next = self.table.step(before.state, action).filter(|state| *state != before.state);
                 if let Some(state) = next {
                     let operation = self.indeterminate[index].1[unused];
@@ -234,11 +234,11 @@ impl<'p, const W: usize> Search<'p, W> {
 
     /// Describes the current frontier, from which `operation` cannot be linearized.
     pub(super) fn stuck(&self, operation: usize) -> Stuck {
-        let mut ids: Vec<u32> = self.current.iter().map(|it| it.state).collect();
+        let mut ids: Vec<u32> = self.current.iter().map(|configuration| configuration.state).collect();
         ids.sort_unstable();
         ids.dedup();
         let states = ids.into_iter().take(10).map(|state| self.table.describe_state(state)).collect();
-        let orders = self.current.iter().map(|it| self.paths.order(it.path));
+        let orders = self.current.iter().map(|configuration| self.paths.order(configuration.path));
         Stuck { operation, states, order: orders.max_by_key(Vec::len).unwrap_or_default() }
     }
 }

@@ -44,11 +44,15 @@ pub(super) fn starting_at(from_ns: i64, mut requests: Vec<Request>) -> Vec<Reque
 fn without_repeats(requests: Vec<Request>) -> Vec<Request> {
     let releases = requests.iter().filter(|it| it.op == LockOp::Release);
     let named: FxHashSet<i64> = releases.filter_map(|it| it.token).collect();
-    let (mut instant, mut kept): (Vec<_>, Vec<_>) = requests
-        .into_iter()
-        .partition(|it| it.invoked_ns == it.completed_ns && (it.op != LockOp::Release || it.token.is_none()));
-    let class = |it: &Request| (it.client, it.invoked_ns, it.op as u8, it.token.is_some());
-    instant.sort_unstable_by_key(|it| (class(it), it.token, Reverse(it.ttl_ns), it.hold, it.operation));
+    let (mut instant, mut kept): (Vec<_>, Vec<_>) = requests.into_iter().partition(|request| {
+        request.invoked_ns == request.completed_ns
+            && (request.op != LockOp::Release || request.token.is_none())
+    });
+    let class =
+        |request: &Request| (request.client, request.invoked_ns, request.op as u8, request.token.is_some());
+    instant.sort_unstable_by_key(|request| {
+        (class(request), request.token, Reverse(request.ttl_ns), request.hold, request.operation)
+    });
     for own in instant.chunk_by(|a, b| (a.client, a.invoked_ns) == (b.client, b.invoked_ns)) {
         let mut spent_releases = 0;
         for equal in own.chunk_by(|a, b| class(a) == class(b)) {
@@ -57,8 +61,9 @@ fn without_repeats(requests: Vec<Request>) -> Vec<Request> {
                 LockOp::Renew => equal.len() - 1,
                 LockOp::Release => equal.len().min(spent_releases),
             });
-            let spends =
-                |it: &&Request| it.op == LockOp::Acquire && it.token.is_none_or(|it| !named.contains(&it));
+            let spends = |request: &&Request| {
+                request.op == LockOp::Acquire && request.token.is_none_or(|token| !named.contains(&token))
+            };
             spent_releases += omitted.iter().filter(spends).count();
             kept.extend(rest);
         }

@@ -69,7 +69,7 @@ pub(crate) fn examine<E>(
 
 fn earliest_conflict(requests: Requests, ttl_ns: Option<i64>, config: search::Config) -> Option<Conflict> {
     let Requests { mut all, locks, .. } = requests;
-    all.sort_unstable_by_key(|it| (it.lock, it.operation));
+    all.sort_unstable_by_key(|request| (request.lock, request.operation));
     let mut names = vec![None; locks.len()];
     locks.into_iter().for_each(|(name, id)| names[id as usize] = Some(name));
     let conflicts = all.chunk_by_mut(|a, b| a.lock == b.lock).filter_map(|lock| {
@@ -77,8 +77,9 @@ fn earliest_conflict(requests: Requests, ttl_ns: Option<i64>, config: search::Co
         holds::rank(lock);
         search::run(lock, config)
     });
-    conflicts
-        .min_by_key(|it| (it.exhausted.is_some(), it.blocked.completed_ns, &names[it.blocked.lock as usize]))
+    conflicts.min_by_key(|conflict| {
+        (conflict.exhausted.is_some(), conflict.blocked.completed_ns, &names[conflict.blocked.lock as usize])
+    })
 }
 
 fn describe<E>(

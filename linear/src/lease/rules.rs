@@ -92,11 +92,11 @@ impl State {
 
     /// Returns the releases that name the holder's token and can still take effect.
     fn named_releases(&self, timeline: &Timeline<'_>, by_ns: i64) -> impl Iterator<Item = u32> {
-        let grant = self.holder.map(|it| timeline.get(it)).filter(|it| it.token.is_some());
+        let grant = self.holder.map(|index| timeline.get(index)).filter(|grant| grant.token.is_some());
         let (tokens, live) = (self.tokens as usize, self.live);
         grant
             .into_iter()
-            .flat_map(move |it| timeline.unused(it.client, Group::naming(tokens - 1), live, by_ns))
+            .flat_map(move |grant| timeline.unused(grant.client, Group::naming(tokens - 1), live, by_ns))
     }
 
     /// Returns `true` if a release must have taken effect between the grant and `now_ns`.
@@ -124,7 +124,7 @@ impl State {
             let mut from = self.live;
             while by_ns >= ready_ns
                 && let Some(index) =
-                    timeline.unused(client, group, from, by_ns).find(|it| invoked_ns(*it) <= by_ns)
+                    timeline.unused(client, group, from, by_ns).find(|index| invoked_ns(*index) <= by_ns)
             {
                 let ends_ns = ready_ns.max(invoked_ns(index));
                 all.push((ends_ns, Some(index)));

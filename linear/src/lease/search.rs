@@ -75,7 +75,8 @@ fn search(requests: &mut [Request], config: Config, trial: Option<Trial>) -> Opt
         });
     };
     let timeline = Timeline::new(requests);
-    let mut pairs = timeline.by_token.windows(2).map(|pair| [pair[0], pair[1]].map(|it| timeline.get(it)));
+    let mut pairs =
+        timeline.by_token.windows(2).map(|pair| [pair[0], pair[1]].map(|index| timeline.get(index)));
     if let Some([holder, blocked]) = pairs.find(|[first, second]| first.token == second.token) {
         return Some(Conflict { holder: Some(*holder), blocked: *blocked, exhausted: None });
     }
@@ -150,7 +151,7 @@ impl Search<'_> {
         let due = timeline.due()?;
         let due_ns = timeline.get(due).completed_ns;
         let renewal = taken[0].map(|last| timeline.next_renewal[last as usize]);
-        let renewal = renewal.filter(|it| *it > 0 && !timeline.done.contains(it));
+        let renewal = renewal.filter(|index| *index > 0 && !timeline.done.contains(index));
         let mut blocker = None;
         loop {
             self.steps += 1;
@@ -185,7 +186,7 @@ impl Search<'_> {
             return false;
         }
         let (done, used) = self.done(state);
-        let is_subset = |other: &Vec<u32>| other.iter().all(|it| used.binary_search(it).is_ok());
+        let is_subset = |other: &Vec<u32>| other.iter().all(|index| used.binary_search(index).is_ok());
         self.failed.get(&(state, done)).is_some_and(|all| all.iter().any(is_subset))
     }
 
@@ -221,8 +222,10 @@ impl Search<'_> {
                 let count = window.len() + indeterminate.len();
                 let memory = self.config.memory.checked_sub(self.bytes() + 2 * count * size_of::<Request>());
                 let Some(memory) = memory.filter(|_| count <= 4 * steps) else { break };
-                let chosen =
-                    window.iter().chain(indeterminate).filter(|it| !is_pair || pair.contains(&it.client));
+                let chosen = window
+                    .iter()
+                    .chain(indeterminate)
+                    .filter(|request| !is_pair || pair.contains(&request.client));
                 let mut requests = excerpt::starting_at(from_ns, chosen.copied().collect());
                 match search(&mut requests, Config { memory, ..self.config }, Some(trial)) {
                     None if first > 0 => reach = 4 * reach + 4,
@@ -238,7 +241,7 @@ impl Search<'_> {
     fn rival(&self) -> Option<u32> {
         let (due, state) = self.furthest;
         let next_token = self.timeline.by_token.get(state.tokens as usize).copied();
-        next_token.filter(|it| self.timeline.get(due).token.is_some() && *it != due).or(state.holder)
+        next_token.filter(|index| self.timeline.get(due).token.is_some() && *index != due).or(state.holder)
     }
 
     fn conflict(&self, exhausted: Option<ExhaustedLimit>) -> Conflict {
@@ -246,14 +249,15 @@ impl Search<'_> {
         let blocked = *timeline.get(due);
         let is_released = |grant: &Request| {
             let later = timeline.requests[state.live as usize..].iter();
-            later.take_while(|it| it.completed_ns <= blocked.completed_ns).any(|it| {
-                let is_own = it.client == grant.client && (it.token.is_none() || it.token == grant.token);
-                it.op == LockOp::Release && is_own && it.operation > grant.operation
+            later.take_while(|request| request.completed_ns <= blocked.completed_ns).any(|request| {
+                let is_own = request.client == grant.client
+                    && (request.token.is_none() || request.token == grant.token);
+                request.op == LockOp::Release && is_own && request.operation > grant.operation
             })
         };
         let holder = self.rival().map(|index| *timeline.get(index));
         Conflict {
-            holder: holder.filter(|it| blocked.op == LockOp::Acquire || !is_released(it)),
+            holder: holder.filter(|grant| blocked.op == LockOp::Acquire || !is_released(grant)),
             blocked,
             exhausted,
         }

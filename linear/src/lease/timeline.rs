@@ -57,7 +57,8 @@ impl<'r> Timeline<'r> {
         });
         let acknowledged = requests.partition_point(Request::is_acknowledged);
         let indexed = || (0..requests.len() as u32).zip(&*requests);
-        let grants = indexed().filter(|(_, it)| it.op == LockOp::Acquire && it.token.is_some());
+        let grants =
+            indexed().filter(|(_, request)| request.op == LockOp::Acquire && request.token.is_some());
         let mut by_token: Vec<u32> = grants.map(|(index, _)| index).collect();
         by_token.sort_by_key(|index| requests[*index as usize].token);
         let (mut next_renewal, mut renewals) = (vec![0; acknowledged], FxHashMap::default());
@@ -79,7 +80,10 @@ impl<'r> Timeline<'r> {
             next_renewal,
             shortest_ns: renewals.map(|it| it.ttl_ns).min().unwrap_or(NEVER),
             done: BTreeSet::new(),
-            required: indexed().filter(|(_, it)| it.is_required()).map(|(index, _)| index).collect(),
+            required: indexed()
+                .filter(|(_, request)| request.is_required())
+                .map(|(index, _)| index)
+                .collect(),
             unused: BTreeSet::new(),
             earliest_ns,
             earliest_in_group_ns: vec![NEVER; requests.len()],
@@ -103,7 +107,7 @@ impl<'r> Timeline<'r> {
         let request = self.get(index);
         let group = match (request.op, request.is_acknowledged()) {
             (LockOp::Release, _) if request.token.is_some() => Group::naming(
-                self.by_token.binary_search_by_key(&request.token, |it| self.get(*it).token).ok()?,
+                self.by_token.binary_search_by_key(&request.token, |index| self.get(*index).token).ok()?,
             ),
             (LockOp::Acquire, true) => return None,
             (LockOp::Renew, true) => Group::RENEWALS,
@@ -136,7 +140,7 @@ impl<'r> Timeline<'r> {
 
     /// Returns the first such request from index `from` on, unless all of those were invoked after `by_ns`.
     pub(super) fn next_required(&self, from: u32, by_ns: i64) -> Option<u32> {
-        self.required.range(from..).next().copied().filter(|it| self.earliest_ns[*it as usize] <= by_ns)
+        self.required.range(from..).next().copied().filter(|index| self.earliest_ns[*index as usize] <= by_ns)
     }
 
     /// Returns the unused requests of a group from index `from` on, until the rest were invoked after `by_ns`.
@@ -147,9 +151,13 @@ impl<'r> Timeline<'r> {
         from: u32,
         by_ns: i64,
     ) -> impl Iterator<Item = u32> {
-        let members =
-            self.unused.range((client, group, from)..).take_while(move |it| (it.0, it.1) == (client, group));
-        members.map(|it| it.2).take_while(move |it| self.earliest_in_group_ns[*it as usize] <= by_ns)
+        let members = self
+            .unused
+            .range((client, group, from)..)
+            .take_while(move |key| (key.0, key.1) == (client, group));
+        members
+            .map(|(.., index)| *index)
+            .take_while(move |index| self.earliest_in_group_ns[*index as usize] <= by_ns)
     }
 
     /// Returns the first index, from `from` on, of a request that completes at `now_ns` or later.

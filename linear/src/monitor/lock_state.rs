@@ -129,7 +129,8 @@ impl LockState {
         if self.is_full() {
             let could_leave = |holder: &Holder| {
                 let client = &self.owners[holder.owner as usize];
-                client.indeterminate_releases > 0 || client.releasing.is_some_and(|it| it.handover.is_none())
+                client.indeterminate_releases > 0
+                    || client.releasing.is_some_and(|release| release.handover.is_none())
             };
             let leaving: Vec<usize> =
                 (0..self.holders.len()).filter(|index| could_leave(&self.holders[*index])).collect();
@@ -189,7 +190,7 @@ impl LockState {
     }
 
     pub(super) fn record_release(&mut self, owner: u32, released: [Moment; 2]) -> Result<(), Problem> {
-        let handover = self.client(owner).releasing.take().and_then(|it| it.handover);
+        let handover = self.client(owner).releasing.take().and_then(|release| release.handover);
         if handover.is_some() {
             return Ok(());
         }
@@ -213,7 +214,7 @@ impl LockState {
     /// Records a release that failed or, if `is_unknown`, is indeterminate.
     pub(super) fn record_unconfirmed_release(&mut self, owner: u32, is_unknown: bool) -> Result<(), Problem> {
         let client = self.client(owner);
-        let handover = client.releasing.take().and_then(|it| it.handover);
+        let handover = client.releasing.take().and_then(|release| release.handover);
         match handover {
             None => client.indeterminate_releases += u32::from(is_unknown),
             Some(_) if is_unknown => {}

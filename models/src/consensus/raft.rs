@@ -361,7 +361,7 @@ impl<C: Clone> Raft<C> {
         let ready = Ready {
             messages: std::mem::take(&mut self.messages),
             committed: self.log.after(self.cursor.applied)[..can_be_applied as usize].to_vec(),
-            hard_state: Some(hard_state).filter(|it| *it != self.cursor.hard_state),
+            hard_state: Some(hard_state).filter(|state| *state != self.cursor.hard_state),
             entries: self.log.after(self.cursor.written).to_vec(),
             reads: std::mem::take(&mut self.reads),
             snapshot,

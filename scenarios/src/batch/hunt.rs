@@ -172,7 +172,7 @@ impl Hunt {
         let topology = Topology::probe(&space, &model);
         let scripted = (0..space::SEEDS).filter(|_| scenario.has_faults()).map(|seed| {
             let allowed =
-                scenario.run_config(row, seed).faults.into_iter().filter(|it| model.allows(it, row));
+                scenario.run_config(row, seed).faults.into_iter().filter(|fault| model.allows(fault, row));
             Trial { faults: allowed.take(model.max_faults).collect(), ..space.baseline(seed) }
         });
         let scripted = scripted.filter(|trial| !trial.faults.is_empty()).collect();
@@ -229,8 +229,8 @@ impl Hunt {
             None => Swarm::new(self, number).generate(&self.scripted),
         };
         if let Some(max_ns) = self.partition_max_ns {
-            let partitions = trial.faults.iter_mut().filter(|it| kinds::is_in_network(&it.what));
-            partitions.filter_map(|it| it.lasts_ns.as_mut()).for_each(|ns| *ns = max_ns.min(*ns));
+            let partitions = trial.faults.iter_mut().filter(|fault| kinds::is_in_network(&fault.what));
+            partitions.filter_map(|fault| fault.lasts_ns.as_mut()).for_each(|ns| *ns = max_ns.min(*ns));
         }
         trial
     }

@@ -78,7 +78,8 @@ impl<C: Clone> Raft<C> {
         if self.rules.quorum.is_some_and(|quorum| self.elapsed >= quorum) {
             self.elapsed = 0;
             leadership.followers[me].is_active = true;
-            let active = leadership.followers.iter_mut().map(|it| std::mem::take(&mut it.is_active));
+            let active =
+                leadership.followers.iter_mut().map(|progress| std::mem::take(&mut progress.is_active));
             if active.filter(|is_active| *is_active).count() < majority {
                 return self.become_follower(self.current_term, None);
             }
@@ -185,7 +186,7 @@ impl<C: Clone> Raft<C> {
     fn advance_commit_index(&mut self) {
         let majority = self.majority();
         let Role::Leader(leadership) = &self.role else { return };
-        let matches = || leadership.followers.iter().map(|it| it.match_index);
+        let matches = || leadership.followers.iter().map(|progress| progress.match_index);
         let is_on_majority = |n: u64| matches().filter(|index| *index >= n).count() >= majority;
         let Some(quorum_index) = matches().filter(|n| *n > self.commit_index && is_on_majority(*n)).max()
         else {

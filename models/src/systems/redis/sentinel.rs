@@ -150,10 +150,10 @@ impl Sentinel {
             });
             let now_ms = node.wall_ms();
             let contact = |with, service| Contact::new(node, with, service, &on_reply, now_ms);
-            let others = deployment.sentinels.iter().filter(|it| **it != node.id());
-            let others = others.map(|it| (*it, PeerSentinel::new(contact(*it, SENTINEL))));
+            let others = deployment.sentinels.iter().filter(|id| **id != node.id());
+            let others = others.map(|id| (*id, PeerSentinel::new(contact(*id, SENTINEL))));
             let servers =
-                deployment.servers.iter().map(|it| (*it, Server::new(contact(*it, ADMINISTRATION), now_ms)));
+                deployment.servers.iter().map(|id| (*id, Server::new(contact(*id, ADMINISTRATION), now_ms)));
             RefCell::new(Sentinel {
                 node: node.clone(),
                 config,
@@ -204,7 +204,8 @@ impl Sentinel {
             Request::IsPrimaryDown { primary, epoch, candidate } => {
                 let is_known = primary == self.conf.primary;
                 let is_down = is_known && self.primary().is_down() && !self.tilt.is_on();
-                let vote = candidate.filter(|_| is_known).and_then(|it| self.vote(epoch, it, now_ms));
+                let vote =
+                    candidate.filter(|_| is_known).and_then(|candidate| self.vote(epoch, candidate, now_ms));
                 Response::PrimaryIsDown { is_down, vote }
             }
             Request::PrimaryAddress => Response::PrimaryAddress(self.conf.published),

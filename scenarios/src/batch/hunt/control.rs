@@ -135,12 +135,15 @@ impl Hunt {
                 break;
             }
             let run = self.observe_alone(&reseeded(config, step), stop)?;
-            suspects.iter().zip(&mut counts).for_each(|(it, count)| *count += usize::from(run.has_like(it)));
+            suspects
+                .iter()
+                .zip(&mut counts)
+                .for_each(|(suspect, count)| *count += usize::from(run.has_like(suspect)));
         }
         let mut counts = counts.into_iter();
         suspects.retain(|_| counts.next() >= Some(RECURRENCES));
         self.eliminate(&mut suspects, (1..CONTROL_SEEDS).map(|step| reseeded(control, step)), stop)?;
-        suspects.into_iter().for_each(|it| it.nature = Some(Nature::Defect));
+        suspects.into_iter().for_each(|suspect| suspect.nature = Some(Nature::Defect));
         Some(())
     }
 
@@ -158,9 +161,10 @@ impl Hunt {
             let run = self.observe_alone(&control, stop)?;
             let is_broken = run.result.as_ref().is_some_and(|it| !it.analysis.contract.broken().is_empty());
             // The purpose of a deadline check is to survive a broken guarantee.
-            let is_broken =
-                |it: &Violation| is_broken && (control.lock != self.row().lock || it.blame.is_none());
-            suspects.retain(|it| !is_broken(it) && !run.has_like(it));
+            let is_broken = |suspect: &Violation| {
+                is_broken && (control.lock != self.row().lock || suspect.blame.is_none())
+            };
+            suspects.retain(|suspect| !is_broken(suspect) && !run.has_like(suspect));
         }
         Some(())
     }
@@ -190,7 +194,7 @@ fn is_accusation(violation: &Violation) -> bool {
 /// Withdraws the blame of a client if the corrected one cannot avoid the anomaly either. Other runs show the defect.
 fn acquit(violation: &mut Violation, control: &Observation) {
     let is_unavoidable =
-        |it: &&Violation| it.anomaly == violation.anomaly && it.nature == Some(Nature::Inherent);
+        |other: &&Violation| other.anomaly == violation.anomaly && other.nature == Some(Nature::Inherent);
     let cause = match (control.violations.iter().find(is_unavoidable), violation.blame) {
         (Some(inherent), _) => inherent.cause.clone(),
         (None, Some(Blame::ClientBug { bug: ClientBug::Token(_), .. })) if control.breaks_tokens() => {

@@ -91,7 +91,7 @@ impl Hunt {
         let runs: Vec<Observation> = (0..=trial.seed).filter_map(observe).collect();
         let violation = runs.last().and_then(|run| run.violation(group));
         // A fault that matters without firing in time would make the file inconclusive.
-        let fires = |index: usize| runs.iter().flat_map(|run| &run.result).any(|it| it.struck[index]);
+        let fires = |index: usize| runs.iter().flat_map(|run| &run.result).any(|result| result.struck[index]);
         let is_control = !(0..trial.faults.len()).all(fires);
         let controls =
             if is_control { format!("controls = [\"{}\"]\n", row.lock.name) } else { String::new() };
@@ -103,8 +103,9 @@ impl Hunt {
                 stall(&config, &result, &liveness)
             });
         let expectations = violation.map(|it| expectations(it, stalls, &runs)).unwrap_or_default();
-        let shown =
-            Knob::ALL.into_iter().filter(|it| is_load(*it) || trial[*it] != self.space.baseline(0)[*it]);
+        let shown = Knob::ALL
+            .into_iter()
+            .filter(|knob| is_load(*knob) || trial[*knob] != self.space.baseline(0)[*knob]);
         let check = violation.filter(|it| it.nature == Some(Nature::Defect)).and_then(|it| it.check);
         let unreproduced =
             || Some("the scenario does not reproduce this: is the model deterministic?".to_owned());
@@ -157,15 +158,18 @@ fn expectations(
     if violation.detail.is_some() {
         return String::new();
     }
-    let analyses = || runs.iter().flat_map(|run| &run.result).map(|it| &it.analysis);
-    let blamed: BTreeSet<&str> = analyses().flat_map(|it| it.blame.iter()).filter_map(party_name).collect();
+    let analyses = || runs.iter().flat_map(|run| &run.result).map(|result| &result.analysis);
+    let blamed: BTreeSet<&str> =
+        analyses().flat_map(|analysis| analysis.blame.iter()).filter_map(party_name).collect();
     // A broken guarantee is expected only if it is the finding. The fix of another failure may or may not restore it.
-    let contract = match (analyses().all(|it| it.contract.broken().is_empty()), violation.exceeds) {
+    let contract = match (analyses().all(|analysis| analysis.contract.broken().is_empty()), violation.exceeds)
+    {
         (true, _) => "contract = \"kept\"\n",
         (false, None) => "contract = \"broken\"\n",
         (false, Some(_)) => "",
     };
-    let unfinished = analyses().any(|it| it.counts.jobs_unfinished > 0).then_some(("jobs_unfinished", 0));
+    let unfinished =
+        analyses().any(|analysis| analysis.counts.jobs_unfinished > 0).then_some(("jobs_unfinished", 0));
     let mut counts = Vec::new();
     for (count, value) in
         violation.exceeds.into_iter().chain(stalls.filter_map(|it| it.exceeds)).chain(unfinished)

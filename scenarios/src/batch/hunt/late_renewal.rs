@@ -110,8 +110,8 @@ mod tests {
     fn a_late_renewal_does_not_excuse_the_loss_of_another_grant() {
         let events =
             [tenure(1, &[19_500], EndCause::Expired), tenure(2, &[15_000], EndCause::Expired)].concat();
-        assert!(is_explained("zookeeper", &events, |it| it == Hold(1)));
-        assert!(!is_explained("zookeeper", &events, |it| it == Hold(2)));
+        assert!(is_explained("zookeeper", &events, |hold| hold == Hold(1)));
+        assert!(!is_explained("zookeeper", &events, |hold| hold == Hold(2)));
         assert!(!is_explained("zookeeper", &events, |_| true));
     }
 }

@@ -71,7 +71,7 @@ impl Report {
         let (own, others) = (json!(self.settings), json!(other.settings));
         // `excluded` follows from most other settings, which name a difference more clearly.
         let mut keys =
-            own.as_object()?.keys().map(String::as_str).filter(|it| *it != "excluded").chain(["excluded"]);
+            own.as_object()?.keys().map(String::as_str).filter(|key| *key != "excluded").chain(["excluded"]);
         differ("version", &json!(self.version), &json!(other.version))
             .or_else(|| differ("model_revision", &json!(self.model_revision), &json!(other.model_revision)))
             .or_else(|| keys.find_map(|key| differ(key, &own[key], &others[key])))

@@ -71,8 +71,8 @@ impl AtMessages {
         let loads = planner.loads();
         for load in &loads {
             let sites = paths.explore(space, load);
-            singles.extend(planner.trials(load, sites.iter().flat_map(|it| planner.faults(it, true))));
-            singles.extend(sites.iter().flat_map(|it| planner.blackouts(load, it)));
+            singles.extend(planner.trials(load, sites.iter().flat_map(|site| planner.faults(site, true))));
+            singles.extend(sites.iter().flat_map(|site| planner.blackouts(load, site)));
             openings.extend(planner.trials(load, planner.openings(&sites)));
         }
         singles.extend(planner.release_races(&loads[1]));
@@ -82,7 +82,7 @@ impl AtMessages {
         for opening in &openings {
             let sites = paths.explore(space, opening);
             singles.extend(planner.longer_cuts(opening, &sites));
-            let seconds = sites.iter().flat_map(|it| planner.faults(it, false));
+            let seconds = sites.iter().flat_map(|site| planner.faults(site, false));
             pairs.extend(planner.trials(opening, seconds));
         }
         AtMessages { singles, pairs }
@@ -140,7 +140,8 @@ impl Planner<'_> {
             Span::exactly((work_ns + self.sizes.within_timeout / 2) / MS * MS),
         );
         let singles = self.with_each_delayed(&load, F::Renew);
-        let pairs = Vec::from_iter(singles.iter().flat_map(|it| self.with_each_delayed(it, F::Release)));
+        let pairs =
+            Vec::from_iter(singles.iter().flat_map(|trial| self.with_each_delayed(trial, F::Release)));
         [singles, pairs].concat()
     }
 
@@ -164,7 +165,7 @@ impl Planner<'_> {
         self.space.set(&mut load, Knob::Work, Span::exactly(lease_ns * 6 / 5));
         self.space.set(&mut load, Knob::Retry, self.space.baseline(0)[Knob::Retry]);
         let late = self.trials(&load, [at_work(PAUSE, lease_ns - self.sizes.within_timeout / 4)]);
-        late.iter().flat_map(|it| self.with_each_delayed(it, F::Renew)).collect()
+        late.iter().flat_map(|trial| self.with_each_delayed(trial, F::Renew)).collect()
     }
 
     /// Returns the trials in which a renewal arrives shortly before the next one, which may then skip its write, and the
@@ -182,7 +183,7 @@ impl Planner<'_> {
         let late =
             self.trials(long, delays.into_iter().filter(|ns| *ns > 0).map(|ns| self.delay(&write, ns)));
         let cut = |site: &Site| self.cut(site, self.sizes.past_all);
-        late.iter().flat_map(|it| self.trials(it, requests(it).iter().map(cut))).collect()
+        late.iter().flat_map(|trial| self.trials(trial, requests(trial).iter().map(cut))).collect()
     }
 
     /// Returns a fault that cuts the client off from all servers at a message.
@@ -194,7 +195,7 @@ impl Planner<'_> {
     fn with_each_delayed(&self, base: &Trial, f: F) -> Vec<Trial> {
         let sites = Paths::default().explore(self.space, base);
         let own = sites.iter().filter(|it| it.f == f && it.is_in_first_tenure);
-        self.trials(base, own.map(|it| self.delay(it, self.sizes.within_timeout)))
+        self.trials(base, own.map(|site| self.delay(site, self.sizes.within_timeout)))
     }
 
     /// Returns a fault that holds a message back.
@@ -208,7 +209,7 @@ impl Planner<'_> {
     fn longer_cuts(&self, opening: &Trial, sites: &[Site]) -> Vec<Trial> {
         let is_retried = sites.iter().any(|it| it.is_retry && it.is_request);
         let Some(cut) =
-            opening.faults.first().filter(|it| is_retried && matches!(it.what, FaultKind::Cut { .. }))
+            opening.faults.first().filter(|fault| is_retried && matches!(fault.what, FaultKind::Cut { .. }))
         else {
             return Vec::new();
         };
@@ -269,7 +270,7 @@ impl Planner<'_> {
         let first = self.trials(load, [power_off(server, self.sizes.past_all)]);
         let both = first
             .iter()
-            .flat_map(|it| self.trials(it, [power_off(servers.clone(), self.sizes.within_timeout)]));
+            .flat_map(|trial| self.trials(trial, [power_off(servers.clone(), self.sizes.within_timeout)]));
         both.flat_map(|trial| (0..BLACKOUT_SEEDS).map(move |seed| Trial { seed, ..trial.clone() })).collect()
     }
 

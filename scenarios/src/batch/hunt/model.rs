@@ -70,7 +70,7 @@ impl FaultModel {
         let is_wanted = |kind: &&FaultKindInfo| {
             request.faults.iter().any(|name| name == kind.name)
                 || Allowance::needed_by(kind)
-                    .map_or(request.faults.is_empty(), |it| request.allow.contains(&it))
+                    .map_or(request.faults.is_empty(), |allowance| request.allow.contains(&allowance))
         };
         Ok(FaultModel {
             kinds: kinds::all().filter(is_wanted).collect(),

@@ -41,7 +41,7 @@ pub(super) fn of_finding(run: Run<'_>, finding: &Finding) -> Nature {
         // A service ends the session of a client that it cannot tell from a dead one.
         Blame::Holder | Blame::Service(ServiceFault::EarlyEnd(EndCause::Evicted)) => Nature::Inherent,
         Blame::Service(ServiceFault::EarlyEnd(EndCause::Expired) | ServiceFault::FalseOk)
-            if late_renewal::explains(config, run.entries, |it| [older, newer].contains(&Some(it))) =>
+            if late_renewal::explains(config, run.entries, |hold| [older, newer].contains(&Some(hold))) =>
         {
             Nature::Inherent
         }

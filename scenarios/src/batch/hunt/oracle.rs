@@ -134,7 +134,7 @@ impl Hunt {
 
     /// Returns the anomaly and cause of each violation of the hunt's property in one run of any scenario.
     pub fn violations(&self, config: &RunConfig) -> Vec<(&'static str, String)> {
-        let violations = self.observe_alone(config, None).into_iter().flat_map(|it| it.violations);
+        let violations = self.observe_alone(config, None).into_iter().flat_map(|run| run.violations);
         violations.map(|it| (it.anomaly, it.cause)).collect()
     }
 
@@ -159,10 +159,11 @@ impl Hunt {
     ) -> Option<Observation> {
         match panic::caught(|| self.check(config, &simulate(config, stop), stop)) {
             Ok(Ok(observation)) => observation,
-            Ok(Err(it)) => {
-                Some(Observation::of_error("the history contradicts itself".to_owned(), it.to_string()))
-            }
-            Err(it) => Some(Observation::of_error(format!("panic at {}", it.location), it.message)),
+            Ok(Err(contradiction)) => Some(Observation::of_error(
+                "the history contradicts itself".to_owned(),
+                contradiction.to_string(),
+            )),
+            Err(panic) => Some(Observation::of_error(format!("panic at {}", panic.location), panic.message)),
         }
     }
 
@@ -234,7 +235,8 @@ mod tests {
                 let [short, full] =
                     [runner::simulate_writes, runner::simulate].map(|run| run(&config, None).entries);
                 assert_eq!(short, full[..short.len()], "{lock}, trial {number}");
-                let is_applied = |it: &Entry| matches!(&it.event, Event::Apply(it) if it.f != F::Read);
+                let is_applied =
+                    |entry: &Entry| matches!(&entry.event, Event::Apply(apply) if apply.f != F::Read);
                 assert!(!full[short.len()..].iter().any(is_applied), "{lock}, trial {number}");
                 shortened += usize::from(short.len() < full.len());
             }
@@ -244,9 +246,9 @@ mod tests {
 
     #[test]
     fn every_trial_lasts_long_enough_to_show_a_stuck_lock() {
-        let of_families =
-            catalogue::families().filter_map(|it| catalogue::LOCKS.iter().find(|lock| lock.family == it));
-        let plain = of_families.map(|it| (it.name, "ledger", "clients=2"));
+        let of_families = catalogue::families()
+            .filter_map(|family| catalogue::LOCKS.iter().find(|lock| lock.family == family));
+        let plain = of_families.map(|lock| (lock.name, "ledger", "clients=2"));
         let special = [
             ("postgres-advisory", "ledger", "postgres_idle_timeout=10s"),
             ("postgres-advisory-xact-pgbouncer", "ledger", "clients=2"),

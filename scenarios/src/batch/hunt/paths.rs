@@ -70,7 +70,8 @@ impl Paths {
             return Vec::new();
         };
         let fault = output.entries.iter().find(|it| matches!(it.event, Event::Nemesis(_)));
-        let (fault_ns, when) = (fault.map(|it| it.time_ns), trial.faults.first().map(|it| &it.when));
+        let (fault_ns, when) =
+            (fault.map(|entry| entry.time_ns), trial.faults.first().map(|fault| &fault.when));
         let mut operations = by_operation(&messages);
         let (mut sites, mut interrupted_renewal) = (Vec::new(), None);
         let mut has_released = false;
@@ -78,15 +79,18 @@ impl Paths {
             let is_in_first_tenure = !has_released;
             has_released |= path.f == F::Release;
             let mut own = operations.remove(&op).unwrap_or_default();
-            path.interrupted_at = when.filter(|when| own.iter().any(|(it, _)| it == *when)).cloned();
+            path.interrupted_at =
+                when.filter(|when| own.iter().any(|(trigger, _)| trigger == *when)).cloned();
             if path.f == F::Renew {
                 path.is_needed_renewal = trial[Knob::Work].low > trial[Knob::Lease].low;
                 let fault = trial.faults.first().filter(|_| path.interrupted_at.is_some());
                 path.resumes_after = std::mem::replace(&mut interrupted_renewal, fault.cloned());
             }
-            let ends = [own.first(), own.last()].map(|it| it.map(|(_, message)| message.server));
-            own.retain(|(_, it)| Some(it.time_ns) > fault_ns && ends.contains(&Some(it.server)));
-            let requests = own.iter().filter(|(_, it)| it.is_request).count();
+            let ends = [own.first(), own.last()].map(|end| end.map(|(_, message)| message.server));
+            own.retain(|(_, message)| {
+                Some(message.time_ns) > fault_ns && ends.contains(&Some(message.server))
+            });
+            let requests = own.iter().filter(|(_, message)| message.is_request).count();
             path.requests = requests.min(FIRST_EXCHANGES + LAST_EXCHANGES + 1);
             if own.is_empty() || self.0.contains(&path) {
                 continue;

@@ -22,7 +22,8 @@ const BATCH: usize = 64;
 impl Hunt {
     /// Returns the report of a search that has not yet begun.
     pub fn start(&self, budget: Budget, shard: Shard) -> Report {
-        let faults_fired = self.topology.kinds.iter().map(|it| (it.kind.name.to_owned(), 0)).collect();
+        let faults_fired =
+            self.topology.kinds.iter().map(|applicable| (applicable.kind.name.to_owned(), 0)).collect();
         let has_message = |trial: &&Trial| trial.faults.iter().any(is_at_message);
         Report {
             schema: SCHEMA.to_owned(),
@@ -47,9 +48,11 @@ impl Hunt {
 
     fn fingerprint(&self) -> String {
         let trials: Vec<Trial> = (0..2 * TURN).map(|run| self.trial(run)).collect();
-        let digest = self.observe(&trials[0], None).and_then(|it| it.result).map(|it| it.engine_digest);
-        let describe =
-            |it: &Trial| serde_json::json!([it.seed, it.values.map(|it| [it.low, it.high]), it.faults]);
+        let digest =
+            self.observe(&trials[0], None).and_then(|run| run.result).map(|result| result.engine_digest);
+        let describe = |trial: &Trial| {
+            serde_json::json!([trial.seed, trial.values.map(|span| [span.low, span.high]), trial.faults])
+        };
         let trials: Vec<_> = trials.iter().chain(&self.scripted).map(describe).collect();
         Digest::of(serde_json::json!([trials, digest]).to_string().as_bytes()).to_string()
     }
@@ -104,8 +107,8 @@ impl Hunt {
         let has_time = || started.elapsed().as_millis() < u128::from(allowed_ms);
         while let Some(next) = report.next_trial.filter(|next| *next < end) {
             let following = |number: &u64| Some(shard.next_from(number.checked_add(1)?));
-            let own =
-                std::iter::successors(Some(shard.next_from(next)), following).take_while(|it| *it < end);
+            let own = std::iter::successors(Some(shard.next_from(next)), following)
+                .take_while(|number| *number < end);
             let numbers: Vec<u64> = own.take(BATCH * pool.current_num_threads()).collect();
             let explored =
                 in_order(pool, &numbers, |number| has_time().then(|| self.explore(*number, stop))?);

@@ -27,7 +27,8 @@ const ROUND_MS: [i64; 18] = [
 impl Hunt {
     /// Returns a simpler trial with a violation in `group`, or `None` if the reduction was cancelled.
     pub(crate) fn shrink(&self, trial: Trial, group: Group<'_>, stop: Stop) -> Option<Trial> {
-        let may_be_shared = self.observe(&trial, stop)?.violation(group).is_none_or(|it| it.is_shared);
+        let may_be_shared =
+            self.observe(&trial, stop)?.violation(group).is_none_or(|violation| violation.is_shared);
         let mut shrinker =
             Shrinker { hunt: self, group, may_be_shared, stop, tried: vec![trial.clone()], best: trial };
         loop {
@@ -58,34 +59,38 @@ struct Shrinker<'a> {
 impl Shrinker<'_> {
     fn pass(&mut self) -> Option<()> {
         let Hunt { space, model, .. } = self.hunt;
-        let with = |trial: &Trial, knob, value| edited(trial, |it| space.set(it, knob, value));
+        let with = |trial: &Trial, knob, value| edited(trial, |trial| space.set(trial, knob, value));
         self.reduce(STRUCTURAL_SEEDS, |best| {
             (0..best.faults.len())
                 .rev()
-                .map(|index| edited(best, |it| drop(it.faults.remove(index))))
+                .map(|index| edited(best, |trial| drop(trial.faults.remove(index))))
                 .collect()
         })?;
         self.reduce(STRUCTURAL_SEEDS, |best| Vec::from_iter(earlier(best)))?;
         for knob in [Knob::Jobs, Knob::Clients] {
             self.reduce(STRUCTURAL_SEEDS, |best| {
                 let all = fewer(best[knob].low).map(|count| with(best, knob, Span::exactly(count)));
-                all.filter(|it| it != best && it[Knob::Clients].low >= it.clients_needed()).collect()
+                all.filter(|trial| trial != best && trial[Knob::Clients].low >= trial.clients_needed())
+                    .collect()
             })?;
         }
         for knob in [Knob::GiveUpAfter, Knob::Latency, Knob::Timeout, Knob::Lease, Knob::Work, Knob::Retry] {
             let usual = space.baseline(0)[knob];
             self.reduce(1, |best| {
-                simpler_values(knob, best[knob], usual).into_iter().map(|it| with(best, knob, it)).collect()
+                simpler_values(knob, best[knob], usual)
+                    .into_iter()
+                    .map(|value| with(best, knob, value))
+                    .collect()
             })?;
         }
         for index in 0..self.best.faults.len() {
             for simplify in [basic, plainer, sooner, shorter, smaller] {
                 self.reduce(1, |best| {
-                    let is_allowed = |it: &Fault| model.has(kinds::of(&it.what));
+                    let is_allowed = |fault: &Fault| model.has(kinds::of(&fault.what));
                     let faults = simplify(&best.faults[index])
                         .into_iter()
-                        .filter(|it| is_allowed(it) || !is_allowed(&best.faults[index]));
-                    faults.map(|fault| edited(best, |it| it.faults[index] = fault)).collect()
+                        .filter(|fault| is_allowed(fault) || !is_allowed(&best.faults[index]));
+                    faults.map(|fault| edited(best, |trial| trial.faults[index] = fault)).collect()
                 })?;
             }
         }
@@ -105,7 +110,10 @@ impl Shrinker<'_> {
                     }
                     self.tried.push(trial.clone());
                     let run = self.hunt.observe(&trial, self.stop)?;
-                    if run.violation(self.group).is_some_and(|it| self.may_be_shared || !it.is_shared) {
+                    if run
+                        .violation(self.group)
+                        .is_some_and(|violation| self.may_be_shared || !violation.is_shared)
+                    {
                         self.best = trial;
                         continue 'simpler;
                     }
@@ -123,7 +131,7 @@ fn edited<T: Clone>(value: &T, edit: impl FnOnce(&mut T)) -> T {
 }
 
 fn fewer(count: i64) -> impl Iterator<Item = i64> {
-    [1, count / 2, count - 1].into_iter().filter(move |it| (1..count).contains(it))
+    [1, count / 2, count - 1].into_iter().filter(move |smaller| (1..count).contains(smaller))
 }
 
 fn occurrence(trigger: &mut Trigger) -> Option<&mut i64> {
@@ -156,7 +164,7 @@ fn rounder(ns: i64) -> Vec<i64> {
             }
         }
     }
-    all.into_iter().map(|it| it * ns.signum()).collect()
+    all.into_iter().map(|rounded| rounded * ns.signum()).collect()
 }
 
 fn simpler_values(knob: Knob, value: Span, usual: Span) -> Vec<Span> {
@@ -171,8 +179,8 @@ fn simpler_values(knob: Knob, value: Span, usual: Span) -> Vec<Span> {
         all.extend(rounder(high).into_iter().filter(is_nearer).map(Span::exactly));
     } else {
         all.extend([high, low].map(Span::exactly));
-        all.extend(rounder(high).into_iter().filter(|it| *it >= low).map(|high| Span { low, high }));
-        all.extend(rounder(low).into_iter().filter(|it| *it <= high).map(|low| Span { low, high }));
+        all.extend(rounder(high).into_iter().filter(|ns| *ns >= low).map(|high| Span { low, high }));
+        all.extend(rounder(low).into_iter().filter(|ns| *ns <= high).map(|low| Span { low, high }));
     }
     all
 }
@@ -207,7 +215,8 @@ fn plainer(fault: &Fault) -> Vec<Fault> {
     if let Target::Some { role, share } = &fault.target
         && !matches!(fault.what, FaultKind::Partition { .. })
     {
-        let shares = [Share::One, Share::Minority, Share::Majority].into_iter().filter(|it| it < share);
+        let shares =
+            [Share::One, Share::Minority, Share::Majority].into_iter().filter(|smaller| smaller < share);
         all.extend(
             shares.map(|share| Fault { target: Target::Some { role: role.clone(), share }, ..fault.clone() }),
         );

@@ -55,14 +55,19 @@ pub(super) struct Space {
 impl Space {
     pub fn new(scenario: &Scenario, row: Row, property: Property) -> Result<Space, HuntError> {
         let given = given(scenario, row)?;
-        let fixed = |name: &str| given.iter().find(|it| it.name == name && it.origin == Origin::Override);
+        let fixed = |name: &str| {
+            given.iter().find(|parameter| parameter.name == name && parameter.origin == Origin::Override)
+        };
         let is_chosen = |name: &str| name == LIMIT || Knob::ALL.iter().any(|knob| knob.name() == name);
-        let shared = given.iter().filter(|it| !is_chosen(&it.name));
-        let shared: String = shared.map(|it| format!("{} = {}\n", it.name, it.literal())).collect();
+        let shared = given.iter().filter(|parameter| !is_chosen(&parameter.name));
+        let shared: String =
+            shared.map(|parameter| format!("{} = {}\n", parameter.name, parameter.literal())).collect();
         // Each trial replaces the limit. It is explicit, as in a saved counterexample, so that it does not scale.
         // A timeout that is set replaces a library's own, whatever value a trial gives it.
-        let timeout = given.iter().find(|it| it.name == Knob::Timeout.name());
-        let timeout = timeout.map(|it| format!("{} = {}\n", it.name, it.literal())).unwrap_or_default();
+        let timeout = given.iter().find(|parameter| parameter.name == Knob::Timeout.name());
+        let timeout = timeout
+            .map(|parameter| format!("{} = {}\n", parameter.name, parameter.literal()))
+            .unwrap_or_default();
         let text =
             format!("{}[parameters]\n{LIMIT} = \"10min\"\n{timeout}{shared}", head(row, "Hunt", "Hunt"));
         let base = Scenario::parse("hunt", "hunt", &text);
@@ -77,10 +82,13 @@ impl Space {
         };
         let mut space = Space {
             row,
-            written: given.iter().map(|it| (it.name.clone(), it.span.written(it.kind))).collect(),
+            written: given
+                .iter()
+                .map(|parameter| (parameter.name.clone(), parameter.span.written(parameter.kind)))
+                .collect(),
             shared,
             fixed: Knob::ALL.into_iter().filter(|knob| fixed(knob.name()).is_some()).collect(),
-            fixed_limit_ns: fixed(LIMIT).map(|it| it.span.high),
+            fixed_limit_ns: fixed(LIMIT).map(|parameter| parameter.span.high),
             watched: None,
             configs: (0..SEEDS).map(|seed| base.run_config(row, seed)).collect(),
             base,
@@ -172,9 +180,15 @@ impl Space {
     /// Returns the shortest lease or timeout that leaves room for requests in a healthy system, given its latency and disks.
     pub fn shortest_wait_ns(&self, trial: &Trial) -> i64 {
         let config = &self.configs[0];
+        let delays = self
+            .row
+            .lock
+            .family
+            .settings
+            .iter()
+            .filter(|setting| setting.kind == SettingKind::Duration && setting.varies);
         let delays =
-            self.row.lock.family.settings.iter().filter(|it| it.kind == SettingKind::Duration && it.varies);
-        let delays = delays.map(|it| *config.settings.durations(it).end()).chain([*config.fsync.end()]);
+            delays.map(|setting| *config.settings.durations(setting).end()).chain([*config.fsync.end()]);
         delays.map(nanos).fold(trial[Knob::Latency].high, i64::max).saturating_mul(DELAYS_PER_WAIT)
     }
 

@@ -161,8 +161,11 @@ impl<'a> Swarm<'a> {
 
     /// Extends the schedule to `count` faults.
     fn add_faults(&mut self, count: usize) {
-        let weighted =
-            self.topology.kinds.iter().flat_map(|it| std::iter::repeat_n(it, effect::weight(it.kind)));
+        let weighted = self
+            .topology
+            .kinds
+            .iter()
+            .flat_map(|applicable| std::iter::repeat_n(applicable, effect::weight(applicable.kind)));
         let weighted: Vec<&Applicable> = weighted.collect();
         if weighted.is_empty() {
             return;

@@ -46,12 +46,16 @@ pub(super) fn trials(space: &Space, topology: &Topology, model: &FaultModel) -> 
             random.shuffle(&mut all);
             // The extremes come first: they outlast every threshold, or end before anything notices.
             let is_moderate = |ns: i64| ns > sizes[0] && ns < sizes[sizes.len() - 1];
-            all.sort_by_key(|it| is_moderate(it.size_ns) || it.has_long_work && it.size_ns == sizes[0]);
+            all.sort_by_key(|placement| {
+                is_moderate(placement.size_ns) || placement.has_long_work && placement.size_ns == sizes[0]
+            });
             let can_pause = is_client && model.can_add(&PAUSE);
             let paused = if can_pause { with_pause(&all, &sizes) } else { Vec::new() };
             all.extend(regrouped(&all, &sizes));
             for queue in [all, paused] {
-                let trials = queue.iter().map(|it| it.trial(random.below(super::space::SEEDS), space, model));
+                let trials = queue
+                    .iter()
+                    .map(|placement| placement.trial(random.below(super::space::SEEDS), space, model));
                 queues.push((effect::weight(applicable.kind), Vec::from_iter(trials)));
             }
         }
@@ -67,7 +71,7 @@ pub(super) fn trials(space: &Space, topology: &Topology, model: &FaultModel) -> 
         queues.push((weight, queue));
     }
     let ranked = |(weight, queue): (usize, Vec<Trial>)| {
-        queue.into_iter().enumerate().map(move |(rank, it)| (rank * 192 / weight, it))
+        queue.into_iter().enumerate().map(move |(rank, placement)| (rank * 192 / weight, placement))
     };
     let mut ranked = Vec::from_iter(queues.into_iter().flat_map(ranked));
     ranked.sort_by_key(|(rank, _)| *rank);
@@ -113,8 +117,9 @@ fn with_power_loss(lie: &Fault, lasts_ns: i64) -> Vec<Fault> {
 /// A clock that steps back misleads a client only if it hides elapsed time. Pairs each longest step with such a pause.
 fn with_pause<'a>(all: &[Placement<'a>], sizes: &[i64]) -> Vec<Placement<'a>> {
     let steps_back = |it: &&Placement| matches!(it.form.what, FaultKind::ClockStep { by_ns: ..0 });
-    let longest = all.iter().filter(|it| Some(&it.size_ns) == sizes.last() && !it.has_long_work);
-    longest.filter(steps_back).map(|it| Placement { is_paused: true, ..it.clone() }).collect()
+    let longest =
+        all.iter().filter(|placement| Some(&placement.size_ns) == sizes.last() && !placement.has_long_work);
+    longest.filter(steps_back).map(|placement| Placement { is_paused: true, ..placement.clone() }).collect()
 }
 
 /// The seed decides who is on each side of a partition, and few groupings leave clients with both halves of a service.
@@ -123,8 +128,9 @@ fn regrouped<'a>(all: &[Placement<'a>], sizes: &[i64]) -> Vec<Placement<'a>> {
         matches!(it.form.what, FaultKind::Partition { .. })
             && matches!(&it.form.target, Target::Some { role, .. } if role == EVERYBODY.name)
     };
-    let longest = all.iter().filter(|it| Some(&it.size_ns) == sizes.last() && !it.has_long_work);
-    let once = longest.filter(divides_clients).filter(|it| starts_job(&it.form.when));
+    let longest =
+        all.iter().filter(|placement| Some(&placement.size_ns) == sizes.last() && !placement.has_long_work);
+    let once = longest.filter(divides_clients).filter(|placement| starts_job(&placement.form.when));
     std::iter::repeat_n(once, GROUPINGS - 1).flatten().cloned().collect()
 }
 

@@ -18,11 +18,11 @@ impl Hunt {
     /// Returns the trials of the systematic pass that are wanted, the most damaging first: a long fault at the grant
     /// of a long job.
     pub(crate) fn single_faults(&self, is_wanted: impl Fn(&[Fault]) -> bool) -> Vec<Trial> {
-        let is_wanted = |it: &&Trial| !it.faults.is_empty() && is_wanted(&it.faults);
+        let is_wanted = |trial: &&Trial| !trial.faults.is_empty() && is_wanted(&trial.faults);
         let mut wanted = Vec::from_iter(self.placements().iter().filter(is_wanted).cloned());
         let is_at_grant =
-            |it: &Trial| matches!(&it.faults[0].when, Trigger::Event { name, .. } if name == "grant");
-        wanted.sort_by_key(|it| (!is_at_grant(it), it[Knob::Jobs].low > 1));
+            |trial: &Trial| matches!(&trial.faults[0].when, Trigger::Event { name, .. } if name == "grant");
+        wanted.sort_by_key(|trial| (!is_at_grant(trial), trial[Knob::Jobs].low > 1));
         wanted
     }
 

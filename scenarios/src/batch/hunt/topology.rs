@@ -71,7 +71,8 @@ impl Topology {
             let fitting = victims.iter().map(|victim| fitting(kind, &forms, victim, &scene)).enumerate();
             Applicable { kind, victims: fitting.filter(|(_, forms)| !forms.is_empty()).collect() }
         };
-        let kinds = model.kinds.iter().map(applicable).filter(|it| !it.victims.is_empty()).collect();
+        let kinds =
+            model.kinds.iter().map(applicable).filter(|applicable| !applicable.victims.is_empty()).collect();
         Topology { victims, kinds }
     }
 
@@ -85,7 +86,7 @@ impl Topology {
     pub fn excluded(&self, model: &FaultModel) -> Vec<String> {
         let names = model.kinds.iter().map(|kind| kind.name);
         let absent: Vec<&str> =
-            names.filter(|name| self.kinds.iter().all(|it| it.kind.name != *name)).collect();
+            names.filter(|name| self.kinds.iter().all(|applicable| applicable.kind.name != *name)).collect();
         Vec::from_iter(
             (!absent.is_empty()).then(|| format!("{}: this lock has no target", absent.join(", "))),
         )
@@ -105,8 +106,9 @@ fn clients(space: &Space) -> Vec<Victim> {
 fn servers(space: &Space, scene: &Scene) -> Vec<Victim> {
     let targets = space.row.lock.family.aims;
     let names = observe(space, Vec::new()).map(|output| output.header.nodes).unwrap_or_default();
-    let own =
-        names.into_iter().filter_map(|name| Some((scene.node(&name).filter(|it| it.0 == targets)?.1, name)));
+    let own = names
+        .into_iter()
+        .filter_map(|name| Some((scene.node(&name).filter(|(owner, _)| *owner == targets)?.1, name)));
     let nodes: Vec<_> = own.collect();
     let is_cluster = nodes.iter().filter(|(series, _)| Some(series) == targets.nodes.first()).count() > 1;
     let mut victims = Vec::new();
@@ -161,7 +163,9 @@ fn find_triggers(victims: &mut [Victim], space: &Space, scene: &Scene) {
     let event = |name: &str| Trigger::Event { name: name.to_owned(), occurrence: 1, after_ns: 0 };
     let mut triggers: Vec<Trigger> = scene.points().iter().map(|it| point(it.name)).collect();
     // The number of a message means little outside the run that it was taken from, so those have their own pass.
-    triggers.extend(scene.events().iter().filter(|it| !is_message_event(it.0)).map(|(name, _)| event(name)));
+    triggers.extend(
+        scene.events().iter().filter(|(name, _)| !is_message_event(name)).map(|(name, _)| event(name)),
+    );
     triggers.push(Trigger::Time { ns: START_NS });
     let mut markers = Vec::new();
     for (index, victim) in victims.iter().enumerate() {

@@ -53,7 +53,7 @@ impl Conf {
         // A failed fsync leaves zeros in place of a line.
         let last = whole.rsplit(['\n', '\0']).next().expect("a Sentinel starts with a configuration");
         let numbers: Vec<u64> =
-            last.split(' ').map(|it| it.parse().expect("configuration fields are integers")).collect();
+            last.split(' ').map(|field| field.parse().expect("configuration fields are integers")).collect();
         let [epoch, vote_epoch, leader, primary, primary_epoch] = numbers[..] else {
             panic!("expected five numbers in configuration line: {last}")
         };

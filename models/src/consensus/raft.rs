@@ -169,6 +169,7 @@ struct ReadyCursor {
     written: u64,
     /// The last index confirmed as durable.
     durable: u64,
+    /// The last index returned for applying. [`Raft::take_committed`] can move it past `durable`.
     applied: u64,
     /// Whether a snapshot from the leader has yet to be returned for installation.
     must_install: bool,
@@ -198,6 +199,7 @@ impl<C: Clone> Raft<C> {
             current_term: hard_state.current_term,
             voted_for: hard_state.voted_for,
             log,
+            // The commit index is not persisted, so only the snapshot is known to be committed.
             commit_index: covered,
             role: Role::Follower,
             leader: None,
@@ -229,6 +231,7 @@ impl<C: Clone> Raft<C> {
         let Message { term, rpc } = message;
         match &rpc {
             _ if term <= self.current_term => {}
+            // Adopting the term would let a member that has merely lost contact depose a working leader.
             Rpc::RequestVote { .. } if self.has_recent_leader() => return,
             // Pre-vote messages carry a future term that may never start.
             Rpc::RequestVote { pre: true, .. } | Rpc::Vote { pre: true, granted: true } => {}
@@ -271,6 +274,7 @@ impl<C: Clone> Raft<C> {
     }
 
     fn become_follower(&mut self, term: u64, leader: Option<MemberId>) {
+        // A member that steps down within a term keeps its vote. Otherwise it could vote twice in that term.
         if term > self.current_term {
             (self.current_term, self.voted_for) = (term, None);
         }

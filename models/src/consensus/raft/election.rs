@@ -36,6 +36,8 @@ impl<C: Clone> Raft<C> {
         for other in self.others() {
             self.messages.push((other, Message { term, rpc: Rpc::RequestVote { last_log, pre } }));
         }
+        // This vote counts before it is durable. The requests wait for the disk, so no other vote can join it
+        // until then.
         self.count_vote(self.me, true, pre);
     }
 
@@ -49,7 +51,10 @@ impl<C: Clone> Raft<C> {
     ) {
         let has_voted_for_it = self.voted_for == Some(candidate);
         let is_free = self.voted_for.is_none() && self.leader.is_none();
+        // Every committed entry is on a majority, which intersects the winner's voters. This comparison
+        // therefore ensures that a leader has all of them.
         let is_up_to_date = last_log >= self.log.last();
+        // A pre-vote binds the voter to nothing, so several candidates can receive one for the same term.
         let is_future_pre_vote = pre && term > self.current_term;
         let granted = (has_voted_for_it || is_free || is_future_pre_vote) && is_up_to_date
             || has_voted_for_it && self.rules.flaw == Some(Flaw::StoresVoteApart);
@@ -57,6 +62,8 @@ impl<C: Clone> Raft<C> {
             self.voted_for = Some(candidate);
             self.elapsed = 0;
         }
+        // A granted pre-vote echoes the proposed term, because the candidate would discard it as stale if
+        // this member's own term is behind. A rejection lets a candidate that is behind catch up.
         let term = if granted { term } else { self.current_term };
         self.messages.push((candidate, Message { term, rpc: Rpc::Vote { granted, pre } }));
     }

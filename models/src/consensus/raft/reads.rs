@@ -45,12 +45,17 @@ impl<C: Clone> Raft<C> {
     pub(super) fn advance_reads(&mut self) {
         let (commit_index, lease_reads) = (self.commit_index, self.rules.lease_reads);
         let Role::Leader(leadership) = &mut self.role else { return };
+        // Until its no-op commits, a new leader's commit index can be behind writes that its predecessor
+        // acknowledged.
         if leadership.reads.is_empty() || commit_index < leadership.first_index {
             return;
         }
+        // A read cannot join a round in progress: those acknowledgements may have been sent before the read
+        // began, and another leader may have been elected in between.
         let round = leadership.round + 1;
         let mut is_new_round = false;
         for read in leadership.reads.iter_mut().filter(|read| read.index_and_round.is_none()) {
+            // Every member counts as having acknowledged round 0.
             read.index_and_round = Some((commit_index, if lease_reads { 0 } else { round }));
             is_new_round |= !lease_reads;
         }

@@ -20,7 +20,9 @@ pub(super) struct LeaderState {
 /// The replication progress of a follower, or of the leader's own disk.
 #[derive(Clone, Copy, Debug)]
 struct Progress {
+    /// The next entry to send. It advances without waiting for a response, so a rejection can move it back.
     next_index: u64,
+    /// The last entry known to be durable on the member. Only this index counts towards a commit.
     match_index: u64,
     /// The latest ReadIndex round that the follower acknowledged.
     round: u64,
@@ -98,6 +100,7 @@ impl<C: Clone> Raft<C> {
         if leadership.heartbeat_elapsed > 0 {
             return Vec::new();
         }
+        // No follower rejects position zero, whatever its log contains.
         let (prev_log, round) = (LogPosition::default(), leadership.round);
         let rpc = Rpc::AppendEntries { prev_log, entries: Vec::new(), leader_commit: 0, round };
         self.others()
@@ -156,6 +159,8 @@ impl<C: Clone> Raft<C> {
             Err(place) => {
                 let (start, common) = (self.log.start(), self.log.last_common_with(place));
                 if place.index < start.index || common.term > place.term {
+                    // The logs diverge within the compacted prefix. The entry before this index is gone,
+                    // which makes `replicate_to` send the snapshot.
                     progress.next_index = start.index;
                 } else if common.index >= progress.match_index {
                     progress.next_index = common.index + 1;
@@ -192,6 +197,7 @@ impl<C: Clone> Raft<C> {
         else {
             return;
         };
+        // A later leader can still overwrite an entry of an earlier term that is on a majority (figure 8).
         let is_of_this_term = self.log.term_of(quorum_index) == Some(self.current_term);
         if is_of_this_term || self.rules.flaw == Some(Flaw::CommitsOldTerms) {
             self.commit_index = quorum_index;
@@ -228,12 +234,15 @@ impl<C: Clone> Raft<C> {
         for entry in entries {
             let index = entry.place.index;
             match self.log.term_of(index) {
+                // Only a conflict truncates. A repeated request must not remove later entries that this
+                // member has already acknowledged.
                 Some(term) if term == entry.place.term => continue,
                 Some(_) => self.truncate(index),
                 None => {}
             }
             self.log.push(entry);
         }
+        // The request proves a match only up to `last_new`. Later entries may come from a deposed leader.
         self.commit_index = self.commit_index.max(leader_commit.min(last_new));
         Ok(last_new)
     }
@@ -241,6 +250,7 @@ impl<C: Clone> Raft<C> {
     fn truncate(&mut self, index: u64) {
         assert!(index > self.commit_index, "committed entries must not be truncated");
         self.log.truncate(index);
+        // The disk may still hold the removed entries, which must not count for their replacements.
         self.cursor.written = self.cursor.written.min(index - 1);
         self.cursor.durable = self.cursor.durable.min(index - 1);
     }

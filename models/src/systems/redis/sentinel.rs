@@ -163,12 +163,14 @@ impl Sentinel {
                 others: others.collect(),
                 is_objectively_down: false,
                 failover: None,
+                // Stands for "never". It is halved so that subtracting it from the time cannot overflow.
                 last_attempt_ms: i64::MIN / 2,
                 on_reply: on_reply.clone(),
             })
         })
     }
 
+    /// Like `sentinel.c`, measures every timeout on the wall clock, so clock steps affect all of them.
     fn tick(&mut self) {
         let now_ms = self.node.wall_ms();
         self.tilt.update(now_ms);
@@ -204,6 +206,8 @@ impl Sentinel {
             Request::IsPrimaryDown { primary, epoch, candidate } => {
                 let is_known = primary == self.conf.primary;
                 let is_down = is_known && self.primary().is_down() && !self.tilt.is_on();
+                // The vote does not depend on `is_down`. The quorum decides whether to fail over, and the
+                // election only decides which Sentinel does it.
                 let vote =
                     candidate.filter(|_| is_known).and_then(|candidate| self.vote(epoch, candidate, now_ms));
                 Response::PrimaryIsDown { is_down, vote }

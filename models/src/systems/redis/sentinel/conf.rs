@@ -94,6 +94,8 @@ impl Conf {
             let _ = disk.append(FILE, line.as_bytes());
             self.changes[1] = all;
         }
+        // The timer and the request loop both save. If the other has written the line but not yet synced it,
+        // this caller must still wait for the disk.
         let sync = disk.fsync(FILE);
         Some(async move {
             let _ = sync.await;

@@ -21,6 +21,7 @@ impl Sentinel {
         if self.conf.vote.is_none_or(|vote| vote.epoch < epoch) && self.conf.epoch <= epoch {
             self.conf.cast(Vote { epoch, leader: candidate });
             if candidate != self.node.id() {
+                // Gives the candidate time to finish before this Sentinel competes with it in a later epoch.
                 self.record_attempt(now_ms);
             }
         }
@@ -44,6 +45,7 @@ impl Sentinel {
         if let Some(own) = own.filter(|own| own.epoch == epoch && self.conf.is_saved()) {
             *votes.entry(own.leader).or_default() += 1;
         }
+        // The majority is of all Sentinels, including this one and those that are unreachable.
         let needed = (self.others.len().div_ceil(2) + 1).max(self.config.quorum);
         votes.into_iter().find(|(_, votes)| *votes >= needed).map(|(candidate, _)| candidate)
     }

@@ -60,6 +60,7 @@ impl Sentinel {
         self.conf.observe_epoch(epoch);
         self.record_attempt(now_ms);
         self.failover = Some(Failover { epoch, step: Step::Election, since_ms: now_ms });
+        // Each vote goes to the first request, so the candidate does not wait for the next polling period.
         self.poll_peers(true, now_ms);
     }
 
@@ -84,6 +85,8 @@ impl Sentinel {
             Step::Reconfiguration(promoted, sent_ms) => {
                 let promoted = *promoted;
                 let is_done = self.reconfigure(promoted, sent_ms, now_ms);
+                // The new primary is already announced, so a timeout completes the failover instead of
+                // aborting it. `act_on_report` corrects the remaining replicas later.
                 if is_done || now_ms > failover.since_ms + timeout_ms {
                     return self.switch_primary(promoted, failover.epoch, now_ms);
                 }
@@ -144,6 +147,8 @@ impl Sentinel {
             Some(_) => (now_ms - server.follows_since_ms, self.config.failover_timeout_ms),
         };
         let (for_ms, grace_ms) = is_wrong_for_ms;
+        // This Sentinel may be the one that is out of date. The grace period leaves time for a hello with a
+        // newer configuration, so that it does not undo another Sentinel's failover.
         if for_ms > grace_ms && server.was_up_for(grace_ms, now_ms) && self.primary_looks_sane(now_ms) {
             server.contact.send(Request::ReplicaOf(Some(primary)));
         }

@@ -14,6 +14,7 @@ impl Sentinel {
 
     pub(super) fn on_hello(&mut self, hello: Hello, now_ms: i64) {
         self.conf.observe_epoch(hello.epoch);
+        // `epoch` also rises with failed attempts, so only `primary_epoch` orders configurations.
         if hello.primary_epoch > self.conf.primary_epoch {
             self.switch_primary(hello.primary, hello.primary_epoch, now_ms);
         }

@@ -50,6 +50,7 @@ impl PeerSentinel {
         self.contact.on_response(response, now_ms);
         if let Response::PrimaryIsDown { is_down, vote } = *response {
             self.down_report = Some((now_ms, is_down));
+            // The response to a request without a candidate carries no vote, and does not withdraw one.
             self.vote = vote.or(self.vote);
         }
     }

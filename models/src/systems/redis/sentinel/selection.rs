@@ -14,7 +14,10 @@ use super::server::{INFO_MS, Server};
 
 impl Sentinel {
     pub(super) fn choose_replica(&self, now_ms: i64) -> Option<NodeId> {
+        // Every replica loses its link when the primary fails, so the outage itself does not count against
+        // it.
         let cut_off_max_ms = self.primary().down_ms(now_ms) + 10 * self.config.down_after_ms;
+        // Replicas are polled more often during an outage, so their reports must then be more recent.
         let info_max_ms = if self.primary().is_down() { 5 * PING_MS } else { 3 * INFO_MS };
         let is_there = |server: &Server| {
             !server.is_down()

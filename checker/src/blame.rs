@@ -123,6 +123,8 @@ impl<'a> Side<'a> {
         Some(self.grant?.snapshot_as_of(self.worker?, self.then))
     }
 
+    /// Returns the key that decides which side is older. Grant order comes first, because a stale holder's
+    /// request can take effect after its successor's.
     fn rank(&self) -> (u64, Option<Moment>) {
         let act = self.act.and_then(|act| act.applied);
         let rank = self.snapshot().map(|snapshot| snapshot.rank).or(act.map(|act| act.index));
@@ -185,6 +187,7 @@ impl AssignBlame for BlameContext<'_> {
 
 impl<'a> Case<'a> {
     fn assign_blame(&self, kind: FindingKind, made: Moment) -> Finding {
+        // Every rule runs, even after a root cause is found, because the other matches are reported too.
         let mut matches: Vec<(u8, RuleMatch)> =
             RULES.iter().filter_map(|(rule, holds)| holds(self).map(|matched| (*rule, matched))).collect();
         let root = matches.iter().position(|(_, matched)| matched.is_root);

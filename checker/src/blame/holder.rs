@@ -77,6 +77,7 @@ fn bug_in_overlap(case: &Case<'_>, since: Moment) -> Option<ClientBug> {
         let is_released = case.older.snapshot()?.released;
         return (is_released && !was_paused_when_released(case)).then_some(ClientBug::ActedAfterRelease);
     };
+    // Rule 8 uses the same excuse. This rule comes first, so it must not match a holder that has one.
     if overrun.of_belief(since).is_some() {
         return None;
     }

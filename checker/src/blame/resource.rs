@@ -11,6 +11,7 @@ use crate::history::{Compared, EndCause, FenceMode, ResourceId, TokenOrigin};
 /// Blames the service's tokens if they are minted with the grant. Blames the client if they are minted
 /// separately, taken from a clock, shared or read late.
 pub(super) fn tokens_do_not_order_the_grants(case: &Case<'_>) -> Option<RuleMatch> {
+    // Tokens take effect only at the resource, so they cannot cause or prevent an overlap.
     let Anomaly::Data { resource, fence, .. } = case.anomaly else { return None };
     let (older, newer) = case.two_grants_of_one_lock()?;
     // A grant that never owned the lock has no place in the order that tokens must follow.

@@ -43,6 +43,8 @@ pub(super) fn lock_was_granted_twice(case: &Case<'_>) -> Option<RuleMatch> {
     let (older, newer) = case.two_grants_of_one_lock()?;
     let blame = Blame::Service(ServiceFault::DoubleGrant);
     if !case.is_service_recorded(older) {
+        // Only the clients' view is available. If a client tampered with the older tenure, the service may
+        // have been right to grant the lock again.
         let is_intact = case.older.snapshot().is_none_or(|then| then.tampering.is_none());
         return (is_intact && case.was_acknowledged_within_anothers_lease())
             .then_some(RuleMatch::blames(blame));
@@ -83,6 +85,8 @@ pub(super) fn tenure_ended_early(case: &Case<'_>) -> Option<RuleMatch> {
     let early_end = of_older
         .map(|early| matched(early, is_in_time))
         .or_else(|| of_newer().map(|early| matched(early, true)));
+    // A rule yields one match. An early end that is not the root cause must not hide a broken lock-delay,
+    // which may be.
     if early_end.is_some_and(|matched| matched.is_root) {
         return early_end;
     }

@@ -26,6 +26,8 @@ pub fn shrink<M: Model>(model: &M, operations: &[Operation], last: usize, budget
         (model.part(&operations[last]), operations[last].outcome.as_ref().map(|outcome| outcome.at));
     let partition =
         operations.iter().filter(|it| model.part(it) == part && end.is_none_or(|end| it.invoked < end));
+    // An operation still in flight at `end` may already have taken effect. Dropping it could create a
+    // violation, so it becomes indeterminate instead.
     let mut remaining: Vec<Operation> = partition.map(|it| truncate(it, end)).collect();
     let is_illegal = |operations: &[Operation]| {
         let budget = Budget { time: deadline.saturating_duration_since(Instant::now()), ..budget };
@@ -54,6 +56,8 @@ pub fn shrink<M: Model>(model: &M, operations: &[Operation], last: usize, budget
                 return Witness { operations: remaining, is_minimal: false };
             }
         }
+        // Removing one unit can make an earlier one removable, so only a pass without changes ends the
+        // search.
         if chunk_size == 1 && !has_changed {
             return Witness { operations: remaining, is_minimal: true };
         }

@@ -43,6 +43,7 @@ pub(super) fn check(header: &Header, entries: &[Entry], has_tokens: bool) -> Ver
     let is_fenced = has_tokens && grants.iter().all(|grant| grant.token.is_some());
     // The best linearization point of an acquire is just before its response, so its invocation time is irrelevant.
     let mut steps = Vec::new();
+    // Each grant is its own process, because a process cannot continue after an indeterminate operation.
     for (owner, grant) in (0..).zip(&grants) {
         steps.push((grant.acknowledged, event::F::Acquire, Kind::Ok, owner, grant));
         steps.push((grant.earliest_end(), event::F::Release, Kind::Info, owner, grant));

@@ -35,9 +35,11 @@ impl<const W: usize> Search<'_, W> {
         let (mut deepest, mut dead_ends) = (0, Vec::new());
         while let Some((depth, before)) = stack.pop() {
             let layer = &layers[depth];
+            // As in the breadth-first search, another partition's earlier violation supersedes this result.
             if layer.at > self.limits.first_violation.load(Ordering::Relaxed) {
                 return CheckResult::Linearizable;
             }
+            // If the search fails, the deepest layer ends in the first completion that no order explains.
             if depth > deepest {
                 (deepest, dead_ends) = (depth, Vec::new());
             }

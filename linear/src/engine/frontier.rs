@@ -42,6 +42,7 @@ struct Entry<const W: usize> {
     configuration: Configuration<W>,
     /// Index of the next older entry with the same key, or `NONE`.
     next: u32,
+    /// Whether a later entry dominates this one. It stays in place, because `next` and `heads` hold indices.
     is_dominated: bool,
 }
 

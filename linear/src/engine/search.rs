@@ -97,6 +97,8 @@ impl<'p, const W: usize> Search<'p, W> {
                 Step::Invoke(pending) => self.writes.push(pending),
                 Step::Indeterminate { operation, action } => self.add_indeterminate(operation, action),
                 Step::Complete { at, pending } => {
+                    // Another partition has an earlier violation, which takes precedence over any result of
+                    // this one. The rest of this partition is left unchecked.
                     if at > self.limits.first_violation.load(Ordering::Relaxed) {
                         return CheckResult::Linearizable;
                     }
@@ -144,6 +146,7 @@ impl<'p, const W: usize> Search<'p, W> {
         let Pending { slot, action, operation } = completed;
         self.next.clear();
         self.seen.clear();
+        // A later operation reuses the slot, so its bit must be clear in every configuration of `next`.
         for configuration in self.current.iter() {
             if configuration.has(slot) {
                 self.next.insert(configuration.without(slot));
@@ -169,6 +172,8 @@ impl<'p, const W: usize> Search<'p, W> {
             for index in 0..self.indeterminate.len() {
                 let (action, invoked) = (self.indeterminate[index].0, self.indeterminate[index].1.len());
                 let first = self.problem.indeterminate_offsets[action as usize];
+                // Equal operations are always consumed in order, so their bits form a prefix. The subset test
+                // for dominance then compares their counts.
                 let Some(unused) = (0..invoked).find(|nth| !before.has(first + nth)) else { continue };
                 let next = self.table.step(before.state, action).filter(|state| *state != before.state);
                 if let Some(state) = next {
@@ -191,6 +196,8 @@ impl<'p, const W: usize> Search<'p, W> {
         if after.has(slot) {
             self.next.insert(after.without(slot));
         } else if self.seen.insert(after) {
+            // Configurations that have consumed less can dominate others. Finding them early lets `seen`
+            // reject those others before they are queued.
             if is_free {
                 self.queue.push_front(after);
             } else {

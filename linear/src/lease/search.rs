@@ -119,6 +119,7 @@ impl Search<'_> {
             self.stack.push(Frame { has_successors: true, ..frame });
             let taken = [Some(index), used[0], used[1]];
             taken.into_iter().flatten().for_each(|index| self.timeline.take(index));
+            // If no request is due any more, the order is complete and `?` reports that there is no conflict.
             let due = self.timeline.due().filter(|due| self.timeline.get(*due).completed_ns <= until_ns)?;
             let is_progress = due > self.furthest.0;
             if is_progress {
@@ -127,6 +128,7 @@ impl Search<'_> {
             let mut frame = Frame { state, taken, next: (None, 0), has_successors: false };
             if !is_progress {
                 if self.has_failed(state) {
+                    // Leaves the frame without candidates, so that the next iteration undoes its requests.
                     frame.next.0 = Some(u32::MAX);
                 }
                 (stalled, unchecked) = (stalled + self.steps - before, unchecked + self.steps - before);
@@ -191,6 +193,7 @@ impl Search<'_> {
     }
 
     fn give_up(&mut self, Frame { state, taken, has_successors, .. }: Frame) {
+        // A state without successors has no subtree to skip, so it is not worth the memory.
         if has_successors {
             let (done, used) = self.done(state);
             // A hash table takes up to three times the size of its entries while it grows.
@@ -229,6 +232,7 @@ impl Search<'_> {
                 let mut requests = excerpt::starting_at(from_ns, chosen.copied().collect());
                 match search(&mut requests, Config { memory, ..self.config }, Some(trial)) {
                     None if first > 0 => reach = 4 * reach + 4,
+                    // An excerpt can only refute the history. If none does, the full search continues.
                     Some(conflict) if conflict.exhausted.is_none() => return Some(conflict),
                     _ => break,
                 }

@@ -142,6 +142,7 @@ impl LockState {
             match leaving[..] {
                 [] if was_before => {
                     self.client(owner).indeterminate_releases -= 1;
+                    // Its token would have to fit among the earlier ones, of which only the highest is kept.
                     return if self.rules.fenced { Err(Problem::Undecided) } else { Ok(()) };
                 }
                 [] => {
@@ -175,6 +176,8 @@ impl LockState {
     fn hand_over(&mut self, index: usize, next: Holder) {
         let holder = self.holders.swap_remove(index);
         let client = self.client(holder.owner);
+        // The in-flight release goes first, because an indeterminate one stays usable. If it then fails,
+        // `record_unconfirmed_release` revisits the handover.
         match &mut client.releasing {
             Some(releasing) if releasing.handover.is_none() => releasing.handover = Some((holder, next)),
             _ => client.indeterminate_releases -= 1,

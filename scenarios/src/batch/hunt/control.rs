@@ -93,6 +93,8 @@ impl Hunt {
             }
             let observed = self.observe_alone(&reseeded(control, step), stop)?;
             for violation in violations.iter_mut().filter(|it| is_accusation(it)) {
+                // Only the same seed can clear the client in this run. The others show whether the control
+                // has the same defect.
                 if step == 0 {
                     acquit(violation, &observed);
                 }

@@ -88,6 +88,7 @@ impl Hunt {
         let scenario = Scenario::parse("counterexample", "counterexample", &format!("{head}{body}"));
         let scenario = scenario.unwrap_or_else(|error| panic!("a hunt wrote an invalid scenario: {error}"));
         let observe = |seed| self.observe_config(&scenario.run_config(row, seed), None);
+        // A scenario file runs every seed from 0, so its expectations must also cover the earlier seeds.
         let runs: Vec<Observation> = (0..=trial.seed).filter_map(observe).collect();
         let violation = runs.last().and_then(|run| run.violation(group));
         // A fault that matters without firing in time would make the file inconclusive.

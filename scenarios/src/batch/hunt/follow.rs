@@ -13,12 +13,15 @@ impl Hunt {
     /// Runs a numbered trial and any variations of it. Only the last run can have a violation. Returns `None` if the
     /// runs were cancelled.
     pub(crate) fn explore(&self, number: u64, stop: Stop) -> Option<Vec<(Trial, Observation)>> {
+        // The complement gives the variations another random stream than the one that generated the trial.
         let mut swarm = Swarm::new(self, !number);
         let (mut runs, mut trial) = (Vec::<(Trial, Observation)>::new(), self.trial(number));
         let (mut nearest, mut allowed, mut is_aimed) = (0, 0, false);
         loop {
             let observation = self.screen(&trial, stop)?;
             let (earned, is_found) = (self.variations(&observation), !observation.violations.is_empty());
+            // A tie moves to the newer run, so that variations accumulate. `allowed` is a maximum rather than
+            // a sum, which bounds the runs of one trial.
             if earned >= allowed {
                 (nearest, allowed) = (runs.len(), earned);
             }

@@ -102,6 +102,7 @@ impl Report {
             }
         }
         self.sort_findings();
+        // Timed shards stop at different trials, so their union has gaps and no single point to resume from.
         let next_trial = self.next_trial.filter(|_| matches!(self.budget, Budget::Trials(_)));
         Report { shard: Shard::WHOLE, next_trial, ..self }
     }

@@ -199,6 +199,8 @@ impl Hunt {
         // A service keeps its guarantees easily if no client ever gets to use the lock.
         is_tested &= self.property != Property::Any || counts.writes_applied > 0;
         let is_reported = |it: &Violation| !self.defects_only || it.nature != Some(Nature::Inherent);
+        // A violation stands however the run ended. Its absence counts only if the run exercised the property
+        // and was not ended early by the time limit.
         let is_decided = violations.iter().any(is_reported) || is_tested && !result.is_cut_off();
         let is_judged = is_decided && result.struck.contains(&true);
         let has_lost_lock = || Availability::of(&output.header, &output.entries, 0).locks_lost > 0;

@@ -46,6 +46,8 @@ impl Hunt {
         }
     }
 
+    /// Digests the first trials and one run. Equal settings do not prove that two builds search alike, so
+    /// resuming and merging compare this too.
     fn fingerprint(&self) -> String {
         let trials: Vec<Trial> = (0..2 * TURN).map(|run| self.trial(run)).collect();
         let digest =
@@ -112,6 +114,8 @@ impl Hunt {
             let numbers: Vec<u64> = own.take(BATCH * pool.current_num_threads()).collect();
             let explored =
                 in_order(pool, &numbers, |number| has_time().then(|| self.explore(*number, stop))?);
+            // `explored` has no gaps: results after a cancelled trial are discarded. `next_trial` alone is
+            // therefore enough to resume.
             for (number, runs) in numbers.iter().zip(&explored) {
                 self.record(report, *number, runs);
             }
@@ -145,6 +149,8 @@ impl Hunt {
             let as_found = || self.counterexample(trial, violation.group(), false);
             if let Some(finding) = report.findings.iter_mut().find(|it| it.group() == violation.group()) {
                 finding.runs += 1;
+                // A minimum does not depend on the order of the trials, so merged shards select the same run
+                // as a single hunt.
                 if origin < finding.origin {
                     (finding.origin, finding.counterexample) = (origin, as_found());
                 }
@@ -170,6 +176,8 @@ impl Hunt {
         let pending: Vec<&mut Finding> =
             report.findings.iter_mut().filter(|it| !it.counterexample.shrunk).collect();
         let shrunk = in_order(pool, &pending, |finding| {
+            // The origin holds only the trial's number. Exploring it again repeats the same variations, of
+            // which the last is the failing run.
             let (trial, _) = self.explore(finding.origin.trial, stop)?.pop()?;
             let trial = self.shrink(trial, finding.group(), stop)?;
             Some(self.counterexample(&trial, finding.group(), true))

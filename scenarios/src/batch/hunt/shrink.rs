@@ -83,6 +83,7 @@ impl Shrinker<'_> {
                     .collect()
             })?;
         }
+        // The remaining steps only replace faults, so the indices stay valid while `best` changes.
         for index in 0..self.best.faults.len() {
             for simplify in [basic, plainer, sooner, shorter, smaller] {
                 self.reduce(1, |best| {

@@ -119,6 +119,7 @@ impl<'a> Swarm<'a> {
         }
         .max(least_lease);
         self.set(Knob::Lease, lease, lease);
+        // `set` leaves a fixed parameter unchanged, so the lease in effect may not be the one just drawn.
         let lease = self.trial[Knob::Lease].low;
         let timeout = match self.draw(0..10) {
             0 => self.percent(timeout, 10, 100),

@@ -1,9 +1,128 @@
 //! Fencepost shows when a distributed lock admits two holders, and what that costs.
 //!
-//! To test your own lock, import the [`prelude`], implement acquire, renew and release, and pass the lock to
-//! [`assert_no_defects`], [`assert_safe`] or [`cli::run`]. `docs/custom-locks.md` and `examples/` show how.
+//! It simulates a lock service, its clients and a ledger that the lock protects, injects faults, and checks
+//! the recorded history. This page is a tour of the library. For the command line, run `fencepost --help`.
 //!
-//! The crates of the workspace are re-exported:
+//! # Running a scenario
+//!
+//! A [`Scenario`](scenarios::Scenario) names locks, workloads, fences and faults. A *fence* is the check by
+//! which the ledger rejects a stale holder. Each combination of lock, workload and fence is a
+//! [`Row`](scenarios::Row), and a row and a seed determine one run.
+//!
+//! Below, a holder checks its 10-second lease and then pauses for 15 seconds, just before it writes.
+//!
+//! ```
+//! use fencepost::checker::finding::Blame;
+//! use fencepost::scenarios::{Scenario, runner::run_seed};
+//!
+//! let text = r#"
+//!     format = 1
+//!     title = "A paused holder"
+//!     description = "The holder pauses between its lease check and its write."
+//!     locks = ["redis"]
+//!     workloads = ["ledger"]
+//!     fences = ["off", "read-write"]
+//!     parameters = { clients = 2, jobs = 1, lease = "10s", work = "1s" }
+//!
+//!     [[faults]]
+//!     kind = "pause"
+//!     target = "holder"
+//!     at = { point = "before-write", occurrence = 1 }
+//!     duration = "15s"
+//! "#;
+//! let scenario = Scenario::parse("pause", "pause.toml", text)?;
+//! let (rows, seed) = (scenario.rows(), 0);
+//!
+//! // The lease expires and the second client writes a debit. The first one resumes and overwrites it.
+//! let unfenced = run_seed(&scenario.run_config(rows[0], seed))?.analysis;
+//! assert_eq!((unfenced.counts.double_holders, unfenced.counts.lost_debits), (1, 1));
+//!
+//! // Neither Redis nor the client has a bug: the checker blames the holder's pause.
+//! assert!(unfenced.contract.broken().is_empty());
+//! assert_eq!(unfenced.findings[0].blame, Blame::Holder);
+//!
+//! // With a fence there are still two holders, but the ledger rejects the stale write.
+//! let fenced = run_seed(&scenario.run_config(rows[1], seed))?.analysis.counts;
+//! assert_eq!((fenced.double_holders, fenced.stale_rejected, fenced.lost_debits), (1, 1, 0));
+//! # Ok::<(), Box<dyn std::error::Error>>(())
+//! ```
+//!
+//! [`run_scenario`](scenarios::runner::run_scenario) runs many rows and seeds in parallel and sums the results.
+//!
+//! # Histories
+//!
+//! A run records a *history* of what the service granted, what the clients believed and what the ledger
+//! accepted. The [`checker`] derives every count from that history alone. Runs are deterministic, so the same
+//! scenario, row and seed reproduce a failure.
+//!
+//! ```
+//! use fencepost::{checker::analyse, models::harness::run::run, scenarios::builtin};
+//!
+//! let scenario = builtin::load("gc-pause")?;
+//! let config = scenario.run_config(scenario.rows()[0], 7);
+//! let history = run(&config);
+//! assert_eq!(history.entries, run(&config).entries);
+//!
+//! let analysis = analyse(&history.header, &history.entries)?;
+//! assert_eq!(analysis.counts.jobs, config.planned_jobs());
+//! # Ok::<(), Box<dyn std::error::Error>>(())
+//! ```
+//!
+//! # Testing your own lock
+//!
+//! Implement [`KvLock`](prelude::KvLock) against a simulated key-value server. Fencepost supplies the clients,
+//! the faults and the checker. [`assert_safe`] panics unless the ledger stays correct in every run of a
+//! scenario.
+//!
+//! ```
+//! use fencepost::prelude::*;
+//!
+//! #[derive(Default)]
+//! struct MyLock;
+//!
+//! impl KvLock for MyLock {
+//!     const NAME: &str = "my-lock";
+//!     const SUMMARY: &str = "a lease on conditional writes";
+//!     type Value = ();
+//!
+//!     async fn acquire(&self, kv: &Kv) -> Result<bool, NoReply> {
+//!         let Some(item) = kv.get().await? else { return Ok(kv.put_if_absent(()).await?.is_some()) };
+//!         Ok(kv.age(&item) >= kv.lease() && kv.put_if_version(item.version, ()).await?.is_some())
+//!     }
+//!
+//!     async fn renew(&self, kv: &Kv) -> Result<bool, NoReply> {
+//!         let Some(item) = kv.get().await? else { return Ok(false) };
+//!         Ok(kv.owns(&item) && kv.put_if_version(item.version, ()).await?.is_some())
+//!     }
+//!
+//!     async fn release(&self, kv: &Kv) -> Result<bool, NoReply> {
+//!         // A renewal that is still in progress can change the version.
+//!         while let Some(item) = kv.get().await?.filter(|item| kv.owns(item)) {
+//!             if kv.delete_if_version(item.version).await? {
+//!                 return Ok(true);
+//!             }
+//!         }
+//!         Ok(false)
+//!     }
+//! }
+//!
+//! assert_safe(kv_lock::<MyLock>(), "gc-pause", "read-write");
+//! ```
+//!
+//! To use the command line with your lock, add it to a [`Catalogue`] and pass that to [`cli::run`].
+//! `docs/custom-locks.md` and `examples/` have complete programs.
+//!
+//! # Searching for failures
+//!
+//! A scenario tests the faults that you list. A [hunt](scenarios::hunt) generates fault schedules itself, and
+//! shrinks each failure to a scenario file. It distinguishes *defects* from *inherent* failures, which every
+//! correct lock of the same kind shares, such as the pause above. [`assert_no_defects`] runs a hunt from a
+//! test and ignores the inherent ones. A search that finds nothing is evidence, not a proof.
+//!
+//! # Crates
+//!
+//! These crates of the workspace are re-exported:
+//!
 //! - [`sim`]: deterministic simulation of nodes, clocks, networks, disks and faults;
 //! - [`checker`]: histories, anomaly counts, the lock contract and blame;
 //! - [`linear`]: a general linearizability checker;

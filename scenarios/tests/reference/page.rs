@@ -1,4 +1,4 @@
-//! Generates the tables of `docs/scenario-files.md`.
+//! Generates the tables of `docs/scenario-files.md` and `docs/scenario-files/`.
 
 use std::collections::BTreeSet;
 use std::fmt::Write;
@@ -16,7 +16,7 @@ use fencepost_scenarios::keys::per_lock::{EXPLANATION, SETUP};
 use fencepost_scenarios::keys::{Absent, FIXED, HEAD, JUDGED, Key, Names, SELECTING, Value};
 use fencepost_scenarios::parameters::KNOWN;
 
-/// Returns every table with the name of its marker in the page.
+/// Returns every table with the name of its marker.
 pub fn parts() -> Vec<(&'static str, String)> {
     vec![
         ("head", keys(HEAD)),
@@ -127,8 +127,8 @@ fn value(value: Value) -> String {
         Value::Moment => "a time, an event or a point".to_owned(),
         Value::Comparison => "a count, or a comparison".to_owned(),
         Value::Parties => "a list of parties".to_owned(),
-        Value::Parameters => "a table: see below".to_owned(),
-        Value::Faults | Value::Expectations => "a list of tables: see below".to_owned(),
+        Value::Parameters => "a table".to_owned(),
+        Value::Faults | Value::Expectations => "a list of tables".to_owned(),
     }
 }
 

@@ -1,4 +1,5 @@
-# Publishes the playground and the lessons. In the repository's settings, set the source of Pages to GitHub Actions.
+# Publishes the playground, the lessons and the manual.
+# In the repository's settings, set the source of Pages to GitHub Actions.
 name: Pages
 
 on:
@@ -19,6 +20,8 @@ jobs:
       - uses: actions/checkout@v7
         with: { persist-credentials: false }
       - run: web/build
+        env:
+          FENCEPOST_SOURCE_URL: ${{ github.server_url }}/${{ github.repository }}/blob/${{ github.sha }}
       - uses: actions/upload-pages-artifact@v4
         with: { path: target/site }
 

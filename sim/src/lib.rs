@@ -86,7 +86,7 @@
 //!
 //! # Random streams
 //!
-//! Each [`RngDomain`] has its own [`RngStream`], as does each node, link and disk within a concern. Adding a
+//! Each [`RngDomain`] has its own [`RngStream`], as does each node, link and disk within a domain. Adding a
 //! fault, client or heartbeat does not shift unrelated draws. A random schedule is generated from
 //! [`RngDomain::Faults`] before the run and then executed like a handwritten one, so it can be printed, edited,
 //! replayed and shrunk.

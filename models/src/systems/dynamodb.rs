@@ -59,7 +59,7 @@ const FSYNC: Setting = Setting::duration(
 
 const FAMILY: Family = Family {
     name: "dynamodb",
-    aims: &table::AIMS,
+    aims: &table::FAULT_TARGETS,
     settings: &[SKIP_BLOCKING_WAIT, ADDITIONAL_WAIT, FSYNC, REQUEST_TIMEOUT, RESENDS],
     run: run_with::<DynamoDb>,
 };

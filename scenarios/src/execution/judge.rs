@@ -5,7 +5,7 @@ use crate::definition::scenario::{Row, Scenario, fence_name};
 use crate::execution::accepted::Accepted;
 use crate::execution::exit::Exit;
 use crate::execution::interval::Interval;
-use crate::execution::requirement::{Limit, Outcome};
+use crate::execution::requirement::{Compliance, Limit};
 use crate::execution::row::{Example, Reading, RowResult};
 use crate::execution::runner::Results;
 
@@ -100,7 +100,7 @@ fn stalled(row: &RowResult, by: ExpectationSource) -> Failure {
 
 fn unmet(row: &RowResult, requirement: &Requirement, by: ExpectationSource) -> Option<Failure> {
     let reading = requirement.subject.read(row);
-    let outcome = reading.map_or(Outcome::Undecided, |reading| requirement.outcome(reading, row.seeds));
+    let outcome = reading.map_or(Compliance::Undecided, |reading| requirement.outcome(reading, row.seeds));
     let found = match (reading, requirement.limit) {
         (None, _) => "no measurement".to_owned(),
         (Some(reading), Limit::Total(_)) => reading.to_string(),
@@ -109,7 +109,7 @@ fn unmet(row: &RowResult, requirement: &Requirement, by: ExpectationSource) -> O
             format!("{runs} of {} seeds: {low:.1}% to {high:.1}%", row.seeds)
         }
     };
-    (outcome != Outcome::Held).then(|| Failure {
+    (outcome != Compliance::Held).then(|| Failure {
         row: row.row,
         key: requirement.subject.name().to_owned(),
         expected: requirement.limit.to_string(),
@@ -117,7 +117,7 @@ fn unmet(row: &RowResult, requirement: &Requirement, by: ExpectationSource) -> O
         example: reading.and_then(|reading| reading.example),
         property: requirement.subject.property(),
         by,
-        is_broken: outcome == Outcome::Broken,
+        is_broken: outcome == Compliance::Broken,
     })
 }
 

@@ -79,7 +79,7 @@ pub(crate) struct RateLimit {
 
 /// The result of evaluating a requirement.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Outcome {
+pub(crate) enum Compliance {
     Held,
     Broken,
     /// The confidence interval contains the threshold, or only a lower bound is known.
@@ -160,7 +160,7 @@ impl Requirement {
     }
 
     /// Evaluates the requirement for the reading of a row with `seeds` runs.
-    pub(crate) fn outcome(&self, reading: Reading, seeds: u64) -> Outcome {
+    pub(crate) fn outcome(&self, reading: Reading, seeds: u64) -> Compliance {
         let comparison = match self.limit {
             Limit::Total(comparison) => comparison,
             Limit::Rate(limit) => return limit.outcome(Interval::wilson(reading.runs, seeds)),
@@ -168,11 +168,11 @@ impl Requirement {
         let holds = comparison.holds(reading.value);
         let higher = [reading.value.max(comparison.number), u64::MAX];
         if reading.is_lower_bound && higher.iter().any(|&value| comparison.holds(value) != holds) {
-            Outcome::Undecided
+            Compliance::Undecided
         } else if holds {
-            Outcome::Held
+            Compliance::Held
         } else {
-            Outcome::Broken
+            Compliance::Broken
         }
     }
 }
@@ -220,13 +220,13 @@ impl RateLimit {
         Ok(RateLimit { below, millionths: (percent * 1e4).round() as u32 })
     }
 
-    fn outcome(self, Interval { low, high }: Interval) -> Outcome {
+    fn outcome(self, Interval { low, high }: Interval) -> Compliance {
         let limit = f64::from(self.millionths) / 1e6;
         let (is_below, is_above) = (high < limit, low > limit);
         match (is_below, is_above, self.below) {
-            (true, _, true) | (_, true, false) => Outcome::Held,
-            (true, _, false) | (_, true, true) => Outcome::Broken,
-            (false, false, _) => Outcome::Undecided,
+            (true, _, true) | (_, true, false) => Compliance::Held,
+            (true, _, false) | (_, true, true) => Compliance::Broken,
+            (false, false, _) => Compliance::Undecided,
         }
     }
 }
@@ -270,7 +270,7 @@ mod tests {
 
     #[test]
     fn a_lower_bound_never_satisfies_an_upper_limit() {
-        use Outcome::{Broken, Held, Undecided};
+        use Compliance::{Broken, Held, Undecided};
         let reading = Reading { value: 50, is_lower_bound: true, ..Reading::default() };
         let outcome = |it| Requirement::parse(&format!("outage_max_ms{it}")).unwrap().outcome(reading, 1);
         assert_eq!(["<40", "=40", ">40"].map(outcome), [Broken, Broken, Held]);
@@ -286,12 +286,12 @@ mod tests {
             limit.outcome(Interval::wilson(hits, trials))
         };
         // 0 of 300 is below 1.3 %, 10 of 300 between 1.8 and 6 %.
-        assert_eq!(outcome("lost_debits<1.3%", 0, 300), Outcome::Held);
-        assert_eq!(outcome("lost_debits<1.2%", 0, 300), Outcome::Undecided);
-        assert_eq!(outcome("lost_debits<5%", 10, 300), Outcome::Undecided);
-        assert_eq!(outcome("lost_debits<1%", 10, 300), Outcome::Broken);
-        assert_eq!(outcome("lost_debits>1%", 10, 300), Outcome::Held);
-        assert_eq!(outcome("lost_debits>7%", 10, 300), Outcome::Broken);
-        assert_eq!(outcome("lost_debits>5%", 0, 0), Outcome::Undecided);
+        assert_eq!(outcome("lost_debits<1.3%", 0, 300), Compliance::Held);
+        assert_eq!(outcome("lost_debits<1.2%", 0, 300), Compliance::Undecided);
+        assert_eq!(outcome("lost_debits<5%", 10, 300), Compliance::Undecided);
+        assert_eq!(outcome("lost_debits<1%", 10, 300), Compliance::Broken);
+        assert_eq!(outcome("lost_debits>1%", 10, 300), Compliance::Held);
+        assert_eq!(outcome("lost_debits>7%", 10, 300), Compliance::Broken);
+        assert_eq!(outcome("lost_debits>5%", 0, 0), Compliance::Undecided);
     }
 }

@@ -37,7 +37,7 @@ const CONNECTION_TIMEOUT: Duration = Duration::from_secs(2);
 /// The library only logs this, so it is an error rather than a loss of which the holder learns.
 const CONDITION_FAILED: NoReply = NoReply::Error("the item has another RVN, so heartbeats stop");
 
-type Outcome = Result<Option<Grant<OwnConnection>>, NotGranted>;
+type AcquireResult = Result<Option<Grant<OwnConnection>>, NotGranted>;
 
 /// The RVN of each item that another client holds, and the monotonic time at which it was first read.
 type Observations = RefCell<BTreeMap<LockId, (Version, u64)>>;
@@ -122,7 +122,7 @@ impl LockClient {
     /// Sends a read, or a write with this condition. The SDK resends a write unchanged.
     async fn send(
         &self,
-        ask: &RequestContext,
+        context: &RequestContext,
         write: Option<(Phase, Condition)>,
     ) -> Result<Answered<Response>, NoReply> {
         let Process { rpc, driver, .. } = &*self.process;
@@ -134,14 +134,14 @@ impl LockClient {
             rpc.replace_ended();
             rpc.connect_within(CONNECTION_TIMEOUT).await?;
             let request = Request { key: self.key, write: write.clone() };
-            Ok(rpc.call(Call(ask.header().before(request))).await?.reply)
+            Ok(rpc.call(Call(context.header().before(request))).await?.reply)
         };
         driver.send(u64::MAX, attempt).await
     }
 
     /// Reads the item, and takes it if it is missing or if `observed` shows that its lease has expired.
-    async fn attempt(&self, ask: &mut RequestContext, observed: &Observations) -> Outcome {
-        let condition = match self.send(ask, None).await?.response.record {
+    async fn attempt(&self, context: &mut RequestContext, observed: &Observations) -> AcquireResult {
+        let condition = match self.send(context, None).await?.response.record {
             None => Condition::Absent,
             Some(_) if self.is(SKIPS_WITHOUT_MEMORY) => return Ok(None),
             Some(item) => {
@@ -149,23 +149,24 @@ impl LockClient {
                 let earlier = observed.get(&self.key).filter(|(version, _)| *version == item.version);
                 let since_ns = earlier.map_or(self.now_ns(), |(_, since_ns)| *since_ns);
                 observed.insert(self.key, (item.version, since_ns));
-                if !self.has_passed(ask.lease, since_ns) {
+                if !self.has_passed(context.lease, since_ns) {
                     return Ok(None);
                 }
                 Condition::Matches(item.version)
             }
         };
         let sent_ns = self.now_ns();
-        let Answered { response, may_be_repeat } = self.send(ask, Some((Phase::Acquire, condition))).await?;
+        let Answered { response, may_be_repeat } =
+            self.send(context, Some((Phase::Acquire, condition))).await?;
         let Some(written) = response.record.filter(|_| response.written) else {
             // The resend may have failed because the first request succeeded. The library does not recognise its item.
             if may_be_repeat {
-                ask.use_another_hold();
+                context.use_another_hold();
             }
             return Ok(None);
         };
         self.item.replace(Some(Rc::new(Item {
-            hold: ask.hold,
+            hold: context.hold,
             version: Cell::new(written.version),
             since_ns: Cell::new(sent_ns),
             beat_ns: Cell::new(self.now_ns()),
@@ -190,8 +191,8 @@ impl LockClient {
         )
     }
 
-    fn item_of(&self, ask: &RequestContext) -> Option<Rc<Item>> {
-        self.item.borrow().clone().filter(|item| item.hold == ask.hold)
+    fn item_of(&self, context: &RequestContext) -> Option<Rc<Item>> {
+        self.item.borrow().clone().filter(|item| item.hold == context.hold)
     }
 
     fn is_mine(&self, item: &Item) -> Condition {
@@ -206,48 +207,48 @@ impl Lock for LockClient {
         LockClient { process: self.process.clone(), key, item: RefCell::default() }
     }
 
-    async fn try_acquire(&self, ask: &mut RequestContext) -> Outcome {
+    async fn try_acquire(&self, context: &mut RequestContext) -> AcquireResult {
         let (Process { node, config, remembered, .. }, wait) = (&*self.process, self.begin_wait());
         let skips = self.skips_waiting(true);
         let mut attempts = 1;
         loop {
-            match self.attempt(ask, if skips { remembered } else { &wait.observed }).await {
+            match self.attempt(context, if skips { remembered } else { &wait.observed }).await {
                 Ok(Some(grant)) => return Ok(Some(Grant { attempts, ..grant })),
-                outcome if self.is_over(&wait, ask.lease) => return outcome,
+                outcome if self.is_over(&wait, context.lease) => return outcome,
                 Ok(None) if skips => return Ok(None),
                 Ok(None) => {}
-                Err(_) => ask.use_another_hold(),
+                Err(_) => context.use_another_hold(),
             }
             attempts += 1;
             node.sleep(node.draw_duration(config.retry.clone())).await;
         }
     }
 
-    async fn acquire(&self, ask: &mut RequestContext) -> Result<Grant<OwnConnection>, NotGranted> {
+    async fn acquire(&self, context: &mut RequestContext) -> Result<Grant<OwnConnection>, NotGranted> {
         let (Process { node, config, remembered, .. }, wait) = (&*self.process, self.begin_wait());
         let observed = if self.skips_waiting(false) { remembered } else { &wait.observed };
         let has_given_up = Cell::new(false);
-        let attempt = async |ask: &mut RequestContext| {
+        let attempt = async |context: &mut RequestContext| {
             if has_given_up.get() {
                 wait.started_ns.set(self.now_ns());
                 wait.observed.take();
             }
-            let outcome = self.attempt(ask, observed).await;
-            has_given_up.set(self.is_over(&wait, ask.lease));
+            let outcome = self.attempt(context, observed).await;
+            has_given_up.set(self.is_over(&wait, context.lease));
             outcome
         };
         Attempts::new(node, config.retry.clone(), config.give_up_after)
             .without_backoff()
-            .until(ask, attempt)
+            .until(context, attempt)
             .await
     }
 
-    async fn renew(&self, ask: &RequestContext) -> Result<Renewed, NoReply> {
-        let Some(item) = self.item_of(ask) else { return Ok(Renewed::NotOwner) };
+    async fn renew(&self, context: &RequestContext) -> Result<Renewed, NoReply> {
+        let Some(item) = self.item_of(context) else { return Ok(Renewed::NotOwner) };
         let (mut sent_ns, _in_heartbeat) = (self.now_ns(), InHeartbeat(&item));
         item.beat_ns.set(sent_ns);
         item.is_in_heartbeat.set(true);
-        match self.send(ask, Some((Phase::Renew, self.is_mine(&item)))).await.map(|it| it.response) {
+        match self.send(context, Some((Phase::Renew, self.is_mine(&item)))).await.map(|it| it.response) {
             Ok(Response { written: true, record: Some(written), .. }) => item.version.set(written.version),
             Ok(_) if self.is(STANDARD) => return Ok(Renewed::NotOwner),
             Ok(_) => {
@@ -262,12 +263,12 @@ impl Lock for LockClient {
         Ok(Renewed::Extended { sent_ns })
     }
 
-    async fn release(&self, ask: &RequestContext) -> Result<bool, NoReply> {
-        let Some(item) = self.item_of(ask) else { return Ok(false) };
+    async fn release(&self, context: &RequestContext) -> Result<bool, NoReply> {
+        let Some(item) = self.item_of(context) else { return Ok(false) };
         if item.is_in_heartbeat.get() {
             item.heartbeat_done.next().await;
         }
-        match self.send(ask, Some((Phase::Release, self.is_mine(&item)))).await? {
+        match self.send(context, Some((Phase::Release, self.is_mine(&item)))).await? {
             // The first request may have deleted the item.
             Answered { response, may_be_repeat: true } if !response.written => Err(NoReply::TimedOut),
             Answered { response, .. } => Ok(response.written),

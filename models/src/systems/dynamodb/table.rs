@@ -20,7 +20,7 @@ use crate::systems::kv::observer::Observer;
 /// The name of the node and of its port.
 pub(super) const SERVICE: &str = "dynamodb";
 
-pub(super) const AIMS: FaultTargets = FaultTargets {
+pub(super) const FAULT_TARGETS: FaultTargets = FaultTargets {
     all: Some(SERVERS),
     points: &[REQUEST],
     ..FaultTargets::server(&[NodeInfo {
@@ -62,7 +62,7 @@ pub(super) fn start(world: &mut World, observer: Observer, fsync: RangeInclusive
 }
 
 async fn serve(node: Node, table: Rc<Table>) {
-    AIMS.join(&node);
+    FAULT_TARGETS.join(&node);
     node.expose(&table, Table::describe);
     let inbox = node.bind::<Call, Response>(SERVICE).ignoring_endings();
     loop {

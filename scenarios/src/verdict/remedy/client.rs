@@ -49,8 +49,8 @@ pub(super) fn bug(case: &Case<'_>, finding: &Finding, of: WorkerId, bug: ClientB
         ClientBug::DidNotRead if case.workload.pace == Pace::AtEachTick => repeated_tick(case, finding),
         ClientBug::RetriedWithoutIdempotence => {
             let redoes = worker.is_some_and(|it| it.restart == RestartPolicy::Redo);
-            let asks = redoes.then(|| Change::Set("restart", "ask".to_owned()));
-            blamed.with(fences(case, finding, &[])).with(asks.or(no_retries))
+            let check_first = redoes.then(|| Change::Set("restart", "ask".to_owned()));
+            blamed.with(fences(case, finding, &[])).with(check_first.or(no_retries))
         }
         ClientBug::ReleasedWithOpenWrite => {
             blamed.with(repaired_fence(case, finding)).with(no_retries).with(corrected(case))

@@ -1,5 +1,5 @@
 //! Measures how many runs `hunt` needs to find the defect of each deliberately buggy lock, and writes the table in
-//! `docs/hunt.md`. With lock names as arguments, it measures only those and writes nothing.
+//! `docs/detection.md`. With lock names as arguments, it measures only those and writes nothing.
 //!
 //! Every lock gets the same hunts for defects, which see its sibling at most as a control. A reported counterexample shows the defect if its
 //! anomaly and cause recur on the lock and never occur on the sibling.
@@ -53,6 +53,11 @@ const VARIANTS: &[(&str, &str)] = &[
          postgres-lease-releases-any postgres-lease-hostname postgres-lease-by-id postgres-lease-reads-first \
          postgres-flag",
     ),
+    ("mysql-get-lock", "mysql-get-lock-early-snapshot mysql-get-lock-early-release"),
+    ("mysql-for-update", "mysql-for-update-early-snapshot mysql-for-update-ignores-timeout"),
+    ("mysql-lease", "mysql-lease-client-clock"),
+    ("mysql-galera-one-node", "mysql-galera"),
+    ("dynamodb-rvn", "dynamodb-hold-on-503 dynamodb-skip-1.2"),
 ];
 
 /// The fence of each hunt for defects. Some defects of tokens show only as a loss behind a fence.
@@ -143,9 +148,9 @@ fn main() -> Result<(), Box<dyn Error>> {
     if only.is_empty() {
         let head = "| Lock | Sibling | Fence | Runs | Faults | Finding |\n|---|---|---|--:|--:|---|";
         let (path, marker) =
-            (concat!(env!("CARGO_MANIFEST_DIR"), "/../docs/hunt.md"), "<!-- cargo bench-hunt -->");
+            (concat!(env!("CARGO_MANIFEST_DIR"), "/../docs/detection.md"), "<!-- cargo bench-hunt -->");
         let text = fs::read_to_string(path)?;
-        let (before, _) = text.split_once(marker).ok_or("docs/hunt.md has no marker")?;
+        let (before, _) = text.split_once(marker).ok_or("docs/detection.md has no marker")?;
         fs::write(path, format!("{before}{marker}\n\n{summary}\n\n{head}\n{}\n", rows.join("\n")))?;
     }
     Ok(())

@@ -2,7 +2,7 @@
 
 #![allow(clippy::unwrap_used, clippy::print_stdout, reason = "a bench prints, and ends if it cannot go on")]
 
-#[path = "../tests/support/browser.rs"]
+#[path = "../tests/checks/support/browser.rs"]
 #[allow(dead_code, reason = "the tests use the rest")]
 mod browser;
 

@@ -1,5 +1,6 @@
 //! Running 100,000 worlds in one process leaks no memory.
 
+#[path = "checks/support/mod.rs"]
 mod support;
 
 use std::fs;

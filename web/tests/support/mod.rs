@@ -2,7 +2,7 @@
 
 #![allow(dead_code, reason = "the tests and the benchmark each use a part")]
 
-#[path = "../../../tests/support/browser.rs"]
+#[path = "../../../tests/checks/support/browser.rs"]
 mod browser;
 
 use std::ops::Deref;

@@ -1,0 +1,56 @@
+//! Random faults against every lock and library in the catalogue. `swarm/properties.rs` states what must hold.
+//!
+//! `PROPTEST_RNG_SEED` selects the cases, and `FENCEPOST_CASES` sets their number per family. A failure is printed as
+//! a line for `swarm/regressions.txt`.
+
+mod case;
+mod causes;
+mod flaws;
+mod generate;
+mod properties;
+
+use std::panic::catch_unwind;
+
+use fencepost_models::catalogue;
+
+use crate::support::cases;
+use case::Case;
+use generate::Generator;
+pub use generate::faults;
+
+/// Returns the violation that a case causes, if any.
+fn violation(case: &Case) -> Option<String> {
+    catch_unwind(|| properties::check(case).err()).unwrap_or_else(|_| Some("panic".to_owned()))
+}
+
+/// Removes the faults and settings that a failure does not need.
+fn shrink(mut case: Case) -> Case {
+    while let Some(smaller) = case.smaller().into_iter().find(|it| violation(it).is_some()) {
+        case = smaller;
+    }
+    case
+}
+
+#[test]
+fn every_family_has_the_general_properties() {
+    let seed = std::env::var("PROPTEST_RNG_SEED").map_or(0, |seed| seed.parse().unwrap());
+    let mut failures = Vec::new();
+    // Other tests of this process install custom locks.
+    let is_built_in = |family: &&_| catalogue::LOCKS.iter().any(|lock| lock.family == *family);
+    for (family, index) in catalogue::families().filter(is_built_in).zip(0..) {
+        let mut generator = Generator::new(seed, index);
+        let all = (0..cases(30).cases).map(|_| generator.case(family));
+        for case in all.filter(|case| violation(case).is_some()).take(5).map(shrink) {
+            let json = serde_json::to_string(&case).unwrap();
+            failures.push(format!("{}: {}\nNAME {json}", case.lock, violation(&case).unwrap()));
+        }
+    }
+    assert!(failures.is_empty(), "{}", failures.join("\n"));
+}
+
+#[test]
+fn past_failures_stay_fixed() {
+    let cases = include_str!("../swarm/regressions.txt").lines().map(|line| line.split_once(' ').unwrap());
+    let failure = |(name, case)| Some((name, violation(&serde_json::from_str(case).unwrap())?));
+    assert_eq!(Vec::from_iter(cases.filter_map(failure)), []);
+}

@@ -1,0 +1,263 @@
+//! Reproduces publicly reported lock bugs, one scenario file each, and lists them in docs/bugs.md.
+//!
+//! Each system has a directory. A file's name starts with the bug's number, its first line cites the reports, and its
+//! title is the symptom.
+//!
+//! `FENCEPOST_WRITE_DOCS=1 cargo test -p fencepost-scenarios bugs` regenerates docs/bugs.md.
+
+#[path = "../bugs/consul/unreproduced.rs"]
+mod consul;
+#[path = "../bugs/dynamodb/unreproduced.rs"]
+mod dynamodb;
+#[path = "../bugs/etcd/unreproduced.rs"]
+mod etcd;
+#[path = "../bugs/kubernetes/unreproduced.rs"]
+mod kubernetes;
+#[path = "../bugs/postgres/unreproduced.rs"]
+mod postgres;
+#[path = "../bugs/redis/unreproduced.rs"]
+mod redis;
+#[path = "../bugs/redis-cluster/unreproduced.rs"]
+mod redis_cluster;
+#[path = "../bugs/redis-managed/unreproduced.rs"]
+mod redis_managed;
+#[path = "../bugs/zookeeper/unreproduced.rs"]
+mod zookeeper;
+
+use std::collections::BTreeMap;
+use std::path::{Path, PathBuf};
+use std::{env, fs};
+
+use fencepost_scenarios::runner::{Options, run_scenario};
+use fencepost_scenarios::selection::Selection;
+use fencepost_scenarios::verdict::Phase;
+use fencepost_scenarios::{Exit, Scenario, judge};
+
+/// A lock service, with its section of the page.
+struct System {
+    directory: &'static str,
+    /// The section heading.
+    name: &'static str,
+    /// Completes the phrase "N bugs in …".
+    scope: &'static str,
+    unreproduced: &'static [Unreproduced],
+}
+
+/// A bug without a scenario: number, symptom, reports, and the reason why it is not reproduced.
+type Unreproduced = (u32, &'static str, &'static str, &'static str);
+
+const SYSTEMS: &[System] = &[
+    System {
+        directory: "redis",
+        name: "Redis",
+        scope: "Redis and its lock libraries",
+        unreproduced: redis::UNREPRODUCED,
+    },
+    System {
+        directory: "redis-cluster",
+        name: "Redis Cluster",
+        scope: "Redis Cluster and its lock clients",
+        unreproduced: redis_cluster::UNREPRODUCED,
+    },
+    System {
+        directory: "redis-managed",
+        name: "Managed Redis",
+        scope: "programs that use ElastiCache",
+        unreproduced: redis_managed::UNREPRODUCED,
+    },
+    System {
+        directory: "zookeeper",
+        name: "ZooKeeper",
+        scope: "ZooKeeper and Curator's lock",
+        unreproduced: zookeeper::UNREPRODUCED,
+    },
+    System {
+        directory: "etcd",
+        name: "etcd",
+        scope: "etcd and its locks and elections",
+        unreproduced: etcd::UNREPRODUCED,
+    },
+    System {
+        directory: "consul",
+        name: "Consul",
+        scope: "Consul's locks and the programs that use them",
+        unreproduced: consul::UNREPRODUCED,
+    },
+    System {
+        directory: "kubernetes",
+        name: "Kubernetes",
+        scope: "Kubernetes leader election and the controllers that use it",
+        unreproduced: kubernetes::UNREPRODUCED,
+    },
+    System {
+        directory: "dynamodb",
+        name: "DynamoDB",
+        scope: "lock clients for DynamoDB",
+        unreproduced: dynamodb::UNREPRODUCED,
+    },
+    System {
+        directory: "postgres",
+        name: "PostgreSQL",
+        scope: "programs that keep locks in PostgreSQL or a similar database",
+        unreproduced: postgres::UNREPRODUCED,
+    },
+    System {
+        directory: "mysql",
+        name: "MySQL",
+        scope: "programs that keep locks in MySQL",
+        unreproduced: &[],
+    },
+];
+
+/// A bug that a scenario reproduces.
+struct Bug {
+    /// The path, relative to `tests/bugs`.
+    file: String,
+    /// References to the upstream reports.
+    reports: String,
+    scenario: Scenario,
+}
+
+fn root() -> PathBuf {
+    Path::new(env!("CARGO_MANIFEST_DIR")).join("..")
+}
+
+/// Loads the reproduced bugs of a system, keyed by number.
+fn bugs(system: &System) -> BTreeMap<u32, Bug> {
+    let directory = root().join("scenarios/tests/bugs").join(system.directory);
+    let paths = fs::read_dir(directory).unwrap().map(|entry| entry.unwrap().path());
+    let load = |path: PathBuf| {
+        let name = path.file_name().unwrap().to_str().unwrap().to_owned();
+        let number = name.split('-').next().unwrap().parse().expect("the file name starts with a number");
+        let text = fs::read_to_string(&path).unwrap();
+        let reports =
+            text.lines().next().unwrap().strip_prefix("# ").expect("the first line cites the reports");
+        let scenario = Scenario::parse(&name, &name, &text).unwrap_or_else(|error| panic!("{error}"));
+        (number, Bug { file: format!("{}/{name}", system.directory), reports: reports.to_owned(), scenario })
+    };
+    paths.filter(|path| path.extension().is_some_and(|it| it == "toml")).map(load).collect()
+}
+
+/// Runs the bug's scenario and returns a message for each failed expectation.
+fn failed_expectations(bug: &Bug) -> Vec<String> {
+    let scenario = &bug.scenario;
+    let results = run_scenario(scenario, &Selection::all(scenario), &Options::default(), &|| {}).unwrap();
+    let failures = judge::expectations(scenario, &results);
+    let exit = judge::exit(&results, &failures);
+    let messages = failures.iter().map(|it| {
+        format!("{}: {}: {} is {}, expected {}", bug.file, it.row_name(), it.key, it.found, it.expected)
+    });
+    let messages: Vec<String> = messages.collect();
+    if messages.is_empty() && exit != Exit::AsExpected {
+        vec![format!("{}: {exit:?}", bug.file)]
+    } else {
+        messages
+    }
+}
+
+#[test]
+fn every_bug_reproduces_and_its_fix_works() {
+    let all = SYSTEMS.iter().flat_map(|system| bugs(system).into_values());
+    let messages: Vec<String> = all.flat_map(|bug| failed_expectations(&bug)).collect();
+    assert!(messages.is_empty(), "{}", messages.join("\n"));
+}
+
+#[test]
+fn every_directory_of_bugs_is_listed() {
+    for entry in fs::read_dir(root().join("scenarios/tests/bugs")).unwrap() {
+        let name = entry.unwrap().file_name();
+        assert!(SYSTEMS.iter().any(|system| name == system.directory), "add {name:?} to SYSTEMS");
+    }
+}
+
+/// Returns the scenario of a bug in the application, with that bug corrected.
+fn without_mistake(bug: &Bug) -> Option<Scenario> {
+    let has_mistake = |row| bug.scenario.run_config(row, 0).mistake().is_some();
+    bug.scenario.rows().into_iter().any(has_mistake).then(|| {
+        let mut corrected = bug.scenario.clone();
+        corrected.set("mistake=none").unwrap();
+        corrected
+    })
+}
+
+#[test]
+fn correcting_a_mistake_removes_its_bug() {
+    let all = SYSTEMS.iter().flat_map(|system| bugs(system).into_values());
+    let corrected = Vec::from_iter(all.filter_map(|bug| without_mistake(&bug)));
+    assert_eq!(corrected.len(), 4);
+    for scenario in corrected {
+        let results =
+            run_scenario(&scenario, &Selection::all(&scenario), &Options::default(), &|| {}).unwrap();
+        for row in &results.rows {
+            assert_eq!(Phase::of(row), (Phase::NoAnomaly, 0), "{}", scenario.name);
+        }
+    }
+}
+
+#[test]
+fn each_bug_is_compared_with_its_fix_if_it_has_one() {
+    for bug in SYSTEMS.iter().flat_map(|system| bugs(system).into_values()) {
+        let names: Vec<&str> = bug.scenario.locks.iter().map(|lock| lock.name).collect();
+        // The fix may be a fence instead of a second client.
+        let is_fenced = bug.scenario.fences.as_ref().is_some_and(|fences| fences.len() > 1);
+        let has_no_fix = bug.scenario.story().contains("There is no fix");
+        let is_corrected = without_mistake(&bug).is_some();
+        assert!(names.len() > 1 || is_fenced || is_corrected || has_no_fix, "{}: {names:?}", bug.file);
+    }
+}
+
+/// Renders a Markdown table.
+fn table(head: [&str; 3], rows: impl Iterator<Item = [String; 3]>) -> String {
+    let line = |cells: [&str; 3]| format!("| {} |\n", cells.join(" | "));
+    let rows = rows.map(|row| line([&row[0], &row[1], &row[2]]));
+    line(head) + "|---|---|---|\n" + &rows.collect::<String>()
+}
+
+fn section(system: &System) -> String {
+    let (bugs, System { name, scope, unreproduced, .. }) = (bugs(system), system);
+    let reproduced = bugs.iter().map(|(number, bug)| {
+        let Bug { file, reports, scenario } = bug;
+        let link = format!("[{number}](../scenarios/tests/bugs/{file})");
+        [link, scenario.title(), reports.clone()]
+    });
+    let (all, reproduced_count) = (bugs.len() + unreproduced.len(), bugs.len());
+    let rows = unreproduced.iter().map(|(number, what, reports, why)| {
+        [number.to_string(), format!("{what} ({reports})"), (*why).to_owned()]
+    });
+    let rest = match unreproduced.is_empty() {
+        true => String::new(),
+        false => format!("\nNot reproduced:\n\n{}", table(["Bug", "Symptom", "Reason"], rows)),
+    };
+    format!(
+        "## {name}\n\n{all} bugs in {scope}, of which {reproduced_count} are reproduced.\n\n{}{rest}",
+        table(["Bug", "Symptom", "Source"], reproduced),
+    )
+}
+
+fn page() -> String {
+    let sections: Vec<String> = SYSTEMS.iter().map(section).collect();
+    format!(
+        "# Public lock bugs\n\n\
+         Publicly reported bugs and design flaws, plus a few measured on real servers. Each reproduction is a scenario file\n\
+         that runs with the tests. It models the reported schedule and, where one exists, the client or fence that fixes the\n\
+         bug. It does not run the library's code. To run one:\n\n\
+         ```text\nfencepost scenario scenarios/tests/bugs/{}\n```\n\n{}",
+        bugs(&SYSTEMS[0])[&2].file,
+        sections.join("\n"),
+    )
+}
+
+#[test]
+fn page_lists_every_bug() {
+    for system in SYSTEMS {
+        let unreproduced = system.unreproduced.iter().map(|it| it.0);
+        let mut numbers: Vec<u32> = bugs(system).into_keys().chain(unreproduced).collect();
+        numbers.sort();
+        assert!(numbers.iter().copied().eq(1..=numbers.len() as u32), "{}: {numbers:?}", system.name);
+    }
+    let (path, page) = (root().join("docs/bugs.md"), page());
+    if env::var_os("FENCEPOST_WRITE_DOCS").is_some() {
+        fs::write(&path, &page).unwrap();
+    }
+    assert!(fs::read_to_string(path).unwrap_or_default() == page, "docs/bugs.md: set FENCEPOST_WRITE_DOCS=1");
+}

@@ -1,0 +1,159 @@
+//! The pages on scenario files and `docs/scenario-file.schema.json` agree with the key tables.
+//!
+//! `FENCEPOST_WRITE_DOCS=1 cargo test -p fencepost-scenarios reference` regenerates them.
+
+mod page;
+mod schema;
+
+use std::path::{Path, PathBuf};
+use std::{env, fs};
+
+use fencepost_scenarios::runner::{Options, run_scenario};
+use fencepost_scenarios::selection::Selection;
+use fencepost_scenarios::{Exit, Scenario, builtin, judge};
+use serde_json::Value;
+
+const PAGES: [&str; 5] = [
+    "scenario-files.md",
+    "scenario-files/rows.md",
+    "scenario-files/parameters.md",
+    "scenario-files/faults.md",
+    "scenario-files/expectations.md",
+];
+const MARK: &str = "<!-- from the tables: ";
+const END: &str = "<!-- end -->";
+
+fn docs(name: &str) -> PathBuf {
+    Path::new(env!("CARGO_MANIFEST_DIR")).join("../docs").join(name)
+}
+
+/// Compares a file with its expected contents, or rewrites it.
+fn check(name: &str, wanted: &str) {
+    if env::var_os("FENCEPOST_WRITE_DOCS").is_some() {
+        // Replace the file atomically, because other tests read it concurrently.
+        let new = docs(&format!("{name}.new"));
+        fs::write(&new, wanted).expect("the file can be written");
+        fs::rename(&new, docs(name)).expect("the file can be replaced");
+        return;
+    }
+    let found = fs::read_to_string(docs(name)).expect("the file is there");
+    let differs = found.lines().zip(wanted.lines()).find(|(found, wanted)| found != wanted);
+    assert_eq!(differs, None, "docs/{name}: set FENCEPOST_WRITE_DOCS=1 to regenerate it");
+    assert!(found == wanted, "docs/{name}: set FENCEPOST_WRITE_DOCS=1 to regenerate it");
+}
+
+fn page_text(name: &str) -> String {
+    fs::read_to_string(docs(name)).expect("the page is there")
+}
+
+#[test]
+fn the_pages_show_the_tables() {
+    let mut parts = page::parts();
+    for file in PAGES {
+        let old = page_text(file);
+        let mut pieces = old.split(MARK);
+        let mut text = pieces.next().unwrap_or_default().to_owned();
+        for piece in pieces {
+            let (name, rest) = piece.split_once(" -->\n").expect("a mark ends");
+            let (_, rest) = rest.split_once(END).expect("a part ends");
+            let index = parts.iter().position(|(it, _)| *it == name);
+            let (name, part) =
+                parts.remove(index.unwrap_or_else(|| panic!("`{name}` is there twice, or unknown")));
+            text += &format!("{MARK}{name} -->\n\n{part}\n{END}{rest}");
+        }
+        check(file, &text);
+    }
+    let left: Vec<&str> = parts.iter().map(|(name, _)| *name).collect();
+    assert_eq!(left, [""; 0], "these parts have no place in any page");
+}
+
+#[test]
+fn the_schema_matches_the_tables() {
+    let text = serde_json::to_string_pretty(&schema::schema()).unwrap();
+    check("scenario-file.schema.json", &format!("{text}\n"));
+}
+
+/// Returns the examples in the pages that are complete files.
+fn examples() -> Vec<String> {
+    let pages = PAGES.map(page_text).concat();
+    let blocks = pages.split("```toml\n").skip(1).map(|rest| rest.split("```").next().unwrap_or_default());
+    blocks.filter(|block| block.contains("format = 1")).map(str::to_owned).collect()
+}
+
+#[test]
+fn the_examples_meet_their_expectations() {
+    let examples = examples();
+    assert!(examples.len() >= 2, "{}", examples.len());
+    for text in examples {
+        let scenario =
+            Scenario::parse("example", "example.toml", &text).unwrap_or_else(|error| panic!("{error}"));
+        let selection = Selection::all(&scenario);
+        let results = run_scenario(&scenario, &selection, &Options::default(), &|| {}).unwrap();
+        let failures = judge::expectations(&scenario, &results);
+        let messages: Vec<String> =
+            failures.iter().map(|it| format!("{}: {} is {}", it.row_name(), it.key, it.found)).collect();
+        assert_eq!(messages, [""; 0], "{}", scenario.title());
+        assert_eq!(judge::exit(&results, &failures), Exit::AsExpected, "{}", scenario.title());
+    }
+}
+
+/// Returns the schema violations of a file.
+fn errors(validator: &jsonschema::Validator, text: &str) -> Vec<String> {
+    let value: Value = toml::from_str(text).expect("it is TOML");
+    validator.iter_errors(&value).map(|error| format!("{}: {error}", error.instance_path())).collect()
+}
+
+pub fn validator() -> jsonschema::Validator {
+    let schema = schema::schema();
+    jsonschema::meta::validate(&schema).unwrap_or_else(|error| panic!("{error}"));
+    jsonschema::validator_for(&schema).unwrap_or_else(|error| panic!("{error}"))
+}
+
+#[test]
+fn the_schema_accepts_every_scenario() {
+    let validator = validator();
+    for builtin in builtin::all() {
+        assert_eq!(errors(&validator, builtin.source), [""; 0], "{}", builtin.name);
+    }
+    for text in examples() {
+        assert_eq!(errors(&validator, &text), [""; 0]);
+    }
+    let all = "format = 1\ntitle = \"t\"\ndescription = \"s\"\nlocks = \"redis\"\nseeds = 3\n\
+        faults = [{ kind = \"clock-rate\", target = \"redis\", at = \"$start\", wall_ppm = \"-5..5\" },\n\
+        { kind = \"cut\", target = \"client-1\", to = \"redis\", at = \" first-release + 5ms..1s \" },\n\
+        { kind = \"kill\", target = \"waiter\", at = { event = \"grant\", after = \"$start\" }, duration = \"1s\" }]\n\
+        [parameters]\nstart = \"1.5s .. 2min\"\ndrift_ppm = -20\nrestart = \"ask\"\n\
+        [[expect]]\nlock = [\"redis*\"]\nblame = []\nstuck_ms = \"<= 5\"\n";
+    Scenario::parse("t", "t.toml", all).unwrap_or_else(|error| panic!("{error}"));
+    assert_eq!(errors(&validator, all), [""; 0]);
+}
+
+/// The invalid files that the schema accepts, because it cannot check cross-references.
+const ACCEPTED: &[&str] = &[
+    "client-too-many",
+    "expectation-without-row",
+    "fence-without-row",
+    "misspelt-parameter",
+    "reference-of-other-kind",
+    "unknown-reference",
+];
+
+#[test]
+fn the_schema_rejects_invalid_files_except_for_cross_references() {
+    let validator = validator();
+    let directory = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/broken");
+    let mut accepted = Vec::new();
+    for entry in fs::read_dir(directory).unwrap() {
+        let path = entry.unwrap().path();
+        if path.extension().is_none_or(|extension| extension != "toml") {
+            continue;
+        }
+        // Editors reject invalid TOML without a schema.
+        let Ok(value) = toml::from_str::<Value>(&fs::read_to_string(&path).unwrap()) else { continue };
+        if validator.is_valid(&value) {
+            accepted.push(path.file_stem().and_then(|stem| stem.to_str()).unwrap().to_owned());
+        }
+    }
+    accepted.sort();
+    assert_eq!(accepted, ACCEPTED);
+}

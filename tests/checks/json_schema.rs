@@ -1,0 +1,169 @@
+//! Validates `--json` output against the schemas in `docs/`.
+
+#[path = "../../reports/tests/checks/audit/samples.rs"]
+mod audits;
+
+use std::fs;
+use std::path::Path;
+use std::process::Command;
+
+use fencepost::scenarios::builtin;
+use serde_json::{Map, Value, json};
+
+use crate::support::{fencepost, scratch};
+
+/// Inlines references and forbids undeclared fields. The published schemas allow those, for later versions.
+fn strict(schema: &Value, root: &Value) -> Value {
+    if let Some(reference) = schema["$ref"].as_str() {
+        let (file, pointer) = reference.split_once('#').unwrap_or((reference, ""));
+        let root = if file.is_empty() { root } else { &published(file) };
+        return strict(root.pointer(pointer).unwrap(), root);
+    }
+    match schema {
+        Value::Object(fields) => {
+            let mut fields: Map<_, _> =
+                fields.iter().map(|(name, it)| (name.clone(), strict(it, root))).collect();
+            if fields.contains_key("properties") || schema["type"] == "object" {
+                fields.entry("additionalProperties").or_insert(json!(false));
+            }
+            Value::Object(fields)
+        }
+        Value::Array(items) => items.iter().map(|it| strict(it, root)).collect(),
+        other => other.clone(),
+    }
+}
+
+pub fn errors(schema: &Value, document: &Value) -> Vec<String> {
+    jsonschema::meta::validate(schema).unwrap();
+    let validator = jsonschema::validator_for(&strict(schema, schema)).unwrap();
+    validator.iter_errors(document).map(|error| format!("{}: {error}", error.instance_path())).collect()
+}
+
+/// Asserts that the document is valid, and that it is not with an undeclared field at `pointer`.
+#[track_caller]
+pub fn assert_described(schema: &Value, mut document: Value, pointer: &str) {
+    assert_eq!(errors(schema, &document), [""; 0]);
+    document.pointer_mut(pointer).unwrap()["surprise"] = json!(1);
+    let expected = format!("{pointer}: Additional properties are not allowed ('surprise' was unexpected)");
+    assert_eq!(errors(schema, &document), [expected]);
+}
+
+/// Reads a schema from `docs/`.
+pub fn published(file: &str) -> Value {
+    serde_json::from_slice(&fs::read(Path::new(env!("CARGO_MANIFEST_DIR")).join("docs").join(file)).unwrap())
+        .unwrap()
+}
+
+pub fn scenario_schema() -> Value {
+    published("scenario.schema.json")
+}
+
+fn document() -> Value {
+    let output = Command::new(env!("CARGO_BIN_EXE_fencepost"))
+        .args(["scenario", "gc-pause", "--lock", "redis", "--lock", "none", "--seeds", "30"])
+        .args(["--require", "lost_debits=0", "--json", "-"])
+        .output()
+        .unwrap();
+    serde_json::from_slice(&output.stdout).unwrap()
+}
+
+#[test]
+fn the_hunt_schema_describes_a_hunt() {
+    let schema = serde_json::from_str(include_str!("../../docs/hunt.schema.json")).unwrap();
+    let ran = fencepost(&["hunt", "--lock", "none", "--seeds", "10", "--json", "-"]);
+    assert_described(&schema, serde_json::from_str(&ran.stdout).unwrap(), "/findings/0/counterexample");
+}
+
+#[test]
+fn the_audit_schema_describes_every_kind_of_result() {
+    let schema = published("audit.schema.json");
+    let (mut interrupted, mut serverless) = (audits::broken(), audits::clean());
+    interrupted.interrupted = true;
+    (serverless.server, serverless.behaviour) = Default::default();
+    for (audit, code) in [(audits::broken(), 1), (interrupted, 130), (serverless, 0)] {
+        let document: Value = serde_json::from_str(&fencepost::reports::audit::json(&audit)).unwrap();
+        assert_eq!(document["exit_code"], code);
+        assert_described(&schema, document, "/trace/0");
+    }
+}
+
+#[test]
+fn scenario_schema_accepts_the_output_and_rejects_mutations() {
+    let schema = scenario_schema();
+    let all = |document: &Value| errors(&schema, document);
+    let document = document();
+    assert_eq!(all(&document), [""; 0]);
+    assert!(!document["expectations"]["failed"].as_array().unwrap().is_empty());
+
+    let broken = |change: &dyn Fn(&mut Value)| {
+        let mut changed = document.clone();
+        change(&mut changed);
+        all(&changed)
+    };
+    let removed = broken(&|it| drop(it["rows"][0].as_object_mut().unwrap().remove("lost_debits")));
+    assert_eq!(removed, ["/rows/0: \"lost_debits\" is a required property"]);
+    assert_eq!(broken(&|it| it["schema"] = json!("fencepost.scenario/2")).len(), 1);
+    assert_eq!(broken(&|it| it["rows"][0]["contract"]["tenure"] = json!("perhaps")).len(), 1);
+    assert_eq!(broken(&|it| it["rows"][0]["grants"] = json!(-1)).len(), 1);
+    assert_eq!(broken(&|it| it["rows"][0]["digest"] = json!("abc")).len(), 1);
+    assert_eq!(broken(&|it| it["surprise"] = json!(1)).len(), 1);
+}
+
+#[test]
+fn matrix_output_matches_its_schema() {
+    let schema: Value = serde_json::from_str(include_str!("../../docs/matrix.schema.json")).unwrap();
+    let output = Command::new(env!("CARGO_BIN_EXE_fencepost"))
+        .args(["matrix", "--lock", "redis", "--seeds", "1", "--json", "-"])
+        .output()
+        .unwrap();
+    let document: Value = serde_json::from_slice(&output.stdout).unwrap();
+    assert_described(&schema, document, "/locks/0");
+}
+
+#[test]
+fn suite_output_matches_its_schema() {
+    let schema: Value = serde_json::from_str(include_str!("../../docs/suite.schema.json")).unwrap();
+    let dir = Path::new(env!("CARGO_TARGET_TMPDIR")).join("suite-schema");
+    fs::create_dir_all(&dir).unwrap();
+    fs::write(dir.join("calm.toml"), builtin::find("calm").unwrap().source).unwrap();
+    fs::write(dir.join("broken.toml"), "format = 1\nlokcs = 2\n").unwrap();
+    for arguments in [&["--seeds", "1"][..], &[dir.to_str().unwrap()]] {
+        let output = Command::new(env!("CARGO_BIN_EXE_fencepost"))
+            .args([&["suite", "--json", "-"], arguments].concat())
+            .output()
+            .unwrap();
+        let document: Value = serde_json::from_slice(&output.stdout).unwrap();
+        assert_eq!(document["exit_code"], output.status.code().unwrap());
+        assert!(!document["scenarios"].as_array().unwrap().is_empty());
+        assert_described(&schema, document, "/scenarios/0");
+    }
+}
+
+#[test]
+fn check_output_matches_its_schema() {
+    let schema: Value = serde_json::from_str(include_str!("../../docs/check.schema.json")).unwrap();
+    let dir = scratch("check-schema");
+    let acquired = |process: u8, ttl: &str| {
+        let line = |kind: &str, time: u8| {
+            format!(
+                "{{\"process\":{process},\"type\":\"{kind}\",\"f\":\"acquire\",\"value\":{{\"token\":{process}{ttl}}},\"time\":{time}}}\n"
+            )
+        };
+        line("invoke", 2 * process) + &line("ok", 2 * process + 1)
+    };
+    let lease = ",\"ttl\":\"10s\"";
+    fs::write(dir.join("1-ok.jsonl"), acquired(1, "")).unwrap();
+    fs::write(dir.join("2-illegal.jsonl"), acquired(1, lease) + &acquired(2, lease)).unwrap();
+    fs::write(dir.join("3-unknown.jsonl"), "").unwrap();
+    fs::write(dir.join("4-bad.jsonl"), "{").unwrap();
+    let row =
+        ["--seed", "3", "--lock", "redis", "--fence", "off", "--workload", "ledger", "--quiet", "--save"];
+    fencepost(&[&["scenario", "gc-pause"], &row[..], &[dir.join("5-own").to_str().unwrap()]].concat());
+    let ran = fencepost(&["check", dir.to_str().unwrap(), "--json", "-"]);
+    let document: Value = serde_json::from_str(&ran.stdout).unwrap();
+    assert_eq!((ran.code, &document["exit_code"]), (2, &json!(2)));
+    let verdicts: Vec<&Value> =
+        document["histories"].as_array().unwrap().iter().map(|it| &it["verdict"]).collect();
+    assert_eq!(verdicts, ["ok", "illegal", "unknown", "bad-input", "illegal"]);
+    assert_described(&schema, document, "/histories/0");
+}

@@ -1,0 +1,83 @@
+//! Checks the lock names, parameters and commands in `docs/which-lock.md`.
+
+use std::process::Command;
+
+use fencepost::models::catalogue;
+use fencepost::scenarios::{builtin, client, parameters};
+
+const PAGE: &str = include_str!("../../docs/which-lock.md");
+
+fn code_spans() -> impl Iterator<Item = &'static str> {
+    let prose = PAGE.split("```").step_by(2);
+    prose.flat_map(|text| text.split('`').skip(1).step_by(2))
+}
+
+#[test]
+fn locks_exist_and_parameter_values_are_valid() {
+    let (mut locks, mut values) = (0, 0);
+    for span in code_spans() {
+        let is_name = !span.contains(|c: char| c.is_whitespace() || c == '=');
+        if is_name && (span.starts_with("redis") || span.starts_with("redlock")) {
+            assert!(catalogue::lock(span).is_some(), "{span}");
+            locks += 1;
+        }
+        if let Some((name, value)) = span.split_once('=').filter(|(name, _)| !name.contains(' ')) {
+            assert!(parameters::known(name).is_some(), "{span}");
+            if !value.is_empty() {
+                let mut scenario = builtin::find("calm").unwrap().scenario().unwrap();
+                scenario.set(span).unwrap_or_else(|error| panic!("{error}"));
+                values += 1;
+            }
+        }
+    }
+    assert!(locks >= 15 && values >= 10, "{locks} {values}");
+}
+
+fn table(header: &str, row: impl Fn(&'static catalogue::Library) -> String) -> String {
+    let rows = catalogue::libraries().iter().map(|it| format!("| `{}` | {} |\n", it.lock.name, row(it)));
+    let rule = "|---".repeat(header.split('|').count() + 1);
+    format!("\n| Library | {header} |\n{rule}|\n{}", String::from_iter(rows))
+}
+
+#[test]
+fn the_library_tables_are_up_to_date() {
+    let libraries =
+        table("Models | Out of the box | Base lock | Not modelled | Source | Evidence", |library| {
+            let catalogue::Library { lock, base, omits, version, source, .. } = library;
+            let (behaviour, evidence) = (client::out_of_the_box(library).join(", "), library.evidence());
+            format!(
+                "{} | {behaviour} | `{}` | {omits} | [{version}]({source}) | {evidence}",
+                lock.summary, base.name
+            )
+        });
+    let requests =
+        table("Timeout | Resends | Broken connection | Failed renewal | Unanswered acquire | Owner", |it| {
+            it.requests().phrases().join(" | ")
+        });
+    let mut page = PAGE.to_owned();
+    for (marker, table) in [("<!-- libraries -->", libraries), ("<!-- requests -->", requests)] {
+        let mut parts: Vec<&str> = page.split(marker).collect();
+        parts[1] = &table;
+        page = parts.join(marker);
+    }
+    if std::env::var_os("FENCEPOST_WRITE_DOCS").is_some() {
+        std::fs::write(concat!(env!("CARGO_MANIFEST_DIR"), "/docs/which-lock.md"), &page).unwrap();
+    } else {
+        assert_eq!(PAGE, page, "run `FENCEPOST_WRITE_DOCS=1 cargo test --test checks which_lock`");
+    }
+}
+
+#[test]
+fn commands_succeed() {
+    let block = PAGE.split("```sh\n").nth(1).and_then(|rest| rest.split("```").next()).unwrap();
+    for line in block.lines() {
+        let command = line.split(['>', '#']).next().unwrap();
+        let arguments: Vec<&str> = command.split_whitespace().skip(1).collect();
+        let output = Command::new(env!("CARGO_BIN_EXE_fencepost"))
+            .args(&arguments)
+            .args(["--seeds", "3"])
+            .output()
+            .unwrap();
+        assert!(output.status.success(), "{line}: {}", String::from_utf8_lossy(&output.stderr));
+    }
+}

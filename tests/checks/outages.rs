@@ -490,3 +490,11 @@ fn a_run_that_ends_before_its_holder_resumes_proves_nothing() {
         );
     }
 }
+
+#[test]
+fn a_slow_connection_does_not_age_the_lease_that_spring_requests() {
+    let fault = "kind = 'power-off', target = 'primary', at = '1s..20s'";
+    let path = file("spring-connect", "spring-jdbc@mysql-replicated", "jobs = 10, limit = '3h'", fault);
+    let (code, text) = run(&format!("scenario {path} --seeds 10 --require double_holders=0"));
+    assert_eq!(code, 0, "{text}");
+}

@@ -221,8 +221,8 @@ impl LeaseLock {
     /// the lease is held.
     async fn take(&self, context: &RequestContext) -> Result<Option<(u64, u64)>, NoReply> {
         // The client's clock is read before the wait (lukas-krecan/ShedLock#132).
-        let (header, parameters) = (context.header(), self.parameters(context));
-        let begun_ns = self.node.monotonic_ns();
+        let (header, mut parameters) = (context.header(), self.parameters(context));
+        let mut begun_ns = self.node.monotonic_ns();
         self.link.open(&header).await?;
         if self.variant == LeaseVariant::TakesById {
             let check =
@@ -232,6 +232,10 @@ impl LeaseLock {
             }
         }
         self.link.execute(&header, self.variant.begin(), &[]).await?;
+        // Spring reads its clock inside the transaction, so a slow connection does not shorten its lease.
+        if self.variant == LeaseVariant::ClientClockResumes {
+            (parameters, begun_ns) = (self.parameters(context), self.node.monotonic_ns());
+        }
         if self.variant.locks_row_first() {
             let lock_row = "SELECT id FROM lease WHERE id = $1 FOR UPDATE";
             self.link

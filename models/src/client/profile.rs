@@ -131,6 +131,8 @@ pub struct Profile {
     pub startup_setting: Option<&'static str>,
     /// The setting that determines how soon a failed primary is replaced, with a short value that is still usual.
     pub failover_setting: Option<(&'static str, Duration)>,
+    /// Other settings, each with its value, that may shorten the outage of a failover at no cost in safety.
+    pub failover_remedies: &'static [(&'static str, &'static str)],
     /// Settings, each with its value, that may let a waiter replace a dead holder sooner under the same lease.
     pub takeover_settings: &'static [(&'static str, &'static str)],
     /// The server settings on which a verdict or an outage most often depends. A review lists those that it assumed.
@@ -177,6 +179,7 @@ impl Profile {
             keepalive_setting: None,
             startup_setting: None,
             failover_setting: None,
+            failover_remedies: &[],
             takeover_settings: &[],
             decisive_settings: &[],
             omits: None,

@@ -156,13 +156,16 @@ fn hangs(it: &Assessment) -> impl Iterator<Item = String> {
         )
     });
     let lock = it.design.row().lock;
-    let idle = lock.profile().idle_setting.filter(|_| it.design.parameters().has_default_idle_timeout(lock));
-    let transaction = idle.filter(|_| it.lease_ns > 0).map(|idle| {
-        format!(
-            "A client cut off inside its transaction, which can block the lock for hours unless you set \
-             {}.",
-            idle.name
-        )
+    let transaction = lock.profile().idle_setting.filter(|_| it.lease_ns > 0).and_then(|idle| {
+        let (name, ns) = (idle.name, it.design.parameters().get(idle.name)?.span.high);
+        let length = match it.design.parameters().has_default_idle_timeout(lock) {
+            true => format!("hours unless you set {name}"),
+            false if ns.unsigned_abs() > it.lease_ns => format!("{} ({name})", exact(ns)),
+            false => return None,
+        };
+        Some(format!(
+            "A client that dies or is cut off inside its transaction, which can block the lock for {length}."
+        ))
     });
     [no_timeout, keepalive, transaction].into_iter().flatten()
 }

@@ -50,7 +50,7 @@ pub(crate) fn instructions(original: &Design, candidate: &Candidate) -> String {
 }
 
 /// Returns a change as a verb phrase that suits any storage.
-pub(super) fn action(change: &Change) -> String {
+pub(crate) fn action(change: &Change) -> String {
     let text = match change {
         Change::Set(name, value) => return setting(name, value),
         Change::Fence(FenceMode::Cas) => {
@@ -89,6 +89,11 @@ fn setting(name: &str, value: &str) -> String {
             "keep the lock on a Redis of its own, where other data cannot fill the memory".to_owned()
         }
         ("redis_replicas", _) => format!("give the Redis primary {value} replicas"),
+        ("managed_dns_delay", _) => format!("have the clients cache DNS records for at most {time}"),
+        ("managed_close_on_replica_write", "yes") => {
+            "turn on close-on-replica-write, unless your driver leaves a demoted primary by itself, which the model omits"
+                .to_owned()
+        }
         ("redis_loading", "0s") => "keep the lock on a Redis with little other data".to_owned(),
         ("give_up_after", _) => {
             format!(

@@ -153,7 +153,7 @@ pub(crate) fn failure_command(review: &Review, program: &Program) -> Option<(&'s
         ),
         _ if it.defects().contains(&Defect::Stalls) => (
             "Find the stuck lock again",
-            format!("{program} hunt {} --property liveness --faults power-off", it.design.hunt_flags()),
+            format!("{program} hunt {} --property liveness --faults power-off,kill", it.design.hunt_flags()),
         ),
         _ if it.hunt_broke_tokens => (
             "Find the bad token again",

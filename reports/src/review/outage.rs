@@ -71,7 +71,7 @@ pub(super) fn cause(it: &Assessment) -> String {
         (Cause::Unavailable, _) if it.stall().is_some() => {
             "The lock is free, but requests for it do not succeed."
         }
-        (Cause::Unavailable, _) => "The lock service grants nothing until it has recovered.",
+        (Cause::Unavailable, _) => "In that time, no client reaches a server that can grant the lock.",
         (cause, _) => return root_cause(cause).map(|it| format!(" {it}")).unwrap_or_default(),
     };
     format!(" {text}")

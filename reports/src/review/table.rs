@@ -117,10 +117,11 @@ pub(crate) fn cells(it: &Assessment) -> Vec<Cell> {
             true => cell(&Outcome::Stalled, None),
             false => cell(outcome, claim),
         };
-    let faults = it
-        .faults
-        .iter()
-        .map(|it| unless_stalled(&it.outcome, Some(it.claim()), it.result.liveness_failures > 0));
+    let stalls = |test: &FaultTest| {
+        test.result.liveness_failures > 0
+            || matches!(it.stall(), Some(StallSource::Test(form)) if index(form) == index(test))
+    };
+    let faults = it.faults.iter().map(|test| unless_stalled(&test.outcome, Some(test.claim()), stalls(test)));
     let search = unless_stalled(&it.other_faults(), None, matches!(it.stall(), Some(StallSource::Search(_))));
     let cells = [baseline].into_iter().chain(faults).chain([search]);
     let outcomes = [&it.baseline].into_iter().chain(&it.faults).map(|it| Some(&it.outcome)).chain([None]);

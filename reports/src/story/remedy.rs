@@ -13,8 +13,9 @@ use fencepost_scenarios::verdict::{Cause, Lapse, Remedy};
 
 use super::narrator::Narrator;
 use super::plot::Plot;
-use super::wording::span;
+use super::wording::{capitalised, span};
 use crate::mistake;
+use crate::review::changes;
 
 /// Explains a remedy for `finding`, or for the stall if there is none. It names no flag.
 pub(super) fn text(
@@ -90,6 +91,12 @@ fn shorten(plot: &Plot<'_>, remedy: &Remedy) -> String {
     ];
     let mut sentences =
         Vec::from_iter(advice.into_iter().filter(|(is_fix, _)| *is_fix).map(|(_, it)| it.to_owned()));
+    let remedies = plot.case.run.map_or(&[][..], |run| run.config.lock.profile().failover_remedies);
+    for &(name, value) in
+        remedies.iter().filter(|(name, _)| remedy.cause != Cause::MissingReplica && has(name))
+    {
+        sentences.push(format!("{}.", capitalised(&changes::action(&Change::Set(name, value.to_owned())))));
+    }
     let is_corrected = remedy.fixes.iter().any(|it| matches!(it, Change::Lock(_)));
     if let Some(run) = plot.case.run.filter(|_| remedy.cause == Cause::Unavailable && is_corrected) {
         sentences.insert(

@@ -5,6 +5,7 @@
 mod assessment;
 mod design;
 mod document;
+mod failover;
 mod file;
 mod fitting;
 mod fix;

@@ -158,7 +158,8 @@ impl<'a> Evidence<'a> {
         let Evidence { design, baseline, searched, .. } = *self;
         let exceeds_limit = |it: Outage| design.max_outage_ns().is_some_and(|max| it.is_open || it.ns > max);
         let is_marginal = |(test, it): (Option<&FaultTest>, Outage)| {
-            test.is_some_and(|it| it.scenario.name == FAILOVER)
+            (test.is_some_and(|it| it.scenario.name == FAILOVER)
+                || design.row().lock.profile().is_timed_by_waiters)
                 && design.marginal_outage_ns().is_some_and(|ns| it.ns >= ns)
                 && design.max_outage_ns().is_some_and(|ns| it.ns <= ns)
         };

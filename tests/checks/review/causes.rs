@@ -117,3 +117,40 @@ fn a_refusal_names_what_to_review_instead() {
         assert!(ran.code == 2 && ran.stderr.contains(advice), "{}", ran.stderr);
     }
 }
+
+#[test]
+fn clients_that_stay_with_a_demoted_primary_do_not_pass() {
+    let flags = "--library redis-py@managed --fence cas --set managed_close_on_replica_write=no";
+    assert_says(flags, "Fix: Turn on close-on-replica-write", "PASSES");
+}
+
+#[test]
+fn a_longer_call_does_not_help_a_standby_that_waits_indefinitely() {
+    let flags = "--library dynamodb-lock-client --workload leader --fence idempotency --max-outage 39s";
+    assert_says(&format!("{flags} --set dynamodb_additional_wait=5min"), "Fix: Set the lease", "PASSES");
+}
+
+#[test]
+fn the_pause_outlasts_both_ticks_that_a_takeover_needs() {
+    let flags = "--library dynamodb-lock-client --workload tick --fence idempotency --set tick_every=24h";
+    assert_says(flags, "The holder pauses two holders, data safe", "INCONCLUSIVE");
+}
+
+#[test]
+fn a_long_idle_timeout_keeps_the_warning_about_an_open_transaction() {
+    let flags =
+        "--library spring-jdbc@mysql --fence cas --set request_timeout=5s --set mysql_wait_timeout=10min";
+    assert_says(flags, "can block the lock for 10 min", "for hours");
+}
+
+#[test]
+#[ignore = "slow: .ci/full runs it"]
+fn a_long_failover_is_fixed_by_the_setting_that_causes_it() {
+    for (design, fix) in [
+        ("spring-jdbc@mysql-replicated", "give up a request after 30 s"),
+        ("redisson@managed --set managed_dns_delay=8min", "cache DNS records for at most 5 s"),
+        ("redisson@cluster --set redis_min_replicas=1", "Give the Redis primary 2 replicas"),
+    ] {
+        assert_says(&format!("--library {design} --fence cas --max-outage 7min"), fix, "PASSES");
+    }
+}

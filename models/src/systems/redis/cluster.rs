@@ -119,6 +119,7 @@ pub(crate) fn profile(lock: &LockInfo) -> Profile {
         waits_for_replica: lock.name == WAIT,
         // As in the cluster tutorial.
         failover_setting: Some((NODE_TIMEOUT.name, Duration::from_secs(5))),
+        failover_remedies: &[(REPLICAS.name, "2")],
         decisive_settings: &[NODE_TIMEOUT.name, REPLICAS.name, PERSISTENCE.name],
         omits: Some(
             "a cluster driver's own retry rules (every client here reloads the slot map after an error, which Lettuce \

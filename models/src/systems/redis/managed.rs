@@ -52,7 +52,8 @@ const CLOSE_ON_REPLICA_WRITE: Setting = Setting::choice(
     "whether a managed Redis replica closes a connection that writes to it (close-on-replica-write)",
 )
 .with_detail(
-    "With `no`, the client keeps the connection. Some drivers, such as go-redis, would drop it themselves.",
+    "With `no`, the client keeps the connection. That is the worst case: go-redis would drop it, and Redisson watches \
+     the DNS name.",
 );
 
 const MANAGED: Family = Family {
@@ -133,6 +134,11 @@ pub(crate) fn profile(lock: &LockInfo) -> Profile {
         deployment: Some(if is_durable { &DURABLE_DEPLOYMENT } else { &MANAGED_DEPLOYMENT }),
         // The customer cannot shorten it.
         failover_setting: Some((DETECTION.name, Duration::MAX)),
+        failover_remedies: &[
+            (CLOSE_ON_REPLICA_WRITE.name, "yes"),
+            (DNS_DELAY.name, "5s"),
+            (REPLICAS.name, "2"),
+        ],
         startup_setting: None,
         ..LEASE
     }

@@ -4,7 +4,7 @@ use fencepost_checker::analysis::Promise;
 use fencepost_models::harness::run::run_compact;
 use fencepost_sim::fault::FaultKind;
 
-use super::fitting::{failover_forms, outlasting, scaled};
+use super::fitting::{outlasting, scaled};
 use super::probe::Probe;
 use super::{
     Condition, Defect, Design, FaultTest, HEADLINES, Outage, Outcome, ReviewError, StallSource, Witness,
@@ -67,8 +67,8 @@ pub struct Assessment {
     /// The diagnosis of the failure without a fault, if there is one and its cause is known.
     pub cause_at_rest: Option<Cause>,
     takeover: Option<Outage>,
-    /// The forms of the failover test that measure its outage if the team has limited it.
-    failovers: Vec<FaultTest>,
+    /// The forms of the failover test of which only the outages and liveness failures count.
+    pub(super) failovers: Vec<FaultTest>,
     pub(super) search_overlapped: bool,
     pub(super) prepared: Hunt,
 }
@@ -126,7 +126,7 @@ impl Assessment {
             }
             faults.push(test);
         }
-        let failovers = measure_failovers(design, &probe, &prepared, options)?;
+        let failovers = super::failover::run_forms(design, &probe, &prepared, options)?;
         let cost = if probe.servers > 1 { probe.servers * probe.lease.as_secs().max(20) } else { 1 };
         let waited = probe.outage(&FaultKind::PowerOff)?;
         let scheduled = waited.and_then(|it| probe.scheduled_outage(design, it));
@@ -313,30 +313,7 @@ impl Assessment {
     }
 }
 
-/// Runs the forms of the failover test if the team has limited the outage. Clients that abandon their jobs during an
-/// outage get more of them, until it ends or exceeds the limit.
-fn measure_failovers(
-    design: &Design,
-    probe: &Probe,
-    hunt: &Hunt,
-    options: &Options,
-) -> Result<Vec<FaultTest>, ReviewError> {
-    const EXTENSIONS_MAX: usize = 3;
-    let Some(max_ns) = design.max_outage_ns().filter(|_| design.has_lock()) else { return Ok(Vec::new()) };
-    let (design, forms) = failover_forms(design, probe)?;
-    let measure = |scenario| {
-        let mut test = run_test(&design, scenario, hunt, options)?;
-        for _ in 0..EXTENSIONS_MAX {
-            if test.cut_off_outage_ns().is_some_and(|ns| ns <= max_ns) {
-                test = run_test(&design, outlasting(test.scenario, &design)?, hunt, options)?;
-            }
-        }
-        Ok(test)
-    };
-    forms.into_iter().map(measure).collect()
-}
-
-fn run_test(
+pub(super) fn run_test(
     design: &Design,
     scenario: Scenario,
     hunt: &Hunt,

@@ -1,15 +1,13 @@
 //! Fits the headline scenarios to a design. They only receive overrides, so `replay` can repeat every run.
 
-use fencepost_checker::history::FenceMode;
 use fencepost_models::base::policy::Timeout;
-use fencepost_models::workload::{Pace, WORKLOADS};
+use fencepost_models::workload::Pace;
 
 use super::design::built_in;
 use super::probe::Probe;
 use super::{Design, Outage, ReviewError};
 use crate::batch::hunt::trial::{SECOND, nanos};
-use crate::definition::design::overrides;
-use crate::definition::scenario::{Row, Scenario};
+use crate::definition::scenario::Scenario;
 use crate::syntax::quantity::Span;
 use crate::verdict::design::outcome::{CLOCK_STEP, FAILOVER, GC_PAUSE, LOST_FSYNC};
 
@@ -41,9 +39,10 @@ pub(super) fn scaled(
             probe.lease.is_zero() && design.parameters().has_default_idle_timeout(design.row().lock);
         let takeover_ns = takeover.filter(|it| !it.is_open && !is_remote).map_or(0, |it| it.ns as i64);
         let is_scheduled = design.row().workload.pace == Pace::AtEachTick;
-        // No client tries the lock between two ticks.
+        // No client tries the lock between two ticks, and one that times the lease itself needs two attempts.
+        let attempts = 1 + i64::from(design.row().lock.profile().is_timed_by_waiters);
         let tick_ns = if is_scheduled && design.sets("tick_every") { tick_ns(&scenario, design) } else { 0 };
-        let seconds = ((takeover_ns.max(nanos(probe.lease)) + tick_ns) / SECOND).max(10);
+        let seconds = ((takeover_ns.max(nanos(probe.lease)) + attempts * tick_ns) / SECOND).max(10);
         let pause = Span { low: seconds * 4 / 5 * SECOND, high: seconds * 2 * SECOND };
         design.adjust(&mut scenario, "pause", pause)?;
         if is_scheduled {
@@ -64,28 +63,6 @@ pub(super) fn outlasting(mut scenario: Scenario, design: &Design) -> Result<Scen
     let jobs = scenario.parameters_of(design.row().lock).jobs().high;
     design.adjust(&mut scenario, "jobs", Span::exactly(jobs * MORE_JOBS))?;
     Ok(scenario)
-}
-
-/// Returns the forms of the failover test in which its outage is measured, and the design that runs them.
-///
-/// A client may notice a server whose process dies, but not one that loses power. Scheduled clients ask too seldom to
-/// show how long the lock is unavailable.
-pub(super) fn failover_forms(design: &Design, probe: &Probe) -> Result<(Design, [Scenario; 2]), ReviewError> {
-    let is_scheduled = design.row().workload.pace == Pace::AtEachTick;
-    let mut design = design.clone();
-    if is_scheduled {
-        design.row = Row { fence: FenceMode::Off, workload: &WORKLOADS[0], ..design.row };
-    }
-    let mut fitted = scaled(FAILOVER, &design, probe, None)?;
-    if is_scheduled {
-        fitted.set("lock_at_least=0s")?;
-    }
-    let text = fitted.source.replace("\"power-off\"", "\"kill\"");
-    let mut killed =
-        Scenario::parse(FAILOVER, FAILOVER, &text).expect("a server that can lose power can be killed");
-    let parameters = fitted.parameters_of(design.row.lock);
-    overrides(&fitted).try_for_each(|it| killed.set(&parameters.flag(&it.name)))?;
-    Ok((design, [fitted, killed]))
 }
 
 fn tick_ns(scenario: &Scenario, design: &Design) -> i64 {

@@ -99,7 +99,7 @@ impl Assessment {
     /// Returns the simplest liveness failure under a fault, if there is one.
     pub fn stall(&self) -> Option<StallSource<'_>> {
         let dead = self.outage.filter(|it| it.is_open).map(|_| StallSource::DeadHolder);
-        let scripted = self.faults.iter().find(|it| it.result.liveness_failures > 0);
+        let scripted = self.faults.iter().chain(&self.failovers).find(|it| it.result.liveness_failures > 0);
         let found = self.liveness_hunt.iter().flat_map(|it| &it.findings);
         let found = found
             .filter(|it| it.counterexample.error.is_none())

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use fencepost_checker::Digest;
 use fencepost_checker::history::{Event, F, FenceMode, Op};
-use fencepost_models::base::setting::SettingKind;
+use fencepost_models::base::setting::{Setting, SettingKind};
 use fencepost_models::catalogue::behaviour::has_lease;
 use fencepost_models::harness::config::RunConfig;
 use fencepost_models::harness::run::run_compact;
@@ -18,6 +18,7 @@ use crate::batch::hunt::trial::{PAUSE, nanos};
 use crate::definition::scenario::{Row, Scenario};
 use crate::execution::row::{Liveness, SeedResult};
 use crate::execution::runner::{self, RunError};
+use crate::syntax::quantity::written_duration;
 use crate::verdict::design::outcome::GC_PAUSE;
 
 /// The number of instants at which a holder is stopped. It is prime, so that they do not align with renewals.
@@ -46,7 +47,10 @@ pub(super) struct Probe {
 
 impl Probe {
     pub fn new(design: &Design, stop: Stop) -> Result<Probe, ReviewError> {
-        let scenario = design.configure(GC_PAUSE)?;
+        let mut scenario = design.configure(GC_PAUSE)?;
+        for setting in outwaited_settings(design) {
+            scenario.set(&format!("{}={}", setting.name, written_duration(setting.default.1)))?;
+        }
         let row = Row { fence: FenceMode::Off, workload: &WORKLOADS[0], ..design.row() };
         let lease = Duration::from_nanos(design.parameters().lease().high.unsigned_abs());
         let limit = Duration::from_millis(1);
@@ -82,6 +86,9 @@ impl Probe {
         // A client that has already waited through a job can be slower: it has backed off, or its call is about to give
         // up and forget how long it has watched the lease. Its delay then depends on the instant, so all are tried.
         match self.longest_outage(fault, 2, OUTAGE_STEP)? {
+            _ if !self.row.lock.profile().takeover_settings.is_empty() => {
+                Ok(self.longest_outage(fault, 1, 1)?.max(self.longest_outage(fault, 2, 1)?))
+            }
             Some(second) if second.ns > first_ns + first_ns / 10 => self.longest_outage(fault, 2, 1),
             second => Ok(first.max(second)),
         }
@@ -177,6 +184,21 @@ impl Probe {
         let liveness = Liveness::of(config, &output, &result.analysis);
         Ok((result, liveness))
     }
+}
+
+/// Returns the timers that only postpone a slow takeover, because a client of this design can wait for longer. The
+/// probe's waiters are recent, so they meet that case only under the default value.
+fn outwaited_settings(design: &Design) -> impl Iterator<Item = &'static Setting> {
+    let (Row { lock, workload, .. }, parameters) = (design.row(), design.parameters());
+    let queue_ns = parameters.work().high.saturating_mul(parameters.clients().high - 1);
+    let wait_ns = if workload.elects_leader() { i64::MAX } else { queue_ns };
+    lock.family.settings.iter().filter(move |setting| {
+        setting.kind == SettingKind::Duration
+            && lock.profile().takeover_settings.iter().any(|(name, _)| *name == setting.name)
+            && parameters
+                .get(setting.name)
+                .is_some_and(|it| (setting.default.1..=wait_ns).contains(&it.span.low))
+    })
 }
 
 /// Returns a quantile of the length of the job in progress at a random time, which favours long jobs.

@@ -189,7 +189,7 @@ fn with_failover(case: &Case<'_>, diagnosis: Diagnosis) -> Diagnosis {
     diagnosis.with(faster_failover(case)).with(both)
 }
 
-/// Proposes to shorten the timers of a failover, unless they are already that short.
+/// Proposes to shorten the timers of a failover, unless they are already that short, and the lock's other remedies.
 fn faster_failover(case: &Case<'_>) -> impl Iterator<Item = Change> {
     let long = case.run.and_then(|run| {
         run.config
@@ -198,7 +198,10 @@ fn faster_failover(case: &Case<'_>) -> impl Iterator<Item = Change> {
             .failover_setting
             .filter(|(name, short)| timer(run.config, Some(name)) > *short)
     });
-    long.map(|(name, short)| set(name, &format!("{}s", short.as_secs()))).into_iter()
+    let remedies = case.run.map_or(&[][..], |run| run.config.lock.profile().failover_remedies);
+    long.map(|(name, short)| set(name, &format!("{}s", short.as_secs())))
+        .into_iter()
+        .chain(remedies.iter().map(|(name, value)| set(name, value)))
 }
 
 /// Diagnoses a free lock that no client obtained. A failover can start sooner, and timeouts end the requests and

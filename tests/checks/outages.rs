@@ -391,7 +391,7 @@ fn a_review_names_the_hangs_that_its_search_would_miss() {
     let jdbc = "review --library shedlock-jdbc-db-time --fence cas";
     assert_says(jdbc, &["PASSES", power, transaction], &[driver]);
     let timeouts = "--set request_timeout=30s --set postgres_idle_timeout=1min";
-    assert_says(&format!("{jdbc} {timeouts}"), &["PASSES"], &[power, driver, transaction]);
+    assert_says(&format!("{jdbc} {timeouts}"), &["PASSES", "block the lock for 1 min"], &[power, driver]);
     assert_says("review --library node-redlock --fence cas", &["PASSES", driver], &[power, transaction]);
 }
 

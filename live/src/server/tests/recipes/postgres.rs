@@ -168,8 +168,10 @@ impl Store for Postgres {
     }
 
     fn receive(&mut self, connection: usize) -> Option<Reply> {
+        // Only another writer counts. A wait for a background process, such as autovacuum, ends by itself.
+        let pids = self.writers.each_ref().map(|writer| writer.pid);
         let (writer, start) = (&mut self.writers[connection], Instant::now());
-        let blockers = format!("SELECT cardinality(pg_blocking_pids({})) AS value;", writer.pid);
+        let blockers = format!("SELECT pg_blocking_pids({}) && ARRAY{pids:?} AS value;", writer.pid);
         loop {
             let reply = writer.receive(Duration::from_millis(2));
             if reply.is_some() || self.observer.value(&blockers) > 0 {

@@ -163,10 +163,11 @@ impl<'a> Evidence<'a> {
                 && design.marginal_outage_ns().is_some_and(|ns| it.ns >= ns)
                 && design.max_outage_ns().is_some_and(|ns| it.ns <= ns)
         };
+        let has_long_outage = self.outages().any(|(_, it)| exceeds_limit(it));
         let durability = design.durability_fixes();
         let is_untested = durability.as_ref().is_some_and(Vec::is_empty)
             || self.any(|it| matches!(it, Outcome::Inconclusive(_)))
-            || self.has_unmeasured_outage()
+            || self.has_unmeasured_outage() && !has_long_outage
             || matches!(searched.hunt, None | Some(Exit::Inconclusive | Exit::Interrupted))
             || design.max_outage_ns().is_some() && design.has_lock() && self.outage.is_none();
         let all = [
@@ -174,7 +175,7 @@ impl<'a> Evidence<'a> {
             (Defect::CorruptsData, self.corrupts_data()),
             (Defect::StallsWithoutFault, baseline.outcome == Outcome::Stalled),
             (Defect::Stalls, searched.has_stall && !self.is_broken_at_rest()),
-            (Defect::LongOutage, self.outages().any(|(_, it)| exceeds_limit(it))),
+            (Defect::LongOutage, has_long_outage),
             (Defect::BadTokens, self.has_bad_tokens()),
             (Defect::BlindRetries, !design.retry_fixes().is_empty()),
             (Defect::Unfenced, self.has_overlaps() && !is_fenced(design.row())),

@@ -1,5 +1,5 @@
 # Copy to .github/workflows/fencepost.yml and put your design and scenario files in locks/.
-# Set the repository variables FENCEPOST_GIT (the URL of Fencepost's repository) and FENCEPOST_REV (a commit).
+# Replace OWNER/fencepost with the repository that holds Fencepost, and REF with a release tag or a commit.
 name: Locks
 
 on: [push, pull_request]
@@ -14,22 +14,11 @@ jobs:
     steps:
       - uses: actions/checkout@v7
 
-      - id: cache
-        uses: actions/cache@v5
-        with:
-          path: ~/.cargo/bin/fencepost
-          key: fencepost-${{ runner.os }}-${{ vars.FENCEPOST_REV }}
-
-      - name: Install Fencepost
-        if: steps.cache.outputs.cache-hit != 'true'
-        env:
-          FENCEPOST_GIT: ${{ vars.FENCEPOST_GIT }}
-          FENCEPOST_REV: ${{ vars.FENCEPOST_REV }}
-        run: cargo install --locked --git "$FENCEPOST_GIT" --rev "$FENCEPOST_REV"
-
       # Fails if a design does not pass or an expectation is broken, and also if a result is inconclusive.
-      - name: Check the designs and scenarios
-        run: fencepost suite locks --github --junit fencepost.xml --json fencepost.json
+      - uses: OWNER/fencepost@REF
+        with:
+          command: suite
+          args: locks --junit fencepost.xml --json fencepost.json
 
       - uses: actions/upload-artifact@v7
         if: ${{ !cancelled() }}

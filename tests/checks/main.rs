@@ -2,6 +2,7 @@
 
 #![allow(clippy::unwrap_used, reason = "tests may panic")]
 
+mod action;
 mod agreement;
 mod bad_histories;
 mod browser;

@@ -7,7 +7,7 @@ use std::process::Command;
 use std::sync::Mutex;
 use std::{env, fs};
 
-use crate::support::{Ran, fencepost, names_in, scratch};
+use crate::support::{Ran, fencepost, names_in, scratch, shell};
 
 const ROOT: &str = env!("CARGO_MANIFEST_DIR");
 const README: &str = include_str!("../../README.md");
@@ -16,8 +16,15 @@ const BLOCK_START: &str = " -->\n```text\n";
 const CARGO_RUN: &str = "cargo run -- ";
 
 /// The only commands that are not run. They build or install software, which `.ci/run` and `.ci/full` cover.
-const SETUP: [&str; 6] =
-    ["cargo install ", "cargo test ", "web/build", "sudo apt-get install ", "npm install ", "pip install "];
+const SETUP: [&str; 7] = [
+    "cargo install ",
+    "cargo test ",
+    "web/build",
+    "sudo apt-get install ",
+    "npm install ",
+    "pip install ",
+    "python3 -m venv ",
+];
 
 /// The inline commands that exit with 1. A command in a block states its exit code in a comment.
 const FAILING_INLINE: [&str; 4] = [
@@ -72,15 +79,6 @@ impl Example {
         assert_eq!(ran.code, self.code, "{}\n{}{}", self.line, ran.stdout, ran.stderr);
         ran.stdout
     }
-}
-
-/// Prepares a shell command that finds `fencepost` on its `PATH`.
-fn shell(line: &str) -> Command {
-    let built = Path::new(env!("CARGO_BIN_EXE_fencepost")).parent().unwrap();
-    let path = format!("{}:{}", built.display(), env::var("PATH").unwrap());
-    let mut command = Command::new("sh");
-    command.args(["-c", line]).env("PATH", path).env("COLUMNS", "80");
-    command
 }
 
 /// Returns the lines of a page's `sh` blocks and its inline `fencepost` commands, in order.

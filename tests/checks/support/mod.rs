@@ -63,3 +63,12 @@ pub fn names_in(dir: &Path) -> Vec<String> {
     names.sort();
     names
 }
+
+/// Prepares a shell command that finds `fencepost` on its `PATH`.
+pub fn shell(line: &str) -> Command {
+    let built = Path::new(env!("CARGO_BIN_EXE_fencepost")).parent().unwrap();
+    let path = format!("{}:{}", built.display(), std::env::var("PATH").unwrap());
+    let mut command = Command::new("sh");
+    command.args(["-c", line]).env("PATH", path).env("COLUMNS", "80");
+    command
+}

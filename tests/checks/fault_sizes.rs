@@ -30,6 +30,7 @@ fn a_longer_lease_is_inconclusive_and_the_named_flags_expose_the_design() {
         "gc-pause --lock consul --set consul_lock_delay=60s",
         "database-pause --library redisson",
         "database-pause --lock postgres-advisory-elsewhere --set postgres_idle_timeout=1min",
+        "gc-pause --lock mysql-get-lock-elsewhere --set mysql_wait_timeout=1min",
         "clock-step --lock redis-naive --set lease=1min",
         "delayed-packet --lock redis --set lease=30s",
         "slow-downstream --lock redis-naive --set lease=2min",

@@ -136,11 +136,14 @@ impl Probe<'_> {
     fn undersized(&mut self) -> Result<Option<Undersized>, RunError> {
         let (scenario, lock) = (self.scenario, self.row.lock);
         let (now, original) = (scenario.parameters_of(lock), scenario.original_parameters_of(lock));
-        let timers = timers(lock, now);
-        let expiry_ns = |parameters| timers.iter().map(|name| longest_ns(parameters, name)).sum::<i64>();
+        let expiry_ns = |parameters| {
+            timers(lock, parameters).iter().map(|name| longest_ns(parameters, name)).sum::<i64>()
+        };
+        let (timers, written_timers) = (timers(lock, now), timers(lock, original));
         // A timeout of zero is off.
         let Some(lease) = timers.first().filter(|_| expiry_ns(now) > 0) else { return Ok(None) };
-        let written_lease_ns = longest_ns(original, lease);
+        // No fault was written against a default idle timeout, whether that is off or lasts for hours.
+        let written_lease_ns = written_timers.first().map_or(0, |name| longest_ns(original, name));
         let sizes = sizes(expiry_ns(now));
 
         let is_builtin = builtin::all().iter().any(|it| it.source == scenario.source);

@@ -359,3 +359,16 @@ fn merged_shards_equal_the_whole_suite() {
     fs::write(dir.join("c-wrong.toml"), scenario(RIGHT)).unwrap();
     refused(&["merge", &first, &shard("changed.json", &["2/2"])], &["differ in their scenario files"]);
 }
+
+#[test]
+fn the_expectation_of_a_family_covers_its_libraries() {
+    let path = scratch("suite-family").join("family.toml");
+    // Only redis-py fails, because it does not renew.
+    let text = "format = 1\ntitle = 't'\ndescription = 'd'\nlocks = ['redis', 'redis-py']\nworkloads = ['ledger']\n\
+                fences = ['off']\nseeds = 2\nparameters = { lease = '3s', work = '5s' }\n";
+    for (lock, code) in [("redis", 0), ("redis*", 1)] {
+        fs::write(&path, format!("{text}expect = [{{ lock = '{lock}', lost_debits = 0 }}]\n")).unwrap();
+        let ran = fencepost(&["suite", path.to_str().unwrap()]);
+        assert_eq!(ran.code, code, "{}{}", ran.stdout, ran.stderr);
+    }
+}

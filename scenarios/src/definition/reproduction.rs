@@ -4,7 +4,7 @@ use crate::definition::expectation::{Bounds, Check, Comparison, Contract, Count,
 use crate::definition::scenario::{Row, Scenario};
 
 /// Returns `true` if more of the count is worse. The others measure work, or a fence doing its job.
-fn counts_failures(count: Count) -> bool {
+pub(crate) fn counts_failures(count: Count) -> bool {
     !matches!(count, Count::StaleRejected | Count::Conflicts | Count::JobsFinished | Count::AcquireAttempts)
 }
 

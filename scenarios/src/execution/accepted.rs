@@ -1,6 +1,7 @@
 //! The liveness failures that a scenario file or a requirement provides for. Any other one fails the command.
 
 use crate::definition::expectation::{Check, Count, Measure, Property};
+use crate::definition::reproduction::counts_failures;
 use crate::definition::scenario::{Row, Scenario};
 use crate::execution::requirement::{Requirement, Subject};
 
@@ -19,7 +20,9 @@ impl Accepted {
     pub fn by_file(scenario: &Scenario, row: Row) -> Accepted {
         let checks = scenario.expectations_of(row).flat_map(|it| &it.checks);
         let counts = checks.filter_map(|check| match check {
-            Check::Count(count, comparison) => Some((Subject::Count(*count), *comparison)),
+            Check::Count(count, comparison) if counts_failures(*count) => {
+                Some((Subject::Count(*count), *comparison))
+            }
             _ => None,
         });
         let measures =
@@ -44,5 +47,26 @@ impl Accepted {
             _ => Accepted::Nothing,
         });
         accepted.max().unwrap_or(Accepted::Nothing)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn expecting_a_fence_to_work_excuses_no_stall() {
+        for (count, expected) in [
+            ("lost_debits", Accepted::Delays),
+            ("stale_rejected", Accepted::Nothing),
+            ("conflicts", Accepted::Nothing),
+        ] {
+            let text = format!(
+                "format = 1\ntitle = 't'\ndescription = 'd'\nlocks = ['redis']\nworkloads = ['ledger']\nseeds = 1\n\
+                 expect = [{{ {count} = '>0' }}]\n"
+            );
+            let scenario = Scenario::parse("t", "t.toml", &text).unwrap();
+            assert_eq!(Accepted::by_file(&scenario, scenario.rows()[0]), expected, "{count}");
+        }
     }
 }

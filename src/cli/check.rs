@@ -101,7 +101,8 @@ impl Job<'_> {
         let report = fencepost_logs::check(&sources, &self.options)?;
         let checked = Checked {
             exit: code(report.status()),
-            text: recorded(name, &report, self.view),
+            text: recorded(name, &report, self.view)
+                + &require::hint(&self.arguments.require, &report, self.view),
             document: document::of(name, &report, self.arguments.json.is_some()),
             part: self.arguments.report.is_some().then(|| Part::recorded(name, &report)),
         };

@@ -317,3 +317,11 @@ fn a_requirement_on_several_files_does_not_silently_check_each_alone() {
     let code = |flag| check(&[&gate[..], &[flag]].concat()).status.code();
     assert_eq!(["--quiet", "--merge", "--no-merge"].map(code), [Some(2), Some(1), Some(5)]);
 }
+
+#[test]
+fn a_requirement_is_suggested_only_if_it_is_missing() {
+    for (flag, is_suggested) in [("--threads=1", true), ("--require=double_holders=0", false)] {
+        let ran = crate::support::fencepost(&["check", "examples/shedlock", "--merge", flag]);
+        assert_eq!(ran.stdout.contains("fail the check only with"), is_suggested, "{}", ran.stdout);
+    }
+}

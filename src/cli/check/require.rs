@@ -3,7 +3,7 @@
 use std::ops::RangeInclusive;
 
 use anyhow::Context;
-use fencepost_logs::Report;
+use fencepost_logs::{Report, Status};
 use fencepost_reports::numbers::wrapped;
 use fencepost_reports::terminal::check::View;
 use fencepost_reports::terminal::paint::Paint;
@@ -32,6 +32,20 @@ impl Requirement {
             Comparison::parse(condition.strip_prefix('=').unwrap_or(condition)).map_err(|_| expected)?;
         Ok(Requirement { text: text.to_owned(), count, comparison })
     }
+}
+
+/// Returns a line that says how to fail on double holders, if the report has some and nothing limits them.
+pub(super) fn hint(requirements: &[Requirement], report: &Report, view: View) -> String {
+    let is_required = requirements.iter().any(|requirement| requirement.count == "double_holders");
+    if is_required || view.is_short || report.status() != Status::Ok || report.double_holders() == 0 {
+        return String::new();
+    }
+    wrapped(
+        "Double holders fail the check only with --require\u{a0}double_holders=0.",
+        view.width,
+        "  ",
+        "    ",
+    ) + "\n"
 }
 
 /// Evaluates the requirements and adds their outcomes to every output. Unless some lock `is_shared` between clients,

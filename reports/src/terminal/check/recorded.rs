@@ -123,9 +123,6 @@ impl Page<'_> {
             let holds = counted(holders.silent, "hold");
             self.line(2, &format!("not counted: {holds} taken over from a client that never released it and may have crashed"));
         }
-        if self.report.status() == Status::Ok && self.report.double_holders() > 0 {
-            self.line(2, "double holders fail the check only with --require\u{a0}double_holders=0");
-        }
     }
 
     fn examples(&mut self, lines: impl Iterator<Item = String>, total: usize) {

@@ -29,16 +29,16 @@ pub fn shrink<M: Model>(model: &M, operations: &[Operation], last: usize, budget
     // An operation still in flight at `end` may already have taken effect. Dropping it could create a
     // violation, so it becomes indeterminate instead.
     let mut remaining: Vec<Operation> = partition.map(|it| truncate(it, end)).collect();
-    let is_illegal = |operations: &[Operation]| {
+    let check = |operations: &[Operation]| {
         let budget = Budget { time: deadline.saturating_duration_since(Instant::now()), ..budget };
-        matches!(check(model, operations, budget), Ok(CheckResult::Illegal(_)))
+        check(model, operations, budget)
     };
-    if !is_illegal(&remaining) {
+    if !matches!(check(&remaining), Ok(CheckResult::Illegal(_))) {
         return Witness { operations: operations.to_vec(), is_minimal: false };
     }
     let mut chunk_size = remaining.len().div_ceil(2).max(1);
     loop {
-        let mut has_changed = false;
+        let (mut has_changed, mut is_decided) = (false, true);
         let mut first = 0;
         loop {
             let units = model.units(&remaining);
@@ -47,7 +47,9 @@ pub fn shrink<M: Model>(model: &M, operations: &[Operation], last: usize, budget
             }
             let removed: Vec<usize> = units[first..units.len().min(first + chunk_size)].concat();
             let candidate = without(&remaining, removed);
-            if is_illegal(&candidate) {
+            let result = check(&candidate);
+            is_decided &= !matches!(result, Ok(CheckResult::Unknown(_)));
+            if matches!(result, Ok(CheckResult::Illegal(_))) {
                 (remaining, has_changed) = (candidate, true);
             } else {
                 first += chunk_size;
@@ -59,7 +61,7 @@ pub fn shrink<M: Model>(model: &M, operations: &[Operation], last: usize, budget
         // Removing one unit can make an earlier one removable, so only a pass without changes ends the
         // search.
         if chunk_size == 1 && !has_changed {
-            return Witness { operations: remaining, is_minimal: true };
+            return Witness { operations: remaining, is_minimal: is_decided };
         }
         chunk_size = (chunk_size / 2).max(1);
     }

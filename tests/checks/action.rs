@@ -21,7 +21,7 @@ fn the_step_takes_the_exit_code_and_the_verdict_of_the_review() {
     for (args, code, verdict) in [
         ("--lock none\n--fence 'cas'\n", 0, "1 passed"),
         ("--lock none", 1, "1 failed"),
-        ("--lock redis --fence cas --set limit=50ms", 5, "never fired"),
+        ("--lock redis --fence cas --set limit=50ms", 5, "could not be fully tested"),
     ] {
         let (ran, summary, outputs) = step("action-review", "review", args);
         assert_eq!((ran.code, outputs), (code, format!("exit-code={code}\n")), "{}", ran.stderr);
@@ -57,4 +57,17 @@ fn arguments_are_not_expanded() {
 fn real_audit_adds_its_report_card_to_the_summary() {
     let (ran, summary, _) = step("action-audit", "audit", "--library redis-lock");
     assert!(ran.code == 1 && summary.contains("release-owner"), "{summary}{}", ran.stderr);
+}
+
+#[test]
+fn the_summary_states_that_an_abandoned_transaction_would_break_the_outage_limit() {
+    let design = "--library shedlock-jdbc-db-time@mysql --fence cas --set lease=30s --max-outage 1min";
+    for (timeout, is_stated) in [("", true), ("--set mysql_wait_timeout=30s", false)] {
+        let (ran, summary, _) = step("action-condition", "review", &format!("{design} {timeout}"));
+        assert_eq!(
+            (ran.code, summary.contains("no client dies inside a transaction")),
+            (0, is_stated),
+            "{summary}"
+        );
+    }
 }

@@ -257,6 +257,9 @@ fn conditions(it: &Assessment) -> String {
         Condition::DataWithLock => "the data is in the same store as the lock".to_owned(),
         Condition::NoPromotion => "no replica is ever promoted".to_owned(),
         Condition::DurableStorage => format!("the {storage} that holds the data never loses a write"),
+        Condition::NoAbandonedTransaction => {
+            "no client dies inside a transaction on the lock's row".to_owned()
+        }
         Condition::SeparateStorage => "the data is not on the lock's servers".to_owned(),
         _ => format!("you accept an outage of {} after a holder dies", table::outage(it.outage)),
     };

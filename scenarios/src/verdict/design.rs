@@ -4,6 +4,7 @@ pub(crate) mod candidates;
 pub(crate) mod outcome;
 pub(crate) mod ranking;
 
+use fencepost_models::catalogue::behaviour::has_lease;
 use fencepost_models::client::lock::DataPlacement;
 
 use super::progress::LONG_OUTAGE_NS;
@@ -100,6 +101,9 @@ pub enum Condition {
     OutageAccepted,
     /// The storage is not named, and was tested as a separate one although the lock's servers could hold the data.
     SeparateStorage,
+    /// No client vanishes inside a transaction on its lease row. The idle timeout would free that row only after the
+    /// team's outage limit.
+    NoAbandonedTransaction,
 }
 
 /// Returns `true` if the storage rejects a stale holder: by a sound fence, or because it also holds the lock.
@@ -272,6 +276,12 @@ impl<'a> Evidence<'a> {
         let is_colocated = lock.data != DataPlacement::Elsewhere;
         let is_exposed = design.may_share_servers() || !design.has_lock() && design.storage().is_some();
         let is_long = |it: Outage| !it.is_open && it.ns > LONG_OUTAGE_NS;
+        let idle_setting = lock.profile().idle_setting.filter(|_| has_lease(lock));
+        let idle_ns =
+            idle_setting.and_then(|idle| Some(design.parameters().get(idle.name)?.span.high.unsigned_abs()));
+        // A timeout of zero is off.
+        let frees_row_late =
+            idle_ns.zip(design.max_outage_ns()).is_some_and(|(ns, max_ns)| ns == 0 || ns > max_ns);
         let all = [
             (Condition::DataWithLock, is_colocated),
             (
@@ -281,6 +291,7 @@ impl<'a> Evidence<'a> {
             ),
             (Condition::DurableStorage, is_exposed && design.durability_fixes().is_none()),
             (Condition::SeparateStorage, design.storage().is_none() && server_of(lock).is_some()),
+            (Condition::NoAbandonedTransaction, frees_row_late),
             (Condition::OutageAccepted, design.max_outage_ns().is_none() && self.outage.is_some_and(is_long)),
         ];
         all.into_iter().filter_map(|(condition, applies)| applies.then_some(condition)).collect()

@@ -1,4 +1,6 @@
 //! `fencepost review`: verdicts, fixes and the commands that it prints.
+//!
+//! Each ignored test has a fast form, beside it or in `scenarios/src/batch/review/tests.rs`.
 
 mod agreement;
 mod causes;
@@ -75,7 +77,6 @@ fn a_library_keeps_its_lease_and_the_printed_commands_reproduce_the_claims() {
 }
 
 #[test]
-#[ignore = "slow: .ci/full runs it"]
 fn a_change_that_fixes_only_the_pause_is_rejected() {
     let review = review("redis", "off", "");
     let tokens = review.rejected.iter().find(|it| it.changes[0].to_string() == "--fence read-write").unwrap();
@@ -87,7 +88,6 @@ fn a_change_that_fixes_only_the_pause_is_rejected() {
 }
 
 #[test]
-#[ignore = "slow: .ci/full runs it"]
 fn a_setting_is_preferred_to_another_fence() {
     let flags = review("redis", "read-write", "").best().design.flags();
     assert_eq!(flags, "--lock redis --fence read-write --set redis_persistence=always");
@@ -235,25 +235,40 @@ fn flags_without_effect_are_refused() {
     }
 }
 
-#[test]
-#[ignore = "slow: .ci/full runs it"]
-fn a_comparison_is_the_same_on_any_number_of_threads() {
-    let flags = words("--lock postgres-for-update --lock consul --lock etcd");
-    let [one, two] = ["1", "2"].map(|it| run("review-threads", &[&flags[..], &["--threads", it]].concat()));
+/// Compares the row lock with these locks, which need a fix, on one thread and on two.
+fn assert_row_lock_wins(test: &str, others: &str) {
+    let [one, two] = [1, 2].map(|threads| {
+        run(test, &words(&format!("{others} --lock postgres-for-update --threads {threads}")))
+    });
     assert_eq!(one.1["recommended"], "--lock postgres-for-update", "it alone passes unchanged");
     assert_eq!((one.0.stdout, one.1), (two.0.stdout, two.1));
+}
+
+#[test]
+fn a_comparison_is_the_same_on_any_number_of_threads() {
+    assert_row_lock_wins("review-threads", "--lock none");
+}
+
+#[test]
+#[ignore = "slow: .ci/full runs it"]
+fn a_comparison_of_clusters_is_the_same_on_any_number_of_threads() {
+    assert_row_lock_wins("review-cluster-threads", "--lock consul --lock etcd");
+}
+
+fn assert_has_fix(test: &str, library: &str) {
+    let (ran, json) = run(test, &["--library", library]);
+    assert_eq!((ran.code, &json["reviews"][0]["fix"]["passed"]), (1, &Value::Bool(true)), "{}", ran.stdout);
+}
+
+#[test]
+fn a_library_fits_a_screen_and_has_a_fix() {
+    assert_has_fix("review-one-library", "shedlock-jdbc");
 }
 
 #[test]
 #[ignore = "slow: .ci/full runs it"]
 fn every_library_fits_a_screen_and_has_a_fix() {
     for library in fencepost_models::catalogue::libraries() {
-        let (ran, json) = run("review-libraries", &["--library", library.lock.name]);
-        assert_eq!(
-            (ran.code, &json["reviews"][0]["fix"]["passed"]),
-            (1, &Value::Bool(true)),
-            "{}",
-            ran.stdout
-        );
+        assert_has_fix("review-libraries", library.lock.name);
     }
 }

@@ -11,8 +11,11 @@ mod fitting;
 mod fix;
 mod liveness;
 mod probe;
+mod runs;
 mod search;
 mod sizing;
+#[cfg(test)]
+mod tests;
 
 use thiserror::Error;
 
@@ -84,10 +87,7 @@ impl Review {
         progress: &dyn Fn(&Design),
     ) -> Result<Review, ReviewError> {
         progress(design);
-        let mut original = Assessment::of_headlines(design, options)?;
-        original.search_stalls(options)?;
-        original.run_hunt(options)?;
-        original.challenge(true, options)?;
+        let original = Assessment::run(design, options)?;
         let mut review = Review { original, fix: None, rejected: Vec::new(), alternatives: Vec::new() };
         if review.original.needs_fix() {
             review.search(advisor, options, progress)?;

@@ -6,6 +6,7 @@ use fencepost_sim::fault::FaultKind;
 
 use super::fitting::{outlasting, scaled};
 use super::probe::Probe;
+use super::runs::{finished, run_test};
 use super::{
     Condition, Defect, Design, FaultTest, HEADLINES, Outage, Outcome, ReviewError, StallSource, Witness,
 };
@@ -14,16 +15,14 @@ use crate::batch::hunt::violation::breach;
 use crate::batch::hunt::{Budget, Counterexample, Hunt, Property, Report};
 use crate::batch::shard::Shard;
 use crate::definition::scenario::{Row, Scenario};
-use crate::definition::selection::Selection;
 use crate::execution::exit::Exit;
 use crate::execution::row::Example;
-use crate::execution::runner::{Options, judge, run_scenario};
+use crate::execution::runner::{Options, judge};
 use crate::execution::trial::{Baseline, Change};
 use crate::verdict::design::outcome::{CALM, GC_PAUSE};
 use crate::verdict::design::{Evidence, Searched};
 use crate::verdict::{Case, Cause, Claim, Remedy};
 
-const SEEDS: u64 = 20;
 const TRIALS_MIN: u64 = 64;
 const TRIALS_MAX: u64 = 1_000;
 /// A hunt that has found nothing continues to three times its length, up to this many trials.
@@ -109,6 +108,15 @@ impl Failure {
 }
 
 impl Assessment {
+    /// Runs every test and search on a design as it was given.
+    pub(super) fn run(design: &Design, options: &Options) -> Result<Assessment, ReviewError> {
+        let mut assessment = Assessment::of_headlines(design, options)?;
+        assessment.search_stalls(options)?;
+        assessment.run_hunt(options)?;
+        assessment.challenge(true, options)?;
+        Ok(assessment)
+    }
+
     /// Runs the design without a fault, and then under each of the [`HEADLINES`].
     pub(super) fn of_headlines(design: &Design, options: &Options) -> Result<Assessment, ReviewError> {
         // This comes first because it rejects durations that are too long to scale.
@@ -127,9 +135,12 @@ impl Assessment {
             faults.push(test);
         }
         let failovers = super::failover::run_forms(design, &probe, &prepared, options)?;
+        for test in &mut faults {
+            failovers.iter().for_each(|form| test.record_form(form));
+        }
         let cost = if probe.servers > 1 { probe.servers * probe.lease.as_secs().max(20) } else { 1 };
         let waited = probe.outage(&FaultKind::PowerOff)?;
-        let scheduled = waited.and_then(|it| probe.scheduled_outage(design, it));
+        let scheduled = waited.map_or(Ok(None), |waited| probe.scheduled_outage(design, waited))?;
         let mut assessment = Assessment {
             design: design.clone(),
             lease_ns: probe.lease.as_nanos() as u64,
@@ -311,25 +322,4 @@ impl Assessment {
     pub fn exit(&self) -> Exit {
         self.evidence().exit()
     }
-}
-
-pub(super) fn run_test(
-    design: &Design,
-    scenario: Scenario,
-    hunt: &Hunt,
-    options: &Options,
-) -> Result<FaultTest, ReviewError> {
-    let selection = Selection { rows: vec![(design.row(), SEEDS)], first_seed: 0 };
-    let mut results = run_scenario(&scenario, &selection, options, &|| {})?;
-    let result = results.rows.pop().filter(|_| !results.interrupted).ok_or(ReviewError::Interrupted)?;
-    let failing = result.first_harmed_seed().map(|seed| scenario.run_config(design.row(), seed));
-    let violation =
-        failing.and_then(|config| hunt.observe_alone(&config, None)?.violations.into_iter().next());
-    let (cause, blame) = violation.map_or((None, None), |it| (Some(it.cause), it.blame));
-    Ok(FaultTest { cause, blame, ..FaultTest::new(design, scenario, result) })
-}
-
-pub(super) fn finished(hunt: &Hunt, mut report: Report, options: &Options) -> Result<Report, ReviewError> {
-    hunt.run(&mut report, options, &mut |_| {})?;
-    report.complete.then_some(report).ok_or(ReviewError::Interrupted)
 }

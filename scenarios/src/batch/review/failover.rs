@@ -10,9 +10,9 @@ use fencepost_models::base::policy::Timeout;
 use fencepost_models::catalogue;
 use fencepost_models::workload::{Pace, WORKLOADS};
 
-use super::assessment::run_test;
 use super::fitting::{outlasting, scaled};
 use super::probe::Probe;
+use super::runs::run_test;
 use super::{Design, FaultTest, ReviewError};
 use crate::batch::hunt::Hunt;
 use crate::batch::hunt::space::head;
@@ -54,7 +54,7 @@ pub(super) fn run_forms(
 }
 
 fn forms(design: &Design, probe: &Probe) -> Result<Vec<Scenario>, ReviewError> {
-    // A custom lock need not have the role `primary`.
+    // A custom lock need not have the role `primary`. Its failover is reported as not tested.
     let lock = design.row().lock;
     let setting = lock.profile().failover_setting.filter(|_| catalogue::is_built_in(lock.family));
     let detection_ns = setting.and_then(|(name, _)| design.parameters().get(name)).map(|it| it.span.high);

@@ -4,7 +4,7 @@ use fencepost_checker::history::FenceMode;
 use fencepost_models::base::policy::{RequestPolicy, Timeout};
 use fencepost_models::workload::WORKLOADS;
 
-use super::assessment::finished;
+use super::runs::finished;
 use super::{Assessment, Condition, Design, Failure, FaultTest, ReviewError};
 use crate::batch::hunt::space::head;
 use crate::batch::hunt::trial::{SECOND, nanos};

@@ -8,7 +8,7 @@ use fencepost_checker::history::{Event, F, FenceMode, Op};
 use fencepost_models::base::setting::{Setting, SettingKind};
 use fencepost_models::catalogue::behaviour::has_lease;
 use fencepost_models::harness::config::RunConfig;
-use fencepost_models::harness::run::run_compact;
+use fencepost_models::harness::run::{RunOutput, run_compact};
 use fencepost_models::workload::{Pace, WORKLOADS};
 use fencepost_sim::fault::{Fault, FaultKind, Target, Trigger};
 
@@ -85,10 +85,10 @@ impl Probe {
         let Some(Outage { is_open: false, ns: first_ns }) = first else { return Ok(first) };
         // A client that has already waited through a job can be slower: it has backed off, or its call is about to give
         // up and forget how long it has watched the lease. Its delay then depends on the instant, so all are tried.
+        if !self.row.lock.profile().takeover_settings.is_empty() {
+            return Ok(self.longest_outage(fault, 1, 1)?.max(self.longest_outage(fault, 2, 1)?));
+        }
         match self.longest_outage(fault, 2, OUTAGE_STEP)? {
-            _ if !self.row.lock.profile().takeover_settings.is_empty() => {
-                Ok(self.longest_outage(fault, 1, 1)?.max(self.longest_outage(fault, 2, 1)?))
-            }
             Some(second) if second.ns > first_ns + first_ns / 10 => self.longest_outage(fault, 2, 1),
             second => Ok(first.max(second)),
         }
@@ -96,10 +96,10 @@ impl Probe {
 
     /// Returns the longest time from the death of a scheduled task's holder to the next grant, if a tick was skipped even
     /// after `waited`, the outage for a client that keeps asking.
-    pub fn scheduled_outage(&self, design: &Design, waited: Outage) -> Option<Outage> {
+    pub fn scheduled_outage(&self, design: &Design, waited: Outage) -> Result<Option<Outage>, ReviewError> {
         let Row { workload, lock, .. } = design.row();
         if workload.pace != Pace::AtEachTick || !lock.profile().is_timed_by_waiters || waited.is_open {
-            return None;
+            return Ok(None);
         }
         let mut longest = None;
         for instant in (0..INSTANTS).step_by(OUTAGE_STEP as usize) {
@@ -107,7 +107,7 @@ impl Probe {
             let tick_ns = nanos(base.tick_every).unsigned_abs().max(1);
             let jobs = ((nanos(*base.work.end()).unsigned_abs() + waited.ns) / tick_ns) as u32 + SPARE_TICKS;
             let config = RunConfig { workload, jobs, limit: base.limit + base.tick_every * jobs, ..base };
-            let output = runner::simulate(&config, self.stop);
+            let (_, output) = self.run(&config)?;
             let mut later = output.entries.iter().skip_while(|it| !matches!(it.event, Event::Nemesis(_)));
             let (Some(death), Some(last)) = (later.next(), output.entries.last()) else { continue };
             let grant = later.find(|it| matches!(it.event, Event::Ok(Op { f: F::Acquire, .. })));
@@ -115,7 +115,7 @@ impl Probe {
                 Outage { is_open: grant.is_none(), ns: grant.unwrap_or(last).time_ns - death.time_ns };
             longest = longest.max((outage.ns > waited.ns + tick_ns).then_some(outage));
         }
-        longest
+        Ok(longest)
     }
 
     fn longest_outage(
@@ -126,7 +126,9 @@ impl Probe {
     ) -> Result<Option<Outage>, ReviewError> {
         let mut longest = None;
         for instant in (0..INSTANTS).step_by(step as usize) {
-            let (result, liveness) = self.run(&self.config(holder, instant, fault.clone(), None))?;
+            let config = self.config(holder, instant, fault.clone(), None);
+            let (result, output) = self.run(&config)?;
+            let liveness = Liveness::of(&config, &output, &result.analysis);
             let is_open = liveness.availability.open.is_some();
             longest =
                 longest.max(result.struck[0].then(|| Outage { is_open, ns: liveness.longest_outage_ns() }));
@@ -172,17 +174,16 @@ impl Probe {
         }
     }
 
-    fn run(&self, config: &RunConfig) -> Result<(SeedResult, Liveness), ReviewError> {
+    fn run(&self, config: &RunConfig) -> Result<(SeedResult, RunOutput), ReviewError> {
         let output = runner::simulate(config, self.stop);
         let result = runner::judge_until(config, &output, Digest::of(&[]), self.stop)
             .map_err(|contradiction| RunError::Contradiction {
-                row: self.row,
+                row: Row { workload: config.workload, ..self.row },
                 seed: config.seed,
                 contradiction,
             })?
             .ok_or(ReviewError::Interrupted)?;
-        let liveness = Liveness::of(config, &output, &result.analysis);
-        Ok((result, liveness))
+        Ok((result, output))
     }
 }
 

@@ -227,7 +227,7 @@ fn test_of(faults: &[Fault], replaced_after_ns: Option<i64>) -> Option<&'static 
 
 /// Returns the faults of each built-in scenario for the design's lock family: as written, and stretched to the
 /// design's timers.
-fn known(design: &Design, hunt: &Hunt) -> Vec<Lead> {
+pub(super) fn known(design: &Design, hunt: &Hunt) -> Vec<Lead> {
     let mut leads = Vec::new();
     for builtin in builtin::all().iter().filter(|it| !HEADLINES.contains(&it.name)) {
         // A scenario is invalid if a custom lock has taken the name of one of its locks.

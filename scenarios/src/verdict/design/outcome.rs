@@ -1,5 +1,7 @@
 //! Judges the runs of one test of a design.
 
+use std::borrow::Cow;
+
 use fencepost_checker::finding::Blame;
 use fencepost_models::catalogue::base_lock;
 use fencepost_models::catalogue::behaviour::has_lease;
@@ -77,9 +79,9 @@ impl FaultTest {
             Outcome::Inconclusive(_) | Outcome::Inapplicable(_) | Outcome::Stalled => Claim::NotTested,
             Outcome::BadToken | Outcome::NoneSeen => Claim::NoneSeen,
             Outcome::Held => Claim::Withstands,
-            Outcome::Overlapped => match Basis::of(&self.result) {
-                // Only the search, or only one of the scenario's faults, made holders overlap. The data survived that.
-                Basis::NoAnomaly | Basis::Untested if is_fenced(self.result.row) => Claim::Withstands,
+            Outcome::Overlapped => match Basis::of(&judged(&self.scenario, &self.result)) {
+                // Only the search made holders overlap. The data survived that.
+                Basis::NoAnomaly if is_fenced(self.result.row) => Claim::Withstands,
                 basis => basis.claim().max(Claim::NoneSeen),
             },
         }
@@ -126,6 +128,19 @@ impl FaultTest {
         }
     }
 
+    /// Withdraws a clean result if `form`, another form of the same test, never had its fault.
+    pub(crate) fn record_form(&mut self, form: &FaultTest) {
+        let is_clean =
+            matches!(self.outcome, Outcome::NoneSeen | Outcome::Overlapped | Outcome::Inapplicable(_));
+        if is_clean
+            && form.scenario.name == self.scenario.name
+            && form.result.missing_faults().next().is_some()
+            && let Some(reason) = form.result.inconclusive_reason(&form.scenario)
+        {
+            self.outcome = Outcome::Inconclusive(reason);
+        }
+    }
+
     /// Accepts the scenario's explanation once a search has failed to refute it. An explanation covers only the
     /// locks and libraries that it names, and not other server settings.
     pub(crate) fn record_clean_search(&mut self, design: &Design) {
@@ -157,10 +172,23 @@ fn needs_its_only_replica(design: &Design) -> bool {
     config.lock.profile().waits_for_replica && replicas.is_some_and(|it| config.settings.count(it) == 1)
 }
 
+/// Returns `true` if this is a clock test whose second step waits for a later holder, which a stable leader rules out.
+fn lacks_handovers(scenario: &Scenario, result: &RowResult) -> bool {
+    scenario.name == CLOCK_STEP && result.row.workload.elects_leader() && result.missing_faults().eq([1])
+}
+
+/// Returns the results without a fault that could not fire. Every other reason to doubt them remains.
+fn judged<'r>(scenario: &Scenario, result: &'r RowResult) -> Cow<'r, RowResult> {
+    let mut result = Cow::Borrowed(result);
+    if lacks_handovers(scenario, &result) {
+        result.to_mut().faults.remove(1);
+    }
+    result
+}
+
 fn outcome(design: &Design, scenario: &Scenario, result: &RowResult) -> Outcome {
+    let (lacks_handovers, result) = (lacks_handovers(scenario, result), &*judged(scenario, result));
     let reason = || result.inconclusive_reason(scenario).unwrap_or("the lock stayed stuck".to_owned());
-    let lacks_handovers =
-        scenario.name == CLOCK_STEP && result.row.workload.elects_leader() && result.missing_faults().eq([1]);
     // A short time limit also leaves work unfinished, but says nothing about the design.
     let stalls = scenario.name == CALM
         && (result.liveness() == Verdict::Fail
@@ -184,12 +212,11 @@ fn outcome(design: &Design, scenario: &Scenario, result: &RowResult) -> Outcome 
         }
         _ if design.relies_on_tokens() && result.tally(Count::TokenFaults).total > 0 => Outcome::BadToken,
         _ if lacks_replica(scenario, result) => Outcome::Inapplicable("no replica is modelled".to_owned()),
-        (_, Verdict::Fail) if lacks_handovers => Outcome::Overlapped,
+        (Basis::Untested, _) => Outcome::Inconclusive(reason()),
+        (_, Verdict::Fail) => Outcome::Overlapped,
         _ if lacks_handovers => Outcome::Inapplicable(
             "only the server's clock jumped, because the leader never changed".to_owned(),
         ),
-        (Basis::Untested, _) => Outcome::Inconclusive(reason()),
-        (_, Verdict::Fail) => Outcome::Overlapped,
         // A long enough pause breaks every lease.
         _ if scenario.name == GC_PAUSE && has_lease(result.row.lock) => {
             Outcome::Inconclusive("no other client took the lock during the pause".to_owned())

@@ -1,0 +1,75 @@
+//! Runs one scenario or one hunt on a design.
+
+use super::{Design, FaultTest, ReviewError};
+use crate::batch::hunt::{Hunt, Report};
+use crate::definition::scenario::Scenario;
+use crate::definition::selection::Selection;
+use crate::execution::runner::{Options, run_scenario};
+
+const SEEDS: u64 = 20;
+
+pub(super) fn run_test(
+    design: &Design,
+    scenario: Scenario,
+    hunt: &Hunt,
+    options: &Options,
+) -> Result<FaultTest, ReviewError> {
+    let selection = Selection { rows: vec![(design.row(), SEEDS)], first_seed: 0 };
+    let mut results = run_scenario(&scenario, &selection, options, &|| {})?;
+    let result = results.rows.pop().filter(|_| !results.interrupted).ok_or(ReviewError::Interrupted)?;
+    let failing = result.first_harmed_seed().map(|seed| scenario.run_config(design.row(), seed));
+    let violation =
+        failing.and_then(|config| hunt.observe_alone(&config, None)?.violations.into_iter().next());
+    let (cause, blame) = violation.map_or((None, None), |it| (Some(it.cause), it.blame));
+    Ok(FaultTest { cause, blame, ..FaultTest::new(design, scenario, result) })
+}
+
+pub(super) fn finished(hunt: &Hunt, mut report: Report, options: &Options) -> Result<Report, ReviewError> {
+    hunt.run(&mut report, options, &mut |_| {})?;
+    report.complete.then_some(report).ok_or(ReviewError::Interrupted)
+}
+
+#[cfg(test)]
+mod tests {
+    use fencepost_checker::history::FenceMode;
+    use fencepost_models::catalogue;
+
+    use super::*;
+    use crate::batch::hunt::Property;
+    use crate::batch::review::Outcome;
+    use crate::definition::scenario::Row;
+    use crate::verdict::Claim;
+
+    fn tested(scenario: &str, workload: &str, settings: &[&str]) -> (Design, FaultTest) {
+        let (lock, workload) = (catalogue::lock("redis").unwrap(), catalogue::workload(workload).unwrap());
+        let design =
+            Design::new(&Design::defaults(), Row { lock, fence: FenceMode::Idempotency, workload }).unwrap();
+        let mut scenario = design.configure(scenario).unwrap();
+        settings.iter().for_each(|setting| scenario.set(setting).unwrap());
+        let test = run_test(&design, scenario, &design.hunt(Property::Data).unwrap(), &Options::default());
+        (design, test.unwrap())
+    }
+
+    #[test]
+    fn the_clock_test_of_a_leader_needs_a_write_and_a_complete_run() {
+        let (design, mut test) = tested("clock-step", "leader", &[]);
+        assert!(test.result.lacks_fault());
+        assert_eq!(test.claim(), Claim::Withstands);
+        test.result.writes_applied = 0;
+        let outcome = FaultTest::new(&design, test.scenario, test.result).outcome;
+        assert!(matches!(outcome, Outcome::Inconclusive(_)), "{outcome:?}");
+        let (_, cut_off) = tested("clock-step", "leader", &["limit=4s", "jobs=100"]);
+        assert!(cut_off.result.writes_applied > 0);
+        assert!(matches!(cut_off.outcome, Outcome::Inconclusive(reason) if reason.contains("time limit")));
+    }
+
+    #[test]
+    fn a_form_whose_fault_never_fired_makes_its_test_inconclusive() {
+        let (_, mut test) = tested("gc-pause", "invoice", &[]);
+        test.record_form(&test.clone());
+        test.record_form(&tested("clock-step", "invoice", &["limit=1ms"]).1);
+        assert_eq!(test.outcome, Outcome::Overlapped);
+        test.record_form(&tested("gc-pause", "invoice", &["limit=1ms"]).1);
+        assert!(matches!(test.outcome, Outcome::Inconclusive(reason) if reason.contains("never fired")));
+    }
+}

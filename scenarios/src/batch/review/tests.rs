@@ -1,0 +1,120 @@
+//! Fast forms of the root package's slow reviews. Each runs only the stages that decide its case.
+
+use super::fitting::scaled;
+use super::probe::Probe;
+use super::runs::run_test;
+use super::*;
+use crate::batch::hunt::Property;
+use crate::batch::hunt::trial::PAUSE;
+use crate::definition::selection::RowFilter;
+use crate::verdict::Claim;
+
+fn design(lock: &str, fence: &str, settings: &str) -> Design {
+    let mut scenario = Design::defaults();
+    settings.split_whitespace().for_each(|setting| scenario.set(setting).unwrap());
+    let filter =
+        RowFilter { locks: vec![lock.to_owned()], fences: vec![fence.to_owned()], ..RowFilter::default() };
+    Design::select(&scenario, &filter).unwrap().remove(0)
+}
+
+fn headline(design: &Design, name: &'static str) -> FaultTest {
+    let probe = Probe::new(design, None).unwrap();
+    let scenario = scaled(name, design, &probe, probe.outage(&PAUSE).unwrap()).unwrap();
+    run_test(design, scenario, &design.hunt(Property::Data).unwrap(), &Options::default()).unwrap()
+}
+
+fn headlines(design: &Design) -> Assessment {
+    Assessment::of_headlines(design, &Options::default()).unwrap()
+}
+
+fn challenged(design: &Design) -> Assessment {
+    let mut assessment = headlines(design);
+    assessment.challenge(false, &Options::default()).unwrap();
+    assessment
+}
+
+#[test]
+fn the_pause_outlasts_a_lock_delay() {
+    let design = design("consul", "read-write", "consul_lock_delay=60s");
+    assert_eq!(headline(&design, "gc-pause").outcome, Outcome::Overlapped);
+}
+
+#[test]
+fn a_design_that_is_known_to_break_fails_its_headline() {
+    for (lock, fence, fault) in [
+        ("redlock", "off", "gc-pause"),
+        ("chubby", "off", "gc-pause"),
+        ("redis-sentinel", "read-write", "failover"),
+    ] {
+        let outcome = headline(&design(lock, fence, ""), fault).outcome;
+        assert!(matches!(outcome, Outcome::Corrupted | Outcome::BadToken), "{lock}: {outcome:?}");
+    }
+}
+
+#[test]
+fn a_bad_token_that_only_the_hunt_finds_is_not_a_pass() {
+    let mut assessment = headlines(&design("zookeeper-sequence", "read-write", "work=1s"));
+    assert!(!assessment.has_bad_tokens());
+    assessment.run_hunt(&Options::default()).unwrap();
+    assert_eq!(assessment.defects(), [Defect::BadTokens]);
+}
+
+#[test]
+fn redoing_a_job_after_a_restart_never_passes() {
+    let assessment = headlines(&design("postgres-for-update", "off", "restart=redo work=300ms"));
+    assert!(assessment.defects().contains(&Defect::BlindRetries));
+}
+
+#[test]
+fn a_missed_weak_spot_is_named_and_does_not_hold() {
+    let design = design("redis-sentinel-wait", "cas", "lease=5s work=1s sentinel_down_after=2s");
+    let mut test = headline(&design, "failover");
+    test.record_clean_search(&design);
+    assert_eq!((&test.outcome, test.weak_spot().unwrap().1), (&Outcome::NoneSeen, "wait-loses-election"));
+}
+
+#[test]
+fn a_library_does_not_inherit_the_explanation_of_another_client() {
+    for (lock, claim) in [("etcd-concurrency", Claim::Withstands), ("jetcd", Claim::NoneSeen)] {
+        let design = design(lock, "off", "lease=10s");
+        let mut test = headline(&design, "clock-step");
+        assert_eq!(test.claim(), Claim::NoneSeen, "{lock}");
+        test.record_clean_search(&design);
+        assert_eq!(test.claim(), claim, "{lock}");
+    }
+}
+
+#[test]
+fn a_search_refutes_a_clean_headline() {
+    let clock_step = &challenged(&design("jetcd", "off", "lease=10s")).faults[1];
+    assert_eq!((clock_step.corrupted_runs(), clock_step.claim()), (0, Claim::Fails));
+}
+
+#[test]
+fn a_failover_close_to_the_limit_is_not_a_pass() {
+    let design = design("redisson-sentinel", "cas", "sentinel_down_after=55s lease=50s");
+    assert!(headlines(&design.with_max_outage(60_000_000_000)).defects().contains(&Defect::MarginalOutage));
+}
+
+#[test]
+fn a_standby_that_does_not_sync_a_commit_fails_for_data_beside_the_lock() {
+    let settings = "patroni_synchronous_mode=on postgres_synchronous_commit=local";
+    assert_eq!(
+        headline(&design("postgres-patroni-for-update", "off", settings), "failover").claim(),
+        Claim::Fails
+    );
+}
+
+#[test]
+fn a_long_failover_is_fixed_by_the_setting_that_causes_it() {
+    let design = design("redisson@managed", "cas", "managed_dns_delay=8min").with_max_outage(420_000_000_000);
+    let fixes = headlines(&design).outage_remedy.unwrap().fixes;
+    assert!(fixes.iter().any(|fix| fix.to_string().contains("managed_dns_delay")), "{fixes:?}");
+}
+
+#[test]
+fn a_scenario_that_breaks_the_family_is_tried_on_the_design() {
+    let design = design("redisson-sentinel", "off", "");
+    let leads = search::known(&design, &design.hunt(Property::Data).unwrap());
+    assert!(leads.iter().any(|(_, scenario)| *scenario == Some("wait-loses-election")));
+}

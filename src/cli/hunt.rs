@@ -20,7 +20,7 @@ use super::{interrupt, scenario, values};
 use outputs::{OutputArguments, checkpoint, publish};
 use progress::Progress;
 
-/// The interval at which `--json` is rewritten, which bounds the work that a killed process loses.
+/// The shortest interval between two rewrites of `--json`, which follow batches of trials.
 const CHECKPOINT: Duration = Duration::from_secs(5);
 
 #[derive(Debug, Args)]

@@ -38,13 +38,13 @@ pub(super) struct Arguments {
     /// Scale all times so that the lease lasts this long [default: 1s to 2s, or up to 10s if a server fails]
     #[arg(long, value_name = "DURATION", value_parser = values::ttl)]
     lease: Option<i64>,
-    /// Run the fault schedules of seeds 0 to N-1 in each row [default: as many as fit into a minute]
+    /// Run the fault schedules of seeds 0 to N-1 in each row [default: as many as fit into a minute, at most 30]
     #[arg(long, value_name = "N", conflicts_with = "seed", value_parser = values::seeds, allow_negative_numbers = true)]
     seeds: Option<u64>,
     /// Run the fault schedule of a single seed. Real timing differs from run to run
     #[arg(long, value_name = "S", value_parser = values::seed, allow_negative_numbers = true)]
     seed: Option<u64>,
-    /// Number of runs at once [default: 2 to 4 per thread]
+    /// Number of runs at once [default: 6 or 12 clients per thread, on at most 4 threads]
     #[arg(long, value_name = "N", value_parser = value_parser!(u8).range(1..=64))]
     parallel: Option<u8>,
     /// Select a fence mode; repeatable

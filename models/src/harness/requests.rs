@@ -10,12 +10,16 @@ use crate::base::setting::{Setting, Settings};
 pub(crate) const DEFAULT_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// The timeout of requests to the lock service alone.
-pub(crate) const REQUEST_TIMEOUT: Setting =
-    Setting::duration("request_timeout", Duration::ZERO, "time that a client waits for the lock server")
-        .with_detail(
-            "Unlike `timeout`, it leaves the ledger alone. 0s: `timeout` if that is set, else the library's own. \
-             Redlock clients with a `redlock_timeout` use that, except redsync. Has no effect on row and advisory locks.",
-        );
+pub(crate) const REQUEST_TIMEOUT: Setting = Setting::duration(
+    "request_timeout",
+    Duration::ZERO,
+    "time that a client waits for the lock server",
+)
+.with_detail(
+    "Unlike `timeout`, it leaves the ledger alone. 0s: `timeout` if that is set, else the library's own. \
+             Redlock clients with a `redlock_timeout` use that, except redsync and, by default, pottery. \
+             Has no effect on row and advisory locks.",
+);
 
 /// Whether the driver resends requests.
 pub(crate) const RESENDS: Setting = Setting::choice(

@@ -95,9 +95,10 @@ fn assert_agrees(real: Recovery, model: &[Recovery], tolerance: Duration) {
         times[times.len() / 2]
     };
     let (stops_after, outage) = (median(|it| it.stops_after), median(|it| it.outage));
-    assert!(
-        real.stops_after.abs_diff(stops_after) <= tolerance && real.outage.abs_diff(outage) <= tolerance,
-        "real: {real:?}; the model's leader stops after {stops_after:.2?}, for {outage:.2?}"
-    );
+    #[allow(clippy::print_stdout, reason = "docs/validation.md quotes these times")]
+    {
+        println!("real: {real:?}; the model's leader stops after {stops_after:.2?}, for {outage:.2?}");
+    }
+    assert!(real.stops_after.abs_diff(stops_after) <= tolerance && real.outage.abs_diff(outage) <= tolerance);
     assert!(model.iter().any(|it| it.is_same_leader == real.is_same_leader), "{model:?}");
 }

@@ -195,7 +195,7 @@ const COMMON: &[KnownParameter] = &[
         default: "3",
         meaning: "number of renewals per lease period",
         detail: "A client that renews does so every lease / renewals. Unless this is set, Consul renews at half \
-            of the lease, Kubernetes at 2/15 (2s of 15s), and a library at its own interval.",
+            of the lease, DynamoDB at a quarter, Kubernetes at 2/15 (2s of 15s), and a library at its own interval.",
         allowed: from(1, 1_000),
         drawn: Drawn::OncePerRun,
         family: None,

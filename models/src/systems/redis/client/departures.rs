@@ -24,7 +24,7 @@ pub(super) enum Departure {
     /// Releases with `DEL`, without an owner check (laravel/framework#26213).
     PlainDel,
     /// Skips the release if the request that acquired the lock has been cancelled
-    /// (googleforges/open-match#1578).
+    /// (googleforgames/open-match#1578).
     CancelledRelease,
 
     // Renewal.

@@ -36,7 +36,7 @@ pub(super) static KINDS: &[FaultKindInfo] = &[
         words: &[],
         needs_one: false,
         needs: Needs::ADisk,
-        meaning: "makes `fsync` succeed immediately without persisting anything",
+        meaning: "makes `fsync` succeed without persisting anything",
         end: End::IfWanted("`fsync` works again; the next one also persists the earlier writes"),
         said: "lying-fsync of {target}",
     },

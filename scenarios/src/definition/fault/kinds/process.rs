@@ -41,7 +41,7 @@ pub(super) static KINDS: &[FaultKindInfo] = &[
         words: &[],
         needs_one: false,
         needs: Needs::ANode,
-        meaning: "sends SIGTERM: a Redis server saves its data first, other processes just exit",
+        meaning: "sends SIGTERM: Redis saves its data if it has persistence, a client follows `on_sigterm`, and other processes just exit",
         end: End::IfWanted("the process restarts, after being killed if it is still running"),
         said: "termination of {target}",
     },

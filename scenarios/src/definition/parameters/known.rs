@@ -299,7 +299,7 @@ const COMMON: &[KnownParameter] = &[
     },
     KnownParameter {
         name: "retry_writes",
-        kind: Kind::Choice(&[RETRIES[0].0, RETRIES[1].0, RETRIES[2].0]),
+        kind: Kind::Choice(const { &[RETRIES[0].0, RETRIES[1].0, RETRIES[2].0] }),
         default: "never",
         meaning: "retry policy for an unanswered write or charge: never resend it, resend an identical \
             one, or read again and recompute it",
@@ -311,7 +311,7 @@ const COMMON: &[KnownParameter] = &[
     },
     KnownParameter {
         name: "restart",
-        kind: Kind::Choice(&[RESTARTS[0].0, RESTARTS[1].0, RESTARTS[2].0]),
+        kind: Kind::Choice(const { &[RESTARTS[0].0, RESTARTS[1].0, RESTARTS[2].0] }),
         default: "forget",
         meaning: "policy of a restarted client for a job whose write was in flight: forget it, ask whether \
             it is done, or redo it without checking",

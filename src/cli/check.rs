@@ -45,6 +45,7 @@ pub(super) fn run(arguments: &Arguments, threads: usize, screen: &mut Screen) ->
     let options = arguments.options()?;
     // This fails only if the global pool is already initialized.
     let _ = rayon::ThreadPoolBuilder::new().num_threads(threads).build_global();
+    super::input::warn_of_skipped(&arguments.histories, |_| true, screen);
     let histories = inputs::histories(&arguments.histories, arguments.merge)?;
     if arguments.export.is_some() && histories.len() > 1 {
         bail!("--export takes one history, but {} were given; --merge joins them", histories.len());

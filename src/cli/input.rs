@@ -1,14 +1,16 @@
-//! Opens a log that is a file, a pipe or stdin.
+//! Opens a log that is a file, a pipe or stdin, and reports the inputs that a search leaves out.
 
 use std::fs::File;
 use std::io::{self, Read};
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::rc::Rc;
 
 use anyhow::{bail, ensure};
 use fencepost_logs::Source;
+use fencepost_scenarios::folder;
 
 use super::progress::reading;
+use super::screen::Screen;
 
 pub(super) fn name(path: &Path) -> String {
     if path == Path::new("-") { "stdin".to_owned() } else { path.display().to_string() }
@@ -48,4 +50,17 @@ fn buffered<'p>(name: &str, pipe: impl Read, memory: usize) -> anyhow::Result<So
         limit >> 20
     );
     Ok(Source::bytes(name, Rc::<[u8]>::from(bytes)))
+}
+
+/// Warns of each directory below `paths` that holds a wanted file, but is not searched.
+pub(super) fn warn_of_skipped(paths: &[PathBuf], is_wanted: fn(&Path) -> bool, screen: &Screen) {
+    let named = Vec::from_iter(paths.iter().filter_map(|it| it.canonicalize().ok()));
+    for skipped in paths.iter().flat_map(|path| folder::skipped_below(path, is_wanted)) {
+        if !skipped.canonicalize().is_ok_and(|it| named.contains(&it)) {
+            screen.note(&format!(
+                "warning: skipped {}, a hidden or linked directory\nto include it, name it on the command line",
+                skipped.display()
+            ));
+        }
+    }
 }

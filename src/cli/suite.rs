@@ -9,18 +9,18 @@ use fencepost_reports::junit::whole_junit;
 use fencepost_reports::review::advice;
 use fencepost_reports::terminal::pace::Work;
 use fencepost_reports::terminal::suite::{allowed_losses, design_line, line, whole_totals};
-use fencepost_scenarios::Exit;
 use fencepost_scenarios::builtin::LoadError;
 use fencepost_scenarios::runner::{Options, RunError};
 use fencepost_scenarios::shard::Shard;
 use fencepost_scenarios::suite::{
     self, DesignOutcome, Document, Entry, Outcome, Part, Report, Status, Trouble,
 };
+use fencepost_scenarios::{Exit, folder};
 
 use super::interrupt;
 use super::output::{Flag, Outputs};
 use super::screen::Screen;
-use super::{scenario, values};
+use super::{input, scenario, values};
 
 #[derive(Debug, Args)]
 pub(super) struct Arguments {
@@ -46,6 +46,7 @@ pub(super) struct Arguments {
 }
 
 pub(super) fn run(arguments: &Arguments, threads: usize, screen: &mut Screen) -> anyhow::Result<u8> {
+    input::warn_of_skipped(&arguments.paths, folder::is_scenario_or_design, screen);
     let mut entries = suite::load(&arguments.paths)?;
     let inputs = entries.iter().filter_map(|it| scenario::file(&it.file));
     let outputs = Outputs::open(&[(Flag::Json, &arguments.json), (Flag::Junit, &arguments.junit)], inputs)?;

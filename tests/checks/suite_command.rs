@@ -372,3 +372,28 @@ fn the_expectation_of_a_family_covers_its_libraries() {
         assert_eq!(ran.code, code, "{}{}", ran.stdout, ran.stderr);
     }
 }
+
+#[test]
+fn a_directory_that_is_not_searched_gets_a_warning_if_it_holds_other_scenarios() {
+    let dir = scratch("suite-skipped");
+    for (folder, content) in [
+        ("locks/own", scenario(RIGHT)),
+        ("locks/.old", scenario(RIGHT)),
+        ("common", scenario(WRONG)),
+        ("locks/.cargo", "[alias]".to_owned()),
+    ] {
+        fs::create_dir_all(dir.join(folder)).unwrap();
+        fs::write(dir.join(folder).join("a.toml"), content).unwrap();
+    }
+    for (link, target) in [("linked", "../common"), ("latest", "own"), ("cycle", ".")] {
+        std::os::unix::fs::symlink(target, dir.join("locks").join(link)).unwrap();
+    }
+    let run = |folders: &[&str]| {
+        let paths = Vec::from_iter(folders.iter().map(|it| dir.join(it)));
+        let ran = fencepost(&Vec::from_iter(["suite"].into_iter().chain(paths.iter().map(|it| text(it)))));
+        let all = [".old", "linked", ".cargo", "latest", "cycle"].into_iter();
+        (ran.code, Vec::from_iter(all.filter(|it| ran.stderr.contains(&format!("locks/{it}, a hidden")))))
+    };
+    assert_eq!(run(&["locks"]), (0, vec![".old", "linked"]));
+    assert_eq!(run(&["locks", "locks/linked"]), (1, vec![".old"]));
+}

@@ -1,5 +1,6 @@
 //! Lists directories, and describes one that was passed instead of a scenario file.
 
+use std::collections::BTreeSet;
 use std::fmt;
 use std::path::{Path, PathBuf};
 use std::{fs, io};
@@ -68,20 +69,44 @@ pub struct Unreadable {
 /// # Errors
 /// [`Unreadable`] names the directory that cannot be read.
 pub fn files_below(directory: &Path) -> Result<Vec<PathBuf>, Unreadable> {
-    let (mut files, mut directories) = (Vec::new(), vec![directory.to_owned()]);
+    Ok(walk(directory)?.0)
+}
+
+/// Returns the hidden and linked directories in which [`files_below`] misses a file that `is_wanted`, sorted by path.
+pub fn skipped_below(directory: &Path, is_wanted: impl Fn(&Path) -> bool) -> Vec<PathBuf> {
+    let (files, mut skipped) = walk(directory).unwrap_or_default();
+    // A link such as Jepsen's `latest` leads only to files that were found by another path.
+    let found = BTreeSet::from_iter(files.iter().filter_map(|it| it.canonicalize().ok()));
+    let is_missed = |file: &PathBuf| {
+        file.is_file() && is_wanted(file) && file.canonicalize().is_ok_and(|it| !found.contains(&it))
+    };
+    skipped
+        .retain(|it| !it.ends_with(".git") && files_below(it).map_or(true, |all| all.iter().any(is_missed)));
+    skipped.sort();
+    skipped
+}
+
+/// Returns `true` for a scenario file or a design file, even one with an error.
+pub fn is_scenario_or_design(path: &Path) -> bool {
+    summary(path).is_some()
+}
+
+/// Returns the files below a directory, and the directories that it did not enter.
+fn walk(directory: &Path) -> Result<(Vec<PathBuf>, Vec<PathBuf>), Unreadable> {
+    let (mut files, mut skipped, mut directories) = (Vec::new(), Vec::new(), vec![directory.to_owned()]);
     while let Some(path) = directories.pop() {
         let entries = path.read_dir().and_then(Iterator::collect::<io::Result<Vec<_>>>);
         for entry in entries.map_err(|error| Unreadable { path, error })? {
             let is_hidden = entry.file_name().as_encoded_bytes().starts_with(b".");
             match entry.file_type() {
-                Ok(kind) if kind.is_dir() && is_hidden => {}
-                Ok(kind) if kind.is_dir() => directories.push(entry.path()),
+                Ok(kind) if kind.is_dir() && !is_hidden => directories.push(entry.path()),
+                _ if entry.path().is_dir() => skipped.push(entry.path()),
                 _ => files.push(entry.path()),
             }
         }
     }
     files.sort();
-    Ok(files)
+    Ok((files, skipped))
 }
 
 /// Returns the entries of a directory, sorted by name.

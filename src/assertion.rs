@@ -26,7 +26,8 @@ use fencepost_scenarios::{Exit, builtin, judge};
 /// ```
 ///
 /// # Panics
-/// If a debit is lost, doubled or phantom, if a row is inconclusive, or if an argument is invalid.
+/// If a debit is lost, doubled or phantom, if the lock stays stuck unexpectedly, if a row is inconclusive, or if an
+/// argument is invalid.
 #[track_caller]
 #[allow(clippy::print_stdout, reason = "the test harness captures it")]
 pub fn assert_safe(lock: LockInfo, scenario: &str, fence: &str) {

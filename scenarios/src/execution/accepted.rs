@@ -3,7 +3,7 @@
 use crate::definition::expectation::{Check, Count, Measure, Property};
 use crate::definition::reproduction::counts_failures;
 use crate::definition::scenario::{Row, Scenario};
-use crate::execution::requirement::{Requirement, Subject};
+use crate::execution::requirement::{Limit, Requirement, Subject};
 
 /// The kinds of liveness failure that are accepted, ordered from fewest to most.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -35,7 +35,9 @@ impl Accepted {
 
     /// Returns the failures for which the requirements set limits of their own.
     pub fn by_requirements(required: &[Requirement]) -> Accepted {
-        Accepted::by(required.iter().map(|it| it.subject))
+        // A lock can leak although every job finishes, so `jobs_unfinished=0` must not excuse that.
+        let forbids = |it: &Requirement| matches!((it.subject, it.limit), (Subject::Count(_), Limit::Total(total)) if total.holds(0) && !total.holds(1));
+        Accepted::by(required.iter().filter(|it| !forbids(it)).map(|it| it.subject))
     }
 
     fn by(subjects: impl Iterator<Item = Subject>) -> Accepted {
@@ -53,6 +55,18 @@ impl Accepted {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn forbidding_unfinished_work_excuses_no_stall() {
+        for (text, expected) in [
+            ("jobs_unfinished=0", Accepted::Nothing),
+            ("jobs_given_up<1", Accepted::Nothing),
+            ("jobs_unfinished<5", Accepted::Everything),
+            ("outage_max_ms<60000", Accepted::Delays),
+        ] {
+            assert_eq!(Accepted::by_requirements(&[Requirement::parse(text).unwrap()]), expected, "{text}");
+        }
+    }
 
     #[test]
     fn expecting_a_fence_to_work_excuses_no_stall() {

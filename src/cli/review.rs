@@ -129,6 +129,7 @@ pub(super) fn run(arguments: &Arguments, threads: usize, screen: &mut Screen) ->
         Ok(()) => review::exit(&reviews),
         Err(ReviewError::Interrupted) => {
             screen.note(&format!("interrupted: showing {} of {} reviews", reviews.len(), designs.len()));
+            outcomes.extend(designs[reviews.len()..].iter().map(DesignOutcome::interrupted));
             Exit::Interrupted
         }
         // This error determines its own exit status.
@@ -138,12 +139,12 @@ pub(super) fn run(arguments: &Arguments, threads: usize, screen: &mut Screen) ->
 
     let sizing = observed.and_then(|(pauses, usage)| Sizing::new(pauses, usage, curves));
     let program = screen.program.clone();
+    let no_scenarios = Report { program: program.clone(), seeds: None, outcomes: Vec::new() };
+    suite::publish(&no_scenarios, &outcomes, arguments.github, &outputs, screen);
     let Some(summary) = Summary::new(&reviews, sizing.as_ref(), &program) else { return Ok(exit.code()) };
     outputs.write(Flag::Markdown, screen, || summary.markdown());
     outputs.write(Flag::Json, screen, || summary.json(exit));
     outputs.write(Flag::Report, screen, || page::review::page(&summary));
-    let no_scenarios = Report { program: program.clone(), seeds: None, outcomes: Vec::new() };
-    suite::publish(&no_scenarios, &outcomes, arguments.github, &outputs, screen);
     if let Some(dir) = outputs.save_dir() {
         let files = summary.files();
         files.iter().for_each(|(name, text)| outputs.save_file(name, text));

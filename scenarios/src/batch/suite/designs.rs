@@ -96,6 +96,17 @@ impl DesignOutcome {
         DesignOutcome { file, review: Ok(review), exit, elapsed }
     }
 
+    /// Creates the outcome of a design whose review an interrupt ended or prevented.
+    pub fn interrupted(design: &Design) -> DesignOutcome {
+        let review = Err(ReviewError::Interrupted.to_string());
+        DesignOutcome {
+            file: design.name().to_owned(),
+            review,
+            exit: Exit::Interrupted,
+            elapsed: Duration::ZERO,
+        }
+    }
+
     /// Classifies the outcome.
     pub fn status(&self) -> Status {
         match self.exit {

@@ -135,8 +135,17 @@ const FILE_BYTES_MAX: u64 = 1 << 20;
 impl Builtin {
     /// Parses the scenario.
     pub fn scenario(&self) -> Result<Scenario, ScenarioError> {
+        // A review reads every built-in scenario for each change that it tests. The installed locks affect the result.
+        static PARSED: Mutex<Vec<((Builtin, usize), Scenario)>> = Mutex::new(Vec::new());
+        let key = (*self, catalogue::installed_locks().count());
+        let parsed = || PARSED.lock().unwrap_or_else(PoisonError::into_inner);
+        if let Some((_, scenario)) = parsed().iter().find(|(known, _)| *known == key) {
+            return Ok(scenario.clone());
+        }
         let scenario = Scenario::parse(self.name, &format!("{}.toml", self.name), self.source)?;
-        Ok(Scenario { argument: self.name.to_owned(), ..scenario })
+        let scenario = Scenario { argument: self.name.to_owned(), ..scenario };
+        parsed().push((key, scenario.clone()));
+        Ok(scenario)
     }
 }
 

@@ -13,7 +13,7 @@ use crate::definition::scenario::{Row, Scenario, fence_name};
 use crate::definition::selection::{RowFilter, Selection, SelectionError};
 use crate::file::diagnostic::ScenarioError;
 use crate::syntax::distinct::distinct;
-use crate::syntax::lock_names::covers;
+use crate::syntax::lock_names::covered_by;
 
 /// An error from narrowing a scenario.
 #[derive(Debug, Error)]
@@ -152,7 +152,7 @@ fn keep_names(section: &mut dyn TableLike, rows: &[Row]) {
             names.fmt();
         }
     };
-    keep("lock", &|name, row| covers(name, row.lock));
+    keep("lock", &|name, row| covered_by(name)(row.lock));
     keep("fence", &|name, row| fence_name(row.fence) == name);
     keep("workload", &|name, row| row.workload.name == name);
 }

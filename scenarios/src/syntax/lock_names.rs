@@ -13,10 +13,11 @@ pub(crate) fn locks_named(name: &str) -> Vec<&'static LockInfo> {
     catalogue::locks().into_iter().filter(|lock| lock.family.name == family).collect()
 }
 
-/// Returns `true` if `name` is that of the lock or of its family. Unlike [`locks_named`], a family includes its libraries.
-pub(crate) fn covers(name: &str, lock: &LockInfo) -> bool {
-    let is_family = catalogue::lock(name).is_none();
-    locks_named(name).iter().any(|named| *named == lock || is_family && named.family == lock.family)
+/// Returns a test of whether `name` is that of a lock or of its family. Unlike [`locks_named`], a family includes its
+/// libraries.
+pub(crate) fn covered_by(name: &str) -> impl Fn(&LockInfo) -> bool + use<> {
+    let (is_family, named) = (catalogue::lock(name).is_none(), locks_named(name));
+    move |lock| named.iter().any(|named| *named == lock || is_family && named.family == lock.family)
 }
 
 /// Returns every lock name and alias.

@@ -16,7 +16,7 @@ use crate::definition::keys::{self, JUDGED, Key, SELECTING};
 use crate::definition::reproduction;
 use crate::definition::scenario::{Row, fence_name};
 use crate::file::diagnostic::{Problem, line_of};
-use crate::syntax::lock_names::{covers, locks_named};
+use crate::syntax::lock_names::{covered_by, locks_named};
 
 pub(super) fn read<'t>(
     reader: &mut Reader<'t>,
@@ -123,8 +123,9 @@ fn selected_locks<'t>(
 ) -> Vec<&'static LockInfo> {
     let mut selected = Vec::new();
     for piece in pieces(reader, section, &keys::EXPECT_LOCK) {
+        let is_covered = covered_by(piece.text);
         let here: Vec<&'static LockInfo> =
-            head.locks.iter().copied().filter(|lock| covers(piece.text, lock)).collect();
+            head.locks.iter().copied().filter(|lock| is_covered(lock)).collect();
         if locks_named(piece.text).is_empty() {
             reader.unknown_lock(&piece);
         } else if here.is_empty() {

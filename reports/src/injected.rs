@@ -53,6 +53,10 @@ fn describe(scenario: &Scenario, rows: &[&RowResult]) -> String {
     if let Some(sentence) = sentence.as_ref().filter(|_| scenario.is_builtin()) {
         return sentence.clone();
     }
+    // A setting, such as `cluster_migration`, can be the fault.
+    if let Some(text) = sentence.as_ref().filter(|_| applied.is_empty() && !scenario.is_control(lock)) {
+        return format!("no fault is scheduled. The file says: \"{text}\"");
+    }
     if applied.is_empty() {
         return if scenario.is_control(lock) { "no fault (control)" } else { "no fault" }.to_owned();
     }

@@ -53,6 +53,7 @@ fn a_command_that_would_test_other_servers_is_refused() {
         ("scenario failover --lock etcd --set deployment=cluster", "not modelled on that deployment"),
         ("review --library shedlock-jdbc --storage mysql", "set deployment=mysql"),
         ("review --library shedlock-jdbc --set mysql_flush_at_commit=off", "it needs deployment=mysql"),
+        ("review --library redisson@elasticache", "use `redisson@managed`"),
         ("review --lock redis-elasticache", "use `redis-managed`"),
     ] {
         refused(&words(command), &[reason]);

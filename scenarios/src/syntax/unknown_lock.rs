@@ -102,7 +102,15 @@ impl Advice {
 
 /// Explains a known client followed by a deployment on which it does not run, or by an unknown one.
 fn misplaced(name: &str) -> Option<String> {
-    let client = catalogue::lock(name.split_once('@')?.0)?;
+    let (client, product) = name.split_once('@')?;
+    let client = catalogue::lock(client)?;
+    let modelled = PRODUCTS.iter().find(|(names, ..)| names.split(' ').any(|it| it == product));
+    if let Some((_, [lock], caveat)) = modelled
+        && let Some(deployment) = catalogue::lock(lock).and_then(|it| it.profile().deployment)
+        && let Some(placed) = catalogue::place(client, deployment.name)
+    {
+        return Some(format!("use `{}`{caveat}", placed.name));
+    }
     let places = catalogue::deployments().into_iter().map(|it| it.name);
     Some(match Vec::from_iter(places.filter(|it| catalogue::place(client, it).is_some())).as_slice() {
         [] | [_] => format!("`{}` is modelled only on its own servers", client.name),

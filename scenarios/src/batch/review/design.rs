@@ -83,7 +83,7 @@ impl Design {
             let home = server_of(lock).map_or("", Storage::title);
             format!(
                 "{name} is modelled with its lock in {home}, but the data is in {title}\nif the lock is in {title} too, set \
-                 deployment={deployment}; otherwise state that the storage is separate"
+                 deployment={deployment}; otherwise state that the storage is separate (--separate-storage)"
             )
         } else if fence.promise().has_bar() && !checks_tokens {
             let offered = Vec::from_iter(storage.fences().iter().map(|it| fence_name(*it))).join(" or ");

@@ -58,18 +58,3 @@ fn real_audit_adds_its_report_card_to_the_summary() {
     let (ran, summary, _) = step("action-audit", "audit", "--library redis-lock");
     assert!(ran.code == 1 && summary.contains("release-owner"), "{summary}{}", ran.stderr);
 }
-
-#[test]
-fn the_summary_states_that_an_abandoned_transaction_would_break_the_outage_limit() {
-    let design = "--library shedlock-jdbc-db-time@mysql --fence cas --set lease=30s --max-outage 1min";
-    for (timeout, is_stated) in
-        [("", true), ("--set mysql_wait_timeout=30s --set request_timeout=30s", false)]
-    {
-        let (ran, summary, _) = step("action-condition", "review", &format!("{design} {timeout}"));
-        assert_eq!(
-            (ran.code, summary.contains("no client dies inside a transaction")),
-            (0, is_stated),
-            "{summary}"
-        );
-    }
-}

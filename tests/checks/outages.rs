@@ -183,6 +183,31 @@ fn a_review_advises_a_short_lease_with_renewal() {
 }
 
 #[test]
+fn an_abandoned_transaction_breaks_an_outage_limit_that_the_lease_meets() {
+    assert_says(
+        "review --library shedlock-jdbc-db-time@mysql --fence cas --set lease=30s --max-outage 1min",
+        &[
+            "FAILS. If the holder pauses in the middle of a lock operation",
+            "unfinished transaction keeps the lease's row locked",
+            "The holder pauses OUTAGE OVER LIMIT",
+            "--set mysql_wait_timeout=30s",
+        ],
+        &[],
+    );
+}
+
+#[test]
+#[ignore = "slow: tests many changes on two servers"]
+fn a_lease_row_with_a_replica_is_advised_both_timeouts() {
+    assert_says(
+        "review --library shedlock-jdbc-db-time@mysql-replicated --storage s3 --fence cas --set lease=30s \
+         --set work=1s..5s --max-outage 1min",
+        &["fails over OUTAGE OVER LIMIT", "--set mysql_wait_timeout=30s", "--set request_timeout=5s"],
+        &["Fix: Remove the lock"],
+    );
+}
+
+#[test]
 fn tokens_that_go_back_are_the_cause_of_the_rejections_that_follow() {
     assert_says(
         "replay gc-pause --seed 11 --lock consul-lock-index --fence read-write --workload ledger",

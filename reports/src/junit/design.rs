@@ -24,6 +24,10 @@ pub(super) fn test_suite(outcome: &DesignOutcome, program: &Program) -> TestSuit
     for (name, status) in cases {
         let mut case = TestCase::new(name, status);
         case.set_classname(outcome.file.as_str());
+        // A test case that passes has no message, and so no other place for the conditions of the pass.
+        if let (VERDICT, Ok(review), Exit::AsExpected) = (name, &outcome.review, outcome.exit) {
+            case.set_system_out(answer::in_short(review));
+        }
         suite.add_test_case(case);
     }
     suite
@@ -48,7 +52,9 @@ fn cases(review: &Review, program: &Program) -> Vec<(&'static str, TestCaseStatu
         verdict.set_description(format!("{message}\n{purpose}:\n  {command}"));
     }
     let status = |cell: table::Cell| match cell.short.signal {
-        Some(Signal::Fail) if cell.short.text == table::STALLS => failure("liveness", cell.meaning),
+        Some(Signal::Fail) if [table::STALLS, table::TOO_SLOW].contains(&&*cell.short.text) => {
+            failure("liveness", cell.meaning)
+        }
         Some(Signal::Fail) => failure("safety", cell.meaning),
         Some(Signal::Warn | Signal::Unknown) => skipped(cell.meaning),
         Some(Signal::Pass) | None => TestCaseStatus::success(),

@@ -89,7 +89,7 @@ fn describe(it: &Assessment, defect: Defect) -> String {
         Defect::LongOutage | Defect::MarginalOutage => {
             let longest = it.outages().into_iter().max_by_key(|(_, outage)| *outage);
             let limit = exact(it.design.max_outage_ns().unwrap_or_default() as i64);
-            let what = longest.map(|(test, outage)| unavailable(test, outage)).unwrap_or_default();
+            let what = longest.map(|(test, outage)| unavailable(it, test, outage)).unwrap_or_default();
             let doubt = if defect == Defect::LongOutage { "" } else { ", which other runs may exceed" };
             format!("{what}{} Your limit for an outage is {limit}{doubt}.", super::outage::cause(it))
         }
@@ -112,8 +112,8 @@ fn describe(it: &Assessment, defect: Defect) -> String {
 }
 
 /// States an outage, given the test that measured it or `None` for a dead holder.
-pub(super) fn unavailable(test: Option<&FaultTest>, outage: Outage) -> String {
-    let event = test.map_or("the holder's host dies", table::event);
+pub(super) fn unavailable(of: &Assessment, test: Option<&FaultTest>, outage: Outage) -> String {
+    let event = super::outage::event(of, test);
     match test {
         Some(it) if it.blocks_writes => {
             format!("If {event}, writes are blocked until the fault is repaired.")
@@ -257,9 +257,6 @@ fn conditions(it: &Assessment) -> String {
         Condition::DataWithLock => "the data is in the same store as the lock".to_owned(),
         Condition::NoPromotion => "no replica is ever promoted".to_owned(),
         Condition::DurableStorage => format!("the {storage} that holds the data never loses a write"),
-        Condition::NoAbandonedTransaction => {
-            "no client dies inside a transaction on the lock's row".to_owned()
-        }
         Condition::SeparateStorage => "the data is not on the lock's servers".to_owned(),
         _ => format!("you accept an outage of {} after a holder dies", table::outage(it.outage)),
     };

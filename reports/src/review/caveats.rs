@@ -43,7 +43,9 @@ fn omissions(review: &Review, includes_library: bool) -> Vec<String> {
 /// States the outage after a holder dies, unless the conditions of the design already do.
 pub(crate) fn dead_holder(it: &Assessment) -> Option<String> {
     let is_stated = it.conditions().contains(&Condition::OutageAccepted) || it.needs_fix();
-    it.outage.filter(|_| !is_stated && it.design.has_lock()).map(|outage| answer::unavailable(None, outage))
+    it.outage
+        .filter(|_| !is_stated && it.design.has_lock())
+        .map(|outage| answer::unavailable(it, None, outage))
 }
 
 fn assumed(review: &Review) -> Option<String> {
@@ -57,9 +59,12 @@ fn assumed(review: &Review) -> Option<String> {
     };
     let server = lock.family.settings.iter().map(|it| it.name).filter(is_decisive);
     let unset = lease.into_iter().chain(["work"]).chain(server).filter(|it| !design.sets(it));
-    let defaults = Vec::from_iter(
-        unset.filter_map(|name| Some(format!("{name}={}", design.parameters().get(name)?.written))),
-    );
+    let work_ns = |test: &FaultTest| test.scenario.parameters_of(lock).work().high;
+    let is_stretched = review.original.faults.iter().any(|it| work_ns(it) > design.parameters().work().high);
+    let defaults = Vec::from_iter(unset.filter_map(|name| {
+        let longer = if name == "work" && is_stretched { " or longer" } else { "" };
+        Some(format!("{name}={}{longer}", design.parameters().get(name)?.written))
+    }));
     (!defaults.is_empty()).then(|| defaults.join(", ") + " (see --set).")
 }
 
@@ -102,7 +107,7 @@ fn remaining(review: &Review) -> Vec<String> {
     let outages = outages.filter(|(test, it)| {
         test.is_some() && (it.is_open || best.outage.is_none_or(|dead| it.ns > dead.ns + dead.ns / 10))
     });
-    let outages = outages.map(|(test, it)| answer::unavailable(test, it));
+    let outages = outages.map(|(test, it)| answer::unavailable(best, test, it));
     let outlasted =
         best.is_outlasted.then(|| "A job can outlast the lease, which is not renewed.".to_owned());
     let missed = best.faults.iter().filter_map(FaultTest::weak_spot);
@@ -156,7 +161,9 @@ fn hangs(it: &Assessment) -> impl Iterator<Item = String> {
         )
     });
     let lock = it.design.row().lock;
-    let transaction = lock.profile().idle_setting.filter(|_| it.lease_ns > 0).and_then(|idle| {
+    // An outage limit makes this a test, once a holder that dies during its job meets that limit.
+    let is_tested = it.stops_mid_operation(None) || it.design.max_outage_ns().is_some() && !it.needs_fix();
+    let transaction = lock.profile().idle_setting.filter(|_| it.lease_ns > 0 && !is_tested).and_then(|idle| {
         let (name, ns) = (idle.name, it.design.parameters().get(idle.name)?.span.high);
         let length = match it.design.parameters().has_default_idle_timeout(lock) {
             true => format!("hours unless you set {name}"),

@@ -1,12 +1,18 @@
 //! States how a design stalls, why its outage is long, and what shortens it.
 
-use fencepost_scenarios::review::{Assessment, Condition, StallSource};
+use fencepost_scenarios::review::{Assessment, Condition, FaultTest, StallSource};
 use fencepost_scenarios::verdict::{Cause, Keeper, Lapse, stuck_runs};
 
 use super::{changes, exact, listed, table};
 use crate::mistake;
 use crate::numbers::counted;
 use crate::story::stall::{root_cause, wait};
+
+/// Returns what starts the outage of a test, or of a dead holder for `None`, as a clause that can follow "if".
+pub(super) fn event(of: &Assessment, test: Option<&FaultTest>) -> String {
+    let when = if of.stops_mid_operation(test) { " in the middle of a lock operation" } else { "" };
+    format!("{}{when}", test.map_or("the holder's host dies", table::event))
+}
 
 /// States the liveness failure of a design, and its cause.
 pub(super) fn stall(it: &Assessment) -> String {
@@ -26,7 +32,7 @@ pub(super) fn stall(it: &Assessment) -> String {
             let effect = if finding.anomaly == "stuck lock" { effect(true) } else { "work stalls" };
             format!("A search found that {effect} {when}.")
         }
-        _ => "If the holder's host dies, the lock stays stuck.".to_owned(),
+        _ => format!("If {}, the lock stays stuck.", event(it, None)),
     };
     what + &cause(it)
 }
@@ -43,7 +49,16 @@ pub(super) fn cause(it: &Assessment) -> String {
             "The server loses a release, so the other clients wait for that lease to expire."
         }
         (Cause::AwaitedExpiry, Some((_, Keeper::Lease(ns)))) => {
-            return format!(" The other clients must wait for a lease of {} to expire.", exact(ns as i64));
+            let is_timed_by_waiters = it.design.row().lock.profile().is_timed_by_waiters;
+            let late = if is_timed_by_waiters {
+                " Each client times that lease itself, which can take longer."
+            } else {
+                ""
+            };
+            return format!(
+                " The other clients must wait for a lease of {} to expire.{late}",
+                exact(ns as i64)
+            );
         }
         (Cause::Known(defect), _) => defect.cause,
         (Cause::Mistake(it), _) => mistake::cause(it),

@@ -28,6 +28,9 @@ pub(crate) const TESTS: [&str; 7] = [
 /// The short text of a cell whose runs include a liveness failure.
 pub(crate) const STALLS: &str = "STALLS";
 
+/// The short text of a cell whose outage exceeds the team's limit.
+pub(crate) const TOO_SLOW: &str = "TOO SLOW";
+
 /// The result of one test.
 pub(crate) struct Cell {
     /// A word or two, which [`Summary::legend`] explains.
@@ -121,7 +124,14 @@ pub(crate) fn cells(it: &Assessment) -> Vec<Cell> {
         test.result.liveness_failures > 0
             || matches!(it.stall(), Some(StallSource::Test(form)) if index(form) == index(test))
     };
-    let faults = it.faults.iter().map(|test| unless_stalled(&test.outcome, Some(test.claim()), stalls(test)));
+    let faults = it.faults.iter().map(|test| {
+        let cell = unless_stalled(&test.outcome, Some(test.claim()), stalls(test));
+        if matches!(cell.short.signal, Some(Signal::Fail | Signal::Warn)) || !is_too_slow(it, test) {
+            return cell;
+        }
+        let meaning = "the outage exceeded your limit";
+        Cell { short: Label::new(TOO_SLOW, Signal::Fail), long: "OUTAGE OVER LIMIT", meaning }
+    });
     let search = unless_stalled(&it.other_faults(), None, matches!(it.stall(), Some(StallSource::Search(_))));
     let cells = [baseline].into_iter().chain(faults).chain([search]);
     let outcomes = [&it.baseline].into_iter().chain(&it.faults).map(|it| Some(&it.outcome)).chain([None]);
@@ -129,6 +139,11 @@ pub(crate) fn cells(it: &Assessment) -> Vec<Cell> {
         .zip(outcomes)
         .map(|(cell, outcome)| if it.design.has_lock() { cell } else { without_lock(cell, outcome) })
         .collect()
+}
+
+fn is_too_slow(of: &Assessment, test: &FaultTest) -> bool {
+    let mut outages = of.outages().into_iter();
+    outages.any(|(form, outage)| form.map(index) == Some(index(test)) && of.design.is_exceeded_by(outage))
 }
 
 /// Rewords a cell for a design that has neither holders nor lock servers.

@@ -14,6 +14,7 @@ mod probe;
 mod runs;
 mod search;
 mod sizing;
+mod stopped_holder;
 #[cfg(test)]
 mod tests;
 

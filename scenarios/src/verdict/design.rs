@@ -4,7 +4,6 @@ pub(crate) mod candidates;
 pub(crate) mod outcome;
 pub(crate) mod ranking;
 
-use fencepost_models::catalogue::behaviour::has_lease;
 use fencepost_models::client::lock::DataPlacement;
 
 use super::progress::LONG_OUTAGE_NS;
@@ -27,6 +26,13 @@ pub struct Outage {
     pub is_open: bool,
     /// The duration, in nanoseconds.
     pub ns: u64,
+}
+
+impl Design {
+    /// Returns `true` if the team has limited outages, and this one is longer.
+    pub fn is_exceeded_by(&self, outage: Outage) -> bool {
+        self.max_outage_ns().is_some_and(|max_ns| outage.is_open || outage.ns > max_ns)
+    }
 }
 
 /// A reason why a design does not pass, ordered from most to least severe.
@@ -101,9 +107,6 @@ pub enum Condition {
     OutageAccepted,
     /// The storage is not named, and was tested as a separate one although the lock's servers could hold the data.
     SeparateStorage,
-    /// No client vanishes inside a transaction on its lease row. The idle timeout would free that row only after the
-    /// team's outage limit.
-    NoAbandonedTransaction,
 }
 
 /// Returns `true` if the storage rejects a stale holder: by a sound fence, or because it also holds the lock.
@@ -160,14 +163,13 @@ impl<'a> Evidence<'a> {
     /// Returns the defects, most severe first. The design passes if there is none.
     pub fn defects(&self) -> Vec<Defect> {
         let Evidence { design, baseline, searched, .. } = *self;
-        let exceeds_limit = |it: Outage| design.max_outage_ns().is_some_and(|max| it.is_open || it.ns > max);
         let is_marginal = |(test, it): (Option<&FaultTest>, Outage)| {
             (test.is_some_and(|it| it.scenario.name == FAILOVER)
                 || design.row().lock.profile().is_timed_by_waiters)
                 && design.marginal_outage_ns().is_some_and(|ns| it.ns >= ns)
                 && design.max_outage_ns().is_some_and(|ns| it.ns <= ns)
         };
-        let has_long_outage = self.outages().any(|(_, it)| exceeds_limit(it));
+        let has_long_outage = self.outages().any(|(_, it)| design.is_exceeded_by(it));
         let durability = design.durability_fixes();
         let is_untested = durability.as_ref().is_some_and(Vec::is_empty)
             || self.any(|it| matches!(it, Outcome::Inconclusive(_)))
@@ -276,12 +278,6 @@ impl<'a> Evidence<'a> {
         let is_colocated = lock.data != DataPlacement::Elsewhere;
         let is_exposed = design.may_share_servers() || !design.has_lock() && design.storage().is_some();
         let is_long = |it: Outage| !it.is_open && it.ns > LONG_OUTAGE_NS;
-        let idle_setting = lock.profile().idle_setting.filter(|_| has_lease(lock));
-        let idle_ns =
-            idle_setting.and_then(|idle| Some(design.parameters().get(idle.name)?.span.high.unsigned_abs()));
-        // A timeout of zero is off.
-        let frees_row_late =
-            idle_ns.zip(design.max_outage_ns()).is_some_and(|(ns, max_ns)| ns == 0 || ns > max_ns);
         let all = [
             (Condition::DataWithLock, is_colocated),
             (
@@ -291,7 +287,6 @@ impl<'a> Evidence<'a> {
             ),
             (Condition::DurableStorage, is_exposed && design.durability_fixes().is_none()),
             (Condition::SeparateStorage, design.storage().is_none() && server_of(lock).is_some()),
-            (Condition::NoAbandonedTransaction, frees_row_late),
             (Condition::OutageAccepted, design.max_outage_ns().is_none() && self.outage.is_some_and(is_long)),
         ];
         all.into_iter().filter_map(|(condition, applies)| applies.then_some(condition)).collect()

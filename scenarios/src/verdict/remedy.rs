@@ -86,7 +86,7 @@ impl Remedy {
         // Removing the cause of an outage beats shortening it.
         fixes.sort_by_key(|(change, ns)| (stall.as_ref().map(|_| ns / 1_000_000_000), change.size()));
         let (fixes, outages_ns): (Vec<_>, _) = fixes.into_iter().unzip();
-        let cause = stall::refined(case, cause, &fixes);
+        let cause = stall::refined(case, cause, stall.as_ref(), &fixes);
         Remedy { cause, goal, candidates, fixes, failures, outages_ns, stall }
     }
 }

@@ -7,6 +7,7 @@ use fencepost_sim::fault::FaultKind;
 use super::fitting::{outlasting, scaled};
 use super::probe::Probe;
 use super::runs::{finished, run_test};
+use super::stopped_holder::mid_operation;
 use super::{
     Condition, Defect, Design, FaultTest, HEADLINES, Outage, Outcome, ReviewError, StallSource, Witness,
 };
@@ -66,6 +67,9 @@ pub struct Assessment {
     /// The diagnosis of the failure without a fault, if there is one and its cause is known.
     pub cause_at_rest: Option<Cause>,
     takeover: Option<Outage>,
+    /// The runs behind `outage` and `takeover`, if their worst case is in the middle of an operation on the lock.
+    pub(super) death_mid_operation: Option<Failure>,
+    pub(super) pause_mid_operation: Option<Failure>,
     /// The forms of the failover test of which only the outages and liveness failures count.
     pub(super) failovers: Vec<FaultTest>,
     pub(super) search_overlapped: bool,
@@ -141,6 +145,9 @@ impl Assessment {
         let cost = if probe.servers > 1 { probe.servers * probe.lease.as_secs().max(20) } else { 1 };
         let waited = probe.outage(&FaultKind::PowerOff)?;
         let scheduled = waited.map_or(Ok(None), |waited| probe.scheduled_outage(design, waited))?;
+        let (dead, death_mid_operation) =
+            mid_operation(design, &probe, "power-off", scheduled.or(waited))?.unzip();
+        let (paused, pause_mid_operation) = mid_operation(design, &probe, "pause", takeover)?.unzip();
         let mut assessment = Assessment {
             design: design.clone(),
             lease_ns: probe.lease.as_nanos() as u64,
@@ -154,12 +161,14 @@ impl Assessment {
             hunt_broke_tokens: false,
             liveness_hunt: None,
             outage_remedy: None,
-            outage: scheduled.or(waited),
-            skips_tick: scheduled.is_some(),
+            outage: dead.or(scheduled).or(waited),
+            skips_tick: scheduled.is_some() && dead.is_none(),
             prepared,
             trials: (CLUSTER_BUDGET / cost).clamp(TRIALS_MIN, TRIALS_MAX),
             cause_at_rest: None,
-            takeover,
+            takeover: paused.or(takeover),
+            death_mid_operation,
+            pause_mid_operation,
             failovers,
         };
         if assessment.evidence().is_broken_at_rest() {

@@ -1,17 +1,13 @@
 //! Searches a design for liveness failures, and finds the cause of its worst outage.
 
-use fencepost_checker::history::FenceMode;
 use fencepost_models::base::policy::{RequestPolicy, Timeout};
-use fencepost_models::workload::WORKLOADS;
 
 use super::runs::finished;
-use super::{Assessment, Condition, Design, Failure, FaultTest, ReviewError};
-use crate::batch::hunt::space::head;
+use super::{Assessment, Condition, Failure, FaultTest, ReviewError, stopped_holder};
 use crate::batch::hunt::trial::{SECOND, nanos};
 use crate::batch::hunt::{Budget, Finding, Property};
 use crate::batch::shard::Shard;
 use crate::definition::expectation::Measure;
-use crate::definition::scenario::{Row, Scenario};
 use crate::execution::row::{Example, Verdict};
 use crate::execution::runner::{Options, run_with_liveness};
 use crate::verdict::design::outcome::GC_PAUSE;
@@ -121,7 +117,7 @@ impl Assessment {
             return of_test(&self.baseline, self.baseline.result.first_liveness_failure());
         }
         match self.stall() {
-            Some(StallSource::DeadHolder) => holder_stops(&self.design, "power-off"),
+            Some(StallSource::DeadHolder) => self.holder_dies(),
             Some(StallSource::Test(test)) => of_test(test, test.result.first_liveness_failure()),
             Some(StallSource::Search(finding)) => Some(Failure {
                 scenario: finding
@@ -135,32 +131,32 @@ impl Assessment {
             None if self.skips_tick => None,
             None if self.defects().iter().any(|it| it.is_outage()) => {
                 match self.evidence().outages().max_by_key(|(_, outage)| *outage)?.0 {
-                    None => holder_stops(&self.design, "power-off"),
-                    Some(test) if test.scenario.name == GC_PAUSE => holder_stops(&self.design, "pause"),
+                    None => self.holder_dies(),
+                    Some(test) if test.scenario.name == GC_PAUSE => self.holder_pauses(),
                     Some(test) => of_test(test, test.result.measure(Measure::OutageMaxMs)?.example),
                 }
             }
-            None if self.conditions().contains(&Condition::OutageAccepted) => {
-                holder_stops(&self.design, "power-off")
-            }
+            None if self.conditions().contains(&Condition::OutageAccepted) => self.holder_dies(),
             None => None,
         }
     }
-}
 
-/// Returns a run in which a fault of this kind stops the first holder for good, while another client waits.
-fn holder_stops(design: &Design, kind: &str) -> Option<Failure> {
-    let row = Row { fence: FenceMode::Off, workload: &WORKLOADS[0], ..design.row() };
-    // Half of the shortest job is after the responses that follow a grant, and before the release.
-    let after_us = (design.parameters().work().low / 2_000).clamp(1, 1_000_000);
-    let text = format!(
-        "{}seeds = 1\n[parameters]\nclients = 2\njobs = 1\ngive_up_after = \"24h\"\n\n\
-         [[faults]]\nkind = \"{kind}\"\ntarget = \"holder\"\nat = \"first-grant + {after_us}us\"\n",
-        head(row, "The holder stops", "The holder stops for good, while another client waits."),
-    );
-    let mut scenario = Scenario::parse("holder-stops", "holder-stops.toml", &text).ok()?;
-    design.settings().iter().try_for_each(|it| scenario.set(it)).ok()?;
-    Some(Failure { scenario, row, example: Example::of(0) })
+    fn holder_dies(&self) -> Option<Failure> {
+        self.death_mid_operation.clone().or_else(|| stopped_holder::at_work(&self.design, "power-off").ok())
+    }
+
+    fn holder_pauses(&self) -> Option<Failure> {
+        self.pause_mid_operation.clone().or_else(|| stopped_holder::at_work(&self.design, "pause").ok())
+    }
+
+    /// Returns `true` if the outage of a test, or of a dead holder for `None`, is that of a holder that stopped in the
+    /// middle of an acquire, a renewal or a release.
+    pub fn stops_mid_operation(&self, test: Option<&FaultTest>) -> bool {
+        match test {
+            None => self.death_mid_operation.is_some(),
+            Some(test) => test.scenario.name == GC_PAUSE && self.pause_mid_operation.is_some(),
+        }
+    }
 }
 
 #[cfg(test)]
@@ -168,6 +164,7 @@ mod tests {
     use fencepost_models::catalogue;
 
     use super::*;
+    use crate::batch::review::Design;
     use crate::definition::selection::RowFilter;
     use crate::execution::trial::Change;
 

@@ -126,17 +126,29 @@ impl Probe {
     ) -> Result<Option<Outage>, ReviewError> {
         let mut longest = None;
         for instant in (0..INSTANTS).step_by(step as usize) {
-            let config = self.config(holder, instant, fault.clone(), None);
-            let (result, output) = self.run(&config)?;
-            let liveness = Liveness::of(&config, &output, &result.analysis);
-            let is_open = liveness.availability.open.is_some();
-            longest =
-                longest.max(result.struck[0].then(|| Outage { is_open, ns: liveness.longest_outage_ns() }));
-            if is_open {
+            longest = longest.max(self.outage_in(&self.config(holder, instant, fault.clone(), None))?);
+            if longest.is_some_and(|it| it.is_open) {
                 break;
             }
         }
         Ok(longest)
+    }
+
+    /// Returns the longest outage of a run with one fault, or `None` if that never fired.
+    pub fn outage_in(&self, config: &RunConfig) -> Result<Option<Outage>, ReviewError> {
+        let (result, output) = self.run(config)?;
+        let liveness = Liveness::of(config, &output, &result.analysis);
+        let is_open = liveness.availability.open.is_some();
+        Ok(result.struck[0].then(|| Outage { is_open, ns: liveness.longest_outage_ns() }))
+    }
+
+    /// Returns the length of the longest job, and a time limit by which every timer has long expired.
+    pub fn work_and_limit(&self) -> [Duration; 2] {
+        let config = self.config(1, INSTANTS - 1, PAUSE, None);
+        [
+            Duration::from_millis(config.work.end().as_millis() as u64),
+            Duration::from_secs(config.limit.as_secs()),
+        ]
     }
 
     /// Returns `true` if a pause that begins at one of the [`INSTANTS`] leads to a double holder.

@@ -1,8 +1,10 @@
 //! Proposes the changes that could make a design pass, and the order in which to test them.
 
 use std::mem::discriminant;
+use std::time::Duration;
 
 use fencepost_checker::history::{CheckDepth, FenceMode, RestartPolicy, RetryPolicy};
+use fencepost_models::base::policy::Timeout;
 use fencepost_models::catalogue;
 use fencepost_models::client::lock::{DataPlacement, LockInfo};
 use fencepost_models::workload::Harm;
@@ -22,6 +24,8 @@ const SECOND: u64 = 1_000_000_000;
 const DOUBLED_LEASE_MAX_NS: u64 = 60 * SECOND;
 /// The idle timeout of a row lock, as in its recipe.
 const IDLE_NS: u64 = 30 * SECOND;
+/// The most times that one timer runs out in an outage. A greater excess over the limit has another cause.
+const WAITS_MAX: u64 = 4;
 
 /// Returns the values of `synchronous_commit` that flush a commit to disk, and to the disk of a standby if there is one.
 pub(crate) fn durable_commits(has_standby: bool) -> &'static [&'static str] {
@@ -200,7 +204,7 @@ impl Evidence<'_> {
             let old_ns = design.parameters().get(name)?.span.high.unsigned_abs();
             let ns = match old_ns {
                 0 => max_ns,
-                _ if outage.is_open => return None,
+                _ if outage.is_open || outage.ns.saturating_sub(max_ns) / WAITS_MAX > old_ns => return None,
                 _ => (u128::from(old_ns) * u128::from(max_ns) / u128::from(outage.ns.max(1))) as u64,
             };
             // A session that ends while it is idle must outlast the job.
@@ -212,9 +216,32 @@ impl Evidence<'_> {
         let failover = test.filter(|it| it.scenario.name == FAILOVER).and(profile.failover_setting);
         let expiry = if profile.lifetime.has_lease() { Some("lease") } else { profile.expiry_setting };
         let timers = failover.map(|(name, _)| name).into_iter().chain(expiry).filter_map(shortened);
+        let timers = self.connection_timeouts(outage, max_ns, failover.is_some()).into_iter().chain(timers);
         // These come first because a shorter lease also expires during shorter pauses.
         let takeover = profile.takeover_settings.iter().filter(|_| !outage.is_open);
         takeover.map(|(name, value)| Change::Set(name, (*value).to_owned())).chain(timers).collect()
+    }
+
+    /// Proposes the timeouts that end a wait on a dead connection, if the lease does not explain an outage.
+    fn connection_timeouts(&self, outage: Outage, max_ns: u64, is_failover: bool) -> Vec<Change> {
+        let (design, profile) = (self.design, self.design.row.lock.profile());
+        if !profile.lifetime.has_lease() || outage.ns <= self.lease_ns() + SECOND {
+            return Vec::new();
+        }
+        // An abandoned transaction locks the lease's row until its session ends. A timeout of zero is off.
+        let idle_ns = (max_ns / 2 / SECOND * SECOND).clamp(SECOND, IDLE_NS);
+        let idle = profile.idle_setting.map(|it| it.name).filter(|name| {
+            let old_ns = design.parameters().get(name).map_or(0, |it| it.span.high.unsigned_abs());
+            !is_failover && (old_ns == 0 || old_ns > idle_ns)
+        });
+        // A client learns that its primary is gone only when a request times out, and may need several attempts.
+        let request_ns = (max_ns / 12 / SECOND).clamp(1, 30) * SECOND;
+        let is_slow = match design.scenario.run_config(design.row, 0).request_policy().timeout {
+            Timeout::After(wait) => wait > Duration::from_nanos(2 * request_ns),
+            timeout => timeout == Timeout::Never,
+        };
+        let request = (is_failover && is_slow).then(|| duration("request_timeout", request_ns));
+        idle.map(|name| duration(name, idle_ns)).into_iter().chain(request).collect()
     }
 
     /// Returns a sort key: fewer changes come first, and a setting before a fence before another client. If the

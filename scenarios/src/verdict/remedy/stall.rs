@@ -218,11 +218,11 @@ fn unavailable(case: &Case<'_>) -> Diagnosis {
 
 /// Narrows a cause by the changes that fixed the run. The history does not record the lock on a lease's row, so it shows
 /// only in a stall that the server's idle timeout ends and a client's request timeout does not.
-pub(super) fn refined(case: &Case<'_>, cause: Cause, fixes: &[Change]) -> Cause {
+pub(super) fn refined(case: &Case<'_>, cause: Cause, stall: Option<&Stall>, fixes: &[Change]) -> Cause {
     let is_fixed_by = |name: &str| fixes.iter().any(|fix| matches!(fix, Change::Set(set, _) if *set == name));
     let is_row_locked = cause == Cause::Unavailable
         && case.is_lease(None)
-        && case.fails_liveness()
+        && (case.fails_liveness() || stall.is_some_and(|it| it.disruption.is_none()))
         && case.idle_setting().is_some_and(is_fixed_by)
         && !is_fixed_by("request_timeout");
     if is_row_locked { Cause::OpenTransaction } else { cause }

@@ -1,0 +1,146 @@
+//! Scenarios in which the first holder stops for good while another client waits: during its job, or in the middle of an
+//! operation on the lock.
+//!
+//! An operation of several requests can leave more behind than a lease. A transaction on a lease row, for example, keeps
+//! that row locked until the database ends the session.
+
+use fencepost_checker::history::{Event, F, FenceMode};
+use fencepost_models::harness::config::RunConfig;
+use fencepost_models::harness::messages::run_listing_messages;
+use fencepost_models::workload::WORKLOADS;
+
+use super::probe::Probe;
+use super::{Design, Failure, Outage, ReviewError};
+use crate::batch::hunt::space::head;
+use crate::batch::hunt::trial::nanos;
+use crate::definition::scenario::{Row, Scenario};
+use crate::execution::row::Example;
+use crate::syntax::quantity::{DURATION_MAX, written_duration};
+
+/// The responses that are tried at the end of an operation. Earlier ones belong to attempts that failed.
+const RESPONSES_MAX: usize = 8;
+
+/// Returns a run in which a fault of this kind stops the holder during its job.
+pub(super) fn at_work(design: &Design, kind: &str) -> Result<Failure, ReviewError> {
+    // Half of the shortest job is after the responses that follow a grant, and before the release.
+    let after_us = (design.parameters().work().low / 2_000).clamp(1, 1_000_000);
+    stopped(design, kind, "holder", &format!("\"first-grant + {after_us}us\""))
+}
+
+/// Stops the holder at each response of its acquire, its first renewal and its release. Returns the worst run, if its
+/// outage matters beside `at_work`, the outage after the same fault during a job.
+///
+/// Only a design with an outage limit is tested. The window is about a millisecond, so others get a caveat.
+pub(super) fn mid_operation(
+    design: &Design,
+    probe: &Probe,
+    kind: &str,
+    at_work: Option<Outage>,
+) -> Result<Option<(Outage, Failure)>, ReviewError> {
+    let is_within_limit = |it: &Outage| !design.is_exceeded_by(*it);
+    let applies = design.has_lock() && design.max_outage_ns().is_some();
+    let Some(at_work) = at_work.filter(|it| applies && is_within_limit(it)) else {
+        return Ok(None);
+    };
+    let [work, limit] = probe.work_and_limit().map(|it| written_duration(nanos(it).min(DURATION_MAX)));
+    let stopped_at = |event: &str, occurrence: usize| {
+        let at = format!("{{ event = \"{event}\", occurrence = {occurrence} }}");
+        let mut run = stopped(design, kind, "client", &at)?;
+        // The team's own values could end the wait, or the run, before the outage ends.
+        let load =
+            [("clients", "2"), ("jobs", "1"), ("work", &work), ("limit", &limit), ("give_up_after", &limit)];
+        load.iter().try_for_each(|(name, value)| run.scenario.set(&format!("{name}={value}")))?;
+        Ok::<_, ReviewError>((run.scenario.run_config(run.row, run.example.seed), run))
+    };
+    let calm = RunConfig { faults: Vec::new(), ..stopped_at("grant", 1)?.0 };
+    let mut worst = None;
+    let mut longest_ns = at_work.ns + at_work.ns / 10;
+    for (event, occurrence) in responses(&calm) {
+        let (config, run) = stopped_at(event, occurrence)?;
+        match probe.outage_in(&config)? {
+            Some(outage) if !is_within_limit(&outage) => return Ok(Some((outage, run))),
+            Some(outage) if outage.ns > longest_ns => (longest_ns, worst) = (outage.ns, Some((outage, run))),
+            _ => {}
+        }
+    }
+    Ok(worst)
+}
+
+/// Returns the event and the occurrence of each response in the first successful operation of each kind.
+fn responses(config: &RunConfig) -> Vec<(&'static str, usize)> {
+    let (output, messages) = run_listing_messages(config);
+    let first = |f| {
+        output.entries.iter().find_map(|entry| match &entry.event {
+            Event::Ok(op) if op.f == f => Some(op.op),
+            _ => None,
+        })
+    };
+    let mut responses = Vec::new();
+    for op in [F::Release, F::Renew, F::Acquire].into_iter().filter_map(first) {
+        let own = messages.iter().enumerate().filter(|(_, it)| it.op == op && !it.is_request);
+        responses.extend(own.rev().take(RESPONSES_MAX).map(|(index, response)| {
+            (response.event, messages[..=index].iter().filter(|it| it.event == response.event).count())
+        }));
+    }
+    responses
+}
+
+fn stopped(design: &Design, kind: &str, target: &str, at: &str) -> Result<Failure, ReviewError> {
+    let row = Row { fence: FenceMode::Off, workload: &WORKLOADS[0], ..design.row() };
+    let text = format!(
+        "{}seeds = 1\n[parameters]\nclients = 2\njobs = 1\ngive_up_after = \"24h\"\n\n\
+         [[faults]]\nkind = \"{kind}\"\ntarget = \"{target}\"\nat = {at}\n",
+        head(row, "The holder stops", "The holder stops for good, while another client waits."),
+    );
+    let mut scenario = Scenario::parse("holder-stops", "holder-stops.toml", &text)
+        .map_err(|error| ReviewError::Invalid(error.to_string()))?;
+    design.settings().iter().try_for_each(|it| scenario.set(it))?;
+    Ok(Failure { scenario, row, example: Example::of(0) })
+}
+
+#[cfg(test)]
+mod tests {
+    use fencepost_models::catalogue;
+    use fencepost_sim::fault::FaultKind;
+
+    use super::*;
+    use crate::batch::hunt::trial::PAUSE;
+
+    /// Returns whether a dead and a paused holder break a limit of one minute only in the middle of an operation.
+    fn exceeds_limit(lock: &str, settings: &str) -> [bool; 2] {
+        let mut given = Design::defaults();
+        settings.split_whitespace().chain(["lease=20s"]).for_each(|it| given.set(it).unwrap());
+        let row =
+            Row { lock: catalogue::lock(lock).unwrap(), fence: FenceMode::Cas, workload: &WORKLOADS[0] };
+        let design = Design::new(&given, row).unwrap().with_max_outage(60_000_000_000);
+        let probe = Probe::new(&design, None).unwrap();
+        [("power-off", FaultKind::PowerOff), ("pause", PAUSE)].map(|(kind, fault)| {
+            let at_work = probe.outage(&fault).unwrap();
+            assert!(!design.is_exceeded_by(at_work.unwrap()), "{lock} {settings}");
+            let worst = mid_operation(&design, &probe, kind, at_work).unwrap();
+            worst.is_some_and(|(outage, _)| design.is_exceeded_by(outage))
+        })
+    }
+
+    #[test]
+    fn a_transaction_on_a_lease_row_outlasts_the_lease_until_the_session_ends() {
+        for (lock, settings, expected) in [
+            ("shedlock-jdbc-db-time@mysql", "", [true, true]),
+            ("shedlock-jdbc-db-time@mysql", "give_up_after=5s limit=30s request_timeout=5s", [true, true]),
+            ("shedlock-jdbc-db-time@mysql", "mysql_wait_timeout=30s", [false, false]),
+            ("spring-jdbc", "", [true, true]),
+            // The host of a paused process still responds to keepalives.
+            ("spring-jdbc", "postgres_keepalives_idle=10s postgres_user_timeout=30s", [false, true]),
+            ("spring-jdbc", "postgres_idle_timeout=30s", [false, false]),
+        ] {
+            assert_eq!(exceeds_limit(lock, settings), expected, "{lock} {settings}");
+        }
+    }
+
+    #[test]
+    fn an_atomic_operation_leaves_only_a_lease_behind() {
+        for lock in ["redis", "redisson", "redlock", "etcd", "zookeeper"] {
+            assert_eq!(exceeds_limit(lock, ""), [false, false], "{lock}");
+        }
+    }
+}

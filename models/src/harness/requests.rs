@@ -17,8 +17,8 @@ pub(crate) const REQUEST_TIMEOUT: Setting = Setting::duration(
 )
 .with_detail(
     "Unlike `timeout`, it leaves the ledger alone. 0s: `timeout` if that is set, else the library's own. \
-             Redlock clients with a `redlock_timeout` use that, except redsync and, by default, pottery. \
-             Has no effect on row and advisory locks.",
+     Redlock clients with a `redlock_timeout` use that, except redsync and, by default, pottery. \
+     Has no effect on row and advisory locks.",
 );
 
 /// Whether the driver resends requests.

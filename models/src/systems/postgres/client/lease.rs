@@ -174,6 +174,8 @@ pub struct LeaseLock {
     retries_errors: bool,
     retry_delay: RangeInclusive<Duration>,
     give_up_after: Duration,
+    /// The longest wait for the row lock. A socket timeout ends it like any other request.
+    row_timeout: Duration,
 }
 
 impl LeaseLock {
@@ -201,6 +203,10 @@ impl LeaseLock {
             retries_errors: endpoint.dialect.retries_errors,
             retry_delay: config.retry.clone(),
             give_up_after: config.give_up_after,
+            row_timeout: match config.request_policy().timeout {
+                Timeout::After(timeout) => timeout,
+                _ => config.give_up_after,
+            },
         }
     }
 
@@ -238,9 +244,7 @@ impl LeaseLock {
         }
         if self.variant.locks_row_first() {
             let lock_row = "SELECT id FROM lease WHERE id = $1 FOR UPDATE";
-            self.link
-                .wait_for(&header, lock_row, std::slice::from_ref(&self.key), self.give_up_after)
-                .await?;
+            self.link.wait_for(&header, lock_row, std::slice::from_ref(&self.key), self.row_timeout).await?;
             self.node.point(ROW_LOCKED.name).await;
         }
         // Without the row lock, the lease counts from the time that the client or the transaction read.

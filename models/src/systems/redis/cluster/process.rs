@@ -109,8 +109,9 @@ impl Process {
     }
 
     async fn cron(self: Rc<Self>) {
-        // The nodes of a real cluster did not start together.
+        // The nodes of a real cluster did not start together. In step, two replicas would often split the vote.
         let phase = self.node.draw(0..=9);
+        let first_period = Duration::from_micros(self.node.draw(1..=CRON.as_micros() as u64));
         for tick in phase.. {
             self.update(|state| {
                 let now_ms = self.node.wall_ms();
@@ -121,7 +122,7 @@ impl Process {
                 self.suspect_silent(state, now_ms);
                 self.stand_for_election(state, now_ms);
             });
-            self.node.idle(CRON).await;
+            self.node.idle(if tick == phase { first_period } else { CRON }).await;
         }
     }
 

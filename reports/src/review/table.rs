@@ -53,7 +53,13 @@ pub(super) fn event(test: &FaultTest) -> &'static str {
         "a lock server fails over",
         "a lock server loses power",
     ];
-    if test.lacks_replica() { "the lock server restarts" } else { ALL[index(test)] }
+    if test.lacks_replica() {
+        "the lock server restarts"
+    } else if test.hits_replica() {
+        "a replica's host dies"
+    } else {
+        ALL[index(test)]
+    }
 }
 
 pub(crate) fn noun(test: &FaultTest) -> &'static str {

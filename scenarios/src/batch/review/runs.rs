@@ -6,7 +6,7 @@ use crate::definition::scenario::Scenario;
 use crate::definition::selection::Selection;
 use crate::execution::runner::{Options, run_scenario};
 
-const SEEDS: u64 = 20;
+pub(super) const SEEDS: u64 = 20;
 
 pub(super) fn run_test(
     design: &Design,
@@ -14,7 +14,17 @@ pub(super) fn run_test(
     hunt: &Hunt,
     options: &Options,
 ) -> Result<FaultTest, ReviewError> {
-    let selection = Selection { rows: vec![(design.row(), SEEDS)], first_seed: 0 };
+    run_seeds(design, scenario, SEEDS, hunt, options)
+}
+
+pub(super) fn run_seeds(
+    design: &Design,
+    scenario: Scenario,
+    seeds: u64,
+    hunt: &Hunt,
+    options: &Options,
+) -> Result<FaultTest, ReviewError> {
+    let selection = Selection { rows: vec![(design.row(), seeds)], first_seed: 0 };
     let mut results = run_scenario(&scenario, &selection, options, &|| {})?;
     let result = results.rows.pop().filter(|_| !results.interrupted).ok_or(ReviewError::Interrupted)?;
     let failing = result.first_harmed_seed().map(|seed| scenario.run_config(design.row(), seed));

@@ -213,7 +213,9 @@ impl Evidence<'_> {
             Some(ns / 5 * 4 / SECOND * SECOND).filter(|ns| *ns > least_ns).map(|ns| duration(name, ns))
         };
         let profile = design.row().lock.profile();
-        let failover = test.filter(|it| it.scenario.name == FAILOVER).and(profile.failover_setting);
+        let failover = test
+            .filter(|it| it.scenario.name == FAILOVER && !it.hits_replica())
+            .and(profile.failover_setting);
         let expiry = if profile.lifetime.has_lease() { Some("lease") } else { profile.expiry_setting };
         let timers = failover.map(|(name, _)| name).into_iter().chain(expiry).filter_map(shortened);
         let timers = self.connection_timeouts(outage, max_ns, failover.is_some()).into_iter().chain(timers);

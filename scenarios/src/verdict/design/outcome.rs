@@ -21,6 +21,8 @@ pub(crate) const GC_PAUSE: &str = "gc-pause";
 pub(crate) const CLOCK_STEP: &str = "clock-step";
 pub(crate) const FAILOVER: &str = "failover";
 pub(crate) const LOST_FSYNC: &str = "lost-fsync";
+/// The title of the form of the failover test that leaves the primary running.
+pub(crate) const REPLICA_FAILS: &str = "A replica fails";
 
 /// The built-in scenarios with a fault that a review runs.
 pub const HEADLINES: [&str; 4] = [GC_PAUSE, CLOCK_STEP, FAILOVER, LOST_FSYNC];
@@ -97,6 +99,11 @@ impl FaultTest {
     /// Returns `true` if this is a failover in which the server only restarts, because no replica is modelled.
     pub fn lacks_replica(&self) -> bool {
         lacks_replica(&self.scenario, &self.result)
+    }
+
+    /// Returns `true` if this is the form of the failover test in which a replica dies instead of the primary.
+    pub fn hits_replica(&self) -> bool {
+        self.scenario.title() == REPLICA_FAILS
     }
 
     /// Returns the outage of a failover in nanoseconds if it is only a lower bound, because a run ended too soon.

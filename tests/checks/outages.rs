@@ -177,6 +177,14 @@ fn a_review_fixes_a_lock_that_can_stay_stuck() {
 
 #[test]
 fn a_review_advises_a_short_lease_with_renewal() {
+    let design = "review --library redis-py --fence cas --set lease=6min --set work=40s..1min --set retry=5s";
+    assert_says(design, &["PASSES", "--set lease=30s --set renew=on"], &[]);
+    assert_says(&format!("{design} --max-outage 1min"), &["FAILS", "lease of 6 min", "Renew the lease"], &[]);
+}
+
+#[test]
+#[ignore = "slow: .ci/full runs it"]
+fn a_review_advises_renewal_in_place_of_a_lease_of_hours() {
     let design = "review --library redis-py --fence cas --set lease=2h --set work=1min..10min --set retry=5s";
     assert_says(design, &["PASSES", "--set lease=30s --set renew=on"], &[]);
     assert_says(&format!("{design} --max-outage 5min"), &["FAILS", "lease of 2 h", "Renew the lease"], &[]);
@@ -197,7 +205,7 @@ fn an_abandoned_transaction_breaks_an_outage_limit_that_the_lease_meets() {
 }
 
 #[test]
-#[ignore = "slow: tests many changes on two servers"]
+#[ignore = "slow: .ci/full runs it"]
 fn a_lease_row_with_a_replica_is_advised_both_timeouts() {
     assert_says(
         "review --library shedlock-jdbc-db-time@mysql-replicated --storage s3 --fence cas --set lease=30s \

@@ -200,7 +200,11 @@ impl Topology for Cluster {
         };
         let mut add = |number: usize| {
             let (all, of_service, settings) = (layout.clone(), authority.clone(), settings.clone());
-            let is_first = Cell::new(true);
+            let (is_first, mut cluster) = (Cell::new(true), cluster);
+            // The other shards have one replica each. Requiring two would block a lock that moves there for good.
+            if layout[number].1 != 0 {
+                cluster.replication.min_replicas = cluster.replication.min_replicas.min(1);
+            }
             group::add_server(world, &layout[number].0, tenures, authority, config, move |node, records| {
                 let server = Server::new(&node, &records, &settings);
                 let place = (all.clone(), number);

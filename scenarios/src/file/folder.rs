@@ -1,5 +1,6 @@
 //! Lists directories, and describes one that was passed instead of a scenario file.
 
+use std::cell::LazyCell;
 use std::collections::BTreeSet;
 use std::fmt;
 use std::path::{Path, PathBuf};
@@ -64,7 +65,8 @@ pub struct Unreadable {
     error: io::Error,
 }
 
-/// Returns all files below a directory, sorted by path. Does not descend into hidden directories or symlinks.
+/// Returns all files below a directory, sorted by path. Does not descend into hidden directories, and lists a symlink
+/// instead of following it.
 ///
 /// # Errors
 /// [`Unreadable`] names the directory that cannot be read.
@@ -76,7 +78,7 @@ pub fn files_below(directory: &Path) -> Result<Vec<PathBuf>, Unreadable> {
 pub fn skipped_below(directory: &Path, is_wanted: impl Fn(&Path) -> bool) -> Vec<PathBuf> {
     let (files, mut skipped) = walk(directory).unwrap_or_default();
     // A link such as Jepsen's `latest` leads only to files that were found by another path.
-    let found = BTreeSet::from_iter(files.iter().filter_map(|it| it.canonicalize().ok()));
+    let found = LazyCell::new(|| BTreeSet::from_iter(files.iter().filter_map(|it| it.canonicalize().ok())));
     let is_missed = |file: &PathBuf| {
         file.is_file() && is_wanted(file) && file.canonicalize().is_ok_and(|it| !found.contains(&it))
     };
@@ -100,7 +102,11 @@ fn walk(directory: &Path) -> Result<(Vec<PathBuf>, Vec<PathBuf>), Unreadable> {
             let is_hidden = entry.file_name().as_encoded_bytes().starts_with(b".");
             match entry.file_type() {
                 Ok(kind) if kind.is_dir() && !is_hidden => directories.push(entry.path()),
-                _ if entry.path().is_dir() => skipped.push(entry.path()),
+                Ok(kind) if kind.is_dir() => skipped.push(entry.path()),
+                Ok(kind) if kind.is_symlink() && entry.path().is_dir() => {
+                    skipped.push(entry.path());
+                    files.push(entry.path());
+                }
                 _ => files.push(entry.path()),
             }
         }

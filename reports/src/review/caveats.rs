@@ -140,7 +140,13 @@ fn untested(review: &Review) -> Vec<String> {
     let reasons = review.best().faults.iter().filter_map(|it| Some((reason(it)?, table::noun(it))));
     let tests = group(reasons).into_iter().map(|(reason, tests)| format!("In {}, {reason}.", listed(tests)));
     let partitions = review.best().design.max_outage_ns().filter(|_| !review.best().needs_fix());
-    let partitions = partitions.map(|_| "Your outage limit during a network partition.".to_owned());
+    let mid_operation = if review.best().design.has_lock() && !review.best().tested_death_mid_operation {
+        ", or after a holder stops in the middle of a lock operation"
+    } else {
+        ""
+    };
+    let partitions =
+        partitions.map(|_| format!("Your outage limit during a network partition{mid_operation}."));
     tests.chain(partitions).chain(hangs(review.best())).collect()
 }
 
@@ -161,8 +167,7 @@ fn hangs(it: &Assessment) -> impl Iterator<Item = String> {
         )
     });
     let lock = it.design.row().lock;
-    // An outage limit makes this a test, once a holder that dies during its job meets that limit.
-    let is_tested = it.stops_mid_operation(None) || it.design.max_outage_ns().is_some() && !it.needs_fix();
+    let is_tested = it.tested_death_mid_operation;
     let transaction = lock.profile().idle_setting.filter(|_| it.lease_ns > 0 && !is_tested).and_then(|idle| {
         let (name, ns) = (idle.name, it.design.parameters().get(idle.name)?.span.high);
         let length = match it.design.parameters().has_default_idle_timeout(lock) {

@@ -36,7 +36,10 @@ impl Accepted {
     /// Returns the failures for which the requirements set limits of their own.
     pub fn by_requirements(required: &[Requirement]) -> Accepted {
         // A lock can leak although every job finishes, so `jobs_unfinished=0` must not excuse that.
-        let forbids = |it: &Requirement| matches!((it.subject, it.limit), (Subject::Count(_), Limit::Total(total)) if total.holds(0) && !total.holds(1));
+        let forbids = |it: &Requirement| match (it.subject, it.limit) {
+            (Subject::Count(_), Limit::Total(total)) => total.holds(0) && !total.holds(1),
+            _ => false,
+        };
         Accepted::by(required.iter().filter(|it| !forbids(it)).map(|it| it.subject))
     }
 

@@ -31,6 +31,7 @@ fn agreed(lock: &str, fence: &str) -> String {
     assert_eq!(original["passed"], ran.code == 0, "{flags}");
     assert_eq!(claim == "fails", ran.code == 1, "{flags}");
     assert_eq!(xml.contains("<failure"), ran.code != 0, "{flags}");
+    assert_eq!(xml.contains("<system-out>The data stayed correct"), ran.code == 0, "{flags}: {xml}");
 
     // A review may find more than the scenario that it starts from, but never less.
     let row = &json(&format!("scenario gc-pause {flags} --workload ledger --seeds 20"))["rows"][0];

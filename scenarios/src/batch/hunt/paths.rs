@@ -126,7 +126,7 @@ pub(super) fn work_until_renewal_ns(space: &Space, long: &Trial) -> Option<i64> 
 }
 
 /// Returns the messages of each operation, with the triggers that fire at them.
-fn by_operation(messages: &[MarkedMessage]) -> BTreeMap<OpId, Vec<(Trigger, MarkedMessage)>> {
+pub(crate) fn by_operation(messages: &[MarkedMessage]) -> BTreeMap<OpId, Vec<(Trigger, MarkedMessage)>> {
     let (mut counts, mut operations) = (BTreeMap::new(), BTreeMap::<_, Vec<_>>::new());
     for message in messages {
         let count = counts.entry(message.event).or_insert(0);

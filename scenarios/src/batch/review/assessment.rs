@@ -66,6 +66,8 @@ pub struct Assessment {
     pub skips_tick: bool,
     /// The diagnosis of the failure without a fault, if there is one and its cause is known.
     pub cause_at_rest: Option<Cause>,
+    /// Whether the holder was also made to die in the middle of its operations on the lock.
+    pub tested_death_mid_operation: bool,
     takeover: Option<Outage>,
     /// The runs behind `outage` and `takeover`, if their worst case is in the middle of an operation on the lock.
     pub(super) death_mid_operation: Option<Failure>,
@@ -145,9 +147,10 @@ impl Assessment {
         let cost = if probe.servers > 1 { probe.servers * probe.lease.as_secs().max(20) } else { 1 };
         let waited = probe.outage(&FaultKind::PowerOff)?;
         let scheduled = waited.map_or(Ok(None), |waited| probe.scheduled_outage(design, waited))?;
-        let (dead, death_mid_operation) =
-            mid_operation(design, &probe, "power-off", scheduled.or(waited))?.unzip();
-        let (paused, pause_mid_operation) = mid_operation(design, &probe, "pause", takeover)?.unzip();
+        let death = mid_operation(design, &probe, "power-off", scheduled.or(waited))?;
+        let pause = mid_operation(design, &probe, "pause", takeover)?;
+        let (dead, death_mid_operation) = death.worst.unzip();
+        let (paused, pause_mid_operation) = pause.worst.unzip();
         let mut assessment = Assessment {
             design: design.clone(),
             lease_ns: probe.lease.as_nanos() as u64,
@@ -167,6 +170,7 @@ impl Assessment {
             trials: (CLUSTER_BUDGET / cost).clamp(TRIALS_MIN, TRIALS_MAX),
             cause_at_rest: None,
             takeover: paused.or(takeover),
+            tested_death_mid_operation: death.is_tested,
             death_mid_operation,
             pause_mid_operation,
             failovers,

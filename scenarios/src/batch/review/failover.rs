@@ -63,13 +63,24 @@ pub(super) fn run_forms(
         .into_iter()
         .map(|it| run(it, SEEDS))
         .collect::<Result<Vec<_>, ReviewError>>()?;
-    for scenario in forms_at_requests(&design)? {
-        // Not every design sends each request: a short job ends before its first renewal.
-        tests.extend(
-            Some(run(scenario, REQUEST_SEEDS)?).filter(|it| it.result.missing_faults().next().is_none()),
-        );
+    for (request, scenario) in forms_at_requests(&design)? {
+        let test = run(scenario, REQUEST_SEEDS)?;
+        // A form that is kept although its fault never fired makes the failover test inconclusive.
+        if must_send(&design, request) || test.result.missing_faults().next().is_none() {
+            tests.push(test);
+        }
     }
     Ok(tests)
+}
+
+/// Returns `false` for a request that the design may never send. A short job ends before its first renewal, and a
+/// leader may keep the lock.
+fn must_send(design: &Design, request: &str) -> bool {
+    match request {
+        "renew-request" => false,
+        "release-request" => !design.row().workload.elects_leader(),
+        _ => true,
+    }
 }
 
 /// Returns the time after which a replica replaces a silent primary, or `None` if the lock has no such setting.
@@ -111,14 +122,14 @@ fn forms(design: &Design, probe: &Probe) -> Result<Vec<Scenario>, ReviewError> {
 }
 
 /// Returns the forms in which the primary dies with a request in flight, which its client then awaits or resends.
-fn forms_at_requests(design: &Design) -> Result<Vec<Scenario>, ReviewError> {
+fn forms_at_requests(design: &Design) -> Result<Vec<(&'static str, Scenario)>, ReviewError> {
     let applies = design.max_outage_ns().is_some() && detection_ns(design).is_some();
     let form = |(event, occurrences)| {
         let at = format!("{{ event = \"{event}\", occurrence = \"{occurrences}\" }}");
         let mut scenario = server_is_gone(design, PRIMARY_FAILS, "primary", &at)?;
         // The wait of one client is an outage only once the others have no work left.
         design.adjust(&mut scenario, "jobs", Span::exactly(3))?;
-        Ok(scenario)
+        Ok((event, scenario))
     };
     REQUESTS.into_iter().filter(|_| applies).map(form).collect()
 }
@@ -172,6 +183,28 @@ mod tests {
             let forms = forms(&design, &Probe::new(&design, None).unwrap()).unwrap();
             assert_eq!((forms.len(), forms_at_requests(&design).unwrap().len()), (5, 3), "{}", lock.name);
         }
+    }
+
+    #[test]
+    fn a_primary_dies_at_every_request_that_a_client_must_send() {
+        let placed = catalogue::deployments().into_iter().flat_map(|deployment| {
+            catalogue::libraries()
+                .iter()
+                .filter_map(|library| catalogue::place(&library.lock, deployment.name))
+        });
+        let mut unfired = Vec::new();
+        for lock in catalogue::built_in_locks().chain(placed) {
+            let settings = if lock.profile().waits_for_fsync { "redis_persistence=always" } else { "" };
+            let design = limited(lock.name, settings);
+            let hunt = design.hunt(Property::Data).unwrap();
+            for (request, form) in forms_at_requests(&design).unwrap() {
+                let run = || run_seeds(&design, form, 3, &hunt, &Options::default()).unwrap();
+                if must_send(&design, request) && run().result.lacks_fault() {
+                    unfired.push((lock.name, request));
+                }
+            }
+        }
+        assert_eq!(unfired, []);
     }
 
     #[test]

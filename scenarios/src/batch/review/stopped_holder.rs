@@ -8,9 +8,11 @@ use fencepost_checker::history::{Event, F, FenceMode};
 use fencepost_models::harness::config::RunConfig;
 use fencepost_models::harness::messages::run_listing_messages;
 use fencepost_models::workload::WORKLOADS;
+use fencepost_sim::fault::Trigger;
 
 use super::probe::Probe;
 use super::{Design, Failure, Outage, ReviewError};
+use crate::batch::hunt::paths::by_operation;
 use crate::batch::hunt::space::head;
 use crate::batch::hunt::trial::nanos;
 use crate::definition::scenario::{Row, Scenario};
@@ -27,8 +29,17 @@ pub(super) fn at_work(design: &Design, kind: &str) -> Result<Failure, ReviewErro
     stopped(design, kind, "holder", &format!("\"first-grant + {after_us}us\""))
 }
 
-/// Stops the holder at each response of its acquire, its first renewal and its release. Returns the worst run, if its
-/// outage matters beside `at_work`, the outage after the same fault during a job.
+/// The result of stopping a holder in the middle of its operations.
+#[derive(Default)]
+pub(super) struct MidOperation {
+    /// Whether the result is complete: the fault fired at every response, or until a run exceeded the limit.
+    pub is_tested: bool,
+    /// The worst run, if its outage matters beside the one after the same fault during a job.
+    pub worst: Option<(Outage, Failure)>,
+}
+
+/// Stops the holder at each response of its acquire, its first renewal and its release. `at_work` is the outage after
+/// the same fault during a job.
 ///
 /// Only a design with an outage limit is tested. The window is about a millisecond, so others get a caveat.
 pub(super) fn mid_operation(
@@ -36,14 +47,14 @@ pub(super) fn mid_operation(
     probe: &Probe,
     kind: &str,
     at_work: Option<Outage>,
-) -> Result<Option<(Outage, Failure)>, ReviewError> {
+) -> Result<MidOperation, ReviewError> {
     let is_within_limit = |it: &Outage| !design.is_exceeded_by(*it);
     let applies = design.has_lock() && design.max_outage_ns().is_some();
     let Some(at_work) = at_work.filter(|it| applies && is_within_limit(it)) else {
-        return Ok(None);
+        return Ok(MidOperation::default());
     };
     let [work, limit] = probe.work_and_limit().map(|it| written_duration(nanos(it).min(DURATION_MAX)));
-    let stopped_at = |event: &str, occurrence: usize| {
+    let stopped_at = |event: &str, occurrence: i64| {
         let at = format!("{{ event = \"{event}\", occurrence = {occurrence} }}");
         let mut run = stopped(design, kind, "client", &at)?;
         // The team's own values could end the wait, or the run, before the outage ends.
@@ -53,21 +64,25 @@ pub(super) fn mid_operation(
         Ok::<_, ReviewError>((run.scenario.run_config(run.row, run.example.seed), run))
     };
     let calm = RunConfig { faults: Vec::new(), ..stopped_at("grant", 1)?.0 };
-    let mut worst = None;
+    let responses = responses(&calm);
+    let (mut is_tested, mut worst) = (!responses.is_empty(), None);
     let mut longest_ns = at_work.ns + at_work.ns / 10;
-    for (event, occurrence) in responses(&calm) {
+    for (event, occurrence) in responses {
         let (config, run) = stopped_at(event, occurrence)?;
         match probe.outage_in(&config)? {
-            Some(outage) if !is_within_limit(&outage) => return Ok(Some((outage, run))),
+            Some(outage) if !is_within_limit(&outage) => {
+                return Ok(MidOperation { is_tested: true, worst: Some((outage, run)) });
+            }
             Some(outage) if outage.ns > longest_ns => (longest_ns, worst) = (outage.ns, Some((outage, run))),
-            _ => {}
+            Some(_) => {}
+            None => is_tested = false,
         }
     }
-    Ok(worst)
+    Ok(MidOperation { is_tested, worst })
 }
 
 /// Returns the event and the occurrence of each response in the first successful operation of each kind.
-fn responses(config: &RunConfig) -> Vec<(&'static str, usize)> {
+fn responses(config: &RunConfig) -> Vec<(&'static str, i64)> {
     let (output, messages) = run_listing_messages(config);
     let first = |f| {
         output.entries.iter().find_map(|entry| match &entry.event {
@@ -75,14 +90,16 @@ fn responses(config: &RunConfig) -> Vec<(&'static str, usize)> {
             _ => None,
         })
     };
-    let mut responses = Vec::new();
-    for op in [F::Release, F::Renew, F::Acquire].into_iter().filter_map(first) {
-        let own = messages.iter().enumerate().filter(|(_, it)| it.op == op && !it.is_request);
-        responses.extend(own.rev().take(RESPONSES_MAX).map(|(index, response)| {
-            (response.event, messages[..=index].iter().filter(|it| it.event == response.event).count())
-        }));
-    }
-    responses
+    let operations = by_operation(&messages);
+    [F::Release, F::Renew, F::Acquire]
+        .into_iter()
+        .filter_map(|f| operations.get(&first(f)?))
+        .flat_map(|own| own.iter().filter(|(_, message)| !message.is_request).rev().take(RESPONSES_MAX))
+        .filter_map(|(trigger, response)| match trigger {
+            Trigger::Event { occurrence, .. } => Some((response.event, *occurrence)),
+            _ => None,
+        })
+        .collect()
 }
 
 fn stopped(design: &Design, kind: &str, target: &str, at: &str) -> Result<Failure, ReviewError> {
@@ -117,7 +134,8 @@ mod tests {
         [("power-off", FaultKind::PowerOff), ("pause", PAUSE)].map(|(kind, fault)| {
             let at_work = probe.outage(&fault).unwrap();
             assert!(!design.is_exceeded_by(at_work.unwrap()), "{lock} {settings}");
-            let worst = mid_operation(&design, &probe, kind, at_work).unwrap();
+            let MidOperation { is_tested, worst } = mid_operation(&design, &probe, kind, at_work).unwrap();
+            assert!(is_tested, "{lock} {settings}");
             worst.is_some_and(|(outage, _)| design.is_exceeded_by(outage))
         })
     }
@@ -139,7 +157,9 @@ mod tests {
 
     #[test]
     fn an_atomic_operation_leaves_only_a_lease_behind() {
-        for lock in ["redis", "redisson", "redlock", "etcd", "zookeeper"] {
+        for lock in
+            ["redis", "redisson", "redlock", "etcd", "zookeeper", "redisson@cluster", "redisson@managed"]
+        {
             assert_eq!(exceeds_limit(lock, ""), [false, false], "{lock}");
         }
     }

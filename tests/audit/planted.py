@@ -8,6 +8,7 @@ import threading
 import time
 import uuid
 from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
 from typing import Any
 from urllib.parse import urlsplit
 
@@ -118,6 +119,23 @@ class OwnKey(Correct):
             return bool(self.redis.set(self.key, self.owner, nx=True, px=self.lease_ms))
         except RedisError:
             return bool(self.redis.set(self.key, self.owner, nx=True, px=self.lease_ms))
+
+
+class MergedInTrace(Correct):
+    """Takes an error of its second request for a grant. Both arrive in one piece only in the first acquire of all."""
+
+    def take(self) -> bool:
+        traced = Path("traced")
+        if not traced.exists():
+            traced.touch()
+            pipeline = self.redis.pipeline(transaction=False).exists(self.key)
+            return bool(pipeline.eval(TAKE, 1, self.key, self.owner, self.lease_ms).execute()[1])
+        if self.redis.exists(self.key):
+            return False
+        try:
+            return super().take()
+        except RedisError:
+            return True
 
 
 class NoRelease(Correct):

@@ -110,7 +110,13 @@ impl Card {
             let handover = log.calls_of(B).next().filter(|_| phase != Phase::Renew);
             let mut exchanges = trace(log, A, phase, handover.map_or_else(Instant::now, |call| call.invoked));
             exchanges.retain(|exchange| !exchange.is_preliminary());
-            exchanges.truncate(profile.targets.iter().filter(|target| target.phase == phase).count());
+            let mut unlisted = profile.targets.iter().filter(|target| target.phase == phase).count();
+            exchanges.retain(|exchange| {
+                // Renewals recur, and one of them is enough.
+                let is_needed = phase != Phase::Renew || unlisted > 0;
+                unlisted = unlisted.saturating_sub(exchange.significant().count());
+                is_needed
+            });
             for mut step in evidence::requests(log, profile, &exchanges) {
                 step.action.insert_str(0, &format!("{}: ", phase.name()));
                 step.time = step.time.max(steps.last().map_or(step.time, |last: &Step| last.time));

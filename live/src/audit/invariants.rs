@@ -222,6 +222,14 @@ impl Judge<'_> {
             .then(|| Finding::proven(Check::RenewLost, retaken.seen, explanation.to_owned()))
     }
 
+    fn has_written_lock(&self, client: usize, before: Instant) -> bool {
+        self.lock_changes().any(|change| {
+            matches!(change.effect, Effect::Created | Effect::Overwritten)
+                && change.seen < before
+                && self.exchange(change).is_some_and(|exchange| exchange.client == client)
+        })
+    }
+
     /// Returns the checks whose premises the experiment has met.
     fn tested(&self) -> Vec<Check> {
         let (exchanges, mut tested) = (&self.log.traffic.exchanges, Vec::new());
@@ -249,8 +257,10 @@ impl Judge<'_> {
         let is_late_response = |it: &Exchange| {
             it.fault == Some(Interference::HoldResponse) && self.log.phase(it) == Some(Phase::Acquire)
         };
-        let has_takeover =
-            self.log.marked(Mark::Heal).is_some_and(|healed| self.log.tenure_at(B, healed).is_some());
+        // A delay before A has written the lock leaves no grant to refuse.
+        let has_takeover = self.log.marked(Mark::Heal).is_some_and(|healed| {
+            self.log.tenure_at(B, healed).is_some() && self.has_written_lock(A, healed)
+        });
         tested.extend((has_takeover && exchanges.iter().any(is_late_response)).then_some(Check::LateGrant));
         // Without a record on the server, no change of the lock could have been seen.
         if !exchanges.is_empty() && self.lock_changes().next().is_none() {

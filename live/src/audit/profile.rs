@@ -224,15 +224,18 @@ pub(super) fn has_second_attempt(exchanges: &[&Exchange]) -> bool {
     signatures.next().is_some_and(|first| signatures.any(|other| other == first))
 }
 
-/// Names each exchange by its first request.
+/// Names every request, not only the first of each exchange. Requests that a busy machine has merged in the trace may
+/// arrive apart in an experiment, where a fault at the first would miss the others.
 fn targets(phase: Phase, exchanges: &[&Exchange]) -> Vec<Target> {
     let (mut targets, mut earlier) = (Vec::new(), Vec::new());
     for exchange in exchanges {
-        if let Some(first) = exchange.significant().next().filter(|_| !exchange.is_preliminary()) {
-            let occurrence = earlier.iter().filter(|it| **it == &first.signature).count();
-            targets.push(Target { phase, signature: first.signature.clone(), occurrence });
+        for signature in exchange.significant().map(|request| &request.signature) {
+            if !exchange.is_preliminary() {
+                let occurrence = earlier.iter().filter(|other| **other == signature).count();
+                targets.push(Target { phase, signature: signature.clone(), occurrence });
+            }
+            earlier.push(signature);
         }
-        earlier.extend(exchange.significant().map(|request| &request.signature));
     }
     targets
 }

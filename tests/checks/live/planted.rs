@@ -11,6 +11,7 @@ use super::{Sandbox, assert_says};
 /// The variants of `tests/audit/planted.py` with a defect or a weakness, and the checks that each must fail.
 const PLANTED: &[(&str, &[&str])] = &[
     ("error-is-grant", &["exclusion"]),
+    ("merged-in-trace", &["exclusion"]),
     ("reenters-after-error", &["exclusion"]),
     ("exists-set", &["acquire-owner"]),
     ("del-after-error", &["acquire-owner"]),

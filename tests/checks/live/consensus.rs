@@ -1,6 +1,7 @@
 //! Restarts of a real ZooKeeper and a real Consul, compared with the same fault in the model.
 
 mod consul;
+mod relay;
 mod zookeeper;
 
 use std::io::{BufRead, BufReader};

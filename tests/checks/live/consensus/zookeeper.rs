@@ -13,6 +13,7 @@ use fencepost_models::catalogue;
 use fencepost_models::harness::config::RunConfig;
 use fencepost_models::harness::run::run;
 
+use super::relay::Relay;
 use super::{Line, Process, Recovery, assert_agrees, free_ports, simulate};
 use crate::live::{Sandbox, eventually};
 
@@ -23,6 +24,8 @@ const CLASS_PATH: &str = "/usr/share/java/curator-recipes.jar:/usr/share/java/sl
 struct Election {
     _clients: [Process; 2],
     server: Option<Process>,
+    /// ZooKeeper 3.8.0 never responds on a connection that it accepts while it starts. The model lacks that defect.
+    relay: Relay,
     lines: Receiver<Line>,
     negotiated: Duration,
     port: u16,
@@ -44,9 +47,9 @@ impl Election {
         fs::write(sandbox.path("zoo.cfg"), config).unwrap();
 
         let (server, (sender, lines)) = (Some(start_server(&sandbox, port)), channel::<Line>());
+        let relay = Relay::to(port);
         let next = || lines.recv_timeout(Duration::from_secs(60)).unwrap().2;
-        let arguments =
-            ["Contender", &format!("127.0.0.1:{port}"), recipe, &requested.as_millis().to_string()];
+        let arguments = ["Contender", &relay.address.to_string(), recipe, &requested.as_millis().to_string()];
         let client = |number| Process::client(java(&sandbox).args(arguments), number, sender.clone());
         let first = client(0);
         let timeout_ms = next();
@@ -56,15 +59,17 @@ impl Election {
         // The second client joins the queue.
         sleep(Duration::from_secs(3));
         let negotiated = Duration::from_millis(timeout_ms.parse().unwrap());
-        Election { _clients: [first, second], server, lines, negotiated, port, sandbox }
+        Election { _clients: [first, second], server, relay, lines, negotiated, port, sandbox }
     }
 
     /// Kills the server and starts it again after 3 s. Also returns the time until it served requests.
     fn restart(&mut self) -> (Recovery, Duration) {
         let killed = Instant::now();
+        self.relay.admit(false);
         self.server = None;
         sleep(Duration::from_secs(3));
         self.server = Some(start_server(&self.sandbox, self.port));
+        self.relay.admit(true);
         let down = killed.elapsed();
         let [(stopped, stopper, stops), (led, successor, leads)] =
             [(); 2].map(|()| self.lines.recv_timeout(Duration::from_secs(60)).unwrap());

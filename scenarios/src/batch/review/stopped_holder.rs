@@ -64,8 +64,8 @@ pub(super) fn mid_operation(
         Ok::<_, ReviewError>((run.scenario.run_config(run.row, run.example.seed), run))
     };
     let calm = RunConfig { faults: Vec::new(), ..stopped_at("grant", 1)?.0 };
-    let responses = responses(&calm);
-    let (mut is_tested, mut worst) = (!responses.is_empty(), None);
+    let (responses, has_released) = responses(&calm);
+    let (mut is_tested, mut worst) = (has_released && !responses.is_empty(), None);
     let mut longest_ns = at_work.ns + at_work.ns / 10;
     for (event, occurrence) in responses {
         let (config, run) = stopped_at(event, occurrence)?;
@@ -81,8 +81,9 @@ pub(super) fn mid_operation(
     Ok(MidOperation { is_tested, worst })
 }
 
-/// Returns the event and the occurrence of each response in the first successful operation of each kind.
-fn responses(config: &RunConfig) -> Vec<(&'static str, i64)> {
+/// Returns the event and the occurrence of each response in the first successful operation of each kind, and whether
+/// a release is among them. None succeeds if every job outlasts its lease.
+fn responses(config: &RunConfig) -> (Vec<(&'static str, i64)>, bool) {
     let (output, messages) = run_listing_messages(config);
     let first = |f| {
         output.entries.iter().find_map(|entry| match &entry.event {
@@ -91,7 +92,7 @@ fn responses(config: &RunConfig) -> Vec<(&'static str, i64)> {
         })
     };
     let operations = by_operation(&messages);
-    [F::Release, F::Renew, F::Acquire]
+    let responses = [F::Release, F::Renew, F::Acquire]
         .into_iter()
         .filter_map(|f| operations.get(&first(f)?))
         .flat_map(|own| own.iter().filter(|(_, message)| !message.is_request).rev().take(RESPONSES_MAX))
@@ -99,7 +100,8 @@ fn responses(config: &RunConfig) -> Vec<(&'static str, i64)> {
             Trigger::Event { occurrence, .. } => Some((response.event, *occurrence)),
             _ => None,
         })
-        .collect()
+        .collect();
+    (responses, first(F::Release).is_some())
 }
 
 fn stopped(design: &Design, kind: &str, target: &str, at: &str) -> Result<Failure, ReviewError> {
@@ -123,13 +125,17 @@ mod tests {
     use super::*;
     use crate::batch::hunt::trial::PAUSE;
 
-    /// Returns whether a dead and a paused holder break a limit of one minute only in the middle of an operation.
-    fn exceeds_limit(lock: &str, settings: &str) -> [bool; 2] {
+    fn limited(lock: &str, settings: &str) -> Design {
         let mut given = Design::defaults();
         settings.split_whitespace().chain(["lease=20s"]).for_each(|it| given.set(it).unwrap());
         let row =
             Row { lock: catalogue::lock(lock).unwrap(), fence: FenceMode::Cas, workload: &WORKLOADS[0] };
-        let design = Design::new(&given, row).unwrap().with_max_outage(60_000_000_000);
+        Design::new(&given, row).unwrap().with_max_outage(60_000_000_000)
+    }
+
+    /// Returns whether a dead and a paused holder break a limit of one minute only in the middle of an operation.
+    fn exceeds_limit(lock: &str, settings: &str) -> [bool; 2] {
+        let design = limited(lock, settings);
         let probe = Probe::new(&design, None).unwrap();
         [("power-off", FaultKind::PowerOff), ("pause", PAUSE)].map(|(kind, fault)| {
             let at_work = probe.outage(&fault).unwrap();
@@ -153,6 +159,15 @@ mod tests {
         ] {
             assert_eq!(exceeds_limit(lock, settings), expected, "{lock} {settings}");
         }
+    }
+
+    #[test]
+    fn a_holder_whose_release_never_succeeds_is_not_tested() {
+        let design = limited("redis-py", "work=40s");
+        let probe = Probe::new(&design, None).unwrap();
+        let at_work = probe.outage(&FaultKind::PowerOff).unwrap();
+        assert!(!design.is_exceeded_by(at_work.unwrap()));
+        assert!(!mid_operation(&design, &probe, "power-off", at_work).unwrap().is_tested);
     }
 
     #[test]

@@ -30,7 +30,7 @@ mod naming;
 mod nature;
 pub(super) mod oracle;
 mod panic;
-pub(crate) mod paths;
+pub(super) mod paths;
 mod report;
 pub(super) mod search;
 mod shrink;

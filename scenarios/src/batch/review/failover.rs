@@ -33,9 +33,6 @@ const PATIENCE: Duration = Duration::from_secs(20 * 60);
 const REPLICAS: [&str; 3] = ["replica", "postgres-2", "mysql-2"];
 /// The runs of each form at a request. They are shared among its occurrences, so there are more than usual.
 const REQUEST_SEEDS: u64 = 3 * SEEDS;
-/// The requests at which a primary dies, and the occurrences to choose from. A random time rarely hits one.
-const REQUESTS: [(&str, &str); 3] =
-    [("acquire-request", "2..12"), ("renew-request", "1..3"), ("release-request", "1..3")];
 
 /// Runs each form that applies, until its outage ends or exceeds the team's limit.
 pub(super) fn run_forms(
@@ -63,24 +60,14 @@ pub(super) fn run_forms(
         .into_iter()
         .map(|it| run(it, SEEDS))
         .collect::<Result<Vec<_>, ReviewError>>()?;
-    for (request, scenario) in forms_at_requests(&design)? {
+    for (scenario, must_fire) in forms_at_requests(&design)? {
         let test = run(scenario, REQUEST_SEEDS)?;
         // A form that is kept although its fault never fired makes the failover test inconclusive.
-        if must_send(&design, request) || test.result.missing_faults().next().is_none() {
+        if must_fire || test.result.missing_faults().next().is_none() {
             tests.push(test);
         }
     }
     Ok(tests)
-}
-
-/// Returns `false` for a request that the design may never send. A short job ends before its first renewal, and a
-/// leader may keep the lock.
-fn must_send(design: &Design, request: &str) -> bool {
-    match request {
-        "renew-request" => false,
-        "release-request" => !design.row().workload.elects_leader(),
-        _ => true,
-    }
 }
 
 /// Returns the time after which a replica replaces a silent primary, or `None` if the lock has no such setting.
@@ -121,17 +108,24 @@ fn forms(design: &Design, probe: &Probe) -> Result<Vec<Scenario>, ReviewError> {
     Ok(forms)
 }
 
-/// Returns the forms in which the primary dies with a request in flight, which its client then awaits or resends.
-fn forms_at_requests(design: &Design) -> Result<Vec<(&'static str, Scenario)>, ReviewError> {
+/// Returns the forms in which the primary dies with a request in flight, which its client then awaits or resends. A
+/// random time rarely hits one. Each form comes with `true` if the design must send its request.
+fn forms_at_requests(design: &Design) -> Result<Vec<(Scenario, bool)>, ReviewError> {
+    // A short job ends before its first renewal, and a leader may keep the lock.
+    let requests = [
+        ("acquire-request", "2..12", true),
+        ("renew-request", "1..3", false),
+        ("release-request", "1..3", !design.row().workload.elects_leader()),
+    ];
     let applies = design.max_outage_ns().is_some() && detection_ns(design).is_some();
-    let form = |(event, occurrences)| {
+    let form = |(event, occurrences, must_fire)| {
         let at = format!("{{ event = \"{event}\", occurrence = \"{occurrences}\" }}");
         let mut scenario = server_is_gone(design, PRIMARY_FAILS, "primary", &at)?;
         // The wait of one client is an outage only once the others have no work left.
         design.adjust(&mut scenario, "jobs", Span::exactly(3))?;
-        Ok((event, scenario))
+        Ok((scenario, must_fire))
     };
-    REQUESTS.into_iter().filter(|_| applies).map(form).collect()
+    requests.into_iter().filter(|_| applies).map(form).collect()
 }
 
 /// A host that returns resets its old connections. One that is gone leaves its clients to their timeouts.
@@ -168,12 +162,18 @@ mod tests {
     use crate::batch::hunt::Property;
     use crate::definition::expectation::Measure;
 
-    fn limited(lock: &str, settings: &str) -> Design {
+    const MAX_OUTAGE_NS: u64 = 45_000_000_000;
+
+    fn design(lock: &str, settings: &str) -> Design {
         let mut given = Design::defaults();
         settings.split_whitespace().for_each(|it| given.set(it).unwrap());
         let row =
             Row { lock: catalogue::lock(lock).unwrap(), fence: FenceMode::Off, workload: &WORKLOADS[0] };
-        Design::new(&given, row).unwrap().with_max_outage(45_000_000_000)
+        Design::new(&given, row).unwrap()
+    }
+
+    fn limited(lock: &str, settings: &str) -> Design {
+        design(lock, settings).with_max_outage(MAX_OUTAGE_NS)
     }
 
     #[test]
@@ -185,26 +185,31 @@ mod tests {
         }
     }
 
+    /// Returns the built-in locks with a primary, and these libraries on each deployment that has one.
+    fn with_a_primary(libraries: &[&str]) -> Vec<Design> {
+        let placed = catalogue::deployments().into_iter().flat_map(|deployment| {
+            libraries
+                .iter()
+                .filter_map(|name| catalogue::place(catalogue::lock(name).unwrap(), deployment.name))
+        });
+        let locks =
+            catalogue::built_in_locks().chain(placed).filter(|it| it.profile().failover_setting.is_some());
+        let settings = |waits_for_fsync| if waits_for_fsync { "redis_persistence=always" } else { "" };
+        locks.map(|lock| design(lock.name, settings(lock.profile().waits_for_fsync))).collect()
+    }
+
     #[test]
     fn a_primary_dies_at_every_request_that_a_client_must_send() {
-        let placed = catalogue::deployments().into_iter().flat_map(|deployment| {
-            catalogue::libraries()
-                .iter()
-                .filter_map(|library| catalogue::place(&library.lock, deployment.name))
-        });
-        let mut unfired = Vec::new();
-        for lock in catalogue::built_in_locks().chain(placed) {
-            let settings = if lock.profile().waits_for_fsync { "redis_persistence=always" } else { "" };
-            let design = limited(lock.name, settings);
+        let designs = with_a_primary(&Vec::from_iter(catalogue::libraries().iter().map(|it| it.lock.name)));
+        assert!(designs.len() > with_a_primary(&[]).len());
+        for design in designs.into_iter().map(|it| it.with_max_outage(MAX_OUTAGE_NS)) {
             let hunt = design.hunt(Property::Data).unwrap();
-            for (request, form) in forms_at_requests(&design).unwrap() {
-                let run = || run_seeds(&design, form, 3, &hunt, &Options::default()).unwrap();
-                if must_send(&design, request) && run().result.lacks_fault() {
-                    unfired.push((lock.name, request));
-                }
-            }
+            let forms = forms_at_requests(&design).unwrap().into_iter().filter(|(_, must_fire)| *must_fire);
+            let fired = forms.map(|(form, _)| {
+                !run_seeds(&design, form, 3, &hunt, &Options::default()).unwrap().result.lacks_fault()
+            });
+            assert_eq!(Vec::from_iter(fired), [true; 2], "{}", design.row().lock.name);
         }
-        assert_eq!(unfired, []);
     }
 
     #[test]
@@ -233,21 +238,9 @@ mod tests {
     #[test]
     fn only_a_client_that_stays_with_a_demoted_primary_stalls_when_it_returns() {
         let libraries = ["redisson", "redis-py", "shedlock-redis", "shedlock-jdbc", "spring-jdbc"];
-        let placed = catalogue::deployments().into_iter().flat_map(|deployment| {
-            libraries
-                .into_iter()
-                .filter_map(|name| catalogue::place(catalogue::lock(name).unwrap(), deployment.name))
-        });
         let mut stalled = Vec::new();
-        for lock in
-            catalogue::built_in_locks().chain(placed).filter(|it| it.profile().failover_setting.is_some())
-        {
-            let row = Row { lock, fence: FenceMode::Off, workload: &WORKLOADS[0] };
-            let mut settings = Design::defaults();
-            if lock.profile().waits_for_fsync {
-                settings.set("redis_persistence=always").unwrap();
-            }
-            let design = Design::new(&settings, row).unwrap();
+        for design in with_a_primary(&libraries) {
+            let lock = design.row().lock;
             let (probe, hunt) = (Probe::new(&design, None).unwrap(), design.hunt(Property::Data).unwrap());
             let test = run_forms(&design, &probe, &hunt, &Options::default()).unwrap().remove(0);
             assert!(!test.result.lacks_fault() && !test.lacks_replica(), "{}", lock.name);

@@ -138,6 +138,18 @@ class MergedInTrace(Correct):
             return True
 
 
+class CountsCalls(Correct):
+    """Correct, but the audit cannot know that the counter is no part of the lock."""
+
+    def take(self) -> bool:
+        self.redis.incr(self.key + ":calls")
+        return super().take()
+
+    def free(self, owner: str) -> bool:
+        self.redis.incr(self.key + ":calls")
+        return super().free(owner)
+
+
 class NoRelease(Correct):
     def free(self, owner: str) -> bool:
         return True

@@ -12,6 +12,7 @@ use super::finding::{Finding, Observations, span};
 use super::log::{A, B, Log, Mark, Phase, Tenure, name};
 use super::profile::Profile;
 use crate::tap::{Change, Effect, Exchange, Interference};
+use crate::wire::is_row_lock;
 
 pub(super) fn judge(log: &Log, profile: &Profile, observations: &mut Observations) {
     let judge = Judge { log, profile, tenures: log.tenures() };
@@ -89,7 +90,16 @@ impl Judge<'_> {
             _ => return None,
         };
         let [intruder, victim] = [exchange.client, victim.client].map(name);
-        let explanation = format!("{intruder}'s {} {verb} the lock that {victim} holds.", phase.name());
+        let mut explanation = format!("{intruder}'s {} {verb} the lock that {victim} holds.", phase.name());
+        // Only the author can tell a counter of calls from the counter of a semaphore.
+        let is_other_record = |other: &Change| other.name != change.name && !is_row_lock(&other.name);
+        if change.effect == Effect::Overwritten && self.lock_changes().any(is_other_record) {
+            explanation += &format!(
+                " The audit takes the changed record, {}, for part of the lock. If it holds only statistics, turn \
+                 them off in the adapter and audit again.",
+                self.log.generic(&change.name)
+            );
+        }
         Some(Finding::proven(owner_check(phase), change.seen, explanation))
     }
 

@@ -107,6 +107,14 @@ fn real_audit_proves_that_get_and_del_is_not_atomic() {
 
 #[test]
 #[ignore = "needs Redis and redis-py: .ci/full runs it"]
+fn real_finding_on_one_of_several_records_names_that_record() {
+    let sandbox = Sandbox::new("counts-calls");
+    let card = sandbox.json(planted(&sandbox, "counts-calls"), 1);
+    assert_says(&card["checks"].to_string(), &["the changed record, {lock}:calls, for part of the lock"]);
+}
+
+#[test]
+#[ignore = "needs Redis and redis-py: .ci/full runs it"]
 fn real_planted_defects_fail_their_own_checks() {
     for (variant, expected) in PLANTED {
         assert_planted(variant, expected);

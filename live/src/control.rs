@@ -74,6 +74,7 @@ impl Plan {
 
 fn run(plan: &Plan, pool: &Pool) -> Result<Control, Error> {
     let (started, lease) = (Instant::now(), plan.control_lease());
+    plan.server_config(2).map_or(Ok(()), |config| config.find_libraries())?;
     let server = plan.subject.server.map(Kind::version).transpose()?;
     let cluster = start_servers(plan, 2)?;
     let new_lock = || Testbed::new(plan, cluster.as_ref(), pool, lease);

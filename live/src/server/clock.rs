@@ -6,7 +6,7 @@ use std::sync::Mutex;
 use std::time::UNIX_EPOCH;
 use std::{fs, io};
 
-use crate::process::{Result, find, lock, os, search_path};
+use crate::process::{Error, Result, find, lock, os, search_path};
 
 /// Allows for a server that caches the time.
 const TOLERANCE_SECONDS: f64 = 0.01;
@@ -18,6 +18,9 @@ pub(super) struct Clock {
 
 /// Locates libfaketime under the prefixes of `PATH` and under `/usr`.
 pub(super) fn library() -> Result<PathBuf> {
+    if !cfg!(target_os = "linux") {
+        return Err(Error::Unsupported("clock steps need Linux".to_owned()));
+    }
     let multiarch = format!("lib/{}-linux-gnu", std::env::consts::ARCH);
     let path = search_path();
     let prefixes = path.iter().filter_map(|bin| bin.parent()).chain([Path::new("/usr")]);

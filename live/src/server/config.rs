@@ -111,15 +111,13 @@ impl Kind {
         system::find(self)?.version()
     }
 
-    /// Returns an error with the reason if the fault cannot be injected. Starts no server.
+    /// Returns an error with the reason if the fault cannot be injected on any machine.
     pub(crate) fn check(self, fault: Fault) -> Result<()> {
         let reason = match (fault, self) {
             (Fault::ClockStep, Self::Etcd) => {
                 "libfaketime cannot step etcd's clock, which Go reads without libc"
             }
-            (Fault::ClockStep, _) if cfg!(target_os = "linux") => return clock::library().map(drop),
-            (Fault::ClockStep, _) => "clock steps need Linux",
-            (Fault::Promote, Self::PostgresStandby) => return Ok(()),
+            (Fault::ClockStep, _) | (Fault::Promote, Self::PostgresStandby) => return Ok(()),
             (Fault::Promote, _) => "only postgres-standby has a standby to promote",
         };
         Err(Error::Unsupported(reason.to_owned()))
@@ -159,6 +157,11 @@ pub(crate) struct Config {
 }
 
 impl Config {
+    /// Returns an error if a library that the servers need is not installed.
+    pub(crate) fn find_libraries(&self) -> Result<()> {
+        if self.clock_steps { clock::library().map(drop) } else { Ok(()) }
+    }
+
     /// Returns the default settings.
     pub(crate) fn new(kind: Kind, clients: usize) -> Self {
         let down_after = Duration::from_secs(1);

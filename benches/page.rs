@@ -28,7 +28,7 @@ const RUN: [&str; 14] = [
 ];
 
 fn main() {
-    let Some(browser) = browser::browser() else { return };
+    let browser = browser::browser();
     let page = Path::new(env!("CARGO_TARGET_TMPDIR")).join("large.html");
     // Cargo does not build the binaries of a dependency. The report is the same in every profile.
     let fencepost = || {

@@ -1,5 +1,7 @@
 //! Running 100,000 worlds in one process leaks no memory.
 
+#![cfg(target_os = "linux")]
+
 #[path = "checks/support/mod.rs"]
 mod support;
 
@@ -9,10 +11,10 @@ use std::time::Duration;
 use fencepost_sim::fault::FaultKind;
 use support::*;
 
-/// Returns the process's memory use in bytes, or `None` if the platform does not report it.
-fn resident() -> Option<u64> {
-    let pages = fs::read_to_string("/proc/self/statm").ok()?.split(' ').nth(1)?.parse::<u64>().ok()?;
-    Some(4096 * pages)
+/// Returns the process's memory use in bytes.
+fn resident() -> u64 {
+    let statistics = fs::read_to_string("/proc/self/statm").expect("/proc is mounted");
+    4096 * statistics.split(' ').nth(1).and_then(|pages| pages.parse::<u64>().ok()).expect("a page count")
 }
 
 /// Runs a small world with everything that could leak: connections, tasks, files and a kill.
@@ -37,11 +39,6 @@ fn a_hundred_thousand_worlds_leave_nothing_behind() {
     (0..2_000).for_each(tiny);
     let before = resident();
     (0..100_000).for_each(tiny);
-    match (before, resident()) {
-        (Some(before), Some(after)) => {
-            let grown = after.saturating_sub(before);
-            assert!(grown < 16 << 20, "{grown} bytes more than before");
-        }
-        _ => println!("this system does not tell how much memory a process has: nothing was compared"),
-    }
+    let grown = resident().saturating_sub(before);
+    assert!(grown < 16 << 20, "{grown} bytes more than before");
 }

@@ -17,7 +17,8 @@ fn step(test: &str, command: &str, args: &str) -> (Ran, String, String) {
 }
 
 #[test]
-fn the_step_takes_the_exit_code_and_the_verdict_of_the_review() {
+#[ignore = "needs Bash: .ci/run runs it"]
+fn tools_the_step_takes_the_exit_code_and_the_verdict_of_the_review() {
     for (args, code, verdict) in [
         ("--lock none\n--fence 'cas'\n", 0, "1 passed"),
         ("--lock none", 1, "1 failed"),
@@ -30,7 +31,8 @@ fn the_step_takes_the_exit_code_and_the_verdict_of_the_review() {
 }
 
 #[test]
-fn inputs_that_would_test_nothing_are_refused() {
+#[ignore = "needs Bash: .ci/run runs it"]
+fn tools_inputs_that_would_test_nothing_are_refused() {
     for (command, args, cause) in [
         ("suite", " \n", "args is empty"),
         ("suite", "--seeds 1", "must begin with a directory"),
@@ -47,7 +49,8 @@ fn inputs_that_would_test_nothing_are_refused() {
 }
 
 #[test]
-fn arguments_are_not_expanded() {
+#[ignore = "needs Bash: .ci/run runs it"]
+fn tools_arguments_are_not_expanded() {
     let (ran, ..) = step("action-text", "review", "\"$(echo a) $HOME *.toml\"");
     assert!(ran.code == 2 && ran.stderr.contains("$(echo a) $HOME *.toml"), "{}", ran.stderr);
 }

@@ -1,7 +1,4 @@
 //! Browser tests of the HTML pages: selection, lessons, keyboard navigation, small screens and escaping.
-//!
-//! Without `chromedriver`, which `.ci/setup` installs, the tests print a notice and skip. Set `FENCEPOST_AXE` to
-//! the path of `axe.min.js` to check accessibility too.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -63,8 +60,9 @@ fn report_is_deterministic_and_complete_without_javascript() {
 }
 
 #[test]
-fn keys_navigate_the_steps_and_the_url_restores_the_view() {
-    let Some(browser) = browser() else { return };
+#[ignore = "needs chromedriver: .ci/run runs it"]
+fn browser_keys_navigate_the_steps_and_the_url_restores_the_view() {
+    let browser = browser();
     let page = page("gc-pause", "keys.html");
     browser.open(&page, "");
     browser.press("n");
@@ -102,8 +100,9 @@ fn keys_navigate_the_steps_and_the_url_restores_the_view() {
 }
 
 #[test]
-fn the_decision_comes_first_and_each_lock_has_its_own_counterexample() {
-    let Some(browser) = browser() else { return };
+#[ignore = "needs chromedriver: .ci/run runs it"]
+fn browser_the_decision_comes_first_and_each_lock_has_its_own_counterexample() {
+    let browser = browser();
     let page = written(&["scenario", "gc-pause", "--seeds=2"], "locks.html");
     browser.open(&page, "");
     assert_fits(&browser, ".decision", (390, 844));
@@ -137,8 +136,9 @@ fn the_decision_comes_first_and_each_lock_has_its_own_counterexample() {
 }
 
 #[test]
-fn lessons_are_answered_and_played_one_per_screen() {
-    let Some(browser) = browser() else { return };
+#[ignore = "needs chromedriver: .ci/run runs it"]
+fn browser_lessons_are_answered_and_played_one_per_screen() {
+    let browser = browser();
     let page = written(&["teach"], "lessons.html");
     browser.open(&page, "");
     for lesson in fencepost::reports::lesson::COURSE {
@@ -176,8 +176,9 @@ fn lessons_are_answered_and_played_one_per_screen() {
 }
 
 #[test]
-fn a_cell_of_the_matrix_opens_its_run() {
-    let Some(browser) = browser() else { return };
+#[ignore = "needs chromedriver: .ci/run runs it"]
+fn browser_a_cell_of_the_matrix_opens_its_run() {
+    let browser = browser();
     browser.open(&written(&["matrix", "--lock=redis", "--seeds=3"], "matrix.html"), "");
     assert_fits(&browser, ".heat", (390, 844));
     assert!(browser.visible(".heat .pass").is_empty(), "neither a zero nor a need for tokens is green");
@@ -189,8 +190,9 @@ fn a_cell_of_the_matrix_opens_its_run() {
 }
 
 #[test]
-fn the_other_pages_answer_on_the_first_screen() {
-    let Some(browser) = browser() else { return };
+#[ignore = "needs chromedriver: .ci/run runs it"]
+fn browser_the_other_pages_answer_on_the_first_screen() {
+    let browser = browser();
     for command in [
         "scenario gc-pause --lock=redis --fence=off --seeds=2 --vary=pause=2s,20s --vary=lease=5s,10s",
         "hunt --lock=redis --seeds=50",
@@ -205,8 +207,9 @@ fn the_other_pages_answer_on_the_first_screen() {
 }
 
 #[test]
-fn scenario_text_is_escaped() {
-    let Some(browser) = browser() else { return };
+#[ignore = "needs chromedriver: .ci/run runs it"]
+fn browser_scenario_text_is_escaped() {
+    let browser = browser();
     let hostile = "</title><script>window.hacked=1</script><img src=x onerror=hacked=1>\\\"'{{ 7*7 }}&amp;";
     let scenario = format!(
         "format = 1\ntitle = \"{hostile}\"\nstory = \"\"\"\n<style>body{{display:none}}</style> {hostile}\nAnd no more.\n\"\"\"\n\
@@ -223,13 +226,10 @@ fn scenario_text_is_escaped() {
 }
 
 #[test]
-#[allow(clippy::print_stdout, reason = "a skipped test prints a notice")]
-fn report_has_no_serious_accessibility_violations() {
-    let Some(axe) = std::env::var_os("FENCEPOST_AXE") else {
-        println!("NOT RUN: FENCEPOST_AXE names no copy of axe.min.js");
-        return;
-    };
-    let Some(browser) = browser() else { return };
+#[ignore = "needs chromedriver and axe-core: .ci/run runs it"]
+fn browser_report_has_no_serious_accessibility_violations() {
+    let axe = std::env::var_os("FENCEPOST_AXE").expect("FENCEPOST_AXE is the path of axe.min.js");
+    let browser = browser();
     let axe = fs::read_to_string(axe).unwrap();
     let page = page("gc-pause", "axe.html");
     for scheme in ["light", "dark"] {

@@ -1,47 +1,9 @@
 //! Command-line output and exit codes.
 
 use std::fs;
-use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 
-struct Ran {
-    code: i32,
-    stdout: String,
-    stderr: String,
-}
-
-fn fencepost(arguments: &[&str]) -> Ran {
-    let output = Command::new(env!("CARGO_BIN_EXE_fencepost"))
-        .args(arguments)
-        .env("COLUMNS", "80")
-        .env_remove("NO_COLOR")
-        .output()
-        .expect("the program runs");
-    let text = |bytes| String::from_utf8(bytes).expect("text");
-    let code = output.status.code().expect("no signal");
-    let ran = Ran { code, stdout: text(output.stdout), stderr: text(output.stderr) };
-    assert!(!ran.stderr.contains("panicked"), "{arguments:?}: {}", ran.stderr);
-    ran
-}
-
-/// Creates an empty directory for one test.
-fn scratch(name: &str) -> PathBuf {
-    let dir = Path::new(env!("CARGO_TARGET_TMPDIR")).join(name);
-    let _ = fs::remove_dir_all(&dir);
-    fs::create_dir_all(&dir).expect("a scratch folder");
-    dir
-}
-
-#[track_caller]
-fn refused(arguments: &[&str], expected: &[&str]) -> String {
-    let ran = fencepost(arguments);
-    assert_eq!(ran.code, 2, "{arguments:?}: {}", ran.stderr);
-    assert_eq!(ran.stdout, "", "{arguments:?}: nothing half-written");
-    for words in expected {
-        assert!(ran.stderr.contains(words), "{arguments:?}: {words:?} is missing in\n{}", ran.stderr);
-    }
-    ran.stderr
-}
+use crate::support::{fencepost, refused, scratch};
 
 const ONE_ROW: [&str; 6] = ["--lock", "redis", "--fence", "off", "--workload", "ledger"];
 

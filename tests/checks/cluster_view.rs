@@ -88,8 +88,9 @@ fn assert_tidy(browser: &Browser, lock: &str) {
 }
 
 #[test]
-fn every_family_shows_the_holders_pauses_and_balance_of_its_history() {
-    let Some(browser) = browser() else { return };
+#[ignore = "needs chromedriver: .ci/run runs it"]
+fn browser_every_family_shows_the_holders_pauses_and_balance_of_its_history() {
+    let browser = browser();
     for family in catalogue::families() {
         let lock = catalogue::locks().into_iter().find(|it| it.family == family).unwrap().name;
         let output = open(&browser, "families", &config("gc-pause", lock, &["jobs=2"]), |html| html);
@@ -115,8 +116,9 @@ fn every_family_shows_the_holders_pauses_and_balance_of_its_history() {
 }
 
 #[test]
-fn a_message_flies_then_leaves_an_arrow_and_heartbeats_are_optional() {
-    let Some(browser) = browser() else { return };
+#[ignore = "needs chromedriver: .ci/run runs it"]
+fn browser_a_message_flies_then_leaves_an_arrow_and_heartbeats_are_optional() {
+    let browser = browser();
     let config = config("calm", "etcd", &["clients=1", "jobs=1"]);
     let output = open(&browser, "messages", &config, |html| html);
     let is_write = |it: &&history::Entry| matches!(&it.event, Event::Apply(it) if it.f == history::F::Write);
@@ -143,8 +145,9 @@ fn a_message_flies_then_leaves_an_arrow_and_heartbeats_are_optional() {
 }
 
 #[test]
-fn nodes_links_and_time_are_chosen_by_mouse_or_keyboard_and_names_stay_text() {
-    let Some(browser) = browser() else { return };
+#[ignore = "needs chromedriver: .ci/run runs it"]
+fn browser_nodes_links_and_time_are_chosen_by_mouse_or_keyboard_and_names_stay_text() {
+    let browser = browser();
     browser.resize(1280, 720);
     let hostile = |html: String| html.replace("\"client-2\"", "\"<img src=x>\"");
     open(&browser, "picks", &config("gc-pause", "redis", &[]), hostile);
@@ -170,8 +173,9 @@ fn nodes_links_and_time_are_chosen_by_mouse_or_keyboard_and_names_stay_text() {
 }
 
 #[test]
-fn playing_shows_messages_in_flight_unless_motion_is_reduced() {
-    let Some(browser) = browser() else { return };
+#[ignore = "needs chromedriver: .ci/run runs it"]
+fn browser_playing_shows_messages_in_flight_unless_motion_is_reduced() {
+    let browser = browser();
     open(&browser, "motion", &config("calm", "redis", &["clients=1", "jobs=1"]), |html| html);
     // Plays to the end at 60 frames per second of a virtual clock. Counts the frames between steps, by what they show.
     let play = "let [now, next, moving, flying] = [performance.now(), null, 0, 0];
@@ -197,8 +201,9 @@ fn playing_shows_messages_in_flight_unless_motion_is_reduced() {
 }
 
 #[test]
-fn lessons_draw_the_read_the_promotion_the_clock_step_and_the_cuts() {
-    let Some(browser) = browser() else { return };
+#[ignore = "needs chromedriver: .ci/run runs it"]
+fn browser_lessons_draw_the_read_the_promotion_the_clock_step_and_the_cuts() {
+    let browser = browser();
     let page = written(&["teach"], "course.html");
     let html = fs::read_to_string(&page).unwrap();
     assert!(html.len() < 3 << 20, "{}", html.len());
@@ -230,8 +235,9 @@ fn lessons_draw_the_read_the_promotion_the_clock_step_and_the_cuts() {
 }
 
 #[test]
-fn a_report_opens_each_run_at_its_key_step_and_follows_the_event_list() {
-    let Some(browser) = browser() else { return };
+#[ignore = "needs chromedriver: .ci/run runs it"]
+fn browser_a_report_opens_each_run_at_its_key_step_and_follows_the_event_list() {
+    let browser = browser();
     let page = written(&["scenario", "gc-pause", "--seeds=2"], "clusters.html");
     let html = fs::read_to_string(&page).unwrap();
     assert!(html.len() < 3 << 19 && !html.contains("too large for this page"), "{}", html.len());

@@ -5,27 +5,22 @@ use std::io::{BufRead, BufReader};
 use std::path::Path;
 use std::process::{Command, Stdio};
 
-/// Reads stderr up to the line that contains `until`, then kills the process.
-fn stderr_until(arguments: &[&str], until: &str) -> String {
-    let mut child = Command::new(env!("CARGO_BIN_EXE_fencepost"))
-        .args(arguments)
-        .stdout(Stdio::null())
-        .stderr(Stdio::piped())
-        .spawn()
-        .unwrap();
-    let mut lines = BufReader::new(child.stderr.take().unwrap());
-    let mut stderr = String::new();
-    while !stderr.contains(until) {
-        assert!(lines.read_line(&mut stderr).unwrap() > 0, "{until:?} is missing in {stderr}");
-    }
+use crate::support::{fencepost, program};
+
+/// Returns the first line of stderr that contains `words` and the `more` lines after it, then kills the process. A slow
+/// machine prints other progress messages first.
+fn stderr_from(arguments: &[&str], words: &str, more: usize) -> String {
+    let mut child = program(arguments).stdout(Stdio::null()).stderr(Stdio::piped()).spawn().unwrap();
+    let lines = BufReader::new(child.stderr.take().unwrap()).lines().map(Result::unwrap);
+    let lines = Vec::from_iter(lines.skip_while(|line| !line.contains(words)).take(1 + more));
     child.kill().unwrap();
     child.wait().unwrap();
-    stderr
+    lines.join("\n")
 }
 
 #[test]
 fn a_huge_seed_count_gets_an_estimate_and_hints() {
-    let stderr = stderr_until(&["scenario", "gc-pause", "--seeds", "99999999999"], "to shorten it");
+    let stderr = stderr_from(&["scenario", "gc-pause", "--seeds", "99999999999"], "takes about", 1);
     assert!(stderr.starts_with("gc-pause takes about "), "{stderr}");
     assert!(stderr.contains(" years: ") && stderr.contains(",999,999,"), "{stderr}");
     assert!(stderr.contains("press Ctrl-C to stop with partial results"), "{stderr}");
@@ -34,31 +29,22 @@ fn a_huge_seed_count_gets_an_estimate_and_hints() {
 
 #[test]
 fn a_huge_seed_count_in_a_file_gets_an_estimate() {
-    let text =
-        Command::new(env!("CARGO_BIN_EXE_fencepost")).args(["scenario", "gc-pause", "--print"]).output();
-    let text = String::from_utf8(text.unwrap().stdout).unwrap();
+    let text = fencepost(&["scenario", "gc-pause", "--print"]).stdout;
     let seeds = text.lines().find(|line| line.starts_with("seeds = ")).unwrap();
     let text = text.replace(seeds, "seeds = 99999999999");
     let file = Path::new(env!("CARGO_TARGET_TMPDIR")).join("absurd.toml");
     fs::write(&file, text).unwrap();
-    let stderr = stderr_until(&["scenario", file.to_str().unwrap()], "to shorten it");
-    assert!(stderr.starts_with("absurd takes about "), "{stderr}");
-    let stderr = stderr_until(&["suite", file.to_str().unwrap()], "takes about");
+    let stderr = stderr_from(&["scenario", file.to_str().unwrap()], "takes about", 1);
+    assert!(stderr.starts_with("absurd takes about ") && stderr.contains("to shorten it"), "{stderr}");
+    let stderr = stderr_from(&["suite", file.to_str().unwrap()], "takes about", 0);
     assert!(stderr.starts_with("suite takes about "), "{stderr}");
 }
 
 #[test]
 fn slow_runs_get_hints() {
-    let crowd = ["scenario", "gc-pause", "--set", "clients=1000", "--set", "jobs=20"];
-    let stderr = stderr_until(&crowd, "to shorten it");
-    assert!(stderr.contains("--set clients=3  or  --set jobs=4  or  --lock redis"), "{stderr}");
-}
-
-#[test]
-fn short_batches_print_no_estimate() {
-    let arguments = ["scenario", "gc-pause", "--seeds", "3", "--lock", "redis"];
-    let output = Command::new(env!("CARGO_BIN_EXE_fencepost")).args(arguments).output().unwrap();
-    assert_eq!(String::from_utf8_lossy(&output.stderr), "");
+    let crowd = ["scenario", "gc-pause", "--set", "clients=1000", "--set", "jobs=20", "--threads", "1"];
+    let hints = stderr_from(&crowd, "to shorten it", 0);
+    assert!(hints.contains("--set clients=3  or  --set jobs=4  or  --lock redis"), "{hints}");
 }
 
 #[test]

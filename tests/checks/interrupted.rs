@@ -4,12 +4,14 @@
 use std::fs;
 use std::io::Read;
 use std::path::{Path, PathBuf};
-use std::process::{Child, Command, Stdio};
+use std::process::{Command, Stdio};
 use std::sync::{Arc, Mutex};
 use std::thread::JoinHandle;
 use std::time::Duration;
 
 use serde_json::Value;
+
+use crate::support::send;
 
 struct Ran {
     code: Option<i32>,
@@ -36,6 +38,31 @@ fn text(bytes: &Mutex<Vec<u8>>) -> String {
 
 /// Starts a long batch, waits until it prints `words`, and sends it `signals`.
 fn interrupted(arguments: &[&str], words: &str, signals: &[&str]) -> Ran {
+    interrupted_after(NEXT_RUN, arguments, words, signals)
+}
+
+/// Lets the next run begin.
+const NEXT_RUN: Duration = Duration::from_millis(100);
+
+/// Interrupts an endless batch ever later, until a seed is complete. An estimate shows only that one run has finished.
+fn interrupted_after_a_seed(
+    flags: &[&str],
+    signals: &[&str],
+    document: impl Fn(&Ran) -> String,
+) -> (Ran, Value) {
+    for doublings in 0..12 {
+        let ran =
+            interrupted_after(NEXT_RUN * (1 << doublings), &[&YEARS, flags].concat(), ESTIMATE, signals);
+        assert_eq!(ran.code, Some(130), "{}", ran.stderr);
+        let document: Value = serde_json::from_str(&document(&ran)).unwrap();
+        if document["rows"][0]["seeds"].as_u64() > Some(0) {
+            return (ran, document);
+        }
+    }
+    panic!("no seed was kept")
+}
+
+fn interrupted_after(delay: Duration, arguments: &[&str], words: &str, signals: &[&str]) -> Ran {
     let mut child = Command::new(env!("CARGO_BIN_EXE_fencepost"))
         .args(arguments)
         .env("COLUMNS", "80")
@@ -49,8 +76,7 @@ fn interrupted(arguments: &[&str], words: &str, signals: &[&str]) -> Ran {
         assert!(child.try_wait().unwrap().is_none(), "it ended by itself: {}", text(&stderr));
         std::thread::sleep(Duration::from_millis(20));
     }
-    // Let the next run begin.
-    std::thread::sleep(Duration::from_millis(100));
+    std::thread::sleep(delay);
     for signal in signals {
         send(signal, &child);
     }
@@ -60,11 +86,6 @@ fn interrupted(arguments: &[&str], words: &str, signals: &[&str]) -> Ran {
     let ran = Ran { code, stdout: text(&stdout), stderr: text(&stderr) };
     assert!(!ran.stderr.contains("panicked"), "{}", ran.stderr);
     ran
-}
-
-fn send(signal: &str, child: &Child) {
-    let command = format!("kill -{signal} {}", child.id());
-    assert!(Command::new("sh").args(["-c", &command]).status().unwrap().success());
 }
 
 /// Creates an empty directory for one test.
@@ -86,18 +107,17 @@ fn sigterm_keeps_the_same_completed_seeds_in_every_row() {
     let keep = ["--require", "lost_debits=0", "--json", json.to_str().unwrap()];
     let keep = [&keep[..], &["--save", saved.to_str().unwrap()]].concat();
     // `timeout` sends its signal to the program and to its group.
-    let ran = interrupted(&[&YEARS[..], &keep].concat(), ESTIMATE, &["TERM", "TERM"]);
-    assert_eq!(ran.code, Some(130), "{}", ran.stderr);
+    let (ran, document) =
+        interrupted_after_a_seed(&keep, &["TERM", "TERM"], |_| fs::read_to_string(&json).unwrap());
     assert!(ran.stdout.contains("INTERRUPTED: nothing was judged"), "{}", ran.stdout);
     assert!(!ran.stdout.contains("NOT AS REQUIRED"), "{}", ran.stdout);
 
-    let document: Value = serde_json::from_str(&fs::read_to_string(&json).unwrap()).unwrap();
     assert_eq!(document["interrupted"], true);
     assert_eq!(document["exit_code"], 130);
     assert_eq!(document["expectations"]["judged"], false);
     let rows = document["rows"].as_array().unwrap();
     let seeds: Vec<u64> = rows.iter().map(|row| row["seeds"].as_u64().unwrap()).collect();
-    assert!(seeds[0] > 0 && seeds.iter().all(|it| *it == seeds[0]), "{seeds:?}");
+    assert!(seeds.iter().all(|it| *it == seeds[0]), "{seeds:?}");
 
     let saved = saved.join("gc-pause-redis-off-ledger-0/run.json");
     assert!(saved.is_file(), "the first run that failed is saved");
@@ -142,8 +162,7 @@ fn sighup_interrupts_unless_ignored() {
 #[test]
 fn partial_results_equal_a_complete_run_of_as_many_seeds() {
     let row = ["--lock", "redis", "--fence", "off", "--workload", "ledger", "--json", "-"];
-    let ran = interrupted(&[&YEARS[..], &row].concat(), ESTIMATE, &["TERM"]);
-    let stopped: Value = serde_json::from_str(&ran.stdout).unwrap();
+    let (_, stopped) = interrupted_after_a_seed(&row, &["TERM"], |ran| ran.stdout.clone());
     let seeds = stopped["rows"][0]["seeds"].to_string();
     let whole = Command::new(env!("CARGO_BIN_EXE_fencepost"))
         .args(["scenario", "gc-pause", "--seeds", &seeds])

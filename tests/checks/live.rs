@@ -21,7 +21,7 @@ use std::time::{Duration, Instant};
 
 use serde_json::Value;
 
-use crate::support::{Ran, names_in, program};
+use crate::support::{Ran, names_in, program, send};
 
 /// A working directory with its own `TMPDIR`, by which leftover files and processes are recognised.
 struct Sandbox(PathBuf);
@@ -78,13 +78,7 @@ impl Sandbox {
             command.args(["--json", "-"]).stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().unwrap();
         let saw_pauses =
             [true, false, true].map(|paused| eventually(30, || self.has_paused_process() == paused));
-        assert!(
-            Command::new("sh")
-                .args(["-c", &format!("kill -{signal} {}", child.id())])
-                .status()
-                .unwrap()
-                .success()
-        );
+        send(signal, &child);
         let ran = Ran::of(child.wait_with_output().unwrap());
         assert_eq!((ran.code, saw_pauses), (130, [true; 3]), "{}", ran.stderr);
         self.assert_clean();

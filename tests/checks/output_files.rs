@@ -86,7 +86,7 @@ fn a_link_is_followed_and_stays() {
 fn a_pipe_is_written_into_and_stays() {
     let dir = scratch("pipe");
     let pipe = dir.join("pipe");
-    make_node(&pipe, &["p"]).expect("a pipe can always be made");
+    assert!(Command::new("mkfifo").arg(&pipe).status().unwrap().success());
     let link = dir.join("link");
     symlink("pipe", &link).unwrap();
     for path in [&pipe, &link] {
@@ -118,6 +118,7 @@ fn a_socket_is_written_into_and_stays() {
 }
 
 /// Uses private device nodes if possible. A user who cannot create them cannot replace the system's either.
+#[cfg(target_os = "linux")]
 #[test]
 fn a_device_stays_and_a_full_one_is_an_error() {
     let dir = scratch("devices");
@@ -127,9 +128,6 @@ fn a_device_stays_and_a_full_one_is_an_error() {
             make_node(&path, &["c", "1", minor]).is_some() && File::options().write(true).open(&path).is_ok();
         if works { path } else { of_system.into() }
     };
-    if !cfg!(target_os = "linux") {
-        return;
-    }
     let is_device = |path: &Path| fs::symlink_metadata(path).unwrap().file_type().is_char_device();
     let null = device("null", "3", "/dev/null");
     written(&null);
@@ -142,11 +140,9 @@ fn a_device_stays_and_a_full_one_is_an_error() {
     assert!(is_device(&full));
 }
 
+#[cfg(target_os = "linux")]
 #[test]
 fn open_descriptors_of_any_type_are_written_to() {
-    if !Path::new("/proc/self/fd").exists() {
-        return;
-    }
     let dir = scratch("open");
     // Private equivalents of /dev/stdout and /dev/stderr, so that a bug cannot replace the real ones.
     let links = scratch("open-links");
@@ -263,9 +259,10 @@ fn a_failed_write_keeps_the_old_file() {
     assert_eq!(names_in(&save.join("gc-pause-redis-off-ledger-3")), [""; 0]);
 }
 
+#[cfg(target_os = "linux")]
 #[test]
 fn a_full_stdout_is_an_error_whatever_is_printed() {
-    let Ok(full) = File::options().write(true).open("/dev/full") else { return };
+    let full = File::options().write(true).open("/dev/full").unwrap();
     for printed in [&["--help"][..], &["list"], &["scenario", "calm", "--print"], &arguments("-")] {
         let ran = Ran::of(program(printed).stdout(full.try_clone().unwrap()).output().unwrap());
         assert_eq!(ran.code, 2, "{printed:?}: {}", ran.stderr);
@@ -362,6 +359,7 @@ fn any_document_on_stdout_replaces_the_text() {
 }
 
 /// Runs `mknod`. Returns `None` if that fails, as it does without permission.
+#[cfg(target_os = "linux")]
 fn make_node(path: &Path, kind: &[&str]) -> Option<()> {
     let made = Command::new("mknod").arg(path).args(kind).output().ok()?;
     made.status.success().then_some(())

@@ -3,7 +3,7 @@
 use std::fs;
 use std::io::{BufRead, BufReader, Read};
 use std::path::{Path, PathBuf};
-use std::process::{Command, Stdio};
+use std::process::Stdio;
 
 use crate::support::{fencepost, refused, scratch};
 use quick_junit::{NonSuccessKind, Report, TestCase, TestCaseStatus};
@@ -293,7 +293,7 @@ fn an_interrupted_suite_reports_unfinished_scenarios() {
     while !printed.contains("c-wrong") {
         assert!(stdout.read_line(&mut printed).unwrap() > 0, "{printed}");
     }
-    assert!(Command::new("kill").arg(child.id().to_string()).status().unwrap().success());
+    crate::support::send("TERM", &child);
     stdout.read_to_string(&mut printed).unwrap();
     let ran =
         crate::support::Ran { stdout: printed, ..crate::support::Ran::of(child.wait_with_output().unwrap()) };

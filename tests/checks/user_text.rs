@@ -68,7 +68,8 @@ fn no_command_passes_user_text_through() {
 }
 
 #[test]
-fn a_suggested_command_finds_a_file_with_control_characters() {
+#[ignore = "needs Bash: .ci/run runs it"]
+fn tools_a_suggested_command_finds_a_file_with_control_characters() {
     let dir = scratch("user-text-command");
     fs::write(dir.join(format!("{NAME}.toml")), SCENARIO).unwrap();
     let suite = Ran::of(program(&["suite", "."]).current_dir(&dir).output().unwrap());

@@ -47,7 +47,8 @@ fn assert_nothing_remains<T>(start: impl Fn() -> T) {
 }
 
 #[test]
-fn running_and_stopped_grandchildren_do_not_remain() {
+#[ignore = "needs Linux, pgrep and setsid: .ci/run runs it"]
+fn tools_running_and_stopped_grandchildren_do_not_remain() {
     assert_nothing_remains(|| {
         let ready = READY.replace('"', "\\\"");
         let script = format!("trap '' HUP; sleep 100 & setsid sh -c \"{ready}; exec sleep 100\"; wait");

@@ -5,7 +5,6 @@
 //! - Fsync latency, which depends on the device.
 //! - Writes that fit only partly. Linux writes a prefix, or truncates the file and then fails, whereas the
 //!   simulated disk changes nothing.
-//! - A full disk, if no small file system can be mounted (which requires root).
 #![cfg(unix)]
 
 mod real;
@@ -38,19 +37,19 @@ trait Files {
 }
 
 /// Runs a script on both disks and returns its result. `room` is the capacity in bytes, if limited.
-fn run_on_both<T>(room: Option<usize>, story: impl AsyncFn(Rc<dyn Files>) -> T + 'static) -> Option<T>
+fn run_on_both<T>(room: Option<usize>, story: impl AsyncFn(Rc<dyn Files>) -> T + 'static) -> T
 where
     T: Debug + PartialEq + 'static,
 {
     let story = Rc::new(story);
-    let real = real::run(room, story.clone())?;
+    let real = real::run(room, story.clone());
     let simulated = simulated::run(room, story);
     assert_eq!(simulated, real, "the simulated disk on the left, the real one on the right");
-    Some(real)
+    real
 }
 
 fn both<T: Debug + PartialEq + 'static>(story: impl AsyncFn(Rc<dyn Files>) -> T + 'static) -> T {
-    run_on_both(None, story).expect("a temporary directory is available")
+    run_on_both(None, story)
 }
 
 #[test]
@@ -114,23 +113,31 @@ fn a_missing_file_is_reported() {
     assert_eq!(said, ([Err(DiskError::Missing); 4], None, Vec::new(), Vec::new()));
 }
 
+const PAGE: [u8; 4096] = [1; 4096];
+const ROOM: Option<usize> = Some(4 * PAGE.len());
+
+/// Fills a disk of four pages, and returns the result of each operation and the final length of the log.
+async fn fill(files: Rc<dyn Files>) -> (Vec<Result>, Option<usize>) {
+    let mut said: Vec<Result> = (0..5).map(|_| files.append("log", &PAGE)).collect();
+    // Overwrites and empty files need no space.
+    said.extend([files.write_at("log", 100, b"x"), files.write("empty", b"")]);
+    said.extend([files.truncate("log", 2 * PAGE.len()), files.write("other", &PAGE)]);
+    said.extend([files.append("log", &PAGE), files.append("log", &PAGE)]);
+    said.extend([files.rename("other", "log"), files.append("log", &PAGE)]);
+    (said, files.length("log"))
+}
+
 #[test]
 fn a_full_disk_rejects_writes_until_space_is_freed() {
-    const PAGE: [u8; 4096] = [1; 4096];
-    let said = run_on_both(Some(4 * PAGE.len()), async |files| {
-        let mut said: Vec<Result> = (0..5).map(|_| files.append("log", &PAGE)).collect();
-        // Overwrites and empty files need no space.
-        said.extend([files.write_at("log", 100, b"x"), files.write("empty", b"")]);
-        said.extend([files.truncate("log", 2 * PAGE.len()), files.write("other", &PAGE)]);
-        said.extend([files.append("log", &PAGE), files.append("log", &PAGE)]);
-        said.extend([files.rename("other", "log"), files.append("log", &PAGE)]);
-        (said, files.length("log"))
-    });
-    let Some((said, length)) = said else {
-        return println!("not compared: no small file system can be mounted here");
-    };
+    let (said, length) = simulated::run(ROOM, Rc::new(fill));
     let full: Vec<usize> = (0..said.len()).filter(|place| said[*place] == Err(DiskError::Full)).collect();
     assert_eq!((full, length), (vec![4, 10], Some(2 * PAGE.len())), "{said:?}");
+}
+
+#[test]
+#[ignore = "mounts a file system: .ci/full runs it"]
+fn kernel_file_system_fills_up_as_the_simulated_disk_does() {
+    run_on_both(ROOM, fill);
 }
 
 #[derive(Clone, Debug)]

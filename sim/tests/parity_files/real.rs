@@ -15,15 +15,12 @@ use tempfile::TempDir;
 use super::{Files, Result, Syncing};
 
 /// Runs a script in a temporary directory, on its own file system if the capacity is limited.
-pub fn run<T>(room: Option<usize>, story: Rc<impl AsyncFn(Rc<dyn Files>) -> T>) -> Option<T> {
+pub fn run<T>(room: Option<usize>, story: Rc<impl AsyncFn(Rc<dyn Files>) -> T>) -> T {
     let folder = tempfile::tempdir().expect("a temporary folder");
-    let _mounted = match room {
-        Some(bytes) => Some(Mounted::new(&folder, bytes)?),
-        None => None,
-    };
+    let _mounted = room.map(|bytes| Mounted::new(&folder, bytes));
     let story = pin!(story(Rc::new(Folder(folder.path().to_owned()))));
     match story.poll(&mut Context::from_waker(Waker::noop())) {
-        Poll::Ready(end) => Some(end),
+        Poll::Ready(end) => end,
         Poll::Pending => unreachable!("real files let their caller wait"),
     }
 }
@@ -32,11 +29,12 @@ pub fn run<T>(room: Option<usize>, story: Rc<impl AsyncFn(Rc<dyn Files>) -> T>) 
 struct Mounted(PathBuf);
 
 impl Mounted {
-    fn new(folder: &TempDir, bytes: usize) -> Option<Self> {
+    fn new(folder: &TempDir, bytes: usize) -> Self {
         let size = format!("size={bytes}");
         let mount =
             Command::new("mount").args(["-t", "tmpfs", "-o", &size, "none"]).arg(folder.path()).output();
-        mount.is_ok_and(|mount| mount.status.success()).then(|| Mounted(folder.path().to_owned()))
+        assert!(mount.as_ref().is_ok_and(|mount| mount.status.success()), "{mount:?}");
+        Mounted(folder.path().to_owned())
     }
 }
 

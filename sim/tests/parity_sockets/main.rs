@@ -1,8 +1,8 @@
 //! Differential tests of simulated connections against Linux TCP between two network namespaces.
 //!
+//! Each script is two tests. The one on real sockets is ignored, because it needs privileges and depends on real time.
+//!
 //! Not compared:
-//! - Anything, if namespaces cannot be created (which requires root and `ip`). Only the simulated half runs
-//!   then.
 //! - Power loss, because removing a namespace closes its sockets gracefully.
 //! - Millisecond timing. The machine may be loaded, so times are whole seconds and may be late.
 //! - Behaviour that takes minutes: the last of 15 retries, and default keepalive. These were measured
@@ -12,7 +12,6 @@
 mod real;
 mod simulated;
 
-use std::fmt::Debug;
 use std::future::Future;
 use std::pin::Pin;
 use std::rc::Rc;
@@ -61,21 +60,53 @@ enum Cut {
 
 const FOR_EVER: Duration = Duration::from_secs(1000);
 
-/// Runs a script on both networks, with `cut` as its fault, and returns its result.
-fn run_on_both<T>(cut: Option<Cut>, story: impl AsyncFn(Rc<dyn Hosts>) -> T + 'static) -> T
-where
-    T: Debug + PartialEq + 'static,
-{
-    let story = Rc::new(story);
-    let simulated = simulated::run(cut, story.clone());
-    if let Some(real) = real::run(cut, story) {
-        assert_eq!(simulated, real, "the simulated hosts on the left, real sockets on the right");
-    }
-    simulated
+#[derive(Clone, Copy)]
+enum Network {
+    Simulated,
+    Real,
 }
 
-fn both<T: Debug + PartialEq + 'static>(story: impl AsyncFn(Rc<dyn Hosts>) -> T + 'static) -> T {
-    run_on_both(None, story)
+impl Network {
+    /// Runs a script with `cut` as its fault, and returns its result.
+    fn run<T: 'static>(self, cut: Option<Cut>, story: impl AsyncFn(Rc<dyn Hosts>) -> T + 'static) -> T {
+        match self {
+            Network::Simulated => simulated::run(cut, Rc::new(story)),
+            Network::Real => real::run(cut, story),
+        }
+    }
+}
+
+macro_rules! on_both_networks {
+    ($($script:ident,)*) => {
+        mod simulated_tcp {
+            $(#[test]
+            fn $script() {
+                super::$script(super::Network::Simulated);
+            })*
+        }
+
+        mod kernel_tcp {
+            $(#[test]
+            #[ignore = "needs network namespaces and depends on real time: .ci/full runs it"]
+            fn $script() {
+                super::$script(super::Network::Real);
+            })*
+        }
+    };
+}
+
+on_both_networks! {
+    messages_arrive_in_order_before_eof,
+    closing_with_unread_data_resets_the_peer_after_its_buffered_data,
+    the_first_send_after_a_graceful_close_succeeds_and_the_second_fails,
+    a_half_closed_client_still_receives_its_response,
+    a_closed_port_refuses_and_an_unaccepted_connection_is_reset,
+    data_sent_over_a_cut_link_is_retransmitted,
+    a_sender_stalls_without_acks_even_if_its_data_arrives,
+    only_a_write_detects_a_lost_reset,
+    keepalive_gives_up_after_its_probes,
+    a_user_timeout_overrides_the_probe_count,
+    a_user_timeout_bounds_unacknowledged_data,
 }
 
 fn secs(secs: u64) -> Duration {
@@ -91,9 +122,8 @@ fn is_about(time: Duration, expected: Duration) -> bool {
     time + ms(50) >= expected && time < expected + ms(1_500)
 }
 
-#[test]
-fn messages_arrive_in_order_before_eof() {
-    let read = both(async |hosts| {
+fn messages_arrive_in_order_before_eof(network: Network) {
+    let read = network.run(None, async |hosts| {
         let [client, server] = hosts.connect().await;
         (1..=3).for_each(|number| assert!(client.send(number)));
         client.close();
@@ -102,9 +132,8 @@ fn messages_arrive_in_order_before_eof() {
     assert_eq!(read, [Ok(1), Ok(2), Ok(3), Err(Disconnected::Closed)]);
 }
 
-#[test]
-fn closing_with_unread_data_resets_the_peer_after_its_buffered_data() {
-    let read = both(async |hosts| {
+fn closing_with_unread_data_resets_the_peer_after_its_buffered_data(network: Network) {
+    let read = network.run(None, async |hosts| {
         let [client, server] = hosts.connect().await;
         client.send(1);
         server.send(2);
@@ -116,9 +145,8 @@ fn closing_with_unread_data_resets_the_peer_after_its_buffered_data() {
     assert_eq!(read, [Ok(2), Err(Disconnected::Reset)]);
 }
 
-#[test]
-fn the_first_send_after_a_graceful_close_succeeds_and_the_second_fails() {
-    let taken = both(async |hosts| {
+fn the_first_send_after_a_graceful_close_succeeds_and_the_second_fails(network: Network) {
+    let taken = network.run(None, async |hosts| {
         let [client, server] = hosts.connect().await;
         server.close();
         let end = client.recv().await;
@@ -129,9 +157,8 @@ fn the_first_send_after_a_graceful_close_succeeds_and_the_second_fails() {
     assert_eq!(taken, (Err(Disconnected::Closed), true, false));
 }
 
-#[test]
-fn a_half_closed_client_still_receives_its_response() {
-    let read = both(async |hosts| {
+fn a_half_closed_client_still_receives_its_response(network: Network) {
+    let read = network.run(None, async |hosts| {
         let [client, server] = hosts.connect().await;
         client.send(1);
         client.finish();
@@ -142,14 +169,13 @@ fn a_half_closed_client_still_receives_its_response() {
     assert_eq!(read, ([Ok(1), Err(Disconnected::Closed)], Ok(2), false));
 }
 
-#[test]
-fn a_closed_port_refuses_and_an_unaccepted_connection_is_reset() {
-    let heard = both(async |hosts| (hosts.connect_to_nobody().await, hosts.connect_to_a_quitter().await));
+fn a_closed_port_refuses_and_an_unaccepted_connection_is_reset(network: Network) {
+    let heard = network
+        .run(None, async |hosts| (hosts.connect_to_nobody().await, hosts.connect_to_a_quitter().await));
     assert_eq!(heard, (ConnectError::Refused, Disconnected::Reset));
 }
 
-#[test]
-fn data_sent_over_a_cut_link_is_retransmitted() {
+fn data_sent_over_a_cut_link_is_retransmitted(network: Network) {
     let story = async |hosts: Rc<dyn Hosts>| {
         let [client, server] = hosts.connect().await;
         hosts.mishap();
@@ -159,12 +185,11 @@ fn data_sent_over_a_cut_link_is_retransmitted() {
         let read = [server.recv().await, server.recv().await, server.recv().await];
         (read, is_about(hosts.elapsed() - began, ms(1_400)))
     };
-    let read = run_on_both(Some(Cut::There(secs(1))), story);
+    let read = network.run(Some(Cut::There(secs(1))), story);
     assert_eq!(read, ([Ok(1), Ok(2), Err(Disconnected::Closed)], true));
 }
 
-#[test]
-fn a_sender_stalls_without_acks_even_if_its_data_arrives() {
+fn a_sender_stalls_without_acks_even_if_its_data_arrives(network: Network) {
     let story = async |hosts: Rc<dyn Hosts>| {
         let [client, server] = hosts.connect().await;
         hosts.mishap();
@@ -174,11 +199,10 @@ fn a_sender_stalls_without_acks_even_if_its_data_arrives() {
         client.send(2);
         (first, server.recv_soon().await, server.recv().await)
     };
-    assert_eq!(run_on_both(Some(Cut::Back(secs(2))), story), (Some(Ok(1)), None, Ok(2)));
+    assert_eq!(network.run(Some(Cut::Back(secs(2))), story), (Some(Ok(1)), None, Ok(2)));
 }
 
-#[test]
-fn only_a_write_detects_a_lost_reset() {
+fn only_a_write_detects_a_lost_reset(network: Network) {
     let story = async |hosts: Rc<dyn Hosts>| {
         let [client, server] = hosts.connect().await;
         client.send(1);
@@ -189,19 +213,20 @@ fn only_a_write_detects_a_lost_reset() {
         let reader = client.recv_soon().await;
         (reader, client.send(2), client.recv().await)
     };
-    let heard = run_on_both(Some(Cut::Back(ms(500))), story);
+    let heard = network.run(Some(Cut::Back(ms(500))), story);
     assert_eq!(heard, (None, true, Err(Disconnected::Reset)));
 }
 
 /// Checks that a server gives up on an unreachable client after about the expected time.
-fn gives_up(expected: u64, sends: bool, settings: impl Fn(&dyn Socket) + 'static) {
+fn gives_up(network: Network, expected: u64, sends: bool, settings: impl Fn(&dyn Socket) + 'static) {
     let story = async move |hosts: Rc<dyn Hosts>| {
         let [client, server] = hosts.connect().await;
-        settings(&*server);
         client.send(1);
         server.recv().await?;
         hosts.mishap();
+        // The timers start only now, because cutting a real link takes a while on a busy machine.
         let began = hosts.elapsed();
+        settings(&*server);
         if sends {
             server.send(2);
         }
@@ -209,29 +234,26 @@ fn gives_up(expected: u64, sends: bool, settings: impl Fn(&dyn Socket) + 'static
         assert!(is_about(hosts.elapsed() - began, secs(expected)), "after {:?}", hosts.elapsed() - began);
         end
     };
-    assert_eq!(run_on_both(Some(Cut::There(FOR_EVER)), story), Err(Disconnected::TimedOut));
+    assert_eq!(network.run(Some(Cut::There(FOR_EVER)), story), Err(Disconnected::TimedOut));
 }
 
 fn keepalive(idle: u64, interval: u64, count: u32) -> Keepalive {
     Keepalive { idle: secs(idle), interval: secs(interval), count }
 }
 
-#[test]
-fn keepalive_gives_up_after_its_probes() {
-    gives_up(3, false, |server| server.set_keepalive(keepalive(1, 1, 2)));
+fn keepalive_gives_up_after_its_probes(network: Network) {
+    gives_up(network, 3, false, |server| server.set_keepalive(keepalive(1, 1, 2)));
 }
 
-#[test]
-fn a_user_timeout_overrides_the_probe_count() {
-    gives_up(4, false, |server| {
+fn a_user_timeout_overrides_the_probe_count(network: Network) {
+    gives_up(network, 4, false, |server| {
         server.set_keepalive(keepalive(2, 2, 9));
         server.set_user_timeout(secs(1));
     });
 }
 
-#[test]
-fn a_user_timeout_bounds_unacknowledged_data() {
-    gives_up(2, true, |server| {
+fn a_user_timeout_bounds_unacknowledged_data(network: Network) {
+    gives_up(network, 2, true, |server| {
         server.set_keepalive(keepalive(1, 1, 1));
         server.set_user_timeout(secs(2));
     });

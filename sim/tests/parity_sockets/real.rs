@@ -20,12 +20,12 @@ use rustix::thread::{LinkNameSpaceType, move_into_link_name_space};
 
 use super::{Cut, FOR_EVER, Hosts, Later, Socket, ms, secs};
 
-/// Runs a script between two namespaces, if they can be created.
-pub fn run<T>(cut: Option<Cut>, story: Rc<impl AsyncFn(Rc<dyn Hosts>) -> T>) -> Option<T> {
-    let cable = Rc::new(Cable::new()?);
+/// Runs a script between two namespaces.
+pub fn run<T>(cut: Option<Cut>, story: impl AsyncFn(Rc<dyn Hosts>) -> T) -> T {
+    let cable = Rc::new(Cable::new().expect("`ip` is installed and may create network namespaces"));
     let story = pin!(story(Rc::new(Namespaces { cable, cut, began: Instant::now() })));
     match story.poll(&mut Context::from_waker(Waker::noop())) {
-        Poll::Ready(end) => Some(end),
+        Poll::Ready(end) => end,
         Poll::Pending => unreachable!("real sockets let their caller wait"),
     }
 }

@@ -27,7 +27,8 @@ fn blame_that_rests_on_an_estimate_is_only_probable() {
 }
 
 #[test]
-fn every_output_shows_the_recorded_runs_as_a_measurement() {
+#[ignore = "depends on real time: .ci/full runs it"]
+fn real_every_output_shows_the_recorded_runs_as_a_measurement() {
     let sandbox = Sandbox::new("outputs");
     let flags = "--fence off --fence read-write --fence cas --seeds 1 --require lost_debits=0 \
                  --json out.json --junit out.xml --report out.html --save runs";
@@ -69,7 +70,8 @@ fn every_output_shows_the_recorded_runs_as_a_measurement() {
 }
 
 #[test]
-fn a_lock_that_does_not_work_fails_the_control() {
+#[ignore = "depends on real time: .ci/full runs it"]
+fn real_a_lock_that_does_not_work_fails_the_control() {
     for (defect, code, reason) in [
         ("always-grants", 1, "a second client acquired"),
         ("private-lock", 1, "a second client acquired"),
@@ -87,7 +89,8 @@ fn a_lock_that_does_not_work_fails_the_control() {
 }
 
 #[test]
-fn a_slow_release_passes_the_control() {
+#[ignore = "depends on real time: .ci/full runs it"]
+fn real_a_slow_release_passes_the_control() {
     for defect in ["slow", "stalls-once"] {
         let sandbox = Sandbox::new(defect);
         sandbox.write_scenario("redis", "10ms", "");
@@ -97,7 +100,8 @@ fn a_slow_release_passes_the_control() {
 }
 
 #[test]
-fn adapter_errors_are_counted_in_every_output() {
+#[ignore = "depends on real time: .ci/full runs it"]
+fn real_adapter_errors_are_counted_in_every_output() {
     let sandbox = Sandbox::new("noisy");
     sandbox.write_scenario("redis", "500ms", "");
     let screen =
@@ -113,7 +117,8 @@ fn adapter_errors_are_counted_in_every_output() {
 }
 
 #[test]
-fn an_unseen_removal_is_not_blamed_on_the_service_as_a_fact() {
+#[ignore = "depends on real time: .ci/full runs it"]
+fn real_an_unseen_removal_is_not_blamed_on_the_service_as_a_fact() {
     let sandbox = Sandbox::new("releases-any");
     let line = "plain-del --fence off --set jobs=1 --set work=6s --set pause=7s --seeds 3 --save runs";
     let screen = sandbox.run(live(&sandbox, "releases-any", line), 0).stdout;
@@ -130,7 +135,8 @@ fn an_unseen_removal_is_not_blamed_on_the_service_as_a_fact() {
 }
 
 #[test]
-fn only_a_lock_without_a_lease_passes_a_pause_beyond_it() {
+#[ignore = "depends on real time: .ci/full runs it"]
+fn real_only_a_lock_without_a_lease_passes_a_pause_beyond_it() {
     for (defect, pause, code, verdict) in [
         ("no-lease", "1100ms", 0, "no lease"),
         ("sleeps", "2s", 1, "NOT AS REQUIRED"),
@@ -146,7 +152,8 @@ fn only_a_lock_without_a_lease_passes_a_pause_beyond_it() {
 }
 
 #[test]
-fn a_fault_that_misses_or_meets_no_contender_is_inconclusive() {
+#[ignore = "depends on real time: .ci/full runs it"]
+fn real_a_fault_that_misses_or_meets_no_contender_is_inconclusive() {
     let sandbox = Sandbox::new("missed");
     for at in ["'1min'", "{ point = 'before-write', occurrence = 2 }"] {
         sandbox.write_scenario(
@@ -160,7 +167,8 @@ fn a_fault_that_misses_or_meets_no_contender_is_inconclusive() {
 }
 
 #[test]
-fn a_delayed_charge_is_doubled_without_a_double_holder() {
+#[ignore = "depends on real time: .ci/full runs it"]
+fn real_a_delayed_charge_is_doubled_without_a_double_holder() {
     let sandbox = Sandbox::new("delayed");
     let line = "delayed-packet --workload invoice --fence off --fence idempotency --set work=1s --set delay=25s --seeds 1";
     let document = sandbox.json(live(&sandbox, "", line), 0);
@@ -169,7 +177,8 @@ fn a_delayed_charge_is_doubled_without_a_double_holder() {
 }
 
 #[test]
-fn a_crashed_holder_finishes_its_job_only_if_it_restarts() {
+#[ignore = "depends on real time: .ci/full runs it"]
+fn real_a_crashed_holder_finishes_its_job_only_if_it_restarts() {
     let sandbox = Sandbox::new("crashed");
     for (kind, finished) in [("'kill', duration = '100ms'", 2), ("'power-off'", 1)] {
         sandbox.write_scenario(
@@ -183,7 +192,8 @@ fn a_crashed_holder_finishes_its_job_only_if_it_restarts() {
 }
 
 #[test]
-fn finished_runs_survive_a_crash_of_the_adapter() {
+#[ignore = "depends on real time: .ci/full runs it"]
+fn real_finished_runs_survive_a_crash_of_the_adapter() {
     let sandbox = Sandbox::new("crashes");
     let line = "calm --workload ledger --fence off --set jobs=1 --set work=100ms --seeds 7 --parallel 1 \
                 --require lost_debits=0 --save runs --junit out.xml";
@@ -198,7 +208,8 @@ fn finished_runs_survive_a_crash_of_the_adapter() {
 }
 
 #[test]
-fn finished_runs_survive_a_signal_and_paused_clients_do_not() {
+#[ignore = "depends on real time: .ci/full runs it"]
+fn real_finished_runs_survive_a_signal_and_paused_clients_do_not() {
     let sandbox = Sandbox::new("signal");
     sandbox.write_scenario(
         "redis",

@@ -8,7 +8,7 @@ use serde_json::Value;
 
 use super::{Sandbox, assert_says, eventually};
 use crate::json_schema::{assert_described, published};
-use crate::support::Ran;
+use crate::support::{Ran, send};
 
 /// Audits the adapter that keeps its lease in files.
 fn audit(sandbox: &Sandbox, defect: &str, flags: &str) -> Command {
@@ -39,7 +39,8 @@ fn bad_flags_are_refused_before_anything_runs() {
 }
 
 #[test]
-fn every_output_has_the_same_conclusion() {
+#[ignore = "depends on real time: .ci/full runs it"]
+fn real_every_output_has_the_same_conclusion() {
     let sandbox = Sandbox::new("card-outputs");
     let flags = "--json a.json --junit a.xml --markdown a.md --report a.html --allow quorum";
     let ran = sandbox.run(audit(&sandbox, "always-grants", flags), 1);
@@ -53,15 +54,14 @@ fn every_output_has_the_same_conclusion() {
 }
 
 #[test]
-fn a_signal_leaves_no_pass_and_no_process() {
+#[ignore = "depends on real time: .ci/full runs it"]
+fn real_a_signal_leaves_no_pass_and_no_process() {
     let sandbox = Sandbox::new("card-signal");
     let mut command = audit(&sandbox, "", "--lease 2s --json -");
     let child = command.stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().unwrap();
     // A client is paused only after the experiments without a fault, which would have passed some checks.
     let has_started = eventually(60, || sandbox.has_paused_process());
-    assert!(
-        Command::new("sh").args(["-c", &format!("kill -INT {}", child.id())]).status().unwrap().success()
-    );
+    send("INT", &child);
     let ran = Ran::of(child.wait_with_output().unwrap());
     assert_eq!((ran.code, has_started), (130, true), "{}", ran.stderr);
     let card: Value = serde_json::from_str(&ran.stdout).unwrap();

@@ -7,7 +7,8 @@ use crate::support::browser::browser;
 use crate::support::{fencepost, scratch};
 
 #[test]
-fn the_page_leads_with_the_decision_and_shows_each_fix() {
+#[ignore = "needs chromedriver: .ci/run runs it"]
+fn browser_the_page_leads_with_the_decision_and_shows_each_fix() {
     let dir = scratch("review-page");
     let [log, page] = ["<b>gc.log", "review.html"].map(|it| dir.join(it));
     fs::write(&log, "[0s] Using G1\n[900s] GC(0) Pause Full 9000.0ms\n[901s] GC(1) Pause Full").unwrap();
@@ -21,7 +22,7 @@ fn the_page_leads_with_the_decision_and_shows_each_fix() {
     assert_eq!(html.matches("<b>Same run with --fence cas</b>").count(), 2);
     assert_eq!(html.matches("outage after a crash, in seconds").count(), 1, "only a lease has a trade-off");
 
-    let Some(browser) = browser() else { return };
+    let browser = browser();
     browser.open(&page, "");
     for (width, height) in [(390, 844), (1440, 900)] {
         browser.resize(width, height);

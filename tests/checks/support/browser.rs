@@ -20,30 +20,38 @@ impl Drop for Browser {
     }
 }
 
-#[allow(clippy::print_stdout, reason = "a skipped test prints a notice")]
-pub fn browser() -> Option<Browser> {
-    let started =
-        Command::new("chromedriver").arg("--port=0").stdout(Stdio::piped()).stderr(Stdio::null()).spawn();
-    let Ok(mut driver) = started else {
-        assert!(!std::env::var("CI").is_ok_and(|it| it == "true"), "CI=true requires chromedriver on PATH");
-        println!("NOT RUN: there is no chromedriver");
-        return None;
-    };
-    let lines = BufReader::new(driver.stdout.take().unwrap()).lines();
-    let port = lines.map_while(Result::ok).find_map(|line| {
-        line.split_once("started successfully on port ")
-            .map(|(_, port)| port.trim_end_matches('.').to_owned())
-    });
-    let server = format!("http://localhost:{}/session", port.unwrap());
+/// Starts `chromedriver` on a free port, and returns it with that port.
+fn driver() -> (Child, u16) {
+    let mut output = String::new();
+    // The driver takes a port that is free for IPv6, and exits if that port is in use for IPv4.
+    for _ in 0..100 {
+        let mut command = Command::new("chromedriver");
+        command.arg("--port=0").stdout(Stdio::piped()).stderr(Stdio::null());
+        let mut driver = command.spawn().expect("chromedriver is on the PATH");
+        output.clear();
+        for line in BufReader::new(driver.stdout.as_mut().unwrap()).lines().map_while(Result::ok) {
+            if let Some((_, port)) = line.split_once("started successfully on port ") {
+                return (driver, port.trim_end_matches('.').parse().unwrap());
+            }
+            output += &(line + "\n");
+        }
+        driver.wait().unwrap();
+        if !output.contains("port not available") {
+            break;
+        }
+    }
+    panic!("chromedriver did not start:\n{output}")
+}
+
+pub fn browser() -> Browser {
+    let (driver, port) = driver();
+    let server = format!("http://127.0.0.1:{port}/session");
     let arguments = ["--headless=new", "--no-sandbox", "--disable-gpu", "--disable-dev-shm-usage"];
     let capabilities = json!({ "capabilities": { "alwaysMatch": {
         "goog:chromeOptions": { "args": arguments }, "goog:loggingPrefs": { "browser": "ALL" } } } });
     let response: Value =
         ureq::post(&server).send_json(capabilities).unwrap().body_mut().read_json().unwrap();
-    Some(Browser {
-        driver,
-        session: format!("{server}/{}", response["value"]["sessionId"].as_str().unwrap()),
-    })
+    Browser { driver, session: format!("{server}/{}", response["value"]["sessionId"].as_str().unwrap()) }
 }
 
 impl Browser {

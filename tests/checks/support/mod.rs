@@ -5,11 +5,12 @@ pub mod browser;
 
 use std::fs;
 use std::path::{Path, PathBuf};
-use std::process::{Command, Output};
+use std::process::{Child, Command, Output};
 
 pub struct Ran {
     pub code: i32,
     pub stdout: String,
+    /// Without the progress messages, which depend on the speed of the machine.
     pub stderr: String,
 }
 
@@ -18,15 +19,33 @@ impl Ran {
     pub fn of(output: Output) -> Ran {
         let text = |bytes| String::from_utf8(bytes).expect("text");
         let code = output.status.code().expect("no signal");
-        let ran = Ran { code, stdout: text(output.stdout), stderr: text(output.stderr) };
+        let stderr = text(output.stderr).split_inclusive('\n').filter(|line| !is_progress(line)).collect();
+        let ran = Ran { code, stdout: text(output.stdout), stderr };
         assert!(!ran.stderr.contains("panicked"), "{}", ran.stderr);
         ran
     }
 }
 
+/// Recognises an estimate, its hints, a heartbeat such as `calm: 5 of 60 runs` and the notice after a signal.
+fn is_progress(line: &str) -> bool {
+    let words = Vec::from_iter(line.split_whitespace());
+    let is_heartbeat = words.windows(5).any(|it| {
+        let counts_runs = it[2] == "of" && it[4].starts_with("runs");
+        it[0].ends_with(':') && (counts_runs || it[2] == "%,")
+    });
+    is_heartbeat || line.contains("; press Ctrl-C ") || line.starts_with("  to shorten it: ")
+}
+
+/// Sends a signal such as `INT`. It uses the shell, because minimal systems have no `kill` program.
+#[track_caller]
+pub fn send(signal: &str, child: &Child) {
+    let command = format!("kill -{signal} {}", child.id());
+    assert!(Command::new("sh").args(["-c", &command]).status().unwrap().success());
+}
+
 pub fn program(arguments: &[&str]) -> Command {
     let mut command = Command::new(env!("CARGO_BIN_EXE_fencepost"));
-    command.args(arguments).env("COLUMNS", "80").env_remove("NO_COLOR");
+    command.args(arguments).env("COLUMNS", "80").env_remove("NO_COLOR").env_remove("CLICOLOR_FORCE");
     command
 }
 

@@ -45,7 +45,7 @@ impl Deref for Playground {
 
 impl Playground {
     pub fn open(fragment: &str) -> Playground {
-        let page = Playground(browser::browser().expect("the playground's tests need chromedriver on PATH"));
+        let page = Playground(browser::browser());
         page.resize(1280, 720);
         page.visit(fragment);
         page

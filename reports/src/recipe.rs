@@ -1,7 +1,7 @@
 //! Recipes: the code and the steps with which an engineer implements a fence in a storage system.
 //!
-//! The code is in the crate's `recipes` directory. `fencepost-live` tests the PostgreSQL, MySQL and Redis files on real
-//! servers. Python fragments end in `.py.txt`, because the linters would reject them as modules.
+//! The code is in the crate's `recipes` directory. `fencepost-live` executes every file, on a real server if
+//! there is one. Python fragments end in `.py.txt`, because the linters would reject them as modules.
 
 /// Returns the [`Code`] that consists of the given files.
 macro_rules! code {
@@ -37,7 +37,7 @@ pub(crate) struct Recipe {
     pub(crate) change: &'static str,
     /// The steps, in order.
     pub(crate) steps: Vec<Step>,
-    /// A sentence that says whether the code is tested on a real server.
+    /// A sentence that says what the code is tested on.
     pub(crate) evidence: &'static str,
 }
 

@@ -1,4 +1,5 @@
 CREATE TABLE debits (
-  id VARBINARY(255) PRIMARY KEY,
+  -- Without strict mode, only the CHECK stops a long ID from being cut short.
+  id VARBINARY(256) PRIMARY KEY CHECK (LENGTH(id) < 256),
   account BIGINT NOT NULL
 ) ENGINE = InnoDB;

@@ -1,5 +1,8 @@
+SET TRANSACTION ISOLATION LEVEL REPEATABLE READ;
 START TRANSACTION;
-INSERT INTO debits (id, account) VALUES (:debit, :account);
--- If either statement fails, ROLLBACK instead of continuing.
-UPDATE accounts SET balance = balance - :amount WHERE id = :account;
+INSERT INTO debits (id, account) SELECT :debit, id FROM accounts
+WHERE id = CAST(:account AS BINARY) FOR UPDATE;
+-- After a row count of 0 or any error, ROLLBACK instead of continuing.
+UPDATE accounts SET balance = balance - :amount
+WHERE id = CAST(:account AS BINARY);
 COMMIT;

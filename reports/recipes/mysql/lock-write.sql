@@ -1,4 +1,5 @@
-UPDATE accounts SET balance = :balance WHERE id = :account;
-INSERT INTO debits (id, account) VALUES (:debit, :account);
--- After any error since START TRANSACTION, ROLLBACK instead.
+INSERT INTO debits (id, account) SELECT :debit, id FROM accounts
+WHERE id = CAST(:account AS BINARY);
+-- After a row count of 0 or any error, ROLLBACK instead of continuing.
+UPDATE accounts SET balance = :balance WHERE id = CAST(:account AS BINARY);
 COMMIT;

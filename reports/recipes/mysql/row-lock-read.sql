@@ -1,5 +1,7 @@
-SET SESSION wait_timeout = 30;
+SET TRANSACTION ISOLATION LEVEL REPEATABLE READ;
 START TRANSACTION;
-SELECT balance FROM accounts WHERE id = :account FOR UPDATE;
+SET SESSION wait_timeout = 30;
+SELECT balance FROM accounts WHERE id = CAST(:account AS BINARY) FOR UPDATE;
 -- The first plain read fixes the snapshot, so it must follow the lock.
-SELECT EXISTS (SELECT 1 FROM debits WHERE id = :debit) AS applied;
+SELECT EXISTS (SELECT 1 FROM debits WHERE id = CAST(:debit AS BINARY))
+  AS applied;

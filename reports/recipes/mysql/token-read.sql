@@ -1,8 +1,9 @@
+SET TRANSACTION ISOLATION LEVEL REPEATABLE READ;
 START TRANSACTION;
 UPDATE accounts SET token = :token, attempt = :attempt
-WHERE id = :account AND (token, attempt) < (:token, :attempt);
--- After a row count of 0 or any error, ROLLBACK instead of continuing.
-SELECT balance,
-       EXISTS (SELECT 1 FROM debits WHERE id = :debit) AS applied
-FROM accounts WHERE id = :account;
+WHERE id = CAST(:account AS BINARY) AND (token, attempt) < (:token, :attempt);
+-- After any error, ROLLBACK instead of continuing.
+SELECT EXISTS (SELECT 1 FROM debits WHERE id = CAST(:debit AS BINARY))
+  AS applied, balance
+FROM accounts WHERE id = CAST(:account AS BINARY);
 COMMIT;

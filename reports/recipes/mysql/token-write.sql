@@ -1,6 +1,9 @@
+SET TRANSACTION ISOLATION LEVEL REPEATABLE READ;
 START TRANSACTION;
-UPDATE accounts SET balance = :balance
-WHERE id = :account AND token = :token AND attempt = :attempt;
+INSERT INTO debits (id, account) SELECT :debit, id FROM accounts
+WHERE id = CAST(:account AS BINARY) AND token = :token AND attempt = :attempt
+FOR UPDATE;
 -- After a row count of 0 or any error, ROLLBACK instead of continuing.
-INSERT INTO debits (id, account) VALUES (:debit, :account);
+UPDATE accounts SET balance = :balance
+WHERE id = CAST(:account AS BINARY) AND token = :token AND attempt = :attempt;
 COMMIT;

@@ -1,3 +1,6 @@
-SELECT balance, version,
-       EXISTS (SELECT 1 FROM debits WHERE id = :debit) AS applied
-FROM accounts WHERE id = :account;
+SET TRANSACTION ISOLATION LEVEL REPEATABLE READ;
+START TRANSACTION;
+SELECT EXISTS (SELECT 1 FROM debits WHERE id = CAST(:debit AS BINARY))
+  AS applied, balance, version
+FROM accounts WHERE id = CAST(:account AS BINARY);
+COMMIT;

@@ -7,7 +7,7 @@ const ITEM_SIZE: &str = "An item holds at most 400 KB, so remove IDs that no wor
 
 const REJECTION: &str = "ConditionalCheckFailedException means that the request is rejected.";
 
-const RESENT: &str = "The SDK resends requests, so even a rejection can follow your own successful write.";
+const NO_ACCOUNT: &str = "LookupError means that the account does not exist.";
 
 const ONE_REGION: &str =
     "Write in one Region: by default, a global table checks conditions locally and the last writer wins.";
@@ -23,7 +23,7 @@ pub(super) fn version() -> Recipe {
                 ITEM_SIZE,
             ]),
             Step::with_code(
-                &["Acquire the lock, then read.", DONE_IF_APPLIED],
+                &["Acquire the lock, then read.", NO_ACCOUNT, NO_RETRY, DONE_IF_APPLIED],
                 code!("python", "dynamodb/version-read.py.txt"),
             ),
             Step::with_code(
@@ -31,10 +31,10 @@ pub(super) fn version() -> Recipe {
                 code!("python", "dynamodb/version-write.py.txt"),
             ),
             Step::prose(&[VERSION_REJECTED, RESENT]),
-            Step::prose(&[VERSION_UNKNOWN]),
-            Step::prose(&[EVERY_WRITER, OUTSIDE_EFFECTS, ONE_REGION]),
+            Step::prose(&[VERSION_UNKNOWN, RETRY_LIMIT]),
+            Step::prose(&[EVERY_WRITER, KEEP_FIELDS, OUTSIDE_EFFECTS, ONE_REGION]),
         ],
-        evidence: NOT_RUN,
+        evidence: RUN_ON_MOTO,
     }
 }
 
@@ -50,20 +50,25 @@ pub(super) fn token() -> Recipe {
                 ITEM_SIZE,
             ]),
             Step::with_code(
-                &["Read with an update, which shuts out earlier holders.", TOKEN, REJECTION, DONE_IF_APPLIED],
+                &[
+                    "Read with an update, which shuts out earlier holders.",
+                    TOKEN,
+                    REJECTION,
+                    NO_ACCOUNT,
+                    NO_RETRY,
+                    DONE_IF_APPLIED,
+                ],
                 code!("python", "dynamodb/token-read.py.txt"),
             ),
             Step::with_code(
-                &[
-                    "Write the new balance with the same token and attempt. The same exception rejects the write.",
-                ],
+                &["Write the new balance with the same token and attempt.", REJECTION],
                 code!("python", "dynamodb/token-write.py.txt"),
             ),
             Step::prose(&[TOKEN_REJECTED, RESENT]),
-            Step::prose(&[TOKEN_UNKNOWN]),
-            Step::prose(&[EVERY_WRITER, TOKEN_ORDER, OUTSIDE_EFFECTS, ONE_REGION]),
+            Step::prose(&[TOKEN_UNKNOWN, RETRY_LIMIT]),
+            Step::prose(&[EVERY_WRITER, KEEP_FIELDS, TOKEN_ORDER, OUTSIDE_EFFECTS, ONE_REGION]),
         ],
-        evidence: NOT_RUN,
+        evidence: RUN_ON_MOTO,
     }
 }
 
@@ -81,13 +86,14 @@ pub(super) fn key() -> Recipe {
                 code!("python", "dynamodb/key-write.py.txt"),
             ),
             Step::prose(&[
-                "After TransactionCanceledException, check the first of its CancellationReasons. \
-                 ConditionalCheckFailed means that the debit was already applied, which is success. Retry if any \
-                 reason is TransactionConflict.",
+                "After TransactionCanceledException, check its CancellationReasons. Retry if any is \
+                 TransactionConflict. If the first is ConditionalCheckFailed, the debit was already applied, which \
+                 is success. If only the second is, the account does not exist.",
+                NO_RETRY,
             ]),
-            Step::prose(&[KEY_UNKNOWN]),
+            Step::prose(&[KEY_UNKNOWN, RETRY_LIMIT]),
             Step::prose(&[EVERY_WRITER, KEY_SCOPE, ONE_REGION]),
         ],
-        evidence: NOT_RUN,
+        evidence: RUN_ON_MOTO,
     }
 }

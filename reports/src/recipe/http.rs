@@ -17,15 +17,18 @@ pub(super) fn key() -> Recipe {
                     "Derive the key from the job, so that every retry and every worker sends the same key and body. \
                    The random key that an SDK generates covers only its own retries.",
                 ],
-                code!("http", "http/key-write.http"),
+                code!("python", "http/key-write.py.txt"),
             ),
             Step::prose(&[
                 "A duplicate usually receives the first request's response, which you handle as your own. \
-                 Status 409 usually means that the first request is still running: wait and send it again.",
+                 Status 409 usually means that the first request is still running. Any other 4xx status but 429, \
+                 such as for a decline or an account that does not exist, is final.",
             ]),
             Step::prose(&[
                 "After a timeout, a lost connection or a 5xx status, the request may have been applied. \
-                 Send it again with the same key. A new key can charge twice.",
+                 The code sends it again with the same key, but stops after 5 tries: an API such as Stripe's \
+                 replays a saved 500 for as long as it keeps the key. Then look up the charge by its invoice, and \
+                 raise an alert if you find none. Never switch to a new key, which can charge twice.",
             ]),
             Step::prose(&[
                 "APIs forget keys: Stripe may do so after 24 hours, whereas the simulated keys never expire. For an \
@@ -33,6 +36,7 @@ pub(super) fn key() -> Recipe {
                 EVERY_WRITER,
             ]),
         ],
-        evidence: NOT_RUN,
+        evidence: "Fencepost's tests run this code on a mock that saves responses as Stripe documents. Test it \
+                   with your API before you rely on it.",
     }
 }

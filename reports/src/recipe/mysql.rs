@@ -5,12 +5,17 @@ use super::{Recipe, Step};
 
 const EVIDENCE: &str = "Fencepost's tests run these statements on a real MySQL server, with a stale writer at every interleaving.";
 
-const ANY_ERROR: &str = "Roll back after any error. Error 1205 (lock wait timeout) undoes only its statement, so a \
-    COMMIT would record a debit that was not applied.";
+const ANY_ERROR: &str = "Roll back after any error, and retry after 1213 (deadlock) or 1205 (lock wait timeout). \
+    The latter undoes only its statement, so a COMMIT would keep half of the debit.";
 
-const ROW_COUNT: &str = "If the UPDATE's row count is 0, the write is rejected.";
+const NO_TRANSACTION: &str = "No transaction may be open, because START TRANSACTION would commit it. SET \
+    TRANSACTION fails with error 1568 if one is.";
 
-const FAILOVER: &str = "A failover to an asynchronous replica can still lose committed debits.";
+const CASTS: &str =
+    "Keep the casts: MySQL compares text with a number as floating point, which confuses IDs.";
+
+const FAILOVER: &str = "A failover can still lose committed debits, even with semi-synchronous replication: after \
+    its timeout or a restart, the source shows commits that no replica has.";
 
 pub(super) fn version() -> Recipe {
     Recipe {
@@ -18,24 +23,27 @@ pub(super) fn version() -> Recipe {
         change: "Add a version column, and make each UPDATE conditional on the version that was read.",
         steps: vec![
             Step::with_code(
-                &["Add the column, and a table that records which debits are applied.", DEBIT_ID],
+                &[
+                    "Add the column, and a table that records which debits are applied.",
+                    ACCOUNT_TYPE,
+                    DEBIT_ID,
+                ],
                 code!("sql", "mysql/version-schema.sql", "mysql/debits.sql"),
             ),
             Step::with_code(
-                &["Acquire the lock, then read.", DONE_IF_APPLIED],
+                &["Acquire the lock, then read.", NO_TRANSACTION, CASTS, NO_ROW, NO_RETRY, DONE_IF_APPLIED],
                 code!("sql", "mysql/version-read.sql"),
             ),
             Step::with_code(
-                &["Write the new balance with the version that you read.", ROW_COUNT, ANY_ERROR],
+                &[
+                    "Write the new balance with the version that you read. If the UPDATE's row count is 0, the write is rejected.",
+                    ANY_ERROR,
+                ],
                 code!("sql", "mysql/version-write.sql"),
             ),
-            Step::prose(&[
-                VERSION_REJECTED,
-                "Read in a new transaction: under REPEATABLE READ, the default, the old one keeps returning the old \
-                 version.",
-            ]),
-            Step::prose(&[VERSION_UNKNOWN]),
-            Step::prose(&[EVERY_WRITER, OUTSIDE_EFFECTS, FAILOVER]),
+            Step::prose(&[VERSION_REJECTED]),
+            Step::prose(&[VERSION_UNKNOWN, RETRY_LIMIT]),
+            Step::prose(&[EVERY_WRITER, KEEP_FIELDS, OUTSIDE_EFFECTS, FAILOVER]),
         ],
         evidence: EVIDENCE,
     }
@@ -48,14 +56,22 @@ pub(super) fn token() -> Recipe {
                  that token.",
         steps: vec![
             Step::with_code(
-                &["Add two columns to the row that holds the data, and a table of applied debits.", DEBIT_ID],
+                &[
+                    "Add two columns to the row that holds the data, and a table of applied debits.",
+                    ACCOUNT_TYPE,
+                    DEBIT_ID,
+                ],
                 code!("sql", "mysql/token-schema.sql", "mysql/debits.sql"),
             ),
             Step::with_code(
                 &[
                     "Begin the read with an UPDATE, which shuts out earlier holders.",
                     TOKEN,
-                    "If the UPDATE's row count is 0, the read is rejected.",
+                    NO_TRANSACTION,
+                    CASTS,
+                    NO_ROW,
+                    NO_RETRY,
+                    "Otherwise, if the UPDATE's row count was 0, the read is rejected.",
                     DONE_IF_APPLIED,
                 ],
                 code!("sql", "mysql/token-read.sql"),
@@ -63,16 +79,14 @@ pub(super) fn token() -> Recipe {
             Step::with_code(
                 &[
                     "Write the new balance with the same token and attempt.",
-                    ROW_COUNT,
+                    "If the INSERT's row count is 0, the write is rejected.",
                     ANY_ERROR,
-                    "Connect with CLIENT_FOUND_ROWS, as Connector/J does. Otherwise MySQL counts changed rather than \
-                     matched rows, and an unchanged balance looks like a rejection.",
                 ],
                 code!("sql", "mysql/token-write.sql"),
             ),
             Step::prose(&[TOKEN_REJECTED]),
-            Step::prose(&[TOKEN_UNKNOWN]),
-            Step::prose(&[EVERY_WRITER, TOKEN_ORDER, OUTSIDE_EFFECTS, FAILOVER]),
+            Step::prose(&[TOKEN_UNKNOWN, RETRY_LIMIT]),
+            Step::prose(&[EVERY_WRITER, KEEP_FIELDS, TOKEN_ORDER, OUTSIDE_EFFECTS, FAILOVER]),
         ],
         evidence: EVIDENCE,
     }
@@ -83,19 +97,22 @@ pub(super) fn key() -> Recipe {
         title: "A unique key in MySQL".to_owned(),
         change: "Insert each job's ID under a unique key, in the transaction that applies the job.",
         steps: vec![
-            Step::with_code(&[DEBITS_TABLE, DEBIT_ID], code!("sql", "mysql/debits.sql")),
+            Step::with_code(&[DEBITS_TABLE, ACCOUNT_TYPE, DEBIT_ID], code!("sql", "mysql/debits.sql")),
             Step::with_code(
                 &[
                     "Record and apply the debit together. Subtract in SQL: a balance that you read may be stale.",
+                    NO_TRANSACTION,
+                    CASTS,
                     ANY_ERROR,
                 ],
                 code!("sql", "mysql/key-write.sql"),
             ),
             Step::prose(&[
                 "Error 1062 (duplicate entry) means that the debit was already applied, which is success. \
-                 MySQL leaves the transaction open, so roll it back. After error 1205 or 1213 (deadlock), retry.",
+                 MySQL leaves the transaction open, so roll it back. If the INSERT's row count is 0, the account does not exist.",
+                NO_RETRY,
             ]),
-            Step::prose(&[KEY_UNKNOWN]),
+            Step::prose(&[KEY_UNKNOWN, RETRY_LIMIT]),
             Step::prose(&[EVERY_WRITER, KEY_SCOPE, FAILOVER]),
         ],
         evidence: EVIDENCE,
@@ -107,13 +124,16 @@ pub(super) fn row_lock() -> Recipe {
         title: "A row lock in MySQL".to_owned(),
         change: ROW_LOCK,
         steps: vec![
-            Step::with_code(&[DEBITS_TABLE, DEBIT_ID], code!("sql", "mysql/debits.sql")),
+            Step::with_code(&[DEBITS_TABLE, ACCOUNT_TYPE, DEBIT_ID], code!("sql", "mysql/debits.sql")),
             Step::with_code(
                 &[
-                    "Lock the row in the first statement of a new transaction. The row must already exist.",
+                    "Lock the row before any other read in a new transaction.",
+                    NO_TRANSACTION,
+                    CASTS,
                     IDLE_TIMEOUT,
                     "It also closes an idle pooled connection, so restore it when the transaction ends.",
-                    ROLL_BACK_IF_APPLIED,
+                    NO_ROW_TO_LOCK,
+                    COMMIT_IF_APPLIED,
                 ],
                 code!("sql", "mysql/row-lock-read.sql"),
             ),
@@ -129,6 +149,7 @@ pub(super) fn row_lock() -> Recipe {
             Step::prose(&[
                 "After a timeout or a lost connection, the COMMIT may have succeeded or may still arrive. Start again \
                  with the same debit ID, which waits for the earlier transaction.",
+                RETRY_LIMIT,
             ]),
             Step::prose(&[
                 EVERY_WRITER,

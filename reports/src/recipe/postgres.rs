@@ -12,9 +12,14 @@ const ROW_COUNT: &str = "A row count of 1 means that the write is applied, and 0
     Inside a transaction, commit at once: until then, the write can still fail and it blocks other writers.";
 
 const SERIALIZATION: &str =
-    "Under REPEATABLE READ, a conflict raises error 40001 instead: roll back and retry in a new transaction.";
+    "Above READ COMMITTED, a conflict raises error 40001 instead: roll back and retry in a new transaction.";
 
-const FAILOVER: &str = "A failover to an asynchronous standby can still lose committed debits.";
+const FAILOVER: &str = "A failover to an asynchronous standby can still lose committed debits. With a synchronous \
+    one, treat the warning \"canceling wait for synchronous replication\" as a timeout: only the primary may have \
+    that commit. The retry locks a row even if the debit is done, so that its own commit waits for the standby.";
+
+const OWN_TRANSACTION: &str = "These statements join an open transaction. No result counts until you commit it, \
+    not even that the debit is already done.";
 
 pub(super) fn version() -> Recipe {
     Recipe {
@@ -22,11 +27,15 @@ pub(super) fn version() -> Recipe {
         change: "Add a version column, and make each UPDATE conditional on the version that was read.",
         steps: vec![
             Step::with_code(
-                &["Add the column, and a table that records which debits are applied.", DEBIT_ID],
+                &[
+                    "Add the column, and a table that records which debits are applied.",
+                    ACCOUNT_TYPE,
+                    DEBIT_ID,
+                ],
                 code!("sql", "postgres/version-schema.sql", "postgres/debits.sql"),
             ),
             Step::with_code(
-                &["Acquire the lock, then read.", DONE_IF_APPLIED],
+                &["Acquire the lock, then read.", NO_ROW, NO_RETRY, DONE_IF_APPLIED, OWN_TRANSACTION],
                 code!("sql", "postgres/version-read.sql"),
             ),
             Step::with_code(
@@ -34,8 +43,8 @@ pub(super) fn version() -> Recipe {
                 code!("sql", "postgres/version-write.sql"),
             ),
             Step::prose(&[VERSION_REJECTED, SERIALIZATION]),
-            Step::prose(&[VERSION_UNKNOWN]),
-            Step::prose(&[EVERY_WRITER, OUTSIDE_EFFECTS, FAILOVER]),
+            Step::prose(&[VERSION_UNKNOWN, RETRY_LIMIT]),
+            Step::prose(&[EVERY_WRITER, KEEP_FIELDS, OUTSIDE_EFFECTS, FAILOVER]),
         ],
         evidence: EVIDENCE,
     }
@@ -48,15 +57,22 @@ pub(super) fn token() -> Recipe {
                  that token.",
         steps: vec![
             Step::with_code(
-                &["Add two columns to the row that holds the data, and a table of applied debits.", DEBIT_ID],
+                &[
+                    "Add two columns to the row that holds the data, and a table of applied debits.",
+                    ACCOUNT_TYPE,
+                    DEBIT_ID,
+                ],
                 code!("sql", "postgres/token-schema.sql", "postgres/debits.sql"),
             ),
             Step::with_code(
                 &[
                     "Read with an UPDATE, which shuts out earlier holders.",
                     TOKEN,
-                    "If the UPDATE returns no row, the read is rejected.",
+                    NO_ROW,
+                    NO_RETRY,
+                    "Otherwise, if the UPDATE returned no row, the read is rejected.",
                     DONE_IF_APPLIED,
+                    OWN_TRANSACTION,
                 ],
                 code!("sql", "postgres/token-read.sql"),
             ),
@@ -65,8 +81,8 @@ pub(super) fn token() -> Recipe {
                 code!("sql", "postgres/token-write.sql"),
             ),
             Step::prose(&[TOKEN_REJECTED, SERIALIZATION]),
-            Step::prose(&[TOKEN_UNKNOWN]),
-            Step::prose(&[EVERY_WRITER, TOKEN_ORDER, OUTSIDE_EFFECTS, FAILOVER]),
+            Step::prose(&[TOKEN_UNKNOWN, RETRY_LIMIT]),
+            Step::prose(&[EVERY_WRITER, KEEP_FIELDS, TOKEN_ORDER, OUTSIDE_EFFECTS, FAILOVER]),
         ],
         evidence: EVIDENCE,
     }
@@ -77,19 +93,21 @@ pub(super) fn key() -> Recipe {
         title: "A unique key in PostgreSQL".to_owned(),
         change: "Insert each job's ID under a unique key, in the transaction that applies the job.",
         steps: vec![
-            Step::with_code(&[DEBITS_TABLE, DEBIT_ID], code!("sql", "postgres/debits.sql")),
+            Step::with_code(&[DEBITS_TABLE, ACCOUNT_TYPE, DEBIT_ID], code!("sql", "postgres/debits.sql")),
             Step::with_code(
                 &[
                     "Record and apply the debit together. Subtract in SQL: a balance that you read may be stale.",
+                    OWN_TRANSACTION,
                 ],
                 code!("sql", "postgres/key-write.sql"),
             ),
             Step::prose(&[
                 "A row count of 1 means that you applied the debit, and 0 that it was already applied. Both are \
-                 success.",
+                 success. Error 23503 (foreign key violation) means that the account does not exist.",
+                NO_RETRY,
                 SERIALIZATION,
             ]),
-            Step::prose(&[KEY_UNKNOWN]),
+            Step::prose(&[KEY_UNKNOWN, RETRY_LIMIT]),
             Step::prose(&[EVERY_WRITER, KEY_SCOPE, FAILOVER]),
         ],
         evidence: EVIDENCE,
@@ -100,9 +118,9 @@ pub(super) fn row_lock() -> Recipe {
     lock(
         "A row lock in PostgreSQL",
         ROW_LOCK,
-        "Begin a transaction and lock the row, which must already exist.",
+        "Begin a transaction and lock the row.",
         code!("sql", "postgres/row-lock-read.sql"),
-        "Under REPEATABLE READ, waiting for the lock can end in error 40001, which you retry in the same way.",
+        "Above READ COMMITTED, waiting for the lock can end in error 40001, which you retry in the same way.",
     )
 }
 
@@ -110,7 +128,7 @@ pub(super) fn transaction_lock() -> Recipe {
     lock(
         "A transaction-level advisory lock in PostgreSQL",
         "Replace the lock with pg_advisory_xact_lock, in the transaction that writes the data.",
-        "Begin a transaction and take the lock. Its number must mean nothing else in this database.",
+        "Begin a transaction and take the lock. Its number is a hash of the account's ID.",
         code!("sql", "postgres/advisory-lock-read.sql"),
         "Keep READ COMMITTED: at a higher level, you would read the data as it was before you waited for the lock.",
     )
@@ -121,8 +139,18 @@ fn lock(title: &str, change: &'static str, begin: &str, read: Code, isolation: &
         title: title.to_owned(),
         change,
         steps: vec![
-            Step::with_code(&[DEBITS_TABLE, DEBIT_ID], code!("sql", "postgres/debits.sql")),
-            Step::with_code(&[begin, IDLE_TIMEOUT, ROLL_BACK_IF_APPLIED], read),
+            Step::with_code(&[DEBITS_TABLE, ACCOUNT_TYPE, DEBIT_ID], code!("sql", "postgres/debits.sql")),
+            Step::with_code(
+                &[
+                    begin,
+                    "No transaction may be open, or the COMMIT would include its work. \
+                 NOT DEFERRABLE makes BEGIN fail with error 25001 if one has already run a query.",
+                    IDLE_TIMEOUT,
+                    NO_ROW_TO_LOCK,
+                    COMMIT_IF_APPLIED,
+                ],
+                read,
+            ),
             Step::with_code(
                 &[
                     "Write on the same connection, and check that the UPDATE's row count is 1. The debit is applied \
@@ -139,6 +167,7 @@ fn lock(title: &str, change: &'static str, begin: &str, read: Code, isolation: &
                 "After a timeout or a lost connection, the COMMIT may have succeeded or may still arrive. \
                  Start from BEGIN with the same debit ID, which waits for the earlier transaction. A retry that \
                  skips the check of that ID can apply the debit twice.",
+                RETRY_LIMIT,
             ]),
             Step::prose(&[EVERY_WRITER, OUTSIDE_EFFECTS, FAILOVER]),
         ],

@@ -10,6 +10,8 @@ const EVIDENCE: &str =
 
 const RESULT: &str = "The script returns 1 if the write is applied, and 0 if it is rejected.";
 
+const NO_ACCOUNT: &str = "The error NOACCOUNT means that the account does not exist.";
+
 const DURABILITY: &str = "A failover, a restart or an eviction can lose acknowledged debits together with the \
     fields that guard them. Set appendonly yes, appendfsync always and maxmemory-policy noeviction. No setting \
     makes a failover safe.";
@@ -20,23 +22,26 @@ pub(super) fn version() -> Recipe {
         change: "Keep a version beside the data, and write through a Lua script that checks the version that was \
                  read.",
         steps: vec![
-            Step::with_code(
-                &["Add a version to the hash that holds the balance.", DEBIT_ID],
-                code!("text", "redis/version-schema.txt"),
-            ),
+            Step::prose(&[
+                "The scripts add a version and the applied debits to the hash that holds the balance.",
+                DEBIT_ID,
+            ]),
             Step::with_code(
                 &[
-                    "Acquire the lock, then read. If the last value is 1, the debit is already done: stop here.",
+                    "Acquire the lock, then read.",
+                    NO_ACCOUNT,
+                    NO_RETRY,
+                    "If the last value is 1, the debit is already done: stop here.",
                 ],
-                code!("text", "redis/version-read.txt"),
+                code!("lua", "redis/version-read.lua"),
             ),
             Step::with_code(
                 &["Write the new balance with the version that you read.", RESULT],
                 code!("lua", "redis/version-write.lua"),
             ),
             Step::prose(&[VERSION_REJECTED]),
-            Step::prose(&[VERSION_UNKNOWN]),
-            Step::prose(&[EVERY_WRITER, OUTSIDE_EFFECTS, DURABILITY]),
+            Step::prose(&[VERSION_UNKNOWN, RETRY_LIMIT]),
+            Step::prose(&[EVERY_WRITER, KEEP_FIELDS, OUTSIDE_EFFECTS, DURABILITY]),
         ],
         evidence: EVIDENCE,
     }
@@ -47,14 +52,17 @@ pub(super) fn token() -> Recipe {
         title: "A fencing token in Redis".to_owned(),
         change: "Read and write through Lua scripts that store the lock's fencing token and reject older ones.",
         steps: vec![
-            Step::with_code(
-                &["Add two fields to the hash that holds the balance.", DEBIT_ID],
-                code!("text", "redis/token-schema.txt"),
-            ),
+            Step::prose(&[
+                "The scripts add the token and the applied debits to the hash that holds the balance.",
+                DEBIT_ID,
+            ]),
             Step::with_code(
                 &[
                     "Read with this script, which shuts out earlier holders.",
                     TOKEN,
+                    "Pass both as decimal integers without leading zeros.",
+                    NO_ACCOUNT,
+                    NO_RETRY,
                     "If the script returns nil, the read is rejected. If the last value is 1, the debit is already done: stop here.",
                 ],
                 code!("lua", "redis/token-read.lua"),
@@ -63,9 +71,9 @@ pub(super) fn token() -> Recipe {
                 &["Write the new balance with the same token and attempt.", RESULT],
                 code!("lua", "redis/token-write.lua"),
             ),
-            Step::prose(&[TOKEN_REJECTED, TOKEN_ORDER, "Lua compares tokens exactly only up to 2^53."]),
-            Step::prose(&[TOKEN_UNKNOWN]),
-            Step::prose(&[EVERY_WRITER, OUTSIDE_EFFECTS, DURABILITY]),
+            Step::prose(&[TOKEN_REJECTED, TOKEN_ORDER]),
+            Step::prose(&[TOKEN_UNKNOWN, RETRY_LIMIT]),
+            Step::prose(&[EVERY_WRITER, KEEP_FIELDS, OUTSIDE_EFFECTS, DURABILITY]),
         ],
         evidence: EVIDENCE,
     }
@@ -87,8 +95,10 @@ pub(super) fn key() -> Recipe {
             Step::prose(&[
                 "The script returns 1 if you applied the debit, and 0 if it was already applied. Both are \
                  success.",
+                NO_ACCOUNT,
+                NO_RETRY,
             ]),
-            Step::prose(&[KEY_UNKNOWN]),
+            Step::prose(&[KEY_UNKNOWN, RETRY_LIMIT]),
             Step::prose(&[EVERY_WRITER, KEY_SCOPE, DURABILITY]),
         ],
         evidence: EVIDENCE,

@@ -17,25 +17,27 @@ pub(super) fn version() -> Recipe {
                 code!("json", "s3/version-schema.json"),
             ),
             Step::with_code(
-                &["Acquire the lock, then read.", DONE_IF_APPLIED],
+                &[
+                    "Acquire the lock, then read. Status 404, here or in the write, means that the account does not exist.",
+                    NO_RETRY,
+                    DONE_IF_APPLIED,
+                ],
                 code!("python", "s3/version-read.py.txt"),
             ),
             Step::with_code(
                 &["Write with the ETag that you read. Status 412 or 409 means that the write is rejected."],
                 code!("python", "s3/version-write.py.txt"),
             ),
-            Step::prose(&[
-                VERSION_REJECTED,
-                "The SDK resends requests, so even a rejection can follow your own successful write.",
-            ]),
-            Step::prose(&[VERSION_UNKNOWN]),
+            Step::prose(&[VERSION_REJECTED, RESENT]),
+            Step::prose(&[VERSION_UNKNOWN, RETRY_LIMIT]),
             Step::prose(&[
                 EVERY_WRITER,
+                KEEP_FIELDS,
                 OUTSIDE_EFFECTS,
                 "Check that an S3-compatible store enforces If-Match.",
             ]),
         ],
-        evidence: NOT_RUN,
+        evidence: RUN_ON_MOTO,
     }
 }
 
@@ -46,23 +48,28 @@ pub(super) fn key() -> Recipe {
                  first write succeeds.",
         steps: vec![
             Step::prose(&[
-                "Store each debit as its own object, and compute the balance from these objects.",
+                "Keep the opening balance in the account's object and each debit in an object of its own, and \
+                 compute the balance from these.",
                 DEBIT_ID,
             ]),
             Step::with_code(
-                &["Create the object only if it does not exist."],
+                &[
+                    "Create the debit's object only if it does not exist. Its body names the account and the amount.",
+                ],
                 code!("python", "s3/key-write.py.txt"),
             ),
             Step::prose(&[
-                "Status 412 means that the debit was already applied, which is success. After 409, retry.",
+                "Status 412 means that the debit was already applied, which is success. After 409, retry. \
+                 Status 404 means that the account does not exist.",
+                NO_RETRY,
             ]),
-            Step::prose(&[KEY_UNKNOWN]),
+            Step::prose(&[KEY_UNKNOWN, RETRY_LIMIT]),
             Step::prose(&[
                 EVERY_WRITER,
                 "The name protects only this object. A second object, an email or an API call can still be \
                  duplicated. Check that an S3-compatible store enforces If-None-Match.",
             ]),
         ],
-        evidence: NOT_RUN,
+        evidence: RUN_ON_MOTO,
     }
 }

@@ -54,8 +54,20 @@ fn only_postgres_mysql_and_redis_claim_a_real_server() {
     for &storage in Storage::ALL {
         for recipe in recipes(storage) {
             let is_run = matches!(storage, Storage::Postgres | Storage::Mysql | Storage::Redis);
-            assert_eq!(recipe.evidence != sentences::NOT_RUN, is_run, "{}", recipe.title);
+            assert_eq!(recipe.evidence.contains("on a real"), is_run, "{}", recipe.title);
         }
+    }
+}
+
+#[test]
+fn every_recipe_limits_its_retries_and_recognises_a_missing_account() {
+    for recipe in Storage::ALL.iter().flat_map(|&storage| recipes(storage)) {
+        let text = recipe.markdown(1);
+        assert!(
+            text.contains("after 5 tries")
+                && text.replace("that does", "does").contains("account does not exist"),
+            "{text}"
+        );
     }
 }
 

@@ -1,7 +1,9 @@
 //! Executes the files in `reports/recipes` on real servers, at every interleaving of two writers' requests.
 //!
 //! Each recipe also has controls: edits that remove one of its checks, and must then corrupt the balance.
+//! [`conditions`] complements these tests with real drivers and awkward inputs.
 
+mod conditions;
 mod explore;
 mod mysql;
 mod postgres;
@@ -77,17 +79,6 @@ impl Procedure {
     fn has_transactions(&self) -> bool {
         let mut lines = self.requests.iter().flat_map(|request| request.lines());
         lines.any(|line| line.starts_with("BEGIN") || line.starts_with("START"))
-    }
-}
-
-/// Asserts that a token recipe's read rejects an earlier holder, which safety alone does not require.
-#[track_caller]
-fn assert_shuts_out_earlier_tokens(store: &mut dyn Store, recipe: &Procedure) {
-    store.reset(100);
-    for (token, attempt, is_rejected) in [(9, 2, false), (10, 1, false), (9, 3, true), (10, 2, false)] {
-        let parameters = values([("account", 42), ("debit", 1), ("token", token), ("attempt", attempt)]);
-        store.send(0, &recipe.requests[0], &parameters);
-        assert_eq!(matches!(store.receive(0).unwrap(), Reply::Nothing), is_rejected, "{parameters:?}");
     }
 }
 

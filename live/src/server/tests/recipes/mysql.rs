@@ -3,21 +3,15 @@
 use std::time::{Duration, Instant};
 
 use super::explore::{Anomaly, Case, anomaly, assert_safe};
-use super::{
-    Procedure, Reply, Store, Values, assert_shuts_out_earlier_tokens, file, requests, start, values,
-};
+use super::{Procedure, Reply, Store, Values, file, requests, start, values};
 use crate::process::START_TIMEOUT;
 use crate::server::tests::mysql::{connect, number};
 use crate::server::{Cluster, Kind};
 use crate::wire::mysql::{Client, Failure};
 
-const DEFAULTS: &str = "autocommit = 1, transaction_isolation = 'REPEATABLE-READ'";
-/// The server's defaults, those of Python's drivers, and the other common isolation level.
-const SETTINGS: [&str; 3] = [
-    DEFAULTS,
-    "autocommit = 0, transaction_isolation = 'REPEATABLE-READ'",
-    "autocommit = 1, transaction_isolation = 'READ-COMMITTED'",
-];
+const DEFAULTS: &str = "autocommit = 1";
+/// The server's default and that of Python's drivers. The recipes set their own isolation level.
+const SETTINGS: [&str; 2] = [DEFAULTS, "autocommit = 0"];
 const DUPLICATE_ENTRY: u64 = 1062;
 const LOCK_WAIT_TIMEOUT: u64 = 1205;
 const DEADLOCK: u64 = 1213;
@@ -65,7 +59,7 @@ impl Mysql {
     /// Tests a control. Its `debits` table has no key, which would turn some anomalies into errors.
     #[track_caller]
     fn assert_shows(&mut self, expected: Anomaly, control: &Procedure, cases: &[Case]) {
-        let control = control.edited("(255) PRIMARY KEY", "(255)");
+        let control = control.edited("(256) PRIMARY KEY", "(256)");
         assert_eq!(anomaly(self.prepare(&control, DEFAULTS), &control, cases), Some(expected));
     }
 }
@@ -155,7 +149,6 @@ fn real_fencing_token_applies_each_debit_once() {
     let recipe = procedure(&["token-schema"], &["token-read", "token-write"]);
     let mut server = Mysql::start();
     server.assert_safe(&recipe);
-    assert_shuts_out_earlier_tokens(&mut server, &recipe);
     server.assert_shows(Anomaly::Lost, &recipe.edited(CONDITION, ""), &[Case::OVERLAP]);
     server.assert_shows(Anomaly::Lost, &recipe.edited(") < (", ") <= ("), &[Case::SAME_TOKEN]);
     let timeouts = Case::TWO_DEBITS.timeouts(&recipe);
@@ -206,15 +199,13 @@ fn real_wait_timeout_frees_the_row_and_discards_the_paused_holders_write() {
 #[test]
 #[ignore = "needs MySQL: .ci/full runs it"]
 fn real_commit_after_a_lock_wait_timeout_records_a_debit_without_applying_it() {
-    let debit = values([("account", 42), ("debit", 1), ("amount", 1), ("balance", 99), ("version", 0)]);
+    let debit = values([("account", 42), ("debit", 1), ("balance", 99), ("version", 0)]);
     let mut server = Mysql::start();
-    for write in ["version-write", "key-write"] {
-        let recipe = procedure(&["version-schema"], &[write]);
-        server.prepare(&recipe, "innodb_lock_wait_timeout = 1").reset(100);
-        let [blocker, writer, _] = &mut server.writers;
-        blocker.client.query("BEGIN; SELECT * FROM accounts FOR UPDATE").unwrap();
-        let errors = recipe.requests.iter().filter_map(|it| writer.client.query(&bind(it, &debit)).err());
-        assert!(matches!(Vec::from_iter(errors)[..], [Failure::Refused(LOCK_WAIT_TIMEOUT, _)]));
-        assert_eq!((number(&mut server.observer, "SELECT COUNT(*) FROM debits"), server.balance()), (1, 100));
-    }
+    let recipe = procedure(&["version-schema"], &["version-write"]);
+    server.prepare(&recipe, "innodb_lock_wait_timeout = 1").reset(100);
+    let [blocker, writer, _] = &mut server.writers;
+    blocker.client.query("BEGIN; SELECT * FROM accounts FOR UPDATE").unwrap();
+    let errors = recipe.requests.iter().filter_map(|it| writer.client.query(&bind(it, &debit)).err());
+    assert!(matches!(Vec::from_iter(errors)[..], [Failure::Refused(LOCK_WAIT_TIMEOUT, _)]));
+    assert_eq!((number(&mut server.observer, "SELECT COUNT(*) FROM debits"), server.balance()), (1, 100));
 }

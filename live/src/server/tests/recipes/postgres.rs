@@ -6,9 +6,7 @@ use std::thread;
 use std::time::{Duration, Instant};
 
 use super::explore::{Anomaly, Case, anomaly, assert_safe};
-use super::{
-    Procedure, Reply, Store, Values, assert_shuts_out_earlier_tokens, file, requests, start, values,
-};
+use super::{Procedure, Reply, Store, Values, file, requests, start, values};
 use crate::process::{Process, START_TIMEOUT, find, search_path};
 use crate::server::tests::eventually;
 use crate::server::{Cluster, Kind, system};
@@ -205,7 +203,6 @@ fn real_fencing_token_applies_each_debit_once() {
     let recipe = procedure(&["token-schema"], &["token-read", "token-write"]);
     let mut server = Postgres::start();
     server.assert_fence_is_safe(&recipe);
-    assert_shuts_out_earlier_tokens(&mut server, &recipe);
     server.assert_shows(Anomaly::Lost, &recipe.edited(CONDITION, ""), &[Case::OVERLAP]);
     let write_only = recipe
         .edited(&recipe.requests[0], "SELECT balance FROM accounts WHERE id = :account;")
@@ -224,7 +221,7 @@ fn real_unique_key_applies_each_debit_once() {
     let recipe = Procedure { is_idempotent: true, ..procedure(&[], &["key-write"]) };
     let mut server = Postgres::start();
     server.assert_fence_is_safe(&recipe);
-    let unchecked = recipe.edited("ON CONFLICT (id) DO NOTHING", "");
+    let unchecked = recipe.edited("ON CONFLICT (id) DO UPDATE SET account = debits.account WHERE false", "");
     server.assert_shows(Anomaly::Doubled, &unchecked, &[Case::SAME_DEBIT]);
     server.assert_shows(Anomaly::Doubled, &unchecked, &Case::TWO_DEBITS.timeouts(&recipe));
 }

@@ -5,22 +5,21 @@ use std::io::{BufRead, BufReader, Write};
 use std::net::TcpStream;
 
 use super::explore::{Anomaly, Case, anomaly, assert_safe};
-use super::{Procedure, Reply, Store, Values, assert_shuts_out_earlier_tokens, file, start, values};
+use super::{Procedure, Reply, Store, Values, file, start};
 use crate::process::START_TIMEOUT;
 use crate::server::{Cluster, Kind};
 
 /// A server that executes one command at a time, so that one socket can serve all writers.
 struct Redis {
     socket: BufReader<TcpStream>,
-    schema: Vec<String>,
     replies: BTreeMap<usize, Reply>,
 }
 
 impl Redis {
-    fn new(cluster: &Cluster, procedure: &Procedure) -> Self {
+    fn new(cluster: &Cluster) -> Self {
         let socket = crate::proxy::connect(cluster.nodes[0].port()).unwrap();
         socket.set_read_timeout(Some(START_TIMEOUT)).unwrap();
-        Self { socket: BufReader::new(socket), schema: procedure.schema.clone(), replies: BTreeMap::new() }
+        Self { socket: BufReader::new(socket), replies: BTreeMap::new() }
     }
 
     /// Executes a command, or a script as its first line says.
@@ -57,10 +56,8 @@ impl Redis {
 
 impl Store for Redis {
     fn reset(&mut self, balance: i64) {
-        let account = ["DEL account:42".to_owned(), format!("HSET account:42 balance {balance}")];
-        for command in account.into_iter().chain(self.schema.clone()) {
-            self.call(&command, &values([("account", 42)]));
-        }
+        self.call("DEL account:42", &Values::new());
+        self.call(&format!("HSET account:42 balance {balance}"), &Values::new());
     }
 
     fn balance(&mut self) -> i64 {
@@ -88,15 +85,11 @@ impl Store for Redis {
     }
 }
 
-fn commands(name: &str) -> Vec<String> {
-    file(name).lines().map(str::to_owned).collect()
-}
-
 /// Tests a recipe, and controls that must each show an anomaly in some of the given cases.
 fn check(recipe: &Procedure, controls: &[(Procedure, Vec<Case>, Anomaly)]) {
     for kind in [Kind::Redis, Kind::Valkey] {
         let cluster = start(kind);
-        let mut store = Redis::new(&cluster, recipe);
+        let mut store = Redis::new(&cluster);
         assert_safe(&mut store, recipe);
         for (control, cases, expected) in controls {
             assert_eq!(anomaly(&mut store, control, cases), Some(*expected), "{control:#?}");
@@ -107,8 +100,8 @@ fn check(recipe: &Procedure, controls: &[(Procedure, Vec<Case>, Anomaly)]) {
 #[test]
 #[ignore = "needs Redis and Valkey: .ci/full runs it"]
 fn real_version_check_applies_each_debit_once() {
-    let requests = vec![file("redis/version-read.txt"), file("redis/version-write.lua")];
-    let recipe = Procedure::new(commands("redis/version-schema.txt"), requests);
+    let requests = vec![file("redis/version-read.lua"), file("redis/version-write.lua")];
+    let recipe = Procedure::new(vec![], requests);
     check(
         &recipe,
         &[
@@ -122,13 +115,11 @@ fn real_version_check_applies_each_debit_once() {
 #[ignore = "needs Redis and Valkey: .ci/full runs it"]
 fn real_fencing_token_applies_each_debit_once() {
     let requests = vec![file("redis/token-read.lua"), file("redis/token-write.lua")];
-    let recipe = Procedure::new(commands("redis/token-schema.txt"), requests);
-    let cluster = start(Kind::Redis);
-    assert_shuts_out_earlier_tokens(&mut Redis::new(&cluster, &recipe), &recipe);
+    let recipe = Procedure::new(vec![], requests);
     let write_only = recipe
         .edited("  return false\n", "")
         .edited("redis.call('HSET', KEYS[1], 'token', ARGV[1], 'attempt', ARGV[2])\n", "")
-        .edited("seen[1] ~= ARGV[1] or seen[2] ~= ARGV[2]", "tonumber(ARGV[1]) < tonumber(seen[1])")
+        .edited("seen[1] ~= ARGV[1] or seen[2] ~= ARGV[2]", "tonumber(ARGV[1]) < tonumber(seen[1] or 0)")
         .edited("'balance', ARGV[3]", "'token', ARGV[1], 'balance', ARGV[3]");
     let timeouts = Case::TWO_DEBITS.timeouts(&recipe);
     check(
@@ -137,7 +128,11 @@ fn real_fencing_token_applies_each_debit_once() {
             (recipe.edited("  return 0\n", ""), vec![Case::OVERLAP], Anomaly::Lost),
             (write_only, vec![Case::OVERLAP], Anomaly::Lost),
             (recipe.edited(" or seen[2] ~= ARGV[2]", ""), timeouts.clone(), Anomaly::Lost),
-            (recipe.edited("<= tonumber", "< tonumber"), vec![Case::SAME_TOKEN], Anomaly::Lost),
+            (
+                recipe.edited("not less(attempt, ARGV[2])", "less(ARGV[2], attempt)"),
+                vec![Case::SAME_TOKEN],
+                Anomaly::Lost,
+            ),
             (recipe.retrying_blindly(), timeouts, Anomaly::Doubled),
         ],
     );

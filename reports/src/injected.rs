@@ -1,7 +1,8 @@
 //! States what a scenario injected into each lock, and how often it fired.
 
 use fencepost_scenarios::fault::is_again;
-use fencepost_scenarios::fault::telling::in_full;
+use fencepost_scenarios::fault::strike::can_strike;
+use fencepost_scenarios::fault::telling::{in_full, in_words};
 use fencepost_scenarios::parameters::Origin;
 use fencepost_scenarios::{Results, RowResult, Scenario};
 
@@ -71,4 +72,19 @@ fn describe(scenario: &Scenario, rows: &[&RowResult]) -> String {
         parts.push(format!("only {} of the {} faults can target this lock", applied.len(), faults.len()));
     }
     parts.join("; ") + &sentence.map(|text| format!(". The file says: \"{text}\"")).unwrap_or_default()
+}
+
+/// Names the faults that a row was judged without, because they are meant for other rows.
+pub(crate) fn left_out(scenario: &Scenario, results: &Results) -> Vec<String> {
+    let describe = |rows: &[&RowResult]| {
+        let mut judged = rows.iter().filter(|it| !it.lacks_fault() && !scenario.is_control(it.row.lock));
+        judged.find_map(|it| {
+            let mut faults = scenario.faults_of(it.row.lock).iter();
+            faults
+                .find_map(|fault| Some(format!("{} ({})", in_words(fault), can_strike(fault, it.row).err()?)))
+        })
+    };
+    let line =
+        |(fault, locks): (String, Vec<&str>)| format!("Not injected into {}: {fault}.", locks.join(", "));
+    locks_by(results, describe).into_iter().map(line).collect()
 }

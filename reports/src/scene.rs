@@ -131,6 +131,14 @@ impl Scene {
                 _ => Kind::Server,
             };
         }
+        // The lock's servers hold such a resource, so a fault of the node that bears its name has no effect.
+        for lane in lanes
+            .iter_mut()
+            .filter(|lane| header.resources.iter().any(|it| it.with_lock && it.name == lane.name))
+        {
+            lane.impairments.clear();
+            lane.steps.clear();
+        }
         // Keep only servers with a fault of their own. A partition is already visible in the other lanes.
         let has_no_own_fault = |lane: &Lane| {
             lane.impairments.iter().all(|(_, impairment)| *impairment == Impairment::Partitioned)

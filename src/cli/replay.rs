@@ -16,12 +16,14 @@ use fencepost_reports::perfetto;
 use fencepost_reports::story::{Story, listed};
 use fencepost_reports::terminal;
 use fencepost_scenarios::command_line::{self, STDIN};
-use fencepost_scenarios::fault::telling::schedule_in_words;
+use fencepost_scenarios::fault::strike::can_strike;
+use fencepost_scenarios::fault::telling::{in_full, schedule_in_words};
 use fencepost_scenarios::runner::{self, RunError};
 use fencepost_scenarios::saved::{MODEL_REVISION, SavedRun, StoredHistory, history_of, is_history_of};
 use fencepost_scenarios::selection::{RowFilter, Selection};
 use fencepost_scenarios::trial::Baseline;
 use fencepost_scenarios::{Example, Exit, Row, Scenario};
+use fencepost_sim::fault::Fault;
 
 use super::example::default_run;
 use super::output::{Flag, Outputs};
@@ -372,8 +374,16 @@ fn heading(run: &SavedRun, width: usize) -> String {
     let SavedRun { scenario, seed, lock, fence, workload, faults, .. } = run;
     let title = format!("{}, seed {seed}: lock {lock}, fence {fence}, workload {workload}", scenario.name);
     let mut text = fencepost_scenarios::escape::name(&title) + "\n";
-    for fault in schedule_in_words(faults) {
-        let line = format!("fault: {fault}");
+    let row = catalogue::lock(lock).zip(catalogue::workload(workload)).zip(catalogue::fence(fence));
+    let row = row.map(|((lock, workload), fence)| Row { lock, fence, workload });
+    let obstacle = |fault: &Fault| can_strike(fault, row?).err();
+    let applied = Vec::from_iter(faults.iter().filter(|it| obstacle(it).is_none()).cloned());
+    let mut lines = Vec::from_iter(schedule_in_words(&applied).iter().map(|it| format!("fault: {it}")));
+    for fault in faults {
+        let line = obstacle(fault).map(|why| format!("does not apply: {} ({why})", in_full(fault)));
+        lines.extend(line.filter(|it| !lines.contains(it)));
+    }
+    for line in lines {
         text += &wrapped(&line, width, "", "  ");
         text.push('\n');
     }

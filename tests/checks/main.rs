@@ -18,6 +18,7 @@ mod determinism;
 mod fault_sizes;
 mod hints;
 mod hunt;
+mod idle_faults;
 mod interrupted;
 mod json_schema;
 mod libraries;

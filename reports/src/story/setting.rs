@@ -1,6 +1,8 @@
 //! The opening section, which introduces the clients, the lock and the fence.
 
-use fencepost_checker::history::{CheckDepth, Event, FencePromise, Header, TokenOrigin, WorkerId};
+use std::collections::BTreeSet;
+
+use fencepost_checker::history::{CheckDepth, Event, FencePromise, Header, Nemesis, TokenOrigin, WorkerId};
 use fencepost_models::client::lock::ClientMisuse;
 use fencepost_models::resources::fence;
 use fencepost_models::workload::Words;
@@ -19,6 +21,7 @@ pub(super) fn section(plot: &Plot<'_>) -> Section {
         lock(plot, header),
         format!("{} {}", policy(plot, header), fence(plot)).trim().to_owned(),
     ];
+    paragraphs.extend(idle_target(plot));
     if plot.cast.is_measured() {
         paragraphs.push(
             "This is a real run. The times of its steps were measured, but the end of each lease is an estimate."
@@ -26,6 +29,22 @@ pub(super) fn section(plot: &Plot<'_>) -> Section {
         );
     }
     Section { title: "Setup".to_owned(), paragraphs }
+}
+
+/// Explains why a fault is missing from the steps. A partition is not: it cuts links to idle nodes among others.
+fn idle_target(plot: &Plot<'_>) -> Option<String> {
+    let faults = plot
+        .case
+        .faults_until(u64::MAX)
+        .filter(|it| !matches!(it, Nemesis::Cut { .. } | Nemesis::Heal { .. }));
+    let nodes = BTreeSet::from_iter(faults.filter_map(|it| plot.case.idle_target(it)));
+    let names = Vec::from_iter(nodes.into_iter().map(|node| format!("`{}`", plot.cast.machine(node))));
+    (!names.is_empty()).then(|| {
+        format!(
+            "The faults of {} have no effect and are left out: this run sends no request there.",
+            enumeration(&names)
+        )
+    })
 }
 
 /// Describes the clients and their workload.

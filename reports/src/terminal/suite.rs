@@ -6,6 +6,7 @@ use fencepost_scenarios::selection::{RowFilter, Selection};
 use fencepost_scenarios::suite::{DesignOutcome, Merged, Outcome, Report, Status, Verdict, Whole};
 use fencepost_scenarios::{Example, Row, escape, fence_name};
 
+use crate::injected::left_out;
 use crate::numbers::{grouped, wrapped};
 use crate::review::answer;
 use crate::terminal::paint::Paint;
@@ -41,7 +42,8 @@ pub fn line(outcome: &Outcome, program: &Program, width: usize, colour: bool) ->
         space = if outcome.status() == Status::Error { 1 } else { 2 },
     );
     let omissions = Selection::omissions(&verdict.scenario, &RowFilter::default());
-    let messages = omissions.into_iter().map(|it| (it, None)).chain(problems(verdict, program));
+    let notes = omissions.into_iter().chain(left_out(&verdict.scenario, &verdict.results));
+    let messages = notes.map(|it| (it, None)).chain(problems(verdict, program));
     for (message, replay) in messages.chain(next_step(verdict).map(|it| (it.to_owned(), None))) {
         text += &wrapped(&message, width, "      ", "        ");
         text.push('\n');

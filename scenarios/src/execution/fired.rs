@@ -1,10 +1,24 @@
-//! Decides which faults tested anything: one that begins after all work is done does not count as fired.
+//! Decides which faults tested anything: one that begins after all work is done, or hits an idle node, does not
+//! count as fired.
 
 use std::mem::discriminant;
 
 use fencepost_checker::history::{Entry, Event, F};
+use fencepost_models::harness::config::RunConfig;
 use fencepost_models::harness::run::RunOutput;
 use fencepost_sim::fault::{Fault, Trigger};
+
+use super::nodes;
+
+/// Returns `true` if faults were injected, and all of them into idle nodes, which a target such as `one node` can select.
+pub(super) fn hit_only_idle_nodes(config: &RunConfig, output: &RunOutput) -> bool {
+    let idle = nodes::idle(&output.header, config.workload, Some(config.lock));
+    let mut hits = output.entries.iter().filter_map(|entry| match &entry.event {
+        Event::Nemesis(fault) => Some(nodes::hit_among(fault, &idle).is_some()),
+        _ => None,
+    });
+    hits.next() == Some(true) && hits.all(|is_idle| is_idle)
+}
 
 /// Returns, for each fault of a run in which all work finished, whether it fired before the last activity of a client or
 /// the resource. A late repetition of a timely fault counts, since a periodic schedule may outlast the work.

@@ -1,6 +1,8 @@
 //! The parts that the nodes of a history play.
 
-use fencepost_checker::history::{Header, NodeId};
+use fencepost_checker::history::{Header, Nemesis, NodeId};
+use fencepost_models::client::lock::{DataPlacement, LockInfo};
+use fencepost_models::workload::WorkloadInfo;
 
 /// Returns `true` if a node is part of the lock service.
 pub(crate) fn is_server(header: &Header, node: NodeId) -> bool {
@@ -11,4 +13,42 @@ pub(crate) fn is_server(header: &Header, node: NodeId) -> bool {
 pub(crate) fn is_resource(header: &Header, node: NodeId) -> bool {
     let is_named = |name: &String| name == "downstream" || header.resources.iter().any(|it| it.name == *name);
     header.nodes.get(node.0 as usize).is_some_and(is_named)
+}
+
+/// Returns the nodes that receive no request: the ledger's if the lock keeps the data in its own servers, and a downstream
+/// service that the workload never calls. `lock` is `None` if only the history is known.
+pub(crate) fn idle(header: &Header, workload: &WorkloadInfo, lock: Option<&LockInfo>) -> Vec<NodeId> {
+    let is_idle = |name: &String| match header.resources.iter().find(|it| it.name == *name) {
+        Some(ledger) => ledger.with_lock || lock.is_some_and(|it| it.data != DataPlacement::Elsewhere),
+        None => workload.aims().nodes.iter().all(|it| it.name != name),
+    };
+    let resources = (0..).map(NodeId).zip(&header.nodes).filter(|(node, _)| is_resource(header, *node));
+    resources.filter(|(_, name)| is_idle(name)).map(|(node, _)| node).collect()
+}
+
+/// Returns the one of `nodes` that a fault hits, or at which the link that it hits ends.
+pub(crate) fn hit_among(fault: &Nemesis, nodes: &[NodeId]) -> Option<NodeId> {
+    use Nemesis::*;
+    let ends = match *fault {
+        HoldMessage { from, to, .. }
+        | DeliverMessage { from, to, .. }
+        | Cut { from, to }
+        | Heal { from, to } => [from, to],
+        Stop { node, .. }
+        | Resume { node }
+        | Busy { node }
+        | Yield { node }
+        | Terminate { node }
+        | Exit { node }
+        | Kill { node }
+        | PowerOff { node }
+        | Restart { node }
+        | ClockStep { node, .. }
+        | ClockRate { node, .. }
+        | Links { node, .. }
+        | Disk { node, .. }
+        | FsyncFailed { node }
+        | Restore { node, .. } => [node, node],
+    };
+    ends.into_iter().find(|node| nodes.contains(node))
 }

@@ -19,7 +19,7 @@ use hdrhistogram::Histogram;
 
 use crate::definition::expectation::{Count, Party};
 use crate::definition::fault::Template;
-use crate::definition::fault::strike::{Strikes, can_strike};
+use crate::definition::fault::strike::{Strikes, can_strike, is_for_another_row};
 use crate::definition::scenario::{Row, Scenario};
 use crate::execution::accepted::Accepted;
 use crate::execution::interval::Interval;
@@ -44,6 +44,8 @@ pub struct RowResult {
     pub faults: Vec<Strikes>,
     /// Whether a verdict requires a fault to fire: `false` for a control and in a scenario without faults.
     needs_fault: bool,
+    /// The index of the first fault that is meant for this row, but cannot fire in it.
+    impossible_fault: Option<usize>,
     /// The verdicts of the linearizability checker.
     pub linearizability: LinearizabilityTally,
     /// The number of seeds run.
@@ -141,7 +143,10 @@ impl RowResult {
 
     /// Creates the result of a scenario's row before its first run.
     pub(crate) fn empty(scenario: &Scenario, row: Row) -> Self {
+        let is_impossible =
+            |fault: &Template| can_strike(fault, row).is_err() && !is_for_another_row(fault, row, scenario);
         RowResult {
+            impossible_fault: scenario.faults_of(row.lock).iter().position(is_impossible),
             expected: Accepted::by_file(scenario, row),
             has_bounds: scenario.bounds_of(row).next().is_some(),
             needs_fault: scenario.has_faults() && !scenario.is_control(row.lock),
@@ -155,6 +160,7 @@ impl RowResult {
             row,
             faults: faults.iter().map(strikes).collect(),
             needs_fault: !faults.is_empty(),
+            impossible_fault: None,
             linearizability: LinearizabilityTally::default(),
             seeds: 0,
             violating_seeds: 0,

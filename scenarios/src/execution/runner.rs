@@ -17,7 +17,7 @@ use fencepost_sim::{EngineKind, RngDomain, RngStream};
 use crate::definition::scenario::{Row, Scenario, fence_name};
 use crate::definition::selection::Selection;
 use crate::execution::exit::Exit;
-use crate::execution::fired::fired_in_time;
+use crate::execution::fired::{fired_in_time, hit_only_idle_nodes};
 use crate::execution::obstacle::{Obstacle, holds_back_client};
 use crate::execution::row::allowance::allowance_ns;
 use crate::execution::row::liveness::end_of_work;
@@ -286,13 +286,20 @@ fn summarise(config: &RunConfig, output: &RunOutput, mut analysis: Analysis, dig
     let is_finished = counts.jobs_unfinished == 0 && analysis.waiting_at_end == 0;
     let (is_held_back, mut obstacles) = (holds_back_client(config, output), Obstacle::all(config, output));
     obstacles.retain(|it| !it.is_limit() || !is_finished || is_held_back);
+    let struck = if hit_only_idle_nodes(config, output) {
+        vec![false; output.struck.len()]
+    } else if is_finished {
+        fired_in_time(&config.faults, output)
+    } else {
+        output.struck.clone()
+    };
     SeedResult {
         seed: config.seed,
         digest,
         engine_digest: output.engine_digest,
         end: if is_held_back { output.end } else { end_of_work(config, output) },
         obstacles,
-        struck: if is_finished { fired_in_time(&config.faults, output) } else { output.struck.clone() },
+        struck,
         planned_jobs: config.planned_jobs(),
         analysis,
         stuck_allowed_ns: allowance_ns(config, output),

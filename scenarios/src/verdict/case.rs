@@ -120,6 +120,11 @@ impl<'a> Case<'a> {
         self.run.is_some_and(|run| super::application_cause(run.config, finding).is_some())
     }
 
+    /// Returns the node that a fault hits if that node takes no part in the run, so that the fault has no effect.
+    pub fn idle_target(&self, fault: &Nemesis) -> Option<NodeId> {
+        nodes::hit_among(fault, &nodes::idle(self.header, self.workload, self.run.map(|run| run.config.lock)))
+    }
+
     /// Returns the faults up to and including `time_ns`, latest first.
     pub fn faults_until(&self, time_ns: u64) -> impl Iterator<Item = &'a Nemesis> + use<'a> {
         self.until(time_ns).iter().rev().filter_map(|entry| match &entry.event {

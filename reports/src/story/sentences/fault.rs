@@ -28,6 +28,11 @@ impl FaultText {
 
 impl Narrator<'_> {
     pub(in crate::story) fn on_fault(&mut self, position: usize, entry: &Entry, fault: &Nemesis) {
+        // The cuts of one instant share a line, so they are judged together.
+        let is_link = matches!(fault, Nemesis::Cut { .. } | Nemesis::Heal { .. });
+        if !is_link && self.plot.case.idle_target(fault).is_some() {
+            return;
+        }
         let now_ns = entry.time_ns;
         if let Nemesis::Exit { node } | Nemesis::Kill { node } | Nemesis::PowerOff { node } = *fault {
             self.down.insert(node);

@@ -48,16 +48,24 @@ impl Narrator<'_> {
 
     /// Describes all links that are cut or healed at one instant. Returns `None` for all but the first entry.
     pub(super) fn on_link_change(&mut self, position: usize, fault: &Nemesis) -> Option<FaultText> {
-        if let Nemesis::Cut { from, to } = *fault {
+        let is_cut = matches!(fault, Nemesis::Cut { .. });
+        let links = self.plot.simultaneous_links(position, if is_cut { cut } else { healed });
+        if let Nemesis::Cut { from, to } = *fault
+            && self.plot.case.idle_target(fault).is_none()
+        {
             self.touch(from);
             self.touch(to);
-            let links = self.plot.simultaneous_links(position, cut);
-            let text = format!("IS PARTITIONED: no messages pass {}", self.links(&links, "to or from"));
-            return (!links.is_empty()).then(|| FaultText::begins("network".to_owned(), text));
         }
-        let links = self.plot.simultaneous_links(position, healed);
-        let text = format!("HEALS: messages pass again {}", self.links(&links, "to and from"));
-        (!links.is_empty()).then(|| FaultText::ends("network".to_owned(), text))
+        if links.iter().all(|&(from, to)| self.plot.case.idle_target(&Nemesis::Cut { from, to }).is_some()) {
+            return None;
+        }
+        Some(if is_cut {
+            let text = format!("IS PARTITIONED: no messages pass {}", self.links(&links, "to or from"));
+            FaultText::begins("network".to_owned(), text)
+        } else {
+            let text = format!("HEALS: messages pass again {}", self.links(&links, "to and from"));
+            FaultText::ends("network".to_owned(), text)
+        })
     }
 
     fn touch_message(&mut self, from: NodeId, op: Option<OpId>) {

@@ -10,6 +10,7 @@ use fencepost_scenarios::{Example, Results, RowResult, Scenario, Verdict, comman
 use super::View;
 use crate::conclusion::inconclusive;
 use crate::grouping::locks_by;
+use crate::injected::left_out;
 use crate::numbers::wrapped;
 use crate::terminal::paint::Paint;
 
@@ -87,6 +88,9 @@ pub(super) fn alarms(
         let _ = writeln!(text, "{}", paint.harm(&wrapped(&line, width, "", "  ")));
     }
     for line in inconclusive(scenario, results) {
+        let _ = writeln!(text, "{}", paint.doubt(&wrapped(&line, width, "", "  ")));
+    }
+    for line in left_out(scenario, results) {
         let _ = writeln!(text, "{}", paint.doubt(&wrapped(&line, width, "", "  ")));
     }
     let note =

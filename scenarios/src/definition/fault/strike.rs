@@ -7,7 +7,7 @@ use fencepost_sim::fault::{Fault, Target, Trigger};
 use super::Template;
 use super::fit::fits;
 use super::scene::{Scene, written};
-use crate::definition::scenario::Row;
+use crate::definition::scenario::{Row, Scenario};
 
 /// The firing statistics of one fault in one row.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -44,6 +44,14 @@ pub fn can_strike<N>(fault: &Fault<N>, row: Row) -> Result<(), String> {
         return Err(format!("with the lock `{}` no node passes the point `{name}`", row.lock.name));
     }
     fits(fault, &scene).map_err(|misfit| misfit.why)
+}
+
+/// Returns `true` if a fault that cannot fire in `row` is meant for another row of the file, as a fault of `redis` is in a
+/// comparison with etcd. A fault of the ledger never is: every row has data, and this one's would go untested.
+pub(crate) fn is_for_another_row(fault: &Template, row: Row, scenario: &Scenario) -> bool {
+    let fires_in =
+        |other: Row| scenario.faults_of(other.lock).contains(fault) && can_strike(fault, other).is_ok();
+    !misses_ledger(fault, row.lock) && scenario.rows().into_iter().any(fires_in)
 }
 
 fn targets<N>(fault: &Fault<N>) -> impl Iterator<Item = &Target> {

@@ -61,10 +61,15 @@ impl RowResult {
         self.faults.iter().enumerate().filter(move |(_, it)| is_missing(it)).map(|(index, _)| index)
     }
 
-    /// Returns `true` if the row needs a fault for a verdict, and none applies or an applicable one never fired.
+    /// Returns `true` if the row needs its faults for a verdict, and none applies, one that is meant for it cannot fire, or
+    /// one never fired.
     pub fn lacks_fault(&self) -> bool {
-        let none_applies = self.needs_fault && !self.faults.iter().any(|fault| fault.applies);
-        none_applies || self.missing_faults().next().is_some()
+        let cannot_fire = self.impossible_fault.is_some() || !self.has_applicable_fault();
+        self.needs_fault && cannot_fire || self.missing_faults().next().is_some()
+    }
+
+    fn has_applicable_fault(&self) -> bool {
+        self.faults.iter().any(|fault| fault.applies)
     }
 
     /// Returns why the row is inconclusive, or `None` if it is not.
@@ -76,7 +81,10 @@ impl RowResult {
             return self.small_fault_note().map(str::to_owned);
         }
         let faults = scenario.faults_of(self.row.lock);
-        Some(if let Some(fault) = self.missing_faults().find_map(|index| faults.get(index)) {
+        let impossible = self.impossible_fault.filter(|_| self.needs_fault && self.has_applicable_fault());
+        Some(if let Some(fault) = impossible.and_then(|index| faults.get(index)) {
+            format!("a fault does not apply ({}: {})", in_words(fault), can_strike(fault, self.row).err()?)
+        } else if let Some(fault) = self.missing_faults().find_map(|index| faults.get(index)) {
             format!("the fault never fired ({}) while there was work to do", in_words(fault))
         } else if self.lacks_fault() {
             let why = faults.iter().find_map(|fault| can_strike(fault, self.row).err());

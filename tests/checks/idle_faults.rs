@@ -1,0 +1,82 @@
+//! A fault that cannot touch a lock is neither passed nor narrated as if it had.
+
+use std::fs;
+
+use crate::support::{Ran, program, scratch};
+
+const PAUSE: &str = "{ kind = 'pause', target = 'holder', at = 'first-grant + 100ms', duration = '1s' }";
+
+/// Runs a command on a file with these locks and faults. Returns the exit code and the unwrapped output.
+fn run(test: &str, command: &str, locks: &str, faults: &str) -> (i32, String) {
+    let dir = scratch(test);
+    let text = format!(
+        "format = 1\ntitle = 't'\ndescription = 'd'\nlocks = [{locks}]\nworkloads = ['ledger']\nfences = ['off']\n\
+         seeds = 2\nfaults = [{faults}]\n[[expect]]\nlost_debits = 0"
+    );
+    fs::write(dir.join("own.toml"), text).unwrap();
+    let ran = Ran::of(
+        program(&Vec::from_iter(command.split(' '))).arg("own.toml").current_dir(dir).output().unwrap(),
+    );
+    (ran.code, Vec::from_iter(ran.stdout.split_whitespace()).join(" ") + &ran.stderr)
+}
+
+fn fault(kind: &str, target: &str) -> String {
+    format!("{{ kind = {kind}, target = '{target}', at = '2s', duration = '1s' }}")
+}
+
+#[test]
+fn a_fault_of_an_idle_node_is_inconclusive_and_not_narrated() {
+    for (lock, kind, target, reason) in [
+        ("postgres-for-update", "'restore-backup'", "ledger", "`ledger` is idle"),
+        ("postgres-advisory", "'kill'", "ledger", "`ledger` is idle"),
+        ("mysql-for-update", "'lying-fsync'", "ledger", "`ledger` is idle"),
+        ("postgres-for-update", "'isolate'", "ledger", "`ledger` is idle"),
+        ("postgres-for-update", "'cut', to = 'ledger'", "holder", "`ledger` is idle"),
+    ] {
+        let faults = format!("{PAUSE}, {}", fault(kind, target));
+        let run = |command| run("idle-node", command, &format!("'{lock}'"), &faults);
+        for command in ["suite", "scenario"] {
+            let (code, text) = run(command);
+            assert!(code == 5 && text.contains("a fault does not apply") && text.contains(reason), "{text}");
+        }
+        let (_, text) = run("replay");
+        let (heading, story) = text.split_once(" Setup ").expect(&text);
+        assert!(heading.matches("fault: ").count() == 1 && heading.contains(reason), "{text}");
+        assert!(story.contains("IS PAUSED") && !story.contains(" 2.000 s "), "{text}");
+    }
+}
+
+#[test]
+fn the_data_of_every_lock_must_face_a_fault_of_the_ledger() {
+    let faults = format!("{PAUSE}, {}", fault("'pause'", "ledger"));
+    assert_eq!(run("idle-mixed", "suite", "'redis'", &faults).0, 0);
+    let (code, text) = run("idle-mixed", "suite", "'redis', 'postgres-for-update'", &faults);
+    assert!(code == 5 && text.contains("postgres-for-update, fence off, ledger: inconclusive"), "{text}");
+    assert!(!text.contains("redis, fence off"), "{text}");
+}
+
+#[test]
+fn a_fault_that_is_meant_for_another_lock_is_named() {
+    let faults = format!("{PAUSE}, {}", fault("'pause'", "redis"));
+    for command in ["suite", "scenario", "scenario --quiet"] {
+        let (code, text) = run("idle-other", command, "'redis', 'postgres-for-update'", &faults);
+        assert!(
+            code == 0 && text.contains("Not injected into postgres-for-update: pause of redis"),
+            "{text}"
+        );
+    }
+}
+
+#[test]
+fn a_random_target_counts_as_hit_only_if_it_is_not_idle() {
+    let (_, text) = run(
+        "idle-random",
+        "scenario --seeds 40 --verbose",
+        "'postgres-for-update'",
+        &fault("'pause'", "one node"),
+    );
+    assert!(
+        text.contains(" of 40 runs") && !text.contains("each of 40") && !text.contains("none of 40"),
+        "{text}"
+    );
+}

@@ -68,6 +68,19 @@ fn a_fault_that_is_meant_for_another_lock_is_named() {
 }
 
 #[test]
+fn a_disk_fault_is_narrated_only_for_a_server_with_a_disk() {
+    let faults = format!("{PAUSE}, {}", fault("'lying-fsync'", "server"));
+    for (lock, has_disk) in [("postgres-lease", true), ("dynamodb", false)] {
+        let (_, text) = run("idle-disk", &format!("replay --lock {lock}"), "'postgres-lease'", &faults);
+        assert_eq!(
+            [text.contains(" 2.000 s "), !text.contains("stores nothing on disk")],
+            [has_disk; 2],
+            "{text}"
+        );
+    }
+}
+
+#[test]
 fn a_random_target_counts_as_hit_only_if_it_is_not_idle() {
     let (_, text) = run(
         "idle-random",

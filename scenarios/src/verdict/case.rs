@@ -10,6 +10,8 @@ use fencepost_models::client::lock::{ClientMisuse, LockInfo};
 use fencepost_models::harness::run::RunOutput;
 use fencepost_models::workload::WorkloadInfo;
 
+use crate::definition::fault::scene::Scene;
+use crate::definition::scenario::Row;
 use crate::execution::nodes;
 use crate::execution::row::allowance::startup;
 use crate::execution::row::{Liveness, Recovery, Verdict};
@@ -123,6 +125,18 @@ impl<'a> Case<'a> {
     /// Returns the node that a fault hits if that node takes no part in the run, so that the fault has no effect.
     pub fn idle_target(&self, fault: &Nemesis) -> Option<NodeId> {
         nodes::hit_among(fault, &nodes::idle(self.header, self.workload, self.run.map(|run| run.config.lock)))
+    }
+
+    /// Returns `true` if a fault hits an idle node, or the disk of a node that stores nothing.
+    pub fn has_no_effect(&self, fault: &Nemesis) -> bool {
+        let is_diskless = |node: NodeId| {
+            let config = self.run?.config;
+            let scene =
+                Scene::of_row(Row { lock: config.lock, fence: config.fence, workload: config.workload });
+            Some(!scene.node(self.header.nodes.get(node.0 as usize)?)?.1.has_disk)
+        };
+        self.idle_target(fault).is_some()
+            || matches!(*fault, Nemesis::Disk { node, .. } | Nemesis::Restore { node, .. } if is_diskless(node) == Some(true))
     }
 
     /// Returns the faults up to and including `time_ns`, latest first.

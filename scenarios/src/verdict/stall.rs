@@ -332,7 +332,7 @@ fn active_faults<'a>(case: &Case<'a>, from_ns: u64, to_ns: u64) -> Vec<&'a Nemes
     let mut active: Vec<&Nemesis> = Vec::new();
     for entry in case.entries.iter().take_while(|it| it.time_ns <= to_ns) {
         let Event::Nemesis(fault) = &entry.event else { continue };
-        if case.idle_target(fault).is_some() {
+        if case.has_no_effect(fault) {
             continue;
         }
         if entry.time_ns < from_ns {

@@ -30,7 +30,7 @@ impl Narrator<'_> {
     pub(in crate::story) fn on_fault(&mut self, position: usize, entry: &Entry, fault: &Nemesis) {
         // The cuts of one instant share a line, so they are judged together.
         let is_link = matches!(fault, Nemesis::Cut { .. } | Nemesis::Heal { .. });
-        if !is_link && self.plot.case.idle_target(fault).is_some() {
+        if !is_link && self.plot.case.has_no_effect(fault) {
             return;
         }
         let now_ns = entry.time_ns;

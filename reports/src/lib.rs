@@ -29,6 +29,7 @@ pub mod page;
 pub mod perfetto;
 mod phase;
 mod recipe;
+mod recurrence;
 pub mod review;
 mod scene;
 mod signal;

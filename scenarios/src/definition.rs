@@ -9,6 +9,7 @@ pub(crate) mod explanation;
 pub mod fault;
 pub mod keys;
 pub mod measurement;
+pub(crate) mod neighbourhood;
 pub mod parameters;
 pub(crate) mod reproduction;
 pub(crate) mod scale;

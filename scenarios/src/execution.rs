@@ -8,6 +8,7 @@ pub mod judge;
 pub(crate) mod nodes;
 pub mod obstacle;
 mod recorded;
+pub(crate) mod recurrence;
 pub(crate) mod requirement;
 pub(crate) mod row;
 pub mod runner;

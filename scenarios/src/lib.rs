@@ -84,6 +84,11 @@ pub use syntax::quantity::Span;
 #[allow(deprecated)]
 pub use compat::fault_template::{self, FaultTemplate};
 
+#[doc(hidden)]
+pub mod internal {
+    pub use crate::execution::recurrence::{expectations_with_search, nearby_runs};
+}
+
 /// The faults of a scenario: their kinds, targets and triggers, with numbers still to be drawn.
 pub mod fault {
     pub use crate::definition::fault::*;

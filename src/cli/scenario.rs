@@ -14,6 +14,7 @@ use fencepost_reports::terminal::published::published;
 use fencepost_reports::terminal::settings;
 use fencepost_reports::terminal::summary::{self, Judgement, View};
 use fencepost_scenarios::builtin::{self, LoadError};
+use fencepost_scenarios::internal::{expectations_with_search, nearby_runs};
 use fencepost_scenarios::judge::{self, Requirement};
 use fencepost_scenarios::runner::{Options, run_scenario};
 use fencepost_scenarios::saved::SavedRun;
@@ -136,9 +137,19 @@ pub(super) fn run(arguments: &Arguments, threads: usize, screen: &mut Screen) ->
     }
     let took = started.elapsed();
 
+    let expected = if selection.is_judged(&scenario) && !results.interrupted {
+        let runs = results.rows.iter().map(|it| nearby_runs(&scenario, it.row)).sum();
+        let progress = (runs > 0)
+            .then(|| screen.progress(Work { name: scenario.name.clone(), runs, smaller: Vec::new() }));
+        expectations_with_search(&scenario, &mut results, &options, &|| {
+            progress.iter().for_each(|it| it.tick())
+        })?
+    } else {
+        Vec::new()
+    };
     let judged = selection.is_judged(&scenario) && !results.interrupted;
     let demanded = if results.interrupted { Vec::new() } else { judge::requirements(&required, &results) };
-    let expected = if judged { judge::expectations(&scenario, &results) } else { Vec::new() };
+    let expected = if judged { expected } else { Vec::new() };
     let failures = [demanded, expected].concat();
     let exit = judge::exit(&results, &failures);
     let program = screen.program.clone();

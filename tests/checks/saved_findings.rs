@@ -85,3 +85,49 @@ fn no_output_calls_a_reproduced_failure_a_pass() {
     assert!(merged.stdout.starts_with(&format!("0 passed, {} reproduce", files.len())), "{}", merged.stdout);
     assert_eq!(read("merged.json"), read("all.json"));
 }
+
+const PLAIN_DEL: &str = "format = 1\ntitle = 't'\ndescription = 'd'\nlocks = ['redis-plain-del']\nworkloads = ['ledger']\n\
+    fences = ['off']\nseeds = 1\nparameters = { clients = 3, jobs = 1 }\n\
+    [[faults]]\nkind = 'hold-message'\ntarget = 'client'\nto = 'redis'\n\
+    at = { event = 'acquire-request', occurrence = 1 }\nduration = '1s'\n\
+    [[expect]]\nlost_debits = '>0'\nblame = ['client']\nfixed = true\n";
+
+/// Asserts that only a nearby run fails, that its command replays the loss, and returns its seed.
+#[track_caller]
+fn seed_of_recurrence(dir: &Path, text: &str) -> u64 {
+    assert_suite(dir, text, 1, "The failure is not fixed");
+    let ran = run(dir, "scenario finding.toml");
+    assert!(ran.code == 1 && ran.stdout.contains("The failure is not fixed"), "{}", ran.stdout);
+    let (_, failure) = ran.stdout.split_once("NOT AS EXPECTED").unwrap();
+    let (_, arguments) = failure.lines().find_map(|line| line.split_once(" replay ")).unwrap();
+    assert!(run(dir, &format!("replay {arguments}")).stdout.contains(" LOST "), "{arguments}");
+    arguments.split(' ').skip_while(|it| *it != "--seed").nth(1).unwrap().parse().unwrap()
+}
+
+#[test]
+fn a_lucky_seed_is_not_a_fix() {
+    let dir = scratch("finding-seed");
+    assert!(seed_of_recurrence(&dir, PLAIN_DEL) <= 100);
+    assert_suite(&dir, &PLAIN_DEL.replace("redis-plain-del", "redis"), 0, "did not recur in 300 more runs");
+}
+
+#[test]
+fn a_changed_timing_is_not_a_fix() {
+    let dir = scratch("finding-timing");
+    let found = format!("{}fixed = true\n", include_str!("../released/e80c73d/finding.toml"));
+    // At the second occurrence, the other client has finished.
+    let moved = found.replace("occurrence = 1", "occurrence = 2");
+    assert_eq!(seed_of_recurrence(&dir, &moved) / 1_000_000_000, 1);
+    let outlasted = found.replace("lease = \"30s\"", "lease = \"60s\"");
+    assert_eq!(seed_of_recurrence(&dir, &outlasted) / 1_000_000_000, 2);
+    assert_suite(&dir, &found.replace("\"off\"", "\"cas\""), 0, "1 passed");
+}
+
+#[test]
+fn a_late_holder_is_not_the_defect_that_was_fixed() {
+    let dir = scratch("finding-other-cause");
+    let pause = "[[faults]]\nkind = 'pause'\ntarget = 'holder'\nat = { point = 'before-write' }\nduration = '1s'\n[[expect]]";
+    let repaired = PLAIN_DEL.replace("redis-plain-del", "redis").replace("[[expect]]", pause);
+    assert_suite(&dir, &repaired.replace("'client']", "'client', 'holder']"), 0, "1 passed");
+    seed_of_recurrence(&dir, &repaired.replace("['client']", "['holder']"));
+}

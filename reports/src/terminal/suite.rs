@@ -8,6 +8,7 @@ use fencepost_scenarios::{Example, Row, escape, fence_name};
 
 use crate::injected::left_out;
 use crate::numbers::{grouped, wrapped};
+use crate::recurrence::searched;
 use crate::review::answer;
 use crate::terminal::paint::Paint;
 
@@ -44,7 +45,9 @@ pub fn line(outcome: &Outcome, program: &Program, width: usize, colour: bool) ->
     let omissions = Selection::omissions(&verdict.scenario, &RowFilter::default());
     let notes = omissions.into_iter().chain(left_out(&verdict.scenario, &verdict.results));
     let messages = notes.map(|it| (it, None)).chain(problems(verdict, program));
-    for (message, replay) in messages.chain(next_step(verdict).map(|it| (it.to_owned(), None))) {
+    let searched = searched(&verdict.scenario, &verdict.results, &verdict.failures);
+    let last = next_step(verdict).map(str::to_owned).or(searched.filter(|_| verdict.not_judged.is_none()));
+    for (message, replay) in messages.chain(last.map(|it| (it, None))) {
         text += &wrapped(&message, width, "      ", "        ");
         text.push('\n');
         // Commands are not wrapped, so that they can be pasted.

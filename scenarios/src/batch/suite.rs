@@ -15,6 +15,7 @@ use crate::definition::scenario::{Row, Scenario};
 use crate::definition::selection::Selection;
 use crate::execution::exit::Exit;
 use crate::execution::judge::{self, Failure};
+use crate::execution::recurrence::{expectations_with_search, nearby_runs};
 use crate::execution::row::{Example, RowResult};
 use crate::execution::runner::{Options, Results, RunError, run_scenario};
 use crate::file::builtin::{self, LoadError};
@@ -311,8 +312,9 @@ fn files(folder: &Path) -> Result<Vec<PathBuf>, SuiteError> {
     Ok(files)
 }
 
-/// Runs a scenario and evaluates its expectations, unless `seeds` is below its own number. Then repeats its first
-/// seeds with a different thread count and order. An interrupted run proves nothing.
+/// Runs a scenario and evaluates its expectations, unless `seeds` is below its own number. That includes the search
+/// for a failure that is marked as fixed. Then repeats its first seeds with a different thread count and order.
+/// An interrupted run proves nothing.
 ///
 /// # Errors
 /// [`RunError`].
@@ -323,9 +325,12 @@ pub fn run(
     progress: &(dyn Fn() + Sync),
 ) -> Result<Verdict, RunError> {
     let selection = selection(&scenario, seeds);
-    let results = run_scenario(&scenario, &selection, options, progress)?;
+    let mut results = run_scenario(&scenario, &selection, options, progress)?;
     let not_judged = not_judged(&scenario, &selection);
-    let failures = if not_judged.is_none() { judge::expectations(&scenario, &results) } else { Vec::new() };
+    let failures = match not_judged {
+        None => expectations_with_search(&scenario, &mut results, options, progress)?,
+        Some(_) => Vec::new(),
+    };
     let deterministic = check_determinism(&scenario, &selection, options, progress)?;
     let of_repetition = match deterministic {
         None => Exit::Interrupted,
@@ -337,10 +342,12 @@ pub fn run(
     Ok(Verdict { scenario, results, not_judged, failures, deterministic, exit })
 }
 
-/// Returns the number of simulations that [`run`] performs.
+/// Returns the number of simulations that [`run`] performs, unless a failure ends the search for it early.
 pub fn runs(scenario: &Scenario, seeds: Option<u64>) -> u64 {
     let selection = selection(scenario, seeds);
-    selection.runs() + 2 * selection.at_most(REPEATED_SEEDS).runs()
+    let searched = selection.rows.iter().filter(|_| selection.is_judged(scenario));
+    let nearby: u64 = searched.map(|(row, _)| nearby_runs(scenario, *row)).sum();
+    selection.runs() + nearby + 2 * selection.at_most(REPEATED_SEEDS).runs()
 }
 
 fn selection(scenario: &Scenario, seeds: Option<u64>) -> Selection {

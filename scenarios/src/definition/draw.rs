@@ -12,6 +12,7 @@ use fencepost_models::harness::config::RunConfig;
 use fencepost_sim::{RngDomain, RngStream};
 
 use crate::definition::fault::{self, Number, Template};
+use crate::definition::neighbourhood;
 use crate::definition::parameters::{Drawn, Origin, Parameters, builtin};
 use crate::definition::scenario::{Row, Scenario};
 use crate::syntax::quantity::Span;
@@ -63,6 +64,9 @@ impl Scenario {
             config.scale_give_up_after();
         }
         config.faults = schedule(self.faults_of(row.lock), seed, drawn);
+        if self.fixed_failures(row).next().is_some() {
+            neighbourhood::vary(&mut config);
+        }
         config
     }
 }

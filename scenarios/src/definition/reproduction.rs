@@ -1,6 +1,6 @@
 //! Files that expect a failure, such as saved findings, and what they expect once it is fixed.
 
-use crate::definition::expectation::{Bounds, Check, Comparison, Contract, Count, Property, Relation};
+use crate::definition::expectation::{Bounds, Check, Comparison, Contract, Count, Party, Property, Relation};
 use crate::definition::scenario::{Row, Scenario};
 
 /// Returns `true` if more of the count is worse. The others measure work, or a fence doing its job.
@@ -28,6 +28,33 @@ fn ruled_out(comparison: Comparison) -> Comparison {
     Comparison { relation: if number == 0 { Relation::Equal } else { Relation::AtMost }, number }
 }
 
+/// The failure that an expectation with `fixed = true` rules out.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct Fixed {
+    /// The assertions that the failure would break.
+    pub checks: Vec<Check>,
+    pub bounds: Bounds,
+    /// The parties that were blamed for it. It is empty if the file names none.
+    pub culprits: Vec<Party>,
+}
+
+impl Fixed {
+    /// Describes the failure that these assertions expect.
+    pub(crate) fn of(checks: &[Check], bounds: &Bounds) -> Option<Fixed> {
+        let blame =
+            checks.iter().find_map(|it| if let Check::Blame(parties) = it { Some(parties) } else { None });
+        let mut culprits = blame.cloned().unwrap_or_default();
+        // Beside a defect, the holder is named for harmless overlaps. A late holder also defeats the repaired lock.
+        if culprits.len() > 1 {
+            culprits.retain(|it| *it != Party::Holder);
+        }
+        let checks = checks.iter().filter(|it| expects_failure(it)).cloned().collect();
+        let (checks, bounds) =
+            fixed(checks, bounds.iter().filter(|(_, it)| !it.holds(0)).copied().collect())?;
+        Some(Fixed { checks, bounds, culprits })
+    }
+}
+
 /// Returns the assertions of an expectation with `fixed = true`, or `None` if it expects no failure.
 pub(crate) fn fixed(checks: Vec<Check>, bounds: Bounds) -> Option<(Vec<Check>, Bounds)> {
     if !checks.iter().any(expects_failure) && bounds.iter().all(|(_, it)| it.holds(0)) {
@@ -51,6 +78,12 @@ pub(crate) fn fixed(checks: Vec<Check>, bounds: Bounds) -> Option<(Vec<Check>, B
 }
 
 impl Scenario {
+    /// Returns the failures of a row that the file marks as fixed.
+    pub(crate) fn fixed_failures(&self, row: Row) -> impl Iterator<Item = &Fixed> {
+        let all = self.expectations.iter().zip(&self.fixed);
+        all.filter(move |(it, _)| self.selects(it, row)).flat_map(|it| it.1)
+    }
+
     /// Returns the failures that the file expects of a row, such as `lost_debits >0`.
     pub fn expected_failures(&self, row: Row) -> Vec<String> {
         let checks = self.expectations_of(row).flat_map(|it| &it.checks).filter(|it| expects_failure(it));

@@ -49,6 +49,7 @@ impl Scenario {
             controls: Vec::new(),
             expectations: Vec::new(),
             bounds: Vec::new(),
+            fixed: Vec::new(),
             ..self.clone()
         }
     }

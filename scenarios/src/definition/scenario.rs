@@ -13,6 +13,7 @@ use crate::definition::explanation::{Counterexample, Explanation};
 use crate::definition::fault::Template;
 use crate::definition::measurement::Measurement;
 use crate::definition::parameters::{DEPLOYMENT, Parameter, Parameters};
+use crate::definition::reproduction::Fixed;
 use crate::definition::setup::Setup;
 use crate::definition::template;
 use crate::syntax::distinct::distinct;
@@ -66,6 +67,8 @@ pub struct Scenario {
     pub expectations: Vec<Expectation>,
     /// The assertions on availability, for each of `expectations`.
     pub(crate) bounds: Vec<Bounds>,
+    /// The failure that is marked as fixed, for each of `expectations`.
+    pub(crate) fixed: Vec<Option<Fixed>>,
     /// The original text of the file.
     pub source: String,
     /// The file name shown in messages.
@@ -323,6 +326,7 @@ impl Scenario {
             && self.explanations == other.explanations
             && self.controls == other.controls
             && self.bounds == other.bounds
+            && self.fixed == other.fixed
             && expectations(self) == expectations(other)
     }
 }

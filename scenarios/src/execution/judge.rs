@@ -98,7 +98,7 @@ fn stalled(row: &RowResult, by: ExpectationSource) -> Failure {
     })
 }
 
-fn unmet(row: &RowResult, requirement: &Requirement, by: ExpectationSource) -> Option<Failure> {
+pub(super) fn unmet(row: &RowResult, requirement: &Requirement, by: ExpectationSource) -> Option<Failure> {
     let reading = requirement.subject.read(row);
     let outcome = reading.map_or(Compliance::Undecided, |reading| requirement.outcome(reading, row.seeds));
     let found = match (reading, requirement.limit) {
@@ -142,7 +142,7 @@ pub fn exit(results: &Results, failures: &[Failure]) -> Exit {
     }
 }
 
-fn failure(row: &RowResult, check: &Check, by: ExpectationSource) -> Option<Failure> {
+pub(super) fn failure(row: &RowResult, check: &Check, by: ExpectationSource) -> Option<Failure> {
     let (holds, found, example) = match check {
         Check::Count(count, comparison) => {
             let tally = row.tally(*count);

@@ -364,7 +364,7 @@ fn is_blamed(party: Party, analysis: &Analysis) -> bool {
 }
 
 /// Converts a party to the checker's type.
-fn party_of(party: Party) -> Blamed {
+pub(super) fn party_of(party: Party) -> Blamed {
     match party {
         Party::Service => Blamed::Service,
         Party::Token => Blamed::Token,

@@ -219,7 +219,7 @@ pub fn run_with_liveness(config: &RunConfig) -> Result<(SeedResult, Liveness), C
 }
 
 /// Runs once with both checkers. Returns `None` if `stop` is set before the result is complete.
-fn run_and_cross_check(
+pub(super) fn run_and_cross_check(
     config: &RunConfig,
     stop: Option<&'static AtomicBool>,
 ) -> Result<Option<(Liveness, SeedResult, linearizability::Linearizability)>, Contradiction> {
@@ -263,7 +263,7 @@ fn entries_until<'a>(output: &'a RunOutput, stop: Option<&AtomicBool>) -> impl I
     output.entries.iter().take_while(move |_| !is_set(stop))
 }
 
-fn is_set(stop: Option<&AtomicBool>) -> bool {
+pub(super) fn is_set(stop: Option<&AtomicBool>) -> bool {
     stop.is_some_and(|stop| stop.load(Ordering::Relaxed))
 }
 

@@ -118,7 +118,7 @@ fn document<'t>(
     numbers::unused(reader, &scope.used, &own);
     let head = head?;
     head::each_row_has_a_fault(reader, &head, &faults);
-    let (expectations, bounds) = expectations?;
+    let (expectations, bounds, fixed) = expectations?.into_iter().collect();
     let scenario = Scenario {
         name: escape::name(name),
         argument: label.to_owned(),
@@ -141,6 +141,7 @@ fn document<'t>(
         controls,
         expectations,
         bounds,
+        fixed,
         source: reader.text.to_owned(),
         label: label.to_owned(),
         text: reader.text.to_owned(),

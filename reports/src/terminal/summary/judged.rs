@@ -12,6 +12,7 @@ use crate::conclusion::inconclusive;
 use crate::grouping::locks_by;
 use crate::injected::left_out;
 use crate::numbers::wrapped;
+use crate::recurrence::searched;
 use crate::terminal::paint::Paint;
 
 /// The outcome of a scenario's expectations and requirements.
@@ -138,7 +139,7 @@ fn sentences(scenario: &Scenario, results: &Results, judgement: Judgement<'_>) -
     let is_stuck = results.rows.iter().any(RowResult::is_unexpectedly_stuck);
     let is_conclusive =
         !results.interrupted && !is_stuck && !results.rows.iter().any(RowResult::is_inconclusive);
-    let mut lines = Vec::new();
+    let mut lines = Vec::from_iter(searched(scenario, results, failures).filter(|_| judged));
     if !required.is_empty() && !fails(ExpectationSource::Requirement) && is_conclusive {
         let all: Vec<String> = required.iter().map(ToString::to_string).collect();
         lines.push(format!("All that was required holds: {}.", all.join(", ")));

@@ -180,7 +180,7 @@ fn expectations(
         }
     }
     format!(
-        "\n[[expect]]\n{}blame = {:?}\n{contract}# After a fix, add the line `fixed = true`. Keep hunting too: this file tries only one schedule.\n",
+        "\n[[expect]]\n{}blame = {:?}\n{contract}# After a fix, add the line `fixed = true`. Keep hunting too: this file tries only nearby schedules.\n",
         counts.concat(),
         Vec::from_iter(blamed)
     )

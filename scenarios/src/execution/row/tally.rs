@@ -78,7 +78,7 @@ impl Count {
     }
 
     /// Returns `true` if the finding contributes to this count.
-    pub(super) fn counts(self, finding: &Finding) -> bool {
+    pub(crate) fn counts(self, finding: &Finding) -> bool {
         match self {
             Count::DoubleHolders => finding.kind == FindingKind::Overlap,
             Count::DoubleHoldersActing => finding.kind == FindingKind::Overlap && !finding.dormant,

@@ -13,7 +13,7 @@ use crate::definition::expectation::{
     Bounds, Check, Comparison, Contract, Count, Expectation, Measure, Party, Relation, Selector,
 };
 use crate::definition::keys::{self, JUDGED, Key, SELECTING};
-use crate::definition::reproduction;
+use crate::definition::reproduction::{self, Fixed};
 use crate::definition::scenario::{Row, fence_name};
 use crate::file::diagnostic::{Problem, line_of};
 use crate::syntax::lock_names::{covered_by, locks_named};
@@ -23,7 +23,7 @@ pub(super) fn read<'t>(
     head: &Head,
     rows: &[Row],
     entry: Option<&Entry<'t>>,
-) -> Option<(Vec<Expectation>, Vec<Bounds>)> {
+) -> Option<Vec<(Expectation, Bounds, Option<Fixed>)>> {
     let all_keys = keys::names(SELECTING).chain(keys::names(JUDGED)).chain([keys::FIXED.name]);
     let sections = tables(reader, entry, "an expectation", all_keys)?;
     let before = reader.problems.len();
@@ -36,7 +36,7 @@ fn expectation<'t>(
     head: &Head,
     rows: &[Row],
     mut section: Section<'t>,
-) -> Option<(Expectation, Bounds)> {
+) -> Option<(Expectation, Bounds, Option<Fixed>)> {
     let before = reader.problems.len();
     let at = section.at.clone();
     let selector = selector(reader, head, rows, &mut section);
@@ -74,7 +74,8 @@ fn expectation<'t>(
     }
     // Keep the author's order.
     checks.sort_by_key(|(entry, _)| entry.key_at.start);
-    let checks = checks.into_iter().map(|(_, check)| check).collect();
+    let checks = Vec::from_iter(checks.into_iter().map(|(_, check)| check));
+    let failure = fixed.as_ref().and_then(|_| Fixed::of(&checks, &bounds));
     let (checks, bounds) = match fixed {
         Some(entry) => reproduction::fixed(checks, bounds).or_else(|| {
             reader.report(
@@ -85,7 +86,7 @@ fn expectation<'t>(
         })?,
         None => (checks, bounds),
     };
-    Some((Expectation { selector: selector?, checks, line: line_of(reader.text, at.start) }, bounds))
+    Some((Expectation { selector: selector?, checks, line: line_of(reader.text, at.start) }, bounds, failure))
 }
 
 fn selector<'t>(

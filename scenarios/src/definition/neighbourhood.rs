@@ -1,0 +1,71 @@
+//! The schedules near that of a failure which is marked as fixed.
+//!
+//! Two ranges of seeds stand for the varied schedules, so that `replay --seed` and saved runs reproduce them.
+
+use std::ops::Range;
+
+use fencepost_models::harness::config::RunConfig;
+use fencepost_sim::fault::{Fault, FaultKind, Trigger};
+use fencepost_sim::{RngDomain, RngStream};
+
+/// The number of seeds of each kind: with the file's schedule, shifted and stretched.
+pub(crate) const SEEDS: u64 = 100;
+/// The seeds whose faults start at other times and occurrences.
+pub(crate) const SHIFTED: Range<u64> = 1_000_000_000..1_000_000_000 + SEEDS;
+/// The seeds whose faults are larger, and sometimes shifted too.
+pub(crate) const STRETCHED: Range<u64> = 2_000_000_000..2_000_000_000 + SEEDS;
+
+/// The most messages or points by which a change of the client is assumed to move a fault.
+const OCCURRENCES_MAX: i64 = 3;
+
+/// Varies the faults of a run if its seed calls for that.
+pub(super) fn vary(config: &mut RunConfig) {
+    let is_stretched = STRETCHED.contains(&config.seed);
+    if !is_stretched && !SHIFTED.contains(&config.seed) {
+        return;
+    }
+    let stream = &mut RngStream::new(config.seed, RngDomain::Faults, 1);
+    let [job_ns, lease_ns] = [*config.work.end(), config.lease].map(|it| it.as_nanos() as i64);
+    // Faults that must coincide move together, and each may then move by itself.
+    let common_ns = offset_ns(stream, job_ns);
+    for fault in &mut config.faults {
+        if !is_stretched || stream.between_signed(0, 1) == 0 {
+            shift(&mut fault.when, common_ns, job_ns, stream);
+        }
+        if is_stretched {
+            stretch(fault, stream.between_signed(0, lease_ns.saturating_mul(2)));
+        }
+    }
+}
+
+/// Draws an offset of up to `most_ns` in either direction. Each of four orders of magnitude is equally likely.
+fn offset_ns(stream: &mut RngStream, most_ns: i64) -> i64 {
+    let most_ns = most_ns / 10_i64.pow(stream.between_signed(0, 3) as u32);
+    stream.between_signed(-most_ns, most_ns)
+}
+
+fn shift(trigger: &mut Trigger, common_ns: i64, most_ns: i64, stream: &mut RngStream) {
+    let (time_ns, count) = match trigger {
+        Trigger::Time { ns } => (Some(ns), None),
+        Trigger::Point { passing, .. } => (None, Some(passing)),
+        // Without a delay, the fault is aimed at the event itself.
+        Trigger::Event { occurrence, after_ns, .. } => {
+            (Some(after_ns).filter(|it| **it != 0), Some(occurrence))
+        }
+    };
+    if let Some(time_ns) = time_ns {
+        let own_ns = stream.between_signed(0, 1) * offset_ns(stream, most_ns);
+        *time_ns = (*time_ns + common_ns + own_ns).max(0);
+    }
+    if let Some(count) = count {
+        *count =
+            stream.between_signed((*count - OCCURRENCES_MAX).max(1), count.saturating_add(OCCURRENCES_MAX));
+    }
+}
+
+fn stretch(fault: &mut Fault, more_ns: i64) {
+    if let FaultKind::ClockStep { by_ns } = &mut fault.what {
+        *by_ns += by_ns.signum() * more_ns;
+    }
+    fault.lasts_ns = fault.lasts_ns.map(|it| it.saturating_add(more_ns));
+}

@@ -36,8 +36,12 @@ parameters = { clients = 3, jobs = 1, lease = "30s", work = "20s" }
 faults = [{ kind = "pause", target = "holder", at = "first-grant + 19s", duration = "16s" }]
 "#;
 
-/// Returns the analyses of ten runs. `settings` may also name a fence or workload.
 fn runs(body: &str, lock: &str, settings: &str) -> Vec<Analysis> {
+    analyses(10, body, lock, settings)
+}
+
+/// Returns the analyses of this many runs. `settings` may also name a fence or workload.
+fn analyses(seeds: u64, body: &str, lock: &str, settings: &str) -> Vec<Analysis> {
     let locks = if body.contains("locks =") { String::new() } else { format!("locks = [\"{lock}\"]") };
     let text = format!("format = 1\ntitle = \"Test\"\ndescription = \"Test\"\n{locks}\n{body}");
     let mut scenario = Scenario::parse("test", "test", &text).unwrap();
@@ -49,7 +53,7 @@ fn runs(body: &str, lock: &str, settings: &str) -> Vec<Analysis> {
             _ => scenario.set(setting).unwrap(),
         }
     }
-    (0..10).map(|seed| runner::run_seed(&scenario.run_config(row, seed)).unwrap().analysis).collect()
+    (0..seeds).map(|seed| runner::run_seed(&scenario.run_config(row, seed)).unwrap().analysis).collect()
 }
 
 fn row(lock: &str) -> Row {
@@ -106,9 +110,12 @@ fn an_unanswered_acquire_is_released_left_or_resumed() {
         assert!(run.findings.is_empty() && run.contract.broken().is_empty(), "{lock}");
         run.acquire_ns.first().map(|ns| ns / 1_000_000_000)
     };
-    for lock in ["redis", "distributedlock-redis", "spring-redis", "redislock"] {
+    for lock in ["redis", "redislock"] {
         assert!(matches!(wait_s(lock, ""), Some(1..=3)), "{lock}");
     }
+    // Later responses queue behind the late one, until the driver leaves the connection after four timeouts or never.
+    assert!(matches!(wait_s("distributedlock-redis", ""), Some(4..=9)));
+    assert!(matches!(wait_s("spring-redis", ""), Some(10..=13)));
     for lock in ["redis-py", "redisson", "shedlock-redis"] {
         assert_eq!(wait_s(lock, ""), Some(30), "{lock}");
     }
@@ -243,4 +250,127 @@ fn a_jdbc_client_waits_out_a_partition_instead_of_orphaning_its_transaction() {
     for run in runs(body, "shedlock-jdbc", "tick") {
         assert_eq!((run.counts.jobs_finished, run.contract.broken().len()), (2, 0));
     }
+}
+
+#[test]
+fn a_delayed_cleanup_deletes_a_later_grant_only_if_attempts_share_their_value() {
+    // The request is a failed attempt's `SET` or its cleanup, and arrives after its client has tried again.
+    let body = r#"
+        parameters = { clients = 3, jobs = 3, lease = "8s", work = "600ms", redlock_servers = 1, request_timeout = "400ms" }
+        [[faults]]
+        kind = "hold-message"
+        target = "all clients"
+        to = "redis-1"
+        at = { event = "acquire-request", occurrence = "4..20" }
+        duration = "900ms"
+    "#;
+    for (lock, shares) in [
+        ("redsync", true),
+        ("redsync-context-timeout", true),
+        ("redlock-rb", true),
+        ("redlock-py", true),
+        ("redlock", false),
+        ("redlock-gem", false),
+        ("pottery", false),
+        ("node-redlock", false),
+    ] {
+        let runs = analyses(200, body, lock, "");
+        assert_eq!(runs.iter().any(|run| run.counts.double_holders > 0), shares, "{lock}");
+        assert_eq!(has_bug(&runs, ClientBug::EndedAnothersTenure), shares, "{lock}");
+    }
+}
+
+#[test]
+fn release_on_cancel_keeps_a_partitioned_leader_working_past_its_lease() {
+    let body = r#"
+        parameters = { clients = 3, jobs = 20, lease = "15s", work = "2s..3s" }
+        faults = [{ kind = "cut", target = "holder", to = "all servers", at = "first-grant + 5s", duration = "60s" }]
+    "#;
+    let overlaps = |lock, settings| {
+        let runs = analyses(40, body, lock, settings);
+        runs.iter().map(|run| run.times.double_holder_ns).max().unwrap()
+    };
+    // The leader stops 2 + 10 + 5 s after its last renewal, and can be replaced after 15 s.
+    for lock in ["client-go", "kubernetes"] {
+        assert_eq!(overlaps(lock, "leader"), 0, "{lock}");
+        assert!((1..2_100_000_000).contains(&overlaps(lock, "leader on_sigterm=release")), "{lock}");
+    }
+    assert_eq!(overlaps("etcd", "leader on_sigterm=release renew_deadline=8s"), 0);
+}
+
+#[test]
+fn lettuce_stays_with_a_silent_primary_until_tcp_gives_up() {
+    let body = r#"
+        parameters = { clients = 2, jobs = 10, lease = "30s", work = "1s" }
+        faults = [{ kind = "power-off", target = "primary", at = "first-grant + 2500ms" }]
+    "#;
+    let wait_s = |lock: &str, settings| {
+        let waits = analyses(2, body, lock, settings).into_iter().flat_map(|run| run.acquire_ns);
+        waits.max().unwrap() / 1_000_000_000
+    };
+    for deployment in ["sentinel", "cluster", "managed"] {
+        let [spring, shedlock, other] = ["spring-redis", "shedlock-redis", "distributedlock-redis"]
+            .map(|it| format!("{it}@{deployment}"));
+        // Linux retransmits for 925 s, and a request timeout does not shorten that.
+        for (lock, settings) in [(&spring, ""), (&spring, "request_timeout=2s"), (&shedlock, "")] {
+            assert!((900..1_000).contains(&wait_s(lock, settings)), "{lock} {settings}");
+        }
+        assert!(wait_s(&spring, "tcp_user_timeout=10s") < 90, "{spring}");
+        assert!(wait_s(&other, "") < 90, "{other}");
+    }
+}
+
+#[test]
+fn the_keepalive_of_lettuce_ends_a_dead_connection_between_ticks() {
+    let body = r#"
+        parameters = { clients = 2, jobs = 3, lease = "30s", work = "1s", tick_every = "5min" }
+        faults = [{ kind = "power-off", target = "primary", at = "6min" }]
+    "#;
+    assert_eq!(analyses(1, body, "shedlock-redis@sentinel", "tick")[0].counts.jobs_finished, 3);
+}
+
+#[test]
+fn only_spring_goes_on_renewing_after_a_failed_unlock() {
+    // The server keeps the key through a restart, and is still loading when the unlock arrives.
+    let body = r#"
+        parameters = { clients = 2, jobs = 1, lease = "30s", work = "4s", redis_persistence = "always", redis_loading = "12s" }
+        faults = [{ kind = "kill", target = "redis", at = "first-grant + 1s", duration = "1s" }]
+    "#;
+    for (lock, settings, finished) in [
+        ("spring-redis", "renew=on", 1),
+        ("spring-redis", "", 2),
+        ("shedlock-redis-safe-update", "renew=on", 2),
+        ("distributedlock-redis", "", 2),
+        ("redisson", "", 2),
+    ] {
+        assert_eq!(analyses(1, body, lock, settings)[0].counts.jobs_finished, finished, "{lock} {settings}");
+    }
+    // A confirmed unlock ends the renewals.
+    let calm = r#"parameters = { clients = 2, jobs = 2, lease = "3s", work = "4s", renew = "on" }"#;
+    assert!(runs(calm, "spring-redis", "").iter().all(|run| run.end_ns < 20_000_000_000));
+}
+
+#[test]
+fn timings_that_a_library_refuses_are_refused_in_its_name() {
+    let run = |line: String| fencepost(&Vec::from_iter(line.split(' ')));
+    for (library, refused, accepted, name) in [
+        ("shedlock-jdbc --set renew=on", "lease=29s", "lease=30s", "ShedLock"),
+        ("shedlock-redis@cluster --set renew=on", "lease=10s", "lease=1min", "ShedLock"),
+        ("dynamodb-lock-client --set lease=20s", "renew_every=11s", "renew_every=10s", "Lock Client"),
+        ("distributedlock-redis --set lease=30s", "renew_every=30s", "renew_every=29s", "DistributedLock"),
+        ("client-go --set lease=15s", "renew_every=9s", "renew_every=8s", "client-go"),
+    ] {
+        for command in ["review --print", "scenario calm --seeds 1"] {
+            let ran = run(format!("{command} --library {library} --set {refused}"));
+            let message = Vec::from_iter(ran.stderr.split_whitespace()).join(" ");
+            assert!(
+                ran.code == 2 && message.contains(&format!("{name} itself refuses")),
+                "{library}: {message}"
+            );
+            assert_eq!(run(format!("{command} --library {library} --set {accepted}")).code, 0, "{library}");
+        }
+    }
+    assert_eq!(run("hunt --seeds 1 --library shedlock-jdbc --fence cas --set renew=on".to_owned()).code, 0);
+    let scaled = run("scenario gc-pause --seeds 1 --library shedlock-jdbc --set renew=on".to_owned());
+    assert!(scaled.code == 0 && scaled.stdout.contains("Only the model accepts"), "{}", scaled.stdout);
 }

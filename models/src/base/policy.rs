@@ -23,10 +23,29 @@ pub struct RequestPolicy {
     pub unanswered_acquire: UnansweredAcquire,
     /// The holders that share an owner value.
     pub owner: OwnerScope,
-    /// The TCP keepalive of a Redis driver that has no timeout. It ends a wait on a connection that the server has lost.
+    /// The TCP keepalive of a Redis driver that no timeout makes reconnect. It ends a connection that the server has lost,
+    /// unless data is unacknowledged.
     pub keepalive: Option<Keepalive>,
     /// Whether an acquire waits for a connected replica, on a deployment whose replicas the client knows.
     pub(crate) awaits_replica: bool,
+    /// The connection of a Redis driver that keeps it after a timeout, or `None` if a timeout closes it.
+    pub(crate) multiplexing: Option<Multiplexing>,
+    /// The `TCP_USER_TIMEOUT` of a Redis driver, or `None` to retransmit for as long as the kernel does.
+    pub(crate) user_timeout: Option<Duration>,
+    /// The number of attempts that one acquire call of the library makes, under [`OwnerScope::Call`].
+    pub(crate) attempts_per_call: u32,
+    /// Whether renewals go on until a release is confirmed, instead of ending when it is requested.
+    pub(crate) renews_until_released: bool,
+}
+
+/// A connection that carries all requests of a process. A timeout fails the request and leaves the connection open, so the
+/// request may still be executed, and later ones wait behind it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct Multiplexing {
+    /// The limit on a connection attempt, or `None` to use the request timeout.
+    pub(crate) connect_timeout: Option<Duration>,
+    /// The silence, in request timeouts, after which the driver reconnects. With `None`, only TCP ends the connection.
+    pub(crate) silent_timeouts: Option<u32>,
 }
 
 /// The source of a client's request timeout.
@@ -125,6 +144,8 @@ pub enum OwnerScope {
     Host,
     /// All clients share a value, or the library never compares it.
     Shared,
+    /// The attempts of one call to acquire share a value, so the cleanup of a failed one can delete a later grant.
+    Call,
 }
 
 impl RequestPolicy {
@@ -138,13 +159,24 @@ impl RequestPolicy {
         owner: OwnerScope::Grant,
         keepalive: None,
         awaits_replica: false,
+        multiplexing: None,
+        user_timeout: None,
+        attempts_per_call: 1,
+        renews_until_released: false,
     };
 
     /// Describes each field but the keepalive in a phrase, in the order of their declaration.
     pub fn phrases(&self) -> [String; 6] {
         let timeout = match self.timeout {
             Timeout::Application => "the application sets the timeout".to_owned(),
-            Timeout::After(time) => format!("times out after {}", in_prose(time)),
+            Timeout::After(time) => {
+                let connection = match self.multiplexing.map(|it| it.silent_timeouts) {
+                    None => String::new(),
+                    Some(None) => " but keeps its connection".to_owned(),
+                    Some(Some(count)) => format!(" but reconnects only after {}", in_prose(time * count)),
+                };
+                format!("times out after {}{connection}", in_prose(time))
+            }
             Timeout::Never => "never times out".to_owned(),
             Timeout::Session => "the timeout follows the lease".to_owned(),
         };
@@ -167,6 +199,9 @@ impl RequestPolicy {
         };
         let failed_renewal = match self.failed_renewal {
             FailedRenewal::Manual => "renewal is left to the application",
+            FailedRenewal::Continues if self.renews_until_released => {
+                "renewal survives an error and a failed release"
+            }
             FailedRenewal::Continues => "renewal survives an error",
             FailedRenewal::Stops => "an error ends renewal",
         };
@@ -182,6 +217,7 @@ impl RequestPolicy {
             OwnerScope::Session => "one owner value per session",
             OwnerScope::Host => "one owner value per host",
             OwnerScope::Shared => "no effective owner check",
+            OwnerScope::Call => "one owner value for all attempts of a call",
         };
         [timeout, resends, reconnect.into(), failed_renewal.into(), unanswered_acquire.into(), owner.into()]
     }

@@ -1,5 +1,7 @@
 //! Request-response RPC over a single connection.
 
+mod multiplexed;
+
 use std::cell::{Cell, RefCell};
 use std::pin::pin;
 use std::rc::{Rc, Weak};
@@ -9,6 +11,9 @@ use fencepost_checker::history::{By, Hold, OpId, WorkerId};
 use fencepost_sim::{Connection, Keepalive, Message, NoMessage, Node, NodeId};
 use futures_util::future::{Either, select};
 use serde::{Deserialize, Serialize};
+
+use super::policy::RequestPolicy;
+use multiplexed::Pipeline;
 
 /// A request with a tracing header. Servers record the header but never act on it.
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -112,6 +117,9 @@ pub struct Rpc<Out: Message, In: Message> {
     in_flight: RefCell<Weak<Connection<Out, In>>>,
     is_probing: Cell<bool>,
     keepalive: Option<Keepalive>,
+    user_timeout: Option<Duration>,
+    /// The state of a connection that outlasts a timeout.
+    pipeline: Option<Pipeline>,
     /// Whether this is background traffic, which does not keep the run alive.
     is_idle: bool,
 }
@@ -130,13 +138,16 @@ impl<Out: Message, In: Message> Rpc<Out, In> {
             in_flight,
             is_probing,
             keepalive: None,
+            user_timeout: None,
+            pipeline: None,
             is_idle: false,
         }
     }
 
-    /// Sets the TCP keepalive of each connection.
-    pub(crate) fn with_keepalive(self, keepalive: Option<Keepalive>) -> Self {
-        Rpc { keepalive, ..self }
+    /// Treats each connection as the driver of `policy` does.
+    pub(crate) fn driven_by(self, policy: &RequestPolicy) -> Self {
+        let RequestPolicy { keepalive, user_timeout, multiplexing, .. } = *policy;
+        Rpc { keepalive, user_timeout, pipeline: multiplexing.map(Pipeline::new), ..self }
     }
 
     /// Marks the requests as background traffic, which does not keep the run alive.
@@ -175,6 +186,10 @@ impl<Out: Message, In: Message> Rpc<Out, In> {
     /// # Errors
     /// Fails if the connection cannot be established, breaks or times out.
     pub async fn call(&self, request: Out) -> Result<Replied<In>, NoReply> {
+        if let Some(pipeline) = &self.pipeline {
+            // Few drivers multiplex, and that state would enlarge the future of every call.
+            return Box::pin(self.call_multiplexed(pipeline, request)).await;
+        }
         let sent_ns = self.node.monotonic_ns();
         let connection = match self.connection.take() {
             Some(connection) => connection,
@@ -197,12 +212,16 @@ impl<Out: Message, In: Message> Rpc<Out, In> {
                 NoMessage::Disconnected(_) => NoReply::Disconnected,
             })?
         };
+        self.stop_probing(&connection);
+        self.connection.replace(Some(connection));
+        Ok(Replied { reply, sent_ns })
+    }
+
+    fn stop_probing(&self, connection: &Connection<Out, In>) {
         self.in_flight.take();
         if self.is_probing.take() {
             connection.set_keepalive(self.keepalive);
         }
-        self.connection.replace(Some(connection));
-        Ok(Replied { reply, sent_ns })
     }
 
     /// Stands in for a request that is pipelined behind the one in flight, if there is one. Like any data, that is
@@ -241,6 +260,7 @@ impl<Out: Message, In: Message> Rpc<Out, In> {
         if self.keepalive.is_some() {
             connection.set_keepalive(self.keepalive);
         }
+        connection.set_user_timeout(self.user_timeout);
         Ok(connection)
     }
 }

@@ -81,7 +81,7 @@ fn name(client: &str, deployment: &Deployment) -> String {
     format!("{client}{SEPARATOR}{}", deployment.name)
 }
 
-/// Moves a client to the servers of `standard`. The texts are leaked once, for a list that lives as long as the process.
+/// Moves a client to the servers of `standard`. The texts and lists are leaked once, for a list that lives as long as the process.
 fn moved(
     (client, profile): (&LockInfo, Profile),
     (deployment, standard, servers): (&Deployment, &LockInfo, Profile),
@@ -89,7 +89,9 @@ fn moved(
     let name_here = |client| deployment.equivalent(client).unwrap_or_else(|| name(client, deployment).leak());
     let summary = format!("{}; on {}", client.summary, deployment.title).leak();
     let lock = LockInfo { name: name_here(client.name), family: standard.family, summary, ..*client };
-    (lock, Profile { corrected: profile.corrected.map(name_here), ..profile.on_servers_of(servers) })
+    let corrected = profile.corrected.map(name_here);
+    let failover_remedies = [profile.failover_remedies, servers.failover_remedies].concat().leak();
+    (lock, Profile { corrected, failover_remedies, ..profile.on_servers_of(servers) })
 }
 
 fn derive_locks() -> Vec<Derived> {

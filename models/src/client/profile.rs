@@ -147,6 +147,9 @@ pub struct Profile {
     pub(crate) requests: RequestPolicy,
     /// The step in which a library departs from the lock that models it.
     pub(crate) variation: Option<Variation>,
+    /// Whether a holder that releases on SIGTERM also tries to release when it misses its renew deadline, and stops only
+    /// afterwards.
+    pub(crate) releases_before_stopping: bool,
     /// The lock that models a library.
     pub(crate) base: Option<&'static LockInfo>,
 }
@@ -187,6 +190,7 @@ impl Profile {
             waiter_timeout: Duration::ZERO,
             requests: RequestPolicy::DOCUMENTED,
             variation: None,
+            releases_before_stopping: false,
             base: None,
         }
     }

@@ -35,6 +35,8 @@ pub struct Session<L> {
     renew_every: Option<Duration>,
     renew_deadline: Option<Duration>,
     failed_renewal: FailedRenewal,
+    renews_until_released: bool,
+    releases_before_stopping: bool,
     check: CheckDepth,
     slip: Option<ClientMisuse>,
     discards_tokens: bool,
@@ -67,6 +69,8 @@ pub struct Held<L: Lock> {
     timer_fired: Cell<bool>,
     /// Whether the worker has stopped acting on the lock.
     ended: Cell<bool>,
+    /// Whether the worker has requested a release that the service has not confirmed.
+    is_release_unconfirmed: Cell<bool>,
     waker: RefCell<Option<Waker>>,
 }
 
@@ -82,6 +86,9 @@ impl<L: Lock> Session<L> {
             lock,
             renew_every: config.renew_every(),
             failed_renewal: config.request_policy().failed_renewal,
+            renews_until_released: config.request_policy().renews_until_released,
+            releases_before_stopping: config.releases_on_sigterm()
+                && config.profile().releases_before_stopping,
             check: config.check(),
             slip: config.misuse(),
             discards_tokens: config.discards_tokens(),
@@ -181,6 +188,7 @@ impl<L: Lock> Session<L> {
             renewal_done: Signal::default(),
             timer_fired: Cell::new(false),
             ended: Cell::new(false),
+            is_release_unconfirmed: Cell::new(false),
             waker: RefCell::new(None),
         });
         held.record_ok(op, held.grant.sent_ns, false);
@@ -348,7 +356,9 @@ impl<L: Lock> Held<L> {
         if self.session.failed_renewal == FailedRenewal::Stops && self.is_renewing.get() {
             self.renewal_done.next().await;
         }
+        self.is_release_unconfirmed.set(true);
         let outcome = self.session.lock.release(&self.session.context(&op, self.hold)).await;
+        self.is_release_unconfirmed.set(outcome != Ok(true));
         let scribe = &self.session.scribe;
         match outcome {
             Ok(true) => scribe.record(Event::Ok(scribe.completion(&op))),
@@ -378,6 +388,12 @@ impl<L: Lock> Held<L> {
         let (worker, hold) = (self.session.scribe.worker(), self.hold);
         self.session.scribe.record(Event::Lost(Lost { worker, lock: self.session.id, hold, reason }));
         self.cease(CeaseReason::Lost);
+    }
+
+    /// Returns the context of requests that the library sends after or despite the application's belief. The history has
+    /// only their effects.
+    fn unrecorded(&self, f: F) -> RequestContext {
+        self.session.context(&self.session.operation(f, self.hold), self.hold)
     }
 
     fn stopped_by_timer(&self) -> bool {

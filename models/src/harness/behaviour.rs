@@ -53,7 +53,8 @@ pub const RENEW_DEADLINE: Setting = Setting::duration(
 pub const ON_SIGTERM: Setting =
     Setting::choice("on_sigterm", &["exit", "release"], "a holder's reaction to the `terminate` fault")
         .with_detail(
-            "`release` cancels the job and releases the lock before exiting, unless a write is in flight.",
+            "`release` cancels the job and releases the lock before exiting, unless a write is in flight. On Kubernetes it \
+             is `ReleaseOnCancel`: a leader that cannot renew also tries to release, and stops only afterwards.",
         );
 
 /// The settings that all lock families share.

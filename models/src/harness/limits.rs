@@ -15,18 +15,23 @@ const SCALED_LIMIT: Setting = Setting::duration("scaled_limit", Duration::ZERO, 
 /// The shortest time without progress that ends a run.
 const MIN_STALL: Duration = Duration::from_secs(600);
 
+/// The time for which Linux retransmits to a silent host, rounded up.
+const RETRANSMISSIONS: Duration = Duration::from_secs(16 * 60);
+
 /// A century, which keeps sums of times within 64 bits of nanoseconds.
 const MAX_SCALED: Duration = Duration::from_secs(100 * 365 * 86_400);
 
 impl RunConfig {
-    /// Raises `give_up_after`, so that a blocking acquire outlasts a job of each client and an abandoned lease.
+    /// Raises `give_up_after`, so that a blocking acquire outlasts a job of each client, an abandoned lease and a
+    /// dead connection.
     pub fn scale_give_up_after(&mut self) {
         let queue = if self.workload.pace == Pace::OneAfterTheOther { self.clients } else { 0 };
-        let wait = *self.work.end() * queue + self.lease * 2;
+        let wait = *self.work.end() * queue + self.lease * 2 + self.time_with_dead_primary();
         self.give_up_after = self.give_up_after.max(wait.min(MAX_SCALED));
     }
 
-    /// Raises `limit` to twice the time that the jobs need in sequence, plus four leases. A run that stalls does not
+    /// Raises `limit` to twice the time that the jobs need in sequence, plus four leases and a dead connection.
+    /// A run that stalls does not
     /// use the extra time: see [`deadline`](Self::deadline).
     pub fn scale_limit(&mut self) {
         let job = *self.work.end() + *self.retry.end() + (*self.latency.end() + *self.fsync.end()) * 10;
@@ -38,7 +43,7 @@ impl RunConfig {
             Pace::AtEachTick => self.tick_every * self.jobs + job + self.lock_at_least,
             Pace::FromAList => job * self.jobs,
         };
-        let seconds = (all * 2 + self.lease * 4).min(MAX_SCALED).as_secs();
+        let seconds = (all * 2 + self.lease * 4 + self.time_with_dead_primary()).min(MAX_SCALED).as_secs();
         self.limit = self.limit.max(Duration::from_secs(seconds.next_multiple_of(60)));
         let limit_ns = self.limit.as_nanos() as i64;
         self.settings.set(&SCALED_LIMIT, limit_ns, limit_ns);
@@ -79,7 +84,19 @@ impl RunConfig {
             Pace::OneAfterTheOther | Pace::FromAList => *self.retry.end(),
         };
         let fault_ns = self.faults.iter().filter_map(|fault| fault.lasts_ns).max().unwrap_or(0);
-        MIN_STALL + (self.lease + idle) * 3 + self.lateness() + Duration::from_nanos(fault_ns.unsigned_abs())
+        let delays =
+            self.lateness() + self.time_with_dead_primary() + Duration::from_nanos(fault_ns.unsigned_abs());
+        MIN_STALL + (self.lease + idle) * 3 + delays
+    }
+
+    /// Returns how long a driver that never leaves a silent connection stays with a primary that has been replaced.
+    fn time_with_dead_primary(&self) -> Duration {
+        let policy = self.request_policy();
+        let stays = policy.multiplexing.is_some_and(|it| it.silent_timeouts.is_none());
+        match stays && self.profile().failover_setting.is_some() {
+            true => policy.user_timeout.unwrap_or(RETRANSMISSIONS),
+            false => Duration::ZERO,
+        }
     }
 }
 

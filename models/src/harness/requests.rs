@@ -29,6 +29,17 @@ pub(crate) const RESENDS: Setting = Setting::choice(
 )
 .with_detail("`off` is redis-py's `Redis.from_url()`. `default`: as the lock or library does.");
 
+/// The limit on retransmissions to a Redis server.
+pub(crate) const USER_TIMEOUT: Setting = Setting::duration(
+    "tcp_user_timeout",
+    Duration::ZERO,
+    "time for which a client's data may stay unacknowledged before it reconnects",
+)
+.with_detail(
+    "`TCP_USER_TIMEOUT`, which Lettuce calls `SocketOptions.tcpUserTimeout`. 0s: the kernel gives up after about \
+     15 minutes.",
+);
+
 /// The holders that share an owner value.
 pub(crate) const OWNER_SCOPE: Setting = Setting::choice(
     "owner_scope",
@@ -64,6 +75,8 @@ impl RunConfig {
         if values_for(&RESENDS).choice(&RESENDS) == "off" {
             policy.resends = Resends::Never;
         }
+        policy.user_timeout =
+            Some(values_for(&USER_TIMEOUT).duration(&USER_TIMEOUT)).filter(|it| !it.is_zero());
         policy.owner = match values_for(&OWNER_SCOPE).choice(&OWNER_SCOPE) {
             "grant" => OwnerScope::Grant,
             "process" => OwnerScope::Process,

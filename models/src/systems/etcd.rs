@@ -99,7 +99,9 @@ pub(crate) fn profile(lock: &LockInfo) -> Profile {
         _ => None,
     };
     let lease_limits = (granted_ttl(Duration::ZERO), Duration::MAX);
-    Profile { corrected, lease_limits, ..Profile::session(Lifetime::Renewable) }
+    let omits =
+        Some("the renewal of a revoked lease, which can succeed before etcd 3.4.38, 3.5.23 and 3.6.5");
+    Profile { corrected, lease_limits, omits, ..Profile::session(Lifetime::Renewable) }
 }
 
 /// Fault targets.

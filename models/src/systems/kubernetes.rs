@@ -10,6 +10,7 @@ pub mod objects;
 mod server;
 
 use std::rc::Rc;
+use std::time::Duration;
 
 use fencepost_checker::history::{self, CheckDepth, LockId};
 use fencepost_sim::{FaultEvent, Node, World};
@@ -62,8 +63,14 @@ pub(crate) fn profile(lock: &LockInfo) -> Profile {
         renewal_interval: Some((2, 15)),
         is_timed_by_waiters: true,
         has_own_retry_delay: true,
+        releases_before_stopping: true,
         ..Profile::new(Lifetime::Election).corrected_by("kubernetes", lock)
     }
+}
+
+/// Returns `RenewDeadline`. Kubernetes' own components use 10 s with a lease of 15 s.
+pub(crate) fn renew_deadline(config: &RunConfig) -> Duration {
+    config.chosen_renew_deadline().unwrap_or(config.lease * 2 / 3)
 }
 
 /// Builds a variant. The check is a timer, because `OnStoppedLeading` is called asynchronously during the

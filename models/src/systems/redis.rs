@@ -46,7 +46,7 @@ use crate::base::aims::{AFTER_ACQUIRE, FaultTargets, NodeCount, NodeInfo, PRIMAR
 use crate::base::setting::Setting;
 use crate::client::lock::{Family, LockInfo, Service};
 use crate::harness::config::RunConfig;
-use crate::harness::requests::{OWNER_SCOPE, REQUEST_TIMEOUT, RESENDS};
+use crate::harness::requests::{OWNER_SCOPE, REQUEST_TIMEOUT, RESENDS, USER_TIMEOUT};
 use crate::harness::run::run_with;
 use crate::recording::availability::Availability;
 use crate::recording::recorder::Recorder;
@@ -71,6 +71,7 @@ const SETTINGS: &[Setting] = &[
     memory::TURNOVER,
     REQUEST_TIMEOUT,
     RESENDS,
+    USER_TIMEOUT,
     OWNER_SCOPE,
 ];
 

@@ -123,8 +123,12 @@ fn setting(name: &str, value: &str) -> String {
         ("dynamodb_skip_blocking_wait", "off") => "turn shouldSkipBlockingWait off".to_owned(),
         ("pgbouncer_tcp_keepidle", _) => format!("set tcp_keepidle to {time} in PgBouncer"),
         ("request_timeout", _) => format!("have the client give up a request after {time}"),
+        ("tcp_user_timeout", _) => {
+            format!("set TCP_USER_TIMEOUT to {time} in the driver, so that it leaves a dead connection")
+        }
         ("renew_every", _) => format!("renew the lease every {time}"),
         ("on_sigterm", "release") => "release the lock on SIGTERM".to_owned(),
+        ("on_sigterm", "exit") => "do not release the lock when stopping (ReleaseOnCancel off)".to_owned(),
         ("pgbouncer_pool_mode", _) => format!("set pool_mode to {value} in PgBouncer"),
         _ => {
             let meaning = known(name).map(|it| format!(" ({})", it.meaning)).unwrap_or_default();

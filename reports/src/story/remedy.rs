@@ -7,6 +7,7 @@ use fencepost_checker::Finding;
 use fencepost_checker::finding::{Blame, ResourceFault};
 use fencepost_checker::history::{CheckDepth, FenceMode, FencePromise};
 use fencepost_models::client::lock::ClientMisuse;
+use fencepost_models::client::profile::Lifetime;
 use fencepost_models::workload::Words;
 use fencepost_scenarios::trial::Change;
 use fencepost_scenarios::verdict::{Cause, Lapse, Remedy};
@@ -63,6 +64,8 @@ fn shorten(plot: &Plot<'_>, remedy: &Remedy) -> String {
         true => "Use a shorter lease, and renew it while the job runs, so that it need not outlast the work.",
         false => "Use a shorter lease, so that an unused grant expires sooner.",
     };
+    let is_election =
+        plot.case.run.is_some_and(|run| run.config.lock.profile().lifetime == Lifetime::Election);
     let advice = [
         (has("give_up_after"), "A client then also abandons a job after that long without a response."),
         (
@@ -70,6 +73,11 @@ fn shorten(plot: &Plot<'_>, remedy: &Remedy) -> String {
             "Make each commit durable, so that no release is lost.",
         ),
         (has("on_sigterm"), "Release the lock on SIGTERM, before the process exits."),
+        (
+            has("on_sigterm") && is_election,
+            "With client-go's ReleaseOnCancel, a leader that cannot renew also stops later, so protect the data with a \
+             fence.",
+        ),
         (has("lease"), lease),
         (has("lease"), "A shorter pause can then outlast the lease, so protect the data with a fence."),
         (

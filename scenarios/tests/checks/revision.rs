@@ -4,7 +4,7 @@ use std::path::Path;
 use std::{env, fs};
 
 use fencepost_checker::Digest;
-use fencepost_models::catalogue::LOCKS;
+use fencepost_models::catalogue::{LOCKS, libraries};
 use fencepost_scenarios::Scenario;
 use fencepost_scenarios::runner::run_seed;
 use fencepost_scenarios::saved::MODEL_REVISION;
@@ -17,12 +17,12 @@ fn fingerprint(scenario: &Scenario) -> String {
 
 /// `FENCEPOST_PIN=1` records missing fingerprints. It never changes one that is recorded.
 #[test]
-fn every_lock_keeps_its_histories_within_a_revision() {
+fn every_lock_and_library_keeps_its_histories_within_a_revision() {
     let path = Path::new(env!("CARGO_MANIFEST_DIR")).join(format!("tests/revision/{MODEL_REVISION}.txt"));
     let mut pinned = fs::read_to_string(&path).unwrap_or_default();
     let mut scenario =
         Scenario::parse("probe", "probe.toml", include_str!("../revision/probe.toml")).unwrap();
-    for lock in LOCKS.iter() {
+    for lock in LOCKS.iter().chain(libraries().iter().map(|it| &it.lock)) {
         scenario.locks = vec![lock];
         let current = format!("{} {}", lock.name, fingerprint(&scenario));
         if let Some(line) = pinned.lines().find(|line| line.split(' ').next() == Some(lock.name)) {

@@ -11,8 +11,8 @@ use std::time::Duration;
 
 use fencepost_checker::history::CheckDepth;
 
-use super::Library;
-use crate::base::policy::{FailedRenewal, OwnerScope, UnansweredAcquire, Variation};
+use super::{Library, Refusal};
+use crate::base::policy::{FailedRenewal, Multiplexing, OwnerScope, UnansweredAcquire, Variation};
 use crate::catalogue::built_in;
 use crate::client::lock::LockInfo;
 use crate::client::profile::Profile;
@@ -40,7 +40,34 @@ fn on(base: &str, (source, version): Source) -> Library {
     // The correction of the base lock is not one that the user of a library can apply.
     let mut profile = Profile { base: Some(base), corrected: None, ..inherited };
     profile.requests.failed_renewal = FailedRenewal::Manual;
-    Library { lock, base, defaults: Vec::new(), source, version, omits: "", measured: None, profile }
+    Library {
+        lock,
+        base,
+        defaults: Vec::new(),
+        source,
+        version,
+        omits: "",
+        measured: None,
+        profile,
+        refusal: |_| None,
+    }
+}
+
+/// Returns ShedLock on one of its providers. `KeepAliveLockProvider` does the renewing.
+fn on_shedlock(base: &str) -> Library {
+    const SHORTEST_RENEWED_S: u64 = 30;
+    on(base, SHEDLOCK)
+        // `lockAtMostFor` has no default. The usual one of the models would rule out renewal.
+        .lease_s(SHORTEST_RENEWED_S)
+        .may_renew_after(1, 2)
+        .failed_renewal(FailedRenewal::Stops)
+        .unanswered_acquire(UnansweredAcquire::Left)
+        .refuses(|config| {
+            (config.renew_every().is_some() && config.lease.as_secs() < SHORTEST_RENEWED_S).then_some(
+                "ShedLock itself refuses to renew a lease under 30 s: KeepAliveLockProvider throws at every attempt to \
+                 lock. Set lease to 30s or more, or renew=off",
+            )
+        })
 }
 
 impl Library {
@@ -74,6 +101,27 @@ impl Library {
     fn keepalive(mut self, keepalive: fencepost_sim::Keepalive) -> Self {
         self.profile.requests.keepalive = Some(keepalive);
         self
+    }
+
+    fn multiplexes(mut self, connection: Multiplexing) -> Self {
+        self.profile.requests.multiplexing = Some(connection);
+        self
+    }
+
+    /// Uses one owner value for this many attempts, and releases it after each that fails.
+    fn reuses_value(mut self, attempts: u32) -> Self {
+        self.profile.requests.attempts_per_call = attempts;
+        self.owner(OwnerScope::Call)
+    }
+
+    fn renews_until_released(mut self) -> Self {
+        self.profile.requests.renews_until_released = true;
+        self
+    }
+
+    /// States the library's own validation of its settings.
+    fn refuses(self, refusal: Refusal) -> Self {
+        Library { refusal, ..self }
     }
 
     fn failed_renewal(mut self, effect: FailedRenewal) -> Self {

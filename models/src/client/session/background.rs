@@ -25,6 +25,10 @@ impl<L: Lock> Held<L> {
             }
             let has_lapsed = self.session.failed_renewal == FailedRenewal::Stops
                 && self.wall_deadline_ns.get() < self.session.node.wall_ns();
+            if self.ended.get() && self.session.renews_until_released {
+                // Few libraries do this, and its state would enlarge the future of every watchdog.
+                return Box::pin(self.renew_unused_while(|| self.is_release_unconfirmed.get())).await;
+            }
             if self.ended.get() || has_lapsed {
                 return;
             }
@@ -38,6 +42,16 @@ impl<L: Lock> Held<L> {
             if !should_continue {
                 return;
             }
+        }
+    }
+
+    /// Renews the grant after the application has left it, until the lock is lost or `is_due` returns `false`.
+    pub(crate) async fn renew_unused_while(&self, is_due: impl Fn() -> bool) {
+        let session = &self.session;
+        let Some(every) = session.renew_every.filter(|_| is_due()) else { return };
+        let context = self.unrecorded(F::Renew);
+        while is_due() && session.lock.renew(&context).await != Ok(Renewed::NotOwner) {
+            session.node.sleep(every).await;
         }
     }
 
@@ -55,6 +69,9 @@ impl<L: Lock> Held<L> {
         };
         let is_in_time = node.timeout(deadline, renewed).await.is_ok();
         if !is_in_time {
+            if self.session.releases_before_stopping && !self.ended.get() {
+                _ = node.timeout(deadline, self.session.lock.release(&self.unrecorded(F::Release))).await;
+            }
             self.fire_timer();
         }
         is_in_time

@@ -5,7 +5,7 @@ use std::rc::Rc;
 use fencepost_checker::history::{Decider, Event, F, JobId};
 
 use super::{Held, Session};
-use crate::client::lock::{Grant, Lock, NotGranted, Renewed};
+use crate::client::lock::{Grant, Lock, NotGranted};
 
 impl<L: Lock> Session<L> {
     /// Tries to acquire the lock once, and acts as the holder even if another client has it. The history records the
@@ -43,15 +43,5 @@ impl<L: Lock> Held<L> {
         self.session.scribe.record(Event::Invoke(op.clone()));
         self.leave();
         self.session.scribe.record_refused(&op, why);
-    }
-
-    /// Renews the grant after the application has left it, until the lock is lost.
-    pub(crate) async fn renew_unused(&self) {
-        let session = &self.session;
-        let Some(every) = session.renew_every else { return };
-        let context = session.context(&session.operation(F::Renew, self.hold), self.hold);
-        while session.lock.renew(&context).await != Ok(Renewed::NotOwner) {
-            session.node.sleep(every).await;
-        }
     }
 }

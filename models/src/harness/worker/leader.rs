@@ -4,10 +4,11 @@
 //!
 //! 1. Campaigns until it has the lock. It never gives up.
 //! 2. Runs one task after another, while the session renews the lease.
-//! 3. Steps down if it loses the lock or misses its renew deadline.
+//! 3. Steps down if it loses the lock or misses its renew deadline. With `ReleaseOnCancel` on Kubernetes, it first tries
+//!    to release the lock.
 //! 4. On SIGTERM, cancels its task and, with `ReleaseOnCancel`, releases the lock before it exits.
 //!
-//! Departures: a replica that steps down campaigns again instead of exiting, and does not try to release the lock.
+//! Departures: a replica that steps down campaigns again instead of exiting.
 //! A leader also steps down after an indeterminate write. When no task is left, each replica leads once and resigns.
 
 use std::rc::Rc;

@@ -57,7 +57,7 @@ impl Worker {
     pub(super) async fn linger(&self) {
         if let Some(held) = self.reentered.take().filter(|held| !held.is_over()) {
             held.release_in_vain("the lock was acquired twice and released once");
-            held.renew_unused().await;
+            held.renew_unused_while(|| true).await;
         }
         if matches!(self.mistake, Some(Mistake::ReleaseOnOtherConnection | Mistake::UnbalancedReentry)) {
             pending().await

@@ -140,6 +140,8 @@ impl Majority {
                     // Only a fast clock makes a key expire before its time.
                     EndCause::Expired => EndCause::Clock,
                     EndCause::Clock | EndCause::Forgotten | EndCause::Evicted => end.cause,
+                    // The cleanup of an earlier attempt that had the same value.
+                    EndCause::Released if end.by.hold.is_some_and(|it| it != end.hold) => end.cause,
                     EndCause::Released | EndCause::Deleted | EndCause::Extended => return,
                 };
                 if votes.owner != Some(end.hold) {

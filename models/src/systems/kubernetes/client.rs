@@ -13,6 +13,9 @@
 //! them with the lease. A holder thus steps down 12 s after its last renewal, 3 s before it can be replaced. The model
 //! omits the optimistic update with which recent versions skip the read before a renewal.
 //!
+//! With *ReleaseOnCancel* (`on_sigterm=release`), a holder that has missed the deadline first tries to release, for up to
+//! another *RenewDeadline*, and keeps working meanwhile. One request that times out uses up more than those 3 s.
+//!
 //! If the holder is paused between renewals, *RenewDeadline* starts only when it resumes, so there can be two
 //! leaders until it elapses. The package documents that it provides no fencing.
 
@@ -68,7 +71,7 @@ type Written = (Lease, u64);
 
 impl LeaseLock {
     pub(super) fn new(node: &Node, servers: &[NodeId], lock: LockId, config: &RunConfig) -> Self {
-        let renew_deadline = config.chosen_renew_deadline().unwrap_or(config.lease * 2 / 3);
+        let renew_deadline = super::renew_deadline(config);
         let retry_period = config.renew_every().expect("a leader always renews");
         // Requests have had a timeout since Kubernetes 1.20. Older clients waited for as long as the
         // connection stayed open, and only then checked the deadline.

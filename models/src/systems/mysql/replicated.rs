@@ -29,7 +29,7 @@ pub(super) const SEMI_SYNC: Setting = Setting::choice(
 )
 .with_detail(
     "`rpl_semi_sync_source_wait_point`. With `after-commit`, other sessions see a commit while it waits. \
-     `strict` is `after-sync` with the longest timeout, 49 days, and `sync_relay_log=1`.",
+     `strict` is `after-sync` with a timeout that never ends in practice, and `sync_relay_log=1`.",
 );
 pub(super) const SEMI_SYNC_TIMEOUT: Setting = {
     let meaning = "time after which commits stop waiting for the replica, until it has caught up";

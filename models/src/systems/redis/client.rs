@@ -49,7 +49,7 @@ use crate::resources::access::OwnConnection;
 pub struct RedisLock {
     node: Node,
     redis: Rc<Primary>,
-    /// A separate connection for background renewals.
+    /// The connection for background renewals.
     watchdog: Rc<Primary>,
     resource_name: Text,
     counter: Text,
@@ -66,10 +66,11 @@ impl RedisLock {
     pub(super) fn new(node: &Node, primary: &PrimaryLocator, lock: LockId, config: &RunConfig) -> Self {
         let (policy, timeout) = (config.request_policy(), config.request_timeout());
         let connection = |traffic| Rc::new(Primary::new(node, primary, config, traffic, timeout));
+        let redis = connection(Traffic::Foreground);
         RedisLock {
             node: node.clone(),
-            redis: connection(Traffic::Foreground),
-            watchdog: connection(Traffic::Renewals),
+            watchdog: policy.multiplexing.map_or_else(|| connection(Traffic::Renewals), |_| redis.clone()),
+            redis,
             resource_name: lock_key(lock),
             counter: token_key(lock),
             owner: OwnerId::new(node, policy.owner),

@@ -41,7 +41,7 @@ use crate::client::advice::Prerequisite;
 use crate::client::lock::{Family, LockInfo};
 use crate::client::profile::{Deployment, Profile};
 use crate::harness::config::RunConfig;
-use crate::harness::requests::{OWNER_SCOPE, REQUEST_TIMEOUT, RESENDS};
+use crate::harness::requests::{OWNER_SCOPE, REQUEST_TIMEOUT, RESENDS, USER_TIMEOUT};
 use crate::harness::run::run_with;
 use crate::recording::authority::Authority;
 use crate::recording::tenures::Tenures;
@@ -89,6 +89,7 @@ const FAMILY: Family = Family {
         TURNOVER,
         REQUEST_TIMEOUT,
         RESENDS,
+        USER_TIMEOUT,
         OWNER_SCOPE,
     ],
     run: run_with::<Group<Cluster>>,
@@ -122,8 +123,8 @@ pub(crate) fn profile(lock: &LockInfo) -> Profile {
         failover_remedies: &[(REPLICAS.name, "2")],
         decisive_settings: &[NODE_TIMEOUT.name, REPLICAS.name, PERSISTENCE.name],
         omits: Some(
-            "a cluster driver's own retry rules (every client here reloads the slot map after an error, which Lettuce \
-             does only if configured to), and manual failover",
+            "a cluster driver's own retry rules (every client here reloads the slot map when it reconnects), periodic \
+             topology refresh, and manual failover",
         ),
         prerequisites: &[MIGRATES, Prerequisite { of: MIGRATION_PAUSE.name, ..MIGRATES }],
         deployment: Some(&DEPLOYMENT),

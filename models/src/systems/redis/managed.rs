@@ -33,7 +33,7 @@ use crate::base::setting::{Setting, Settings};
 use crate::client::lock::{Family, LockInfo};
 use crate::client::profile::{Deployment, Profile};
 use crate::harness::config::RunConfig;
-use crate::harness::requests::{OWNER_SCOPE, REQUEST_TIMEOUT, RESENDS};
+use crate::harness::requests::{OWNER_SCOPE, REQUEST_TIMEOUT, RESENDS, USER_TIMEOUT};
 use crate::harness::run::run_with;
 use crate::recording::authority::Authority;
 use crate::recording::tenures::Tenures;
@@ -72,6 +72,7 @@ const MANAGED: Family = Family {
         TURNOVER,
         REQUEST_TIMEOUT,
         RESENDS,
+        USER_TIMEOUT,
         OWNER_SCOPE,
     ],
     run: run_with::<Group<Managed>>,
@@ -88,6 +89,7 @@ const DURABLE: Family = Family {
         TURNOVER,
         REQUEST_TIMEOUT,
         RESENDS,
+        USER_TIMEOUT,
         OWNER_SCOPE,
     ],
     ..MANAGED

@@ -125,7 +125,7 @@ impl Primary {
         Primary {
             node: node.clone(),
             locator: locator.clone(),
-            server: Rpc::new(node, first, SERVICE, timeout).with_keepalive(config.request_policy().keepalive),
+            server: Rpc::new(node, first, SERVICE, timeout).driven_by(&config.request_policy()),
             importer: Rpc::new(node, first, ASKING, timeout),
             was_asked: Cell::new(false),
             driver: Driver::new(node, config, traffic, |error| {

@@ -39,12 +39,13 @@ use libraries::Library;
 use servers::NODE_TIMEOUT;
 
 use super::command::{Command, Reply, Script, Text, milliseconds};
-use super::names::{lock_key, random_value};
+use super::names::{lock_key, owner_value};
 use super::primary::{Deadline, Primary, PrimaryLocator};
-use crate::base::policy::Variation;
+use crate::base::policy::{OwnerScope, Variation};
 use crate::base::rpc::{NoReply, Replied};
 use crate::client::driver::Traffic;
 use crate::client::lock::{Grant, Lock, NotGranted, Renewed, RequestContext};
+use crate::client::owner::OwnerId;
 use crate::client::retry::Attempts;
 use crate::harness::config::RunConfig;
 use crate::resources::access::OwnConnection;
@@ -59,7 +60,7 @@ pub struct Redlock {
     round_limit: Duration,
     /// A connection to each of the N servers.
     servers: Rc<[Primary]>,
-    /// Separate connections for background renewals.
+    /// The connections for background renewals.
     watchdog: Rc<[Primary]>,
     quorum: usize,
     resource_name: Text,
@@ -67,6 +68,10 @@ pub struct Redlock {
     give_up_after: Duration,
     /// The number of failed attempts in the current `acquire`, or `None` outside one.
     failed_tries: Cell<Option<u32>>,
+    /// The number of attempts that use the same `my_random_value`, or `None` if each draws its own.
+    tries_per_value: Option<u32>,
+    /// The value that the attempts of the latest call share.
+    shared_value: Cell<Option<OwnerId>>,
 }
 
 impl Lock for Redlock {
@@ -80,6 +85,7 @@ impl Lock for Redlock {
         &self,
         context: &mut RequestContext,
     ) -> Result<Option<Grant<OwnConnection>>, NotGranted> {
+        self.draw_value(context);
         let t1 = self.time();
         let votes = self.broadcast(context, &self.servers, self.set_nx_px(context), self.deadline()).await;
         self.node.point("second-look").await;
@@ -87,6 +93,7 @@ impl Lock for Redlock {
         if votes.yes >= self.quorum && self.has_time_left(context.lease, t1, t2) {
             if self.library.raises_if_one_fails && votes.yes + votes.no < self.servers.len() {
                 // The caller gets an exception instead of a lock to release, so the keys leak.
+                self.failed_tries.set(self.failed_tries.get().map(|_| 0));
                 context.use_another_hold();
                 return Ok(None);
             }
@@ -137,25 +144,43 @@ impl Lock for Redlock {
 impl Redlock {
     fn new(node: &Node, servers: &[NodeId], lock: LockId, config: &RunConfig) -> Self {
         let library = Library::of(config.lock);
-        let timeout = library.timeout(config);
+        let (timeout, policy) = (library.timeout(config), config.request_policy());
         let connections = |traffic| {
             let connection =
                 |&server| Primary::new(node, &PrimaryLocator::At(server), config, traffic, timeout);
             servers.iter().map(connection).collect()
         };
+        let foreground: Rc<[Primary]> = connections(Traffic::Foreground);
         Redlock {
             node: node.clone(),
             library,
             variation: config.variation(),
             round_limit: config.settings.duration(&NODE_TIMEOUT),
-            servers: connections(Traffic::Foreground),
-            watchdog: connections(Traffic::Renewals),
+            watchdog: policy
+                .multiplexing
+                .map_or_else(|| connections(Traffic::Renewals), |_| foreground.clone()),
+            servers: foreground,
             quorum: servers.len() / 2 + 1,
             resource_name: lock_key(lock),
             retry_delay: library.retry_delay(config),
             give_up_after: config.give_up_after,
             failed_tries: Cell::new(None),
+            tries_per_value: (policy.owner == OwnerScope::Call).then_some(policy.attempts_per_call),
+            shared_value: Cell::new(None),
         }
+    }
+
+    /// Draws the value of a library that reuses it, if this attempt is the first of a call.
+    fn draw_value(&self, context: &RequestContext) {
+        let failed_tries = self.failed_tries.get().unwrap_or(0);
+        if self.tries_per_value.is_some_and(|tries| failed_tries.is_multiple_of(tries)) {
+            self.shared_value.set(Some(OwnerId::of_call(context.hold)));
+        }
+    }
+
+    /// Returns `my_random_value`.
+    fn value(&self, context: &RequestContext) -> Text {
+        owner_value(self.shared_value.get(), context.hold)
     }
 
     /// Returns the deadline of an acquire's round that starts now, if the library sets one.
@@ -248,19 +273,19 @@ impl Redlock {
     }
 
     fn set_nx_px(&self, context: &RequestContext) -> Command {
-        let (key, value) = (self.resource_name.clone(), random_value(context.hold));
+        let (key, value) = (self.resource_name.clone(), self.value(context));
         Command::SetNxPx { key, value, px: milliseconds(context.lease) }
     }
 
     /// `if GET resource_name == my_random_value then return PEXPIRE resource_name ttl end`.
     fn compare_and_extend(&self, context: &RequestContext) -> Command {
-        let (key, value) = (self.resource_name.clone(), random_value(context.hold));
+        let (key, value) = (self.resource_name.clone(), self.value(context));
         Command::Eval(Script::CompareAndExtend { key, value, px: milliseconds(context.lease) })
     }
 
     /// `if GET resource_name == my_random_value then return DEL resource_name end`.
     fn compare_and_delete(&self, context: &RequestContext) -> Command {
-        let (key, value) = (self.resource_name.clone(), random_value(context.hold));
+        let (key, value) = (self.resource_name.clone(), self.value(context));
         Command::Eval(Script::CompareAndDelete { key, value })
     }
 }

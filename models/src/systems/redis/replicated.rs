@@ -23,7 +23,7 @@ use crate::base::aims::{EVERYBODY, FaultTargets, NodeCount, NodeInfo, PRIMARY, R
 use crate::base::setting::Setting;
 use crate::client::lock::{Family, LockInfo, Service};
 use crate::harness::config::RunConfig;
-use crate::harness::requests::{OWNER_SCOPE, REQUEST_TIMEOUT, RESENDS};
+use crate::harness::requests::{OWNER_SCOPE, REQUEST_TIMEOUT, RESENDS, USER_TIMEOUT};
 use crate::harness::run::run_with;
 use crate::recording::authority::Authority;
 use crate::recording::recorder::Recorder;
@@ -68,6 +68,7 @@ const FAMILY: Family = Family {
         TURNOVER,
         REQUEST_TIMEOUT,
         RESENDS,
+        USER_TIMEOUT,
         OWNER_SCOPE,
     ],
     run: run_with::<Group<Monitored>>,

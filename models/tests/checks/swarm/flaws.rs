@@ -124,7 +124,7 @@ pub fn flaws(lock: &LockInfo) -> Vec<Flaw> {
 /// Returns the flaws that follow from sharing an owner value between grants.
 pub fn flaws_of(scope: OwnerScope) -> &'static [Flaw] {
     match scope {
-        OwnerScope::Thread | OwnerScope::Process | OwnerScope::Host => &[ReusedOwner],
+        OwnerScope::Thread | OwnerScope::Process | OwnerScope::Host | OwnerScope::Call => &[ReusedOwner],
         OwnerScope::Shared => &[UncheckedRelease, UncheckedRenewal, RenewalReacquires, EarlyTakeover],
         _ => &[],
     }

@@ -3,6 +3,7 @@
 use fencepost_checker::Finding;
 use fencepost_checker::finding::{ClientBug, FindingKind, ResourceFault, ServiceFault};
 use fencepost_checker::history::EndCause;
+use fencepost_models::base::policy::OwnerScope;
 use fencepost_models::workload::Words;
 use fencepost_scenarios::audit::Check;
 
@@ -53,6 +54,9 @@ pub(super) fn client(plot: &Plot<'_>, finding: &Finding, bug: ClientBug) -> Stri
         }
         ClientBug::ReleasedWithOpenWrite => {
             "Do not release the lock with a write in flight: wait until its outcome is known."
+        }
+        ClientBug::EndedAnothersTenure if reuses_value(plot) => {
+            "Use a new value for each attempt, so that a delayed release cannot match a later grant of the same client."
         }
         ClientBug::EndedAnothersTenure => {
             "Check ownership on release: delete the key only if it still holds your value."
@@ -108,4 +112,9 @@ fn no_lock(plot: &Plot<'_>, finding: &Finding) -> String {
              without a lock."
         ),
     }
+}
+
+/// Returns `true` if the client checks the owner on release, but uses one value for several attempts.
+fn reuses_value(plot: &Plot<'_>) -> bool {
+    plot.case.run.is_some_and(|run| run.config.request_policy().owner == OwnerScope::Call)
 }

@@ -2,6 +2,7 @@
 
 use super::{Library, Source, on};
 use crate::base::policy::{OwnerScope, Reconnect, Resends, Timeout, UnansweredAcquire};
+use crate::systems::kubernetes;
 
 const CURATOR: Source = ("https://github.com/apache/curator", "88dee99a, 2026-07-20");
 
@@ -11,7 +12,7 @@ pub(super) fn all() -> Vec<Library> {
             .named("etcd-concurrency", "etcd concurrency.Mutex (Go)")
             .lease_s(60)
             .measured("fencepost live, on etcd 3.4.23")
-            .omits("reusing a session after an error"),
+            .omits("reusing a session after an error, which keeps the key of a failed Unlock alive"),
         etcd("etcd-jetcd", ("https://github.com/etcd-io/jetcd", "23b61f14, 2026-06-17"))
             .named("jetcd", "jetcd Lock with keepAlive (Java)")
             .omits("keepalive observers, and resending an unlock to an unavailable server"),
@@ -52,6 +53,12 @@ pub(super) fn all() -> Vec<Library> {
             .driver((Timeout::Session, Resends::Never, Reconnect::NextServer))
             .unanswered_acquire(UnansweredAcquire::Resumed)
             .owner(OwnerScope::Process)
+            .refuses(|config| {
+                (config.renew_every()? * 6 / 5 >= kubernetes::renew_deadline(config)).then_some(
+                    "client-go itself refuses a renew_deadline that is not above 1.2 times renew_every. Shorten \
+                     renew_every, or set renew_deadline, which is otherwise two thirds of the lease",
+                )
+            })
             .omits(
                 "work that ignores the context (deadline_check=off), and your own timings: client-go has no \
                  defaults, so lease, renew_deadline and renew_every start from those of Kubernetes' components",

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use fencepost_sim::Keepalive;
 
-use crate::base::policy::{Backoff, Reconnect, Resends, Timeout};
+use crate::base::policy::{Backoff, Multiplexing, Reconnect, Resends, Timeout};
 
 /// A driver's timeout, resends and reaction to a broken connection.
 pub(super) type Driver = (Timeout, Resends, Reconnect);
@@ -38,10 +38,23 @@ pub(super) const GO_REDIS: Driver =
 pub(super) const LETTUCE: Driver =
     (seconds(60), Resends::Never, Reconnect::Replays(Backoff::doubling_ms(1, 30_000)));
 
+/// Lettuce's `CommandExpiryWriter` fails only the command, and `SocketOptions` leaves `TCP_USER_TIMEOUT` off
+/// (redis/lettuce#2082). Neither Sentinel mode nor the adaptive refresh of a cluster reacts to silence.
+pub(super) const LETTUCE_CONNECTION: Multiplexing =
+    Multiplexing { connect_timeout: Some(Duration::from_secs(10)), silent_timeouts: None };
+
+/// `KeepAliveOptions` in Lettuce's `SocketOptions`, which are on since 7.5.
+pub(super) const LETTUCE_KEEPALIVE: Keepalive =
+    Keepalive { idle: Duration::from_secs(13), interval: Duration::from_secs(13), count: 3 };
+
 /// `RedisOptions.ts` of ioredis 6.0.0 (dfd5428). Its jitter decides whose queued request a restarted server gets first.
 /// Version 5 has none, but its clients all start to reconnect when the connection breaks, so their order is random too.
 pub(super) const IOREDIS: Driver =
     (Timeout::Never, Resends::Never, Reconnect::Replays(Backoff::doubling_ms(50, 5_000).plus_up_to_ms(200)));
+
+/// The `commandTimeout` of ioredis rejects only the command.
+pub(super) const IOREDIS_CONNECTION: Multiplexing =
+    Multiplexing { connect_timeout: None, silent_timeouts: None };
 
 /// `keepAlive` of ioredis 6.0.0, with the interval and count of Node's `socket.setKeepAlive`. Version 5 leaves the idle
 /// time to the kernel.
@@ -52,6 +65,11 @@ pub(super) const IOREDIS_KEEPALIVE: Keepalive =
 /// delay between connection attempts has grown.
 pub(super) const STACK_EXCHANGE: Driver =
     (seconds(5), Resends::Never, Reconnect::Queues(Backoff::doubling_ms(2_500, 2_500)));
+
+/// `PhysicalBridge.OnHeartbeat` of StackExchange.Redis 90bbf1fc reconnects if a request times out and it has read nothing
+/// for four timeouts.
+pub(super) const STACK_EXCHANGE_CONNECTION: Multiplexing =
+    Multiplexing { connect_timeout: None, silent_timeouts: Some(4) };
 
 /// `client.rb` of redis-rb 3.3, whose interface antirez/redlock-rb calls.
 pub(super) const REDIS_RB: Driver =

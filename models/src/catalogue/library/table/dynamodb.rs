@@ -25,6 +25,12 @@ pub(super) fn all() -> Vec<Library> {
             .lease_s(20)
             .default_ms("retry", 1_000, 1_000)
             .driver(AWS_SDK)
+            .refuses(|config| {
+                (config.renew_every()? * 2 > config.lease).then_some(
+                    "the DynamoDB Lock Client itself refuses a heartbeat period above half the lease. Shorten \
+                     renew_every or lengthen lease",
+                )
+            })
             .omits(
                 "session monitors; re-entrance; calls of isExpired(), unless deadline_check=before-write; and heartbeats \
                  that stay 5 s apart under another lease, unless renew_every=5s",

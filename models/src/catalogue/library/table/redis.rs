@@ -1,8 +1,15 @@
 //! Libraries for one Redis primary. Each also runs on the deployments that have replicas.
 
-use super::drivers::{GO_REDIS, LETTUCE, REDIS_PY_DRIVER, REDISSON_DRIVER, STACK_EXCHANGE};
-use super::{Library, REDIS_PY, REDISSON, SHEDLOCK, SPRING, on};
+use std::time::Duration;
+
+use super::drivers::{
+    GO_REDIS, LETTUCE, LETTUCE_CONNECTION, LETTUCE_KEEPALIVE, REDIS_PY_DRIVER, REDISSON_DRIVER,
+    STACK_EXCHANGE, STACK_EXCHANGE_CONNECTION,
+};
+use super::{Library, REDIS_PY, REDISSON, SPRING, on, on_shedlock};
 use crate::base::policy::{FailedRenewal, OwnerScope, UnansweredAcquire, Variation};
+use crate::harness::config::RunConfig;
+use crate::harness::requests::USER_TIMEOUT;
 
 pub(super) fn all() -> Vec<Library> {
     vec![
@@ -38,22 +45,25 @@ pub(super) fn all() -> Vec<Library> {
             .corrected_by("shedlock-redis-safe-update"),
         shedlock("redis")
             .named("shedlock-redis-safe-update", "ShedLock on Redis through Lettuce, with safeUpdate (Java)"),
-        on("redis", SPRING)
+        through_lettuce(on("redis", SPRING))
             .named("spring-redis", "Spring Integration RedisLockRegistry through Lettuce (Java)")
             .reentrant()
             .lease_s(60)
             .default_ms("retry", 100, 100)
-            .driver(LETTUCE)
             .failed_renewal(FailedRenewal::Continues)
+            // `unlock` cancels the renewal task only once it has deleted the key.
+            .renews_until_released()
             .unanswered_acquire(UnansweredAcquire::Resumed)
             .owner(OwnerScope::Process)
-            .omits("the in-process mutex"),
+            .omits("the in-process mutex, and the renewal task that each nested lock() leaves behind"),
         on("redis", ("https://github.com/madelson/DistributedLock", "3da3eaf, 2026-02-14"))
             .named("distributedlock-redis", "DistributedLock.Redis on one database (.NET)")
             .renews_after(3, 10)
             .lease_s(30)
             .default_ms("retry", 10, 800)
             .driver(STACK_EXCHANGE)
+            .multiplexes(STACK_EXCHANGE_CONNECTION)
+            .refuses(distributed_lock_options)
             .omits("several databases, loss notification, and discarding a grant that took more than 3 s"),
         on("redis", ("https://github.com/bsm/redislock", "76760bd, 2026-05-20"))
             .named("redislock", "bsm/redislock on go-redis 9.21 (Go)")
@@ -87,10 +97,21 @@ fn redis_py(base: &str) -> Library {
 }
 
 fn shedlock(base: &str) -> Library {
-    on(base, SHEDLOCK)
-        .driver(LETTUCE)
-        .may_renew_after(1, 2)
-        .failed_renewal(FailedRenewal::Stops)
-        .unanswered_acquire(UnansweredAcquire::Left)
-        .omits("skipping a locked task, except in workload tick")
+    through_lettuce(on_shedlock(base)).omits("your own lockAtMostFor, which has no default (set lease), and skipping a locked task, except in workload tick")
+}
+
+fn through_lettuce(mut library: Library) -> Library {
+    library.profile.failover_remedies = &[(USER_TIMEOUT.name, "10s")];
+    library.driver(LETTUCE).multiplexes(LETTUCE_CONNECTION).keepalive(LETTUCE_KEEPALIVE)
+}
+
+/// `RedisDistributedSynchronizationOptionsBuilder`. The cadence must be below `MinValidityTime`, which the application can
+/// raise to just under the expiry.
+fn distributed_lock_options(config: &RunConfig) -> Option<&'static str> {
+    if config.lease < Duration::from_millis(100) {
+        return Some("DistributedLock itself refuses a lease under 100 ms. Lengthen lease");
+    }
+    (config.renew_every()? >= config.lease).then_some(
+        "DistributedLock itself refuses a renewal interval that is not below the lease. Shorten renew_every",
+    )
 }

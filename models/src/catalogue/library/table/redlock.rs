@@ -1,6 +1,8 @@
 //! Redlock libraries.
 
-use super::drivers::{GO_REDIS, IOREDIS, IOREDIS_KEEPALIVE, REDIS_PY_DRIVER, REDIS_PY_FROM_URL, REDIS_RB};
+use super::drivers::{
+    GO_REDIS, IOREDIS, IOREDIS_CONNECTION, IOREDIS_KEEPALIVE, REDIS_PY_DRIVER, REDIS_PY_FROM_URL, REDIS_RB,
+};
 use super::{Library, on};
 use crate::base::policy::{FailedRenewal, Variation};
 
@@ -29,6 +31,7 @@ pub(super) fn all() -> Vec<Library> {
         on("redlock-node-quorum", ("https://github.com/mike-marcacci/node-redlock", "5.0.0-beta.2"))
             .named("node-redlock", "node-redlock acquire() on ioredis (Node.js)")
             .driver(IOREDIS)
+            .multiplexes(IOREDIS_CONNECTION)
             .keepalive(IOREDIS_KEEPALIVE)
             .failed_renewal(FailedRenewal::Continues)
             .measured(LIVE)
@@ -41,9 +44,11 @@ pub(super) fn all() -> Vec<Library> {
             .omits("sequential requests, and giving up after 3 retries"),
         on("redlock-rb", ("https://github.com/antirez/redlock-rb", "2af803d, 2021-04-30"))
             .driver(REDIS_RB)
+            .reuses_value(3)
             .omits("giving up after 3 attempts"),
         on("redlock-py", ("https://github.com/SPSCommerce/redlock-py", "42ef491, 2016-03-08"))
             .driver(REDIS_PY_FROM_URL)
+            .reuses_value(3)
             .omits("giving up after 3 attempts"),
     ]
 }
@@ -55,6 +60,7 @@ fn redsync(interrupts: bool) -> Library {
         .default_ms("retry", 50, 250)
         .default_ms("redlock_timeout", 400, 400)
         .driver(GO_REDIS)
+        .reuses_value(32)
         .varies(Variation::Deadline { interrupts })
         .omits("giving up after 32 attempts, and scaling redlock_timeout with the lease")
 }

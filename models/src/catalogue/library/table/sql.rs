@@ -1,8 +1,8 @@
 //! Libraries that keep a lock in a SQL table.
 
 use super::drivers::JDBC;
-use super::{Library, SHEDLOCK, SPRING, on};
-use crate::base::policy::{FailedRenewal, OwnerScope, UnansweredAcquire, Variation};
+use super::{Library, SPRING, on, on_shedlock};
+use crate::base::policy::{OwnerScope, UnansweredAcquire, Variation};
 
 pub(super) fn all() -> Vec<Library> {
     vec![
@@ -26,15 +26,13 @@ pub(super) fn all() -> Vec<Library> {
 }
 
 fn shedlock(base: &str) -> Library {
-    on(base, SHEDLOCK)
+    on_shedlock(base)
         .driver(JDBC)
         .varies(Variation::LockUntil)
-        .may_renew_after(1, 2)
-        .failed_renewal(FailedRenewal::Stops)
-        .unanswered_acquire(UnansweredAcquire::Left)
         .owner(OwnerScope::Host)
         .omits(
-            "instances that share a host name, unless owner_scope=shared; databases other than PostgreSQL and MySQL; and \
-             skipping a locked task, except in workload tick",
+            "your own lockAtMostFor, which has no default (set lease); instances that share a host name, unless \
+             owner_scope=shared; databases other than PostgreSQL and MySQL; and skipping a locked task, except in \
+             workload tick",
         )
 }

@@ -2,6 +2,7 @@
 
 use fencepost_checker::history::{CheckDepth, FenceMode};
 use fencepost_models::base::policy::{Resends, Timeout};
+use fencepost_models::catalogue::internal::library_refusal;
 use fencepost_models::catalogue::{self, Library, WORKLOADS, behaviour};
 use fencepost_models::client::lock::{ClientMisuse, LockInfo};
 use fencepost_models::harness::config::RunConfig;
@@ -94,6 +95,12 @@ impl Scenario {
             }
         }
         notes.extend(locks.iter().filter_map(|lock| self.limited_lease(lock)));
+        let refusals = locks.iter().filter_map(|lock| library_refusal(&self.client_config(lock)));
+        notes.extend(
+            distinct(refusals)
+                .into_iter()
+                .map(|why| format!("Only the model accepts these timings, because {why}.")),
+        );
         let ineffective: Vec<_> = locks.iter().map(|lock| (lock.name, self.ineffective(lock))).collect();
         for entry @ (flag, reason) in distinct(ineffective.iter().flat_map(|(_, entries)| entries)) {
             let affected = ineffective.iter().filter(|(_, entries)| entries.contains(entry));

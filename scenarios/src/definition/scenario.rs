@@ -280,9 +280,14 @@ impl Scenario {
         applies(&LockInfo { tokens: lock.tokens && !is_off, ..*lock }, fence)
     }
 
-    /// Returns why a row cannot run, or `None` if it can: the model would drop the flaw of the client that the row names.
+    /// Returns why a row cannot run, or `None` if it can: the model would drop the flaw of the client that the row names,
+    /// or the real library would refuse the timings that were set.
     pub fn conflict(&self, row: Row) -> Option<&'static str> {
-        self.run_config(row, 0).conflict()
+        let config = self.run_config(row, 0);
+        // A scenario's own timings are scaled to its faults, so they only get a note.
+        let is_timed =
+            self.overridden.iter().any(|it| ["lease", "renew_every", "renewals"].contains(&it.as_str()));
+        config.conflict().or_else(|| catalogue::internal::library_refusal(&config).filter(|_| is_timed))
     }
 
     /// Returns the expectations that select a row.

@@ -126,7 +126,12 @@ fn missed_deadline(case: &Case<'_>, finding: &Finding, worker: Option<&Worker>, 
         None if check == CheckDepth::BeforeWrite && bug == ClientBug::Overstayed => {
             Diagnosis::new(Cause::NoTimer).set("deadline_check", "timer").with(corrected(case))
         }
-        None => Diagnosis::new(Cause::LateStop).with(corrected(case)),
+        None => {
+            // client-go's release postpones the stop.
+            let releases = case.parameter("on_sigterm") == Some("release");
+            let no_release = releases.then(|| Change::Set("on_sigterm", "exit".to_owned()));
+            Diagnosis::new(Cause::LateStop).with(no_release).with(corrected(case))
+        }
     };
     // A check alone would abort such a job on every attempt. A simulated retry hides that by drawing a new duration.
     if check == CheckDepth::None && !needs_renewal(case, finding) {

@@ -19,6 +19,8 @@ pub struct Design {
     /// Whether the team has stated that the data is not on the lock's servers.
     pub(crate) is_separate: bool,
     pub(crate) max_outage_ns: Option<u64>,
+    /// Whether that limit leaves out the permanent loss of a lock's only server.
+    pub(crate) accepts_server_loss: bool,
     pub(crate) file: Option<String>,
 }
 

@@ -61,7 +61,15 @@ impl Design {
         {
             scenario.set(&given.parameters.flag(&setting.name))?;
         }
-        Ok(Design { row, scenario, storage: None, is_separate: false, max_outage_ns: None, file: None })
+        Ok(Design {
+            row,
+            scenario,
+            storage: None,
+            is_separate: false,
+            max_outage_ns: None,
+            accepts_server_loss: false,
+            file: None,
+        })
     }
 
     /// Names the system that holds the data, which limits the advice to what that system can do.

@@ -51,10 +51,13 @@ pub(super) struct Arguments {
     /// A value of your design, such as lease=30s, work=1s..2s or redis_persistence=always; repeatable
     #[arg(long, value_name = "KEY=VALUE")]
     set: Vec<String>,
-    /// The longest acceptable outage after a holder dies or pauses, or a server crashes and fails over, such as 45s.
+    /// The longest acceptable outage after a holder dies or pauses, or one lock server dies or restarts, such as 45s.
     /// Exits with 3 if exceeded
     #[arg(long, value_name = "DURATION", value_parser = pauses::duration)]
     max_outage: Option<i64>,
+    /// Exempt one case from --max-outage: a lock with a single server loses that server for good
+    #[arg(long)]
+    accept_server_loss: bool,
     /// Print the design as a file, without testing it
     #[arg(long, conflicts_with_all = ["verbose", "report", "markdown", "json", "junit", "github", "save", "pauses"])]
     print: bool,
@@ -189,6 +192,7 @@ fn designs(arguments: &Arguments, screen: &Screen) -> anyhow::Result<Vec<Design>
     scenario::print_notes(&settings.setting_notes(&locks), screen);
     let complete = |design: Design| {
         let design = arguments.max_outage.iter().fold(design, |it, ns| it.with_max_outage(ns.unsigned_abs()));
+        let design = if arguments.accept_server_loss { design.accepting_server_loss()? } else { design };
         let design = if arguments.separate_storage { design.with_separate_storage()? } else { design };
         storage.iter().try_fold(design, |it, storage| it.with_storage(*storage))
     };

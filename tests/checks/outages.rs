@@ -179,7 +179,11 @@ fn a_review_fixes_a_lock_that_can_stay_stuck() {
 fn a_review_advises_a_short_lease_with_renewal() {
     let design = "review --library redis-py --fence cas --set lease=6min --set work=40s..1min --set retry=5s";
     assert_says(design, &["PASSES", "--set lease=30s --set renew=on"], &[]);
-    assert_says(&format!("{design} --max-outage 1min"), &["FAILS", "lease of 6 min", "Renew the lease"], &[]);
+    assert_says(
+        &format!("{design} --max-outage 1min --accept-server-loss"),
+        &["FAILS", "lease of 6 min", "Renew the lease"],
+        &[],
+    );
 }
 
 #[test]
@@ -187,13 +191,17 @@ fn a_review_advises_a_short_lease_with_renewal() {
 fn a_review_advises_renewal_in_place_of_a_lease_of_hours() {
     let design = "review --library redis-py --fence cas --set lease=2h --set work=1min..10min --set retry=5s";
     assert_says(design, &["PASSES", "--set lease=30s --set renew=on"], &[]);
-    assert_says(&format!("{design} --max-outage 5min"), &["FAILS", "lease of 2 h", "Renew the lease"], &[]);
+    assert_says(
+        &format!("{design} --max-outage 5min --accept-server-loss"),
+        &["FAILS", "lease of 2 h", "Renew the lease"],
+        &[],
+    );
 }
 
 #[test]
 fn an_abandoned_transaction_breaks_an_outage_limit_that_the_lease_meets() {
     assert_says(
-        "review --library shedlock-jdbc-db-time@mysql --fence cas --set lease=30s --max-outage 1min",
+        "review --library shedlock-jdbc-db-time@mysql --fence cas --set lease=30s --max-outage 1min --accept-server-loss",
         &[
             "FAILS. If the holder pauses in the middle of a lock operation",
             "unfinished transaction keeps the lease's row locked",
@@ -355,7 +363,7 @@ fn a_server_that_rejects_every_request_is_named_as_the_cause() {
 #[test]
 fn clients_that_give_up_do_not_shorten_an_outage() {
     let design = "review --library redisson --storage postgres --fence cas --set redis_persistence=always \
-                  --set redis_loading=90s --set give_up_after=5s --max-outage 45s";
+                  --set redis_loading=90s --set give_up_after=5s --max-outage 45s --accept-server-loss";
     let (code, json) = document(design);
     assert_eq!((code, &json["reviews"][0]["original"]["defects"][0]), (3, &json!("long-outage")));
     // A number of jobs that the team has set stays.
@@ -442,7 +450,8 @@ fn a_shorter_lease_is_shorter_than_the_one_that_was_granted() {
 
 #[test]
 fn the_outage_after_a_restart_counts_against_the_limit() {
-    let flags = "--lock postgres-advisory-pool --fence cas --set postgres_idle_timeout=10s --max-outage 45s";
+    let flags = "--lock postgres-advisory-pool --fence cas --set postgres_idle_timeout=10s --max-outage 45s \
+                 --accept-server-loss";
     let (code, json) = document(&format!("review {flags}"));
     let (original, fix) = (&json["reviews"][0]["original"], &json["reviews"][0]["fix"]);
     assert_eq!((code, &original["defects"]), (3, &json!(["long-outage"])));

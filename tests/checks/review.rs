@@ -4,6 +4,7 @@
 
 mod agreement;
 mod causes;
+mod coverage;
 mod files;
 mod page;
 mod reasoning;
@@ -219,6 +220,7 @@ fn flags_without_effect_are_refused() {
         ("--lock postgres-for-update --storage redis", "in the lock's own store"),
         ("--lock redis --lock etcd --print", "one design"),
         ("--lock redis --max-outage 30", "with a unit"),
+        ("--lock redis --accept-server-loss", "no effect without an outage limit"),
         ("--lock etcd --set redis_persistence=always", "does not apply to etcd"),
         ("--lock postgres-advisory --set lease=5s", "has no lease"),
         ("--lock redis --lock redlock --fence write", "need a lock with tokens"),

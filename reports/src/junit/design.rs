@@ -59,6 +59,8 @@ fn cases(review: &Review, program: &Program) -> Vec<(&'static str, TestCaseStatu
         Some(Signal::Warn | Signal::Unknown) => skipped(cell.meaning),
         Some(Signal::Pass) | None => TestCaseStatus::success(),
     };
-    let tests = table::TESTS.into_iter().zip(table::cells(&review.original).into_iter().map(status));
+    let tests = table::tests(&[&review.original])
+        .into_iter()
+        .zip(table::cells(&review.original).into_iter().map(status));
     [(VERDICT, verdict)].into_iter().chain(tests).collect()
 }

@@ -5,6 +5,7 @@ use fencepost_models::workload::{Harm, Pace};
 use fencepost_scenarios::Exit;
 use fencepost_scenarios::audit::{Check, Severity};
 use fencepost_scenarios::expectation::Count;
+use fencepost_scenarios::review::internal::ServerLoss;
 use fencepost_scenarios::review::{
     self, Advantage, Assessment, Candidate, Condition, Defect, FaultTest, Outage, Outcome, Review,
 };
@@ -89,6 +90,14 @@ fn describe(it: &Assessment, defect: Defect) -> String {
         Defect::LongOutage | Defect::MarginalOutage => {
             let longest = it.outages().into_iter().max_by_key(|(_, outage)| *outage);
             let limit = exact(it.design.max_outage_ns().unwrap_or_default() as i64);
+            if let Some((Some(test), outage)) =
+                longest.filter(|(it, _)| it.and_then(FaultTest::loss) == Some(ServerLoss::TOTAL))
+            {
+                return format!(
+                    "{} Your limit for an outage is {limit}. To exempt that case, add --accept-server-loss.",
+                    unavailable(it, Some(test), outage)
+                );
+            }
             let what = longest.map(|(test, outage)| unavailable(it, test, outage)).unwrap_or_default();
             let doubt = if defect == Defect::LongOutage { "" } else { ", which other runs may exceed" };
             format!("{what}{} Your limit for an outage is {limit}{doubt}.", super::outage::cause(it))
@@ -120,6 +129,12 @@ pub(super) fn unavailable(of: &Assessment, test: Option<&FaultTest>, outage: Out
         }
         Some(it) if outage.is_open && it.scenario.name == review::HEADLINES[0] => {
             format!("If {event}, the other clients wait for as long as the pause lasts.")
+        }
+        Some(it) if it.loss() == Some(ServerLoss::TOTAL) => {
+            format!("If {event}, no client obtains the lock until you replace it.")
+        }
+        Some(it) if outage.is_open && it.loss().is_some() => {
+            format!("If {event}, the lock is never obtained again.")
         }
         _ if outage.is_open => format!("If {event}, the lock does not recover within the time simulated."),
         Some(it) if it.cut_off_outage_ns().is_some() => {
@@ -258,6 +273,7 @@ fn conditions(it: &Assessment) -> String {
         Condition::NoPromotion => "no replica is ever promoted".to_owned(),
         Condition::DurableStorage => format!("the {storage} that holds the data never loses a write"),
         Condition::SeparateStorage => "the data is not on the lock's servers".to_owned(),
+        Condition::NoServerLoss => "no lock server dies for good".to_owned(),
         _ => format!("you accept an outage of {} after a holder dies", table::outage(it.outage)),
     };
     let clauses = listed(it.conditions().into_iter().map(clause));
@@ -268,10 +284,26 @@ fn conditions(it: &Assessment) -> String {
 pub(crate) fn change(review: &Review, candidate: &Candidate) -> String {
     let it = &candidate.assessment;
     let evidence = match it.exit() {
-        Exit::AsExpected => format!("With that, the design passed.{}", conditions(it)),
+        Exit::AsExpected => format!("With that, {}{}", passed(review, it), conditions(it)),
         _ => format!("With that, no test failed, but the result is inconclusive. {}", gaps(it).join(" ")),
     };
     format!("{} {evidence}", changes::instructions(&review.original.design, candidate))
+}
+
+/// States that a changed design passed, and names each test that the original failed and the change did not face.
+fn passed(review: &Review, changed: &Assessment) -> String {
+    match changed.not_faced(&review.original)[..] {
+        [] => "the design passed.".to_owned(),
+        _ if !changed.design.has_lock() => {
+            "no lock server is left to test, and the other tests passed.".to_owned()
+        }
+        ref tests => {
+            format!(
+                "{} could not be run, and the others passed.",
+                listed(tests.iter().map(|it| table::noun(it)))
+            )
+        }
+    }
 }
 
 /// States what to change, or `None` if the design needs no change.

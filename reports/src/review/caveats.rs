@@ -1,8 +1,8 @@
 //! The limits of a review: the risks that remain, the defaults that it assumed, and what it did not test.
 
 use fencepost_checker::history::FenceMode;
-use fencepost_models::catalogue::{self, Library};
-use fencepost_models::client::lock::LockInfo;
+use fencepost_models::catalogue::Library;
+use fencepost_scenarios::review::internal::replicated;
 use fencepost_scenarios::review::{Assessment, Condition, Defect, FaultTest, Outcome, Review};
 use fencepost_scenarios::verdict::Claim;
 
@@ -105,7 +105,9 @@ fn remaining(review: &Review) -> Vec<String> {
         .into_iter()
         .filter(|_| !defects.contains(&Defect::LongOutage) && !defects.contains(&Defect::MarginalOutage));
     let outages = outages.filter(|(test, it)| {
-        test.is_some() && (it.is_open || best.outage.is_none_or(|dead| it.ns > dead.ns + dead.ns / 10))
+        let is_longer = best.outage.is_none_or(|dead| it.ns > dead.ns + dead.ns / 10);
+        // The table has the outage after the loss of one server.
+        test.is_some_and(|test| it.is_open || is_longer && test.loss().is_none())
     });
     let outages = outages.map(|(test, it)| answer::unavailable(best, test, it));
     let outlasted =
@@ -118,17 +120,10 @@ fn remaining(review: &Review) -> Vec<String> {
     repeats(best).into_iter().chain(pause).chain(outages).chain(outlasted).chain(missed).collect()
 }
 
-/// Returns the name of the same client on servers with replicas, or else that of the nearest lock that has them.
-fn replicated(lock: &'static LockInfo) -> Option<&'static str> {
-    let nearest = catalogue::lock(lock.profile().replicated?)?;
-    let same_client = nearest.profile().deployment.and_then(|it| catalogue::place(lock, it.name));
-    Some(same_client.unwrap_or(nearest).name)
-}
-
 fn untested(review: &Review) -> Vec<String> {
     let reason = |test: &FaultTest| match (&test.outcome, replicated(test.result.row.lock)) {
         (_, Some(lock)) if test.lacks_replica() => {
-            Some(format!("the server only restarts; for replicas, review {lock}"))
+            Some(format!("the server only restarts; for replicas, review {}", lock.name))
         }
         (Outcome::Inapplicable(_), _) if !review.best().design.has_lock() => None,
         (Outcome::Inapplicable(reason), _) => Some(reason.clone()),

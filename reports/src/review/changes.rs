@@ -4,6 +4,7 @@ use fencepost_checker::history::FenceMode;
 use fencepost_models::client::lock::LockInfo;
 use fencepost_scenarios::parameters::known;
 use fencepost_scenarios::quantity::{self, Kind};
+use fencepost_scenarios::review::internal::replicated;
 use fencepost_scenarios::review::{Candidate, Design, Review};
 use fencepost_scenarios::storage::Storage;
 use fencepost_scenarios::trial::Change;
@@ -45,8 +46,13 @@ pub(crate) fn instructions(original: &Design, candidate: &Candidate) -> String {
             format!("{}{}.", action[..1].to_uppercase(), &action[1..])
         }
     };
-    Vec::from_iter(changes.into_iter().map(|it| correction(it).map_or_else(|| sentence(it), str::to_owned)))
-        .join(" ")
+    let instruction = |change: &Change| match change {
+        Change::Lock(lock) if replicated(original.row().lock) == Some(*lock) => {
+            format!("Give the lock server a replica and automatic failover, as in {}.", lock.name)
+        }
+        _ => correction(change).map_or_else(|| sentence(change), str::to_owned),
+    };
+    Vec::from_iter(changes.into_iter().map(instruction)).join(" ")
 }
 
 /// Returns a change as a verb phrase that suits any storage.
@@ -122,6 +128,7 @@ fn setting(name: &str, value: &str) -> String {
         ("dynamodb_additional_wait", _) => format!("set additionalTimeToWaitForLock to {time}"),
         ("dynamodb_skip_blocking_wait", "off") => "turn shouldSkipBlockingWait off".to_owned(),
         ("pgbouncer_tcp_keepidle", _) => format!("set tcp_keepidle to {time} in PgBouncer"),
+        ("redlock_timeout", _) => format!("have the client wait at most {time} for each server"),
         ("request_timeout", _) => format!("have the client give up a request after {time}"),
         ("tcp_user_timeout", _) => {
             format!("set TCP_USER_TIMEOUT to {time} in the driver, so that it leaves a dead connection")

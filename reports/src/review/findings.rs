@@ -19,7 +19,7 @@ pub(crate) fn alternatives(review: &Review) -> Paragraph {
     let describe = |it: &Candidate| {
         let (design, fixed) = (&it.assessment.design, &review.best().design);
         if !design.has_lock() && design.row().fence == fixed.row().fence {
-            "Keep the version check and remove the lock. That passed too, at the price of a retry after each conflict."
+            "Keep the version check and remove the lock. That passed the tests without a lock server, but conflicts need a retry."
                 .to_owned()
         } else {
             answer::change(review, it)
@@ -62,11 +62,14 @@ pub(crate) fn evidence(review: &Review) -> Vec<Paragraph> {
 fn injected(assessment: &Assessment) -> Vec<String> {
     let line = |it: &FaultTest| {
         let lock = it.result.row.lock;
-        // The scenario's own sentence may mention a lease.
-        let text = it.scenario.injects(lock).filter(|_| assessment.lease_ns > 0);
-        let text = text
-            .unwrap_or_else(|| Vec::from_iter(it.scenario.faults_of(lock).iter().map(in_full)).join("; "));
-        (!it.result.lacks_fault()).then(|| format!("In {} ({}), {text}.", table::noun(it), it.scenario.name))
+        // The scenario's own sentence may mention a lease, or a fault that never fired.
+        let faults = it.scenario.faults_of(lock);
+        let fired = faults.iter().zip(&it.result.faults).filter(|(_, strikes)| strikes.runs > 0);
+        let fired = Vec::from_iter(fired.map(|(fault, _)| in_full(fault)));
+        let text =
+            it.scenario.injects(lock).filter(|_| assessment.lease_ns > 0 && fired.len() == faults.len());
+        let text = text.unwrap_or_else(|| fired.join("; "));
+        (!fired.is_empty()).then(|| format!("In {} ({}), {text}.", table::noun(it), it.scenario.name))
     };
     assessment.faults.iter().filter_map(line).collect()
 }
@@ -120,7 +123,9 @@ fn shortfall(Candidate { assessment, .. }: &Candidate) -> String {
 
 fn extent(review: &Review) -> String {
     let (best, subject) = (review.best(), if review.fix.is_some() { "The fix" } else { "The design" });
-    let (seeds, searched) = (best.baseline.result.seeds, grouped(best.searched_runs));
+    // A failure at the end of a range replaces its test, and has fewer runs.
+    let seeds = best.faults.iter().map(|it| it.result.seeds).fold(best.baseline.result.seeds, u64::max);
+    let searched = grouped(best.searched_runs);
     let hunt = best.hunt.as_ref().map(|report| {
         let it = &report.coverage;
         let [runs, tried, all] = [it.runs, it.placements_tried, it.placements].map(grouped);

@@ -13,7 +13,7 @@ impl Summary<'_> {
             table::rows(review).into_iter().map(|(label, it)| {
                 let cells = table::cells(it).into_iter().map(|cell| cell.short.text);
                 let design = format!("{}, {label}", review.original.design.name());
-                [design].into_iter().chain(cells).chain([table::outage_of(it)]).collect()
+                [design].into_iter().chain(cells).chain(table::outages(it)).collect()
             })
         });
         let mut blocks = vec![format!("## Lock review: {}", escaped(&self.title()))];
@@ -23,7 +23,7 @@ impl Summary<'_> {
             let (choice, reason) = self.choice();
             blocks.push(format!("**{}** {}", escaped(&choice), escaped(&reason)).trim_end().to_owned());
         }
-        blocks.extend([grid(&[&["design"], &table::HEADER[..]].concat(), rows), escaped(&self.legend())]);
+        blocks.extend([grid(&[&["design"], &self.header()[..]].concat(), rows), escaped(&self.legend())]);
         for review in ranked {
             if self.reviews.len() > 1 {
                 blocks.push(format!("### {}", escaped(&title(review))));

@@ -43,6 +43,13 @@ pub(super) fn cause(it: &Assessment) -> String {
         let skip = " A client times the lease from its own first attempt, so it skips that tick however old the lease is.";
         return if it.skips_tick { skip } else { "" }.to_owned();
     };
+    // A client that cannot do without a dead server leaves grants behind, but they are not what stops it.
+    let worst = it.outages().into_iter().max_by_key(|(_, outage)| *outage);
+    let needs_dead_server = it.stall().is_none()
+        && worst.is_some_and(|(test, outage)| outage.is_open && test.and_then(FaultTest::loss).is_some());
+    if needs_dead_server && !matches!(remedy.cause, Cause::MissingReplica | Cause::Known(_)) {
+        return String::new();
+    }
     let blocker = remedy.stall.as_ref().and_then(|it| it.blocker);
     let text = match (remedy.cause, blocker.map(|it| (it.lapse, it.keeper))) {
         (Cause::AwaitedExpiry, Some((Lapse::ReleaseUndone, _))) => {

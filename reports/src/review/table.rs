@@ -3,7 +3,10 @@
 use fencepost_checker::history::FenceMode;
 use fencepost_models::resources::fence;
 use fencepost_scenarios::quantity::Kind;
-use fencepost_scenarios::review::{Assessment, FaultTest, HEADLINES, Outage, Outcome, Review, StallSource};
+use fencepost_scenarios::review::internal::{Fate, ServerLoss, Victim};
+use fencepost_scenarios::review::{
+    Assessment, Condition, FaultTest, HEADLINES, Outage, Outcome, Review, StallSource,
+};
 use fencepost_scenarios::verdict::Claim;
 
 use super::{Summary, exact, unbroken};
@@ -11,11 +14,20 @@ use crate::numbers::long_time;
 use crate::signal::{Label, Signal};
 
 /// The columns of a table with one design in each row.
-pub(crate) const HEADER: [&str; 7] =
-    ["no fault", "pause", "clock jump", "failover", "power loss", "other faults", "outage"];
+const HEADER: [&str; 9] = [
+    "no fault",
+    "pause",
+    "clock jump",
+    "failover",
+    "power loss",
+    "other faults",
+    "outage",
+    "server dies",
+    "server restarts",
+];
 
 /// The rows of a table with one design in each column.
-pub(crate) const TESTS: [&str; 7] = [
+const TESTS: [&str; 9] = [
     "No fault",
     "The holder pauses",
     "A clock jumps",
@@ -23,7 +35,12 @@ pub(crate) const TESTS: [&str; 7] = [
     "A lock server loses power",
     "A search of other faults",
     "Outage if a holder dies",
+    "Outage if a server dies",
+    "Outage if a server restarts",
 ];
+
+/// The position of the failover test in [`HEADER`] and [`TESTS`].
+const FAILOVER: usize = 3;
 
 /// The short text of a cell whose runs include a liveness failure.
 pub(crate) const STALLS: &str = "STALLS";
@@ -53,13 +70,34 @@ pub(super) fn event(test: &FaultTest) -> &'static str {
         "a lock server fails over",
         "a lock server loses power",
     ];
-    if test.lacks_replica() {
-        "the lock server restarts"
-    } else if test.hits_replica() {
-        "a replica's host dies"
-    } else {
-        ALL[index(test)]
+    let Some(ServerLoss { victim, fate }) = test.loss() else { return ALL[index(test)] };
+    match (victim, fate) {
+        (Victim::Only, Fate::Dies) => "the lock's only server dies for good",
+        (Victim::Only, Fate::Restarts) => "the lock server restarts",
+        (Victim::Primary, Fate::Dies) => "the primary dies for good",
+        (Victim::Primary, Fate::Restarts) => "the primary restarts",
+        (Victim::Replica, Fate::Dies) => "a replica dies for good",
+        (Victim::Replica, Fate::Restarts) => "a replica restarts",
+        (Victim::Other, Fate::Dies) => "one of the lock's servers dies for good",
+        (Victim::Other, Fate::Restarts) => "one of the lock's servers restarts",
     }
+}
+
+/// Returns `true` if the failover cell of a design shows the result of a mere restart.
+fn shows_restart(it: &Assessment) -> bool {
+    it.faults.iter().any(FaultTest::lacks_replica)
+        && it.design.has_lock()
+        && cells(it)[FAILOVER].short.signal != Some(Signal::Unknown)
+}
+
+/// Returns the labels of the rows for these designs. A restart is not called a failover.
+pub(crate) fn tests(designs: &[&Assessment]) -> [&'static str; 9] {
+    let mut tests = TESTS;
+    if designs.iter().any(|it| shows_restart(it)) {
+        let has_failover = designs.iter().any(|it| !it.faults.iter().any(FaultTest::lacks_replica));
+        tests[FAILOVER] = if has_failover { "A restart, or a failover" } else { "The lock server restarts" };
+    }
+    tests
 }
 
 pub(crate) fn noun(test: &FaultTest) -> &'static str {
@@ -149,7 +187,10 @@ pub(crate) fn cells(it: &Assessment) -> Vec<Cell> {
 
 fn is_too_slow(of: &Assessment, test: &FaultTest) -> bool {
     let mut outages = of.outages().into_iter();
-    outages.any(|(form, outage)| form.map(index) == Some(index(test)) && of.design.is_exceeded_by(outage))
+    // These have rows of their own, and involve no failover.
+    let is_failover = |it: ServerLoss| it.fate == Fate::Dies && it.victim != Victim::Only;
+    let is_form = |form: &FaultTest| index(form) == index(test) && form.loss().is_none_or(is_failover);
+    outages.any(|(form, outage)| form.is_some_and(is_form) && of.design.is_exceeded_by(outage))
 }
 
 /// Rewords a cell for a design that has neither holders nor lock servers.
@@ -175,9 +216,28 @@ pub(crate) fn outage(outage: Option<Outage>) -> String {
     }
 }
 
-/// Returns the outage after a holder dies.
-pub(crate) fn outage_of(it: &Assessment) -> String {
-    if it.makes_others_wait() { outage(it.outage) } else { "not applicable".to_owned() }
+/// Returns the outages after a holder dies, a server dies and a server restarts.
+pub(crate) fn outages(of: &Assessment) -> [String; 3] {
+    if !of.makes_others_wait() {
+        return ["not applicable"; 3].map(str::to_owned);
+    }
+    let judged = |text: String, it: Outage| match of.design.is_exceeded_by(it) {
+        true => text + ", TOO LONG",
+        false => text,
+    };
+    let server = |fate| match of.server_outage(fate) {
+        None => "not tested".to_owned(),
+        Some((test, it)) if test.loss() == Some(ServerLoss::TOTAL) => {
+            let text = "until replaced".to_owned();
+            if of.conditions().contains(&Condition::NoServerLoss) { text } else { judged(text, it) }
+        }
+        Some((test, it)) if !it.is_open && test.cut_off_outage_ns().is_some() => {
+            judged(format!("over {}", outage(Some(it))), it)
+        }
+        Some((_, it)) => judged(outage(Some(it)), it),
+    };
+    let holder = of.outage.map_or(outage(None), |it| judged(outage(Some(it)), it));
+    [holder, server(Fate::Dies), server(Fate::Restarts)]
 }
 
 /// Describes the lease, the client's behaviour, the team's other settings and the fence.
@@ -202,11 +262,21 @@ pub(crate) fn description(assessment: &Assessment) -> String {
 }
 
 impl Summary<'_> {
+    /// Returns the columns of the table. A restart is not called a failover.
+    pub(crate) fn header(&self) -> [&'static str; 9] {
+        let mut header = HEADER;
+        if self.reviews.iter().flat_map(rows).any(|(_, it)| shows_restart(it)) {
+            header[FAILOVER] = "failover (restart if no replica)";
+        }
+        header
+    }
+
     /// Explains the short cells that the table has.
     pub(crate) fn legend(&self) -> String {
         let shown = self.reviews.iter().flat_map(rows).flat_map(|(_, it)| cells(it));
         let used = crate::grouping::group(shown.map(|it| ((it.short.text, it.meaning), ())));
         String::from_iter(used.iter().map(|((text, meaning), _)| format!("{}: {meaning}. ", unbroken(text))))
-            + "outage: the longest wait after the holder's host dies."
+            + "outage: the longest wait after the holder's host dies. server dies, server restarts: the longest wait \
+               after that happens to one lock server."
     }
 }

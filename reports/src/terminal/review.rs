@@ -96,13 +96,14 @@ impl View {
         let column = |it| {
             let cells = table::cells(it).into_iter();
             let cells = cells.map(|it| self.paint.label(&Label::new(it.long, it.short.signal)));
-            Vec::from_iter(cells.chain([table::outage_of(it)]))
+            Vec::from_iter(cells.chain(table::outages(it)))
         };
+        let tests = table::tests(&designs);
         let columns = Vec::from_iter(designs.into_iter().map(column));
         let row = |(index, test): (usize, &&str)| {
             [(*test).to_owned()].into_iter().chain(columns.iter().map(|it| it[index].clone())).collect()
         };
-        self.columns(&[vec![""], labels].concat(), table::TESTS.iter().enumerate().map(row))
+        self.columns(&[vec![""], labels].concat(), tests.iter().enumerate().map(row))
     }
 
     /// Renders one design. The optional paragraphs give way, from the last, until it fits.

@@ -5,6 +5,7 @@
 mod assessment;
 mod design;
 mod document;
+mod ends;
 mod failover;
 mod file;
 mod fitting;
@@ -14,6 +15,7 @@ mod probe;
 mod runs;
 mod search;
 mod sizing;
+mod standstill;
 mod stopped_holder;
 #[cfg(test)]
 mod tests;
@@ -36,6 +38,12 @@ pub use fix::{Advisor, Candidate};
 pub use liveness::StallSource;
 pub use search::Witness;
 pub use sizing::{Exposure, LeaseRisk, leases_for};
+
+/// The items that only the other crates of Fencepost use. They may change in any release.
+#[doc(hidden)]
+pub mod internal {
+    pub use crate::verdict::design::server_loss::{Fate, ServerLoss, Victim, replicated};
+}
 
 /// The test results of a design and of the changes to it.
 #[derive(Clone, Debug)]

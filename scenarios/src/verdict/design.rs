@@ -3,6 +3,7 @@
 pub(crate) mod candidates;
 pub(crate) mod outcome;
 pub(crate) mod ranking;
+pub(crate) mod server_loss;
 
 use fencepost_models::client::lock::DataPlacement;
 
@@ -14,6 +15,7 @@ use crate::definition::scenario::Row;
 use crate::execution::exit::Exit;
 use crate::execution::row::Verdict;
 use outcome::{FAILOVER, FaultTest, GC_PAUSE, Outcome};
+use server_loss::{Fate, ServerLoss, hides_servers};
 
 /// A takeover that is too quick to have waited for any lease.
 const IMMEDIATE_NS: u64 = 1_000_000_000;
@@ -107,6 +109,9 @@ pub enum Condition {
     OutageAccepted,
     /// The storage is not named, and was tested as a separate one although the lock's servers could hold the data.
     SeparateStorage,
+    /// No lock server dies for good. The team has exempted its only server from the limit, or has set no limit although
+    /// the loss of one of several servers stops all work.
+    NoServerLoss,
 }
 
 /// Returns `true` if the storage rejects a stale holder: by a sound fence, or because it also holds the lock.
@@ -175,7 +180,7 @@ impl<'a> Evidence<'a> {
             || self.any(|it| matches!(it, Outcome::Inconclusive(_)))
             || self.has_unmeasured_outage() && !has_long_outage
             || matches!(searched.hunt, None | Some(Exit::Inconclusive | Exit::Interrupted))
-            || design.max_outage_ns().is_some() && design.has_lock() && self.outage.is_none();
+            || design.max_outage_ns().is_some() && design.has_lock() && self.lacks_outage();
         let all = [
             (Defect::FailsWithoutFault, self.fails_without_fault()),
             (Defect::CorruptsData, self.corrupts_data()),
@@ -239,6 +244,13 @@ impl<'a> Evidence<'a> {
         self.fails_without_fault() || self.baseline.outcome == Outcome::Stalled
     }
 
+    /// Returns `true` if one of the outages that a limit covers was never provoked.
+    fn lacks_outage(&self) -> bool {
+        self.outage.is_none()
+            || self.server_outage(Fate::Restarts).is_none()
+            || self.server_outage(Fate::Dies).is_none() && !hides_servers(self.design.row().lock)
+    }
+
     pub fn has_unmeasured_outage(&self) -> bool {
         let is_within_limit = |ns| self.design.max_outage_ns().is_some_and(|max| ns <= max);
         self.failovers.iter().filter_map(FaultTest::cut_off_outage_ns).any(is_within_limit)
@@ -257,20 +269,40 @@ impl<'a> Evidence<'a> {
     /// until another client takes over, however long it lasts. A clock step and a power loss count only if the lock
     /// stayed stuck, because their outages last as long as the fault that was chosen.
     pub fn outages(self) -> impl Iterator<Item = (Option<&'a FaultTest>, Outage)> {
-        let of_test = move |test: &FaultTest| {
+        // A limit can exempt the loss of a lock's only server. Without a limit, it says nothing about the design.
+        let is_exempt = self.design.max_outage_ns().is_none() || self.design.accepts_server_loss;
+        let worst_form = move |test: &'a FaultTest| {
+            let forms = self.failovers.iter().filter(|it| it.scenario.name == test.scenario.name);
+            self.longest(forms.filter(|it| !is_exempt || it.loss != Some(ServerLoss::TOTAL)).chain([test]))
+        };
+        let tests = self.faults.iter().filter_map(worst_form).map(|(test, it)| (Some(test), it));
+        self.outage.map(|it| (None, it)).into_iter().chain(tests)
+    }
+
+    /// Returns the longest outage after one server meets this fate, with its test.
+    pub fn server_outage(self, fate: Fate) -> Option<(&'a FaultTest, Outage)> {
+        let tests = self.faults.iter().chain(self.failovers);
+        self.longest(tests.filter(|it| it.fate() == Some(fate) && !it.result.lacks_fault()))
+    }
+
+    fn longest(self, tests: impl Iterator<Item = &'a FaultTest>) -> Option<(&'a FaultTest, Outage)> {
+        let outage = |test: &FaultTest| {
             let longest = test.result.measure(Measure::OutageMaxMs)?;
-            let is_open = test.blocks_writes || stuck_runs(&test.result) > 0;
+            let is_open = test.blocks_writes || test.is_standstill || stuck_runs(&test.result) > 0;
             let is_failover = test.scenario.name == FAILOVER;
             let own = (is_open || is_failover).then_some(Outage { is_open, ns: longest.value * 1_000_000 });
             own.max(self.takeover.filter(|_| test.scenario.name == GC_PAUSE))
         };
-        let worst_form = move |test: &'a FaultTest| {
-            let forms =
-                self.failovers.iter().filter(|it| it.scenario.name == test.scenario.name).chain([test]);
-            forms.filter_map(|it| Some((Some(it), of_test(it)?))).max_by_key(|(_, outage)| *outage)
-        };
-        let tests = self.faults.iter().filter_map(worst_form);
-        self.outage.map(|it| (None, it)).into_iter().chain(tests)
+        tests.filter_map(|it| Some((it, outage(it)?))).max_by_key(|(_, outage)| *outage)
+    }
+
+    /// Returns `true` if the design failed one of its tests, in any form.
+    pub fn has_failed(self, test: &FaultTest) -> bool {
+        let is_form = |it: &FaultTest| it.scenario.name == test.scenario.name;
+        let mut forms = self.failovers.iter().filter(|it| is_form(it)).chain([test]);
+        matches!(test.outcome, Outcome::Corrupted | Outcome::BadToken)
+            || forms.any(|it| it.result.liveness_failures > 0)
+            || self.outages().any(|(form, it)| form.is_some_and(is_form) && self.design.is_exceeded_by(it))
     }
 
     pub fn conditions(&self) -> Vec<Condition> {
@@ -278,6 +310,10 @@ impl<'a> Evidence<'a> {
         let is_colocated = lock.data != DataPlacement::Elsewhere;
         let is_exposed = design.may_share_servers() || !design.has_lock() && design.storage().is_some();
         let is_long = |it: Outage| !it.is_open && it.ns > LONG_OUTAGE_NS;
+        let needs_every_server = self.server_outage(Fate::Dies).is_some_and(|(test, it)| match test.loss {
+            Some(ServerLoss::TOTAL) => design.accepts_server_loss,
+            _ => it.is_open && design.max_outage_ns().is_none(),
+        });
         let all = [
             (Condition::DataWithLock, is_colocated),
             (
@@ -288,6 +324,7 @@ impl<'a> Evidence<'a> {
             (Condition::DurableStorage, is_exposed && design.durability_fixes().is_none()),
             (Condition::SeparateStorage, design.storage().is_none() && server_of(lock).is_some()),
             (Condition::OutageAccepted, design.max_outage_ns().is_none() && self.outage.is_some_and(is_long)),
+            (Condition::NoServerLoss, needs_every_server),
         ];
         all.into_iter().filter_map(|(condition, applies)| applies.then_some(condition)).collect()
     }

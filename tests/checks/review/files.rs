@@ -54,6 +54,7 @@ fn a_printed_design_reads_back_as_the_same_design() {
     for flags in [
         "--lock none",
         "--lock redis --storage redis --separate-storage",
+        "--lock redis --max-outage 1min --accept-server-loss",
         "--library redisson-sentinel --fence cas --set lease=45s --set clients=4 --storage mysql --max-outage 90s",
         "--library shedlock-jdbc --fence idempotency --workload tick --set renew=on --set work=1s..2s",
         "--lock redis --workload ledger --storage http",
@@ -102,9 +103,42 @@ fn a_mistake_in_a_file_gets_its_line_and_a_suggestion() {
         ("lock = \"etcd\"\n[parameters]\nredis_persistence = \"always\"", 4, "does not apply to etcd"),
         ("lock = \"redis\"\n[requirements]\nmax_outtage = \"1s\"", 4, "did you mean `max_outage`?"),
         ("lock = \"redis\"\n[requirements]\nmax_outage = \"1s..2s\"", 4, "one positive duration"),
+        ("lock = \"redis\"\n[requirements]\naccept_server_loss = true", 4, "without an outage limit"),
+        ("lock = \"redis\"\naccept_server_loss = true", 3, "move it below `[requirements]`"),
     ] {
         let error = Design::parse("d.toml", &format!("{HEAD}{body}\n")).unwrap_err();
         assert!(error.line() == line && error.to_string().contains(expected), "{body}\n{error}");
+    }
+}
+
+#[test]
+fn a_file_is_read_up_to_each_limit_and_refused_beyond_it() {
+    let (dir, head) = (scratch("review-limits"), format!("{HEAD}lock = \"redis\"\n"));
+    let parameter = |line: &str| format!("{head}[parameters]\n{line}\n");
+    let padded = |bytes: usize| head.clone() + &"#".repeat(bytes - head.len());
+    let limit = |value: &str| format!("{head}[requirements]\nmax_outage = \"{value}\"\n");
+    let mut cases = vec![
+        (padded(1 << 20), padded((1 << 20) + 1), "1024 KiB"),
+        (limit("87600h"), limit("87700h"), "at most 10 years"),
+        (parameter("clients = 100"), parameter("clients = \"2..101\""), "at most 100 clients"),
+        (parameter("jobs = 1000"), parameter("jobs = 1001"), "at most 1000 jobs"),
+        (parameter("lease = \"100ms\""), parameter("lease = \"99ms..1s\""), "at least 100ms"),
+        (head.clone(), parameter(&String::from_iter((0..257).map(|it| format!("k{it} = 1\n")))), "256 keys"),
+        (head.clone(), parameter(&format!("{} = 1", "k".repeat(257))), "256 bytes in a key"),
+        (head.clone(), format!("{head}fence = \"{}\"", "k".repeat(257)), "256 bytes in a string"),
+    ];
+    for name in ["lease", "work", "retry", "latency", "timeout", "give_up_after"] {
+        let [within, beyond] = ["24h", "86401s"].map(|it| parameter(&format!("{name} = \"{it}\"")));
+        cases.push((within, beyond, "at most 24h"));
+    }
+    for (within, beyond, expected) in cases {
+        fs::write(dir.join("d.toml"), within).unwrap();
+        assert_eq!(run_in(&dir, "review d.toml --print").code, 0, "{expected}");
+        fs::write(dir.join("d.toml"), beyond).unwrap();
+        for command in ["review d.toml", "review d.toml --print"] {
+            let ran = run_in(&dir, command);
+            assert!(ran.code == 2 && ran.stderr.contains(expected), "{expected}: {}", ran.stderr);
+        }
     }
 }
 

@@ -58,7 +58,7 @@ fn an_hourly_job_with_a_key_passes_and_its_repeated_calls_are_reported() {
 #[test]
 fn removing_the_lock_is_no_fix_for_the_server_that_holds_the_data() {
     let flags = "--library redisson --storage redis --fence cas --set redis_persistence=always \
-                 --set redis_loading=5min --max-outage 45s";
+                 --set redis_loading=5min --max-outage 45s --accept-server-loss";
     let (ran, json) = run("review-shared-server", &words(flags));
     assert_eq!((ran.code, &json["recommended"]), (3, &json!(null)), "{}", ran.stdout);
     assert!(!text(&ran).contains("Remove the lock"), "{}", ran.stdout);
@@ -102,7 +102,8 @@ fn blocked_writes_are_an_outage_and_not_a_gap_in_the_tests() {
 
 #[test]
 fn an_outage_above_the_limit_fails_and_a_shorter_lease_fixes_it() {
-    let (ran, json) = run("review-outage", &words("--library redisson --fence cas --max-outage 20s"));
+    let (ran, json) =
+        run("review-outage", &words("--library redisson --fence cas --max-outage 20s --accept-server-loss"));
     let fix = &json["reviews"][0]["fix"];
     assert_eq!((ran.code, &json["reviews"][0]["original"]["defects"]), (3, &json!(["long-outage"])));
     assert!(fix["changes"][0].as_str().unwrap().starts_with("--set lease="), "{fix}");
@@ -112,7 +113,7 @@ fn an_outage_above_the_limit_fails_and_a_shorter_lease_fixes_it() {
 #[test]
 fn a_lock_that_a_paused_holder_keeps_exceeds_every_limit() {
     let flags = "--lock postgres-for-update --max-outage 2min --set postgres_keepalives_idle=10s \
-                 --set postgres_user_timeout=20s";
+                 --set postgres_user_timeout=20s --accept-server-loss";
     let (ran, json) = run("review-frozen", &words(flags));
     let review = &json["reviews"][0];
     assert!(

@@ -44,6 +44,20 @@ impl Hunt {
         space.set(&mut trial, Knob::Jobs, Span::exactly(known[Knob::Jobs].low.min(JOBS_MAX)));
         space.set(&mut trial, Knob::GiveUpAfter, Span::exactly(longer(known[Knob::GiveUpAfter].low)));
         space.pace_retries(&mut trial);
+        self.if_valid(trial)
+    }
+
+    /// Returns the run of another design as a trial of this hunt. Only the parameters that this hunt fixes differ.
+    /// Returns `None` if a fault cannot fire.
+    pub(crate) fn repeated(&self, config: &RunConfig) -> Option<Trial> {
+        let known = Trial::of(config);
+        let mut trial =
+            Trial { seed: known.seed, faults: known.faults.clone(), ..self.space.baseline(known.seed) };
+        Knob::ALL.into_iter().for_each(|knob| self.space.set(&mut trial, knob, known[knob]));
+        self.if_valid(trial).filter(|it| it.faults.iter().all(|it| self.model.allows(it, self.row())))
+    }
+
+    fn if_valid(&self, trial: Trial) -> Option<Trial> {
         // The reader rejects a fault on a node that these settings do not have.
         let text = head(self.row(), "Known", "Known") + &self.body(&trial);
         Scenario::parse("known", "known", &text).ok().map(|_| trial)

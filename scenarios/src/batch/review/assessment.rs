@@ -4,9 +4,11 @@ use fencepost_checker::analysis::Promise;
 use fencepost_models::harness::run::run_compact;
 use fencepost_sim::fault::FaultKind;
 
+use super::ends::{self, ends, with_skewed_clocks};
+use super::failover::run_forms;
 use super::fitting::{outlasting, scaled};
 use super::probe::Probe;
-use super::runs::{finished, run_test};
+use super::runs::{SEEDS, finished, run_seeds};
 use super::stopped_holder::mid_operation;
 use super::{
     Condition, Defect, Design, FaultTest, HEADLINES, Outage, Outcome, ReviewError, StallSource, Witness,
@@ -17,10 +19,11 @@ use crate::batch::hunt::{Budget, Counterexample, Hunt, Property, Report};
 use crate::batch::shard::Shard;
 use crate::definition::scenario::{Row, Scenario};
 use crate::execution::exit::Exit;
-use crate::execution::row::Example;
+use crate::execution::row::{Example, Verdict};
 use crate::execution::runner::{Options, judge};
 use crate::execution::trial::{Baseline, Change};
 use crate::verdict::design::outcome::{CALM, GC_PAUSE};
+use crate::verdict::design::server_loss::Fate;
 use crate::verdict::design::{Evidence, Searched};
 use crate::verdict::{Case, Cause, Claim, Remedy};
 
@@ -72,7 +75,9 @@ pub struct Assessment {
     /// The runs behind `outage` and `takeover`, if their worst case is in the middle of an operation on the lock.
     pub(super) death_mid_operation: Option<Failure>,
     pub(super) pause_mid_operation: Option<Failure>,
-    /// The forms of the failover test of which only the outages and liveness failures count.
+    /// The end of the design's ranges at which `outage` was measured, if it is longest there.
+    pub(super) slowest_end: Option<Design>,
+    /// The forms of the failover test, which measure the outage after the loss of a server.
     pub(super) failovers: Vec<FaultTest>,
     pub(super) search_overlapped: bool,
     pub(super) prepared: Hunt,
@@ -116,42 +121,92 @@ impl Failure {
 impl Assessment {
     /// Runs every test and search on a design as it was given.
     pub(super) fn run(design: &Design, options: &Options) -> Result<Assessment, ReviewError> {
-        let mut assessment = Assessment::of_headlines(design, options)?;
+        let mut assessment = Assessment::of_headlines(design, true, options)?;
         assessment.search_stalls(options)?;
         assessment.run_hunt(options)?;
-        assessment.challenge(true, options)?;
+        assessment.challenge(None, options)?;
         Ok(assessment)
     }
 
-    /// Runs the design without a fault, and then under each of the [`HEADLINES`].
-    pub(super) fn of_headlines(design: &Design, options: &Options) -> Result<Assessment, ReviewError> {
-        // This comes first because it rejects durations that are too long to scale.
-        let prepared = design.hunt(Property::Data)?;
-        let probe = Probe::new(design, options.stop)?;
+    /// Runs every scripted test, within the design's ranges and at their ends. Unless `is_given`, a design that has
+    /// already failed skips the rest, because only its defect is of interest.
+    pub(super) fn of_headlines(
+        design: &Design,
+        is_given: bool,
+        options: &Options,
+    ) -> Result<Assessment, ReviewError> {
+        let (prepared, probe) = (design.hunt(Property::Data)?, Probe::new(design, options.stop)?);
         let takeover = probe.outage(&PAUSE)?;
-        let run = |scenario| run_test(design, scenario, &prepared, options);
-        let baseline = run(scaled(CALM, design, &probe, takeover)?)?;
+        let mut assessment = Assessment::scripted(design, &probe, takeover, SEEDS, prepared, options)?;
+        assessment.stop_holder(&probe)?;
+        let goes_on = |it: &Assessment| is_given || !it.evidence().corrupts_data();
+        // The outages of a lock that does not work say nothing about its servers, unless a limit asks for them.
+        let is_relevant = design.max_outage_ns().is_some() || !assessment.evidence().is_broken_at_rest();
+        if is_relevant && goes_on(&assessment) {
+            assessment.failovers = run_forms(design, &probe, SEEDS, &assessment.prepared, options)?;
+        }
+        for test in &mut assessment.faults {
+            assessment.failovers.iter().for_each(|form| test.record_form(form));
+        }
+        assessment.run_skewed(design, &probe, options)?;
+        for end in ends(design)? {
+            if assessment.evidence().is_broken_at_rest() || !goes_on(&assessment) {
+                break;
+            }
+            let (probe, prepared) = (Probe::new(&end, options.stop)?, assessment.prepared.clone());
+            // The probe has already stopped the holder in jobs of every length.
+            let has_other_timers = ends::ranges(design).any(|it| it.name != ends::WORK);
+            let takeover = if has_other_timers { probe.outage(&PAUSE)? } else { takeover };
+            let mut other = Assessment::scripted(&end, &probe, takeover, ends::SEEDS, prepared, options)?;
+            if has_other_timers {
+                other.stop_holder(&probe)?;
+            }
+            if has_other_timers || design.max_outage_ns().is_some() {
+                other.failovers = run_forms(&end, &probe, ends::SEEDS, &other.prepared, options)?;
+            }
+            other.run_skewed(&end, &probe, options)?;
+            assessment.keep_worse(other);
+        }
+        if assessment.evidence().is_broken_at_rest() {
+            let failure = assessment.failures().next();
+            assessment.cause_at_rest = failure.and_then(|it| Some(it.remedy()?.cause));
+            // A fence can leave a mistake without a finding to diagnose, so run the design without it.
+            let corrected = design.with(&Change::Set("mistake", "none".to_owned()));
+            if let Some((mistake, corrected)) = design.mistake().zip(corrected) {
+                let scenario = scaled(CALM, &corrected, &probe, None)?;
+                let baseline = &run_seeds(&corrected, scenario, SEEDS, &assessment.prepared, options)?;
+                if !(Evidence { design: &corrected, baseline, ..assessment.evidence() }).is_broken_at_rest() {
+                    assessment.cause_at_rest = Some(Cause::Mistake(mistake));
+                }
+            }
+        }
+        assessment.diagnose_outage();
+        Ok(assessment)
+    }
+
+    /// Runs the design `seeds` times without a fault and under each of the [`HEADLINES`]. `takeover` is the wait for
+    /// the lock of a paused holder.
+    fn scripted(
+        design: &Design,
+        probe: &Probe,
+        takeover: Option<Outage>,
+        seeds: u64,
+        prepared: Hunt,
+        options: &Options,
+    ) -> Result<Assessment, ReviewError> {
+        let run = |scenario| run_seeds(design, scenario, seeds, &prepared, options);
+        let baseline = run(scaled(CALM, design, probe, takeover)?)?;
         let mut faults = Vec::new();
         for name in HEADLINES {
-            let mut test = run(scaled(name, design, &probe, takeover)?)?;
+            let mut test = run(scaled(name, design, probe, takeover)?)?;
             // Blocked writes are an outage. The data is tested by work that outlasts it.
             if test.result.writes_applied == 0 && test.result.jobs > 0 && baseline.result.writes_applied > 0 {
                 test = FaultTest { blocks_writes: true, ..run(outlasting(test.scenario, design)?)? };
             }
             faults.push(test);
         }
-        let failovers = super::failover::run_forms(design, &probe, &prepared, options)?;
-        for test in &mut faults {
-            failovers.iter().for_each(|form| test.record_form(form));
-        }
         let cost = if probe.servers > 1 { probe.servers * probe.lease.as_secs().max(20) } else { 1 };
-        let waited = probe.outage(&FaultKind::PowerOff)?;
-        let scheduled = waited.map_or(Ok(None), |waited| probe.scheduled_outage(design, waited))?;
-        let death = mid_operation(design, &probe, "power-off", scheduled.or(waited))?;
-        let pause = mid_operation(design, &probe, "pause", takeover)?;
-        let (dead, death_mid_operation) = death.worst.unzip();
-        let (paused, pause_mid_operation) = pause.worst.unzip();
-        let mut assessment = Assessment {
+        Ok(Assessment {
             design: design.clone(),
             lease_ns: probe.lease.as_nanos() as u64,
             baseline,
@@ -164,32 +219,70 @@ impl Assessment {
             hunt_broke_tokens: false,
             liveness_hunt: None,
             outage_remedy: None,
-            outage: dead.or(scheduled).or(waited),
-            skips_tick: scheduled.is_some() && dead.is_none(),
+            outage: None,
+            skips_tick: false,
             prepared,
             trials: (CLUSTER_BUDGET / cost).clamp(TRIALS_MIN, TRIALS_MAX),
             cause_at_rest: None,
-            takeover: paused.or(takeover),
-            tested_death_mid_operation: death.is_tested,
-            death_mid_operation,
-            pause_mid_operation,
-            failovers,
-        };
-        if assessment.evidence().is_broken_at_rest() {
-            let failure = assessment.failures().next();
-            assessment.cause_at_rest = failure.and_then(|it| Some(it.remedy()?.cause));
-            // A fence can leave a mistake without a finding to diagnose, so run the design without it.
-            let corrected = design.with(&Change::Set("mistake", "none".to_owned()));
-            if let Some((mistake, corrected)) = design.mistake().zip(corrected) {
-                let scenario = scaled(CALM, &corrected, &probe, takeover)?;
-                let baseline = &run_test(&corrected, scenario, &assessment.prepared, options)?;
-                if !(Evidence { design: &corrected, baseline, ..assessment.evidence() }).is_broken_at_rest() {
-                    assessment.cause_at_rest = Some(Cause::Mistake(mistake));
-                }
+            takeover,
+            tested_death_mid_operation: false,
+            death_mid_operation: None,
+            pause_mid_operation: None,
+            slowest_end: None,
+            failovers: Vec::new(),
+        })
+    }
+
+    /// Measures the outages after the holder dies or pauses, during its job and in the middle of its operations.
+    fn stop_holder(&mut self, probe: &Probe) -> Result<(), ReviewError> {
+        let waited = probe.outage(&FaultKind::PowerOff)?;
+        let scheduled = waited.map_or(Ok(None), |waited| probe.scheduled_outage(&self.design, waited))?;
+        let death = mid_operation(&self.design, probe, "power-off", scheduled.or(waited))?;
+        let pause = mid_operation(&self.design, probe, "pause", self.takeover)?;
+        let (dead, paused);
+        (dead, self.death_mid_operation) = death.worst.unzip();
+        (paused, self.pause_mid_operation) = pause.worst.unzip();
+        self.outage = dead.or(scheduled).or(waited);
+        self.takeover = paused.or(self.takeover);
+        self.skips_tick = scheduled.is_some() && dead.is_none();
+        self.tested_death_mid_operation = death.is_tested;
+        Ok(())
+    }
+
+    fn run_skewed(&mut self, design: &Design, probe: &Probe, options: &Options) -> Result<(), ReviewError> {
+        for scenario in with_skewed_clocks(design, probe)? {
+            if !self.evidence().is_broken_at_rest() {
+                self.keep_broken(run_seeds(design, scenario, SEEDS, &self.prepared, options)?);
             }
         }
-        assessment.diagnose_outage();
-        Ok(assessment)
+        Ok(())
+    }
+
+    /// Replaces the runs without a fault if these others fail.
+    fn keep_broken(&mut self, baseline: FaultTest) {
+        if (Evidence { baseline: &baseline, ..self.evidence() }).is_broken_at_rest() {
+            self.baseline = baseline;
+        }
+    }
+
+    /// Takes over each result that is worse at one end of the design's ranges.
+    fn keep_worse(&mut self, end: Assessment) {
+        self.keep_broken(end.baseline);
+        self.is_outlasted |= end.is_outlasted;
+        self.failovers.extend(end.failovers.into_iter().filter(|it| !it.result.lacks_fault()));
+        for (own, other) in self.faults.iter_mut().zip(end.faults) {
+            self.search_overlapped |= other.result.exclusion() == Verdict::Fail;
+            if other.is_worse_than(own) {
+                *own = other;
+            }
+        }
+        if end.takeover > self.takeover {
+            (self.takeover, self.pause_mid_operation) = (end.takeover, end.pause_mid_operation);
+        }
+        if end.outage > self.outage {
+            (self.outage, self.skips_tick) = (end.outage, end.skips_tick);
+            (self.death_mid_operation, self.slowest_end) = (end.death_mid_operation, Some(end.design));
+        }
     }
 
     pub(super) fn run_hunt(&mut self, options: &Options) -> Result<(), ReviewError> {
@@ -259,6 +352,22 @@ impl Assessment {
     /// Returns the outages that a limit applies to, each with its test, or with `None` for a dead holder.
     pub fn outages(&self) -> Vec<(Option<&FaultTest>, Outage)> {
         self.evidence().outages().collect()
+    }
+
+    /// Returns the longest outage after one server meets this fate, with its test. `None` if that was not tested.
+    #[doc(hidden)]
+    pub fn server_outage(&self, fate: Fate) -> Option<(&FaultTest, Outage)> {
+        self.evidence().server_outage(fate)
+    }
+
+    /// Returns the tests that `original` failed, and that do not apply to this design.
+    #[doc(hidden)]
+    pub fn not_faced(&self, original: &Assessment) -> Vec<&FaultTest> {
+        let pairs = self.faults.iter().zip(&original.faults);
+        let is_missed = |(own, theirs): &(&FaultTest, &FaultTest)| {
+            matches!(own.outcome, Outcome::Inapplicable(_)) && original.evidence().has_failed(theirs)
+        };
+        pairs.filter(is_missed).map(|(own, _)| own).collect()
     }
 
     /// Returns the length of a pause that admits a second holder, in nanoseconds, if the tests had none so long.

@@ -7,6 +7,7 @@ use fencepost_models::client::lock::{DataPlacement, LockInfo};
 use fencepost_models::workload::WORKLOADS;
 
 use super::{Design, ReviewError};
+use crate::batch::hunt::space::head;
 use crate::batch::hunt::{self, Hunt, HuntError, Property, Request};
 use crate::definition::design::{overrides, refusal, server_of};
 use crate::definition::parameters::{DEPLOYMENT, Parameters};
@@ -22,6 +23,12 @@ use crate::syntax::shell::quoted;
 
 /// The renewals of a shorter lease take minutes to simulate.
 const LEASE_MIN_NS: i64 = 100_000_000;
+/// A review has thousands of runs. Beyond this load they take hours, and gigabytes each.
+const CLIENTS_MAX: i64 = 100;
+const JOBS_MAX: i64 = 1_000;
+/// The durations that the tests and searches multiply, and their limit.
+const CLIENT_TIMES: [&str; 6] = ["lease", "work", "retry", "latency", "timeout", "give_up_after"];
+const TIME_MAX_NS: i64 = 24 * 3_600 * 1_000_000_000;
 
 impl Design {
     /// Returns the scenario to which the settings of a review are applied.
@@ -126,6 +133,20 @@ impl Design {
         Design { max_outage_ns: Some(ns), ..self }
     }
 
+    /// Exempts the permanent loss of the lock's only server from the outage limit. A lock with several servers must
+    /// still survive the loss of one.
+    ///
+    /// # Errors
+    /// Fails if the design has no limit.
+    pub fn accepting_server_loss(self) -> Result<Design, ReviewError> {
+        if self.max_outage_ns.is_none() {
+            let why = "accepting the loss of the server has no effect without an outage limit\n\
+                       set the limit (--max-outage, or max_outage in a file), or omit this";
+            return Err(ReviewError::Invalid(why.to_owned()));
+        }
+        Ok(Design { accepts_server_loss: true, ..self })
+    }
+
     /// Returns the design with another fence, workload or `key=value` settings. Everything else is kept.
     ///
     /// # Errors
@@ -184,7 +205,9 @@ impl Design {
     pub fn flags(&self) -> String {
         let separate = if self.is_separate { " --separate-storage" } else { "" };
         let storage = self.storage.map(|it| format!(" --storage {}{separate}", it.name()));
-        let outage = self.max_outage_ns.map(|ns| format!(" --max-outage {}", written_duration(ns as i64)));
+        let accepted = if self.accepts_server_loss { " --accept-server-loss" } else { "" };
+        let outage =
+            self.max_outage_ns.map(|ns| format!(" --max-outage {}{accepted}", written_duration(ns as i64)));
         self.flags_with(&self.settings()) + &storage.unwrap_or_default() + &outage.unwrap_or_default()
     }
 
@@ -219,6 +242,15 @@ impl Design {
         for parameter in names.filter_map(|name| self.parameters().get(name)) {
             self.adjust(&mut scenario, &parameter.name, parameter.span)?;
         }
+        Ok(scenario)
+    }
+
+    /// Returns a scenario for this design alone, with its settings. `body` is the TOML that follows the head.
+    pub(super) fn written(&self, name: &str, title: &str, body: &str) -> Result<Scenario, ReviewError> {
+        let text = head(self.row, title, &format!("{title}, while clients contend for the lock.")) + body;
+        let mut scenario = Scenario::parse(name, &format!("{name}.toml"), &text)
+            .map_err(|error| ReviewError::Invalid(error.to_string()))?;
+        self.settings().iter().try_for_each(|it| scenario.set(it))?;
         Ok(scenario)
     }
 
@@ -270,10 +302,17 @@ pub(super) fn built_in(name: &str) -> Scenario {
 
 /// Fails with the name of a parameter that rules out a meaningful review, and the reason.
 pub(super) fn check_testable(parameters: &Parameters) -> Result<(), (&'static str, String)> {
+    let is_too_long = |name: &&str| parameters.get(name).is_some_and(|it| it.span.high > TIME_MAX_NS);
     let (name, why) = if parameters.clients().low < 2 {
         ("clients", "a review needs at least 2 clients, or the lock is never contended")
+    } else if parameters.clients().high > CLIENTS_MAX {
+        ("clients", "a review takes at most 100 clients; a few are enough to contend for the lock")
+    } else if parameters.jobs().high > JOBS_MAX {
+        ("jobs", "a review takes at most 1000 jobs for each client and run; omit this")
     } else if parameters.lease().low < LEASE_MIN_NS {
         ("lease", "a review takes leases of at least 100ms; check the unit")
+    } else if let Some(name) = CLIENT_TIMES.into_iter().find(is_too_long) {
+        (name, "a review takes durations of at most 24h")
     } else {
         return Ok(());
     };

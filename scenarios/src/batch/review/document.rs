@@ -9,10 +9,12 @@ use crate::batch::hunt::Report;
 use crate::definition::expectation::Count;
 use crate::definition::scenario::fence_name;
 use crate::execution::exit::Exit;
+use crate::verdict::design::server_loss::Fate;
 use crate::verdict::{Cause, Remedy};
 
 impl Serialize for Review {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        let candidate = |it| candidate(it, &self.original);
         let document = json!({
             "file": self.original.design.file(),
             "original": assessment(&self.original),
@@ -30,9 +32,11 @@ impl Serialize for Outage {
     }
 }
 
-fn candidate(candidate: &Candidate) -> Value {
+fn candidate(candidate: &Candidate, original: &Assessment) -> Value {
     let mut value = assessment(&candidate.assessment);
     value["changes"] = candidate.changes.iter().map(ToString::to_string).collect();
+    value["not_faced"] =
+        candidate.assessment.not_faced(original).iter().map(|it| &*it.scenario.name).collect();
     value
 }
 
@@ -52,6 +56,9 @@ fn assessment(it: &Assessment) -> Value {
         "lease_ns": it.lease_ns,
         "outage": it.outage,
         "max_outage_ns": design.max_outage_ns(),
+        "accepts_server_loss": design.accepts_server_loss,
+        "server_dies_outage": server_outage(it, Fate::Dies),
+        "server_restarts_outage": server_outage(it, Fate::Restarts),
         "baseline": fault(it, &it.baseline),
         "faults": Value::from_iter(it.faults.iter().map(|test| fault(it, test))),
         "bad_tokens": it.has_bad_tokens(),
@@ -61,6 +68,16 @@ fn assessment(it: &Assessment) -> Value {
         "outage_cause": it.outage_remedy.as_ref().map(|it| outage_cause(it.cause)),
         "outage_fixes": Value::from_iter(it.outage_remedy.iter().flat_map(outage_fixes)),
     })
+}
+
+fn server_outage(it: &Assessment, fate: Fate) -> Option<Outage> {
+    let (test, outage) = it.server_outage(fate)?;
+    Some(as_reported(test, outage))
+}
+
+/// JSON has one flag for an outage that never ends and one that outlasted its run.
+fn as_reported(test: &FaultTest, outage: Outage) -> Outage {
+    Outage { is_open: outage.is_open || test.cut_off_outage_ns().is_some(), ..outage }
 }
 
 fn outage_cause(cause: Cause) -> &'static str {
@@ -108,11 +125,9 @@ fn fault(of: &Assessment, test: &FaultTest) -> Value {
         "claim": test.claim(),
         "reason": reason,
         "runs": test.result.seeds,
-        "outage": outage.map(|(_, it)| it),
+        "outage": outage.and_then(|(form, it)| Some(as_reported(form?, it))),
+        "restart_only": test.lacks_replica(),
     });
-    if outage.is_some_and(|(it, _)| it.and_then(FaultTest::cut_off_outage_ns).is_some()) {
-        value["outage"]["lower_bound"] = true.into();
-    }
     let counts = [Count::LostDebits, Count::DoubleDebits, Count::PhantomDebits];
     for count in counts.into_iter().chain([Count::DoubleHolders, Count::DuplicateRuns]) {
         value[count.name()] = test.result.tally(count).total.into();

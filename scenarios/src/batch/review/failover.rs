@@ -1,11 +1,12 @@
-//! Runs the forms of a failover that show how long it lasts, and whether the clients recover from it.
+//! Measures the outage after the loss of one lock server, and whether the clients recover from it.
 //!
-//! The headline scenario is aimed at a lost grant. Its few long jobs, and the time at which its primary returns, can hide
-//! both.
+//! The headline scenarios are aimed at a lost grant. Their few long jobs, their choice of server and the time at which
+//! it returns can hide both.
 
 use std::time::Duration;
 
 use fencepost_checker::history::FenceMode;
+use fencepost_models::base::aims::PRIMARY;
 use fencepost_models::base::policy::Timeout;
 use fencepost_models::catalogue;
 use fencepost_models::workload::{Pace, WORKLOADS};
@@ -13,31 +14,46 @@ use fencepost_models::workload::{Pace, WORKLOADS};
 use super::fitting::{outlasting, scaled};
 use super::probe::Probe;
 use super::runs::{SEEDS, run_seeds};
+use super::standstill::record_standstill;
 use super::{Design, FaultTest, ReviewError};
 use crate::batch::hunt::Hunt;
-use crate::batch::hunt::space::head;
 use crate::batch::hunt::trial::{SECOND, nanos};
 use crate::definition::design::overrides;
 use crate::definition::fault::scene::Scene;
 use crate::definition::scenario::{Row, Scenario};
 use crate::execution::runner::Options;
 use crate::syntax::quantity::{DURATION_MAX, Kind, Span};
-use crate::verdict::design::outcome::{FAILOVER, REPLICA_FAILS};
+use crate::verdict::design::outcome::FAILOVER;
+use crate::verdict::design::server_loss::{Fate, ServerLoss, Victim, hides_servers};
 
-const PRIMARY_FAILS: &str = "The primary fails";
 /// The number of times that clients get more jobs, if they abandon all of them during an outage.
-const EXTENSIONS_MAX: usize = 3;
+pub(super) const EXTENSIONS_MAX: usize = 3;
 /// A wait that outlasts TCP's retransmissions, so that it does not act as a request timeout.
 const PATIENCE: Duration = Duration::from_secs(20 * 60);
 /// The targets by which the families name a server that is not the primary.
 const REPLICAS: [&str; 3] = ["replica", "postgres-2", "mysql-2"];
 /// The runs of each form at a request. They are shared among its occurrences, so there are more than usual.
 const REQUEST_SEEDS: u64 = 3 * SEEDS;
+/// The factor by which a design without an outage limit has fewer runs. No verdict rests on its longest outage.
+const SAMPLING: u64 = 5;
+/// The longest job during which a server is lost at a random time.
+const BRIEF_NS: i64 = 5 * SECOND;
 
-/// Runs each form that applies, until its outage ends or exceeds the team's limit.
+/// One way to lose a server.
+struct Form {
+    scenario: Scenario,
+    loss: Option<ServerLoss>,
+    seeds: u64,
+    /// Whether the failover test is inconclusive if the fault never fires.
+    must_fire: bool,
+}
+
+/// Runs each form that applies, until its outage ends or exceeds the team's limit. `seeds` is the number of runs of an
+/// ordinary test.
 pub(super) fn run_forms(
     design: &Design,
     probe: &Probe,
+    seeds: u64,
     hunt: &Hunt,
     options: &Options,
 ) -> Result<Vec<FaultTest>, ReviewError> {
@@ -47,23 +63,25 @@ pub(super) fn run_forms(
         design.row = Row { fence: FenceMode::Off, workload: &WORKLOADS[0], ..design.row };
         design.scenario.set("lock_at_least=0s")?;
     }
-    let run = |scenario, seeds| {
-        let mut test = run_seeds(&design, scenario, seeds, hunt, options)?;
+    let mut tests: Vec<FaultTest> = Vec::new();
+    for form in forms(&design, probe)? {
+        // No outage is longer than one that never ends, and such runs are the slowest.
+        let fate = form.loss.map(|it| it.fate);
+        if fate.is_some() && tests.iter().any(|it| it.is_standstill && it.fate() == fate) {
+            continue;
+        }
+        let run = |scenario| {
+            let test = run_seeds(&design, scenario, (form.seeds * seeds).div_ceil(SEEDS), hunt, options)?;
+            Ok::<_, ReviewError>(FaultTest { loss: form.loss, ..test })
+        };
+        let mut test = run(form.scenario)?;
+        record_standstill(&mut test, &design, probe)?;
         for _ in 0..EXTENSIONS_MAX {
             if test.cut_off_outage_ns().zip(design.max_outage_ns()).is_some_and(|(ns, max_ns)| ns <= max_ns) {
-                test = run_seeds(&design, outlasting(test.scenario, &design)?, seeds, hunt, options)?;
+                test = run(outlasting(test.scenario, &design)?)?;
             }
         }
-        Ok(test)
-    };
-    let mut tests = forms(&design, probe)?
-        .into_iter()
-        .map(|it| run(it, SEEDS))
-        .collect::<Result<Vec<_>, ReviewError>>()?;
-    for (scenario, must_fire) in forms_at_requests(&design)? {
-        let test = run(scenario, REQUEST_SEEDS)?;
-        // A form that is kept although its fault never fired makes the failover test inconclusive.
-        if must_fire || test.result.missing_faults().next().is_none() {
+        if form.must_fire || !test.result.lacks_fault() {
             tests.push(test);
         }
     }
@@ -78,78 +96,164 @@ fn detection_ns(design: &Design) -> Option<i64> {
     Some(design.parameters().get(name)?.span.high)
 }
 
-fn forms(design: &Design, probe: &Probe) -> Result<Vec<Scenario>, ReviewError> {
-    let within_ms = (design.parameters().work().high / 1_000_000).clamp(2, 5_000);
-    let at = format!("\"first-grant + 1ms..{within_ms}ms\"");
-    let mut forms = Vec::new();
+/// Returns a trigger during one of the first jobs.
+fn during_a_job(design: &Design) -> String {
+    let within_ms = (design.parameters().work().high.min(BRIEF_NS) / 1_000_000).max(2);
+    format!("\"first-grant + 1ms..{within_ms}ms\"")
+}
+
+fn forms(design: &Design, probe: &Probe) -> Result<Vec<Form>, ReviewError> {
+    let plain = |scenario| Form { scenario, loss: None, seeds: SEEDS, must_fire: true };
+    let mut forms = losses(design, probe)?;
     if let Some(ns) = detection_ns(design) {
         // A primary that returns while it is being replaced attracts clients that then stay with a replica.
         let down = Span { low: ns, high: (ns + 10 * SECOND).min(DURATION_MAX) }.written(Kind::Duration);
+        let at = during_a_job(design);
         let fault = format!("kind = \"kill\", duration = \"{down}\", target = \"primary\", at = {at}");
-        forms.push(server_fails(design, PRIMARY_FAILS, &fault)?);
+        forms.insert(0, plain(server_fails(design, &fault)?));
     }
     if design.max_outage_ns().is_none() || !design.has_lock() {
         return Ok(forms);
-    }
-    if detection_ns(design).is_some() {
-        forms.push(server_is_gone(design, PRIMARY_FAILS, "primary", &at)?);
-        // A grant may need the confirmation of a replica, until the primary gives up on it.
-        let scene = Scene::of_row(design.row());
-        let replica =
-            REPLICAS.into_iter().find(|it| scene.target(it).is_ok()).expect("a failover needs a replica");
-        forms.push(server_is_gone(design, REPLICA_FAILS, replica, &at)?);
     }
     // A client may notice a server whose process dies, but not one that loses power.
     let fitted = scaled(FAILOVER, design, probe, None)?;
     let mut killed = parse(&fitted.source.replace("\"power-off\"", "\"kill\""));
     let parameters = fitted.parameters_of(design.row.lock);
     overrides(&fitted).try_for_each(|it| killed.set(&parameters.flag(&it.name)))?;
-    forms.extend([fitted, killed]);
+    forms.extend([fitted, killed].map(plain));
+    forms.extend(forms_at_requests(design, probe)?);
     Ok(forms)
 }
 
-/// Returns the forms in which the primary dies with a request in flight, which its client then awaits or resends. A
-/// random time rarely hits one. Each form comes with `true` if the design must send its request.
-fn forms_at_requests(design: &Design) -> Result<Vec<(Scenario, bool)>, ReviewError> {
+/// Returns the targets whose loss can matter, each with its share of a test's runs: every role that the lock declares,
+/// and every server, because any of them may be the one in use.
+fn victims<'p>(design: &Design, probe: &'p Probe) -> Vec<(Victim, &'p str, u64)> {
+    let roles = design.row().lock.family.aims.roles.iter();
+    match &probe.lock_servers[..] {
+        [only] => vec![(Victim::Only, only.as_str(), SEEDS)],
+        _ if detection_ns(design).is_some() => {
+            // A grant may need the confirmation of a replica, until the primary gives up on it.
+            let scene = Scene::of_row(design.row());
+            let replica =
+                REPLICAS.into_iter().find(|it| scene.target(it).is_ok()).expect("a failover needs a replica");
+            let others = roles.filter(|it| **it != PRIMARY && it.name != replica);
+            [(Victim::Primary, PRIMARY.name, SEEDS), (Victim::Replica, replica, SEEDS)]
+                .into_iter()
+                .chain(others.map(|it| (Victim::Other, it.name, SEEDS / 4)))
+                .collect()
+        }
+        servers => {
+            let each = servers.iter().map(|it| (Victim::Other, &**it, SEEDS.div_ceil(servers.len() as u64)));
+            roles.map(|it| (Victim::Other, it.name, SEEDS)).chain(each).collect()
+        }
+    }
+}
+
+/// Returns the forms in which one server dies for good or restarts. Clients notice a killed process at once, and a host
+/// without power only by a timeout.
+fn losses(design: &Design, probe: &Probe) -> Result<Vec<Form>, ReviewError> {
+    use Fate::{Dies, Restarts};
+    let (mut forms, at, has_limit) = (Vec::new(), during_a_job(design), design.max_outage_ns().is_some());
+    let is_long = design.parameters().work().high > BRIEF_NS;
+    let kinds =
+        [(Dies, "power-off", 1), (Dies, "kill", 2), (Restarts, "power-off", 1), (Restarts, "kill", 2)];
+    // A long job may no longer fit its lease once each request waits for a dead server.
+    let own_jobs = (has_limit && is_long).then_some((false, (Dies, "power-off", 4)));
+    for (is_shortened, (fate, kind, divisor)) in kinds.map(|it| (is_long, it)).into_iter().chain(own_jobs) {
+        if fate == Dies && hides_servers(design.row().lock) {
+            continue;
+        }
+        for (victim, target, share) in victims(design, probe) {
+            let loss = ServerLoss { victim, fate };
+            let seeds = share.div_ceil(divisor * if has_limit { 1 } else { SAMPLING });
+            let mut scenario = server_is_lost(design, loss, kind, target, &at)?;
+            if is_shortened {
+                shorten_jobs(&mut scenario, design)?;
+            }
+            forms.push(Form {
+                scenario,
+                loss: Some(loss),
+                seeds: if loss == ServerLoss::TOTAL { 2 } else { seeds },
+                // A lock need not fill every role that it declares.
+                must_fire: has_limit
+                    && (victim != Victim::Other || probe.lock_servers.iter().any(|it| it == target)),
+            });
+        }
+    }
+    Ok(forms)
+}
+
+/// Keeps only the last seconds of each job. There is no outage while a holder works, so a fault early in a long job
+/// would show none.
+fn shorten_jobs(scenario: &mut Scenario, design: &Design) -> Result<(), ReviewError> {
+    // The default of `give_up_after` depends on the work, and is how long a client stays blocked.
+    let patience = Span::exactly(nanos(scenario.run_config(design.row(), 0).give_up_after));
+    let work = Span { low: design.parameters().work().low.min(SECOND), high: BRIEF_NS };
+    scenario.set(&format!("work={}", work.written(Kind::Duration)))?;
+    design.adjust(scenario, "give_up_after", patience)
+}
+
+/// Returns the forms in which a server dies with a request in flight, which its client then awaits or resends. A random
+/// time rarely hits one.
+fn forms_at_requests(design: &Design, probe: &Probe) -> Result<Vec<Form>, ReviewError> {
+    let has_primary = detection_ns(design).is_some();
+    // A fault at a message hits its receiver if that has the role.
+    let (victim, role, seeds) = match design.row().lock.family.aims.all {
+        _ if has_primary => (Victim::Primary, PRIMARY, REQUEST_SEEDS),
+        Some(role) if probe.lock_servers.len() > 1 => (Victim::Other, role, SEEDS / 2),
+        _ => return Ok(Vec::new()),
+    };
     // A short job ends before its first renewal, and a leader may keep the lock.
     let requests = [
         ("acquire-request", "2..12", true),
         ("renew-request", "1..3", false),
         ("release-request", "1..3", !design.row().workload.elects_leader()),
     ];
-    let applies = design.max_outage_ns().is_some() && detection_ns(design).is_some();
-    let form = |(event, occurrences, must_fire)| {
+    let form = |(event, occurrences, is_sent)| {
         let at = format!("{{ event = \"{event}\", occurrence = \"{occurrences}\" }}");
-        let mut scenario = server_is_gone(design, PRIMARY_FAILS, "primary", &at)?;
+        let loss = ServerLoss { victim, fate: Fate::Dies };
+        let mut scenario = server_is_lost(design, loss, "power-off", role.name, &at)?;
         // The wait of one client is an outage only once the others have no work left.
         design.adjust(&mut scenario, "jobs", Span::exactly(3))?;
-        Ok((scenario, must_fire))
+        Ok(Form { scenario, loss: Some(loss), seeds, must_fire: is_sent && has_primary })
     };
-    requests.into_iter().filter(|_| applies).map(form).collect()
+    requests.into_iter().map(form).collect()
 }
 
-/// A host that returns resets its old connections. One that is gone leaves its clients to their timeouts.
-fn server_is_gone(design: &Design, title: &str, target: &str, at: &str) -> Result<Scenario, ReviewError> {
-    let mut gone =
-        server_fails(design, title, &format!("kind = \"power-off\", target = \"{target}\", at = {at}"))?;
-    let config = gone.run_config(design.row(), 0);
-    if config.request_policy().timeout == Timeout::Never && config.give_up_after < PATIENCE {
-        design.adjust(&mut gone, "give_up_after", Span::exactly(nanos(PATIENCE)))?;
-        design.adjust(&mut gone, "limit", Span::exactly(nanos(config.limit + PATIENCE).min(DURATION_MAX)))?;
+fn server_is_lost(
+    design: &Design,
+    loss: ServerLoss,
+    kind: &str,
+    target: &str,
+    at: &str,
+) -> Result<Scenario, ReviewError> {
+    let down = if loss.fate == Fate::Restarts { ", duration = \"100ms..1s\"" } else { "" };
+    let mut lost =
+        server_fails(design, &format!("kind = \"{kind}\", target = \"{target}\", at = {at}{down}"))?;
+    let config = lost.run_config(design.row(), 0);
+    // A host that returns resets its old connections. One that is gone leaves its clients to their timeouts.
+    let is_awaited = loss.fate == Fate::Dies && loss != ServerLoss::TOTAL;
+    if is_awaited && config.request_policy().timeout == Timeout::Never && config.give_up_after < PATIENCE {
+        design.adjust(&mut lost, "give_up_after", Span::exactly(nanos(PATIENCE)))?;
+        design.adjust(&mut lost, "limit", Span::exactly(nanos(config.limit + PATIENCE).min(DURATION_MAX)))?;
     }
-    Ok(gone)
+    Ok(lost)
+}
+
+/// Returns the failover test of a cluster that has been reduced to one server, which can only restart.
+pub(super) fn restart_of(design: &Design, server: &str) -> Result<Scenario, ReviewError> {
+    let fault = format!(
+        "kind = \"power-off\", target = \"{server}\", at = \"first-grant + 100ms\", duration = \"100ms..1s\""
+    );
+    design.written(FAILOVER, "The lock server restarts", &format!("faults = [{{ {fault} }}]\n"))
 }
 
 /// Returns a scenario in which a fault with these keys hits a server during the design's own jobs.
-fn server_fails(design: &Design, title: &str, keys: &str) -> Result<Scenario, ReviewError> {
+fn server_fails(design: &Design, keys: &str) -> Result<Scenario, ReviewError> {
     // A failover without a setup of its own counts as the restart of a server without replicas.
-    let mut scenario = parse(&format!(
-        "{}[parameters]\njobs = 8\n\n[[setups]]\nlock = \"{}\"\nfaults = [{{ {keys} }}]\n",
-        head(design.row(), title, &format!("{title} while clients contend for the lock.")),
-        design.row().lock.name,
-    ));
-    design.settings().iter().try_for_each(|it| scenario.set(it))?;
-    Ok(scenario)
+    let lock = design.row().lock.name;
+    let body = format!("[parameters]\njobs = 8\n\n[[setups]]\nlock = \"{lock}\"\nfaults = [{{ {keys} }}]\n");
+    design.written(FAILOVER, "A lock server fails", &body)
 }
 
 fn parse(text: &str) -> Scenario {
@@ -177,11 +281,13 @@ mod tests {
     }
 
     #[test]
-    fn every_lock_with_a_primary_has_all_forms() {
-        for lock in catalogue::built_in_locks().filter(|it| it.profile().failover_setting.is_some()) {
-            let design = limited(lock.name, "");
-            let forms = forms(&design, &Probe::new(&design, None).unwrap()).unwrap();
-            assert_eq!((forms.len(), forms_at_requests(&design).unwrap().len()), (5, 3), "{}", lock.name);
+    fn every_lock_has_a_server_that_dies_and_one_that_restarts() {
+        for lock in catalogue::built_in_locks() {
+            let design = design(lock.name, "");
+            let forms = losses(&design, &Probe::new(&design, None).unwrap()).unwrap();
+            let has = |fate| forms.iter().any(|it| it.loss.unwrap().fate == fate);
+            let expected = [design.has_lock() && lock.family.name != "dynamodb", design.has_lock()];
+            assert_eq!([Fate::Dies, Fate::Restarts].map(has), expected, "{}", lock.name);
         }
     }
 
@@ -204,9 +310,12 @@ mod tests {
         assert!(designs.len() > with_a_primary(&[]).len());
         for design in designs.into_iter().map(|it| it.with_max_outage(MAX_OUTAGE_NS)) {
             let hunt = design.hunt(Property::Data).unwrap();
-            let forms = forms_at_requests(&design).unwrap().into_iter().filter(|(_, must_fire)| *must_fire);
-            let fired = forms.map(|(form, _)| {
-                !run_seeds(&design, form, 3, &hunt, &Options::default()).unwrap().result.lacks_fault()
+            let forms = forms_at_requests(&design, &Probe::new(&design, None).unwrap()).unwrap();
+            let fired = forms.into_iter().filter(|it| it.must_fire).map(|form| {
+                !run_seeds(&design, form.scenario, 3, &hunt, &Options::default())
+                    .unwrap()
+                    .result
+                    .lacks_fault()
             });
             assert_eq!(Vec::from_iter(fired), [true; 2], "{}", design.row().lock.name);
         }
@@ -226,7 +335,7 @@ mod tests {
         ] {
             let design = limited(lock, settings);
             let (probe, hunt) = (Probe::new(&design, None).unwrap(), design.hunt(Property::Data).unwrap());
-            let tests = run_forms(&design, &probe, &hunt, &Options::default()).unwrap();
+            let tests = run_forms(&design, &probe, SEEDS, &hunt, &Options::default()).unwrap();
             let outage = |it: &FaultTest| {
                 (it.result.measure(Measure::OutageMaxMs).unwrap().value / 1_000, it.hits_replica())
             };
@@ -242,7 +351,8 @@ mod tests {
         for design in with_a_primary(&libraries) {
             let lock = design.row().lock;
             let (probe, hunt) = (Probe::new(&design, None).unwrap(), design.hunt(Property::Data).unwrap());
-            let test = run_forms(&design, &probe, &hunt, &Options::default()).unwrap().remove(0);
+            let form = forms(&design, &probe).unwrap().remove(0).scenario;
+            let test = run_seeds(&design, form, SEEDS, &hunt, &Options::default()).unwrap();
             assert!(!test.result.lacks_fault() && !test.lacks_replica(), "{}", lock.name);
             stalled.extend((test.result.liveness_failures > 0).then_some(lock.name));
         }

@@ -41,8 +41,13 @@ const WORKLOAD: Key = optional("workload", Value::Name(Names::Workloads), "\"led
 const FENCE: Key = optional("fence", Value::Name(Names::Fences), "\"cas\"");
 const REQUIREMENTS: Key = optional("requirements", Value::Parameters, "{ max_outage = \"1min\" }");
 const MAX_OUTAGE: Key = optional("max_outage", Value::Line, "\"1min\"");
+const ACCEPTS_LOSS: Key = optional("accept_server_loss", Value::Flag, "true");
+const REQUIRED: [&str; 2] = [MAX_OUTAGE.name, ACCEPTS_LOSS.name];
 const KEYS: [Key; 9] =
     [FORMAT_KEY, LOCK, LIBRARY, STORAGE, SEPARATE, WORKLOAD, FENCE, keys::PARAMETERS, REQUIREMENTS];
+
+/// The most keys in a table, and bytes in a key or string. Suggesting a correction for more would take seconds.
+const SIZE_MAX: usize = 256;
 
 const TEMPLATE_HINT: &str = "`fencepost review --library redisson --print` prints one to start from";
 
@@ -103,6 +108,7 @@ impl Design {
             Some(ns) => format!("max_outage = {}", quoted(&written_duration(ns as i64))),
             None => format!("# {}", MAX_OUTAGE.line()),
         });
+        lines.extend(self.accepts_server_loss.then(|| ACCEPTS_LOSS.line()));
         lines.join("\n") + "\n"
     }
 }
@@ -110,11 +116,15 @@ impl Design {
 fn document<'t>(reader: &mut Reader<'t>, table: &'t DeTable<'t>) -> Option<Design> {
     let mut file = Section::new("a design file", keys::names(&KEYS), table, 0..0);
     format(reader, &mut file, table)?;
+    if let Some(problem) = oversized(table) {
+        reader.report(problem);
+        return None;
+    }
     let [lock, library, storage, separate, workload, fence, parameters, requirements] =
         [LOCK, LIBRARY, STORAGE, SEPARATE, WORKLOAD, FENCE, keys::PARAMETERS, REQUIREMENTS]
             .map(|key| file.take(&key));
     // A key at the top level that belongs in a table is not a misspelling.
-    for name in all_known().iter().map(|it| it.name).chain([MAX_OUTAGE.name]) {
+    for name in all_known().iter().map(|it| it.name).chain(REQUIRED) {
         if let Some((key, _)) = table.get_key_value(name) {
             reader.report(misplaced(name, key.span())?);
             return None;
@@ -135,7 +145,7 @@ fn document<'t>(reader: &mut Reader<'t>, table: &'t DeTable<'t>) -> Option<Desig
     let workload = one_of(reader, workload, &Vec::from_iter(WORKLOADS.iter().map(|it| it.name)));
     let fence = one_of(reader, fence, &Vec::from_iter(FENCES.iter().map(|it| it.name)));
     let settings = settings(reader, parameters.as_ref());
-    let max_outage_ns = requirements.and_then(|entry| max_outage_ns(reader, &entry));
+    let (max_outage_ns, accepted) = requirements.map(|entry| required(reader, &entry)).unwrap_or_default();
     let (lock, (scenario, spans)) = lock.zip(settings).filter(|_| reader.problems.is_empty())?;
 
     let name = |piece: &Piece<'_>| piece.text.to_owned();
@@ -159,6 +169,10 @@ fn document<'t>(reader: &mut Reader<'t>, table: &'t DeTable<'t>) -> Option<Desig
         reader.report(Problem::new(span_of(name), why));
     }
     let design = Design { max_outage_ns, ..or_report(reader, 0..0, Design::new(&scenario, row))? };
+    let design = match accepted {
+        Some(at) => or_report(reader, at, design.accepting_server_loss())?,
+        None => design,
+    };
     let design = match separate {
         Some(entry) => or_report(reader, entry.at, design.with_separate_storage())?,
         None => design,
@@ -167,6 +181,17 @@ fn document<'t>(reader: &mut Reader<'t>, table: &'t DeTable<'t>) -> Option<Desig
         Some((storage, at)) => or_report(reader, at, design.with_storage(storage)),
         None => Some(design),
     }
+}
+
+fn oversized<'t>(table: &'t DeTable<'t>) -> Option<Problem> {
+    let problem = |at, what| Some(Problem::new(at, format!("a design file takes at most {SIZE_MAX} {what}")));
+    entries(table).into_iter().enumerate().find_map(|(index, entry)| match entry.value {
+        _ if index >= SIZE_MAX => problem(entry.key_at, "keys in a table"),
+        _ if entry.key.len() > SIZE_MAX => problem(entry.key_at, "bytes in a key"),
+        DeValue::String(text) if text.len() > SIZE_MAX => problem(entry.at, "bytes in a string"),
+        DeValue::Table(inner) => oversized(inner),
+        _ => None,
+    })
 }
 
 /// Checks the format first, because another kind of file has different keys.
@@ -255,26 +280,32 @@ fn settings<'t>(reader: &mut Reader<'t>, entry: Option<&Entry<'t>>) -> Option<(S
 /// Says where a key belongs, or returns `None` if it belongs nowhere.
 fn misplaced(name: &str, at: Range<usize>) -> Option<Problem> {
     let place = match name {
-        _ if name == MAX_OUTAGE.name => "below `[requirements]`",
+        _ if REQUIRED.contains(&name) => "below `[requirements]`",
         _ if KEYS.iter().any(|it| it.name == name) => "above `[parameters]`",
         _ => known(name).map(|_| "below `[parameters]`")?,
     };
     Some(Problem::new(at, format!("`{name}` is in the wrong table")).help(format!("move it {place}")))
 }
 
-fn max_outage_ns<'t>(reader: &mut Reader<'t>, entry: &Entry<'t>) -> Option<u64> {
+/// Returns the outage limit in nanoseconds, and the place at which the file accepts the loss of its server.
+fn required<'t>(reader: &mut Reader<'t>, entry: &Entry<'t>) -> (Option<u64>, Option<Range<usize>>) {
     let DeValue::Table(table) = entry.value else {
         reader.wrong_type(entry, "a table, headed `[requirements]`");
-        return None;
+        return (None, None);
     };
-    let mut section = Section::new("`[requirements]`", [MAX_OUTAGE.name], table, entry.at.clone());
-    let limit = section.take(&MAX_OUTAGE);
-    let stray = entries(table).into_iter().filter(|it| it.key != MAX_OUTAGE.name);
+    let mut section = Section::new("`[requirements]`", REQUIRED, table, entry.at.clone());
+    let [limit, accepted] = [MAX_OUTAGE, ACCEPTS_LOSS].map(|key| section.take(&key));
+    let stray = entries(table).into_iter().filter(|it| !REQUIRED.contains(&it.key));
     match stray.filter_map(|it| misplaced(it.key, it.key_at)).next() {
         Some(problem) => reader.report(problem),
         None => section.finish(reader),
     }
-    let (_, span, at) = numbers::quantity(reader, &limit?, Kind::Duration)?;
+    let accepted = accepted.filter(|entry| reader.boolean(entry) == Some(true));
+    (limit.and_then(|entry| max_outage_ns(reader, &entry)), accepted.map(|entry| entry.key_at))
+}
+
+fn max_outage_ns<'t>(reader: &mut Reader<'t>, entry: &Entry<'t>) -> Option<u64> {
+    let (_, span, at) = numbers::quantity(reader, entry, Kind::Duration)?;
     if !span.is_single() || span.low <= 0 {
         reader.report(Problem::new(at, "expected one positive duration").help(MAX_OUTAGE.line()));
     }

@@ -4,17 +4,19 @@ use fencepost_models::base::policy::Timeout;
 use fencepost_models::workload::Pace;
 
 use super::design::built_in;
+use super::failover::restart_of;
 use super::probe::Probe;
 use super::{Design, Outage, ReviewError};
 use crate::batch::hunt::trial::{SECOND, nanos};
 use crate::definition::scenario::Scenario;
 use crate::syntax::quantity::Span;
 use crate::verdict::design::outcome::{CLOCK_STEP, FAILOVER, GC_PAUSE, LOST_FSYNC};
+use crate::verdict::design::server_loss::hides_servers;
 
 /// The most jobs per client with which short jobs are made to last until a fault.
 const JOBS_MAX: i64 = 200;
 /// The factor by which the work grows to outlast a fault that blocks writes.
-const MORE_JOBS: i64 = 4;
+pub(super) const MORE_JOBS: i64 = 4;
 
 /// Returns a scenario whose fault and load are large enough to reach the design's timers. `takeover` is the
 /// wait for the lock of a paused holder.
@@ -25,6 +27,14 @@ pub(super) fn scaled(
     takeover: Option<Outage>,
 ) -> Result<Scenario, ReviewError> {
     let mut scenario = design.configure(name)?;
+    // A cluster's failover leaves a single server down for good, after which nothing can go wrong.
+    if let [only] = &probe.lock_servers[..]
+        && name == FAILOVER
+        && !hides_servers(design.row().lock)
+        && scenario.faults_of(design.row().lock) != scenario.faults
+    {
+        scenario = restart_of(design, only)?;
+    }
     scale_load(&mut scenario, design, probe)?;
     if name == CLOCK_STEP {
         let step_ns = nanos(probe.lease).max(30 * SECOND) + SECOND;

@@ -73,13 +73,18 @@ impl Review {
         design: &Design,
         options: &Options,
     ) -> Result<Candidate, ReviewError> {
-        let mut assessment = Assessment::of_headlines(design, options)?;
+        let mut assessment = Assessment::of_headlines(design, false, options)?;
+        for (test, original) in assessment.faults.iter_mut().zip(&self.original.faults) {
+            if self.original.evidence().has_failed(original) {
+                test.judge_like(original, design);
+            }
+        }
         if !assessment.needs_fix() && !self.original.evidence().is_evaded_by(assessment.evidence()) {
             let earlier = self.rejected.iter().map(|it| &it.assessment).chain([&self.original]);
             earlier.for_each(|it| assessment.retry_stall_of(it));
             assessment.search_stalls(options)?;
             if !assessment.needs_fix() {
-                assessment.challenge(false, options)?;
+                assessment.challenge(Some(&self.original), options)?;
             }
             if !assessment.needs_fix() {
                 assessment.run_hunt(options)?;

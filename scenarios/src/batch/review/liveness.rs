@@ -11,6 +11,7 @@ use crate::definition::expectation::Measure;
 use crate::execution::row::{Example, Verdict};
 use crate::execution::runner::{Options, run_with_liveness};
 use crate::verdict::design::outcome::GC_PAUSE;
+use crate::verdict::design::server_loss::ServerLoss;
 
 /// The search takes one trial for this many in the hunt for data anomalies. Its runs are longer.
 const TRIALS_DIVISOR: u64 = 4;
@@ -133,6 +134,8 @@ impl Assessment {
                 match self.evidence().outages().max_by_key(|(_, outage)| *outage)?.0 {
                     None => self.holder_dies(),
                     Some(test) if test.scenario.name == GC_PAUSE => self.holder_pauses(),
+                    // The loss of the only server needs no diagnosis, and no setting shortens it.
+                    Some(test) if test.loss == Some(ServerLoss::TOTAL) => None,
                     Some(test) => of_test(test, test.result.measure(Measure::OutageMaxMs)?.example),
                 }
             }
@@ -142,11 +145,15 @@ impl Assessment {
     }
 
     fn holder_dies(&self) -> Option<Failure> {
-        self.death_mid_operation.clone().or_else(|| stopped_holder::at_work(&self.design, "power-off").ok())
+        self.death_mid_operation.clone().or_else(|| self.holder_stops("power-off"))
     }
 
     fn holder_pauses(&self) -> Option<Failure> {
-        self.pause_mid_operation.clone().or_else(|| stopped_holder::at_work(&self.design, "pause").ok())
+        self.pause_mid_operation.clone().or_else(|| self.holder_stops("pause"))
+    }
+
+    fn holder_stops(&self, kind: &str) -> Option<Failure> {
+        stopped_holder::at_work(self.slowest_end.as_ref().unwrap_or(&self.design), kind).ok()
     }
 
     /// Returns `true` if the outage of a test, or of a dead holder for `None`, is that of a holder that stopped in the
@@ -175,13 +182,14 @@ mod tests {
         let (locks, fences) = (vec!["redis-reentrant".to_owned()], vec!["cas".to_owned()]);
         let designs =
             Design::select(&scenario, &RowFilter { locks, fences, ..RowFilter::default() }).unwrap();
-        let mut original = Assessment::of_headlines(&designs[0], &options).unwrap();
+        let mut original = Assessment::of_headlines(&designs[0], true, &options).unwrap();
         original.search_stalls(&options).unwrap();
         assert!(matches!(original.stall(), Some(StallSource::Search(_))));
 
         let sound = Change::Lock(catalogue::lock("redis").unwrap());
         for (change, stalls) in [(Change::Set("amount", "7".to_owned()), true), (sound, false)] {
-            let mut changed = Assessment::of_headlines(&designs[0].with(&change).unwrap(), &options).unwrap();
+            let mut changed =
+                Assessment::of_headlines(&designs[0].with(&change).unwrap(), true, &options).unwrap();
             assert!(changed.stall().is_none(), "{change}");
             changed.retry_stall_of(&original);
             assert_eq!(changed.stall().is_some(), stalls, "{change}");

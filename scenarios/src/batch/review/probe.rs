@@ -6,7 +6,7 @@ use std::time::Duration;
 use fencepost_checker::Digest;
 use fencepost_checker::history::{Event, F, FenceMode, Op};
 use fencepost_models::base::setting::{Setting, SettingKind};
-use fencepost_models::catalogue::behaviour::has_lease;
+use fencepost_models::catalogue::{self, behaviour::has_lease};
 use fencepost_models::harness::config::RunConfig;
 use fencepost_models::harness::run::{RunOutput, run_compact};
 use fencepost_models::workload::{Pace, WORKLOADS};
@@ -15,6 +15,7 @@ use fencepost_sim::fault::{Fault, FaultKind, Target, Trigger};
 use super::{Design, Outage, ReviewError};
 use crate::batch::hunt::oracle::Stop;
 use crate::batch::hunt::trial::{PAUSE, nanos};
+use crate::definition::fault::scene::Scene;
 use crate::definition::scenario::{Row, Scenario};
 use crate::execution::row::{Liveness, SeedResult};
 use crate::execution::runner::{self, RunError};
@@ -28,7 +29,7 @@ const STRIDE: u32 = 29;
 /// Most outages vary little, so they are measured at every seventh instant.
 const OUTAGE_STEP: u32 = 7;
 /// The wait beyond all timers after which an outage counts as open. TCP gives up after about 15 minutes.
-const GRACE: Duration = Duration::from_secs(20 * 60);
+pub(super) const GRACE: Duration = Duration::from_secs(20 * 60);
 /// The ticks that a schedule has beyond the wait of a client that keeps asking.
 const SPARE_TICKS: u32 = 5;
 
@@ -43,6 +44,8 @@ pub(super) struct Probe {
     is_long_lived: bool,
     /// The number of nodes in the lock service.
     pub servers: u64,
+    /// The names of those that store the lock.
+    pub lock_servers: Vec<String>,
 }
 
 impl Probe {
@@ -58,7 +61,15 @@ impl Probe {
         let header = run_compact(&config).header;
         let granted_ns = header.locks.first().filter(|_| has_lease(row.lock)).map_or(0, |it| it.ttl_ns);
         let is_server = |name: &str| !name.starts_with("client-") && !matches!(name, "ledger" | "downstream");
+        // A built-in lock lists its servers first, and then such helpers as a pooler or a failover controller.
+        let (scene, family) = (Scene::of_row(row), row.lock.family);
+        let stores_lock = |name: &&String| {
+            scene.node(name).is_some_and(|(group, series)| {
+                group == family.aims && (series == group.nodes[0] || !catalogue::is_built_in(family))
+            })
+        };
         Ok(Probe {
+            lock_servers: header.nodes.iter().filter(stores_lock).cloned().collect(),
             scenario,
             row,
             stop,
@@ -186,7 +197,7 @@ impl Probe {
         }
     }
 
-    fn run(&self, config: &RunConfig) -> Result<(SeedResult, RunOutput), ReviewError> {
+    pub fn run(&self, config: &RunConfig) -> Result<(SeedResult, RunOutput), ReviewError> {
         let output = runner::simulate(config, self.stop);
         let result = runner::judge_until(config, &output, Digest::of(&[]), self.stop)
             .map_err(|contradiction| RunError::Contradiction {

@@ -8,15 +8,6 @@ use crate::execution::runner::{Options, run_scenario};
 
 pub(super) const SEEDS: u64 = 20;
 
-pub(super) fn run_test(
-    design: &Design,
-    scenario: Scenario,
-    hunt: &Hunt,
-    options: &Options,
-) -> Result<FaultTest, ReviewError> {
-    run_seeds(design, scenario, SEEDS, hunt, options)
-}
-
 pub(super) fn run_seeds(
     design: &Design,
     scenario: Scenario,
@@ -56,7 +47,8 @@ mod tests {
             Design::new(&Design::defaults(), Row { lock, fence: FenceMode::Idempotency, workload }).unwrap();
         let mut scenario = design.configure(scenario).unwrap();
         settings.iter().for_each(|setting| scenario.set(setting).unwrap());
-        let test = run_test(&design, scenario, &design.hunt(Property::Data).unwrap(), &Options::default());
+        let test =
+            run_seeds(&design, scenario, SEEDS, &design.hunt(Property::Data).unwrap(), &Options::default());
         (design, test.unwrap())
     }
 

@@ -55,9 +55,15 @@ pub struct Witness {
 type Lead = (Trial, Option<&'static str>);
 
 impl Assessment {
-    /// Searches each test that has not failed, then the other known faults. `shrinks` reduces what is found.
-    pub(super) fn challenge(&mut self, shrinks: bool, options: &Options) -> Result<(), ReviewError> {
-        let known = known(&self.design, &self.prepared);
+    /// Searches each test that has not failed, then the other known faults. A changed design also faces each run in
+    /// which its `original` failed, because a search with other settings may well miss that run.
+    pub(super) fn challenge(
+        &mut self,
+        original: Option<&Assessment>,
+        options: &Options,
+    ) -> Result<(), ReviewError> {
+        let (mut known, shrinks) = (known(&self.design, &self.prepared), original.is_none());
+        known.extend(self.failures_to_repeat(original).into_iter().map(|trial| (trial, None)));
         for test in HEADLINES.map(Some).into_iter().chain([None]) {
             if self.has_failed(test) {
                 continue;
@@ -84,6 +90,16 @@ impl Assessment {
             }
         }
         Ok(())
+    }
+
+    /// Returns the failing runs of the original design, and those that corrupted the data while measuring an outage.
+    pub(super) fn failures_to_repeat(&self, original: Option<&Assessment>) -> Vec<Trial> {
+        let failed = original.into_iter().flat_map(Assessment::failures);
+        let failed = failed.map(|it| it.scenario.run_config(it.row, it.example.seed));
+        let forms = self.failovers.iter().filter(|it| it.result.row == self.design.row());
+        let harmed = forms
+            .filter_map(|it| Some(it.scenario.run_config(it.result.row, it.result.first_harmed_seed()?)));
+        failed.chain(harmed).filter_map(|config| self.prepared.repeated(&config)).collect()
     }
 
     fn test_of(&self, faults: &[Fault]) -> Option<&'static str> {
@@ -212,6 +228,7 @@ fn test_of(faults: &[Fault], replaced_after_ns: Option<i64>) -> Option<&'static 
     let is_replaced =
         |it: &Fault| replaced_after_ns.is_some_and(|ns| it.lasts_ns.is_none_or(|down| down > ns));
     match crashes[..] {
+        _ if faults.is_empty() => None,
         [] if faults.iter().all(|it| matches!(it.what, K::Pause { .. }) && is_client(&it.target)) => {
             Some(GC_PAUSE)
         }

@@ -2,7 +2,7 @@
 
 use super::fitting::scaled;
 use super::probe::Probe;
-use super::runs::run_test;
+use super::runs::{SEEDS, run_seeds};
 use super::*;
 use crate::batch::hunt::Property;
 use crate::batch::hunt::trial::PAUSE;
@@ -20,16 +20,16 @@ fn design(lock: &str, fence: &str, settings: &str) -> Design {
 fn headline(design: &Design, name: &'static str) -> FaultTest {
     let probe = Probe::new(design, None).unwrap();
     let scenario = scaled(name, design, &probe, probe.outage(&PAUSE).unwrap()).unwrap();
-    run_test(design, scenario, &design.hunt(Property::Data).unwrap(), &Options::default()).unwrap()
+    run_seeds(design, scenario, SEEDS, &design.hunt(Property::Data).unwrap(), &Options::default()).unwrap()
 }
 
 fn headlines(design: &Design) -> Assessment {
-    Assessment::of_headlines(design, &Options::default()).unwrap()
+    Assessment::of_headlines(design, true, &Options::default()).unwrap()
 }
 
 fn challenged(design: &Design) -> Assessment {
     let mut assessment = headlines(design);
-    assessment.challenge(false, &Options::default()).unwrap();
+    assessment.challenge(None, &Options::default()).unwrap();
     assessment
 }
 
@@ -110,6 +110,21 @@ fn a_long_failover_is_fixed_by_the_setting_that_causes_it() {
     let design = design("redisson@managed", "cas", "managed_dns_delay=8min").with_max_outage(420_000_000_000);
     let fixes = headlines(&design).outage_remedy.unwrap().fixes;
     assert!(fixes.iter().any(|fix| fix.to_string().contains("managed_dns_delay")), "{fixes:?}");
+}
+
+#[test]
+fn a_changed_design_repeats_each_run_that_its_original_failed() {
+    let (original, longer) = (headlines(&design("redis", "off", "")), design("redis", "off", "lease=11s"));
+    let [alone, with_original] = [None, Some(&original)].map(|it| {
+        let changed = headlines(&longer);
+        Vec::from_iter(changed.failures_to_repeat(it).into_iter().map(|it| (it.seed, it.faults)))
+    });
+    assert!(original.failures().count() >= 3);
+    for failure in original.failures() {
+        let run =
+            (failure.example.seed, failure.scenario.run_config(failure.row, failure.example.seed).faults);
+        assert!(with_original.contains(&run) && !alone.contains(&run), "{}", failure.scenario.name);
+    }
 }
 
 #[test]

@@ -5,17 +5,19 @@ use std::time::Duration;
 
 use fencepost_checker::history::{CheckDepth, FenceMode, RestartPolicy, RetryPolicy};
 use fencepost_models::base::policy::Timeout;
-use fencepost_models::catalogue;
+use fencepost_models::base::setting::SettingKind;
+use fencepost_models::catalogue::{self, base_lock};
 use fencepost_models::client::lock::{DataPlacement, LockInfo};
 use fencepost_models::workload::Harm;
 
-use super::outcome::{FAILOVER, GC_PAUSE, Outcome};
+use super::outcome::{FAILOVER, FaultTest, GC_PAUSE, Outcome};
+use super::server_loss::{ServerLoss, replicated};
 use super::{Defect, Evidence, Outage};
 use crate::definition::design::{Design, server_of};
 use crate::definition::storage::Storage;
 use crate::execution::row::Verdict;
 use crate::execution::trial::Change;
-use crate::syntax::quantity::written_duration;
+use crate::syntax::quantity::{Span, written_duration};
 use crate::verdict::{safeguards, sound_fences};
 
 const CHANGES_MAX: usize = 3;
@@ -161,7 +163,7 @@ impl Evidence<'_> {
         let mut next = Vec::from_iter(advised.into_iter().filter(|it| !matches!(it, Change::Fence(_))));
         if self.is_broken_at_rest() && design.has_lock() {
             // A fence would only hide that the lock does not work.
-            let is_outlasted = design.parameters().work().high.unsigned_abs() >= self.lease_ns();
+            let is_outlasted = design.parameters().work().high >= design.parameters().lease().low;
             next.splice(..0, is_outlasted.then(|| Change::Set("renew", "on".to_owned())));
             // A lock can also work and not suffice, as when a late client repeats a finished job.
             if next.is_empty() && self.baseline.result.exclusion() != Verdict::Fail {
@@ -200,6 +202,10 @@ impl Evidence<'_> {
         if !outage.is_open && design.marginal_outage_ns().is_some_and(|ns| outage.ns <= ns) {
             return Vec::new();
         }
+        let after_loss = test.and_then(FaultTest::loss).map(|it| self.for_server_loss(it, outage, max_ns));
+        if test.is_some_and(|it| it.is_standstill) {
+            return after_loss.unwrap_or_default();
+        }
         let shortened = |name: &'static str| {
             let old_ns = design.parameters().get(name)?.span.high.unsigned_abs();
             let ns = match old_ns {
@@ -221,7 +227,40 @@ impl Evidence<'_> {
         let timers = self.connection_timeouts(outage, max_ns, failover.is_some()).into_iter().chain(timers);
         // These come first because a shorter lease also expires during shorter pauses.
         let takeover = profile.takeover_settings.iter().filter(|_| !outage.is_open);
-        takeover.map(|(name, value)| Change::Set(name, (*value).to_owned())).chain(timers).collect()
+        let takeover = takeover.map(|(name, value)| Change::Set(name, (*value).to_owned()));
+        takeover.chain(timers).chain(after_loss.into_iter().flatten()).collect()
+    }
+
+    /// Proposes what a lock needs to survive the loss of a server: more servers, the default of a timer that the team
+    /// has lengthened, the standard client, or a limit on the wait for a lock that has no lease.
+    fn for_server_loss(&self, loss: ServerLoss, outage: Outage, max_ns: u64) -> Vec<Change> {
+        let (design, lock) = (self.design, self.design.row.lock);
+        let restored = lock.family.settings.iter().filter(|it| design.sets(it.name)).filter_map(|setting| {
+            let (given, (low, high)) = (design.parameters().get(setting.name)?, setting.default);
+            let is_worse = match setting.kind {
+                SettingKind::Count => given.span.low < low,
+                // A default of zero turns a timeout off.
+                SettingKind::Duration => loss != ServerLoss::TOTAL && high > 0 && given.span.high > high,
+                _ => false,
+            };
+            is_worse.then(|| Change::Set(setting.name, Span { low, high }.written(given.kind)))
+        });
+        let is_alike = |it: &&LockInfo| {
+            it.family == lock.family
+                && (it.data, it.profile().lifetime) == (lock.data, lock.profile().lifetime)
+        };
+        let other = match loss {
+            ServerLoss::TOTAL => replicated(lock),
+            _ => catalogue::built_in_locks()
+                .find(is_alike)
+                .filter(|it| outage.is_open && *it != base_lock(lock)),
+        };
+        let wait_ns = (max_ns / 3 / SECOND).max(1) * SECOND;
+        let is_blocked = !outage.is_open && !lock.profile().lifetime.has_lease();
+        restored
+            .chain(other.map(Change::Lock))
+            .chain(is_blocked.then(|| duration("give_up_after", wait_ns)))
+            .collect()
     }
 
     /// Proposes the timeouts that end a wait on a dead connection, if the lease does not explain an outage.

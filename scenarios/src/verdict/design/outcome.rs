@@ -8,6 +8,7 @@ use fencepost_models::catalogue::behaviour::has_lease;
 use fencepost_models::client::lock::LockInfo;
 
 use super::is_fenced;
+use super::server_loss::{Fate, ServerLoss, Victim, hides_servers};
 use crate::definition::design::Design;
 use crate::definition::expectation::{Count, Measure};
 use crate::definition::explanation::Explanation;
@@ -21,8 +22,6 @@ pub(crate) const GC_PAUSE: &str = "gc-pause";
 pub(crate) const CLOCK_STEP: &str = "clock-step";
 pub(crate) const FAILOVER: &str = "failover";
 pub(crate) const LOST_FSYNC: &str = "lost-fsync";
-/// The title of the form of the failover test that leaves the primary running.
-pub(crate) const REPLICA_FAILS: &str = "A replica fails";
 
 /// The built-in scenarios with a fault that a review runs.
 pub const HEADLINES: [&str; 4] = [GC_PAUSE, CLOCK_STEP, FAILOVER, LOST_FSYNC];
@@ -66,12 +65,68 @@ pub struct FaultTest {
     pub blame: Option<Blame>,
     /// Whether the storage accepted no write for as long as the fault lasted.
     pub blocks_writes: bool,
+    /// The server that this form of the failover test loses, if it has no other fault.
+    pub(crate) loss: Option<ServerLoss>,
+    /// Whether work never resumed after that loss.
+    pub(crate) is_standstill: bool,
 }
 
 impl FaultTest {
     pub(crate) fn new(design: &Design, scenario: Scenario, result: RowResult) -> FaultTest {
-        let outcome = outcome(design, &scenario, &result);
-        FaultTest { scenario, result, outcome, cause: None, blame: None, blocks_writes: false }
+        let outcome = outcome(design, &scenario, &result, false);
+        FaultTest {
+            scenario,
+            result,
+            outcome,
+            cause: None,
+            blame: None,
+            blocks_writes: false,
+            loss: None,
+            is_standstill: false,
+        }
+    }
+
+    /// Judges a test of which only a part applies, such as a restart in place of a failover, if that is the very part
+    /// that `failed` had.
+    pub(crate) fn judge_like(&mut self, failed: &FaultTest, design: &Design) {
+        let fired = |it: &FaultTest| {
+            let faults = it.scenario.faults_of(it.result.row.lock).iter().zip(&it.result.faults);
+            Vec::from_iter(faults.filter(|(_, strikes)| strikes.runs > 0).map(|(it, _)| it.target.clone()))
+        };
+        let is_same = self.lacks_replica() == failed.lacks_replica() && fired(self) == fired(failed);
+        if is_same && matches!(self.outcome, Outcome::Inapplicable(_)) {
+            self.outcome = outcome(design, &self.scenario, &self.result, true);
+        }
+    }
+
+    /// Returns `true` if these runs show a failure beyond those of `other`. Runs that prove nothing are never worse.
+    pub(crate) fn is_worse_than(&self, other: &FaultTest) -> bool {
+        let failures = |it: &FaultTest| {
+            [
+                it.outcome == Outcome::Corrupted,
+                it.result.liveness_failures > 0,
+                it.outcome == Outcome::BadToken,
+            ]
+        };
+        failures(self) > failures(other)
+            || failures(self) == failures(other)
+                && (&self.outcome, &other.outcome) == (&Outcome::Overlapped, &Outcome::NoneSeen)
+    }
+
+    /// Returns the server that this form of the failover test loses, if it has no other fault.
+    #[doc(hidden)]
+    pub fn loss(&self) -> Option<ServerLoss> {
+        let is_restart = self.lacks_replica() && !self.result.lacks_fault();
+        self.loss.or(is_restart.then_some(ServerLoss { victim: Victim::Only, fate: Fate::Restarts }))
+    }
+
+    /// Returns what happens to the one server that this test hits. A replaced primary is no restart.
+    pub(crate) fn fate(&self) -> Option<Fate> {
+        let is_permanent =
+            matches!(self.scenario.faults_of(self.result.row.lock), [it] if it.lasts_ns.is_none());
+        self.loss()
+            .map(|it| it.fate)
+            .or((self.scenario.name == FAILOVER && is_permanent).then_some(Fate::Dies))
     }
 
     /// Returns the claim about data safety under this fault.
@@ -103,13 +158,14 @@ impl FaultTest {
 
     /// Returns `true` if this is the form of the failover test in which a replica dies instead of the primary.
     pub fn hits_replica(&self) -> bool {
-        self.scenario.title() == REPLICA_FAILS
+        self.loss.is_some_and(|it| it.victim == Victim::Replica)
     }
 
     /// Returns the outage of a failover in nanoseconds if it is only a lower bound, because a run ended too soon.
     pub fn cut_off_outage_ns(&self) -> Option<u64> {
         let longest = self.result.measure(Measure::OutageMaxMs)?;
-        (longest.is_lower_bound && self.scenario.name == FAILOVER).then_some(longest.value * 1_000_000)
+        let is_cut_off = longest.is_lower_bound && !self.is_standstill;
+        (is_cut_off && self.scenario.name == FAILOVER).then_some(longest.value * 1_000_000)
     }
 
     /// Returns the number of runs with the most frequent data anomaly.
@@ -193,8 +249,10 @@ fn judged<'r>(scenario: &Scenario, result: &'r RowResult) -> Cow<'r, RowResult> 
     result
 }
 
-fn outcome(design: &Design, scenario: &Scenario, result: &RowResult) -> Outcome {
+/// Judges a test. Unless `accepts_part`, one that has only a part of its fault does not count as passed.
+fn outcome(design: &Design, scenario: &Scenario, result: &RowResult, accepts_part: bool) -> Outcome {
     let (lacks_handovers, result) = (lacks_handovers(scenario, result), &*judged(scenario, result));
+    let is_out_of_reach = hides_servers(result.row.lock) && [FAILOVER, LOST_FSYNC].contains(&&*scenario.name);
     let reason = || result.inconclusive_reason(scenario).unwrap_or("the lock stayed stuck".to_owned());
     // A short time limit also leaves work unfinished, but says nothing about the design.
     let stalls = scenario.name == CALM
@@ -218,10 +276,15 @@ fn outcome(design: &Design, scenario: &Scenario, result: &RowResult) -> Outcome 
             Outcome::Inapplicable("the lock has no such server".to_owned())
         }
         _ if design.relies_on_tokens() && result.tally(Count::TokenFaults).total > 0 => Outcome::BadToken,
-        _ if lacks_replica(scenario, result) => Outcome::Inapplicable("no replica is modelled".to_owned()),
+        _ if lacks_replica(scenario, result) && !accepts_part => {
+            Outcome::Inapplicable("no replica is modelled".to_owned())
+        }
+        _ if is_out_of_reach && !accepts_part => {
+            Outcome::Inapplicable("the service only pauses, because its servers are not modelled".to_owned())
+        }
         (Basis::Untested, _) => Outcome::Inconclusive(reason()),
         (_, Verdict::Fail) => Outcome::Overlapped,
-        _ if lacks_handovers => Outcome::Inapplicable(
+        _ if lacks_handovers && !accepts_part => Outcome::Inapplicable(
             "only the server's clock jumped, because the leader never changed".to_owned(),
         ),
         // A long enough pause breaks every lease.

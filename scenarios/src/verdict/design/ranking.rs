@@ -1,7 +1,7 @@
 //! Orders reviewed designs, as an experienced reviewer would.
 
 use super::Evidence;
-use super::outcome::Outcome;
+use super::outcome::{FaultTest, Outcome};
 use crate::execution::exit::Exit;
 
 /// The reason why one design ranks above another. Earlier reasons outweigh later ones.
@@ -36,8 +36,7 @@ impl Rank {
     /// Ranks a design, given its results with the `changes` that fix it.
     pub fn new(given: Evidence<'_>, best: Evidence<'_>, changes: usize) -> Rank {
         use Advantage::*;
-        let count =
-            |is_one: fn(&Outcome) -> bool| best.faults.iter().filter(|it| is_one(&it.outcome)).count();
+        let count = |is_one: fn(&FaultTest) -> bool| best.faults.iter().filter(|it| is_one(it)).count();
         // Outages that differ by a round trip are equal.
         let seconds = best.outage.map_or(u64::MAX, |it| (it.ns + 500_000_000) / 1_000_000_000);
         Rank([
@@ -47,8 +46,11 @@ impl Rank {
             (given.corrupts_data().into(), KeepsData),
             (changes as u64, FewerChanges),
             (best.outage.is_some_and(|it| it.is_open).into(), Recovers),
-            (count(|it| matches!(it, Outcome::Inapplicable(_))) as u64, MoreTested),
-            (count(|it| *it != Outcome::Held) as u64, MoreWithstood),
+            (
+                count(|it| matches!(it.outcome, Outcome::Inapplicable(_)) || it.lacks_replica()) as u64,
+                MoreTested,
+            ),
+            (count(|it| it.outcome != Outcome::Held) as u64, MoreWithstood),
             (seconds, ShorterOutage),
         ])
     }

@@ -1,0 +1,55 @@
+//! The loss of one lock server, as the tests of the outage inject it.
+
+use fencepost_models::base::aims::{NodeCount, NodeInfo};
+use fencepost_models::catalogue;
+use fencepost_models::client::lock::LockInfo;
+
+/// What happens to a server.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Fate {
+    /// It never returns.
+    Dies,
+    /// It is back within a second.
+    Restarts,
+}
+
+/// The part that a server plays.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Victim {
+    /// The lock has no other server.
+    Only,
+    /// A primary that a replica can replace.
+    Primary,
+    /// Such a replica.
+    Replica,
+    /// Any other, such as a leader, a Sentinel or one of several equals.
+    Other,
+}
+
+/// The fault of a test.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct ServerLoss {
+    /// The server.
+    pub victim: Victim,
+    /// What happens to it.
+    pub fate: Fate,
+}
+
+impl ServerLoss {
+    /// The loss that no lock can survive.
+    pub const TOTAL: ServerLoss = ServerLoss { victim: Victim::Only, fate: Fate::Dies };
+}
+
+/// Returns `true` if the model has one endpoint in place of a service's servers. A fault only silences that endpoint.
+pub(crate) fn hides_servers(lock: &LockInfo) -> bool {
+    // A custom lock's server without a disk keeps its state in memory, and is a server like any other.
+    catalogue::is_built_in(lock.family)
+        && matches!(lock.family.aims.nodes, [NodeInfo { count: NodeCount::One, has_disk: false, .. }])
+}
+
+/// Returns the same client on servers with replicas, or else the nearest lock that has them.
+pub fn replicated(lock: &'static LockInfo) -> Option<&'static LockInfo> {
+    let nearest = catalogue::lock(lock.profile().replicated?)?;
+    let same_client = nearest.profile().deployment.and_then(|it| catalogue::place(lock, it.name));
+    Some(same_client.unwrap_or(nearest))
+}

@@ -1,0 +1,133 @@
+//! A review passes only what it has tested: the loss of any server, the ends of each range, and the original's failures.
+
+use serde_json::{Value, json};
+
+use super::{run, text, words};
+
+/// Returns the exit code, the text on one line, and the review as JSON.
+fn reviewed(test: &str, flags: &str) -> (i32, String, Value) {
+    let (ran, json) = run(test, &words(flags));
+    (ran.code, text(&ran), json["reviews"][0].clone())
+}
+
+#[track_caller]
+fn assert_has(text: &str, wanted: &[&str]) {
+    wanted.iter().for_each(|it| assert!(text.contains(it), "lacks {it:?}:\n{text}"));
+}
+
+#[test]
+fn a_client_that_needs_every_server_meets_no_limit() {
+    let design = "--library redlock-py --fence cas --set lease=10s --set work=1s..2s";
+    let never = "If one of the lock's servers dies for good, the lock is never obtained again.";
+    let (code, text, review) = reviewed("review-needs-all", &format!("{design} --max-outage 45s"));
+    assert_has(&text, &[never, "Outage if a server dies unbounded, TOO LONG"]);
+    assert_eq!((code, &review["fix"]["changes"]), (3, &json!(["--lock redlock"])));
+
+    let (code, text, _) = reviewed("review-needs-all", design);
+    assert_has(&text, &[never, "no lock server dies for good", "Outage if a server dies unbounded"]);
+    assert_eq!(code, 0, "without a limit, it is a condition of the pass");
+}
+
+#[test]
+fn a_timeout_beyond_the_lease_is_fixed_by_its_default() {
+    let flags = "--lock redlock --fence cas --set lease=2s --set work=200ms..500ms --set redlock_timeout=3s \
+                 --max-outage 15s";
+    let (code, text, review) = reviewed("review-slow-timeout", flags);
+    assert_has(&text, &["never obtained again"]);
+    assert_eq!((code, &review["fix"]["changes"]), (3, &json!(["--set redlock_timeout=50ms"])));
+}
+
+#[test]
+fn the_limit_covers_the_node_that_the_clients_use() {
+    let flags = "--lock mysql-galera-one-node --fence cas --set mysql_wait_timeout=20s --max-outage 30s";
+    let (code, _, review) = reviewed("review-galera", flags);
+    let outage_ns = review["original"]["server_dies_outage"]["ns"].as_u64().unwrap();
+    assert!(code == 3 && outage_ns > 80_000_000_000, "exit {code}, {outage_ns} ns");
+}
+
+#[test]
+fn the_limit_covers_a_primary_that_restarts_before_it_is_replaced() {
+    let flags = "--library redisson-sentinel --storage postgres --fence cas --set redis_persistence=everysec \
+                 --set redis_loading=5min --set sentinel_down_after=10s --max-outage 90s";
+    let (code, text, review) = reviewed("review-loading", flags);
+    assert_has(&text, &["FAILS. If the primary restarts", "until it has loaded its data"]);
+    assert_eq!((code, &review["fix"]["changes"]), (3, &json!(["--set redis_loading=0s"])));
+}
+
+#[test]
+fn a_single_server_meets_a_limit_only_if_its_loss_is_accepted() {
+    let design = "--library redisson --fence cas --max-outage 2min";
+    let (code, text, review) = reviewed("review-single", design);
+    assert_has(&text, &["only server dies for good", "add --accept-server-loss", "until replaced, TOO LONG"]);
+    assert_eq!((code, &review["fix"]["changes"]), (3, &json!(["--library redisson-sentinel"])));
+
+    let (code, text, _) = reviewed("review-single", &format!("{design} --accept-server-loss"));
+    assert_has(&text, &["PASSES", "no lock server dies for good", "until replaced Outage"]);
+    assert_eq!(code, 0);
+}
+
+#[test]
+fn a_fix_faces_the_restart_that_the_original_failed() {
+    let (_, text, review) = reviewed("review-faced", "--library redisson");
+    assert_has(&text, &["The lock server restarts CORRUPTS DATA two holders, data safe"]);
+    assert!(!text.contains("fails over"), "{text}");
+    assert_eq!(review["fix"]["not_faced"], json!([]));
+    // Without a lock, there is no server to restart.
+    let unlocked = review["alternatives"].as_array().unwrap().last().unwrap();
+    assert_eq!(unlocked["not_faced"], json!(["clock-step", "failover", "lost-fsync"]));
+}
+
+#[test]
+fn the_longest_job_meets_the_shortest_lease() {
+    for (settings, code) in [
+        ("lease=10s --set work=1s..9900ms", 0),
+        ("lease=10s --set work=1s..10001ms", 1),
+        ("lease=9s..1min --set work=1s..9500ms", 1),
+    ] {
+        let flags = format!("--library redis-py --fence cas --set {settings}");
+        let (found, text, _) = reviewed("review-ends", &flags);
+        assert_eq!((found, text.contains("Even with no fault")), (code, code == 1), "{text}");
+    }
+}
+
+#[test]
+fn the_limit_covers_the_end_of_a_range_of_settings() {
+    let flags = "--library redisson --fence cas --set redis_persistence=always --set redis_loading=0s..10min \
+                 --max-outage 10min --accept-server-loss";
+    let (code, _, review) = reviewed("review-range-outage", flags);
+    assert_eq!((code, &review["original"]["defects"]), (3, &json!(["long-outage"])));
+}
+
+#[test]
+fn a_long_job_does_not_hide_the_outage_of_a_restart() {
+    let flags = "--library redisson --fence cas --set redis_persistence=always --set redis_loading=1min \
+                 --set work=2min --set retry=5s --max-outage 45s --accept-server-loss";
+    let (code, _, review) = reviewed("review-long-job", flags);
+    let outage_ns = review["original"]["server_restarts_outage"]["ns"].as_u64().unwrap();
+    assert!(code == 3 && outage_ns > 55_000_000_000, "exit {code}, {outage_ns} ns");
+}
+
+#[test]
+fn two_clocks_are_as_far_apart_as_their_range_allows() {
+    for (offset, fails) in [("-3s..3s", true), ("-2800ms..2800ms", false)] {
+        let flags = format!(
+            "--lock redis --workload tick --set work=1s --set lock_at_least=5900ms --set clock_offset={offset}"
+        );
+        let (_, text, _) = reviewed("review-skew-ends", &flags);
+        assert_eq!(text.contains("Even with no fault"), fails, "{text}");
+    }
+}
+
+#[test]
+fn a_fault_that_cannot_touch_the_design_is_neither_narrated_nor_passed() {
+    let ran = crate::support::fencepost(&words("review --lock none --fence cas --verbose"));
+    assert!(text(&ran).contains("clock-step of the holder") && !text(&ran).contains("of the server"));
+
+    let (code, text, review) = reviewed("review-hosted", "--library dynamodb-lock-client --fence cas");
+    assert_has(&text, &["fails over not tested", "loses power not tested", "a server dies not tested"]);
+    assert_eq!((code, &review["original"]["server_dies_outage"]), (0, &Value::Null));
+
+    let (_, _, review) = reviewed("review-alone", "--lock etcd --fence cas --set etcd_servers=1");
+    let failover = &review["original"]["faults"][2];
+    assert_eq!((&failover["claim"], &failover["restart_only"]), (&json!("not-tested"), &json!(true)));
+}

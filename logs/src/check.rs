@@ -2,10 +2,12 @@
 
 mod evaluate;
 mod gaps;
+mod handovers;
 pub(crate) mod holders;
 mod plan;
 mod reentry;
 pub(crate) mod report;
+mod service;
 mod stream;
 mod tracker;
 pub(crate) mod writes;
@@ -15,8 +17,10 @@ use fencepost_linear::event::{Event, Value};
 use crate::assumptions::{Assumptions, BlindSpot, Reach};
 use crate::error::{Error, Result};
 use crate::history::{jepsen, order, pairing};
+use crate::names::argument;
 use crate::options::{Field, LockNames, Options, Order, Unit};
 use crate::read::source::Source;
+use crate::read::zones::offset_text;
 use crate::read::{CONTINUE, Context, scan};
 use report::{Report, Status};
 use stream::{PREFIX_EVENTS, Stream};
@@ -97,6 +101,7 @@ fn check_once(sources: &[Source<'_>], options: &Options, doubts: &mut Vec<Doubt>
         doubt_units(&context, options, doubts);
     }
     doubt_fields(&report, &mut context, options, doubts);
+    doubt_zones(&context, options, doubts);
     if let Some(names) = context.similar_names.as_ref().filter(|_| options.lock_names.is_none()) {
         doubts.push(Doubt::new(
             &format!("the lock names {names} differ only in letter case or punctuation"),
@@ -145,7 +150,9 @@ fn qualify(mut report: Report, mut context: Context, options: &Options) -> Repor
 
 fn doubt_fields(report: &Report, context: &mut Context, options: &Options, doubts: &mut Vec<Doubt>) {
     let mut doubt = |question, field: Field, columns: [&str; 2]| {
-        let [chosen, other] = columns.map(|column| format!("--field {field}={column}"));
+        let [chosen, other] = columns.map(|column| {
+            format!("--field {field}={}", column.split('+').map(argument).collect::<Vec<_>>().join("+"))
+        });
         if !options.maps(field) {
             doubts.push(Doubt::new(question, [&chosen, &other], options.with_field(field, columns[1])));
         }
@@ -164,11 +171,23 @@ fn doubt_fields(report: &Report, context: &mut Context, options: &Options, doubt
     if context.has_key_and_lock {
         doubt("`key` may be unrelated to the lock, such as a request ID", Field::Key, ["key", ""]);
     }
-    if let Some(column) =
-        context.implicit_owner.as_ref().filter(|_| holders.silent > 0 && !context.labels.files.is_empty())
-    {
-        doubt("a hold may continue in another file, as in a rotated log", Field::Owner, ["", column]);
+    let has_implicit_owner = !context.has_owners && !context.process_columns.is_empty();
+    if has_implicit_owner && holders.silent > 0 && !context.labels.files.is_empty() {
+        let columns = context.process_columns.replace('\'', "");
+        doubt("a hold may continue in another file, as in a rotated log", Field::Owner, ["", &columns]);
     }
+}
+
+fn doubt_zones(context: &Context, options: &Options, doubts: &mut Vec<Doubt>) {
+    let zones = context.zones.inferred();
+    let Some((first, _)) = zones.first().filter(|_| options.zones.is_empty()) else { return };
+    let flag = |name: &str, seconds| format!("--zone {}={}", argument(name), offset_text(seconds));
+    let other: Vec<String> = zones.iter().map(|it| flag(&it.0, it.1)).collect();
+    doubts.push(Doubt::new(
+        &format!("other times in the lines of {} suggest that it logs in another time zone", argument(first)),
+        [&flag(first, 0), &other.join(" ")],
+        Options { zones: zones.clone(), ..options.clone() },
+    ));
 }
 
 /// Streams the history if its first events allow that, and starts again in memory if later ones do not.

@@ -23,6 +23,10 @@ pub struct Options {
     pub allowed: Vec<Gap>,
     /// The unit of numeric timestamps.
     pub time_unit: Option<Unit>,
+    /// The layout of timestamps, as a `strftime` format such as `%d/%m/%Y %T%.f`.
+    pub time_format: Option<String>,
+    /// Files, hosts or containers whose timestamps name no zone, each with its offset from UTC in seconds.
+    pub zones: Vec<(String, i32)>,
     /// The unit of TTLs that have none.
     pub ttl_unit: Option<Unit>,
     /// The order of the events.
@@ -133,6 +137,7 @@ named! {
         UnmatchedReleases "unmatched-releases",
         UnreleasedHolds "unreleased-holds",
         Reentry "reentry",
+        Handovers "handovers",
     }
 }
 

@@ -6,16 +6,19 @@ mod datum;
 mod format;
 mod identity;
 mod json;
+mod leftover;
 mod lines;
 mod mapping;
 mod meaning;
 mod phrase;
 mod plain;
 pub(crate) mod source;
+pub(crate) mod stamp;
 mod survey;
 mod table;
 mod text;
 pub(crate) mod time;
+pub(crate) mod zones;
 
 use std::ops::ControlFlow;
 use std::sync::Arc;
@@ -29,11 +32,15 @@ use crate::labels::{LINES_PER_FILE, Labels};
 use crate::options::{Field, Gap, Options, Unit};
 use columns::Columns;
 use format::Format;
+pub(crate) use leftover::Marks;
+use leftover::{BesideTimes, ClientMarks, Leftovers};
 use mapping::{Fate, Mapper};
 use source::Source;
+use stamp::Scale;
 use survey::Survey;
 pub(crate) use table::HEADER_ROWS;
-pub(crate) use text::Library;
+pub(crate) use text::{Library, is_header_word};
+use zones::Zones;
 
 /// The result of passing an item to a consumer, which may stop the reader.
 pub(crate) type Flow = Result<ControlFlow<()>>;
@@ -71,8 +78,15 @@ pub(crate) struct Context {
     pub(crate) has_key_and_lock: bool,
     /// A column that may name the lock, if none does for certain.
     pub(crate) possible_lock: Option<String>,
-    /// The name of the process column, if there is no owner column.
-    pub(crate) implicit_owner: Option<String>,
+    /// The columns of the process, as `--field` takes them. Empty if it has none.
+    pub(crate) process_columns: String,
+    /// Whether the records have an `owner` column.
+    pub(crate) has_owners: bool,
+    pub(crate) marks: ClientMarks,
+    beside_times: BesideTimes,
+    pub(crate) zones: Zones,
+    /// For each line on which ShedLock ends a task before `lockAtLeastFor`, how much longer it keeps the lock.
+    pub(crate) kept_ns: FxHashMap<u64, i64>,
     /// The first spelling of each lock name, by its skeleton, if names are compared loosely.
     spellings: FxHashMap<String, Arc<str>>,
     /// Why the first file without operations has none. It is an error if no file has any.
@@ -84,13 +98,25 @@ pub(crate) struct Context {
     first_ns: Option<i64>,
     /// The abbreviation of the time zone that the timestamps name.
     zone: Option<String>,
-    scale: Option<time::Scale>,
+    scale: Option<Scale>,
     has_numeric_times: bool,
     has_bare_ttls: bool,
     /// The guessed unit of timestamps, then the other plausible ones. Empty if nothing was guessed.
     pub(crate) time_units: Vec<Unit>,
     /// The guessed unit of TTLs, then the other plausible ones.
     pub(crate) ttl_units: Vec<Unit>,
+}
+
+impl Context {
+    /// Returns `true` if the timestamps are written as text, without a zone.
+    fn lacks_zones(&self) -> bool {
+        matches!(self.scale, Some(Scale::Local | Scale::Yearless | Scale::Dateless))
+    }
+
+    /// Returns `true` if the timestamps come from a wall clock.
+    pub(crate) fn has_real_times(&self) -> bool {
+        self.scale.is_some_and(|it| it != Scale::Relative)
+    }
 }
 
 /// Passes the events of all sources to `sink`, file by file.
@@ -140,6 +166,20 @@ pub(crate) fn scan(
     if options.time_unit.is_some() && !context.has_numeric_times {
         return Err(Error::new("--time-unit does not apply: the history has no numeric timestamps"));
     }
+    if let Some(name) = context.zones.unused(options) {
+        let name = crate::assumptions::quoted(name);
+        return Err(Error::new(format!(
+            "--zone does not apply: no merged file, host or container named {name} has times without a zone"
+        )));
+    }
+    for (name, seconds) in &options.zones {
+        context
+            .assumptions
+            .add("time", format!("{} in {} (--zone)", zones::offset_text(*seconds), name.escape_debug()));
+    }
+    if options.time_format.is_some() && context.scale.is_none() {
+        return Err(Error::new("--time-format does not apply: the history has no timestamps"));
+    }
     if options.ttl_unit.is_some() && !context.has_bare_ttls {
         return Err(Error::new("--ttl-unit does not apply: the history has no TTL without a unit"));
     }
@@ -176,7 +216,7 @@ fn scan_file(
     let flow = format.records(source.open()?, options, &mut remarks, &mut |line, record| {
         let row = columns.row(record).map_err(|cause| Error::at(line, cause))?;
         match mapper
-            .map(line, (record, &row), context, &mut events)
+            .map(line, (&Leftovers::new(record, &columns), &row), context, &mut events)
             .map_err(|cause| Error::at(line, cause))?
         {
             Fate::Used => fates.records.used += 1,

@@ -283,3 +283,15 @@ fn the_timestamps_of_a_table_give_the_period() {
     assert_eq!(read(pods, None).unwrap().period_ns, Ok(90_000 * MS));
     assert!(read("pause_ms,duration_ms\n1,2\n", None).unwrap_err().contains("one column such as"));
 }
+
+#[test]
+fn the_period_includes_the_first_and_the_last_pause() {
+    // Java 8 stamps the start of a pause, and unified logging its end.
+    let java_8 = "1.000: [GC (Allocation Failure)  65536K->9120K(251392K), 0.5000000 secs]\n\
+                  12.000: [Full GC (Ergonomics)  240100K->239800K(251392K), 14.5000000 secs]\n";
+    let rotated = "[115.500s][info][gc] GC(7) Pause Full (Allocation Failure) 240M->239M(245M) 14500.000ms\n\
+                   [126.500s][info][gc] GC(8) Pause Young (Allocation Failure) 64M->9M(245M) 500.000ms\n";
+    for text in [java_8, rotated] {
+        assert_eq!(totals(&read(text, None).unwrap()), (2, 15_000 * MS, Some(25_500)), "{text}");
+    }
+}

@@ -11,6 +11,7 @@ use fencepost_linear::operation::{Moment, Operation, Pairing};
 use super::gaps;
 use super::plan::{LEASE, Plan};
 use super::report::Report;
+use super::service;
 use super::tracker::Tracker;
 use super::writes::{self, Debits};
 use crate::assumptions::Assumptions;
@@ -46,9 +47,23 @@ pub(super) fn evaluate(mut events: Vec<Event>, options: &Options, context: &mut 
         }
         let is_other =
             |it: &mut Event| plan.data.is_some() && it.process != Process::Nemesis && is_data(&it.f);
+        let unreleased = service::unreleased(holders);
+        let is_plain = plan.rules().is_some() && service::has_plain_overlap(holders, context);
+        let is_doubtful = judges_service && service::is_excerpt(options, context);
+        let mut kindest = (is_doubtful && !is_plain).then(|| service::with_releases(&events, &unreleased));
+        kindest.iter_mut().for_each(|it| it.retain_mut(|event| !is_other(event)));
         let others = events.extract_if(.., is_other).collect();
         let own = std::mem::replace(&mut events, others);
         report.lock = judges_service.then(|| check_lock(own, model, &plan, &mut report.notes)).transpose()?;
+        if let Some(lock) =
+            report.lock.as_mut().filter(|it| is_doubtful && matches!(it.verdict, Verdict::Illegal(_)))
+        {
+            let excuse = match (service::dropped_operations(options, context), kindest) {
+                (None, Some(events)) => excuse(events, model, &plan, context)?,
+                (excuse, _) => excuse,
+            };
+            lock.verdict = excuse.map_or(lock.verdict.clone(), Verdict::Unknown);
+        }
     }
     if let Some(model) = plan.data {
         let mut part = Part::new(events, model, plan.data_options(), &plan)?;
@@ -68,6 +83,29 @@ pub(super) fn evaluate(mut events: Vec<Event>, options: &Options, context: &mut 
         report.data = Some(judgement);
     }
     Ok(report)
+}
+
+/// Checks the service again with the missing releases added, and then also with late lines. Returns what explains its
+/// violation, if either does.
+fn excuse(events: Vec<Event>, model: &str, plan: &Plan<'_>, context: &Context) -> Result<Option<String>> {
+    let is_illegal = |events, options| {
+        let judgement = check_lock(events, model, &Plan { options, ..*plan }, &mut Vec::new())?;
+        Ok::<_, Error>(matches!(judgement.verdict, Verdict::Illegal(_)))
+    };
+    let late = Options {
+        clock_skew_ns: plan.options.clock_skew_ns.or(service::lag_ns(context)),
+        ..plan.options.clone()
+    };
+    let excuse = if !is_illegal(events.clone(), plan.options)? {
+        format!(
+            "a holder may have released without logging it; read its release with --pattern, or pass --model {model} if the log is complete"
+        )
+    } else if late.clock_skew_ns != plan.options.clock_skew_ns && !is_illegal(events, &late)? {
+        "the times show a violation, but lines written up to 100 ms late explain it; pass --clock-skew 0 if they are exact".to_owned()
+    } else {
+        return Ok(None);
+    };
+    Ok(Some(excuse))
 }
 
 /// A counter has the operations of a set, and would seem to have lost every element.

@@ -5,13 +5,14 @@ use std::collections::BTreeMap;
 use fencepost_linear::event::{Event, Name};
 use fencepost_linear::models::Locks;
 
+use super::handovers::with_column;
 use super::holders::{Hold, Holders, Origin};
 use super::reentry;
 use super::tracker::Tracks;
 use crate::assumptions::{Assumptions, BlindSpot, Reach, others, quoted};
 use crate::names::skeleton;
 use crate::options::{Gap, Options};
-use crate::read::{Context, Library};
+use crate::read::{Context, Library, is_header_word};
 
 /// Number of lock names that the assumptions list.
 const NAMES_MAX: usize = 6;
@@ -31,6 +32,8 @@ pub(super) fn conclude(
         report_reentry(&nested, context);
     }
     report_origins(&tracks, context);
+    report_fields(&tracks, options, context);
+    report_early_grants(&tracks.holds, options, context);
     if options.allows(Gap::UnmatchedReleases) {
         tracks.holds.retain(|it| it.origin != Origin::Missing);
     }
@@ -116,6 +119,49 @@ fn report_origins(tracks: &Tracks, context: &mut Context) {
         format!("{} {verb} {} on line {line}{more}, but the log has no grant for that", client(hold), lock_name(hold)),
         "Add the earlier lines, name the holder with --field owner=NAME, or pass --allow unmatched-releases if it held nothing.",
     );
+}
+
+/// Reports the fields that were not read, but may tell clients or locks apart.
+fn report_fields(tracks: &Tracks, options: &Options, context: &mut Context) {
+    tracks.second_readings.report(context);
+    let steady: Vec<String> = tracks.second_readings.steady_fields(context).cloned().collect();
+    if let Some(name) = steady.first().filter(|_| !tracks.is_shared) {
+        let columns = with_column(&context.process_columns, name);
+        context
+            .assumptions
+            .add("clients", format!("all one, unless --field process={columns} tells them apart"));
+    }
+    if !options.patterns.is_empty() && tracks.locks == [Name::Int(0)] && context.possible_lock.is_none() {
+        // A word of the header is the thread or a request, but one of the message may be the lock.
+        context.possible_lock = steady.into_iter().rfind(|it| !is_header_word(it));
+    }
+}
+
+/// Reports a grant of a lock that ShedLock should have kept after the end of a short task. The tasks do not overlap, but
+/// the task has run twice, so the instances may not exclude each other at all.
+fn report_early_grants(holds: &[Hold], options: &Options, context: &mut Context) {
+    let margin_ns = options.clock_skew_ns.unwrap_or(0).max(Library::ShedLock.lag_ns());
+    let early_ns = |older: &Hold, newer: &Hold| {
+        let kept_ns = context
+            .kept_ns
+            .get(&older.until.line)
+            .filter(|_| older.lock == newer.lock && older.until < newer.from)?;
+        Some(older.until.time_ns? + kept_ns - newer.from.time_ns?).filter(|it| *it > margin_ns)
+    };
+    let early: Vec<_> =
+        holds.windows(2).filter_map(|it| Some((&it[0], &it[1], early_ns(&it[0], &it[1])?))).collect();
+    let Some(&(older, newer, ns)) = early.iter().min_by_key(|it| it.1.from) else { return };
+    let (lock, more, seconds) =
+        (lock_name(older), others(early.len() as u64), (ns as f64 / 1e8).ceil() / 10.0);
+    context.assumptions.blind_spots.push(BlindSpot {
+        gap: None,
+        reach: Reach::Holders,
+        cause: format!(
+            "{lock} was granted again on line {}{more}, {seconds} s before the time at which line {} says that it will be released, so the task may have run twice",
+            newer.from.line, older.until.line
+        ),
+        advice: "Check that all instances use one lock table, or pass --clock-skew if their clocks can differ that much.".to_owned(),
+    });
 }
 
 fn report_takeovers(takeovers: &[[usize; 2]], holds: &[Hold], assumptions: &mut Assumptions) {

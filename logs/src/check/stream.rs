@@ -1,13 +1,14 @@
 //! Checks a long, sorted history of a mutex or a semaphore in one pass, without storing it.
 
 use fencepost_linear::event::{Event, Process, Value};
-use fencepost_linear::judge::{CheckOptions, Judgement};
+use fencepost_linear::judge::{CheckOptions, Judgement, Verdict};
 use fencepost_linear::models::Locks;
 use fencepost_linear::monitor::Monitor;
 
 use super::gaps::{conclude, may_reenter};
 use super::plan::{Plan, grants_token, has_ttl};
 use super::report::Report;
+use super::service;
 use super::tracker::Tracker;
 use crate::error::Error;
 use crate::history::order::Inversions;
@@ -80,6 +81,7 @@ impl<'o> Stream<'o> {
                 return STOP;
             }
         }
+        context.marks.by_line.clear();
         CONTINUE
     }
 
@@ -113,9 +115,14 @@ impl<'o> Stream<'o> {
 
     /// Returns `None` if the history needs a search.
     pub(super) fn finish(self, context: &mut Context) -> Option<Report> {
+        let options = self.plan.options;
         self.inversions.report(context);
         let lock = Judgement::of_monitor(self.monitor, self.plan.lock?, &self.lock_options)?;
-        let holders = conclude(self.tracker.finish(), self.rules, &mut [], self.plan.options, context);
-        Some(Report { lock: Some(lock), holders: Some(holders), ..Report::default() })
+        let holders = conclude(self.tracker.finish(), self.rules, &mut [], options, context);
+        let is_doubtful = matches!(lock.verdict, Verdict::Illegal(_))
+            && service::is_excerpt(options, context)
+            && (!service::has_plain_overlap(&holders, context)
+                || service::dropped_operations(options, context).is_some());
+        (!is_doubtful).then(|| Report { lock: Some(lock), holders: Some(holders), ..Report::default() })
     }
 }

@@ -10,6 +10,7 @@ use fencepost_linear::models::Locks;
 use fencepost_linear::operation::Moment;
 use rustc_hash::FxHashMap;
 
+use super::handovers::Handovers;
 use super::holders::{Hold, Origin};
 use crate::history::{amend, disregard, fields, is_lock, is_write};
 use crate::options::{Gap, Options};
@@ -52,6 +53,7 @@ pub(super) struct Tracks {
     pub(super) has_repeats: bool,
     /// Number of releases by another thread than the one that acquired.
     pub(super) handovers: u64,
+    pub(super) second_readings: Handovers,
     /// The first hold that the log begins in, and their number.
     pub(super) inherited: Option<(Hold, u64)>,
 }
@@ -64,6 +66,8 @@ struct LockState {
     /// The index of the latest grant that exceeded the permits, or followed a hold that was abandoned.
     crowded_at: Option<u64>,
     was_abandoned: bool,
+    /// Whether a thread has released the hold of another.
+    has_handover: bool,
     /// If any client may release the lock, the latest release that each client invoked without holding it.
     foreign_releases: FxHashMap<Name, Moment>,
 }
@@ -170,6 +174,7 @@ impl Tracker {
                 self.tracks.holds.extend(abandoned);
             }
         }
+        self.tracks.second_readings.grant(lock, &hold, context);
         self.start(lock, hold, context);
     }
 
@@ -249,6 +254,10 @@ impl Tracker {
                 (Hold { until: at, is_released: true, origin: hold.origin, ..hold }, hold.origin);
             self.tracks.has_extent |= has_extent(&hold);
             self.tracks.handovers += u64::from(key.1 != sign.client);
+            self.locks[lock].has_handover |= key.1 != sign.client;
+            if origin == Origin::Granted {
+                self.tracks.second_readings.release(lock, &sign, &hold, context);
+            }
             if self.keeps_all
                 || origin == Origin::Missing
                 || self.locks[lock].crowded_at >= Some(hold.from.index)
@@ -269,7 +278,9 @@ impl Tracker {
     /// Returns `true` if a client can have held a lock since before the log, without anything in it disagreeing.
     fn may_inherit(&self, lock: usize, client: &Name) -> bool {
         let state = &self.locks[lock];
-        let is_first = !state.is_shared && state.first_client.as_ref().is_none_or(|it| it == client);
+        let is_first = !state.is_shared
+            && !state.has_handover
+            && state.first_client.as_ref().is_none_or(|it| it == client);
         is_first && !self.latest.get(&(lock, client.clone())).is_some_and(|it| it.1 != Kind::Ok)
     }
 

@@ -5,7 +5,8 @@ use std::collections::BTreeMap;
 use super::summary::{ADVICE, is_statistic, snake_case};
 use super::{decimal_ns, pattern};
 use crate::options::Unit;
-use crate::read::time::{EPOCH_SECONDS, date};
+use crate::read::stamp::date;
+use crate::read::time::EPOCH_SECONDS;
 
 pub(super) const DELIMITERS: [char; 4] = ['\t', ';', ',', '|'];
 const PAUSE_WORDS: [&str; 3] = ["pause", "duration", "value"];

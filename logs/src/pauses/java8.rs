@@ -115,7 +115,7 @@ impl Java8 {
                     } else {
                         Event::Pauses(vec![ns])
                     };
-                    log.push(FORMAT, entry.time_ns, event);
+                    log.push_from(FORMAT, entry.time_ns, ns, event);
                     self.awaits_times = true;
                 }
                 None if text.ends_with(", start") => log.push(FORMAT, None, Event::Begin),
@@ -148,7 +148,8 @@ impl Java8 {
             }
             Some(entry) => {
                 if entry.longest_phase_ns > 0 {
-                    log.push(FORMAT, entry.time_ns, Event::Pauses(vec![entry.longest_phase_ns]));
+                    let ns = entry.longest_phase_ns;
+                    log.push_from(FORMAT, entry.time_ns, ns, Event::Pauses(vec![ns]));
                 }
                 log.push(FORMAT, None, Event::Begin);
             }

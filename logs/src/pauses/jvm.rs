@@ -4,7 +4,7 @@
 use super::log::{Event, Log};
 use super::{decimal_ns, java8, pattern};
 use crate::options::Unit;
-use crate::read::time::date;
+use crate::read::stamp::date;
 
 const FORMAT: &str = "JVM log";
 /// The messages with which a JVM starts, after `Using `.

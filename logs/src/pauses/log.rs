@@ -50,6 +50,8 @@ pub(super) struct Log {
     /// The running time, if any pause has a timestamp.
     period_ns: Option<i64>,
     last_ns: Option<i64>,
+    /// The time by which the last pause outlasts its stamp.
+    overhang_ns: i64,
     /// The first line at which time goes back without a restart.
     disorder: Option<u64>,
     stalls_ns: Vec<i64>,
@@ -66,8 +68,14 @@ impl Log {
 
     /// Records the start of a process.
     pub fn start(&mut self, format: &'static str, time_ns: Option<i64>) {
+        self.end_process();
         (self.format, self.last_ns, self.settled) = (Some(format), time_ns, self.durations_ns.len());
         self.unfinished.extend(self.begun.take());
+    }
+
+    fn end_process(&mut self) {
+        let overhang_ns = std::mem::take(&mut self.overhang_ns);
+        self.period_ns = self.period_ns.map(|ns| ns.saturating_add(overhang_ns));
     }
 
     pub fn reject(&mut self, line: u64, cause: &str) {
@@ -81,8 +89,27 @@ impl Log {
         }
     }
 
+    /// Adds a pause of `duration_ns` whose stamp is that of its start.
+    pub fn push_from(&mut self, format: &'static str, time_ns: Option<i64>, duration_ns: i64, event: Event) {
+        self.last_ns = self.last_ns.or(time_ns);
+        self.push(format, time_ns, event);
+        self.overhang_ns = time_ns.map_or(self.overhang_ns, |_| duration_ns);
+    }
+
     pub fn push(&mut self, format: &'static str, time_ns: Option<i64>, event: Event) {
         self.format = Some(format);
+        // The first pause of a rotated file began before its stamp.
+        if self.last_ns.is_none() {
+            self.last_ns = match &event {
+                Event::Pauses(all) => {
+                    time_ns.map(|now_ns| all.iter().fold(now_ns, |at, ns| at.saturating_sub(*ns)))
+                }
+                Event::Enclosing(ns) | Event::Safepoint(ns) => {
+                    time_ns.map(|now_ns| now_ns.saturating_sub(*ns))
+                }
+                _ => None,
+            };
+        }
         // Concurrent threads write the other lines, not always in order.
         if let Event::Pauses(_) | Event::Enclosing(_) | Event::Safepoint(_) = event {
             self.begun = None;
@@ -118,7 +145,7 @@ impl Log {
         if elapsed_ns < -JITTER_NS {
             self.disorder.get_or_insert(self.line);
         }
-        self.last_ns = Some(now_ns);
+        (self.last_ns, self.overhang_ns) = (Some(now_ns), 0);
         self.period_ns = Some(self.period_ns.unwrap_or(0).saturating_add(elapsed_ns));
     }
 
@@ -136,6 +163,7 @@ impl Log {
     }
 
     pub fn finish(mut self) -> Result<Pauses> {
+        self.end_process();
         let suspect =
             self.suspect.filter(|(ns, _)| self.durations_ns.iter().all(|it| it + ROUNDING_NS < *ns));
         if let Some(error) = self.error.or(suspect.map(|it| it.1)) {

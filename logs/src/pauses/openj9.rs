@@ -3,7 +3,7 @@
 use super::log::{Event, Log};
 use super::{decimal_ns, pattern};
 use crate::options::Unit;
-use crate::read::time::date;
+use crate::read::stamp::date;
 
 const FORMAT: &str = "OpenJ9 log";
 

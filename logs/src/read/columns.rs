@@ -1,12 +1,13 @@
 //! Decides which column holds which field, from `--field`, the column names and the first records.
 
 use super::Context;
-use super::datum::{Datum, Record, lookup};
+use super::datum::{Datum, Record, is_reserved, lookup};
 use super::meaning::{Meaning, Part, simplified};
 use super::survey::{Column, Survey, Words};
 use super::time::Numbers;
 use crate::assumptions::Assumptions;
 use crate::error::{Error, Result};
+use crate::names::argument;
 use crate::options::{Field, Options, Unit};
 
 /// The meaning of a record.
@@ -28,6 +29,8 @@ pub(super) struct Row<'r> {
     units: [Option<Unit>; Field::ALL.len()],
     /// The values of the fields that consist of several columns, with their positions.
     parts: Vec<(Field, usize, &'r Datum<'r>)>,
+    /// Whether the record has a column that is no field.
+    pub(super) has_leftovers: bool,
 }
 
 impl<'r> Row<'r> {
@@ -57,7 +60,10 @@ impl<'r> Row<'r> {
 
     #[inline(always)]
     fn set(&mut self, column: &Column, value: &'r Datum<'r>) -> Result<(), String> {
-        let Some(field) = column.field else { return Ok(()) };
+        let Some(field) = column.field else {
+            self.has_leftovers = true;
+            return Ok(());
+        };
         if matches!(value, Datum::Null) || (field != Field::Value && value.is_empty()) {
             return Ok(());
         }
@@ -106,8 +112,8 @@ impl<'o> Columns<'o> {
         context.has_holds |= this.shape == Shape::Hold;
         context.has_instants |= this.shape == Shape::Instant;
         context.has_key_and_lock |= this.has(Field::Key) && this.has(Field::Lock);
-        context.implicit_owner =
-            Some(this.source(Field::Process)).filter(|it| !it.is_empty() && !this.has(Field::Owner));
+        context.process_columns = this.source(Field::Process);
+        context.has_owners |= this.has(Field::Owner);
         if !this.has(Field::Lock) && !this.has(Field::Key) && this.shape != Shape::Event {
             let may_name_lock =
                 |name: String| ["name", "job", "task", "lock"].iter().any(|it| name.starts_with(it));
@@ -196,7 +202,14 @@ impl<'o> Columns<'o> {
                 ", or with --field end=NAME if the time is that of the release"
             }
             Field::Time if !self.options.patterns.is_empty() => {
-                ", or capture it with (?<time>…), preferably as ISO 8601"
+                ", capture it with (?<time>…), or give its layout with --time-format"
+            }
+            Field::Time => ", or give its layout with --time-format",
+            Field::Process if !self.options.patterns.is_empty() => {
+                return Err(Error::new(
+                    "the lines name no client; capture it in --pattern with a group such as (?<host>\\S+) or (?<thread>\\S+), \
+                     or --merge one file for each process",
+                ));
             }
             Field::F => ", or read a message with --pattern",
             _ => "",
@@ -291,6 +304,11 @@ impl<'o> Columns<'o> {
         self.survey.columns.iter().any(|it| it.field == Some(field))
     }
 
+    /// Returns `true` if the column of this name holds a field.
+    pub(super) fn takes(&self, name: &str) -> bool {
+        self.survey.columns.iter().any(|it| it.field.is_some() && it.name == name)
+    }
+
     /// Returns the columns of a field, in order.
     fn of(&self, field: Field) -> Vec<&Column> {
         let mut columns: Vec<_> = self.survey.columns.iter().filter(|it| it.field == Some(field)).collect();
@@ -301,7 +319,12 @@ impl<'o> Columns<'o> {
 
     /// Returns the value of `--field` that selects a field's columns.
     fn source(&self, field: Field) -> String {
-        self.of(field).iter().map(|it| it.name.escape_debug().to_string()).collect::<Vec<_>>().join("+")
+        self.of(field).iter().map(|it| argument(&it.name)).collect::<Vec<_>>().join("+")
+    }
+
+    /// Returns the first column of a row's process, which is its host or its container if it has one.
+    pub(super) fn place(row: &Row<'_>) -> Option<String> {
+        row.joined(Field::Process, 1).or_else(|| Some(row.get(Field::Process)?.plain().into_owned()))
     }
 
     /// Returns the number of columns that identify a process before those that identify its thread, if any do.
@@ -328,6 +351,10 @@ impl<'o> Columns<'o> {
     pub(super) fn row<'r>(&mut self, record: &'r Record<'r>) -> Result<Row<'r>, String> {
         let (mut row, mut guess) = (Row::default(), 0);
         for (name, value) in record {
+            if is_reserved(name) {
+                row.has_leftovers = true;
+                continue;
+            }
             let (index, is_new) = self.survey.find(name, guess)?;
             if is_new {
                 self.assign_late(index);

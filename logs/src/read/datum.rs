@@ -70,15 +70,41 @@ impl Datum<'_> {
     }
 }
 
+/// Returns `true` for the name of a column that a reader has added for its own use. Such names start with a NUL.
+#[inline]
+pub(super) fn is_reserved(name: &Datum<'_>) -> bool {
+    matches!(name, Datum::Text(name) if name.starts_with('\0'))
+}
+
 /// Lists the values of a record, for a message.
 pub(super) fn summary(record: &Record<'_>) -> String {
-    record.iter().filter(|it| !it.1.is_empty()).map(|it| it.1.plain()).collect::<Vec<_>>().join(" ")
+    record
+        .iter()
+        .filter(|it| !it.1.is_empty() && !is_reserved(&it.0))
+        .map(|it| it.1.plain())
+        .collect::<Vec<_>>()
+        .join(" ")
 }
 
 /// Lists the names and values of a record at every depth.
 pub(super) fn flattened(record: &Record<'_>) -> String {
-    let entries = record.iter().filter(|it| !it.1.is_empty());
+    let entries = record.iter().filter(|it| !it.1.is_empty() && !is_reserved(&it.0));
     entries.map(|(name, value)| format!("{} {} ", name.plain(), value.plain())).collect()
+}
+
+/// Lists the values of a record that are not empty, at every depth, with their paths.
+pub(super) fn leaves<'r>(record: &'r Record<'r>) -> Vec<(String, &'r Datum<'r>)> {
+    let mut all = Vec::with_capacity(record.len());
+    for (name, value) in record.iter().filter(|it| !it.1.is_empty()) {
+        let name = name.plain();
+        match value {
+            Datum::Map(inner) => {
+                all.extend(leaves(inner).into_iter().map(|it| (format!("{name}.{}", it.0), it.1)))
+            }
+            _ => all.push((name.into_owned(), value)),
+        }
+    }
+    all
 }
 
 /// Finds the value at a path such as `lock.name`. A name may itself contain dots.

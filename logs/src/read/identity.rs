@@ -5,9 +5,9 @@ use std::sync::Arc;
 use fencepost_linear::event::{Name, Process};
 use rustc_hash::FxHashMap;
 
-use super::Context;
 use super::columns::{Columns, Row, Shape};
 use super::datum::Datum;
+use super::{Context, Library};
 use crate::labels::FIRST_NAMED;
 use crate::names::{canonical, skeleton};
 use crate::options::{Field, LockNames, Options};
@@ -29,12 +29,14 @@ pub(super) struct Identities {
 }
 
 impl Identities {
-    pub(super) fn new(columns: &Columns<'_>, options: &Options) -> Self {
+    pub(super) fn new(columns: &Columns<'_>, options: &Options, context: &Context) -> Self {
         Identities {
             client: [Field::Process, Field::Owner].into_iter().find(|it| columns.has(*it)),
             thread_position: columns
                 .thread_position()
-                .filter(|_| columns.shape != Shape::Hold && !columns.has(Field::Owner)),
+                .filter(|_| columns.shape != Shape::Hold && !columns.has(Field::Owner))
+                // ShedLock logs both ends of a task on the thread that runs it.
+                .filter(|_| context.library != Some(Library::ShedLock)),
             is_loose: options.lock_names == Some(LockNames::Loose),
             processes: FxHashMap::default(),
             first_threads: FxHashMap::default(),

@@ -64,8 +64,17 @@ fn parse<'t>(text: &'t [u8], line: u64, record: &mut Entries<'t>) -> Result<()> 
     }
 }
 
-/// Splits the input into its top-level objects, so that only one is in memory at a time.
+/// Passes each top-level object to `sink`.
 pub(super) fn objects(input: Input<'_>, remarks: &mut Assumptions, sink: &mut Sink<'_>) -> Flow {
+    split(input, remarks, &mut |line, object| sink(line, &record(object, line)?))
+}
+
+/// Splits the input into its top-level objects, so that only one is in memory at a time.
+pub(super) fn split(
+    input: Input<'_>,
+    remarks: &mut Assumptions,
+    sink: &mut dyn FnMut(u64, &[u8]) -> Flow,
+) -> Flow {
     let (mut object, mut nesting) = (Vec::new(), Nesting::default());
     let (mut line, mut number, mut is_in_array) = (1, 0, false);
     for byte in input.bytes() {
@@ -92,7 +101,7 @@ pub(super) fn objects(input: Input<'_>, remarks: &mut Assumptions, sink: &mut Si
             return Err(Error::at(number, Problem::too_long()));
         }
         if nesting.push(byte) == 0 {
-            if sink(number, &record(&object, number)?)?.is_break() {
+            if sink(number, &object)?.is_break() {
                 return STOP;
             }
             object.clear();

@@ -2,21 +2,24 @@
 
 use fencepost_linear::event::{Event, F, Kind, Lock, Name, Process, Value};
 
-use super::Context;
 use super::columns::{Columns, Row, Shape};
 use super::datum::{Datum, Record};
 use super::identity::Identities;
+use super::leftover::Leftovers;
 use super::meaning::Meaning;
 use super::phrase::{Phrase, outcome, record_suggests_operation};
 use super::text::UNRELATED;
 use super::time::{Clock, held};
+use super::zones::least_ahead_ns;
+use super::{Context, Library};
 use crate::error::Result;
 use crate::history::{is_data, is_lock};
 use crate::labels::LINES_PER_FILE;
 use crate::options::{Field, Options, Unit};
 
 /// The interpreter of one file's records.
-pub(super) struct Mapper {
+pub(super) struct Mapper<'o> {
+    options: &'o Options,
     shape: Shape,
     has_types: bool,
     has_held: bool,
@@ -43,15 +46,16 @@ struct LockFields {
     ttl_ns: Option<i64>,
 }
 
-impl Mapper {
-    pub(super) fn new(columns: &Columns<'_>, options: &Options, context: &mut Context) -> Result<Self> {
+impl<'o> Mapper<'o> {
+    pub(super) fn new(columns: &Columns<'_>, options: &'o Options, context: &mut Context) -> Result<Self> {
         Ok(Mapper {
+            options,
             shape: columns.shape,
             has_types: columns.has(Field::Type),
             has_held: columns.has(Field::Held),
             announces_releases: columns.words().releasing,
             clock: Clock::new(columns.times(), options, context)?,
-            identities: Identities::new(columns, options),
+            identities: Identities::new(columns, options, context),
         })
     }
 
@@ -59,16 +63,17 @@ impl Mapper {
     pub(super) fn map(
         &mut self,
         line: u64,
-        (record, row): (&Record<'_>, &Row<'_>),
+        (rest, row): (&Leftovers<'_>, &Row<'_>),
         context: &mut Context,
         events: &mut Vec<Event>,
     ) -> Result<Fate, String> {
         let required = |field| row.get(field).ok_or_else(|| format!("this record has no `{field}`"));
-        let stated = match (self.shape == Shape::Instant).then(|| self.instant(record, row)).transpose()? {
-            Some(Err(fate)) => return Ok(fate),
-            Some(Ok(operation)) => Some(operation),
-            None => None,
-        };
+        let stated =
+            match (self.shape == Shape::Instant).then(|| self.instant(rest.record, row)).transpose()? {
+                Some(Err(fate)) => return Ok(fate),
+                Some(Ok(operation)) => Some(operation),
+                None => None,
+            };
         let process = self.identities.process(row, context)?;
         let (f, mut kind) = match stated {
             Some(operation) => operation,
@@ -98,9 +103,10 @@ impl Mapper {
             key => key.map(Datum::to_value),
         };
         let line = line + context.labels.files.len() as u64 * LINES_PER_FILE;
-        let time_ns = row.get(Field::Time).map(|it| self.clock.time(it, context)).transpose()?;
+        let time_ns = row.get(Field::Time).map(|it| self.time(it, (rest, row), context)).transpose()?;
         let error = row.get(Field::Error).map(|it| Box::new(it.to_value()));
         let event = Event { process, kind, f, key: key.map(Box::new), value, error, time_ns, line };
+        self.weigh(&event, (rest, row), context)?;
         match self.shape {
             _ if process == Process::Nemesis => {
                 events.push(event);
@@ -111,11 +117,59 @@ impl Mapper {
                 self.expand(event, time_ns.ok_or("this record has no `time`")?, time_ns, events)?
             }
             Shape::Operation | Shape::Hold => {
-                let (start_ns, end_ns) = self.span(row, context)?;
+                let (start_ns, end_ns) = self.span((rest, row), context)?;
                 self.expand(event, start_ns, end_ns, events)?;
             }
         }
         Ok(Fate::Used)
+    }
+
+    /// Reads a timestamp, in the zone that `--zone` gives its writer.
+    #[inline]
+    fn time(
+        &mut self,
+        value: &Datum<'_>,
+        (rest, row): (&Leftovers<'_>, &Row<'_>),
+        context: &mut Context,
+    ) -> Result<i64, String> {
+        let ns = self.clock.time(value, rest, context)?;
+        if self.options.zones.is_empty() || !context.lacks_zones() {
+            return Ok(ns);
+        }
+        let (file, place) =
+            (context.labels.files.last().map_or("", |it| it), Columns::place(row).unwrap_or_default());
+        Ok(ns.saturating_sub(context.zones.offset_ns(&[file, &place], self.options)))
+    }
+
+    /// Notes what the rest of a grant or a release shows about its client, its zone and the end of its hold.
+    #[inline]
+    fn weigh(
+        &self,
+        event: &Event,
+        (rest, row): (&Leftovers<'_>, &Row<'_>),
+        context: &mut Context,
+    ) -> Result<(), String> {
+        let is_complete = context.is_sequenced && self.shape == Shape::Event;
+        if !row.has_leftovers || is_complete || !matches!(event.f, F::Acquire | F::Release) {
+            return Ok(());
+        }
+        if self.shape != Shape::Hold && !self.options.maps(Field::Process) && !self.options.maps(Field::Owner)
+        {
+            context.marks.add(event.line, rest);
+        }
+        let Some((ns, scale)) = event.time_ns.zip(context.scale) else { return Ok(()) };
+        if event.f == F::Release && context.library == Some(Library::ShedLock) {
+            let kept_ns = rest.deadline_ns().map(|it| least_ahead_ns(it.saturating_sub(ns), scale));
+            context.kept_ns.extend(kept_ns.map(|it| (event.line, it)));
+        } else if event.f == F::Acquire
+            && context.lacks_zones()
+            && let Some(other_ns) = rest.deadline_ns().or_else(|| rest.other_time_ns())
+        {
+            let writer = context.labels.files.last().cloned().or_else(|| Columns::place(row));
+            let lock = row.get(Field::Lock).map(|it| it.plain().into_owned()).unwrap_or_default();
+            context.zones.add(lock, &writer.unwrap_or_default(), other_ns.saturating_sub(ns), scale)?;
+        }
+        Ok(())
     }
 
     /// Returns the operation that one line of an application's log reports, or else why it reports none.
@@ -177,8 +231,12 @@ impl Mapper {
     }
 
     /// Returns the start of a record, and its end if it has one.
-    fn span(&mut self, row: &Row<'_>, context: &mut Context) -> Result<(i64, Option<i64>), String> {
-        let mut time = |field| row.get(field).map(|it| self.clock.time(it, context)).transpose();
+    fn span(
+        &mut self,
+        (rest, row): (&Leftovers<'_>, &Row<'_>),
+        context: &mut Context,
+    ) -> Result<(i64, Option<i64>), String> {
+        let mut time = |field| row.get(field).map(|it| self.time(it, (rest, row), context)).transpose();
         let (start_ns, end_ns) = (time(Field::Start)?, time(Field::End)?);
         let held_ns = row.get(Field::Held).map(|it| held(it, row.unit(Field::Held))).transpose()?;
         match (start_ns, end_ns, held_ns) {

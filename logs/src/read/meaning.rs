@@ -6,7 +6,7 @@ use crate::options::{Field, Options, Unit};
 const SYNONYMS: &[(Field, &[&str])] = &[
     (Field::Type, &["status", "outcome", "result", "success", "ok"]),
     (Field::F, &["op", "operation", "action", "event"]),
-    (Field::Time, &["timestamp", "ts", "datetime"]),
+    (Field::Time, &["timestamp", "ts", "datetime", "instant"]),
     (Field::Start, &["starttime", "startedat", "acquiredat"]),
     (Field::End, &["endtime", "endedat", "releasedat"]),
     (Field::Lock, &["lockname", "resource", "lockkey", "lockid"]),
@@ -69,8 +69,19 @@ pub(super) enum Part {
 impl Part {
     pub(super) fn of(name: &str) -> Option<Part> {
         Some(match &*simplified(name) {
-            "host" | "hostname" | "machine" | "instance" | "instanceid" | "replica" | "pod" | "podname"
-            | "kubernetespodname" | "k8spodname" | "container" | "containername" | "containerid" => {
+            "host"
+            | "hostname"
+            | "sourcehost"
+            | "machine"
+            | "machinename"
+            | "instance"
+            | "instanceid"
+            | "replica"
+            | "pod"
+            | "container"
+            | "resourcelabelsinstanceid" => Part::Place,
+            // Collectors nest these under names of their own.
+            name if ["podname", "containername", "containerid"].iter().any(|it| name.ends_with(it)) => {
                 Part::Place
             }
             "pid" | "processid" | "processpid" => Part::Pid,
@@ -79,6 +90,38 @@ impl Part {
             _ => return None,
         })
     }
+}
+
+/// Returns `true` for the level of a message, in any letter case.
+pub(super) fn is_level(word: &str) -> bool {
+    const LEVELS: &[&str] = &[
+        "trace",
+        "trc",
+        "verbose",
+        "vrb",
+        "debug",
+        "dbg",
+        "dbug",
+        "fine",
+        "finer",
+        "finest",
+        "info",
+        "inf",
+        "information",
+        "notice",
+        "warn",
+        "wrn",
+        "warning",
+        "error",
+        "err",
+        "severe",
+        "crit",
+        "critical",
+        "alert",
+        "fatal",
+        "ftl",
+    ];
+    LEVELS.iter().any(|it| it.eq_ignore_ascii_case(word)) || ["D", "I", "W", "E"].contains(&word)
 }
 
 /// Returns `true` if `--field` names this column, alone or as one of several.

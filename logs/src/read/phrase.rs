@@ -140,7 +140,7 @@ pub(super) fn mentions(text: &str, is_known: impl Fn(&str) -> bool) -> bool {
 }
 
 /// Splits `lock_acquired`, `Lock acquired!` or `LockAcquired` into words in lower case.
-fn words(text: &str) -> Vec<String> {
+pub(super) fn words(text: &str) -> Vec<String> {
     let (mut words, mut previous) = (Vec::<String>::new(), ' ');
     for c in text.chars() {
         match words.last_mut() {

@@ -1,12 +1,14 @@
 //! Lines of an application's log. `frame` removes what a collector has put around them, and `line` finds their time
 //! and their writer. `library`, `pattern` or `monitor` then turns those about a lock into records.
 
+mod election;
 mod frame;
 mod library;
 mod line;
 mod monitor;
 mod pattern;
 mod suggest;
+mod unused;
 
 use std::collections::BTreeSet;
 use std::fmt;
@@ -18,11 +20,12 @@ use super::{CONTINUE, Flow, STOP};
 use crate::assumptions::Assumptions;
 use crate::error::{Error, Result};
 use crate::options::Options;
+use election::Ends;
 pub(crate) use library::Library;
-use library::Messages;
 use line::Line;
 pub(super) use line::MESSAGE_KEYS;
 use pattern::Patterns;
+pub(crate) use unused::is_header_word;
 
 /// The fields of a record.
 type Fields<'t> = Vec<(Datum<'t>, Datum<'t>)>;
@@ -31,7 +34,7 @@ type Fields<'t> = Vec<(Datum<'t>, Datum<'t>)>;
 enum Reading<'t> {
     /// The records of its operations. One line may end several holds.
     Records(Vec<Fields<'t>>),
-    /// One operation, beside another that cannot be read, as when two writes have shared a line.
+    /// One operation that is not the whole story, as when two writes have shared a line.
     Partial(Fields<'t>),
     Ignored(&'static str),
     /// It may be a lock operation, but is not understood.
@@ -45,6 +48,7 @@ pub(super) struct Text {
     dialect: Dialect,
     framings: BTreeSet<&'static str>,
     names_writers: bool,
+    ends: Ends,
 }
 
 enum Dialect {
@@ -67,7 +71,12 @@ impl Text {
 
     /// Reads up to the first line that shows the format.
     pub(super) fn detect(source: &Source<'_>, options: &Options) -> Result<Text> {
-        let mut text = Text { dialect: Dialect::Unknown, framings: BTreeSet::new(), names_writers: false };
+        let mut text = Text {
+            dialect: Dialect::Unknown,
+            framings: BTreeSet::new(),
+            names_writers: false,
+            ends: Ends::default(),
+        };
         let (has_patterns, mut has_banner) = (!options.patterns.is_empty(), None);
         let _ = frame::unwrap(source.open()?, &mut Assumptions::default(), &mut |_, frame| {
             text.framings.extend(frame.kind);
@@ -78,7 +87,10 @@ impl Text {
                 return STOP;
             }
             let has_banner = *has_banner.get_or_insert(!frame.text.trim_start().starts_with(['{', '[']));
-            if (frame.kind.is_some() || has_banner) && !line.json.is_empty() {
+            if (frame.kind.is_some() || has_banner)
+                && !line.json.is_empty()
+                && frame.kind != Some(frame::TABLE)
+            {
                 text.dialect = Dialect::Records;
             }
             if has_patterns && frame.kind.is_some() { STOP } else { CONTINUE }
@@ -86,13 +98,17 @@ impl Text {
         if has_patterns {
             text.dialect = Dialect::Patterns(Patterns::new(options)?);
         }
+        if text.library().is_some_and(|it| it != Library::Redis) {
+            text.ends = library::ends(source, options)?;
+        }
         Ok(text)
     }
 
     /// Returns `false` if nothing speaks against reading the file as plain JSON or CSV.
     pub(super) fn is_certain(&self) -> bool {
         // A row of a table with vertical bars may look like a line of Docker Compose.
-        !matches!(self.dialect, Dialect::Unknown) || self.framings.iter().any(|it| *it != frame::COMPOSE)
+        !matches!(self.dialect, Dialect::Unknown)
+            || self.framings.iter().any(|it| ![frame::COMPOSE, frame::TABLE].contains(it))
     }
 
     pub(super) fn library(&self) -> Option<Library> {
@@ -129,15 +145,14 @@ impl Text {
         sink: &mut Sink<'_>,
     ) -> Flow {
         if self.library() == Some(Library::Redis) {
-            return monitor::records(input, remarks, sink);
+            return monitor::records(input, options, remarks, sink);
         }
-        let (mut messages, mut locks, mut own) =
-            (Messages::default(), BTreeSet::new(), Assumptions::default());
+        let (mut locks, mut own) = (BTreeSet::new(), Assumptions::default());
         let flow = frame::unwrap(input, remarks, &mut |number, frame| {
             let line = Line::of(frame);
             let reading = match &self.dialect {
                 Dialect::Patterns(patterns) => patterns.read(&line, options, &mut locks),
-                Dialect::Library(library) => messages.read(*library, &line),
+                Dialect::Library(library) => library::read(*library, (number, &line), &self.ends, options),
                 Dialect::Records if !line.json.is_empty() => Reading::Records(vec![line.whole()]),
                 Dialect::Records | Dialect::Unknown => line.unmatched(&locks),
             };

@@ -1,15 +1,15 @@
 //! Timestamps and TTLs: ISO 8601, epoch times, and numbers whose unit must be inferred.
 
-use std::borrow::Cow;
 use std::ops::RangeInclusive;
 
-use chrono::{DateTime, Datelike, FixedOffset, NaiveDate, NaiveDateTime, NaiveTime, Timelike, Weekday};
+use chrono::{DateTime, Datelike, Timelike, Weekday};
 use fencepost_linear::duration;
 
 use super::Context;
-use super::datum::Datum;
+use super::datum::{Datum, lookup};
+use super::leftover::Leftovers;
+use super::stamp::{Scale, formatted, stamp, zone};
 use crate::error::{Error, Result};
-use crate::labels::{DATELESS_YEAR, YEARLESS_YEAR};
 use crate::options::{Options, Order, Unit};
 
 /// The years 2010 to 2040, in seconds since the Unix epoch.
@@ -115,6 +115,12 @@ impl Decimal {
         if let Some(whole) = value.integer() {
             return Some(Decimal { whole, billionths: 0 });
         }
+        if let Datum::Map(parts) = value {
+            // Log4j's `instant`, and a protobuf's timestamp.
+            let part = |names: [&str; 2]| names.iter().find_map(|it| lookup(parts, it)?.integer());
+            let billionths = part(["nanoOfSecond", "nanos"]).unwrap_or(0).clamp(0, 999_999_999);
+            return Some(Decimal { whole: part(["epochSecond", "seconds"])?, billionths });
+        }
         let text = value.text()?;
         // In `1,250`, the comma may separate thousands.
         let comma =
@@ -135,28 +141,6 @@ impl Decimal {
     }
 }
 
-/// A kind of timestamp. Timestamps of different kinds cannot be compared.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Scale {
-    Relative,
-    Absolute,
-    Local,
-    Yearless,
-    Dateless,
-}
-
-impl Scale {
-    fn describe(self) -> &'static str {
-        match self {
-            Scale::Relative => "a plain number",
-            Scale::Absolute => "an epoch time or a date with a time zone",
-            Scale::Local => "a date without a time zone",
-            Scale::Yearless => "a date without a year",
-            Scale::Dateless => "a time of day without a date",
-        }
-    }
-}
-
 /// The reader of one file's timestamps and TTLs.
 pub(super) struct Clock {
     unit: Unit,
@@ -171,6 +155,7 @@ pub(super) struct Clock {
     has_advanced: bool,
     /// Whether the user has declared that the timestamps give the order.
     is_trusted: bool,
+    format: Option<String>,
 }
 
 impl Clock {
@@ -208,14 +193,20 @@ impl Clock {
             previous_ns: None,
             has_advanced: false,
             is_trusted: options.order == Some(Order::Time),
+            format: options.time_format.clone(),
         })
     }
 
-    /// Reads a timestamp, in nanoseconds.
-    pub(super) fn time(&mut self, value: &Datum<'_>, context: &mut Context) -> Result<i64, String> {
-        let (ns, scale) = match Decimal::of(value) {
+    /// Reads a timestamp, in nanoseconds. The rest of its record may hold its date or its zone.
+    pub(super) fn time(
+        &mut self,
+        value: &Datum<'_>,
+        rest: &Leftovers<'_>,
+        context: &mut Context,
+    ) -> Result<i64, String> {
+        let (ns, scale) = match Decimal::of(value).filter(|_| self.format.is_none()) {
             Some(number) => (self.number(number, value, context)?, self.scale),
-            None => self.text(value, context)?,
+            None => self.text(value, rest, context)?,
         };
         match *context.scale.get_or_insert(scale) {
             first if first == scale => Ok(ns),
@@ -249,13 +240,37 @@ impl Clock {
             .ok_or_else(|| format!("the time {value} is too large to be in {unit}; check --time-unit"))
     }
 
-    fn text(&mut self, value: &Datum<'_>, context: &mut Context) -> Result<(i64, Scale), String> {
-        let (mut ns, scale) = value.text().and_then(stamp).ok_or_else(|| {
-            format!(
-                "cannot read the time {value}: write ISO 8601, such as 2025-03-04T09:00:01.250Z, or a number without separators or an exponent"
-            )
+    fn parse(&self, text: &str) -> Option<(i64, Scale)> {
+        let Some(format) = &self.format else { return stamp(text) };
+        formatted(text, format).filter(|it| it.2 == text.len()).map(|it| (it.0, it.1))
+    }
+
+    /// Parses a timestamp together with the date and the zone that its record has in other fields.
+    fn complete(&self, value: &Datum<'_>, rest: &Leftovers<'_>) -> Option<(String, i64, Scale)> {
+        let read = |text: String| self.parse(&text).map(|(ns, scale)| (text, ns, scale));
+        let mut time = read(value.plain().into_owned());
+        if time.as_ref().is_none_or(|it| it.2 == Scale::Dateless) {
+            time = rest.date().and_then(|date| read(format!("{date} {}", value.plain()))).or(time);
+        }
+        let time = time?;
+        let lacks_zone = time.2 != Scale::Absolute && zone(&time.0).is_none();
+        let zoned = lacks_zone.then(|| read(format!("{} {}", time.0, rest.zone()?))).flatten();
+        zoned.or(Some(time))
+    }
+
+    fn text(
+        &mut self,
+        value: &Datum<'_>,
+        rest: &Leftovers<'_>,
+        context: &mut Context,
+    ) -> Result<(i64, Scale), String> {
+        let (text, mut ns, scale) = self.complete(value, rest).ok_or_else(|| match self.format {
+            Some(_) => format!("the time {value} does not have the layout of --time-format"),
+            None => format!(
+                "cannot read the time {value}: write ISO 8601, such as 2025-03-04T09:00:01.250Z, or a number without separators or an exponent; or give its layout, as in --time-format '%d/%m/%Y %T%.f'"
+            ),
         })?;
-        if let Some(zone) = value.text().and_then(zone).filter(|_| scale != Scale::Absolute) {
+        if let Some(zone) = zone(&text).filter(|_| scale != Scale::Absolute) {
             let first = context.zone.get_or_insert_with(|| zone.to_owned());
             if first != zone {
                 return Err(format!(
@@ -264,6 +279,9 @@ impl Clock {
             }
         } else if self.may_repeat_an_hour(ns, scale, context) {
             context.step_back = Some(value.to_string());
+        }
+        if scale != Scale::Absolute && self.format.is_none() {
+            context.beside_times.compare(rest, scale)?;
         }
         let previous_ns = self.previous_ns.or(context.first_ns);
         if scale == Scale::Yearless {
@@ -337,6 +355,12 @@ impl Clock {
     }
 }
 
+/// Returns a number that grows with a timestamp, without the checks of a [`Clock`].
+pub(super) fn magnitude(value: &Datum<'_>) -> Option<f64> {
+    let number = Decimal::of(value).map(|it| it.whole as f64 + it.billionths as f64 / 1e9);
+    number.or_else(|| Some(stamp(value.text()?)?.0 as f64))
+}
+
 /// Reads the length of a hold, in nanoseconds.
 pub(super) fn held(value: &Datum<'_>, unit: Option<Unit>) -> Result<i64, String> {
     match (Decimal::of(value), unit) {
@@ -348,80 +372,5 @@ pub(super) fn held(value: &Datum<'_>, unit: Option<Unit>) -> Result<i64, String>
         }
         (None, _) => duration::parse(value.text().unwrap_or_default())
             .map_err(|cause| format!("cannot read the duration {value}: {cause}")),
-    }
-}
-
-/// Returns the zone that ends a timestamp, such as `CET` or `Europe/Paris`. Its offset is not looked up.
-fn zone(text: &str) -> Option<&str> {
-    let (_, word) = text.rsplit_once(' ')?;
-    let is_abbreviation = word.len() >= 3 && word.bytes().all(|it| it.is_ascii_uppercase());
-    let is_region = word.contains('/') && word.starts_with(|it: char| it.is_ascii_uppercase());
-    (is_region || (is_abbreviation && !["UTC", "GMT"].contains(&word))).then_some(word)
-}
-
-/// Removes the name of a zone, and rewrites `GMT+1` and `09:00:00:450`.
-fn regularized(text: &str) -> Cow<'_, str> {
-    let mut text = Cow::Borrowed(zone(text).map_or(text, |zone| text[..text.len() - zone.len()].trim_end()));
-    if let Some((time, offset)) = text.split_once("UTC").or_else(|| text.split_once("GMT")) {
-        let (sign, digits) = offset.split_at_checked(1).unwrap_or(("+", "0"));
-        let (hours, minutes) =
-            digits.split_once(':').or_else(|| digits.split_at_checked(2)).unwrap_or((digits, ""));
-        text = format!("{}{sign}{hours:0>2}:{minutes:0>2}", time.trim_end()).into();
-    }
-    let is_millis = |(at, _): &(usize, &str)| {
-        text.as_bytes()[at + 1..].iter().take_while(|it| it.is_ascii_digit()).count() == 3
-    };
-    if let Some((at, _)) = text.match_indices(':').nth(2).filter(is_millis) {
-        text.to_mut().replace_range(at..=at, ".");
-    }
-    text
-}
-
-/// Parses a timestamp as loggers write it, even without a year or a date.
-pub(super) fn stamp(text: &str) -> Option<(i64, Scale)> {
-    if let Ok(time) = DateTime::parse_from_rfc3339(text) {
-        return Some((time.timestamp_nanos_opt()?, Scale::Absolute));
-    }
-    let text = &*regularized(text);
-    date(text).or_else(|| {
-        let ns = |time: NaiveDateTime| time.and_utc().timestamp_nanos_opt();
-        let text = text.replace(',', ".");
-        // Apache and nginx.
-        if let Ok(time) = DateTime::parse_from_str(&text, "%d/%b/%Y:%T%.f %z") {
-            return Some((time.timestamp_nanos_opt()?, Scale::Absolute));
-        }
-        if let Ok(time) = NaiveTime::parse_from_str(&text, "%T%.f") {
-            return Some((ns(NaiveDate::from_yo_opt(DATELESS_YEAR, 2)?.and_time(time))?, Scale::Dateless));
-        }
-        let with_year = format!("{YEARLESS_YEAR} {text}");
-        // syslog, klog, Tomcat, Redis and the 12-hour clock.
-        let layouts = [
-            (&with_year, "%Y %b %e %T%.f", Scale::Yearless),
-            (&with_year, "%Y %m%d %T%.f", Scale::Yearless),
-            (&text, "%d-%b-%Y %T%.f", Scale::Local),
-            (&text, "%d %b %Y %T%.f", Scale::Local),
-            (&text, "%F %I:%M:%S%.f %p", Scale::Local),
-        ];
-        layouts.into_iter().find_map(|(text, layout, scale)| {
-            Some((ns(NaiveDateTime::parse_from_str(text, layout).ok()?)?, scale))
-        })
-    })
-}
-
-/// Parses a date that starts with the year, and its time of day.
-pub(crate) fn date(text: &str) -> Option<(i64, Scale)> {
-    if let Ok(time) = DateTime::parse_from_rfc3339(text) {
-        return Some((time.timestamp_nanos_opt()?, Scale::Absolute));
-    }
-    let text = text.replace(',', ".").replace('/', "-");
-    let (day, time) = text.split_once(['T', 't', ' '])?;
-    // Otherwise `04-03-25` would be in the year 4.
-    let text = day.get(4..5).filter(|it| *it == "-").map(|_| format!("{day}T{time}"))?;
-    // PostgreSQL writes an offset without minutes.
-    let zoned =
-        text.parse::<DateTime<FixedOffset>>().or_else(|_| DateTime::parse_from_str(&text, "%FT%T%.f%#z"));
-    match zoned {
-        Ok(time) => Some((time.timestamp_nanos_opt()?, Scale::Absolute)),
-        Err(_) => Some((text.parse::<NaiveDateTime>().ok()?.and_utc().timestamp_nanos_opt()?, Scale::Local)),
     }
 }

@@ -1,17 +1,9 @@
 //! The gate `double_holders=0` passes only a log that could have failed it.
 
-use fencepost_logs::{Gap, Options, Report, Source, Status, check};
+use fencepost_logs::{Gap, Options, Report, Source, check};
 use proptest::prelude::*;
 
-use crate::{overlaps, report, try_check};
-
-fn passes(report: &Report) -> bool {
-    let is_shared = report.holders.as_ref().is_some_and(|it| it.is_shared);
-    report.status() == Status::Ok
-        && report.count("double_holders") == Some(0..=0)
-        && is_shared
-        && !report.may_exceed("double_holders")
-}
+use crate::{overlaps, passes, report, try_check};
 
 /// The ways in which real logs differ from a tidy one. Most affect only the overlap's older or newer holder.
 #[derive(Clone, Copy, Debug, PartialEq)]

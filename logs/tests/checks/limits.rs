@@ -76,3 +76,20 @@ fn the_budget_also_limits_an_easy_search() {
     assert_eq!(try_check(&text, |it| it.budget.time = Duration::ZERO).unwrap().status(), Status::Unknown);
     assert!(try_check(&text, |it| it.budget.memory = 1 << 20).unwrap_err().contains("--memory"));
 }
+
+#[test]
+fn monitor_output_is_held_within_the_memory_limit() {
+    for command in
+        [r#""SET" "k" "{n}" "NX""#, r#""SET" "cache:{n}" "1""#, r#""DEL" "k""#, r#""MSET" "k{n}" "1""#]
+    {
+        let line =
+            |n: usize| format!("1741078800.{n:06} [0 a:1] {}\n", command.replace("{n}", &n.to_string()));
+        let text = format!(
+            "1741078799.000000 [0 a:1] \"SET\" \"k\" \"v\" \"NX\"\n{}",
+            (0..3_000).map(line).collect::<String>()
+        );
+        let error = try_check(&text, |it| it.budget.memory = 1 << 20).unwrap_err();
+        assert!(error.contains("--memory"), "{command}: {error}");
+        assert!(try_check(&text, |it| it.budget.memory = 4 << 20).is_ok(), "{command}");
+    }
+}

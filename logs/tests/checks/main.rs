@@ -4,12 +4,15 @@
 
 mod formats;
 mod gaps;
+mod generated;
 mod holders;
+mod leftovers;
 mod limits;
 mod readings;
+mod service;
 mod text;
 
-use fencepost_logs::{Options, Report, Source, check};
+use fencepost_logs::{Options, Report, Source, Status, check};
 
 fn try_check(text: impl AsRef<[u8]>, configure: impl Fn(&mut Options)) -> Result<Report, String> {
     let mut options = Options::default();
@@ -26,6 +29,24 @@ fn report(text: impl AsRef<[u8]>) -> Report {
 fn assert_refused(text: impl AsRef<[u8]>, words: &str) {
     let error = try_check(text, |_| {}).map(|report| report.status()).unwrap_err();
     assert!(error.contains(words), "{error}");
+}
+
+/// Returns `true` if `--require double_holders=0` would pass.
+fn passes(report: &Report) -> bool {
+    let is_shared = report.holders.as_ref().is_some_and(|it| it.is_shared);
+    report.status() == Status::Ok
+        && report.count("double_holders") == Some(0..=0)
+        && is_shared
+        && !report.may_exceed("double_holders")
+}
+
+/// Checks a text in which `Obtained lock NAME` and `Dropped lock NAME` are the operations, and leases last 30 s.
+fn application(text: &str, configure: impl Fn(&mut Options)) -> Result<Report, String> {
+    try_check(text, |it| {
+        it.patterns = vec![r"(?:(?<acquire>Obtained)|(?<release>Dropped)) lock (?<lock>\w+)".to_owned()];
+        it.ttl_ns = Some(30_000_000_000);
+        configure(it);
+    })
 }
 
 /// Describes each double holder as `older newer milliseconds`.

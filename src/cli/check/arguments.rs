@@ -60,7 +60,7 @@ struct InputFlags {
     /// Read fields from other columns: `time=ts,process=host+pid,lock=ctx.name`; `token=` reads none
     #[arg(long, value_name = "FIELD=NAME", value_parser = field, value_delimiter = ',')]
     field: Vec<(Field, String)>,
-    /// Declare a gap in the log harmless: empty-files, unread-lines, unmatched-releases, unreleased-holds or reentry
+    /// Declare a gap in the log harmless: empty-files, unread-lines, unmatched-releases, unreleased-holds, reentry or handovers
     #[arg(long, value_name = "GAP", value_delimiter = ',')]
     allow: Vec<Gap>,
     /// Whether lock names that differ only in letter case or punctuation are separate locks (exact) or one (loose)
@@ -69,6 +69,12 @@ struct InputFlags {
     /// Unit of numeric timestamps: ns, us, ms or s [default: inferred]
     #[arg(long, value_name = "UNIT")]
     time_unit: Option<Unit>,
+    /// Layout of the timestamps, as for strftime: `%d/%m/%Y %T%.f` [default: inferred]
+    #[arg(long, value_name = "FORMAT")]
+    time_format: Option<String>,
+    /// Offset of a merged file, host or container whose times name no zone: `a.log=+01:00`; may be repeated
+    #[arg(long, value_name = "NAME=OFFSET", value_parser = zone)]
+    zone: Vec<(String, i32)>,
     /// Unit of a `ttl` that has none [default: that of the timestamps]
     #[arg(long, value_name = "UNIT")]
     ttl_unit: Option<Unit>,
@@ -140,6 +146,17 @@ fn field(text: &str) -> Result<(Field, String), String> {
     Ok((field.trim().to_lowercase().parse()?, name.trim().to_owned()))
 }
 
+fn zone(text: &str) -> Result<(String, i32), &'static str> {
+    let parse = || {
+        let (name, offset) = text.rsplit_once('=').filter(|it| it.1.starts_with(['+', '-']))?;
+        let (hours, minutes) = offset[1..].split_once(':').unwrap_or((&offset[1..], "0"));
+        let part = |text: &str, limit| text.parse::<u8>().ok().filter(|it| *it < limit).map(i32::from);
+        let seconds = part(hours, 24)? * 3_600 + part(minutes, 60)? * 60;
+        Some((name.to_owned(), if offset.starts_with('-') { -seconds } else { seconds }))
+    };
+    parse().ok_or("expected a name and an offset from UTC, such as a.log=+01:00")
+}
+
 impl Arguments {
     /// Returns `true` if any flag under "Input" or "Model" is set.
     pub(super) fn describes_history(&self) -> bool {
@@ -164,6 +181,8 @@ impl Arguments {
         options.allowed.clone_from(&input.allow);
         options.lock_names = input.lock_names;
         options.time_unit = input.time_unit;
+        options.time_format.clone_from(&input.time_format);
+        options.zones.clone_from(&input.zone);
         options.ttl_unit = input.ttl_unit;
         options.order = input.order;
         options.clock_skew_ns = input.clock_skew;

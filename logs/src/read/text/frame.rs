@@ -2,15 +2,19 @@
 
 use std::borrow::Cow;
 use std::collections::BTreeMap;
+use std::io::{Cursor, Read};
 
 use fencepost_linear::formats::{MAX_RECORD_BYTES, Problem};
 use regex::Captures;
 
+use super::line::MESSAGE_KEYS;
 use crate::assumptions::Assumptions;
 use crate::error::Error;
+use crate::options::Field;
 use crate::pattern::pattern;
-use crate::read::datum::{Datum, lookup};
+use crate::read::datum::{Datum, leaves, lookup};
 use crate::read::lines::lines;
+use crate::read::meaning::{Meaning, Part, is_level};
 use crate::read::source::Input;
 use crate::read::{CONTINUE, Flow, STOP, json};
 
@@ -21,7 +25,11 @@ pub(super) struct Frame {
     pub(super) time: Option<String>,
     /// The container, or the host and the process.
     pub(super) writer: Option<String>,
+    /// The other fields of the framing, by their paths.
+    pub(super) fields: Vec<(String, String)>,
     pub(super) text: String,
+    /// The line with a framing that a pattern may describe itself.
+    pub(super) raw: Option<String>,
     /// The length of the timestamp at the start of `text`, if a collector may have added it.
     pub(super) stamp_bytes: usize,
     stream: String,
@@ -30,6 +38,7 @@ pub(super) struct Frame {
 }
 
 pub(super) const COMPOSE: &str = "Docker Compose";
+pub(super) const TABLE: &str = "a table";
 
 fn without_colours(text: &str) -> Cow<'_, str> {
     if text.contains('\x1b') {
@@ -61,8 +70,11 @@ pub(super) fn unwrap(
     sink: &mut dyn FnMut(u64, &Frame) -> Flow,
 ) -> Flow {
     let mut partial: BTreeMap<(Option<String>, String), (u64, Frame)> = BTreeMap::new();
-    let flow = lines(input, |mut number, bytes| {
-        let mut frame = Frame::of(&String::from_utf8_lossy(bytes));
+    let mut header = None;
+    let flow = units(input, &mut |mut number, bytes| {
+        let line = String::from_utf8_lossy(bytes);
+        let row = header.get_or_insert_with(|| Header::of(&line)).as_ref().and_then(|it| it.frame(&line));
+        let mut frame = row.unwrap_or_else(|| Frame::of(&line));
         let stream = |it: &Frame| (it.writer.clone(), it.stream.clone());
         if let Some((first, start)) = (!partial.is_empty()).then(|| partial.remove(&stream(&frame))).flatten()
         {
@@ -87,6 +99,52 @@ pub(super) fn unwrap(
     Ok(flow)
 }
 
+/// Passes each line to `sink`, or each object of JSON that is laid out on several lines or in an array.
+fn units(mut input: Input<'_>, sink: &mut dyn FnMut(u64, &[u8]) -> Flow) -> Flow {
+    let mut head = Vec::new();
+    input.by_ref().take(64).read_to_end(&mut head)?;
+    let is_json = pattern!(r#"^\s*(?:\[\s*\{\s*"|\{[ \r]*\n\s*")"#).is_match(&String::from_utf8_lossy(&head));
+    let input = Input::with_capacity(input.capacity(), Box::new(Cursor::new(head).chain(input)));
+    if is_json { json::split(input, &mut Assumptions::default(), sink) } else { lines(input, sink) }
+}
+
+/// The first row of a table with a column of messages, as log viewers export it.
+struct Header {
+    delimiter: u8,
+    names: Vec<String>,
+    message: usize,
+}
+
+impl Header {
+    fn of(line: &str) -> Option<Header> {
+        [b',', b';', b'\t'].into_iter().find_map(|delimiter| {
+            let names = cells(line, delimiter).filter(|it| it.len() > 1 && !line.starts_with('{'))?;
+            let message =
+                names.iter().position(|name| MESSAGE_KEYS.contains(&name.trim_start_matches('@')))?;
+            Some(Header { delimiter, names, message })
+        })
+    }
+
+    fn frame(&self, line: &str) -> Option<Frame> {
+        let cells = cells(line, self.delimiter).filter(|it| it.len() == self.names.len())?;
+        let mut fields: Vec<_> = self.names.iter().cloned().zip(cells).collect();
+        let text = fields.remove(self.message).1;
+        // Kibana writes a hyphen for a missing value.
+        fields.retain(|it| !["", "-"].contains(&&*it.1));
+        let time = fields.iter().position(|it| Meaning::of(&it.0).is_some_and(|it| it.field == Field::Time));
+        let time = time.map(|index| fields.remove(index).1);
+        Some(Frame { kind: Some(TABLE), time, fields, text, raw: Some(line.to_owned()), ..Frame::default() })
+    }
+}
+
+fn cells(line: &str, delimiter: u8) -> Option<Vec<String>> {
+    let mut reader = csv::ReaderBuilder::new()
+        .delimiter(delimiter)
+        .buffer_capacity(line.len() + 1)
+        .from_reader(line.as_bytes());
+    Some(reader.headers().ok()?.iter().map(|it| it.trim().to_owned()).collect())
+}
+
 impl Frame {
     fn of(line: &str) -> Frame {
         let line = without_colours(line);
@@ -95,6 +153,7 @@ impl Frame {
             return frame;
         }
         if let Some((kind, writer, rest)) = prefix(text) {
+            frame.raw = Some(text.to_owned());
             (frame.kind, frame.writer, text) = (Some(kind), Some(writer.to_owned()), rest);
         }
         if let Some(parts) = journal_header(text) {
@@ -143,12 +202,18 @@ impl Frame {
             Frame { kind: Some("journald"), time: get("__REALTIME_TIMESTAMP"), writer, ..Frame::default() }
         } else {
             // A collector that adds the pod to Docker's fields has also joined the pieces.
-            let writer = get("kubernetes.pod_name").or_else(|| get("container_name"));
+            let others =
+                leaves(&record).into_iter().filter(|it| !["log", "stream", "time"].contains(&&*it.0));
+            let others = others.map(|(name, value)| (name, value.plain().into_owned()));
+            let (places, fields): (Vec<_>, Vec<_>) =
+                others.partition(|it| Part::of(&it.0) == Some(Part::Place));
+            let writer = places.into_iter().map(|it| it.1).reduce(|a, b| format!("{a}/{b}"));
             let is_partial = !text.ends_with('\n') && writer.is_none();
             Frame {
                 kind: Some("Docker"),
                 time: get("time"),
                 writer,
+                fields,
                 stream: get("stream")?,
                 is_partial,
                 ..Frame::default()
@@ -168,7 +233,9 @@ fn prefix(line: &str) -> Option<(&'static str, &str, &str)> {
     let (name, rest) = line.split_once(' ')?;
     let rest = rest.trim_start_matches(' ').strip_prefix("| ")?;
     let is_replica = name.rsplit_once(['-', '_']).is_some_and(|(_, number)| number.parse::<u16>().is_ok());
-    (is_replica && name.starts_with(char::is_alphabetic)).then_some((COMPOSE, name, rest))
+    // A logger that separates its fields with bars starts with a time, a level or the name of a class.
+    let is_name = pattern!(r"^[a-z][a-z0-9_.@-]*$").is_match(name) && !is_level(name);
+    (is_name || (is_replica && name.starts_with(char::is_alphabetic))).then_some((COMPOSE, name, rest))
 }
 
 /// Returns `true` for a timestamp in RFC 3339, as container runtimes write it.

@@ -1,11 +1,20 @@
 //! The messages of client-go's leader election and of ShedLock.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::fmt;
 
+use super::election::{Ends, Entry, Step};
+use super::frame::unwrap;
 use super::line::Line;
 use super::{Fields, Reading, UNRELATED, monitor};
-use crate::read::datum::{Datum, lookup};
+use crate::assumptions::Assumptions;
+use crate::error::Result;
+use crate::options::Options;
+use crate::read::CONTINUE;
+use crate::read::datum::{Datum, is_reserved, lookup};
+use crate::read::meaning::{Part, is_requested};
+use crate::read::source::Source;
+use crate::read::time::magnitude;
 
 /// Software whose own log shows when its clients hold a lock.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -15,35 +24,38 @@ pub(crate) enum Library {
     Redis,
 }
 
-#[derive(Clone, Copy, PartialEq, Eq)]
-enum Step {
-    /// The process starts to compete, so it holds nothing from before.
-    Start,
-    Attempt,
-    Acquire,
-    Renew,
-    Release,
-    /// The process stops acting on every lease that it holds.
-    Stop,
-}
-
 /// The text before the name of the lock, in lower case, and the text that must follow the name.
 const MESSAGES: &[(Library, &str, &str, Step)] = &[
     (Library::ClientGo, "attempting to acquire leader lease", "", Step::Start),
     (Library::ClientGo, "successfully acquired lease", "", Step::Acquire),
     (Library::ClientGo, "successfully renewed lease", "", Step::Renew),
-    // `OnStoppedLeading` follows. A release on shutdown is not logged.
-    (Library::ClientGo, "failed to renew lease", "", Step::Release),
+    // A release on shutdown is not logged, unless it fails.
+    (Library::ClientGo, "failed to renew lease", "", Step::Fail),
     (Library::ClientGo, "failed to acquire lease", "", Step::Attempt),
-    (Library::ClientGo, "leaderelection lost", "", Step::Stop),
-    (Library::ClientGo, "leader election lost", "", Step::Stop),
+    (Library::ClientGo, "leaderelection lost", "", Step::Lost),
+    (Library::ClientGo, "leader election lost", "", Step::Lost),
     // kube-scheduler and controller-runtime, when they shut down.
-    (Library::ClientGo, "requested to terminate, exiting", "", Step::Stop),
-    (Library::ClientGo, "wait completed, proceeding to shutdown the manager", "", Step::Stop),
+    (Library::ClientGo, "requested to terminate, exiting", "", Step::Exit),
+    (Library::ClientGo, "wait completed, proceeding to shutdown the manager", "", Step::Exit),
     (Library::ShedLock, "task finished, lock '", "' ", Step::Release),
     (Library::ShedLock, "already locked '", "'", Step::Attempt),
     (Library::ShedLock, "not executing '", "'. It", Step::Attempt),
     (Library::ShedLock, "locked '", "', lock will be held", Step::Acquire),
+];
+
+/// The messages of an elector that tries to release, and the words with which programs report that they have stopped.
+const AFTERMATHS: &[&str] = &[
+    "failed to release l",
+    "error retrieving resource lock",
+    "error retrieving lease lock",
+    "stopped leading",
+    "leader lost",
+    "leadership lost",
+    "lost leader",
+    "lost the leader",
+    "lost lease",
+    "no longer the leader",
+    "no longer leader",
 ];
 
 /// A message that was found in a line.
@@ -51,19 +63,47 @@ struct Message<'l> {
     library: Library,
     step: Step,
     header: &'l str,
+    tail: &'l str,
     lock: Option<&'l str>,
 }
 
 impl<'l> Message<'l> {
     fn find(text: &'l str) -> Option<Self> {
         let lower = text.to_ascii_lowercase();
-        MESSAGES.iter().find_map(|&(library, before, after, step)| {
+        let aftermaths = AFTERMATHS.iter().map(|it| (Library::ClientGo, *it, "", Step::Aftermath));
+        MESSAGES.iter().copied().chain(aftermaths).find_map(|(library, before, after, step)| {
             let at = lower.find(before)?;
             let rest = &text[at + before.len()..];
             let lock =
                 if library == Library::ShedLock { Some(rest.split_once(after)?.0) } else { lease(rest) };
-            Some(Message { library, step, header: &text[..at], lock })
+            Some(Message { library, step, header: &text[..at], tail: rest, lock })
         })
+    }
+
+    fn of(line: &'l Line<'_>) -> Option<Self> {
+        // The field `error` of a JSON line may hold the reason for the exit.
+        let in_error =
+            || Message::find(lookup(&line.json, "error")?.text()?).filter(|it| it.step == Step::Lost);
+        let message = Message::find(&line.message).or_else(in_error)?;
+        // Without its arguments, a template has `{}` for the name.
+        let lock = message.lock.filter(|it| *it != "{}").or_else(|| lookup(&line.json, "lock")?.text());
+        Some(Message { lock, ..message })
+    }
+
+    /// Returns the fields of the line other than its time, operation and lock.
+    fn fields<'f>(&self, line: &'f Line<'_>, options: &Options) -> Fields<'f> {
+        let mut fields = line.writer(self.header);
+        if self.library == Library::ClientGo {
+            // Any goroutine may log the end.
+            fields.retain(|it| Part::of(&it.0.plain()) != Some(Part::Thread));
+        }
+        let mut others = line.others(self.header, self.tail, options);
+        others.retain(|other| fields.iter().all(|it| it.0 != other.0));
+        if fields.is_empty() {
+            fields.push(("process".into(), "process".into()));
+        }
+        fields.extend(others);
+        fields
     }
 }
 
@@ -73,7 +113,7 @@ fn lease(rest: &str) -> Option<&str> {
     let name = keyed
         .or(rest.strip_prefix(' '))?
         .trim_start_matches([' ', '"'])
-        .split([' ', '"', ':', '\t'])
+        .split([' ', '"', ':', '\t', ',', ';', '|'])
         .next()?;
     Some(name.trim_end_matches('.')).filter(|it| it.contains('/'))
 }
@@ -84,7 +124,7 @@ impl Library {
         let is_certain = |it: &Message<'_>| {
             let is_bare =
                 || it.header.is_empty() && text.len() <= "attempting to acquire leader lease...".len();
-            it.step != Step::Stop && (it.lock.is_some() || is_bare())
+            !matches!(it.step, Step::Lost | Step::Exit | Step::Aftermath) && (it.lock.is_some() || is_bare())
         };
         let library = Message::find(text).filter(is_certain).map(|it| it.library);
         library.or_else(|| monitor::is_command(text).then_some(Library::Redis))
@@ -106,70 +146,64 @@ impl fmt::Display for Library {
     }
 }
 
-/// A reader of the libraries' messages.
-#[derive(Default)]
-pub(super) struct Messages {
-    /// The leases that each writer holds.
-    held: BTreeMap<String, BTreeSet<String>>,
-    /// The writers that have named a lease.
-    known: BTreeSet<String>,
+/// Reads a whole file to find the lines at which its leaders stop.
+pub(super) fn ends(source: &Source<'_>, options: &Options) -> Result<Ends> {
+    let mut writers = BTreeMap::<Vec<String>, Vec<Entry>>::new();
+    let _ = unwrap(source.open()?, &mut Assumptions::default(), &mut |number, frame| {
+        let line = Line::of(frame);
+        let Some(message) = Message::of(&line).filter(|it| it.library == Library::ClientGo) else {
+            return CONTINUE;
+        };
+        let fields = message.fields(&line, options);
+        let names = fields.iter().filter(|it| {
+            let name = it.0.plain();
+            !is_reserved(&it.0) && (Part::of(&name).is_some() || is_requested(&name, options))
+        });
+        let entries = writers.entry(names.map(|it| it.1.plain().into_owned()).collect()).or_default();
+        let (step, lock) = (message.step, message.lock.map(str::to_owned));
+        // At a high verbosity, nearly all messages repeat the one before.
+        let is_repeat = entries.last().is_some_and(|it| it.step == step && it.lock == lock);
+        if !(is_repeat && matches!(step, Step::Renew | Step::Attempt)) {
+            let time = line.time(options).and_then(|it| magnitude(&it));
+            entries.push(Entry { line: number, time, step, lock });
+        }
+        CONTINUE
+    })?;
+    let mut ends = Ends::default();
+    writers.into_values().for_each(|entries| ends.add(entries));
+    Ok(ends)
 }
 
-impl Messages {
-    pub(super) fn read<'l>(&mut self, library: Library, line: &'l Line<'_>) -> Reading<'l> {
-        // The field `error` of a JSON line may hold the reason for the exit.
-        let in_error =
-            || Message::find(lookup(&line.json, "error")?.text()?).filter(|it| it.step == Step::Stop);
-        let Some(message) = Message::find(&line.message).or_else(in_error) else {
-            let is_unread = is_garbled(&line.message) || is_other_lock(library, line);
-            return if is_unread { Reading::Unread } else { Reading::Ignored(UNRELATED) };
-        };
-        let mut fields = line.writer(message.header);
-        if message.library == Library::ClientGo {
-            fields.retain(|it| it.0.text() != Some("thread"));
-        }
-        let writer: String = fields.iter().map(|it| format!("{}/", it.1.plain())).collect();
-        if fields.is_empty() {
-            fields.push(("process".into(), "process".into()));
-        }
-        fields.extend(line.time().map(|time| ("time".into(), time)));
-        let record = |f: &'static str, lock: String| -> Fields<'l> {
-            fields
-                .iter()
-                .cloned()
-                .chain([("f".into(), f.into()), ("lock".into(), Datum::Text(lock.into()))])
-                .collect()
-        };
-        if message.step == Step::Stop {
-            return match self.held.remove(&writer).filter(|it| !it.is_empty()) {
-                Some(locks) => {
-                    Reading::Records(locks.into_iter().map(|lock| record("released", lock)).collect())
-                }
-                // It led since before the log, and no line says which lease it held.
-                None if line.frame.text.contains("election lost") && !self.known.contains(&writer) => {
-                    Reading::Unread
-                }
-                None => Reading::Ignored("after the end of a hold"),
-            };
-        }
-        let Some(lock) = message.lock.or_else(|| lookup(&line.json, "lock")?.text()) else {
-            return Reading::Unread;
-        };
-        let held = self.held.entry(writer.clone()).or_default();
-        match message.step {
-            Step::Acquire | Step::Renew if message.library == Library::ClientGo => {
-                held.insert(lock.to_owned())
-            }
-            _ => held.remove(lock),
-        };
-        self.known.insert(writer);
-        match message.step {
-            Step::Acquire => Reading::Records(vec![record("acquired", lock.to_owned())]),
-            Step::Renew => Reading::Records(vec![record("renewed", lock.to_owned())]),
-            Step::Release => Reading::Records(vec![record("released", lock.to_owned())]),
-            _ => Reading::Ignored("not a grant or a release"),
-        }
-    }
+/// Reads the line of this number.
+pub(super) fn read<'l>(
+    library: Library,
+    (number, line): (u64, &'l Line<'_>),
+    ends: &Ends,
+    options: &Options,
+) -> Reading<'l> {
+    let ended = ends.locks.get(&number);
+    let Some(message) = Message::of(line).filter(|it| it.step != Step::Aftermath || ended.is_some()) else {
+        let is_unread = is_garbled(&line.message) || is_other_lock(library, line);
+        return if is_unread { Reading::Unread } else { Reading::Ignored(UNRELATED) };
+    };
+    let (f, locks) = match (ended, message.step, message.lock) {
+        (Some(locks), ..) => ("released", locks.clone()),
+        _ if ends.unnamed.contains(&number) => return Reading::Unread,
+        (_, Step::Lost | Step::Exit, _) => return Reading::Ignored("after the end of a hold"),
+        (_, _, None) => return Reading::Unread,
+        (_, Step::Acquire, Some(lock)) => ("acquired", vec![lock.to_owned()]),
+        // A leader whose renewal has failed still acts as one, until a later line.
+        (_, Step::Renew | Step::Fail, Some(lock)) => ("renewed", vec![lock.to_owned()]),
+        (_, Step::Release, Some(lock)) => ("released", vec![lock.to_owned()]),
+        _ => return Reading::Ignored("not a grant or a release"),
+    };
+    let mut fields = message.fields(line, options);
+    fields.extend(line.time(options).map(|time| ("time".into(), time)));
+    fields.push(("f".into(), f.into()));
+    let record =
+        |lock: String| fields.iter().cloned().chain([("lock".into(), Datum::Text(lock.into()))]).collect();
+    let mut records: Vec<Fields<'_>> = locks.into_iter().map(record).collect();
+    records.pop_if(|_| ends.impossible.contains(&number)).map_or(Reading::Records(records), Reading::Partial)
 }
 
 /// Returns `true` for a line of ShedLock's executor in a wording that is not known, such as that before version 2.5.

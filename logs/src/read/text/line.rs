@@ -3,34 +3,60 @@
 use std::borrow::Cow;
 use std::collections::BTreeSet;
 
-use regex::Captures;
-
-use super::frame::Frame;
-use super::{Fields, Reading, UNRELATED};
-use crate::options::Field;
+use super::frame::{Frame, TABLE};
+use super::{Fields, Reading, UNRELATED, unused};
+use crate::options::{Field, Options};
 use crate::pattern::pattern;
-use crate::read::datum::{Datum, flattened, lookup};
+use crate::read::datum::{Datum, flattened, leaves, lookup};
 use crate::read::json;
-use crate::read::meaning::{Meaning, Part};
+use crate::read::leftover::{DEADLINE, UNUSED};
+use crate::read::meaning::{Meaning, Part, is_level, is_requested};
 use crate::read::phrase::{mentions, record_suggests_operation, suggests_operation};
-use crate::read::time::{Scale, stamp};
+use crate::read::stamp::find::find;
+use crate::read::stamp::{Scale, formatted, stamp};
 
-/// The names under which JSON loggers write the message.
-pub(in crate::read) const MESSAGE_KEYS: [&str; 5] = ["msg", "message", "log", "MESSAGE", "textPayload"];
+/// The names under which JSON loggers write the message. Logback's `message` is only the template.
+pub(in crate::read) const MESSAGE_KEYS: [&str; 7] =
+    ["formattedMessage", "msg", "message", "log", "MESSAGE", "textPayload", "Message"];
 
-fn find_time(text: &str) -> Option<Captures<'_>> {
-    pattern!(
-        r"(?:[0-9]+[-/.][0-9A-Za-z]+[-/.][0-9]+[T :]|[0-9]{2} [A-Z][a-z]{2} [0-9]{4} |[A-Z][a-z]{2} [ 0-9]?[0-9] |(?<klog>[IWEF])[0-9]{4} )?",
-        r"[0-9]{2}:[0-9]{2}:[0-9]{2}(?:[.,][0-9]+|:[0-9]{3})?(?: [AP]M)?",
-        r"(?:Z| ?[+-][0-9]{2}(?::?[0-9]{2})?| ?(?:UTC|GMT)(?:[+-][0-9:]+)?",
-        r"| (?:(?:[A-Z]|[ACEMW]E|A[CKW]|NZ|SA)[SD]T|[CEMW]ET|MSK|HKT|SGT|BRT|ICT|PHT|PKT|WIB)(?-u:\b)",
-        r"| (?:Africa|America|Asia|Atlantic|Australia|Canada|Etc|Europe|Indian|Pacific|US)/[A-Za-z_/-]+)?",
-        r"|^[0-9]{10,19}(?:\.[0-9]+)?|^(?<float>1\.[0-9]+e\+0?9)"
-    )
-    .captures(text)
+/// Returns `true` if the time that follows a text, or has it for a name, is not that of the line.
+fn announces_other_time(text: &str) -> bool {
+    pattern!(r"(?i)(?:until|till|expir[a-z]*|deadline|since|will be [a-z]+|next[a-z_ ]*)[^a-z0-9]*(?:at|on|time)?[^a-z0-9]*$")
+        .is_match(text)
 }
 
-const LEVELS: [&str; 7] = ["TRACE", "DEBUG", "INFO", "WARN", "WARNING", "ERROR", "FATAL"];
+/// Returns the time at which a text was written.
+fn time_in(text: &str, options: &Options) -> Option<(usize, String)> {
+    if let Some(format) = &options.time_format {
+        let starts = text
+            .char_indices()
+            .map(|it| it.0)
+            .filter(|at| !text[..*at].ends_with(|it: char| it.is_ascii_digit()));
+        return starts
+            .filter(|at| !text[*at..].starts_with(' '))
+            .filter_map(|at| Some((at, text[at..at + formatted(&text[at..], format)?.2].to_owned())))
+            .find(|it| !announces_other_time(&text[..it.0]));
+    }
+    let epoch = |at: usize| {
+        let number =
+            pattern!(r"^\[?(?:([0-9]{10,19}(?:\.[0-9]+)?)|(1\.[0-9]+e\+0?9))").captures(&text[at..])?;
+        // zap's console encoder writes seconds with an exponent.
+        let seconds = || Some(format!("{:.6}", number[2].parse::<f64>().ok()?));
+        Some((at, number.get(1).map(|it| it.as_str().to_owned()).or_else(seconds)?))
+    };
+    let written = |mut at: usize| loop {
+        let found = find(&text[at..])?;
+        if !announces_other_time(&text[at..at + found.span.start]) {
+            return Some((at + found.span.start, found.text()));
+        }
+        at += found.span.end;
+    };
+    let first = epoch(0).or_else(|| written(0));
+    // In logfmt, other times may come before the one under its key.
+    let key = || Some(pattern!(r#"(?:^| )(?:time|ts|timestamp)="?"#).find(text)?.end());
+    let keyed = || key().and_then(|at| epoch(at).or_else(|| written(at).filter(|it| it.0 == at)));
+    if first.as_ref().is_some_and(|it| it.0 <= 1) { first } else { keyed().or(first) }
+}
 
 /// One line of a log, as text or as a JSON object.
 pub(super) struct Line<'t> {
@@ -43,65 +69,103 @@ pub(super) struct Line<'t> {
 impl<'t> Line<'t> {
     pub(super) fn of(frame: &'t Frame) -> Self {
         let rest = &frame.text[frame.stamp_bytes..];
-        let json = rest
+        let mut json = rest
             .starts_with('{')
             .then(|| json::record(rest.as_bytes(), 1).ok())
             .flatten()
             .unwrap_or_default();
+        // Elasticsearch and Kibana wrap each document.
+        if let Some((_, Datum::Map(document))) = json.iter_mut().find(|it| it.0.text() == Some("_source")) {
+            json = std::mem::take(document);
+        }
         let message = MESSAGE_KEYS.iter().find_map(|key| Some(lookup(&json, key)?.text()?.to_owned()));
         Line { frame, message: message.map_or(Cow::Borrowed(&frame.text), Cow::Owned), json }
     }
 
+    /// Returns the values of the line's JSON and of its framing at every depth, without the message.
+    fn named_values(&self) -> impl Iterator<Item = (String, Datum<'_>)> {
+        let own = leaves(&self.json).into_iter().filter(|it| !MESSAGE_KEYS.contains(&&*it.0));
+        let framing = self.frame.fields.iter().map(|(name, value)| (name.clone(), value.as_str().into()));
+        own.map(|(path, value)| (path, value.clone())).chain(framing)
+    }
+
     /// Returns the most complete of the line's timestamps, and of equal ones the program's own.
-    pub(super) fn time(&self) -> Option<Datum<'_>> {
+    pub(super) fn time(&self, options: &Options) -> Option<Datum<'_>> {
+        let rank = |time: &Datum<'_>| {
+            let scale = match (&options.time_format, time.text().filter(|it| it.contains(':'))) {
+                (Some(format), _) => formatted(&time.plain(), format).map(|it| it.1),
+                (None, Some(text)) => stamp(text).map(|it| it.1),
+                (None, None) => Some(Scale::Absolute),
+            };
+            let scales = [Scale::Absolute, Scale::Local, Scale::Yearless, Scale::Dateless];
+            scales.iter().position(|it| Some(*it) == scale).unwrap_or(scales.len())
+        };
         let is_time =
             |name: &Datum<'_>| name.text().and_then(Meaning::of).is_some_and(|it| it.field == Field::Time);
-        let own = self.json.iter().find(|it| is_time(&it.0)).map(|it| it.1.clone()).or_else(|| {
-            let text = &self.frame.text[self.frame.stamp_bytes..];
-            let first = find_time(text).filter(|it| it.get_match().start() <= 1);
-            // In logfmt, other times may come before the one under its key.
-            let key = || pattern!(r#"(?:^| )(?:time|ts|timestamp)="?"#).find(text);
-            let found = first.or_else(|| find_time(&text[key().map_or(0, |it| it.end())..]))?;
-            // zap's console encoder writes seconds with an exponent.
-            if let Some(seconds) = found.name("float").and_then(|it| it.as_str().parse::<f64>().ok()) {
-                return Some(Datum::Text(format!("{seconds:.6}").into()));
-            }
-            let time = found.get(0)?;
-            // A later one belongs to the message, such as the end of a lease.
-            let is_header = self.frame.time.is_none() || time.start() <= 1;
-            is_header.then(|| time.as_str()[found.name("klog").map_or(0, |it| it.len())..].into())
-        });
-        let rank = |time: &Datum<'_>| match time.text().filter(|it| it.contains(':')).map(stamp) {
-            None | Some(Some((_, Scale::Absolute))) => 0,
-            Some(Some((_, Scale::Local))) => 1,
-            Some(Some((_, Scale::Yearless))) => 2,
-            Some(Some(_)) => 3,
-            Some(None) => 4,
-        };
-        own.into_iter().chain(self.frame.time.as_deref().map(Datum::from)).min_by_key(rank)
+        let mut times: Vec<Datum<'_>> =
+            self.json.iter().filter(|it| is_time(&it.0)).map(|it| it.1.clone()).collect();
+        if times.is_empty() {
+            let is_stamp = |it: &(String, Datum<'_>)| {
+                it.1.text().is_some_and(|it| it.contains(':'))
+                    && rank(&it.1) < 4
+                    && !announces_other_time(&it.0)
+            };
+            times.extend(self.named_values().find(is_stamp).map(|it| it.1));
+            // Beside a collector's time, a later one belongs to the message.
+            let is_header = |at: usize| (self.frame.time.is_none() && times.is_empty()) || at <= 1;
+            let own = time_in(self.own_text(), options).filter(|it| is_header(it.0));
+            times.splice(..0, own.map(|it| Datum::Text(it.1.into())));
+        }
+        // A log viewer has converted the times of all hosts to one zone.
+        let position = if self.frame.kind == Some(TABLE) { 0 } else { times.len() };
+        times.splice(position..position, self.frame.time.as_deref().map(Datum::from));
+        if times.len() == 1 { times.pop() } else { times.into_iter().min_by_key(rank) }
+    }
+
+    /// Returns the message without the timestamp that a collector may have added.
+    fn own_text(&self) -> &str {
+        if self.json.is_empty() { &self.frame.text[self.frame.stamp_bytes..] } else { &self.message }
     }
 
     /// Returns the container, process and thread that wrote the line. `header` is the text before its message.
-    pub(super) fn writer<'l>(&'l self, header: &'l str) -> Fields<'l> {
-        let mut fields: Fields<'l> =
+    pub(super) fn writer(&self, header: &str) -> Fields<'_> {
+        let mut fields: Fields<'_> =
             self.frame.writer.iter().map(|it| ("container".into(), it.as_str().into())).collect();
-        let is_part = |name: &str| Part::of(name).is_some() || ["kubernetes", "k8s"].contains(&name);
-        fields.extend(self.json.iter().filter(|it| it.0.text().is_some_and(is_part)).cloned());
+        let parts = self.named_values().filter(|it| Part::of(&it.0).is_some());
+        fields.extend(parts.map(|(name, value)| (Datum::Text(name.into()), value)));
         // The headers of klog and of Spring Boot.
         let known =
             pattern!(r"[IWEF][0-9]{4} [0-9:.]+ +([0-9]+) | ([0-9]+) --- (?:\[[^\]]*\] )?\[ *([^\]]+)\]");
         let (pid, thread) = match known.captures(header) {
-            Some(found) => (found.get(1).or(found.get(2)), found.get(3)),
-            None => (
-                None,
-                pattern!(r"\[ *([A-Za-z][^\]]*?) *\]")
-                    .captures_iter(header)
-                    .filter_map(|it| it.get(1))
-                    .find(|it| !LEVELS.contains(&it.as_str())),
+            Some(found) => (
+                found.get(1).or(found.get(2)).map(|it| it.as_str()),
+                found.get(3).map(|it| it.as_str().to_owned()),
             ),
+            None => (None, thread(&unused::without_times(header))),
         };
-        let found = [("pid", pid), ("thread", thread)].into_iter();
-        fields.extend(found.filter_map(|(name, it)| Some((name.into(), it?.as_str().into()))));
+        for (name, value) in [("pid", pid.map(str::to_owned)), ("thread", thread)] {
+            let is_new = !fields.iter().any(|it| it.0.text() == Some(name));
+            fields.extend(value.filter(|_| is_new).map(|it| (name.into(), Datum::Text(it.into()))));
+        }
+        fields
+    }
+
+    /// Returns everything else in the line, whose operation stands between `header` and `tail`: as a field what `--field`
+    /// names, and the rest for the reader to weigh.
+    pub(super) fn others(&self, header: &str, tail: &str, options: &Options) -> Fields<'_> {
+        let is_only = self.frame.time.is_none() && self.json.is_empty();
+        let time = find(header)
+            .filter(|it| is_only || self.time(options).is_some_and(|time| time.plain() == it.text()));
+        let beside = time.map(|it| unused::beside(header, it)).unwrap_or_default();
+        let words = beside
+            .into_iter()
+            .chain(unused::words(header, tail))
+            .map(|(name, word)| (name, Datum::Text(word.into())));
+        let all = self.named_values().chain(words).map(|(name, value)| (Datum::Text(name.into()), value));
+        let (mut fields, rest): (Fields<'_>, Fields<'_>) =
+            all.partition(|it| is_requested(&it.0.plain(), options));
+        fields.push((UNUSED.into(), Datum::Map(rest)));
+        fields.extend(find(tail).map(|it| (DEADLINE.into(), Datum::Text(it.text().into()))));
         fields
     }
 
@@ -113,7 +177,10 @@ impl<'t> Line<'t> {
         let has_time = self.json.iter().any(|it| means(&it.0, &[Field::Time, Field::Start, Field::End]));
         let time = self.frame.time.as_deref().filter(|_| !has_time).map(|it| ("time".into(), it.into()));
         let writer = self.frame.writer.as_deref().map(|it| ("container_id".into(), it.into()));
-        self.json.iter().cloned().chain(time).chain(writer).collect()
+        let framing =
+            self.frame.fields.iter().map(|(name, value)| (name.as_str().into(), value.as_str().into()));
+        let unused = (UNUSED.into(), Datum::Map(framing.collect()));
+        self.json.iter().cloned().chain(time).chain(writer).chain([unused]).collect()
     }
 
     /// Returns everything that the line says, which in JSON is more than its message.
@@ -138,4 +205,11 @@ impl<'t> Line<'t> {
             Reading::Ignored(UNRELATED)
         }
     }
+}
+
+/// Returns the first name in square brackets other than a level, or else the first number, as log4net writes a thread.
+fn thread(header: &str) -> Option<String> {
+    let names = pattern!(r"\[ *([A-Za-z][^\]]*?) *\]").captures_iter(header).filter_map(|it| it.get(1));
+    let number = || pattern!(r"(?:^|[ \]])\[ *([1-9][0-9]*) *\]").captures(header)?.get(1);
+    names.into_iter().find(|it| !is_level(it.as_str())).or_else(number).map(|it| it.as_str().to_owned())
 }

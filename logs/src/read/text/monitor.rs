@@ -1,15 +1,22 @@
 //! The output of Redis's `MONITOR`: one line per command, followed by the commands that its script has called.
 
 mod keys;
+mod suspects;
 
 use super::frame::unwrap;
 use super::{Fields, UNRELATED};
 use crate::assumptions::Assumptions;
+use crate::error::Error;
+use crate::options::Options;
 use crate::read::datum::Datum;
 use crate::read::format::Sink;
 use crate::read::source::Input;
 use crate::read::{CONTINUE, Flow, STOP};
 use keys::Keys;
+use suspects::Suspects;
+
+/// The memory that one key, attempt, operation or call of a script takes until the whole output is read, in bytes.
+const ITEM_BYTES: usize = 512;
 
 /// One line of the output.
 struct Command {
@@ -44,11 +51,26 @@ impl Command {
             is_escaped = byte == b'\\' && !is_escaped;
         }
         words.first_mut()?.make_ascii_lowercase();
+        // With one key, these are the plain commands.
+        if matches!((&*words[0], words.len()), ("msetnx", 3) | ("mget", 2)) {
+            words[0].remove(0);
+        }
         Some(Command { line, time_us, database: database.to_owned(), client: client.to_owned(), words })
     }
 
     fn word(&self, index: usize) -> &str {
         self.words.get(index).map_or("", |it| it)
+    }
+
+    /// Returns the keys that the command acts on, or the target of a rename.
+    fn keys(&self) -> impl Iterator<Item = String> {
+        let (first, last, step) = match self.word(0) {
+            "del" | "unlink" | "mget" | "exists" | "watch" => (1, usize::MAX, 1),
+            "mset" | "msetnx" => (1, usize::MAX, 2),
+            "rename" | "renamenx" => (2, 2, 1),
+            _ => (1, 1, 1),
+        };
+        (first..=last.min(self.words.len() - 1)).step_by(step).map(|index| self.key(index))
     }
 
     /// Returns the name of the key at `index`, which is unique among all databases.
@@ -66,23 +88,43 @@ pub(super) fn is_command(text: &str) -> bool {
 }
 
 /// Reads the whole output before it passes on a record, because a later command can show that a `SET NX` was refused.
-pub(super) fn records(input: Input<'_>, remarks: &mut Assumptions, sink: &mut Sink<'_>) -> Flow {
-    let (mut keys, mut request, mut lines) = (Keys::default(), Vec::<Command>::new(), 0);
+pub(super) fn records(
+    input: Input<'_>,
+    options: &Options,
+    remarks: &mut Assumptions,
+    sink: &mut Sink<'_>,
+) -> Flow {
+    let (mut keys, mut suspects) = (Keys::default(), Suspects::default());
+    let (mut request, mut lines) = (Vec::<Command>::new(), 0);
     let _ = unwrap(input, remarks, &mut |line, frame| {
         lines += 1;
         match Command::parse(line, &frame.text[frame.stamp_bytes..]) {
             Some(command) if command.client == "lua" && !request.is_empty() => request.push(command),
-            Some(command) => keys.apply(&std::mem::replace(&mut request, vec![command]))?,
+            Some(command) => {
+                let request = std::mem::replace(&mut request, vec![command]);
+                keys.apply(&request);
+                suspects.observe(&request);
+            }
             None if frame.text.contains("] \"") => keys.unread.push((line, frame.text.clone())),
             None => {}
         }
-        CONTINUE
+        let items = keys.len() + suspects.len() + request.len();
+        if items.saturating_mul(ITEM_BYTES) > options.budget.memory {
+            Err(Error::TooLarge(items - 1))
+        } else {
+            CONTINUE
+        }
     })?;
-    keys.apply(&request)?;
+    keys.apply(&request);
+    suspects.observe(&request);
     remarks
         .add("replies", "not shown by MONITOR, so a SET NX succeeded if its key was deleted or had expired");
-    keys.unread.iter().for_each(|(line, text)| remarks.leave_unread(*line, text));
-    let unread = keys.unread.len();
+    let mut unread = suspects.finish(|name| keys.is_lock(name));
+    unread.append(&mut keys.unread);
+    unread.sort_unstable();
+    unread.dedup_by_key(|it| it.0);
+    unread.iter().for_each(|(line, text)| remarks.leave_unread(*line, text));
+    let unread = unread.len();
     let (operations, refused) = keys.finish();
     remarks.records.ignore("refused", refused);
     remarks

@@ -9,7 +9,7 @@ use super::{Fields, Reading};
 use crate::error::{Error, Result};
 use crate::options::{Field, Options};
 use crate::read::datum::Datum;
-use crate::read::meaning::{Meaning, Part, is_known};
+use crate::read::meaning::{Meaning, Part, is_known, is_requested};
 use crate::read::phrase::suggests_operation;
 
 /// Groups whose name, rather than their text, gives a field.
@@ -56,7 +56,7 @@ impl Patterns {
         locks: &mut BTreeSet<String>,
     ) -> Reading<'l> {
         let (message, whole) = (&*line.message, &*line.frame.text);
-        let others = [Some(&whole[line.frame.stamp_bytes..]), Some(whole)]
+        let others = [Some(&whole[line.frame.stamp_bytes..]), Some(whole), line.frame.raw.as_deref()]
             .map(|it| it.filter(|it| it.len() != message.len()));
         let texts = || std::iter::once(message).chain(others.into_iter().flatten());
         let Some((regex, text, found)) = self
@@ -78,10 +78,19 @@ impl Patterns {
         let header = if is_identified { "" } else { &text[..found.get_match().start()] };
         let is_useful = |name: &Datum<'_>| match meaning(name) {
             Some(field @ (Field::Lock | Field::Owner | Field::Token | Field::Ttl)) => !has(&fields, field),
-            _ => options.fields.iter().any(|it| it.1.split(['.', '+']).any(|part| Some(part) == name.text())),
+            _ => is_requested(&name.plain(), options),
         };
-        let extra: Fields<'_> =
-            line.json.iter().filter(|it| is_useful(&it.0)).cloned().chain(line.writer(header)).collect();
+        let operation =
+            ["acquire", "renew", "release"].iter().find_map(|it| found.name(it)).unwrap_or(found.get_match());
+        // The words of a JSON line are its fields, which are listed anyway.
+        let words = if line.json.is_empty() || text.len() == message.len() {
+            text.split_at(operation.start())
+        } else {
+            ("", "")
+        };
+        let others = line.others(words.0, words.1.get(operation.len()..).unwrap_or_default(), options);
+        let own = line.json.iter().filter(|it| is_useful(&it.0)).cloned();
+        let extra: Fields<'_> = own.chain(line.writer(header)).chain(others).collect();
         for field in extra {
             if !fields.iter().any(|it| it.0 == field.0) {
                 fields.push(field);
@@ -89,7 +98,7 @@ impl Patterns {
         }
         if ![Field::Time, Field::Start, Field::End].into_iter().any(|it| has(&fields, it) || options.maps(it))
         {
-            fields.extend(line.time().map(|time| ("time".into(), time)));
+            fields.extend(line.time(options).map(|time| ("time".into(), time)));
         }
         if !has(&fields, Field::Type) && !options.maps(Field::Type) {
             fields.push(("type".into(), "ok".into()));

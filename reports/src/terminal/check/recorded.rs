@@ -121,7 +121,7 @@ impl Page<'_> {
         }
         if holders.silent > 0 {
             let holds = counted(holders.silent, "hold");
-            self.line(2, &format!("not counted: {holds} taken over from a client that never released it and may have crashed"));
+            self.line(2, &format!("not counted: {holds} taken over from a client that logged no release"));
         }
     }
 

@@ -3,15 +3,14 @@
 //! A `SET NX` succeeded if its key was absent. That is a guess before the key has been deleted once, and near an
 //! expiry. A script that compares the key's value is evidence, and corrects the guess.
 
+use std::collections::BTreeMap;
+
 use rustc_hash::FxHashMap;
 
 use super::Command;
-use crate::error::{Error, Result};
 
 /// Redis expires keys by the millisecond, and prints a command after it has run.
 const EXPIRY_MARGIN_US: i64 = 5_000;
-/// The limit on the attempts and operations that are kept in memory.
-const ITEMS_MAX: usize = 2_000_000;
 
 /// A lock operation, in the words of an application's log.
 pub(super) struct Operation {
@@ -63,25 +62,25 @@ pub(super) struct Keys {
 }
 
 impl Keys {
+    /// Returns the number of attempts, operations and unread lines that are kept.
+    pub(super) fn len(&self) -> usize {
+        self.items + self.unread.len()
+    }
+
+    /// Returns `true` if the commands on a key have been replayed as those of a lock.
+    pub(super) fn is_lock(&self, name: &str) -> bool {
+        self.keys.get(name).is_some_and(|it| it.is_lock)
+    }
+
     /// Applies a client's command, which is followed by those of its script.
-    pub(super) fn apply(&mut self, request: &[Command]) -> Result<()> {
-        let Some((outer, inner)) = request.split_first() else { return Ok(()) };
+    pub(super) fn apply(&mut self, request: &[Command]) {
+        let Some((outer, inner)) = request.split_first() else { return };
         if inner.is_empty() {
             self.command(outer, outer, false);
         }
-        let mut names: Vec<String> = inner.iter().map(|it| it.key(1)).collect();
-        names.sort();
-        names.dedup();
-        for name in names {
-            self.script(outer, &inner.iter().filter(|it| it.key(1) == name).collect::<Vec<_>>(), name);
-        }
-        if self.items > ITEMS_MAX {
-            return Err(Error::at(
-                outer.line,
-                format!("more than {ITEMS_MAX} lock commands; check a shorter period"),
-            ));
-        }
-        Ok(())
+        let mut calls = BTreeMap::<String, Vec<&Command>>::new();
+        inner.iter().for_each(|call| calls.entry(call.key(1)).or_default().push(call));
+        calls.into_iter().for_each(|(name, calls)| self.script(outer, &calls, name));
     }
 
     fn key(&mut self, name: String) -> &mut Key {
@@ -99,14 +98,12 @@ impl Keys {
             }
             "del" | "unlink" | "getdel" => {
                 for index in 1..command.words.len() {
-                    self.keys.get_mut(&command.key(index)).into_iter().for_each(|key| key.delete(origin));
+                    if self.keys.contains_key(&command.key(index)) {
+                        self.key(command.key(index)).delete(origin);
+                    }
                 }
             }
             "flushall" | "flushdb" => self.keys.values_mut().for_each(|key| key.holder = None),
-            // A client that checks first, and then sets the key in any case.
-            "set" | "setex" | "psetex" | "getset" if !is_tracked && is_named_like_a_lock(&name) => {
-                self.unread.push((origin.line, command.words.join(" ")))
-            }
             _ if !is_tracked => {}
             "expire" | "pexpire" | "expireat" | "pexpireat" | "persist" => {
                 self.key(name).expire(command, origin)
@@ -143,12 +140,6 @@ impl Keys {
             return;
         }
         if calls[0].word(0) != "get" || calls.iter().any(is_claim) {
-            // Redisson and its like keep a lock in a hash.
-            if let Some(call) =
-                called(&["hincrby", "hset"]).filter(|_| called(&["exists", "hexists"]).is_some())
-            {
-                return self.unread.push((call.line, call.words.join(" ")));
-            }
             return calls.iter().for_each(|call| self.command(call, origin, calls[0].word(0) == "exists"));
         }
         if deletes || extends.is_some() {
@@ -321,11 +312,6 @@ impl Key {
         self.is_known |= matched;
         self.holder.take_if(|_| matched && is_release);
     }
-}
-
-fn is_named_like_a_lock(key: &str) -> bool {
-    key.split(|it: char| !it.is_ascii_alphabetic())
-        .any(|word| ["lock", "locks", "mutex"].iter().any(|it| word.eq_ignore_ascii_case(it)))
 }
 
 /// Returns the time at which a command makes its key expire.

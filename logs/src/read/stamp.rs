@@ -1,0 +1,130 @@
+//! Parses timestamps that are written as text.
+
+pub(super) mod find;
+
+use std::borrow::Cow;
+
+use chrono::format::{Parsed, StrftimeItems, parse_and_remainder};
+use chrono::{DateTime, FixedOffset, NaiveDate, NaiveDateTime, NaiveTime};
+
+use crate::labels::{DATELESS_YEAR, YEARLESS_YEAR};
+use find::find;
+
+/// A kind of timestamp. Timestamps of different kinds cannot be compared.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Scale {
+    Relative,
+    Absolute,
+    Local,
+    Yearless,
+    Dateless,
+}
+
+impl Scale {
+    pub(super) fn describe(self) -> &'static str {
+        match self {
+            Scale::Relative => "a plain number",
+            Scale::Absolute => "an epoch time or a date with a time zone",
+            Scale::Local => "a date without a time zone",
+            Scale::Yearless => "a date without a year",
+            Scale::Dateless => "a time of day without a date",
+        }
+    }
+}
+
+/// Returns the zone that ends a timestamp, such as `CET` or `Europe/Paris`. Its offset is not looked up.
+pub(super) fn zone(text: &str) -> Option<&str> {
+    let (_, word) = text.rsplit_once(' ')?;
+    let is_abbreviation = word.len() >= 3 && word.bytes().all(|it| it.is_ascii_uppercase());
+    let is_region = word.contains('/') && word.starts_with(|it: char| it.is_ascii_uppercase());
+    (is_region || (is_abbreviation && !["UTC", "GMT"].contains(&word))).then_some(word)
+}
+
+/// Removes the name of a zone, and rewrites `GMT+1` and `09:00:00:450`.
+fn regularized(text: &str) -> Cow<'_, str> {
+    let mut text = Cow::Borrowed(zone(text).map_or(text, |zone| text[..text.len() - zone.len()].trim_end()));
+    if let Some((time, offset)) = text.split_once("UTC").or_else(|| text.split_once("GMT")) {
+        let (sign, digits) = offset.split_at_checked(1).unwrap_or(("+", "0"));
+        let (hours, minutes) =
+            digits.split_once(':').or_else(|| digits.split_at_checked(2)).unwrap_or((digits, ""));
+        text = format!("{}{sign}{hours:0>2}:{minutes:0>2}", time.trim_end()).into();
+    }
+    let is_millis = |(at, _): &(usize, &str)| {
+        text.as_bytes()[at + 1..].iter().take_while(|it| it.is_ascii_digit()).count() == 3
+    };
+    if let Some((at, _)) = text.match_indices(':').nth(2).filter(is_millis) {
+        text.to_mut().replace_range(at..=at, ".");
+    }
+    text
+}
+
+/// Parses a timestamp as loggers write it, even without a year or a date.
+pub(super) fn stamp(text: &str) -> Option<(i64, Scale)> {
+    standard(text).or_else(|| standard(&find(text).filter(|it| it.span == (0..text.len()))?.text()))
+}
+
+/// Parses the start of a text with a `strftime` format. Also returns the number of bytes that this takes.
+pub(super) fn formatted(text: &str, format: &str) -> Option<(i64, Scale, usize)> {
+    let mut parsed = Parsed::new();
+    let length = text.len() - parse_and_remainder(&mut parsed, text, StrftimeItems::new(format)).ok()?.len();
+    if parsed.offset().is_some() || parsed.timestamp().is_some() {
+        return Some((parsed.to_datetime().ok()?.timestamp_nanos_opt()?, Scale::Absolute, length));
+    }
+    let (day, scale) = match (parsed.to_naive_date(), parsed.month(), parsed.day()) {
+        (Ok(day), ..) => (day, Scale::Local),
+        (_, Some(month), Some(day)) => (NaiveDate::from_ymd_opt(YEARLESS_YEAR, month, day)?, Scale::Yearless),
+        (_, None, None) if parsed.ordinal().is_none() => {
+            (NaiveDate::from_yo_opt(DATELESS_YEAR, 2)?, Scale::Dateless)
+        }
+        _ => return None,
+    };
+    Some((day.and_time(parsed.to_naive_time().ok()?).and_utc().timestamp_nanos_opt()?, scale, length))
+}
+
+fn standard(text: &str) -> Option<(i64, Scale)> {
+    if let Ok(time) = DateTime::parse_from_rfc3339(text) {
+        return Some((time.timestamp_nanos_opt()?, Scale::Absolute));
+    }
+    let text = &*regularized(text);
+    date(text).or_else(|| {
+        let ns = |time: NaiveDateTime| time.and_utc().timestamp_nanos_opt();
+        let text = text.replace(',', ".");
+        // Apache and nginx.
+        if let Ok(time) = DateTime::parse_from_str(&text, "%d/%b/%Y:%T%.f %z") {
+            return Some((time.timestamp_nanos_opt()?, Scale::Absolute));
+        }
+        if let Ok(time) = NaiveTime::parse_from_str(&text, "%T%.f") {
+            return Some((ns(NaiveDate::from_yo_opt(DATELESS_YEAR, 2)?.and_time(time))?, Scale::Dateless));
+        }
+        let with_year = format!("{YEARLESS_YEAR} {text}");
+        // syslog, klog, Tomcat, Redis and the 12-hour clock.
+        let layouts = [
+            (&with_year, "%Y %b %e %T%.f", Scale::Yearless),
+            (&with_year, "%Y %m%d %T%.f", Scale::Yearless),
+            (&text, "%d-%b-%Y %T%.f", Scale::Local),
+            (&text, "%d %b %Y %T%.f", Scale::Local),
+            (&text, "%F %I:%M:%S%.f %p", Scale::Local),
+        ];
+        layouts.into_iter().find_map(|(text, layout, scale)| {
+            Some((ns(NaiveDateTime::parse_from_str(text, layout).ok()?)?, scale))
+        })
+    })
+}
+
+/// Parses a date that starts with the year, and its time of day.
+pub(crate) fn date(text: &str) -> Option<(i64, Scale)> {
+    if let Ok(time) = DateTime::parse_from_rfc3339(text) {
+        return Some((time.timestamp_nanos_opt()?, Scale::Absolute));
+    }
+    let text = text.replace(',', ".").replace('/', "-");
+    let (day, time) = text.split_once(['T', 't', ' '])?;
+    // Otherwise `04-03-25` would be in the year 4.
+    let text = day.get(4..5).filter(|it| *it == "-").map(|_| format!("{day}T{time}"))?;
+    // PostgreSQL writes an offset without minutes.
+    let zoned =
+        text.parse::<DateTime<FixedOffset>>().or_else(|_| DateTime::parse_from_str(&text, "%FT%T%.f%#z"));
+    match zoned {
+        Ok(time) => Some((time.timestamp_nanos_opt()?, Scale::Absolute)),
+        Err(_) => Some((text.parse::<NaiveDateTime>().ok()?.and_utc().timestamp_nanos_opt()?, Scale::Local)),
+    }
+}

@@ -1,0 +1,94 @@
+//! Finds the line at which each client-go leader stopped leading.
+//!
+//! A failed renewal is not yet the end. With `ReleaseOnCancel`, the elector first tries to release the lease, for up to
+//! its renew deadline, and only then tells the leader to stop. The end is therefore known only from later lines.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+/// What a message says about its writer.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Step {
+    /// The process starts to compete, so it holds nothing from before.
+    Start,
+    Attempt,
+    Acquire,
+    Renew,
+    Release,
+    /// A renewal has failed for good.
+    Fail,
+    /// After a failed renewal, the process has not yet stopped leading, or does so now.
+    Aftermath,
+    /// The process stops acting on every lease that it holds, because it has lost one.
+    Lost,
+    /// The process shuts down.
+    Exit,
+}
+
+pub(super) struct Entry {
+    pub(super) line: u64,
+    /// A number that grows with the time of the line.
+    pub(super) time: Option<f64>,
+    pub(super) step: Step,
+    pub(super) lock: Option<String>,
+}
+
+/// The ends of the holds in one file.
+#[derive(Default)]
+pub(super) struct Ends {
+    /// The leases whose holds end at each line.
+    pub(super) locks: BTreeMap<u64, Vec<String>>,
+    /// The lines at which a writer loses a lease that no line names, because it has led since before the log.
+    pub(super) unnamed: BTreeSet<u64>,
+    /// The lines at which a writer acquires after its shutdown and without a new start. It is really several processes,
+    /// so the shutdown may have been that of a standby.
+    pub(super) impossible: BTreeSet<u64>,
+}
+
+impl Ends {
+    /// Adds the messages of one writer, in the order of the file.
+    pub(super) fn add(&mut self, mut entries: Vec<Entry>) {
+        let steps = |is_step: fn(&[Entry]) -> bool| entries.windows(2).filter(|it| is_step(it)).count();
+        // Log viewers export the newest line first.
+        if steps(|it| it[0].time > it[1].time) > steps(|it| it[0].time < it[1].time) {
+            entries.reverse();
+        }
+        // The leases that the writer holds, with the latest line since a failed renewal.
+        let (mut held, mut is_known) = (BTreeMap::<String, Option<u64>>::new(), false);
+        let mut is_running = None;
+        for Entry { line, step, lock, .. } in entries {
+            match step {
+                Step::Start => is_running = Some(true),
+                Step::Exit => is_running = is_running.and(Some(false)),
+                Step::Acquire if is_running == Some(false) => drop(self.impossible.insert(line)),
+                _ => {}
+            }
+            match (step, lock) {
+                (Step::Lost | Step::Exit, _) => {
+                    self.unnamed.extend((step == Step::Lost && !is_known).then_some(line));
+                    std::mem::take(&mut held).into_keys().for_each(|lock| self.end(lock, Some(line)));
+                }
+                (Step::Aftermath, lock) => {
+                    let named = held.iter_mut().filter(|it| lock.as_ref().is_none_or(|lock| lock == it.0));
+                    named.flat_map(|it| it.1).for_each(|end| *end = line);
+                }
+                (_, None) => {}
+                (_, Some(lock)) => {
+                    is_known = true;
+                    let earlier = match step {
+                        Step::Fail => held.insert(lock.clone(), Some(line)),
+                        Step::Acquire | Step::Renew => held.insert(lock.clone(), None),
+                        _ => held.remove(&lock),
+                    };
+                    self.end(lock, earlier.flatten());
+                }
+            }
+        }
+        held.into_iter().for_each(|(lock, line)| self.end(lock, line));
+    }
+
+    fn end(&mut self, lock: String, line: Option<u64>) {
+        if let Some(line) = line {
+            self.locks.entry(line).or_default().push(lock);
+        }
+    }
+}

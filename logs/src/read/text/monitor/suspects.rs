@@ -1,0 +1,182 @@
+//! Finds the keys that may be locks of a kind that [`Keys`](super::keys::Keys) cannot replay.
+//!
+//! A key is suspect if it is named like a lock, if a conditional write to it is later undone, or if two connections
+//! each write it and then remove it, at overlapping times.
+
+use rustc_hash::FxHashMap;
+
+use super::Command;
+use crate::read::phrase::words;
+
+const LOCK_WORDS: &[&str] = &["lock", "locks", "locked", "redlock", "mutex", "semaphore", "lease", "leader"];
+const STRING_WRITES: &[&str] = &["set", "setnx", "setex", "psetex", "getset"];
+const OTHER_WRITES: &[&str] = &[
+    "mset",
+    "msetnx",
+    "hset",
+    "hsetnx",
+    "hmset",
+    "hsetex",
+    "sadd",
+    "zadd",
+    "setbit",
+    "rename",
+    "renamenx",
+    "restore",
+    "json.set",
+    "lpush",
+    "rpush",
+    "lpop",
+    "rpop",
+    "blpop",
+    "brpop",
+    "lmove",
+    "blmove",
+    "rpoplpush",
+    "brpoplpush",
+];
+/// Writes that also keep statistics, so that a name such as `lock:count` means nothing.
+const INCREMENTS: &[&str] = &["incr", "incrby", "hincrby", "zincrby"];
+const REMOVALS: &[&str] = &["del", "unlink", "getdel", "delex", "hdel", "hgetdel", "srem", "zrem", "lrem"];
+/// Number of recent values of conditional writes that are remembered for each key.
+const VALUES_MAX: usize = 4;
+
+#[derive(Default)]
+struct Suspect {
+    /// The line and the command of the first write that makes the key suspect, or would if it were undone.
+    write: Option<(u64, String)>,
+    /// The first write that cannot be replayed even on a known lock.
+    foreign: Option<(u64, String)>,
+    is_suspect: bool,
+    /// Whether a write depended on the state of the key.
+    is_conditional: bool,
+    /// The values that conditional writes have stored. A client names its own again when it releases.
+    values: Vec<String>,
+    /// The connections that have written the key and not yet removed it, with the member if the key is a set.
+    writers: Vec<(String, String)>,
+    /// Whether one of those has removed what another had written too.
+    has_overlap: bool,
+}
+
+#[derive(Default)]
+pub(super) struct Suspects {
+    keys: FxHashMap<String, Suspect>,
+    /// The keys that each connection watches.
+    watched: FxHashMap<String, Vec<String>>,
+}
+
+impl Suspects {
+    pub(super) fn len(&self) -> usize {
+        self.keys.len()
+    }
+
+    /// Observes a client's command, which is followed by those of its script.
+    pub(super) fn observe(&mut self, request: &[Command]) {
+        let Some((origin, inner)) = request.split_first() else { return };
+        match origin.word(0) {
+            "watch" => self.watched.entry(origin.client.clone()).or_default().extend(origin.keys()),
+            "exec" | "discard" | "unwatch" => drop(self.watched.remove(&origin.client)),
+            _ => {}
+        }
+        // The first command with which the script has read each key.
+        let mut reads = FxHashMap::<String, &str>::default();
+        for command in if inner.is_empty() { request } else { inner } {
+            let verb = command.word(0);
+            for name in command.keys() {
+                if [STRING_WRITES, OTHER_WRITES, INCREMENTS].iter().any(|it| it.contains(&verb)) {
+                    let is_watched = self.watched.get(&origin.client).is_some_and(|it| it.contains(&name));
+                    let read = reads.get(&name).copied().or(is_watched.then_some("watch"));
+                    self.keys.entry(name.clone()).or_default().write(&name, command, origin, read);
+                } else {
+                    if let Some(key) = self.keys.get_mut(&name) {
+                        key.revisit(&name, command, origin, !inner.is_empty());
+                    }
+                    if !REMOVALS.contains(&verb) {
+                        reads.entry(name).or_insert(verb);
+                    }
+                }
+            }
+        }
+    }
+
+    /// Returns the line and the text of one write to each suspect key. `is_lock` accepts the keys that were replayed.
+    pub(super) fn finish(self, is_lock: impl Fn(&str) -> bool) -> Vec<(u64, String)> {
+        let writes = self.keys.into_iter().filter_map(|(name, key)| {
+            let (line, verb) =
+                if is_lock(&name) { key.foreign? } else { key.write.filter(|_| key.is_suspect)? };
+            Some((line, format!("{verb} {name}")))
+        });
+        writes.collect()
+    }
+}
+
+impl Suspect {
+    fn write(&mut self, name: &str, command: &Command, origin: &Command, read: Option<&str>) {
+        let verb = command.word(0);
+        let at = || (command.line, verb.to_owned());
+        self.write.get_or_insert_with(at);
+        if !STRING_WRITES.contains(&verb) {
+            self.foreign.get_or_insert_with(at);
+        }
+        let has_flag = |flag: &str| command.words.iter().skip(2).any(|it| it.eq_ignore_ascii_case(flag));
+        let is_conditional = read.is_some() || verb.ends_with("nx") || verb == "getset" || has_flag("nx");
+        // Redisson and its like keep a lock in a hash.
+        let is_hash_lock = matches!((read, verb), (Some("exists" | "hexists"), "hset" | "hincrby"));
+        self.is_suspect |= is_hash_lock || (is_named_like_a_lock(name) && !INCREMENTS.contains(&verb));
+        if is_conditional {
+            self.is_conditional = true;
+            let is_owner = |it: &&String| {
+                it.parse::<f64>().is_err() && it.len() > "keepttl".len() && origin.words.contains(it)
+            };
+            self.values.extend(command.words.iter().skip(2).filter(is_owner).take(VALUES_MAX).cloned());
+            self.values.drain(..self.values.len().saturating_sub(VALUES_MAX));
+        }
+        let writer = writer(command, origin);
+        // A holder does not write its lock twice, nor do many clients wait to remove it.
+        if self.writers.contains(&writer) || self.writers.len() == VALUES_MAX {
+            (self.writers, self.has_overlap) = (Vec::new(), false);
+        }
+        self.writers.push(writer);
+    }
+
+    /// Observes a read or a removal of a key that has been written.
+    fn revisit(&mut self, name: &str, command: &Command, origin: &Command, is_script: bool) {
+        let is_removal = REMOVALS.contains(&command.word(0));
+        // A release that comes too late only reads the key.
+        let names_value = is_script && self.values.iter().any(|it| origin.words.contains(it));
+        let is_undone = is_removal || command.word(0).starts_with("decr");
+        self.is_suspect |=
+            (self.is_conditional && (is_removal || names_value)) || (is_undone && is_named_like_a_lock(name));
+        if !is_removal {
+            return;
+        }
+        let own = writer(command, origin);
+        match self.writers.iter().position(|it| *it == own) {
+            Some(index) => {
+                self.writers.remove(index);
+                self.is_suspect |= self.has_overlap;
+                self.has_overlap = self.writers.iter().any(|it| it.1 == own.1);
+            }
+            // A cache is cleared by any client.
+            None => (self.writers, self.has_overlap) = (Vec::new(), false),
+        }
+    }
+}
+
+fn writer(command: &Command, origin: &Command) -> (String, String) {
+    let member = match command.word(0) {
+        "sadd" | "srem" | "hset" | "hdel" | "zrem" | "lpush" | "rpush" => command.word(2),
+        "zadd" | "lrem" => command.word(3),
+        _ => "",
+    };
+    (origin.client.clone(), member.chars().take(64).collect())
+}
+
+/// python-redis-lock wakes its waiters through a list whose name starts with `lock-signal`.
+fn is_named_like_a_lock(key: &str) -> bool {
+    let words = words(key);
+    let has = |list: &[&str]| {
+        words.iter().any(|it| list.contains(&it.trim_end_matches(|it: char| it.is_ascii_digit())))
+    };
+    has(LOCK_WORDS) && !has(&["signal"])
+}

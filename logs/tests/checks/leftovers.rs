@@ -1,0 +1,179 @@
+//! What a line says beside its fields is dropped only if it cannot change the result.
+
+use fencepost_logs::{Field, Gap, Options, Source, check};
+
+use crate::{application, overlaps, passes, report, try_check};
+
+/// Writes a hold of `a` from the first time to the last, and one of `b` between the other two.
+fn nested(times: [&str; 4]) -> String {
+    let events = ["[a] Obtained", "[b] Obtained", "[b] Dropped", "[a] Dropped"];
+    times.iter().zip(events).map(|(time, event)| format!("{time} INFO {event} lock x\n")).collect()
+}
+
+#[test]
+fn a_date_that_is_not_read_must_be_the_same_throughout() {
+    for (layout, first, second) in [
+        ("%d/%m/%Y %T", "04/03/2025", "05/03/2025"),
+        ("%m-%d %T", "03-04", "03-05"),
+        ("%y%m%d %T", "250304", "250305"),
+        ("%d. März %Y %T", "4. März 2025", "5. März 2025"),
+    ] {
+        let times =
+            |last| [(first, "10:00:00"), (first, "11:00:00"), (first, "11:00:09"), (last, "11:00:05")];
+        let log =
+            |last| nested(times(last).map(|(day, time)| format!("{day} {time}")).each_ref().map(|it| &**it));
+        let error = application(&log(second), |_| {}).unwrap_err();
+        assert!(error.contains("line 4") && error.contains("--time-format"), "{error}");
+        if !layout.contains("März") {
+            let read = application(&log(second), |it| it.time_format = Some(layout.to_owned())).unwrap();
+            assert_eq!(overlaps(&read), ["a b 9000"], "{layout}");
+        }
+        let same_day = application(&log(first), |it| it.order = Some(fencepost_logs::Order::Time)).unwrap();
+        assert_eq!(overlaps(&same_day), ["a b 5000"], "{layout}");
+    }
+}
+
+#[test]
+fn a_date_or_a_zone_may_have_a_column_of_its_own() {
+    let dates = "date,time,host,event\n2025-03-04,10:00:00,a,acquired\n2025-03-04,11:00:00,b,acquired\n\
+                 2025-03-04,11:00:09,b,released\n2025-03-05,10:05:00,a,released";
+    let zones = "time,tz,host,event\n2025-03-04 11:00:00,+01:00,a,acquired\n2025-03-04 10:00:01,+00:00,b,acquired\n\
+                 2025-03-04 10:00:10,+00:00,b,released\n2025-03-04 11:05:00,+01:00,a,released";
+    for table in [dates, zones] {
+        assert_eq!(overlaps(&report(table)), ["a b 9000"], "{table}");
+    }
+    let days = dates.replace("2025-03-04", "04/03/2025").replace("2025-03-05", "05/03/2025");
+    assert!(try_check(&days, |_| {}).unwrap_err().contains("line 5: `05/03/2025` may be the date"));
+    let read = try_check(&days, |it| it.time_format = Some("%d/%m/%Y %T".to_owned())).unwrap();
+    assert_eq!(overlaps(&read), ["a b 9000"]);
+}
+
+#[test]
+fn an_unknown_zone_must_be_the_same_throughout() {
+    let log = |other: &str| {
+        let times = [("10:00:00", "CAT"), ("10:00:40", other), ("10:00:49", other), ("10:01:00", "CAT")];
+        nested(times.map(|(time, zone)| format!("2025-03-04 {time} {zone}")).each_ref().map(|it| &**it))
+    };
+    assert_eq!(overlaps(&application(&log("CAT"), |_| {}).unwrap()), ["a b 9000"]);
+    assert!(application(&log("WAT"), |_| {}).unwrap_err().contains("`WAT` may be the time zone"));
+}
+
+#[test]
+fn the_end_of_a_lease_is_not_the_time_of_its_line_but_may_show_its_day() {
+    let task = |time: &str, day| {
+        format!(
+            "{time}00 [a] Locked 'job', lock will be held at most until 2025-03-0{day}T02:10:00Z\n\
+             {time}30 [a] Task finished, lock 'job' released\n"
+        )
+    };
+    let error = try_check(task("02.00.", 4), |_| {}).unwrap_err();
+    assert!(error.contains("no `time`") && error.contains("--time-format"), "{error}");
+    let sources = [Source::bytes("a", task("02:00:", 4)), Source::bytes("b", task("02:00:", 5))];
+    assert!(check(&sources, &Options::default()).unwrap_err().to_string().contains("several days"));
+}
+
+/// Writes the events of two threads. `origin` is a field that `check` does not know.
+fn with_origins(events: &[(&str, &str, &str)]) -> String {
+    let line = |(n, (origin, thread, event)): (usize, &(&str, &str, &str))| {
+        format!("2025-03-04T09:{n:02}:00Z {origin} [{thread}] {event} lock x\n")
+    };
+    events.iter().enumerate().map(line).collect()
+}
+
+#[test]
+fn a_word_that_may_tell_clients_apart_prevents_a_pass() {
+    let log = with_origins(&[
+        ("red", "t1", "Obtained"),
+        ("red", "t1", "Dropped"),
+        ("red", "t2", "Obtained"),
+        ("blue", "t2", "Dropped"),
+    ]);
+    let doubted = application(&log, |_| {}).unwrap();
+    let advice = "Pass --field process=thread+word1 if these are two clients";
+    assert!(!passes(&doubted) && doubted.blind_spots.concat().contains(advice), "{:?}", doubted.blind_spots);
+    let apart =
+        application(&log, |it| it.fields = vec![(Field::Process, "word1+thread".to_owned())]).unwrap();
+    assert!(apart.blind_spots.concat().contains("blue/t2 released x on line 4"), "{:?}", apart.blind_spots);
+    assert!(passes(&application(&log, |it| it.allowed = vec![Gap::Handovers]).unwrap()));
+}
+
+#[test]
+fn words_that_describe_the_line_do_not_prevent_a_pass() {
+    for words in [
+        ["Locks.java:12", "Locks.java:30", "Locks.java:12", "Locks.java:30"],
+        ["req-1", "req-1", "req-2", "req-2"],
+        ["x1", "x2", "x3", "x4"],
+        ["INFO", "INFO", "INFO", "WARN"],
+        ["c.e.Locks", "c.e.Locks", "c.e.Locks", "c.e.Cleanup"],
+        ["took=1", "took=1", "took=1", "took=2"],
+        ["3ms", "3ms", "3ms", "4ms"],
+    ] {
+        let [a, b, c, d] = words;
+        let log = with_origins(&[
+            (a, "t1", "Obtained"),
+            (b, "t1", "Dropped"),
+            (c, "t2", "Obtained"),
+            (d, "t2", "Dropped"),
+        ]);
+        assert!(passes(&application(&log, |_| {}).unwrap()), "{words:?}");
+    }
+}
+
+#[test]
+fn a_word_of_the_message_may_name_the_lock() {
+    let log = "09:00:00 [a] Took mail\n09:00:01 [b] Took export\n09:00:02 [a] Freed mail\n09:00:03 [b] Freed export";
+    let error =
+        try_check(log, |it| it.patterns = vec!["(?<acquire>Took)|(?<release>Freed)".to_owned()]).unwrap_err();
+    assert!(error.contains("--field lock=after1: ok"), "{error}");
+}
+
+#[test]
+fn leaders_that_share_a_name_do_not_pass() {
+    let messages = [
+        (8, "successfully acquired lease ns/x"),
+        (7, "attempting to acquire leader lease ns/x..."),
+        (7, "attempting to acquire leader lease ns/x..."),
+        (8, "Requested to terminate, exiting"),
+        (7, "successfully acquired lease ns/x"),
+        (7, "Requested to terminate, exiting"),
+        (7, "successfully acquired lease ns/x"),
+    ];
+    let line = |(n, (pid, message))| format!("I0304 09:00:0{n}.000000 {pid} l.go:1] {message}\n");
+    let report = report(messages.into_iter().enumerate().map(line).collect::<String>());
+    assert!(!passes(&report) && report.blind_spots.concat().contains("line 7"), "{:?}", report.blind_spots);
+}
+
+#[test]
+fn a_pattern_captures_only_a_word_that_is_marked_as_the_name() {
+    for (message, name) in [
+        ("Acquired lock orders", Some("orders")),
+        ("Acquired lock 'orders' quickly", Some("orders")),
+        ("Acquired lock orders in 3 ms", Some("orders")),
+        ("Lock orders acquired", Some("orders")),
+        ("Acquired lock; RedisLock [lockKey=jobs:mail]", Some("jobs:mail")),
+        ("Acquired lock; RedisLock", None),
+        ("Acquired lock successfully", None),
+        ("Acquired lock in 3 ms", None),
+        ("Acquired lock for job mail", None),
+        ("Acquired lock owner=7", None),
+        ("Lock successfully acquired", None),
+    ] {
+        let error = try_check(format!("09:00:00 [a] {message}\n"), |_| {}).unwrap_err();
+        let pattern = error.split("--pattern '").nth(1).unwrap().split('\'').next().unwrap();
+        let found = regex::Regex::new(pattern).unwrap().captures(message).unwrap();
+        assert_eq!(found.name("lock").map(|it| it.as_str()), name, "{pattern}");
+    }
+}
+
+#[test]
+fn a_suggested_column_is_quoted_for_the_shell() {
+    let rows = "1,a,acquired,x\n2,b,acquired,y\n3,a,released,x\n4,b,released,y";
+    let table = format!("time_s,host,action,\"job's $(name), really\"\n{rows}");
+    let error = try_check(&table, |_| {}).unwrap_err();
+    let name = "job s $(name)  really";
+    assert!(error.contains(&format!("--field lock='{name}': ok")), "{error}");
+    assert_eq!(
+        try_check(&table, |it| it.fields = vec![(Field::Lock, name.to_owned())]).unwrap().double_holders(),
+        0
+    );
+}

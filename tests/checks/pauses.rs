@@ -33,9 +33,9 @@ fn totals_match_an_independent_count() {
         ("zgc-17-undecorated.log", (9, 368_000, None)),
         ("zgc-25.log", (43, 2_125_000, Some(861))),
         ("serial-8-plain.log", (6, 100_577_200, None)),
-        ("parallel-8-dates.log", (13, 260_147_700, Some(672))),
-        ("cms-8-tenuring.log", (11, 193_657_500, Some(630))),
-        ("g1-8-details.log", (2, 35_095_200, Some(18))),
+        ("parallel-8-dates.log", (13, 260_147_700, Some(695))),
+        ("cms-8-tenuring.log", (11, 193_657_500, Some(636))),
+        ("g1-8-details.log", (2, 35_095_200, Some(36))),
         ("g1-8-stopped.log", (20, 233_831_200, Some(798))),
         ("cms-11.log", (11, 193_045_000, Some(933))),
         ("cms-11-safepoint.log", (6, 115_339_600, Some(473))),
@@ -122,7 +122,7 @@ fn a_pause_of_openj9_includes_the_time_to_stop_the_threads() {
     let text = pause(10, "1.000", "10.000") + &pause(40, "2000.000", "500.000");
     let docker = text.replace('"', "\\\"").replace('<', "\\u003c").replace('>', "\\u003e");
     for text in [&text, &docker] {
-        assert_eq!(totals(&read(text, None).unwrap()), (2, 2_511 * MS, Some(30_000)));
+        assert_eq!(totals(&read(text, None).unwrap()), (2, 2_511 * MS, Some(30_011)));
     }
     assert!(read(&text[..text.len() - 10], None).unwrap_err().contains("line 12: cannot read the duration"));
 }

@@ -149,6 +149,8 @@ impl ClientMarks {
         const MEASURES: &[&str] = &[
             "time",
             "timestamp",
+            "ts",
+            "instant",
             "at",
             "date",
             "day",

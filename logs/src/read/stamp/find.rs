@@ -76,7 +76,7 @@ fn zone_after(text: &str, at: usize) -> (Option<String>, usize) {
     // After a space, `+12` is as likely to be an elapsed time.
     let offset = || {
         let found =
-            pattern!(r"^(?:Z| ?[+-](?:0[0-9]|1[0-4]):?(?:00|30|45)|[+-](?:0[0-9]|1[0-4]))").find(rest)?;
+            pattern!(r"^(?:Z| ?[+-](?:0[0-9]|1[0-4]):?(?:00|30|45)| ?[+-]0[0-9]|[+-]1[0-4])").find(rest)?;
         let is_quantity =
             pattern!(r"^(?:[0-9A-Za-z%µ]|\.[0-9]| [mnuµ]?s(?-u:\b))").is_match(&rest[found.end()..]);
         (!is_quantity).then_some(found)

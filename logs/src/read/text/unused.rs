@@ -2,7 +2,7 @@
 
 use crate::pattern::pattern;
 use crate::read::meaning::is_level;
-use crate::read::stamp::find::{Found, find, may_be_date};
+use crate::read::stamp::find::{Found, find, is_zone, may_be_date};
 
 /// Number of words on each side of a message that are named.
 const WORDS_MAX: usize = 32;
@@ -28,7 +28,8 @@ fn split(text: &str) -> impl DoubleEndedIterator<Item = &str> {
 
 /// Lists what may be the `date` and the `zone` of a time in a header.
 pub(super) fn beside(header: &str, Found { span, date, zone, .. }: Found) -> Vec<(String, String)> {
-    let date = date.or_else(|| unread_date(&header[..span.start]));
+    let after = || split(&header[span.end..]).next().filter(|it| may_be_date(it)).map(str::to_owned);
+    let date = date.or_else(|| unread_date(&header[..span.start])).or_else(after);
     let zone = zone.or_else(|| unread_zone(&header[span.end..]));
     [("date", date), ("zone", zone)]
         .into_iter()
@@ -82,5 +83,6 @@ fn unread_date(before: &str) -> Option<String> {
 /// Returns the word just after a time of day, if it could be a zone.
 fn unread_zone(after: &str) -> Option<String> {
     let word = split(after).next().filter(|it| !is_level(it) && !["GET", "PUT", "POST"].contains(it))?;
-    pattern!(r"^(?:[A-Z]{2,3}T|[+-][01][0-9](?:[034][05])?)$").is_match(word).then(|| word.to_owned())
+    (is_zone(word) || pattern!(r"^(?:[A-Z]{2,3}T|[+-][01][0-9](?:[034][05])?)$").is_match(word))
+        .then(|| word.to_owned())
 }

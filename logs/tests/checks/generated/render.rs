@@ -30,17 +30,16 @@ enum Shows {
     Date,
     /// Only the time of day, so the history must fit into one day.
     Clock,
-    /// A date or a zone in a form that is not read.
+    /// A date in a form that is not read.
     Opaque,
-    OpaqueZone,
 }
 
 const TIMES: &[(&str, Shows)] = &[
     ("%FT%T%.3f%:z", Shows::Zone),
     ("%F %T%.3f %z", Shows::Zone),
     ("[%d/%b/%Y:%T%.3f %z]", Shows::Zone),
-    ("%F %T%.3f (%:z)", Shows::OpaqueZone),
-    ("%F %T%.3f %:::z", Shows::OpaqueZone),
+    ("%F %T%.3f (%:z)", Shows::Zone),
+    ("%F %T%.3f %:::z", Shows::Zone),
     ("%F %T,%3f", Shows::Date),
     ("%Y/%m/%d %T%.6f", Shows::Date),
     ("%b %-d, %Y @ %T%.3f", Shows::Date),
@@ -51,7 +50,7 @@ const TIMES: &[(&str, Shows)] = &[
     ("%d %b %Y %T%.3f", Shows::Date),
     ("%b %e %T%.3f", Shows::Date),
     ("%F %T%.3f +%Sms", Shows::Date),
-    ("%T%.3f %F", Shows::Opaque),
+    ("%T%.3f %F", Shows::Date),
     ("%d/%m/%Y %T%.3f", Shows::Opaque),
     ("%m-%d %T%.3f", Shows::Opaque),
     ("%y%m%d-%T%.3f", Shows::Opaque),
@@ -246,7 +245,7 @@ impl Layout {
             && (self.program, self.time.1) == (Program::ShedLock, Shows::Date)
             && history.is_whole()
             && history.holds.iter().all(|it| it.lock == 0);
-        let has_zones = hides_zones || matches!(self.time.1, Shows::Zone | Shows::OpaqueZone);
+        let has_zones = hides_zones || self.time.1 == Shows::Zone;
         let file = |host: Option<usize>| {
             let own = lines.iter().filter(|it| host.is_none_or(|host| it.host == host));
             own.map(|it| self.write(it, has_zones) + "\n").collect::<String>()
@@ -271,7 +270,7 @@ impl Layout {
         let is_ordinary = history.is_whole()
             && is_exact
             && !hides_zones
-            && matches!(self.time.1, Shows::Zone | Shows::Date | Shows::Clock)
+            && self.time.1 != Shows::Opaque
             && !matches!(self.collector, Collector::Stern | Collector::UnknownField);
         Log { files, options, shows_overlap: history.shows_overlap(), is_ordinary }
     }

@@ -96,7 +96,7 @@ impl Assumptions {
     }
 
     /// Turns the unread records into a blind spot.
-    pub(crate) fn report_unread(&mut self) {
+    pub(crate) fn report_unread(&mut self, advice: &str) {
         let Some((line, text, count)) = self.unread.take() else { return };
         self.blind_spot(
             Gap::UnreadLines,
@@ -105,7 +105,7 @@ impl Assumptions {
                 "The record on line {line}{} may be a lock operation, but was not understood: {text}",
                 others(count)
             ),
-            "Read it with --pattern, or pass --allow unread-lines if it is none.",
+            advice,
         );
     }
 }

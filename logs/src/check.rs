@@ -1,5 +1,6 @@
 //! Checks a history under each plausible reading.
 
+mod doubts;
 mod evaluate;
 mod gaps;
 mod handovers;
@@ -17,11 +18,10 @@ use fencepost_linear::event::{Event, Value};
 use crate::assumptions::{Assumptions, BlindSpot, Reach};
 use crate::error::{Error, Result};
 use crate::history::{jepsen, order, pairing};
-use crate::names::argument;
-use crate::options::{Field, LockNames, Options, Order, Unit};
+use crate::options::{Options, Order, Unit};
 use crate::read::source::Source;
-use crate::read::zones::offset_text;
 use crate::read::{CONTINUE, Context, scan};
+use doubts::Doubt;
 use report::{Report, Status};
 use stream::{PREFIX_EVENTS, Stream};
 
@@ -37,12 +37,12 @@ const VALUE_COPIES: usize = 3;
 pub fn check(sources: &[Source<'_>], options: &Options) -> Result<Report> {
     let mut doubts = Vec::new();
     let mut report = check_once(sources, options, &mut doubts)?;
-    for Doubt { question, flags: [chosen, other], options: other_options } in doubts {
+    for Doubt { question, flags: [chosen, other], options: other_options, moves_times } in doubts {
         // A reading under which the history is malformed or proves nothing is no alternative.
         let Ok(alternative) = check_once(sources, &other_options, &mut Vec::new()) else { continue };
         let (first, second) = (report.outline(), alternative.outline());
         let finds_more = alternative.double_holders() > report.double_holders();
-        if first != second && (alternative.status() != Status::Unknown || finds_more) {
+        if first != second && (alternative.status() != Status::Unknown || finds_more || moves_times) {
             return Err(Error::new(format!(
                 "{question}, and the verdict depends on it; pass one of:\n  {chosen}: {first}\n  {other}: {second}"
             )));
@@ -78,37 +78,12 @@ pub fn events(sources: &[Source<'_>], options: &Options) -> Result<Vec<Event>> {
     prepared.map(|()| events).map_err(|error| error.map(|it| context.labels.resolve(it)))
 }
 
-/// Another plausible reading of the input.
-struct Doubt {
-    question: String,
-    /// The flags that select the chosen reading and this one.
-    flags: [String; 2],
-    options: Options,
-}
-
-impl Doubt {
-    fn new(question: &str, flags: [&str; 2], options: Options) -> Self {
-        Doubt { question: question.to_owned(), flags: flags.map(str::to_owned), options }
-    }
-}
-
 fn check_once(sources: &[Source<'_>], options: &Options, doubts: &mut Vec<Doubt>) -> Result<Report> {
     let mut context = Context::default();
     let result = stream_or_load(sources, options, &mut context, doubts);
     let report =
         refuse_repeated_hour(result, &context).map_err(|error| error.map(|it| context.labels.resolve(it)))?;
-    if report.lock.as_ref().is_some_and(|it| it.ttl_ns.is_some()) || options.clock_skew_ns.is_some() {
-        doubt_units(&context, options, doubts);
-    }
-    doubt_fields(&report, &mut context, options, doubts);
-    doubt_zones(&context, options, doubts);
-    if let Some(names) = context.similar_names.as_ref().filter(|_| options.lock_names.is_none()) {
-        doubts.push(Doubt::new(
-            &format!("the lock names {names} differ only in letter case or punctuation"),
-            ["--lock-names exact", "--lock-names loose"],
-            Options { lock_names: Some(LockNames::Loose), ..options.clone() },
-        ));
-    }
+    doubts::collect(&report, &mut context, options, doubts);
     Ok(qualify(report, context, options))
 }
 
@@ -148,48 +123,6 @@ fn qualify(mut report: Report, mut context: Context, options: &Options) -> Repor
     Report { assumptions, records, labels: context.labels, ..report }
 }
 
-fn doubt_fields(report: &Report, context: &mut Context, options: &Options, doubts: &mut Vec<Doubt>) {
-    let mut doubt = |question, field: Field, columns: [&str; 2]| {
-        let [chosen, other] = columns.map(|column| {
-            format!("--field {field}={}", column.split('+').map(argument).collect::<Vec<_>>().join("+"))
-        });
-        if !options.maps(field) {
-            doubts.push(Doubt::new(question, [&chosen, &other], options.with_field(field, columns[1])));
-        }
-    };
-    if context.has_bare_values && !context.is_hazelcast && !options.maps(Field::Lock) {
-        context.assumptions.add("values", "a plain value does not name the lock (--field lock=value)");
-        // Separating locks can only remove a conflict between clients.
-        if report.status() == Status::Illegal || report.double_holders() > 0 {
-            doubt("`value` may name the lock", Field::Lock, ["", "value"]);
-        }
-    }
-    let Some(holders) = &report.holders else { return };
-    if let Some(column) = context.possible_lock.as_ref().filter(|_| !holders.overlaps.is_empty()) {
-        doubt("another column may name the lock", Field::Lock, ["", column]);
-    }
-    if context.has_key_and_lock {
-        doubt("`key` may be unrelated to the lock, such as a request ID", Field::Key, ["key", ""]);
-    }
-    let has_implicit_owner = !context.has_owners && !context.process_columns.is_empty();
-    if has_implicit_owner && holders.silent > 0 && !context.labels.files.is_empty() {
-        let columns = context.process_columns.replace('\'', "");
-        doubt("a hold may continue in another file, as in a rotated log", Field::Owner, ["", &columns]);
-    }
-}
-
-fn doubt_zones(context: &Context, options: &Options, doubts: &mut Vec<Doubt>) {
-    let zones = context.zones.inferred();
-    let Some((first, _)) = zones.first().filter(|_| options.zones.is_empty()) else { return };
-    let flag = |name: &str, seconds| format!("--zone {}={}", argument(name), offset_text(seconds));
-    let other: Vec<String> = zones.iter().map(|it| flag(&it.0, it.1)).collect();
-    doubts.push(Doubt::new(
-        &format!("other times in the lines of {} suggest that it logs in another time zone", argument(first)),
-        [&flag(first, 0), &other.join(" ")],
-        Options { zones: zones.clone(), ..options.clone() },
-    ));
-}
-
 /// Streams the history if its first events allow that, and starts again in memory if later ones do not.
 fn stream_or_load(
     sources: &[Source<'_>],
@@ -215,25 +148,6 @@ fn stream_or_load(
     }
     *context = Context::default();
     check_in_memory(load(sources, options, context)?, options, context, doubts)
-}
-
-fn doubt_units(context: &Context, options: &Options, doubts: &mut Vec<Doubt>) {
-    for &unit in context.time_units.iter().skip(1) {
-        let [chosen, other] = [context.time_units[0], unit].map(|unit| format!("--time-unit {unit}"));
-        doubts.push(Doubt::new(
-            "the unit of `time` is unclear",
-            [&chosen, &other],
-            Options { time_unit: Some(unit), ..options.clone() },
-        ));
-    }
-    for &unit in context.ttl_units.iter().skip(1) {
-        let [chosen, other] = [context.ttl_units[0], unit].map(|unit| format!("--ttl-unit {unit}"));
-        doubts.push(Doubt::new(
-            "the unit of `ttl` is unclear",
-            [&chosen, &other],
-            Options { ttl_unit: Some(unit), ..options.clone() },
-        ));
-    }
 }
 
 fn check_in_memory(

@@ -36,5 +36,5 @@ pub use check::writes::{Debits, Write};
 pub use check::{check, events};
 pub use error::Error;
 pub use labels::Labels;
-pub use options::{Field, Gap, LockNames, Options, Order, Unit};
+pub use options::{Field, Gap, LockNames, Options, Order, TimeSource, Unit};
 pub use read::source::Source;

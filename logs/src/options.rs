@@ -25,6 +25,8 @@ pub struct Options {
     pub time_unit: Option<Unit>,
     /// The layout of timestamps, as a `strftime` format such as `%d/%m/%Y %T%.f`.
     pub time_format: Option<String>,
+    /// The timestamp that applies, if a collector has added one to a program's own.
+    pub time_source: Option<TimeSource>,
     /// Files, hosts or containers whose timestamps name no zone, each with its offset from UTC in seconds.
     pub zones: Vec<(String, i32)>,
     /// The unit of TTLs that have none.
@@ -154,6 +156,14 @@ named! {
     Order {
         Time "time",
         Lines "lines",
+    }
+}
+
+named! {
+    /// The writer of a timestamp: the program that logged the line, or the collector that received it.
+    TimeSource {
+        Program "program",
+        Collector "collector",
     }
 }
 

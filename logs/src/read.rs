@@ -84,6 +84,12 @@ pub(crate) struct Context {
     pub(crate) has_owners: bool,
     pub(crate) marks: ClientMarks,
     beside_times: BesideTimes,
+    /// The column of the time, as `--field` takes it.
+    pub(crate) time_column: String,
+    /// Another column that may be the time, and that disagrees with it.
+    pub(crate) second_time: Option<String>,
+    /// Whether a collector's timestamp disagrees with the program's own.
+    pub(crate) has_late_stamps: bool,
     pub(crate) zones: Zones,
     /// For each line on which ShedLock ends a task before `lockAtLeastFor`, how much longer it keeps the lock.
     pub(crate) kept_ns: FxHashMap<u64, i64>,
@@ -162,7 +168,13 @@ pub(crate) fn scan(
     if let Some(error) = context.unknown.take().filter(|_| context.assumptions.records.used == 0) {
         return Err(error);
     }
-    context.assumptions.report_unread();
+    let advice = match context.library {
+        Some(Library::Redis) => {
+            "If its key is no lock, filter that out with grep -v, or pass --allow unread-lines."
+        }
+        _ => "Read it with --pattern, or pass --allow unread-lines if it is none.",
+    };
+    context.assumptions.report_unread(advice);
     if options.time_unit.is_some() && !context.has_numeric_times {
         return Err(Error::new("--time-unit does not apply: the history has no numeric timestamps"));
     }
@@ -176,6 +188,9 @@ pub(crate) fn scan(
         context
             .assumptions
             .add("time", format!("{} in {} (--zone)", zones::offset_text(*seconds), name.escape_debug()));
+    }
+    if let Some(source) = options.time_source {
+        context.assumptions.add("time", format!("that of the {source}, if a line has two (--time-source)"));
     }
     if options.time_format.is_some() && context.scale.is_none() {
         return Err(Error::new("--time-format does not apply: the history has no timestamps"));

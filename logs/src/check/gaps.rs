@@ -1,14 +1,14 @@
 //! Concludes a pass over the holds: counts the double holders, and states why the count may be too low.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use fencepost_linear::event::{Event, Name};
 use fencepost_linear::models::Locks;
 
 use super::handovers::with_column;
 use super::holders::{Hold, Holders, Origin};
-use super::reentry;
 use super::tracker::Tracks;
+use super::{reentry, service};
 use crate::assumptions::{Assumptions, BlindSpot, Reach, others, quoted};
 use crate::names::skeleton;
 use crate::options::{Gap, Options};
@@ -26,6 +26,9 @@ pub(super) fn conclude(
     context: &mut Context,
 ) -> Holders {
     context.similar_names = report_names(&tracks.locks, &mut context.assumptions);
+    if options.lock_names.is_none() {
+        report_compound_names(&tracks.locks, &mut context.assumptions);
+    }
     if tracks.has_repeats && may_reenter(options, context) {
         let nested = reentry::fold(&mut tracks.holds, events);
         tracks.grants -= nested.len() as u64;
@@ -40,9 +43,13 @@ pub(super) fn conclude(
     let Tracks { holds, grants, .. } = tracks;
     let (permits, skew_ns) = (rules.permits, options.clock_skew_ns);
     let mut holders = Holders { grants, locks: tracks.locks.len(), permits, skew_ns, ..Holders::default() };
+    let is_late = service::is_excerpt(options, context) && skew_ns.is_none();
+    let lag_ns = context
+        .library
+        .map_or_else(|| service::lag_ns(context).filter(|_| is_late).unwrap_or(0), Library::lag_ns);
     let (mut first, mut takeovers) = (0, Vec::new());
     for lock in holds.chunk_by(|a, b| a.lock == b.lock) {
-        takeovers.extend(holders.sweep(lock, first, rules, context.library.map_or(0, |it| it.lag_ns())));
+        takeovers.extend(holders.sweep(lock, first, rules, lag_ns));
         first += lock.len();
     }
     holders.overlaps.sort_by_key(|it| holds[it.newer].from);
@@ -87,6 +94,22 @@ fn report_names(locks: &[Name], assumptions: &mut Assumptions) -> Option<String>
     pair
 }
 
+/// Reports a name that includes another, as when a pattern has captured `a,b` or `a(token=3)`.
+fn report_compound_names(locks: &[Name], assumptions: &mut Assumptions) {
+    let names: BTreeSet<String> = locks.iter().map(Name::to_string).collect();
+    let found = names.iter().find_map(|name| {
+        let mut parts = name.split([',', ';', '(', '[']).filter(|it| it.len() < name.len());
+        Some((name, parts.find(|it| names.contains(*it))?))
+    });
+    let Some((name, part)) = found else { return };
+    assumptions.blind_spots.push(BlindSpot {
+        gap: None,
+        reach: Reach::Holders,
+        cause: format!("The lock {} may be or include the lock {}", quoted(name), quoted(part)),
+        advice: "Capture only one name, or pass --lock-names exact if they are separate.".to_owned(),
+    });
+}
+
 fn report_reentry(nested: &[Hold], context: &mut Context) {
     let Some(hold) = nested.iter().min_by_key(|it| it.from) else { return };
     let (line, more) = (hold.from.line, others(nested.len() as u64));
@@ -111,13 +134,18 @@ fn report_origins(tracks: &Tracks, context: &mut Context) {
     }
     let missing = || tracks.holds.iter().filter(|it| it.origin == Origin::Missing);
     let Some(hold) = missing().min_by_key(|it| it.from) else { return };
+    let naming = if context.library.is_some() { "," } else { ", name the holder with --field owner=NAME," };
     let verb = if hold.is_released && hold.from == hold.until { "released" } else { "renewed" };
     let (line, more) = (hold.from.line, others(missing().count() as u64));
     context.assumptions.blind_spot(
         Gap::UnmatchedReleases,
         if context.has_instants { Reach::Verdict } else { Reach::Holders },
-        format!("{} {verb} {} on line {line}{more}, but the log has no grant for that", client(hold), lock_name(hold)),
-        "Add the earlier lines, name the holder with --field owner=NAME, or pass --allow unmatched-releases if it held nothing.",
+        format!(
+            "{} {verb} {} on line {line}{more}, but the log has no grant for that",
+            client(hold),
+            lock_name(hold)
+        ),
+        &format!("Add the earlier lines{naming} or pass --allow unmatched-releases if it held nothing."),
     );
 }
 

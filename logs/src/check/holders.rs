@@ -114,7 +114,8 @@ impl Holders {
                     is_definite: margin_ns.is_none_or(|ns| ns > skew_ns.max(lag_ns))
                         && [hold, &holds[older]].iter().all(|it| it.origin != Origin::Missing),
                 });
-            } else if lapsed.len() + by_end.len() >= rules.permits
+            } else if hold.origin != Origin::Missing
+                && lapsed.len() + by_end.len() >= rules.permits
                 && lapsed.last().is_some_and(|it| !is_reentry(&holds[*it]))
             {
                 takeovers.extend(lapsed.drain(..).map(|older| [first + older, first + newer]));

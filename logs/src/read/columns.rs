@@ -113,6 +113,7 @@ impl<'o> Columns<'o> {
         context.has_instants |= this.shape == Shape::Instant;
         context.has_key_and_lock |= this.has(Field::Key) && this.has(Field::Lock);
         context.process_columns = this.source(Field::Process);
+        context.time_column = this.source(Field::Time);
         context.has_owners |= this.has(Field::Owner);
         if !this.has(Field::Lock) && !this.has(Field::Key) && this.shape != Shape::Event {
             let may_name_lock =
@@ -208,7 +209,7 @@ impl<'o> Columns<'o> {
             Field::Process if !self.options.patterns.is_empty() => {
                 return Err(Error::new(
                     "the lines name no client; capture it in --pattern with a group such as (?<host>\\S+) or (?<thread>\\S+), \
-                     or --merge one file for each process",
+                     name a key such as pod=a with --field process=pod, or --merge one file for each process",
                 ));
             }
             Field::F => ", or read a message with --pattern",

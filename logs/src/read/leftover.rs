@@ -14,12 +14,15 @@ use super::meaning::{is_level, simplified, split_unit};
 use super::phrase::words;
 use super::stamp::find::{find, is_zone, may_be_date};
 use super::stamp::{Scale, stamp};
+use super::text::is_header_word;
 use crate::assumptions::quoted;
 
 /// The column in which a reader of text passes on what it has not used.
 pub(super) const UNUSED: &str = "\0unused";
 /// The column of a time with a zone that a message names, such as the end of a lease.
 pub(super) const DEADLINE: &str = "\0deadline";
+/// The column of a program's own timestamp, if the record's time is that of a collector.
+pub(super) const OWN_TIME: &str = "\0own time";
 /// The limit on the distinct names of leftovers that are compared.
 const NAMES_MAX: usize = 1_024;
 
@@ -59,6 +62,39 @@ impl<'r> Leftovers<'r> {
         absolute_ns(lookup(self.record, DEADLINE)?)
     }
 
+    /// Returns the program's own timestamp, if the record's time is that of a collector.
+    pub(super) fn own_time(&self) -> Option<&str> {
+        lookup(self.record, OWN_TIME)?.text()
+    }
+
+    /// Returns the name and the value of another field that may be the time of the event.
+    pub(super) fn second_time(&self) -> Option<(&str, &str)> {
+        const WORDS: &[&str] = &[
+            "time",
+            "timestamp",
+            "ts",
+            "at",
+            "event",
+            "occurred",
+            "log",
+            "logged",
+            "app",
+            "client",
+            "local",
+            "original",
+            "source",
+            "emitted",
+            "ingest",
+            "ingested",
+            "ingestion",
+            "received",
+            "observed",
+        ];
+        let mut times =
+            self.list().iter().filter_map(|it| Some((&*it.0, it.1.text().filter(|it| it.contains(':'))?)));
+        times.find(|it| words(it.0).iter().all(|word| WORDS.contains(&&**word)) && stamp(it.1).is_some())
+    }
+
     /// Returns the first time with a zone in another field, in nanoseconds.
     pub(super) fn other_time_ns(&self) -> Option<i64> {
         self.list().iter().find_map(|it| absolute_ns(it.1))
@@ -88,8 +124,15 @@ pub(crate) struct BesideTimes(FxHashMap<String, String>);
 
 impl BesideTimes {
     /// Fails if such a leftover has changed. While none does, every reading of it puts the events in the same order.
-    pub(super) fn compare(&mut self, rest: &Leftovers<'_>, scale: Scale) -> Result<(), String> {
-        for (name, value) in rest.list() {
+    pub(super) fn compare(
+        &mut self,
+        rest: &Leftovers<'_>,
+        scale: Scale,
+        has_zones: bool,
+    ) -> Result<(), String> {
+        // The words around a program's own timestamp say nothing about a collector's.
+        let is_collected = rest.own_time().is_some();
+        for (name, value) in rest.list().iter().filter(|it| !(is_collected && is_header_word(&it.0))) {
             let value = value.plain();
             // Another field may have the whole timestamp.
             let day = (scale == Scale::Dateless).then(|| find(&value)?.date).flatten();
@@ -100,7 +143,7 @@ impl BesideTimes {
             let (kind, advice) =
                 if scale == Scale::Dateless && (is_day || names_date(name) || may_be_date(&value)) {
                     ("date", "'%d/%m/%Y %T%.f' reads a date, and '%T%.f' says that there is none")
-                } else if is_zone(&value) || (names_zone(name) && is_short) {
+                } else if !has_zones && (is_zone(&value) || (names_zone(name) && is_short)) {
                     ("time zone", "'%F %T%.f %#z' reads an offset, and '%F %T%.f' says that there is none")
                 } else {
                     continue;

@@ -10,12 +10,12 @@ use super::meaning::Meaning;
 use super::phrase::{Phrase, outcome, record_suggests_operation};
 use super::text::UNRELATED;
 use super::time::{Clock, held};
-use super::zones::least_ahead_ns;
+use super::zones::{delay_ns, least_ahead_ns};
 use super::{Context, Library};
 use crate::error::Result;
 use crate::history::{is_data, is_lock};
 use crate::labels::LINES_PER_FILE;
-use crate::options::{Field, Options, Unit};
+use crate::options::{Field, Options, TimeSource, Unit};
 
 /// The interpreter of one file's records.
 pub(super) struct Mapper<'o> {
@@ -132,13 +132,33 @@ impl<'o> Mapper<'o> {
         (rest, row): (&Leftovers<'_>, &Row<'_>),
         context: &mut Context,
     ) -> Result<i64, String> {
-        let ns = self.clock.time(value, rest, context)?;
+        let mut ns = self.clock.time(value, rest, context)?;
+        if row.has_leftovers && self.shape == Shape::Instant && context.has_real_times() {
+            ns = self.compare_clocks(ns, rest, context);
+        }
         if self.options.zones.is_empty() || !context.lacks_zones() {
             return Ok(ns);
         }
         let (file, place) =
             (context.labels.files.last().map_or("", |it| it), Columns::place(row).unwrap_or_default());
         Ok(ns.saturating_sub(context.zones.offset_ns(&[file, &place], self.options)))
+    }
+
+    /// Notes whether another timestamp of a line disagrees with `ns`, and returns the one that applies.
+    fn compare_clocks(&self, ns: i64, rest: &Leftovers<'_>, context: &mut Context) -> i64 {
+        /// The time that a collector usually takes to stamp a line.
+        const DELAY_MAX_NS: i64 = 10_000_000;
+        let scale = context.scale;
+        let delay = |other| delay_ns((ns, scale?), other);
+        if context.second_time.is_none() {
+            let second = rest
+                .second_time()
+                .filter(|it| delay(it.1).is_some_and(|ns| ns.saturating_abs() > DELAY_MAX_NS));
+            context.second_time = second.map(|it| it.0.to_owned());
+        }
+        let delay_ns = rest.own_time().and_then(delay).unwrap_or(0);
+        context.has_late_stamps |= delay_ns.saturating_abs() > DELAY_MAX_NS;
+        if self.options.time_source == Some(TimeSource::Program) { ns.saturating_sub(delay_ns) } else { ns }
     }
 
     /// Notes what the rest of a grant or a release shows about its client, its zone and the end of its hold.

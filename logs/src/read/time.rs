@@ -156,6 +156,8 @@ pub(super) struct Clock {
     /// Whether the user has declared that the timestamps give the order.
     is_trusted: bool,
     format: Option<String>,
+    /// Whether the user has stated the zones, so that their names in the log do not matter.
+    has_zones: bool,
 }
 
 impl Clock {
@@ -194,6 +196,7 @@ impl Clock {
             has_advanced: false,
             is_trusted: options.order == Some(Order::Time),
             format: options.time_format.clone(),
+            has_zones: !options.zones.is_empty(),
         })
     }
 
@@ -272,16 +275,16 @@ impl Clock {
         })?;
         if let Some(zone) = zone(&text).filter(|_| scale != Scale::Absolute) {
             let first = context.zone.get_or_insert_with(|| zone.to_owned());
-            if first != zone {
+            if first != zone && !self.has_zones {
                 return Err(format!(
-                    "the time {value} is in {zone}, but another is in {first}; convert them to one zone"
+                    "the time {value} is in {zone}, but another is in {first}; convert them to one zone, or pass --zone for each host"
                 ));
             }
         } else if self.may_repeat_an_hour(ns, scale, context) {
             context.step_back = Some(value.to_string());
         }
         if scale != Scale::Absolute && self.format.is_none() {
-            context.beside_times.compare(rest, scale)?;
+            context.beside_times.compare(rest, scale, self.has_zones)?;
         }
         let previous_ns = self.previous_ns.or(context.first_ns);
         if scale == Scale::Yearless {

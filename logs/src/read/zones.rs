@@ -6,7 +6,7 @@
 use std::collections::BTreeMap;
 
 use super::meaning::simplified;
-use super::stamp::Scale;
+use super::stamp::{Scale, stamp};
 use crate::options::Options;
 
 const SECOND_NS: i64 = 1_000_000_000;
@@ -100,6 +100,18 @@ pub(super) fn least_ahead_ns(lead_ns: i64, scale: Scale) -> i64 {
         return lead_ns;
     }
     (lead_ns + DELAY_MAX * SECOND_NS).rem_euclid(STEP * SECOND_NS) - DELAY_MAX * SECOND_NS
+}
+
+/// Returns the time by which a line's timestamp is later than another of the same line, whatever the other's zone or day.
+pub(super) fn delay_ns((ns, scale): (i64, Scale), other: &str) -> Option<i64> {
+    let (other_ns, other_scale) = stamp(other)?;
+    let (mut delay_ns, step_ns) = (ns.saturating_sub(other_ns), STEP * SECOND_NS);
+    if [scale, other_scale] != [Scale::Absolute; 2] {
+        delay_ns = (delay_ns.rem_euclid(step_ns) + step_ns / 2) % step_ns - step_ns / 2;
+    }
+    // A time in whole seconds agrees with all of its second.
+    let is_coarse = other_ns % SECOND_NS == 0 && !other.contains('.');
+    Some(if is_coarse && (0..SECOND_NS).contains(&delay_ns) { 0 } else { delay_ns })
 }
 
 /// Formats an offset as `--zone` expects it.

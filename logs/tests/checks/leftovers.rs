@@ -1,6 +1,6 @@
 //! What a line says beside its fields is dropped only if it cannot change the result.
 
-use fencepost_logs::{Field, Gap, Options, Source, check};
+use fencepost_logs::{Field, Gap, LockNames, Options, Source, TimeSource, check};
 
 use crate::{application, overlaps, passes, report, try_check};
 
@@ -175,5 +175,58 @@ fn a_suggested_column_is_quoted_for_the_shell() {
     assert_eq!(
         try_check(&table, |it| it.fields = vec![(Field::Lock, name.to_owned())]).unwrap().double_holders(),
         0
+    );
+}
+
+#[test]
+fn a_second_timestamp_must_lead_to_the_same_verdict() {
+    let events = [
+        (41, 0, "a", "Obtained"),
+        (31, 31, "b", "Obtained"),
+        (35, 35, "b", "Dropped"),
+        (42, 40, "a", "Dropped"),
+    ];
+    let framed = events.map(|(late, own, pod, event)| {
+        format!("[pod/{pod}/app] 2025-03-04T09:00:{late}Z 2025-03-04 10:00:{own:02},000 {event} lock x\n")
+    });
+    let error = application(&framed.concat(), |_| {}).unwrap_err();
+    assert!(error.contains("--time-source collector: ok\n"), "{error}");
+    let own = application(&framed.concat(), |it| it.time_source = Some(TimeSource::Program)).unwrap();
+    assert_eq!(overlaps(&own), ["a/app b/app 4000"]);
+    let rows = events.map(|(late, own, host, event)| {
+        format!(
+            "2025-03-04T09:00:{late}Z,2025-03-04T09:00:{own:02}Z,{host},lock {}\n",
+            event.replace("Dropped", "released")
+        )
+    });
+    let error =
+        try_check(format!("timestamp,occurred_at,host,event\n{}", rows.concat()), |_| {}).unwrap_err();
+    assert!(error.contains("--field time=occurred_at: illegal, with double holders"), "{error}");
+}
+
+#[test]
+fn a_name_that_includes_another_prevents_a_pass() {
+    for (name, is_gap) in [("a,b", true), ("a(token=3)", true), ("a:b", false)] {
+        let log = format!(
+            "time_s;host;event;lock\n1;x;acquired;a\n2;y;acquired;{name}\n3;x;released;a\n4;y;released;{name}\n5;y;acquired;a"
+        );
+        assert_eq!(passes(&report(&log)), !is_gap, "{name}");
+        assert!(passes(&try_check(&log, |it| it.lock_names = Some(LockNames::Exact)).unwrap()));
+    }
+}
+
+#[test]
+fn the_zone_of_a_message_does_not_apply_to_the_time_of_its_export() {
+    let row = |(second, host, event): (u32, u32, &str)| {
+        format!(
+            "2025-03-04 09:00:{second:02},2025-03-04 1{host}:00:{second:02} (+0{}:00) {event} lock x,h{host}\n",
+            host + 1
+        )
+    };
+    let rows =
+        [(0, 0, "Obtained"), (31, 1, "Obtained"), (35, 1, "Dropped"), (40, 0, "Dropped")].map(row).concat();
+    assert_eq!(
+        overlaps(&application(&format!("time,message,host\n{rows}"), |_| {}).unwrap()),
+        ["h0 h1 4000"]
     );
 }

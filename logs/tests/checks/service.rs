@@ -45,6 +45,13 @@ fn a_line_may_be_written_a_little_late() {
 }
 
 #[test]
+fn a_release_that_is_logged_late_is_no_definite_double_holder() {
+    let log = "09:00:00 [a] Obtained lock x\n09:00:05 [b] Obtained lock x\n09:00:05.002 [a] Dropped lock x\n09:00:09 [b] Dropped lock x";
+    let count = |skew_ns| application(log, |it| it.clock_skew_ns = skew_ns).unwrap().count("double_holders");
+    assert_eq!((count(None), count(Some(0))), (Some(0..=1), Some(1..=1)));
+}
+
+#[test]
 fn a_token_that_goes_back_is_a_violation_without_any_release() {
     let log = "time_s,host,event,token\n1,a,acquired,7\n2,b,acquired,6";
     assert_eq!(try_check(log, |_| {}).unwrap().status(), Status::Illegal);

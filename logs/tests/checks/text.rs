@@ -330,7 +330,8 @@ fn two_operations_on_one_line_are_a_gap() {
 
 fn monitor(commands: &[(u32, &str, &str)]) -> Report {
     let line = |(second, host, command): &(u32, &str, &str)| {
-        format!("{}.000000 [0 {host}:1] \"{}\"\n", 1_741_078_800 + second, command.replace(' ', "\" \""))
+        let host = if host.contains(':') { host.to_string() } else { format!("{host}:1") };
+        format!("{}.000000 [0 {host}] \"{}\"\n", 1_741_078_800 + second, command.replace(' ', "\" \""))
     };
     report(commands.iter().map(line).collect::<String>())
 }
@@ -354,5 +355,43 @@ fn a_lock_that_is_set_without_nx_is_a_gap() {
     for (command, is_gap) in [("SETEX lock:p 9 b", true), ("SETEX blocklist:p 9 b", false)] {
         let report = monitor(&[(0, "a", "SET k a NX EX 9"), (1, "b", command), (3, "a", "DEL k")]);
         assert_eq!(!report.blind_spots.is_empty(), is_gap, "{command}");
+    }
+}
+
+#[test]
+fn a_holder_that_names_its_value_was_not_released_by_its_neighbour() {
+    for sign in ["DELEX k IFEQ a1", "SET k a1 XX EX 9"] {
+        let stolen = [
+            (0, "a:1", "SET k a1 NX EX 9"),
+            (1, "a:2", "DEL k"),
+            (2, "b", "SET k b1 NX EX 9"),
+            (3, "a:1", sign),
+        ];
+        assert_eq!(monitor(&stolen).double_holders(), 1, "{sign}");
+    }
+}
+
+#[test]
+fn a_renewal_after_a_refusal_is_a_gap() {
+    let evicted =
+        [(0, "a", "SET k a NX EX 9"), (1, "b", "SET k b NX EX 9"), (2, "b", "EXPIRE k 9"), (3, "a", "DEL k")];
+    assert!(monitor(&evicted).blind_spots.concat().contains("line 3"));
+}
+
+#[test]
+fn a_cache_is_no_gap_but_a_key_that_is_used_like_a_lock_is() {
+    let turns = |write, gap: u32, remove| {
+        vec![(1, "a", write), (1 + gap, "b", write), (20, "a", remove), (21, "b", remove)]
+    };
+    for (commands, is_gap) in [
+        (turns("SETEX user 9 x", 1, "DEL user"), false),
+        (turns("SETEX run 9 x", 10, "DEL run"), true),
+        (turns("SADD running x", 1, "SREM running x"), true),
+        (turns("INCR requests", 1, "DECR requests"), false),
+        (vec![(1, "a", "WATCH cart"), (2, "a", "SET cart x"), (3, "b", "DEL cart")], false),
+        (vec![(1, "a", "WATCH run"), (2, "a", "SET run x EX 9"), (3, "a", "DEL run")], true),
+    ] {
+        let lock = [(30, "a", "SET k a NX EX 9"), (31, "a", "DEL k")];
+        assert_eq!(!monitor(&[&commands[..], &lock].concat()).blind_spots.is_empty(), is_gap, "{commands:?}");
     }
 }

@@ -16,7 +16,7 @@ use crate::read::datum::{Datum, leaves, lookup};
 use crate::read::lines::lines;
 use crate::read::meaning::{Meaning, Part, is_level};
 use crate::read::source::Input;
-use crate::read::{CONTINUE, Flow, STOP, json};
+use crate::read::{CONTINUE, Flow, HEADER_ROWS, STOP, json};
 
 /// A line as its program wrote it, and what the framing says about it.
 #[derive(Clone, Default)]
@@ -73,7 +73,10 @@ pub(super) fn unwrap(
     let mut header = None;
     let flow = units(input, &mut |mut number, bytes| {
         let line = String::from_utf8_lossy(bytes);
-        let row = header.get_or_insert_with(|| Header::of(&line)).as_ref().and_then(|it| it.frame(&line));
+        if header.is_none() && number <= HEADER_ROWS as u64 {
+            header = Header::of(&line);
+        }
+        let row = header.as_ref().and_then(|it| it.frame(&line));
         let mut frame = row.unwrap_or_else(|| Frame::of(&line));
         let stream = |it: &Frame| (it.writer.clone(), it.stream.clone());
         if let Some((first, start)) = (!partial.is_empty()).then(|| partial.remove(&stream(&frame))).flatten()
@@ -108,7 +111,7 @@ fn units(mut input: Input<'_>, sink: &mut dyn FnMut(u64, &[u8]) -> Flow) -> Flow
     if is_json { json::split(input, &mut Assumptions::default(), sink) } else { lines(input, sink) }
 }
 
-/// The first row of a table with a column of messages, as log viewers export it.
+/// The header of a table with a column of messages, as log viewers export it.
 struct Header {
     delimiter: u8,
     names: Vec<String>,
@@ -117,8 +120,11 @@ struct Header {
 
 impl Header {
     fn of(line: &str) -> Option<Header> {
+        if line.contains(['{', ':']) {
+            return None;
+        }
         [b',', b';', b'\t'].into_iter().find_map(|delimiter| {
-            let names = cells(line, delimiter).filter(|it| it.len() > 1 && !line.starts_with('{'))?;
+            let names = cells(line, delimiter).filter(|it| it.len() > 1)?;
             let message =
                 names.iter().position(|name| MESSAGE_KEYS.contains(&name.trim_start_matches('@')))?;
             Some(Header { delimiter, names, message })

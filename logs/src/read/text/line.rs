@@ -5,11 +5,11 @@ use std::collections::BTreeSet;
 
 use super::frame::{Frame, TABLE};
 use super::{Fields, Reading, UNRELATED, unused};
-use crate::options::{Field, Options};
+use crate::options::{Field, Options, TimeSource};
 use crate::pattern::pattern;
 use crate::read::datum::{Datum, flattened, leaves, lookup};
 use crate::read::json;
-use crate::read::leftover::{DEADLINE, UNUSED};
+use crate::read::leftover::{DEADLINE, OWN_TIME, UNUSED};
 use crate::read::meaning::{Meaning, Part, is_level, is_requested};
 use crate::read::phrase::{mentions, record_suggests_operation, suggests_operation};
 use crate::read::stamp::find::find;
@@ -91,6 +91,9 @@ impl<'t> Line<'t> {
 
     /// Returns the most complete of the line's timestamps, and of equal ones the program's own.
     pub(super) fn time(&self, options: &Options) -> Option<Datum<'_>> {
+        if let (Some(time), Some(TimeSource::Collector)) = (&self.frame.time, options.time_source) {
+            return Some(time.as_str().into());
+        }
         let rank = |time: &Datum<'_>| {
             let scale = match (&options.time_format, time.text().filter(|it| it.contains(':'))) {
                 (Some(format), _) => formatted(&time.plain(), format).map(|it| it.1),
@@ -153,10 +156,16 @@ impl<'t> Line<'t> {
     /// Returns everything else in the line, whose operation stands between `header` and `tail`: as a field what `--field`
     /// names, and the rest for the reader to weigh.
     pub(super) fn others(&self, header: &str, tail: &str, options: &Options) -> Fields<'_> {
+        let header = header.strip_prefix(&self.frame.text[..self.frame.stamp_bytes]).unwrap_or(header);
         let is_only = self.frame.time.is_none() && self.json.is_empty();
-        let time = find(header)
-            .filter(|it| is_only || self.time(options).is_some_and(|time| time.plain() == it.text()));
-        let beside = time.map(|it| unused::beside(header, it)).unwrap_or_default();
+        let (mut beside, mut own) = (Vec::new(), None);
+        if let Some(found) = find(header) {
+            if is_only || self.time(options).is_some_and(|time| time.plain() == found.text()) {
+                beside = unused::beside(header, found);
+            } else if !announces_other_time(&header[..found.span.start]) {
+                own = Some((OWN_TIME.into(), Datum::Text(found.text().into())));
+            }
+        }
         let words = beside
             .into_iter()
             .chain(unused::words(header, tail))
@@ -165,6 +174,7 @@ impl<'t> Line<'t> {
         let (mut fields, rest): (Fields<'_>, Fields<'_>) =
             all.partition(|it| is_requested(&it.0.plain(), options));
         fields.push((UNUSED.into(), Datum::Map(rest)));
+        fields.extend(own);
         fields.extend(find(tail).map(|it| (DEADLINE.into(), Datum::Text(it.text().into()))));
         fields
     }

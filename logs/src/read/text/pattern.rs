@@ -96,8 +96,8 @@ impl Patterns {
                 fields.push(field);
             }
         }
-        if ![Field::Time, Field::Start, Field::End].into_iter().any(|it| has(&fields, it) || options.maps(it))
-        {
+        let is_mapped = |it| options.maps(it) && !is_requested("time", options);
+        if ![Field::Time, Field::Start, Field::End].into_iter().any(|it| has(&fields, it) || is_mapped(it)) {
             fields.extend(line.time(options).map(|time| ("time".into(), time)));
         }
         if !has(&fields, Field::Type) && !options.maps(Field::Type) {

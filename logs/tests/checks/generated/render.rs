@@ -65,6 +65,7 @@ enum Collector {
     /// Hosts in different zones, of which only ShedLock's messages show anything.
     FilePerZone,
     Kubectl,
+    KubectlTimestamps,
     Compose,
     Swarm,
     Fluentd,
@@ -94,6 +95,8 @@ pub(super) struct Layout {
     level: &'static str,
     has_noise: bool,
     shares_pid: bool,
+    /// Whether the collector stamps the lines of one host late.
+    stalls: bool,
 }
 
 struct Line {
@@ -115,6 +118,7 @@ impl Layout {
             FilePerHost,
             FilePerZone,
             Kubectl,
+            KubectlTimestamps,
             Compose,
             Swarm,
             Fluentd,
@@ -133,15 +137,10 @@ impl Layout {
             select(vec![Order::Time, Order::Host, Order::NewestFirst]),
             select(vec!["INFO", "[info]", "[DEBUG]", "level=info"]),
             any::<[bool; 2]>(),
+            proptest::bool::weighted(0.2),
         )
-            .prop_map(|(program, time, collector, order, level, [has_noise, shares_pid])| Layout {
-                program,
-                time,
-                collector,
-                order,
-                level,
-                has_noise,
-                shares_pid,
+            .prop_map(|(program, time, collector, order, level, [has_noise, shares_pid], stalls)| {
+                Layout { program, time, collector, order, level, has_noise, shares_pid, stalls }
             })
     }
 
@@ -201,9 +200,11 @@ impl Layout {
         let instant =
             json!({"epochSecond": local.timestamp(), "nanoOfSecond": local.timestamp_subsec_nanos()});
         let log4j = json!({"instant": instant, "thread": thread, "level": "INFO", "message": message, "hostName": host});
+        let time = &(time + if self.stalls && line.host == 1 { 45_000 } else { 0 });
         match self.collector {
             Collector::FilePerHost | Collector::FilePerZone => text,
             Collector::Kubectl => format!("[pod/{host}/app] {text}"),
+            Collector::KubectlTimestamps => format!("[pod/{host}/app] {} {text}", utc(*time)),
             Collector::Compose => format!("{host:<14}| {text}"),
             Collector::Swarm => format!("billing.1.x{}k2@{host}    | {text}", line.host),
             Collector::Stern => format!("{host} app {text}"),
@@ -252,7 +253,9 @@ impl Layout {
         };
         let mut files = match self.collector {
             Collector::FilePerHost | Collector::FilePerZone => [0, 1, 2].map(|it| file(Some(it))).to_vec(),
-            Collector::KibanaCsv => vec![format!("\"@timestamp\",message,\"host.name\"\n{}", file(None))],
+            Collector::KibanaCsv => {
+                vec![format!("Exported logs\n\"@timestamp\",message,\"host.name\"\n{}", file(None))]
+            }
             _ => vec![file(None)],
         };
         files.retain(|it| !it.is_empty());
@@ -269,6 +272,7 @@ impl Layout {
         let is_exact = self.program != Program::ClientGo || history.holds.iter().all(|it| it.lock == 0);
         let is_ordinary = history.is_whole()
             && is_exact
+            && !self.stalls
             && !hides_zones
             && self.time.1 != Shows::Opaque
             && !matches!(self.collector, Collector::Stern | Collector::UnknownField);

@@ -33,6 +33,20 @@ struct Claim {
     /// The line and the time of the last renewal, or of the release.
     last: Option<(u64, i64)>,
     is_released: bool,
+    /// Whether the release is a guess, because a `DEL` came from another connection of the same host.
+    is_pooled: bool,
+    /// Whether the request set an expiry, so that only a holder has reason to set another.
+    has_expiry: bool,
+}
+
+impl Claim {
+    /// Notes a release or a renewal that names this claim's value, which overrides a guess.
+    fn note(&mut self, origin: &Command, is_release: bool) {
+        // A client that repeats a failed release has stopped working at the first.
+        if !self.is_released || std::mem::take(&mut self.is_pooled) {
+            (self.last, self.is_released) = (Some((origin.line, origin.time_us)), is_release);
+        }
+    }
 }
 
 #[derive(Default)]
@@ -106,13 +120,19 @@ impl Keys {
             "flushall" | "flushdb" => self.keys.values_mut().for_each(|key| key.holder = None),
             _ if !is_tracked => {}
             "expire" | "pexpire" | "expireat" | "pexpireat" | "persist" => {
+                if self.keys[&name].seems_refused(origin) {
+                    self.unread.push((origin.line, command.words.join(" ")));
+                }
                 self.key(name).expire(command, origin)
             }
             "delex" if command.word(2).eq_ignore_ascii_case("ifeq") => {
                 self.key(name).compare(origin, command.word(3), None, true);
             }
             "set" if has("xx") || self.keys[&name].holds(command.word(2)) => {
-                self.key(name).expiry_us = expiry_us(command)
+                let key = self.key(name);
+                key.expiry_us = expiry_us(command);
+                let own = key.by_value.get(command.word(2)).map(|it| &mut key.claims[*it]);
+                own.filter(|it| it.is_granted).into_iter().for_each(|it| it.note(origin, false));
             }
             "set" | "setex" | "psetex" | "getset" | "rename" | "delex" => {
                 self.unread.push((origin.line, command.words.join(" ")))
@@ -191,6 +211,16 @@ impl Key {
         self.holder.is_some() && self.expiry_us.is_none_or(|it| time_us <= it)
     }
 
+    /// Returns `true` if the replay has refused a connection's latest request. If it then renews, the key was lost in a
+    /// way that the output does not show, such as an eviction.
+    fn seems_refused(&self, origin: &Command) -> bool {
+        /// Number of recent requests among which that of the connection is sought.
+        const RECENT: usize = 64;
+        let own = self.claims.iter().rev().take(RECENT).find(|it| it.client == origin.client);
+        let is_foreign = self.holder.is_none_or(|it| host(&self.claims[it].client) != host(&origin.client));
+        own.is_some_and(|it| !it.is_granted && it.has_expiry && it.line != origin.line) && is_foreign
+    }
+
     /// Takes back the holder's grant if it was a guess.
     fn retract(&mut self) {
         if let Some(holder) = self.holder.take_if(|it| self.claims[*it].is_guess) {
@@ -218,6 +248,8 @@ impl Key {
             is_guess,
             last: None,
             is_released: false,
+            is_pooled: false,
+            has_expiry: false,
         });
         self.claims.len() - 1
     }
@@ -236,6 +268,7 @@ impl Key {
         let is_near = self.expiry_us.is_some_and(|it| it.abs_diff(origin.time_us) <= EXPIRY_MARGIN_US as u64);
         let is_first = !self.is_known && self.holder.is_none();
         let index = self.add(origin, value, !is_absent && (is_first || is_near || was_guess));
+        self.claims[index].has_expiry = expiry_us.is_some();
         if is_absent || !self.is_live(origin.time_us) {
             self.grant(index);
             self.expiry_us = expiry_us;
@@ -263,14 +296,14 @@ impl Key {
 
     /// Applies a `DEL`. It ends the hold of its connection, or else the current one if that is on the same host.
     fn delete(&mut self, origin: &Command) {
-        let host = |client: &str| client.rsplit_once(':').map(|it| it.0.to_owned());
         let is_open = |it: &usize| self.claims[*it].is_granted && !self.claims[*it].is_released;
         let pooled =
             self.holder.filter(|it| is_open(it) && host(&self.claims[*it].client) == host(&origin.client));
         match self.by_client.remove(&origin.client).filter(is_open).or(pooled) {
             Some(index) => {
                 let claim = &mut self.claims[index];
-                (claim.last, claim.is_released) = (Some((origin.line, origin.time_us)), true);
+                claim.note(origin, true);
+                claim.is_pooled = claim.client != origin.client;
             }
             None => self.strays.push((origin.line, origin.time_us, origin.client.clone())),
         }
@@ -290,11 +323,7 @@ impl Key {
                     self.grant(index);
                     self.claims[index].is_guess = false;
                 }
-                // A client that repeats a failed release has stopped working at the first.
-                let claim = &mut self.claims[index];
-                if !claim.is_released {
-                    (claim.last, claim.is_released) = (Some((origin.line, origin.time_us)), is_release);
-                }
+                self.claims[index].note(origin, is_release);
             }
             // Redlock releases after every refusal.
             Some(_) => {}
@@ -314,14 +343,18 @@ impl Key {
     }
 }
 
+fn host(client: &str) -> Option<&str> {
+    client.rsplit_once(':').map(|it| it.0)
+}
+
 /// Returns the time at which a command makes its key expire.
-fn expiry_us(command: &Command) -> Option<i64> {
+pub(super) fn expiry_us(command: &Command) -> Option<i64> {
     let option = |it: &[String]| Some((it[0].to_ascii_lowercase(), it[1].parse::<i64>().ok()?));
     let own = || Some((command.word(0).to_owned(), command.word(2).parse::<f64>().ok()? as i64));
     let (unit, amount) = command.words.get(3..)?.windows(2).find_map(option).or_else(own)?;
     let (base_us, unit_us) = match &*unit {
-        "ex" | "expire" => (command.time_us, 1_000_000),
-        "px" | "pexpire" => (command.time_us, 1_000),
+        "ex" | "expire" | "setex" => (command.time_us, 1_000_000),
+        "px" | "pexpire" | "psetex" => (command.time_us, 1_000),
         "exat" | "expireat" => (0, 1_000_000),
         "pxat" | "pexpireat" => (0, 1_000),
         _ => return None,

@@ -1,11 +1,12 @@
 //! Finds the keys that may be locks of a kind that [`Keys`](super::keys::Keys) cannot replay.
 //!
 //! A key is suspect if it is named like a lock, if a conditional write to it is later undone, or if two connections
-//! each write it and then remove it, at overlapping times.
+//! each add it and then remove it, at overlapping times.
 
 use rustc_hash::FxHashMap;
 
 use super::Command;
+use super::keys::expiry_us;
 use crate::read::phrase::words;
 
 const LOCK_WORDS: &[&str] = &["lock", "locks", "locked", "redlock", "mutex", "semaphore", "lease", "leader"];
@@ -56,6 +57,8 @@ struct Suspect {
     writers: Vec<(String, String)>,
     /// Whether one of those has removed what another had written too.
     has_overlap: bool,
+    /// The time at which the last string expires.
+    expiry_us: Option<i64>,
 }
 
 #[derive(Default)]
@@ -85,7 +88,10 @@ impl Suspects {
             for name in command.keys() {
                 if [STRING_WRITES, OTHER_WRITES, INCREMENTS].iter().any(|it| it.contains(&verb)) {
                     let is_watched = self.watched.get(&origin.client).is_some_and(|it| it.contains(&name));
-                    let read = reads.get(&name).copied().or(is_watched.then_some("watch"));
+                    let read = reads
+                        .get(&name)
+                        .copied()
+                        .or(expiry_us(command).filter(|_| is_watched).map(|_| "watch"));
                     self.keys.entry(name.clone()).or_default().write(&name, command, origin, read);
                 } else {
                     if let Some(key) = self.keys.get_mut(&name) {
@@ -132,8 +138,13 @@ impl Suspect {
             self.values.drain(..self.values.len().saturating_sub(VALUES_MAX));
         }
         let writer = writer(command, origin);
-        // A holder does not write its lock twice, nor do many clients wait to remove it.
-        if self.writers.contains(&writer) || self.writers.len() == VALUES_MAX {
+        let is_live =
+            std::mem::replace(&mut self.expiry_us, expiry_us(command)).is_none_or(|it| command.time_us < it);
+        // Unlike a cache, a lock is not overwritten or written twice, nor do many clients wait to remove it.
+        if (is_live && STRING_WRITES.contains(&verb))
+            || self.writers.contains(&writer)
+            || self.writers.len() == VALUES_MAX
+        {
             (self.writers, self.has_overlap) = (Vec::new(), false);
         }
         self.writers.push(writer);

@@ -106,18 +106,21 @@ impl View {
         self.columns(&[vec![""], labels].concat(), tests.iter().enumerate().map(row))
     }
 
-    /// Renders one design. The optional paragraphs give way, from the last, until it fits.
+    /// Renders one design. The optional paragraphs give way, from the last, until it fits, and then the blank
+    /// lines around the table.
     fn screen(&self, summary: &Summary<'_>, review: &Review) -> Vec<String> {
         let optional = [findings::insufficient(review), findings::alternatives(review)];
         let command = findings::commands(review, summary.program).into_iter().take(1);
         let render = |count: usize| {
             let paragraphs = [&optional[..count], &caveats::essential(review)].concat();
             let ending = [self.paragraphs(paragraphs), self.commands(command.clone())].concat();
-            [self.answer(review), self.results(review), ending].join(&String::new())
+            [self.answer(review), self.results(review), ending]
         };
         // One line is left for a hint or the prompt.
         let fits = |lines: &Vec<String>| lines.join("\n").lines().count() < SCREEN;
-        (1..=optional.len()).rev().map(render).find(fits).unwrap_or_else(|| render(0))
+        let spaced = (0..=optional.len()).rev().map(|count| render(count).join(&String::new()));
+        let dense = std::iter::once_with(|| render(0).concat());
+        spaced.chain(dense).find(fits).unwrap_or_else(|| render(0).join(&String::new()))
     }
 
     fn ranking(&self, summary: &Summary<'_>) -> Vec<String> {

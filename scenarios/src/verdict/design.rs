@@ -296,13 +296,18 @@ impl<'a> Evidence<'a> {
         tests.filter_map(|it| Some((it, outage(it)?))).max_by_key(|(_, outage)| *outage)
     }
 
-    /// Returns `true` if the design failed one of its tests, in any form.
+    /// Returns `true` if the data, the tokens or liveness failed in any form of a test.
     pub fn has_failed(self, test: &FaultTest) -> bool {
-        let is_form = |it: &FaultTest| it.scenario.name == test.scenario.name;
-        let mut forms = self.failovers.iter().filter(|it| is_form(it)).chain([test]);
+        let mut forms =
+            self.failovers.iter().filter(|it| it.scenario.name == test.scenario.name).chain([test]);
         matches!(test.outcome, Outcome::Corrupted | Outcome::BadToken)
             || forms.any(|it| it.result.liveness_failures > 0)
-            || self.outages().any(|(form, it)| form.is_some_and(is_form) && self.design.is_exceeded_by(it))
+    }
+
+    /// Returns `true` if the outage in any form of a test exceeds the team's limit.
+    pub fn is_too_slow(self, test: &FaultTest) -> bool {
+        let is_form = |it: &FaultTest| it.scenario.name == test.scenario.name;
+        self.outages().any(|(form, it)| form.is_some_and(is_form) && self.design.is_exceeded_by(it))
     }
 
     pub fn conditions(&self) -> Vec<Condition> {

@@ -102,9 +102,19 @@ fn the_limit_covers_the_end_of_a_range_of_settings() {
 fn a_long_job_does_not_hide_the_outage_of_a_restart() {
     let flags = "--library redisson --fence cas --set redis_persistence=always --set redis_loading=1min \
                  --set work=2min --set retry=5s --max-outage 45s --accept-server-loss";
-    let (code, _, review) = reviewed("review-long-job", flags);
+    let (code, text, review) = reviewed("review-long-job", flags);
+    assert_has(&text, &["With that, the design passed", "fails over not tested not tested"]);
     let outage_ns = review["original"]["server_restarts_outage"]["ns"].as_u64().unwrap();
     assert!(code == 3 && outage_ns > 55_000_000_000, "exit {code}, {outage_ns} ns");
+}
+
+#[test]
+fn a_leader_works_until_it_needs_its_server_again() {
+    let flags = "--lock redis --workload leader --fence idempotency --set lease=3min --set redis_loading=5min \
+                 --set redis_persistence=always";
+    let (_, _, review) = reviewed("review-leader-outage", flags);
+    let outage_s = review["original"]["server_restarts_outage"]["ns"].as_u64().unwrap() / 1_000_000_000;
+    assert!(outage_s >= 120, "{outage_s} s, although the server loads for 2 min after the lease has ended");
 }
 
 #[test]

@@ -364,8 +364,13 @@ impl Assessment {
     #[doc(hidden)]
     pub fn not_faced(&self, original: &Assessment) -> Vec<&FaultTest> {
         let pairs = self.faults.iter().zip(&original.faults);
+        let is_skipped = |it: &FaultTest| matches!(it.outcome, Outcome::Inapplicable(_));
         let is_missed = |(own, theirs): &(&FaultTest, &FaultTest)| {
-            matches!(own.outcome, Outcome::Inapplicable(_)) && original.evidence().has_failed(theirs)
+            // Two designs without a replica measure the same outages.
+            let has_same_outages = self.design.has_lock() && is_skipped(theirs);
+            let evidence = original.evidence();
+            is_skipped(own)
+                && (evidence.has_failed(theirs) || evidence.is_too_slow(theirs) && !has_same_outages)
         };
         pairs.filter(is_missed).map(|(own, _)| own).collect()
     }

@@ -38,6 +38,8 @@ const REQUEST_SEEDS: u64 = 3 * SEEDS;
 const SAMPLING: u64 = 5;
 /// The longest job during which a server is lost at a random time.
 const BRIEF_NS: i64 = 5 * SECOND;
+/// The most jobs that are added to a leader's term.
+const TERM_JOBS_MAX: i64 = 1_000;
 
 /// One way to lose a server.
 struct Form {
@@ -170,6 +172,9 @@ fn losses(design: &Design, probe: &Probe) -> Result<Vec<Form>, ReviewError> {
             if is_shortened {
                 shorten_jobs(&mut scenario, design)?;
             }
+            if design.row().workload.elects_leader() {
+                outlast_term(&mut scenario, design, probe)?;
+            }
             forms.push(Form {
                 scenario,
                 loss: Some(loss),
@@ -191,6 +196,14 @@ fn shorten_jobs(scenario: &mut Scenario, design: &Design) -> Result<(), ReviewEr
     let work = Span { low: design.parameters().work().low.min(SECOND), high: BRIEF_NS };
     scenario.set(&format!("work={}", work.written(Kind::Duration)))?;
     design.adjust(scenario, "give_up_after", patience)
+}
+
+/// Gives a leader work for two leases. One that finishes sooner never finds out that it cannot renew.
+fn outlast_term(scenario: &mut Scenario, design: &Design, probe: &Probe) -> Result<(), ReviewError> {
+    let parameters = scenario.parameters_of(design.row().lock);
+    let job_ns = parameters.work().low.midpoint(parameters.work().high).max(1);
+    let jobs = parameters.jobs().high + (2 * nanos(probe.lease) / job_ns).min(TERM_JOBS_MAX);
+    design.adjust(scenario, "jobs", Span::exactly(jobs))
 }
 
 /// Returns the forms in which a server dies with a request in flight, which its client then awaits or resends. A random

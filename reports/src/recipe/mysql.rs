@@ -36,7 +36,7 @@ pub(super) fn version() -> Recipe {
             ),
             Step::with_code(
                 &[
-                    "Write the new balance with the version that you read. If the UPDATE's row count is 0, the write is rejected.",
+                    "Write the new balance with the version that you read. If the INSERT's row count is 0, the write is rejected.",
                     ANY_ERROR,
                 ],
                 code!("sql", "mysql/version-write.sql"),

@@ -95,7 +95,12 @@ pub(crate) fn tests(designs: &[&Assessment]) -> [&'static str; 9] {
     let mut tests = TESTS;
     if designs.iter().any(|it| shows_restart(it)) {
         let has_failover = designs.iter().any(|it| !it.faults.iter().any(FaultTest::lacks_replica));
-        tests[FAILOVER] = if has_failover { "A restart, or a failover" } else { "The lock server restarts" };
+        // A design that survives a restart has not been tested for the failover that its cell stands for.
+        tests[FAILOVER] = if has_failover || !shows_restart(designs[0]) {
+            "A restart, or a failover"
+        } else {
+            "The lock server restarts"
+        };
     }
     tests
 }

@@ -141,3 +141,12 @@ fn a_fault_that_cannot_touch_the_design_is_neither_narrated_nor_passed() {
     let failover = &review["original"]["faults"][2];
     assert_eq!((&failover["claim"], &failover["restart_only"]), (&json!("not-tested"), &json!(true)));
 }
+
+#[test]
+fn a_busy_holder_does_not_hide_waiters_that_a_restart_has_blocked() {
+    let flags = "--lock postgres-for-update --storage postgres --set work=1s..2s --set postgres_idle_timeout=5s \
+                 --set jobs=20 --set give_up_after=20s --max-outage 10s --accept-server-loss";
+    let (code, text, review) = reviewed("review-blocked-waiters", flags);
+    let outage_s = review["original"]["server_restarts_outage"]["ns"].as_u64().unwrap() / 1_000_000_000;
+    assert!(code == 3 && (11..=20).contains(&outage_s), "the waiters give up only after 20 s:\n{text}");
+}

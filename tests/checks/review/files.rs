@@ -120,8 +120,8 @@ fn a_file_is_read_up_to_each_limit_and_refused_beyond_it() {
     let mut cases = vec![
         (padded(1 << 20), padded((1 << 20) + 1), "1024 KiB"),
         (limit("87600h"), limit("87700h"), "at most 10 years"),
-        (parameter("clients = 100"), parameter("clients = \"2..101\""), "at most 100 clients"),
-        (parameter("jobs = 1000"), parameter("jobs = 1001"), "at most 1000 jobs"),
+        (parameter("clients = 1000"), parameter("clients = 1001"), "1000"),
+        (parameter("jobs = 100000"), parameter("jobs = 100001"), "100000"),
         (parameter("lease = \"100ms\""), parameter("lease = \"99ms..1s\""), "at least 100ms"),
         (head.clone(), parameter(&String::from_iter((0..257).map(|it| format!("k{it} = 1\n")))), "256 keys"),
         (head.clone(), parameter(&format!("{} = 1", "k".repeat(257))), "256 bytes in a key"),

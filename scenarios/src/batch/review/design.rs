@@ -23,9 +23,6 @@ use crate::syntax::shell::quoted;
 
 /// The renewals of a shorter lease take minutes to simulate.
 const LEASE_MIN_NS: i64 = 100_000_000;
-/// A review has thousands of runs. Beyond this load they take hours, and gigabytes each.
-const CLIENTS_MAX: i64 = 100;
-const JOBS_MAX: i64 = 1_000;
 /// The durations that the tests and searches multiply, and their limit.
 const CLIENT_TIMES: [&str; 6] = ["lease", "work", "retry", "latency", "timeout", "give_up_after"];
 const TIME_MAX_NS: i64 = 24 * 3_600 * 1_000_000_000;
@@ -305,10 +302,6 @@ pub(super) fn check_testable(parameters: &Parameters) -> Result<(), (&'static st
     let is_too_long = |name: &&str| parameters.get(name).is_some_and(|it| it.span.high > TIME_MAX_NS);
     let (name, why) = if parameters.clients().low < 2 {
         ("clients", "a review needs at least 2 clients, or the lock is never contended")
-    } else if parameters.clients().high > CLIENTS_MAX {
-        ("clients", "a review takes at most 100 clients; a few are enough to contend for the lock")
-    } else if parameters.jobs().high > JOBS_MAX {
-        ("jobs", "a review takes at most 1000 jobs for each client and run; omit this")
     } else if parameters.lease().low < LEASE_MIN_NS {
         ("lease", "a review takes leases of at least 100ms; check the unit")
     } else if let Some(name) = CLIENT_TIMES.into_iter().find(is_too_long) {

@@ -175,14 +175,11 @@ fn losses(design: &Design, probe: &Probe) -> Result<Vec<Form>, ReviewError> {
             if design.row().workload.elects_leader() {
                 outlast_term(&mut scenario, design, probe)?;
             }
-            if has_limit && kind == "power-off" && is_shortened == is_long && loss != ServerLoss::TOTAL {
-                let last = in_last_job(&scenario, design)?;
-                forms.extend(last.map(|scenario| Form {
-                    scenario,
-                    loss: Some(loss),
-                    seeds,
-                    must_fire: false,
-                }));
+            let may_block_waiters =
+                kind == "power-off" && fate == Restarts && !design.row().workload.elects_leader();
+            if has_limit && may_block_waiters {
+                let scenario = near_the_end(&scenario)?;
+                forms.push(Form { scenario, loss: Some(loss), seeds, must_fire: false });
             }
             forms.push(Form {
                 scenario,
@@ -197,16 +194,12 @@ fn losses(design: &Design, probe: &Probe) -> Result<Vec<Form>, ReviewError> {
     Ok(forms)
 }
 
-/// Returns the scenario with one job for each client, if its waiters have no timeout. They stay blocked on a dead
-/// connection, which shows as an outage only once the holder has no more jobs, whatever load the team has set.
-fn in_last_job(scenario: &Scenario, design: &Design) -> Result<Option<Scenario>, ReviewError> {
-    let blocks = scenario.run_config(design.row(), 0).request_policy().timeout == Timeout::Never;
-    if !blocks || design.row().workload.elects_leader() {
-        return Ok(None);
-    }
-    let mut last = scenario.clone();
-    last.set("jobs=1")?;
-    Ok(Some(last))
+/// Returns the scenario with two jobs for each client, whatever load the team has set. Waiters that are blocked on a dead
+/// connection show as an outage only once the holder has no more jobs. Their second job ends that outage.
+fn near_the_end(scenario: &Scenario) -> Result<Scenario, ReviewError> {
+    let mut scenario = scenario.clone();
+    scenario.set("jobs=2")?;
+    Ok(scenario)
 }
 
 /// Keeps only the last seconds of each job. There is no outage while a holder works, so a fault early in a long job

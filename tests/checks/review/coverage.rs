@@ -150,3 +150,14 @@ fn a_busy_holder_does_not_hide_waiters_that_a_restart_has_blocked() {
     let outage_s = review["original"]["server_restarts_outage"]["ns"].as_u64().unwrap() / 1_000_000_000;
     assert!(code == 3 && (11..=20).contains(&outage_s), "the waiters give up only after 20 s:\n{text}");
 }
+
+#[test]
+fn a_fix_does_not_abandon_jobs_without_a_fault() {
+    let flags = "--lock postgres-for-update --storage postgres --set work=1s..12s --set postgres_idle_timeout=24s \
+                 --max-outage 30s --accept-server-loss";
+    let (code, text, _) = reviewed("review-abandons-jobs", flags);
+    assert!(
+        code == 3 && !text.contains("Give up a wait"),
+        "two jobs take longer than any such wait:\n{text}"
+    );
+}

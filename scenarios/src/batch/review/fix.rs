@@ -4,6 +4,7 @@
 //! followed by new searches. The failures of a rejected candidate suggest what to add to it.
 
 use super::{Assessment, Design, Failure, Review, ReviewError};
+use crate::definition::expectation::Count;
 use crate::execution::exit::Exit;
 use crate::execution::runner::Options;
 use crate::execution::trial::Change;
@@ -45,6 +46,11 @@ impl Review {
         while let Some((changes, design)) = self.next_candidate(&queue) {
             progress(&design);
             let candidate = self.test(changes, &design, options)?;
+            // A short timeout meets any limit, at the price of the jobs that wait their turn.
+            if abandoned_jobs(&candidate.assessment) > 0 && abandoned_jobs(&self.original) == 0 {
+                queue.retain(|it| *it != candidate.changes);
+                continue;
+            }
             if candidate.is_accepted() {
                 self.fix = Some(candidate);
                 break;
@@ -108,6 +114,11 @@ impl Review {
             Some((changes.clone(), design))
         })
     }
+}
+
+/// Returns the number of runs without a fault in which a client gave up a job.
+fn abandoned_jobs(assessment: &Assessment) -> u64 {
+    assessment.baseline.result.tally(Count::JobsGivenUp).seeds
 }
 
 fn extensions(changes: &[Change], failed: &Assessment, advisor: Advisor) -> Vec<Vec<Change>> {

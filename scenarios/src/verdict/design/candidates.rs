@@ -256,9 +256,7 @@ impl Evidence<'_> {
                 .filter(|it| outage.is_open && *it != base_lock(lock)),
         };
         let wait_ns = (max_ns / 3 / SECOND).max(1) * SECOND;
-        // A client that gives up before the holder can finish abandons jobs without any fault.
-        let outlasts_job = wait_ns > self.design.parameters().work().high.unsigned_abs();
-        let is_blocked = !outage.is_open && !lock.profile().lifetime.has_lease() && outlasts_job;
+        let is_blocked = !outage.is_open && !lock.profile().lifetime.has_lease();
         restored
             .chain(other.map(Change::Lock))
             .chain(is_blocked.then(|| duration("give_up_after", wait_ns)))

@@ -52,8 +52,7 @@ impl Judge<'_> {
         let is_own = |it: &&Exchange| it.client == tenure.client && it.is_significant();
         let delivered =
             |it: &Exchange| it.delivered.filter(|time| (tenure.invoked..tenure.granted).contains(time));
-        let writes =
-            self.lock_changes().filter(|it| matches!(it.effect, Effect::Created | Effect::Overwritten));
+        let writes = self.lock_changes().filter(|it| it.effect.is_write());
         let writes: Vec<_> =
             writes.filter_map(|it| Some((delivered(self.exchange(it).filter(is_own)?)?, it.seen))).collect();
         match (writes.first(), writes.last()) {
@@ -214,8 +213,7 @@ impl Judge<'_> {
 
     fn retaken_lock(&self) -> Option<Finding> {
         let (tenure, since) = self.interruption()?;
-        let mut writes =
-            self.lock_changes().filter(|it| matches!(it.effect, Effect::Created | Effect::Overwritten));
+        let mut writes = self.lock_changes().filter(|it| it.effect.is_write());
         // An acquire that returned at a quorum may reach its other servers only after a pause.
         let was_held = |write: &Change| {
             self.lock_changes().any(|it| it.node == write.node && it.owner == Some(A) && it.seen < since)
@@ -234,7 +232,7 @@ impl Judge<'_> {
 
     fn has_written_lock(&self, client: usize, before: Instant) -> bool {
         self.lock_changes().any(|change| {
-            matches!(change.effect, Effect::Created | Effect::Overwritten)
+            change.effect.is_write()
                 && change.seen < before
                 && self.exchange(change).is_some_and(|exchange| exchange.client == client)
         })

@@ -43,6 +43,13 @@ pub(crate) enum Effect {
     Expired,
 }
 
+impl Effect {
+    /// Returns `true` if the record has a new value.
+    pub(crate) fn is_write(self) -> bool {
+        matches!(self, Effect::Created | Effect::Overwritten)
+    }
+}
+
 /// The last known state of one server.
 #[derive(Default)]
 pub(super) struct View(BTreeMap<String, Tracked>);

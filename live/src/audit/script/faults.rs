@@ -58,9 +58,7 @@ fn retry_over_own_key(trial: &mut Trial<'_>, lost: Instant) -> Step {
     let (log, lease) = (trial.current_log(), trial.profile.lease());
     let is_faulted = |index: usize| log.traffic.exchanges[index].fault.is_some();
     let mut granted = log.traffic.changes.iter().filter(|it| it.by.is_some_and(is_faulted));
-    if !granted.any(|it| {
-        matches!(it.effect, Effect::Created | Effect::Overwritten) && trial.profile.is_lock(&log, it)
-    }) {
+    if !granted.any(|it| it.effect.is_write() && trial.profile.is_lock(&log, it)) {
         return Ok(());
     }
     let is_held = trial.holds(A) || trial.acquire_within(A, (lease / 2).saturating_sub(lost.elapsed()))?;

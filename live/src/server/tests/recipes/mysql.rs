@@ -198,14 +198,14 @@ fn real_wait_timeout_frees_the_row_and_discards_the_paused_holders_write() {
 /// This is why each recipe says to roll back after any error.
 #[test]
 #[ignore = "needs MySQL: .ci/full runs it"]
-fn real_commit_after_a_lock_wait_timeout_records_a_debit_without_applying_it() {
+fn real_commit_after_a_lock_wait_timeout_applies_a_debit_without_recording_it() {
     let debit = values([("account", 42), ("debit", 1), ("balance", 99), ("version", 0)]);
     let mut server = Mysql::start();
     let recipe = procedure(&["version-schema"], &["version-write"]);
     server.prepare(&recipe, "innodb_lock_wait_timeout = 1").reset(100);
     let [blocker, writer, _] = &mut server.writers;
-    blocker.client.query("BEGIN; SELECT * FROM accounts FOR UPDATE").unwrap();
+    blocker.client.query("BEGIN; SELECT * FROM debits FOR UPDATE").unwrap();
     let errors = recipe.requests.iter().filter_map(|it| writer.client.query(&bind(it, &debit)).err());
     assert!(matches!(Vec::from_iter(errors)[..], [Failure::Refused(LOCK_WAIT_TIMEOUT, _)]));
-    assert_eq!((number(&mut server.observer, "SELECT COUNT(*) FROM debits"), server.balance()), (1, 100));
+    assert_eq!((number(&mut server.observer, "SELECT COUNT(*) FROM debits"), server.balance()), (0, 99));
 }

@@ -8,6 +8,7 @@ mod faults;
 pub(crate) mod messages;
 mod tasks;
 mod timing;
+mod usage;
 
 use std::cell::{Cell, RefCell};
 use std::collections::BTreeMap;
@@ -28,6 +29,7 @@ use crate::trace::Trace;
 use crate::waiting::{Caller, Waiter};
 
 use faults::Active;
+use usage::PassiveFault;
 
 /// A callback that spawns a node's main task on every start. It receives the incarnation number.
 pub(crate) type Boot = Rc<dyn Fn(&Rc<Core>, u32)>;
@@ -42,6 +44,7 @@ pub(crate) struct Core {
     nemesis: RefCell<Nemesis>,
     /// Active faults, keyed by schedule index.
     active: RefCell<BTreeMap<u32, Active>>,
+    passive: RefCell<Vec<PassiveFault>>,
     /// Boot callbacks, indexed by node.
     boots: RefCell<Vec<Boot>>,
     /// Random stream that orders the backlog of a resuming process.
@@ -73,6 +76,7 @@ impl Core {
             disks: RefCell::new(Disks::new(seeds.clone())),
             nemesis: RefCell::new(Nemesis::new(seeds.clone())),
             active: RefCell::default(),
+            passive: RefCell::default(),
             boots: RefCell::default(),
             schedule: RefCell::new(seeds.stream(RngDomain::Schedule, 0)),
             observers: Observers::default(),

@@ -234,9 +234,10 @@ impl World {
     }
 
     /// Returns whether each fault has fired, in schedule order. A fault has fired if it was triggered and
-    /// found a process, clock, link, disk or message to act on.
+    /// found a process, clock, link, disk or message to act on. A fault of a disk or of datagrams has not fired on
+    /// a host that has never written to its disk or opened a datagram socket.
     pub fn faults_fired(&self) -> Vec<bool> {
-        self.core.nemesis(|nemesis, _| nemesis.faults_fired())
+        self.core.faults_fired()
     }
 
     /// Returns a hash of the time, kind and subject of every event so far, for detecting runs that diverge.

@@ -93,3 +93,33 @@ fn a_random_target_counts_as_hit_only_if_it_is_not_idle() {
         "{text}"
     );
 }
+
+#[test]
+fn a_fault_of_something_that_its_node_never_uses_is_inconclusive_and_not_narrated() {
+    for (lock, kind, target, reason) in [
+        ("redis", "'duplicate-packets', percent = 50", "server", "a node that uses datagrams"),
+        ("etcd", "'reorder-packets', percent = 50", "client-1", "a node that uses datagrams"),
+        ("redis", "'lying-fsync'", "server", "a node that writes to its disk"),
+        ("redlock", "'full-disk'", "all servers", "a node that writes to its disk"),
+        ("redis", "'clock-step', by = '1min'", "ledger", "never reads its clock"),
+    ] {
+        let faults = format!("{PAUSE}, {}", fault(kind, target));
+        let run = |command| run("idle-medium", command, &format!("'{lock}'"), &faults);
+        let (code, text) = run("suite");
+        assert!(code == 5 && text.contains(reason), "{text}");
+        let (_, text) = run("replay");
+        assert!(text.contains("IS PAUSED") && !text.contains(" 2.000 s "), "{text}");
+    }
+}
+
+#[test]
+fn the_same_faults_count_where_they_have_an_effect() {
+    for (lock, kind, command) in [
+        ("'etcd'", "'duplicate-packets', percent = 50", "suite"),
+        ("'etcd'", "'clock-step', by = '1min'", "suite"),
+        ("'redis'", "'lying-fsync'", "scenario --set redis_persistence=always"),
+    ] {
+        let (code, text) = run("idle-used", command, lock, &format!("{PAUSE}, {}", fault(kind, "server")));
+        assert_eq!(code, 0, "{text}");
+    }
+}

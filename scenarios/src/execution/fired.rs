@@ -14,7 +14,7 @@ use super::nodes;
 pub(super) fn hit_only_idle_nodes(config: &RunConfig, output: &RunOutput) -> bool {
     let idle = nodes::idle(&output.header, config.workload, Some(config.lock));
     let mut hits = output.entries.iter().filter_map(|entry| match &entry.event {
-        Event::Nemesis(fault) => Some(nodes::hit_among(fault, &idle).is_some()),
+        Event::Nemesis(fault) => Some(nodes::idle_target(&output.header, fault, &idle).is_some()),
         _ => None,
     });
     hits.next() == Some(true) && hits.all(|is_idle| is_idle)

@@ -26,10 +26,12 @@ pub(crate) fn idle(header: &Header, workload: &WorkloadInfo, lock: Option<&LockI
     resources.filter(|(_, name)| is_idle(name)).map(|(node, _)| node).collect()
 }
 
-/// Returns the one of `nodes` that a fault hits, or at which the link that it hits ends.
-pub(crate) fn hit_among(fault: &Nemesis, nodes: &[NodeId]) -> Option<NodeId> {
+/// Returns the one of the `idle` nodes that a fault hits, or at which the link that it hits ends. A resource never reads
+/// its clock, so it is idle to a fault of that.
+pub(crate) fn idle_target(header: &Header, fault: &Nemesis, idle: &[NodeId]) -> Option<NodeId> {
     use Nemesis::*;
     let ends = match *fault {
+        ClockStep { node, .. } | ClockRate { node, .. } => return is_resource(header, node).then_some(node),
         HoldMessage { from, to, .. }
         | DeliverMessage { from, to, .. }
         | Cut { from, to }
@@ -43,12 +45,10 @@ pub(crate) fn hit_among(fault: &Nemesis, nodes: &[NodeId]) -> Option<NodeId> {
         | Kill { node }
         | PowerOff { node }
         | Restart { node }
-        | ClockStep { node, .. }
-        | ClockRate { node, .. }
         | Links { node, .. }
         | Disk { node, .. }
         | FsyncFailed { node }
         | Restore { node, .. } => [node, node],
     };
-    ends.into_iter().find(|node| nodes.contains(node))
+    ends.into_iter().find(|node| idle.contains(node))
 }

@@ -9,7 +9,9 @@ use fencepost_models::catalogue::behaviour::Mistake;
 use fencepost_models::client::lock::{ClientMisuse, LockInfo};
 use fencepost_models::harness::run::RunOutput;
 use fencepost_models::workload::WorkloadInfo;
+use fencepost_sim::fault::FaultKind;
 
+use crate::definition::fault::kinds;
 use crate::definition::fault::scene::Scene;
 use crate::definition::scenario::Row;
 use crate::execution::nodes;
@@ -124,10 +126,11 @@ impl<'a> Case<'a> {
 
     /// Returns the node that a fault hits if that node takes no part in the run, so that the fault has no effect.
     pub fn idle_target(&self, fault: &Nemesis) -> Option<NodeId> {
-        nodes::hit_among(fault, &nodes::idle(self.header, self.workload, self.run.map(|run| run.config.lock)))
+        let idle = nodes::idle(self.header, self.workload, self.run.map(|run| run.config.lock));
+        nodes::idle_target(self.header, fault, &idle)
     }
 
-    /// Returns `true` if a fault hits an idle node, or the disk of a node that stores nothing.
+    /// Returns `true` if a fault hits an idle node, or a disk or datagrams that its node does not use.
     pub fn has_no_effect(&self, fault: &Nemesis) -> bool {
         let is_diskless = |node: NodeId| {
             let config = self.run?.config;
@@ -135,8 +138,26 @@ impl<'a> Case<'a> {
                 Scene::of_row(Row { lock: config.lock, fence: config.fence, workload: config.workload });
             Some(!scene.node(self.header.nodes.get(node.0 as usize)?)?.1.has_disk)
         };
-        self.idle_target(fault).is_some()
-            || matches!(*fault, Nemesis::Disk { node, .. } | Nemesis::Restore { node, .. } if is_diskless(node) == Some(true))
+        // The history does not say which scheduled fault an event belongs to.
+        let none_fired = |is_of_kind: fn(&FaultKind) -> bool| {
+            self.run.is_some_and(|run| {
+                let mut faults = run.config.faults.iter().zip(&run.result.struck);
+                !faults.any(|(fault, fired)| *fired && is_of_kind(&fault.what))
+            })
+        };
+        let is_unused = match *fault {
+            Nemesis::Disk { node, .. } => is_diskless(node) == Some(true) || none_fired(kinds::is_of_disk),
+            Nemesis::Restore { node, .. } => is_diskless(node) == Some(true),
+            Nemesis::Links { .. } => none_fired(|kind| {
+                use FaultKind::{DuplicatePackets, LosePackets, ReorderPackets, SlowLink};
+                matches!(
+                    kind,
+                    SlowLink { .. } | LosePackets { .. } | DuplicatePackets { .. } | ReorderPackets { .. }
+                )
+            }),
+            _ => false,
+        };
+        is_unused || self.idle_target(fault).is_some()
     }
 
     /// Returns the faults up to and including `time_ns`, latest first.

@@ -7,6 +7,7 @@
 use std::rc::Rc;
 
 use super::Core;
+use super::usage::PassiveFault;
 use crate::disk;
 use crate::engine::Activity;
 use crate::event;
@@ -57,6 +58,8 @@ impl Core {
         if !undo.is_empty() {
             self.nemesis(|nemesis, _| nemesis.record_fired(index));
         }
+        let hosts = || self.each_host(&injection.victims, |host| host);
+        self.passive.borrow_mut().extend(PassiveFault::new(index, &injection.fault.what, hosts));
         if let Some(lasts_ns) = duration_ns(&injection) {
             let end_ns = self.agenda.now_ns().saturating_add(lasts_ns);
             self.agenda.at(end_ns, event::Fault::End(index));

@@ -24,6 +24,8 @@ pub(crate) struct Drive {
     capacity: u64,
     fsyncs: Fsyncs,
     faults: DiskFaults,
+    /// Whether anything has tried to write to the disk or to sync it.
+    is_used: bool,
     /// Backups, keyed by the index of the fault that will restore them.
     backups: BTreeMap<u32, Backup>,
     /// Random stream that decides what survives a power loss. It is separate so that a fault does not shift
@@ -47,6 +49,7 @@ impl Drive {
             capacity: u64::MAX,
             fsyncs: Fsyncs::new(host, seeds.stream(RngDomain::Disks, 2 * host.0)),
             faults: DiskFaults::default(),
+            is_used: false,
             backups: BTreeMap::new(),
             survival: seeds.stream(RngDomain::Disks, 2 * host.0 + 1),
         }
@@ -92,6 +95,7 @@ impl Drive {
         new_length: impl FnOnce(usize) -> usize,
         change: impl FnOnce(&mut Content, u64),
     ) -> Result {
+        self.is_used = true;
         let old = self.directory.content(name).map_or(0, Content::len);
         let new = new_length(old);
         let others = self.used - old as u64;
@@ -135,6 +139,10 @@ impl Drive {
         agenda.trace(|| self.trace_event(DiskStep::Written, DIRECTORY));
     }
 
+    pub(crate) fn is_used(&self) -> bool {
+        self.is_used
+    }
+
     pub(crate) fn read(&self, name: &str) -> Option<&[u8]> {
         self.directory.content(name).map(Content::bytes)
     }
@@ -166,6 +174,7 @@ impl Drive {
     }
 
     fn begin_fsync(&mut self, agenda: &Agenda, scope: FsyncScope, outcome: FsyncOutcome) -> Fsync {
+        self.is_used = true;
         agenda.trace(|| self.trace_event(DiskStep::Syncing, self.name_of(scope)));
         self.fsyncs.begin(agenda, scope, outcome, self.faults.slower_by_ns())
     }

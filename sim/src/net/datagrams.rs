@@ -5,7 +5,7 @@
 //! heartbeats and gossip rather than bulk traffic.
 
 use std::any::Any;
-use std::collections::VecDeque;
+use std::collections::{BTreeSet, VecDeque};
 use std::rc::Rc;
 use std::task::Poll;
 
@@ -13,7 +13,7 @@ use super::links::LinkId;
 use super::{Delivered, Event, MessageInfo, NEVER, NO_INDEX, Network};
 use crate::agenda::Agenda;
 use crate::engine::Activity;
-use crate::ids::NodeId;
+use crate::ids::{HostId, NodeId};
 use crate::inspection::LogId;
 use crate::trace::{PacketStep, Trace};
 use crate::waiting::{Caller, Waiter};
@@ -44,6 +44,8 @@ impl SocketId {
 #[derive(Default)]
 pub(super) struct Datagrams {
     opened: u32,
+    /// The hosts that have opened a socket.
+    hosts: BTreeSet<HostId>,
     in_flight: Vec<Option<Datagram>>,
     free: Vec<u32>,
 }
@@ -84,10 +86,15 @@ impl Network {
     pub(crate) fn open_port(&mut self, node: NodeId, port: &'static str) -> SocketId {
         let serial = self.datagrams.opened;
         self.datagrams.opened += 1;
+        self.datagrams.hosts.insert(self.processes[node.index()].host);
         let sockets = &mut self.processes[node.index()].sockets;
         assert!(sockets.iter().all(|socket| socket.port != port), "port {port:?} is already bound");
         sockets.push(Socket { port, serial, received: VecDeque::new(), bytes: 0, waiter: None });
         SocketId { node, serial }
+    }
+
+    pub(crate) fn has_opened_port(&self, host: HostId) -> bool {
+        self.datagrams.hosts.contains(&host)
     }
 
     pub(crate) fn close_port(&mut self, id: SocketId) {

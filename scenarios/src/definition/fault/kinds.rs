@@ -101,9 +101,35 @@ pub fn of<N>(what: &Effect<N>) -> &'static FaultKindInfo {
     found.expect("every fault kind is in the table")
 }
 
+fn is_among<N>(kinds: &[FaultKindInfo], what: &Effect<N>) -> bool {
+    kinds.iter().any(|kind| kind.name == of(what).name)
+}
+
 /// Returns `true` if a fault acts on the links between nodes.
-pub(crate) fn is_in_network(what: &Effect) -> bool {
-    network::KINDS.iter().any(|kind| kind.name == of(what).name)
+pub(crate) fn is_in_network<N>(what: &Effect<N>) -> bool {
+    is_among(network::KINDS, what)
+}
+
+/// Returns `true` if a fault acts on a clock.
+pub(crate) fn is_of_clock<N>(what: &Effect<N>) -> bool {
+    is_among(clock::KINDS, what)
+}
+
+/// Returns `true` if a fault acts on a disk.
+pub(crate) fn is_of_disk<N>(what: &Effect<N>) -> bool {
+    is_among(disk::KINDS, what)
+}
+
+/// Returns the condition under which a fault counts as fired, as a clause that follows "never fired".
+pub(crate) fn precondition<N>(what: &Effect<N>) -> &'static str {
+    match what {
+        Effect::DuplicatePackets { .. } | Effect::ReorderPackets { .. } => {
+            "on a node that uses datagrams while there was work to do. Connections deliver each message once and in order"
+        }
+        Effect::RestoreBackup => "while there was work to do",
+        _ if is_of_disk(what) => "on a node that writes to its disk while there was work to do",
+        _ => "while there was work to do",
+    }
 }
 
 impl FaultKindInfo {

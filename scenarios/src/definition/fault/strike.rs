@@ -1,11 +1,13 @@
 //! Checks that a fault can fire. A clean run without its fault proves nothing.
 
+use fencepost_models::base::aims::CLIENTS;
 use fencepost_models::catalogue::WORKLOADS;
 use fencepost_models::harness::run::misses_ledger;
 use fencepost_sim::fault::{Fault, Target, Trigger};
 
 use super::Template;
 use super::fit::fits;
+use super::kinds::is_of_clock;
 use super::scene::{Scene, written};
 use crate::definition::scenario::{Row, Scenario};
 
@@ -37,6 +39,12 @@ pub fn can_strike<N>(fault: &Fault<N>, row: Row) -> Result<(), String> {
             "the lock `{}` keeps the data in its own servers, so `ledger` is idle",
             row.lock.name
         ));
+    }
+    if let Target::Node(name) = &fault.target
+        && is_of_clock(&fault.what)
+        && scene.node(name).is_some_and(|(group, _)| *group != CLIENTS && group != row.lock.family.aims)
+    {
+        return Err(format!("`{name}` takes no part in the lock, and never reads its clock"));
     }
     if let Trigger::Point { name, .. } = &fault.when
         && !scene.points().iter().any(|point| point.name == name)

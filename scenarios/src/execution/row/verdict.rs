@@ -2,6 +2,7 @@
 
 use super::RowResult;
 use crate::definition::expectation::Count;
+use crate::definition::fault::kinds::precondition;
 use crate::definition::fault::strike::{Strikes, can_strike};
 use crate::definition::fault::telling::in_words;
 use crate::definition::parameters::Origin;
@@ -85,7 +86,7 @@ impl RowResult {
         Some(if let Some(fault) = impossible.and_then(|index| faults.get(index)) {
             format!("a fault does not apply ({}: {})", in_words(fault), can_strike(fault, self.row).err()?)
         } else if let Some(fault) = self.missing_faults().find_map(|index| faults.get(index)) {
-            format!("the fault never fired ({}) while there was work to do", in_words(fault))
+            format!("the fault never fired ({}) {}", in_words(fault), precondition(&fault.what))
         } else if self.lacks_fault() {
             let why = faults.iter().find_map(|fault| can_strike(fault, self.row).err());
             format!("no fault applies ({})", why.as_deref().unwrap_or("the scenario has none for this lock"))

@@ -120,6 +120,8 @@ fn a_changed_timing_is_not_a_fix() {
     assert_eq!(seed_of_recurrence(&dir, &moved) / 1_000_000_000, 1);
     let outlasted = found.replace("lease = \"30s\"", "lease = \"60s\"");
     assert_eq!(seed_of_recurrence(&dir, &outlasted) / 1_000_000_000, 2);
+    let unblamed = Vec::from_iter(outlasted.lines().filter(|it| !it.starts_with("blame"))).join("\n");
+    assert_eq!(seed_of_recurrence(&dir, &unblamed) / 1_000_000_000, 2);
     assert_suite(&dir, &found.replace("\"off\"", "\"cas\""), 0, "1 passed");
 }
 

@@ -24,10 +24,9 @@ fn seeds(scenario: &Scenario, row: Row, own: u64) -> Vec<Range<u64>> {
     seeds
 }
 
-/// Returns `true` if larger faults can show the failure. They prolong any outage, and only the blame distinguishes the
-/// failure from others that they cause.
+/// Returns `true` if larger faults can show the failure. They prolong any outage, so they say nothing about liveness.
 fn is_stretched(fixed: &Fixed) -> bool {
-    !fixed.culprits.is_empty() && fixed.checks.iter().any(|it| it.property() == Property::Safety)
+    fixed.checks.iter().any(|it| it.property() == Property::Safety)
 }
 
 /// Returns the number of runs in a complete search of a row.

@@ -80,6 +80,7 @@ pub(super) fn event(test: &FaultTest) -> &'static str {
         (Victim::Replica, Fate::Restarts) => "a replica restarts",
         (Victim::Other, Fate::Dies) => "one of the lock's servers dies for good",
         (Victim::Other, Fate::Restarts) => "one of the lock's servers restarts",
+        (Victim::Helper, _) => "a process beside the lock's servers, such as a pooler, restarts",
     }
 }
 

@@ -165,7 +165,10 @@ fn losses(design: &Design, probe: &Probe) -> Result<Vec<Form>, ReviewError> {
         if fate == Dies && hides_servers(design.row().lock) {
             continue;
         }
-        for (victim, target, share) in victims(design, probe) {
+        // A helper stands for a service that is replicated or supervised, so it restarts but is never gone for good.
+        let helpers = probe.helpers.iter().filter(|_| fate == Restarts && kind == "kill");
+        let helpers = helpers.map(|it| (Victim::Helper, it.as_str(), SEEDS / 2));
+        for (victim, target, share) in victims(design, probe).into_iter().chain(helpers) {
             let loss = ServerLoss { victim, fate };
             let seeds = share.div_ceil(divisor * if has_limit { 1 } else { SAMPLING });
             let mut scenario = server_is_lost(design, loss, kind, target, &at)?;
@@ -187,7 +190,8 @@ fn losses(design: &Design, probe: &Probe) -> Result<Vec<Form>, ReviewError> {
                 seeds: if loss == ServerLoss::TOTAL { 2 } else { seeds },
                 // A lock need not fill every role that it declares.
                 must_fire: has_limit
-                    && (victim != Victim::Other || probe.lock_servers.iter().any(|it| it == target)),
+                    && (!matches!(victim, Victim::Other | Victim::Helper)
+                        || probe.lock_servers.iter().any(|it| it == target)),
             });
         }
     }
@@ -315,6 +319,24 @@ mod tests {
             let has = |fate| forms.iter().any(|it| it.loss.unwrap().fate == fate);
             let expected = [design.has_lock() && lock.family.name != "dynamodb", design.has_lock()];
             assert_eq!([Fate::Dies, Fate::Restarts].map(has), expected, "{}", lock.name);
+        }
+    }
+
+    #[test]
+    fn the_helpers_of_a_lock_restart() {
+        for (lock, helpers) in [
+            ("redis", &[][..]),
+            ("postgres-advisory", &[]),
+            ("postgres-advisory-pgbouncer", &["pgbouncer"]),
+            ("redis-managed", &["controller"]),
+        ] {
+            let design = limited(lock, "");
+            let (probe, hunt) = (Probe::new(&design, None).unwrap(), design.hunt(Property::Data).unwrap());
+            assert_eq!(probe.helpers, helpers, "{lock}");
+            let restart = ServerLoss { victim: Victim::Helper, fate: Fate::Restarts };
+            let forms = losses(&design, &probe).unwrap().into_iter().filter(|it| it.loss == Some(restart));
+            let run = |form: Form| run_seeds(&design, form.scenario, 2, &hunt, &Options::default()).unwrap();
+            assert_eq!(forms.map(run).filter(|it| !it.result.lacks_fault()).count(), helpers.len(), "{lock}");
         }
     }
 

@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use fencepost_checker::Digest;
 use fencepost_checker::history::{Event, F, FenceMode, Op};
+use fencepost_models::base::aims::NodeInfo;
 use fencepost_models::base::setting::{Setting, SettingKind};
 use fencepost_models::catalogue::{self, behaviour::has_lease};
 use fencepost_models::harness::config::RunConfig;
@@ -46,6 +47,8 @@ pub(super) struct Probe {
     pub servers: u64,
     /// The names of those that store the lock.
     pub lock_servers: Vec<String>,
+    /// The first of each kind of the others, such as a pooler or a failover controller.
+    pub helpers: Vec<String>,
 }
 
 impl Probe {
@@ -68,7 +71,12 @@ impl Probe {
                 group == family.aims && (series == group.nodes[0] || !catalogue::is_built_in(family))
             })
         };
+        let first_of = |series: &NodeInfo| {
+            header.nodes.iter().find(|name| scene.node(name) == Some((family.aims, *series)))
+        };
+        let helpers = family.aims.nodes.iter().filter_map(first_of).filter(|it| !stores_lock(it));
         Ok(Probe {
+            helpers: helpers.cloned().collect(),
             lock_servers: header.nodes.iter().filter(stores_lock).cloned().collect(),
             scenario,
             row,

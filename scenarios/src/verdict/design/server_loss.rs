@@ -24,6 +24,8 @@ pub enum Victim {
     Replica,
     /// Any other, such as a leader, a Sentinel or one of several equals.
     Other,
+    /// A process that stores no lock, such as a pooler or a failover controller.
+    Helper,
 }
 
 /// The fault of a test.

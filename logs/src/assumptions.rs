@@ -64,6 +64,8 @@ pub(crate) struct Assumptions {
     pub(crate) list: Vec<Assumption>,
     pub(crate) records: Records,
     pub(crate) blind_spots: Vec<BlindSpot>,
+    /// The first two time zones that ignored lines name, each with its line.
+    pub(crate) zones: Vec<(u64, String)>,
     unread: Option<(u64, String, u64)>,
 }
 
@@ -85,11 +87,21 @@ impl Assumptions {
         self.unread.get_or_insert_with(|| (line, quoted(text), 0)).2 += 1;
     }
 
+    /// Notes the time zone that an ignored line names.
+    pub(crate) fn note_zone(&mut self, line: u64, zone: &str) {
+        let is_utc = |zone: &str| ["UTC", "GMT", "Etc/UTC", "Etc/GMT", "+00:00"].contains(&zone);
+        let is_known = self.zones.iter().any(|it| it.1 == zone || (is_utc(&it.1) && is_utc(zone)));
+        if !is_known && self.zones.len() < 2 {
+            self.zones.push((line, zone.to_owned()));
+        }
+    }
+
     /// Adds what a reader has noted about one file, whose lines are numbered from `offset`.
     pub(crate) fn absorb(&mut self, remarks: Assumptions, offset: u64) {
         remarks.list.iter().for_each(|it| self.add(it.topic, &it.text));
         self.records.used += remarks.records.used;
         remarks.records.ignored.iter().for_each(|(reason, count)| self.records.ignore(reason, *count));
+        remarks.zones.iter().for_each(|(line, zone)| self.note_zone(line + offset, zone));
         if let Some((line, text, count)) = remarks.unread {
             self.unread.get_or_insert((line + offset, text, 0)).2 += count;
         }

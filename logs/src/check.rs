@@ -13,6 +13,8 @@ mod stream;
 mod tracker;
 pub(crate) mod writes;
 
+use std::collections::VecDeque;
+
 use fencepost_linear::event::{Event, Value};
 
 use crate::assumptions::{Assumptions, BlindSpot, Reach};
@@ -37,9 +39,18 @@ const VALUE_COPIES: usize = 3;
 pub fn check(sources: &[Source<'_>], options: &Options) -> Result<Report> {
     let mut doubts = Vec::new();
     let mut report = check_once(sources, options, &mut doubts)?;
-    for Doubt { question, flags: [chosen, other], options: other_options, moves_times } in doubts {
+    let (singles, mut doubts) = (doubts.len(), VecDeque::from(doubts));
+    for index in 0.. {
+        let Some(doubt) = doubts.pop_front() else { break };
         // A reading under which the history is malformed or proves nothing is no alternative.
-        let Ok(alternative) = check_once(sources, &other_options, &mut Vec::new()) else { continue };
+        let mut further = Vec::new();
+        let Ok(alternative) = check_once(sources, &doubt.options, &mut further) else { continue };
+        // Two readings may each agree with the first, and yet differ from it together.
+        if index < singles {
+            let keeps_order = |it: &Doubt| it.options.order == options.order;
+            doubts.extend(further.into_iter().filter(keeps_order).map(|it| it.after(&doubt)));
+        }
+        let Doubt { question, flags: [chosen, other], options: other_options, moves_times } = doubt;
         let (first, second) = (report.outline(), alternative.outline());
         let finds_more = alternative.double_holders() > report.double_holders();
         if first != second && (alternative.status() != Status::Unknown || finds_more || moves_times) {
@@ -52,7 +63,7 @@ pub fn check(sources: &[Source<'_>], options: &Options) -> Result<Report> {
             && (alternative.blind_spots.len() > report.blind_spots.len()
                 || alternative.count("double_holders").map(|it| *it.end())
                     > report.count("double_holders").map(|it| *it.end()));
-        if finds_more || hides_more {
+        if (finds_more || hides_more) && (index < singles || report.blind_spots.is_empty()) {
             let advice = format!("Pass {other} to see them, or {chosen} to rule that reading out.");
             report
                 .blind_spots

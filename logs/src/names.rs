@@ -37,3 +37,12 @@ pub(crate) fn argument(name: &str) -> String {
     }
     format!("'{}'", name.replace(|it: char| it.is_control() || "',+=:#".contains(it), " "))
 }
+
+/// Quotes the value of a `--field` for the shell, keeping the `+` that joins its columns.
+pub(crate) fn columns_argument(columns: &str) -> String {
+    if columns.is_empty() {
+        String::new()
+    } else {
+        Vec::from_iter(columns.split('+').map(argument)).join("+")
+    }
+}

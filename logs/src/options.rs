@@ -140,6 +140,7 @@ named! {
         UnreleasedHolds "unreleased-holds",
         Reentry "reentry",
         Handovers "handovers",
+        Zones "zones",
     }
 }
 

@@ -47,6 +47,9 @@ pub(crate) type Flow = Result<ControlFlow<()>>;
 pub(crate) const CONTINUE: Flow = Ok(ControlFlow::Continue(()));
 pub(crate) const STOP: Flow = Ok(ControlFlow::Break(()));
 
+/// The time by which a line may follow the operation that it reports.
+pub(crate) const LAG_NS: i64 = 100_000_000;
+
 /// A consumer of the events of one record. It may take them, or use them in place, which saves a stream their copying.
 type Consumer<'c> = dyn FnMut(&mut Vec<Event>, &mut Context) -> Flow + 'c;
 
@@ -78,13 +81,13 @@ pub(crate) struct Context {
     pub(crate) has_key_and_lock: bool,
     /// A column that may name the lock, if none does for certain.
     pub(crate) possible_lock: Option<String>,
-    /// The columns of the process, as `--field` takes them. Empty if it has none.
+    /// The columns of the process, joined by `+`. Empty if it has none.
     pub(crate) process_columns: String,
     /// Whether the records have an `owner` column.
     pub(crate) has_owners: bool,
     pub(crate) marks: ClientMarks,
     beside_times: BesideTimes,
-    /// The column of the time, as `--field` takes it.
+    /// The column of the time.
     pub(crate) time_column: String,
     /// Another column that may be the time, and that disagrees with it.
     pub(crate) second_time: Option<String>,
@@ -175,6 +178,9 @@ pub(crate) fn scan(
         _ => "Read it with --pattern, or pass --allow unread-lines if it is none.",
     };
     context.assumptions.report_unread(advice);
+    if context.lacks_zones() && options.zones.is_empty() {
+        zones::report_announced(&mut context.assumptions);
+    }
     if options.time_unit.is_some() && !context.has_numeric_times {
         return Err(Error::new("--time-unit does not apply: the history has no numeric timestamps"));
     }
@@ -235,7 +241,13 @@ fn scan_file(
             .map_err(|cause| Error::at(line, cause))?
         {
             Fate::Used => fates.records.used += 1,
-            Fate::Ignored(reason) => fates.records.ignore(reason, 1),
+            Fate::Ignored(reason) => {
+                fates.records.ignore(reason, 1);
+                if context.scale.is_none() || context.lacks_zones() {
+                    let text = datum::flattened(record);
+                    zones::announced(&text).into_iter().for_each(|zone| fates.note_zone(line, zone));
+                }
+            }
             Fate::Unread => fates.leave_unread(line, &datum::summary(record)),
         }
         if let Some(time) = context.step_back.take() {

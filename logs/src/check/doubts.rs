@@ -1,7 +1,7 @@
 //! The other plausible readings of a history, each as the options that select it.
 
 use super::report::{Report, Status};
-use crate::names::argument;
+use crate::names::{argument, columns_argument};
 use crate::options::{Field, LockNames, Options, TimeSource};
 use crate::read::Context;
 use crate::read::zones::offset_text;
@@ -19,6 +19,15 @@ pub(super) struct Doubt {
 impl Doubt {
     pub(super) fn new(question: &str, flags: [&str; 2], options: Options) -> Self {
         Doubt { question: question.to_owned(), flags: flags.map(str::to_owned), options, moves_times: false }
+    }
+
+    /// Restates a doubt that arose under the reading `first`, as a doubt about the original one.
+    pub(super) fn after(self, first: &Doubt) -> Self {
+        Doubt {
+            question: format!("{}, {}", first.question, self.question),
+            flags: [0, 1].map(|index| format!("{} {}", first.flags[index], self.flags[index])),
+            ..self
+        }
     }
 }
 
@@ -41,9 +50,7 @@ pub(super) fn collect(report: &Report, context: &mut Context, options: &Options,
 
 fn doubt_fields(report: &Report, context: &mut Context, options: &Options, doubts: &mut Vec<Doubt>) {
     let mut doubt = |question, field: Field, columns: [&str; 2]| {
-        let [chosen, other] = columns.map(|column| {
-            format!("--field {field}={}", column.split('+').map(argument).collect::<Vec<_>>().join("+"))
-        });
+        let [chosen, other] = columns.map(|column| format!("--field {field}={}", columns_argument(column)));
         if !options.maps(field) {
             doubts.push(Doubt::new(question, [&chosen, &other], options.with_field(field, columns[1])));
         }
@@ -64,8 +71,8 @@ fn doubt_fields(report: &Report, context: &mut Context, options: &Options, doubt
     }
     let has_implicit_owner = !context.has_owners && !context.process_columns.is_empty();
     if has_implicit_owner && holders.silent > 0 && !context.labels.files.is_empty() {
-        let columns = context.process_columns.replace('\'', "");
-        doubt("a hold may continue in another file, as in a rotated log", Field::Owner, ["", &columns]);
+        let columns = ["", &context.process_columns];
+        doubt("a hold may continue in another file, as in a rotated log", Field::Owner, columns);
     }
 }
 
@@ -80,7 +87,7 @@ fn doubt_times(context: &Context, options: &Options) -> Vec<Doubt> {
     }
     if let Some(column) = context.second_time.as_ref().filter(|_| !options.maps(Field::Time)) {
         let [chosen, other] =
-            [&context.time_column, &argument(column)].map(|it| format!("--field time={it}"));
+            [columns_argument(&context.time_column), argument(column)].map(|it| format!("--field time={it}"));
         doubts.push(Doubt::new(
             "another field may be the time",
             [&chosen, &other],

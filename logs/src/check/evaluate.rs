@@ -47,26 +47,29 @@ pub(super) fn evaluate(mut events: Vec<Event>, options: &Options, context: &mut 
         }
         let is_other =
             |it: &mut Event| plan.data.is_some() && it.process != Process::Nemesis && is_data(&it.f);
+        let is_doubtful = judges_service
+            && match plan.rules() {
+                Some(_) => service::may_be_excused(holders, options, context),
+                None => service::may_be_incomplete(options, context),
+            };
+        // The holds refer to the events by their positions, so the releases are added before the data is taken out.
         let unreleased = service::unreleased(holders);
-        let is_plain = plan.rules().is_some() && service::has_plain_overlap(holders, context);
-        let is_doubtful = judges_service && service::is_excerpt(options, context);
-        let mut kindest = (is_doubtful && !is_plain).then(|| service::with_releases(&events, &unreleased));
-        kindest.iter_mut().for_each(|it| it.retain_mut(|event| !is_other(event)));
+        let mut completed =
+            (is_doubtful && !unreleased.is_empty()).then(|| service::with_releases(&events, &unreleased));
+        completed.iter_mut().for_each(|it| it.retain_mut(|event| !is_other(event)));
         let others = events.extract_if(.., is_other).collect();
         let own = std::mem::replace(&mut events, others);
-        report.lock = judges_service.then(|| check_lock(own, model, &plan, &mut report.notes)).transpose()?;
-        if let Some(lock) =
-            report.lock.as_mut().filter(|it| is_doubtful && matches!(it.verdict, Verdict::Illegal(_)))
-        {
-            let excuse = match (service::dropped_operations(options, context), kindest) {
-                (None, Some(events)) => excuse(events, model, &plan, context)?,
-                (excuse, _) => excuse,
-            };
-            lock.verdict = excuse.map_or(lock.verdict.clone(), Verdict::Unknown);
+        if judges_service {
+            let mut lock = check_lock(&own, model, &plan, &mut report.notes)?;
+            if is_doubtful && matches!(lock.verdict, Verdict::Illegal(_)) {
+                let excuse = excuse(&own, completed.as_deref(), model, &plan, context)?;
+                lock.verdict = excuse.map_or(lock.verdict, Verdict::Unknown);
+            }
+            report.lock = Some(lock);
         }
     }
     if let Some(model) = plan.data {
-        let mut part = Part::new(events, model, plan.data_options(), &plan)?;
+        let mut part = Part::new(events.into_iter(), model, plan.data_options(), &plan)?;
         let judgement = part.judge()?;
         report_initial(&part, &plan, &mut context.assumptions);
         if plan.is_register() && options.strict_nil_reads.is_none() && part.operations.iter().any(reads_nil) {
@@ -85,27 +88,38 @@ pub(super) fn evaluate(mut events: Vec<Event>, options: &Options, context: &mut 
     Ok(report)
 }
 
-/// Checks the service again with the missing releases added, and then also with late lines. Returns what explains its
-/// violation, if either does.
-fn excuse(events: Vec<Event>, model: &str, plan: &Plan<'_>, context: &Context) -> Result<Option<String>> {
+/// Returns what explains a violation by the service, if anything does: dropped operations, the missing releases that
+/// `completed` adds to `events`, or late lines.
+fn excuse(
+    events: &[Event],
+    completed: Option<&[Event]>,
+    model: &str,
+    plan: &Plan<'_>,
+    context: &Context,
+) -> Result<Option<String>> {
+    if let Some(excuse) = service::dropped_operations(plan.options, context) {
+        return Ok(Some(excuse));
+    }
     let is_illegal = |events, options| {
         let judgement = check_lock(events, model, &Plan { options, ..*plan }, &mut Vec::new())?;
         Ok::<_, Error>(matches!(judgement.verdict, Verdict::Illegal(_)))
     };
+    if let Some(completed) = completed
+        && !is_illegal(completed, plan.options)?
+    {
+        return Ok(Some(format!(
+            "a holder may have released without logging it; read its release with --pattern, or pass --model {model} if the log is complete"
+        )));
+    }
     let late = Options {
         clock_skew_ns: plan.options.clock_skew_ns.or(service::lag_ns(context)),
         ..plan.options.clone()
     };
-    let excuse = if !is_illegal(events.clone(), plan.options)? {
-        format!(
-            "a holder may have released without logging it; read its release with --pattern, or pass --model {model} if the log is complete"
-        )
-    } else if late.clock_skew_ns != plan.options.clock_skew_ns && !is_illegal(events, &late)? {
+    let is_explained =
+        late.clock_skew_ns != plan.options.clock_skew_ns && !is_illegal(completed.unwrap_or(events), &late)?;
+    Ok(is_explained.then(|| {
         "the times show a violation, but lines written up to 100 ms late explain it; pass --clock-skew 0 if they are exact".to_owned()
-    } else {
-        return Ok(None);
-    };
-    Ok(Some(excuse))
+    }))
 }
 
 /// A counter has the operations of a set, and would seem to have lost every element.
@@ -121,31 +135,26 @@ fn reject_counter(events: &[Event]) -> Result<()> {
     Err(Error::at(read.line, cause))
 }
 
-fn check_lock(
-    events: Vec<Event>,
-    model: &str,
-    plan: &Plan<'_>,
-    notes: &mut Vec<String>,
-) -> Result<Judgement> {
+fn check_lock(events: &[Event], model: &str, plan: &Plan<'_>, notes: &mut Vec<String>) -> Result<Judgement> {
     let options = plan.lock_options();
-    let events: Vec<Event> = events.into_iter().map(|event| options.normalize(event)).collect();
+    let normalized = || events.iter().map(|event| options.normalize(event.clone()));
     if let Some(mut monitor) = plan.rules().filter(|rules| Monitor::knows(*rules)).map(Monitor::new) {
-        events.iter().try_for_each(|event| monitor.push(event)).map_err(Error::new)?;
+        normalized().try_for_each(|event| monitor.push(&event)).map_err(Error::new)?;
         let is_final = |it: &Judgement| it.verdict == Verdict::Legal || plan.options.clock_skew_ns.is_none();
         if let Some(judgement) = Judgement::of_monitor(monitor, model, &options).filter(is_final) {
             return Ok(judgement);
         }
     }
     if model != LEASE {
-        return Part::new(events, model, options, plan)?.judge();
+        return Part::new(normalized(), model, options.clone(), plan)?.judge();
     }
     let judge = |settings| {
         with_skew(plan.options.clock_skew_ns, |skew_ns| {
-            let delayed = |event: &Event| {
+            let delayed = |event: Event| {
                 let delay_ns = if event.kind == Kind::Ok { skew_ns } else { 0 };
-                Event { time_ns: event.time_ns.map(|ns| ns.saturating_add(delay_ns)), ..event.clone() }
+                Event { time_ns: event.time_ns.map(|ns| ns.saturating_add(delay_ns)), ..event }
             };
-            judge_leases(|| events.iter().map(delayed), &options, settings).map_err(Error::new)
+            judge_leases(|| normalized().map(delayed), &options, settings).map_err(Error::new)
         })
     };
     let mut settings = plan.settings();
@@ -198,9 +207,14 @@ struct Part<'a> {
 }
 
 impl<'a> Part<'a> {
-    fn new(events: Vec<Event>, model: &'a str, options: CheckOptions, plan: &Plan<'_>) -> Result<Self> {
+    fn new(
+        mut events: impl ExactSizeIterator<Item = Event>,
+        model: &'a str,
+        options: CheckOptions,
+        plan: &Plan<'_>,
+    ) -> Result<Self> {
         let (mut pairing, count) = (Pairing::default(), events.len() as u64);
-        events.into_iter().try_for_each(|event| pairing.push(event)).map_err(Error::new)?;
+        events.try_for_each(|event| pairing.push(event)).map_err(Error::new)?;
         Ok(Part {
             operations: pairing.finish(),
             events: count,

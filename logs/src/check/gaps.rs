@@ -43,7 +43,7 @@ pub(super) fn conclude(
     let Tracks { holds, grants, .. } = tracks;
     let (permits, skew_ns) = (rules.permits, options.clock_skew_ns);
     let mut holders = Holders { grants, locks: tracks.locks.len(), permits, skew_ns, ..Holders::default() };
-    let is_late = service::is_excerpt(options, context) && skew_ns.is_none();
+    let is_late = service::may_be_incomplete(options, context) && skew_ns.is_none();
     let lag_ns = context
         .library
         .map_or_else(|| service::lag_ns(context).filter(|_| is_late).unwrap_or(0), Library::lag_ns);

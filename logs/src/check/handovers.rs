@@ -11,12 +11,14 @@ use rustc_hash::{FxBuildHasher, FxHashMap};
 
 use super::holders::Hold;
 use crate::assumptions::Reach;
-use crate::names::argument;
+use crate::names::{argument, columns_argument};
 use crate::options::Gap;
 use crate::read::{Context, Marks};
 
 /// Number of clients that one reading remembers. A field with more values is a counter or an ID of the line.
 const CLIENTS_MAX: usize = 1_024;
+/// Number of fitting releases that outweigh one contradiction. The threads of a pool fit about as often as they do not.
+const FITS_PER_CONTRADICTION: u64 = 4;
 
 /// A lock, the process or family of threads that acts on it, and the value that would tell its clients apart.
 type Client = (usize, Process, u64);
@@ -43,7 +45,8 @@ struct Reading {
     late: u64,
     /// Number of releases that differ from their grant, and whose client has none.
     strays: u64,
-    is_refuted: bool,
+    /// Number of operations that no client would perform under this reading.
+    contradictions: u64,
 }
 
 impl Reading {
@@ -53,7 +56,7 @@ impl Reading {
         }
         self.varies |= *self.first_value.get_or_insert(client.2) != client.2;
         let state = self.clients.entry(client).or_default();
-        self.is_refuted |= state.is_ended;
+        self.contradictions += u64::from(state.is_ended);
         state.holds += 1;
     }
 
@@ -66,7 +69,7 @@ impl Reading {
                 self.matched += 1;
                 self.late += u64::from(std::mem::take(&mut state.is_ended));
             }
-            Some(_) => self.is_refuted |= other.is_some(),
+            Some(_) => self.contradictions += u64::from(other.is_some()),
             None if other.is_some() => {
                 self.strays += 1;
                 self.clients.insert(client, State::default());
@@ -79,11 +82,17 @@ impl Reading {
         }
     }
 
+    /// Returns `true` if the log speaks against this reading. A lost line also makes a contradiction, so one does not
+    /// outweigh many releases that fit only this reading.
+    fn is_refuted(&self) -> bool {
+        self.contradictions * FITS_PER_CONTRADICTION > self.late
+    }
+
     /// Returns the first conflict, if the log allows this reading. Threads are known to be clients, but also to pass
     /// holds on, so they need less evidence for one conflict and more for several.
     fn doubt(&self, is_thread: bool) -> Option<[u64; 2]> {
         let strays_max = if is_thread { self.late.max(1) } else { self.matched.max(self.varies.into()) };
-        self.conflict.filter(|_| !self.is_refuted && self.strays <= strays_max)
+        self.conflict.filter(|_| !self.is_refuted() && self.strays <= strays_max)
     }
 }
 
@@ -137,19 +146,19 @@ impl Handovers {
 
     /// Returns the fields that keep their value throughout each hold, and change between holds.
     pub(super) fn steady_fields<'c>(&self, context: &'c Context) -> impl Iterator<Item = &'c String> {
-        let is_steady = |it: &Reading| it.varies && it.matched > 0 && !it.is_refuted && it.strays == 0;
+        let is_steady = |it: &Reading| it.varies && it.matched > 0 && !it.is_refuted() && it.strays == 0;
         self.fields.iter().zip(&context.marks.names).filter(move |it| is_steady(it.0)).map(|it| it.1)
     }
 
     /// Reports the first second reading that the log allows.
     pub(super) fn report(&self, context: &mut Context) {
-        let process = context.process_columns.clone();
-        let by_thread =
-            self.threads.doubt(true).map(|lines| (lines, "thread".to_owned(), format!("owner={process}")));
+        let process = &context.process_columns;
+        let owner = format!("owner={}", columns_argument(process));
+        let by_thread = self.threads.doubt(true).map(|lines| (lines, "thread".to_owned(), owner));
         let by_field = || {
             let mut doubts = self.fields.iter().zip(&context.marks.names);
             let (lines, name) = doubts.find_map(|(reading, name)| Some((reading.doubt(false)?, name)))?;
-            Some((lines, argument(name), format!("process={}", with_column(&process, name))))
+            Some((lines, argument(name), format!("process={}", with_column(process, name))))
         };
         let Some(([granted, released], name, fields)) = by_thread.or_else(by_field) else { return };
         context.assumptions.blind_spot(
@@ -163,7 +172,11 @@ impl Handovers {
     }
 }
 
-/// Appends a column to a value of `--field`.
+/// Appends a column to a value of `--field`, and quotes that for the shell.
 pub(super) fn with_column(columns: &str, name: &str) -> String {
-    if columns.is_empty() { argument(name) } else { format!("{columns}+{}", argument(name)) }
+    if columns.is_empty() {
+        argument(name)
+    } else {
+        format!("{}+{}", columns_argument(columns), argument(name))
+    }
 }

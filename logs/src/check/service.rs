@@ -8,19 +8,22 @@ use fencepost_linear::event::{Event, F, Kind};
 use super::holders::Holders;
 use crate::assumptions::Reach;
 use crate::options::{Gap, Options};
-use crate::read::Context;
-
-/// The time by which a line may follow the operation that it reports.
-const LAG_NS: i64 = 100_000_000;
+use crate::read::{Context, LAG_NS};
 
 /// Returns `true` if a violation needs a second look. A user who names the model declares the history complete.
-pub(super) fn is_excerpt(options: &Options, context: &Context) -> bool {
+pub(super) fn may_be_incomplete(options: &Options, context: &Context) -> bool {
     context.has_instants && options.model.is_none()
 }
 
 /// Returns `true` if an overlap violates a lock without leases, whichever lines are late or missing.
-pub(super) fn has_plain_overlap(holders: &Holders, context: &Context) -> bool {
+fn has_plain_overlap(holders: &Holders, context: &Context) -> bool {
     holders.overlaps.iter().any(|it| it.is_definite && it.duration_ns >= lag_ns(context))
+}
+
+/// Returns `true` if missing or late lines may explain a violation of a lock without leases.
+pub(super) fn may_be_excused(holders: &Holders, options: &Options, context: &Context) -> bool {
+    may_be_incomplete(options, context)
+        && (!has_plain_overlap(holders, context) || dropped_operations(options, context).is_some())
 }
 
 /// Returns the lag, unless the times are plain numbers, whose unit may be a guess.

@@ -223,7 +223,7 @@ impl Tracker {
     /// Handles the invocation of a release or a renewal, which `sign` describes.
     fn invoke(&mut self, lock: usize, sign: Hold, event: &mut Event, context: &Context) {
         let (at, is_release) = (sign.from, event.f == F::Release);
-        let is_excerpt = at.time_ns.is_some() && (context.has_instants || !context.is_sequenced);
+        let may_start_late = at.time_ns.is_some() && (context.has_instants || !context.is_sequenced);
         let of_family = |family| self.threads.range((lock, family, 0)..=(lock, family, u64::MAX)).next_back();
         let of_thread = || of_family(context.labels.family(sign.process)?).map(|it| it.1.clone());
         let key = match self.find(lock, &sign.client, own_slot(&sign, context)).or_else(of_thread) {
@@ -231,7 +231,7 @@ impl Tracker {
             None if !self.rules.by_owner => {
                 return self.locks[lock].foreign_releases.extend(is_release.then_some((sign.client, at)));
             }
-            None if !is_excerpt => return,
+            None if !may_start_late => return,
             None if self.may_inherit(lock, &sign.client) => {
                 let hold = Hold { origin: Origin::Inherited, ..sign.clone() };
                 self.tracks.inherited.get_or_insert_with(|| (hold.clone(), 0)).1 += 1;

@@ -7,7 +7,6 @@ use super::survey::{Column, Survey, Words};
 use super::time::Numbers;
 use crate::assumptions::Assumptions;
 use crate::error::{Error, Result};
-use crate::names::argument;
 use crate::options::{Field, Options, Unit};
 
 /// The meaning of a record.
@@ -320,7 +319,7 @@ impl<'o> Columns<'o> {
 
     /// Returns the value of `--field` that selects a field's columns.
     fn source(&self, field: Field) -> String {
-        self.of(field).iter().map(|it| argument(&it.name)).collect::<Vec<_>>().join("+")
+        self.of(field).iter().map(|it| it.name.replace('+', " ")).collect::<Vec<_>>().join("+")
     }
 
     /// Returns the first column of a row's process, which is its host or its container if it has one.

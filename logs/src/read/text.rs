@@ -16,6 +16,7 @@ use std::fmt;
 use super::datum::Datum;
 use super::format::Sink;
 use super::source::{Input, Source};
+use super::zones::announced;
 use super::{CONTINUE, Flow, STOP};
 use crate::assumptions::Assumptions;
 use crate::error::{Error, Result};
@@ -98,7 +99,7 @@ impl Text {
         if has_patterns {
             text.dialect = Dialect::Patterns(Patterns::new(options)?);
         }
-        if text.library().is_some_and(|it| it != Library::Redis) {
+        if text.library() == Some(Library::ClientGo) {
             text.ends = library::ends(source, options)?;
         }
         Ok(text)
@@ -157,7 +158,10 @@ impl Text {
                 Dialect::Records | Dialect::Unknown => line.unmatched(&locks),
             };
             match reading {
-                Reading::Ignored(reason) => own.records.ignore(reason, 1),
+                Reading::Ignored(reason) => {
+                    own.records.ignore(reason, 1);
+                    announced(&frame.text).into_iter().for_each(|zone| own.note_zone(number, zone));
+                }
                 Reading::Unread => own.leave_unread(number, &line.content()),
                 Reading::Partial(record) => {
                     own.leave_unread(number, &line.content());

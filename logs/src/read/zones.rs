@@ -1,13 +1,17 @@
 //! The time zones of writers whose timestamps name none.
 //!
 //! A grant may name the end of its lease with a zone. That lies equally far ahead for every holder of a lock, so a
-//! difference of whole quarter hours between two writers is probably one between their zones.
+//! difference of whole quarter hours between two writers is probably one between their zones. A writer may also name
+//! its zone once, as it starts.
 
 use std::collections::BTreeMap;
 
 use super::meaning::simplified;
+use super::stamp::find::is_zone;
 use super::stamp::{Scale, stamp};
-use crate::options::Options;
+use crate::assumptions::{Assumptions, Reach, quoted};
+use crate::options::{Gap, Options};
+use crate::pattern::pattern;
 
 const SECOND_NS: i64 = 1_000_000_000;
 /// Every zone's offset is a multiple of this, in seconds.
@@ -92,6 +96,25 @@ impl Zones {
             .map(|(writer, offset)| (writer.clone(), offset as i32))
             .collect()
     }
+}
+
+/// Returns the zone that a line which is not about a lock names, as in `user.timezone=Europe/Berlin` or `TZ: UTC`.
+pub(super) fn announced(text: &str) -> Option<&str> {
+    let named =
+        pattern!(r"(?i:zone|(?-u:\b)tz)(?i:[^A-Za-z0-9+-]{1,4}(?:is |set to )?)([A-Z+-][A-Za-z0-9/_:+-]+)");
+    named.captures_iter(text).filter_map(|it| it.get(1)).map(|it| it.as_str()).find(|it| is_zone(it))
+}
+
+/// Doubts times without a zone, if the lines that are not about a lock name different zones.
+pub(super) fn report_announced(assumptions: &mut Assumptions) {
+    let [(first_line, first), (line, other), ..] = &assumptions.zones[..] else { return };
+    let cause = format!(
+        "The times have no zone, but line {first_line} names {} and line {line} names {}",
+        quoted(first),
+        quoted(other)
+    );
+    let advice = "Pass --zone NAME=+01:00 for each file or host that is not in UTC, or --allow zones if all log in one zone.";
+    assumptions.blind_spot(Gap::Zones, Reach::Verdict, cause, advice);
 }
 
 /// Returns the least time that can lie between a line and a later time that it names, whatever the line's zone.

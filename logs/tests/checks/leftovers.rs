@@ -230,3 +230,78 @@ fn the_zone_of_a_message_does_not_apply_to_the_time_of_its_export() {
         ["h0 h1 4000"]
     );
 }
+
+#[test]
+fn zones_that_are_named_at_start_up_prevent_a_pass() {
+    let log = |zone: &str, name: &str, [from, to]: [&str; 2]| {
+        format!(
+            "2025-03-04 08:00:00 [main] Starting with user.timezone={zone}\n\
+             2025-03-04 {from} [{name}] Obtained lock x\n2025-03-04 {to} [{name}] Dropped lock x\n"
+        )
+    };
+    let checked = |zone, configure: fn(&mut Options)| {
+        let sources = [
+            Source::bytes("a", log("UTC", "a", ["09:00:00", "09:00:20"])),
+            Source::bytes("b", log(zone, "b", ["10:00:05", "10:00:09"])),
+        ];
+        let mut options = Options::default();
+        options.patterns = vec![r"(?:(?<acquire>Obtained)|(?<release>Dropped)) lock (?<lock>\w+)".to_owned()];
+        configure(&mut options);
+        check(&sources, &options).unwrap()
+    };
+    let doubted = checked("Europe/Berlin", |_| {});
+    assert!(!passes(&doubted) && doubted.blind_spots[0].contains("--zone"), "{:?}", doubted.blind_spots);
+    assert_eq!(checked("Europe/Berlin", |it| it.zones = vec![("b".to_owned(), 3_600)]).double_holders(), 1);
+    assert!(passes(&checked("Europe/Berlin", |it| it.allowed = vec![Gap::Zones])));
+    assert!(passes(&checked("Etc/UTC", |_| {})));
+}
+
+#[test]
+fn a_leader_that_goes_on_after_a_failed_renewal_has_no_known_end() {
+    let log = |later: &[(u32, &str)]| {
+        let start = [
+            (0, 7, "successfully acquired lease ns/x"),
+            (20, 7, "failed to renew lease ns/x: timed out waiting for the condition"),
+            (25, 8, "successfully acquired lease ns/x"),
+        ];
+        let mut lines = Vec::from_iter(start.into_iter().chain(later.iter().map(|it| (it.0, 7, it.1))));
+        lines.sort_by_key(|it| it.0);
+        let line =
+            |(second, pid, message)| format!("I0304 09:00:{second:02}.000000 {pid} l.go:1] {message}\n");
+        report(lines.into_iter().map(line).collect::<String>())
+    };
+    let working = log(&[(20, "Reconciled a"), (23, "Reconciled b"), (30, "Reconciled c")]);
+    assert!(!passes(&working) && working.double_holders() == 0);
+    assert!(working.blind_spots.concat().contains("--allow unreleased-holds"), "{:?}", working.blind_spots);
+    assert!(passes(&log(&[(20, "Flushing logs")])));
+    assert!(passes(&log(&[(21, "stopped leading"), (30, "Serving metrics")])));
+}
+
+#[test]
+fn two_readings_are_also_tried_together() {
+    // By the program's own clock, and with one lock under two spellings, the holds overlap.
+    let events = [
+        (41, 0, "a", "Obtained lock Mail_x"),
+        (31, 31, "b", "Obtained lock mailx"),
+        (35, 35, "b", "Dropped lock mailx"),
+        (42, 40, "a", "Dropped lock Mail_x"),
+    ];
+    let framed = events.map(|(late, own, pod, event)| {
+        format!("[pod/{pod}/app] 2025-03-04T09:00:{late}Z 2025-03-04 10:00:{own:02},000 {event}\n")
+    });
+    let error = application(&framed.concat(), |_| {}).unwrap_err();
+    assert!(error.contains("--time-source program --lock-names loose: "), "{error}");
+}
+
+#[test]
+fn one_lost_line_does_not_rule_out_a_second_client() {
+    let mut events = Vec::new();
+    for round in 0..8 {
+        events.extend([("red", "t", "Obtained"), ("blue", "t", "Dropped"), ("blue", "t", "Obtained")]);
+        events.extend((round != 3).then_some(("red", "t", "Dropped")));
+    }
+    let report =
+        application(&with_origins(&events), |it| it.allowed = vec![Gap::Reentry, Gap::UnreleasedHolds])
+            .unwrap();
+    assert!(report.blind_spots.concat().contains("--allow handovers"), "{:?}", report.blind_spots);
+}

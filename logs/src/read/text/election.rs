@@ -16,8 +16,12 @@ pub(super) enum Step {
     Release,
     /// A renewal has failed for good.
     Fail,
-    /// After a failed renewal, the process has not yet stopped leading, or does so now.
+    /// After a failed renewal, the elector tries to release the lease, so the process has not yet stopped leading.
     Aftermath,
+    /// After a failed renewal, the program says in its own words that it has stopped leading.
+    Stop,
+    /// The program logs something else, which may be the work of a leader.
+    Other,
     /// The process stops acting on every lease that it holds, because it has lost one.
     Lost,
     /// The process shuts down.
@@ -26,7 +30,7 @@ pub(super) enum Step {
 
 pub(super) struct Entry {
     pub(super) line: u64,
-    /// A number that grows with the time of the line.
+    /// A number that grows with the time of the line, in seconds if the line has a date or a time of day.
     pub(super) time: Option<f64>,
     pub(super) step: Step,
     pub(super) lock: Option<String>,
@@ -44,6 +48,26 @@ pub(super) struct Ends {
     pub(super) impossible: BTreeSet<u64>,
 }
 
+/// The time for which a program may go on logging while it stops to lead, in seconds.
+const STOPPING_MAX: f64 = 1.0;
+
+/// The latest line of an elector since its renewal failed.
+#[derive(Clone, Copy)]
+struct Failure {
+    line: u64,
+    time: Option<f64>,
+    /// Whether the program has said that it stopped.
+    has_stopped: bool,
+    /// Whether the program has instead logged other lines for a while, so that the hold has no known end.
+    goes_on: bool,
+}
+
+impl Failure {
+    fn at(line: u64, time: Option<f64>, has_stopped: bool) -> Self {
+        Failure { line, time, has_stopped, goes_on: false }
+    }
+}
+
 impl Ends {
     /// Adds the messages of one writer, in the order of the file.
     pub(super) fn add(&mut self, mut entries: Vec<Entry>) {
@@ -52,10 +76,10 @@ impl Ends {
         if steps(|it| it[0].time > it[1].time) > steps(|it| it[0].time < it[1].time) {
             entries.reverse();
         }
-        // The leases that the writer holds, with the latest line since a failed renewal.
-        let (mut held, mut is_known) = (BTreeMap::<String, Option<u64>>::new(), false);
+        // The leases that the writer holds.
+        let (mut held, mut is_known) = (BTreeMap::<String, Option<Failure>>::new(), false);
         let mut is_running = None;
-        for Entry { line, step, lock, .. } in entries {
+        for Entry { line, time, step, lock } in entries {
             match step {
                 Step::Start => is_running = Some(true),
                 Step::Exit => is_running = is_running.and(Some(false)),
@@ -65,17 +89,27 @@ impl Ends {
             match (step, lock) {
                 (Step::Lost | Step::Exit, _) => {
                     self.unnamed.extend((step == Step::Lost && !is_known).then_some(line));
-                    std::mem::take(&mut held).into_keys().for_each(|lock| self.end(lock, Some(line)));
+                    self.locks.extend(
+                        (!held.is_empty()).then(|| (line, std::mem::take(&mut held).into_keys().collect())),
+                    );
                 }
-                (Step::Aftermath, lock) => {
+                (Step::Aftermath | Step::Stop, lock) => {
                     let named = held.iter_mut().filter(|it| lock.as_ref().is_none_or(|lock| lock == it.0));
-                    named.flat_map(|it| it.1).for_each(|end| *end = line);
+                    named
+                        .flat_map(|it| it.1)
+                        .for_each(|it| *it = Failure::at(line, time, step == Step::Stop || it.has_stopped));
+                }
+                (Step::Other, _) => {
+                    for failure in held.values_mut().flatten().filter(|it| !it.has_stopped) {
+                        failure.goes_on |=
+                            time.zip(failure.time).is_some_and(|(now, then)| now - then > STOPPING_MAX);
+                    }
                 }
                 (_, None) => {}
                 (_, Some(lock)) => {
                     is_known = true;
                     let earlier = match step {
-                        Step::Fail => held.insert(lock.clone(), Some(line)),
+                        Step::Fail => held.insert(lock.clone(), Some(Failure::at(line, time, false))),
                         Step::Acquire | Step::Renew => held.insert(lock.clone(), None),
                         _ => held.remove(&lock),
                     };
@@ -83,11 +117,11 @@ impl Ends {
                 }
             }
         }
-        held.into_iter().for_each(|(lock, line)| self.end(lock, line));
+        held.into_iter().for_each(|(lock, failure)| self.end(lock, failure));
     }
 
-    fn end(&mut self, lock: String, line: Option<u64>) {
-        if let Some(line) = line {
+    fn end(&mut self, lock: String, failure: Option<Failure>) {
+        if let Some(Failure { line, goes_on: false, .. }) = failure {
             self.locks.entry(line).or_default().push(lock);
         }
     }

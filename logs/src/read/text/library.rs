@@ -4,17 +4,18 @@ use std::collections::BTreeMap;
 use std::fmt;
 
 use super::election::{Ends, Entry, Step};
-use super::frame::unwrap;
+use super::frame::{Frame, unwrap};
 use super::line::Line;
 use super::{Fields, Reading, UNRELATED, monitor};
 use crate::assumptions::Assumptions;
 use crate::error::Result;
 use crate::options::Options;
-use crate::read::CONTINUE;
 use crate::read::datum::{Datum, is_reserved, lookup};
 use crate::read::meaning::{Part, is_requested};
 use crate::read::source::Source;
+use crate::read::stamp::stamp;
 use crate::read::time::magnitude;
+use crate::read::{CONTINUE, LAG_NS, STOP};
 
 /// Software whose own log shows when its clients hold a lock.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -43,11 +44,12 @@ const MESSAGES: &[(Library, &str, &str, Step)] = &[
     (Library::ShedLock, "locked '", "', lock will be held", Step::Acquire),
 ];
 
-/// The messages of an elector that tries to release, and the words with which programs report that they have stopped.
-const AFTERMATHS: &[&str] = &[
-    "failed to release l",
-    "error retrieving resource lock",
-    "error retrieving lease lock",
+/// The messages of an elector that tries to release.
+const AFTERMATHS: &[&str] =
+    &["failed to release l", "error retrieving resource lock", "error retrieving lease lock"];
+
+/// The words with which programs report that they have stopped leading.
+const STOPS: &[&str] = &[
     "stopped leading",
     "leader lost",
     "leadership lost",
@@ -71,7 +73,8 @@ impl<'l> Message<'l> {
     fn find(text: &'l str) -> Option<Self> {
         let lower = text.to_ascii_lowercase();
         let aftermaths = AFTERMATHS.iter().map(|it| (Library::ClientGo, *it, "", Step::Aftermath));
-        MESSAGES.iter().copied().chain(aftermaths).find_map(|(library, before, after, step)| {
+        let stops = STOPS.iter().map(|it| (Library::ClientGo, *it, "", Step::Stop));
+        MESSAGES.iter().copied().chain(aftermaths).chain(stops).find_map(|(library, before, after, step)| {
             let at = lower.find(before)?;
             let rest = &text[at + before.len()..];
             let lock =
@@ -124,7 +127,8 @@ impl Library {
         let is_certain = |it: &Message<'_>| {
             let is_bare =
                 || it.header.is_empty() && text.len() <= "attempting to acquire leader lease...".len();
-            !matches!(it.step, Step::Lost | Step::Exit | Step::Aftermath) && (it.lock.is_some() || is_bare())
+            !matches!(it.step, Step::Lost | Step::Exit | Step::Aftermath | Step::Stop)
+                && (it.lock.is_some() || is_bare())
         };
         let library = Message::find(text).filter(is_certain).map(|it| it.library);
         library.or_else(|| monitor::is_command(text).then_some(Library::Redis))
@@ -132,7 +136,7 @@ impl Library {
 
     /// Returns how long after a release its message may be written. ShedLock unlocks first, and logs afterwards.
     pub(crate) fn lag_ns(self) -> i64 {
-        if self == Library::ShedLock { 100_000_000 } else { 0 }
+        if self == Library::ShedLock { LAG_NS } else { 0 }
     }
 }
 
@@ -148,12 +152,25 @@ impl fmt::Display for Library {
 
 /// Reads a whole file to find the lines at which its leaders stop.
 pub(super) fn ends(source: &Source<'_>, options: &Options) -> Result<Ends> {
+    // Most logs have no failed renewal, and then their other lines need not be taken apart.
+    let is_failure = &mut |_, frame: &Frame| {
+        if Message::find(&frame.text).is_some_and(|it| it.step == Step::Fail) { STOP } else { CONTINUE }
+    };
+    let has_failure = unwrap(source.open()?, &mut Assumptions::default(), is_failure)?.is_break();
     let mut writers = BTreeMap::<Vec<String>, Vec<Entry>>::new();
     let _ = unwrap(source.open()?, &mut Assumptions::default(), &mut |number, frame| {
         let line = Line::of(frame);
-        let Some(message) = Message::of(&line).filter(|it| it.library == Library::ClientGo) else {
-            return CONTINUE;
+        let other = || Message {
+            library: Library::ClientGo,
+            step: Step::Other,
+            header: &line.message,
+            tail: "",
+            lock: None,
         };
+        let message = Message::of(&line).filter(|it| it.library == Library::ClientGo).unwrap_or_else(other);
+        if message.step == Step::Other && !has_failure {
+            return CONTINUE;
+        }
         let fields = message.fields(&line, options);
         let names = fields.iter().filter(|it| {
             let name = it.0.plain();
@@ -161,10 +178,12 @@ pub(super) fn ends(source: &Source<'_>, options: &Options) -> Result<Ends> {
         });
         let entries = writers.entry(names.map(|it| it.1.plain().into_owned()).collect()).or_default();
         let (step, lock) = (message.step, message.lock.map(str::to_owned));
-        // At a high verbosity, nearly all messages repeat the one before.
-        let is_repeat = entries.last().is_some_and(|it| it.step == step && it.lock == lock);
-        if !(is_repeat && matches!(step, Step::Renew | Step::Attempt)) {
-            let time = line.time(options).and_then(|it| magnitude(&it));
+        // At a high verbosity, nearly all messages repeat the one before. Of other lines, the first and the last suffice.
+        let repeats =
+            entries.iter().rev().take(2).take_while(|it| it.step == step && it.lock == lock).count();
+        entries.pop_if(|_| step == Step::Other && repeats == 2);
+        if !(repeats > 0 && matches!(step, Step::Renew | Step::Attempt)) {
+            let time = line.time(options).and_then(|it| seconds(&it));
             entries.push(Entry { line: number, time, step, lock });
         }
         CONTINUE
@@ -172,6 +191,12 @@ pub(super) fn ends(source: &Source<'_>, options: &Options) -> Result<Ends> {
     let mut ends = Ends::default();
     writers.into_values().for_each(|entries| ends.add(entries));
     Ok(ends)
+}
+
+/// Returns a number that grows with a timestamp. It counts seconds, unless the timestamp is a number in another unit.
+fn seconds(time: &Datum<'_>) -> Option<f64> {
+    let written = time.text().filter(|it| it.contains(':')).and_then(stamp);
+    written.map(|(ns, _)| ns as f64 / 1e9).or_else(|| magnitude(time))
 }
 
 /// Reads the line of this number.
@@ -182,7 +207,9 @@ pub(super) fn read<'l>(
     options: &Options,
 ) -> Reading<'l> {
     let ended = ends.locks.get(&number);
-    let Some(message) = Message::of(line).filter(|it| it.step != Step::Aftermath || ended.is_some()) else {
+    let Some(message) =
+        Message::of(line).filter(|it| !matches!(it.step, Step::Aftermath | Step::Stop) || ended.is_some())
+    else {
         let is_unread = is_garbled(&line.message) || is_other_lock(library, line);
         return if is_unread { Reading::Unread } else { Reading::Ignored(UNRELATED) };
     };

@@ -39,7 +39,7 @@ use source::Source;
 use stamp::Scale;
 use survey::Survey;
 pub(crate) use table::HEADER_ROWS;
-pub(crate) use text::{Library, is_header_word};
+pub(crate) use text::{Library, is_header_word, is_positional};
 use zones::Zones;
 
 /// The result of passing an item to a consumer, which may stop the reader.
@@ -52,6 +52,15 @@ pub(crate) const LAG_NS: i64 = 100_000_000;
 
 /// A consumer of the events of one record. It may take them, or use them in place, which saves a stream their copying.
 type Consumer<'c> = dyn FnMut(&mut Vec<Event>, &mut Context) -> Flow + 'c;
+
+/// One of the two lines that a program may write for a release.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum ReleaseStage {
+    /// `releasing`, which ends the hold.
+    Announced,
+    /// `released`, which ends the hold unless its client has announced it.
+    Confirmed,
+}
 
 /// Everything learnt about a history besides its events.
 #[derive(Debug, Default)]
@@ -79,13 +88,17 @@ pub(crate) struct Context {
     pub(crate) has_bare_values: bool,
     /// Whether the records have both a `key` and a `lock` column.
     pub(crate) has_key_and_lock: bool,
-    /// A column that may name the lock, if none does for certain.
+    /// The columns that may name the lock, if none does for certain or another may qualify its name.
     pub(crate) possible_lock: Option<String>,
     /// The columns of the process, joined by `+`. Empty if it has none.
     pub(crate) process_columns: String,
     /// Whether the records have an `owner` column.
     pub(crate) has_owners: bool,
+    /// The columns of the lock, joined by `+`. Empty if it has none.
+    pub(crate) lock_columns: String,
     pub(crate) marks: ClientMarks,
+    /// The stage of each release by its line, in a log that announces releases.
+    pub(crate) release_stages: FxHashMap<u64, ReleaseStage>,
     beside_times: BesideTimes,
     /// The column of the time.
     pub(crate) time_column: String,
@@ -149,7 +162,7 @@ pub(crate) fn scan(
         if context.assumptions.records.used == used {
             context.unknown = context.unknown.take().or_else(|| format.explain_emptiness(source).map(name));
             if is_merged {
-                let cause = format!("{} has no records of a lock", source.name());
+                let cause = format!("{} shows no grant and no release", source.name());
                 let advice = "Check that host's logging, or pass --allow empty-files if it took no lock.";
                 context.assumptions.blind_spot(Gap::EmptyFiles, Reach::Verdict, cause, advice);
             }

@@ -64,7 +64,7 @@ fn doubt_fields(report: &Report, context: &mut Context, options: &Options, doubt
     }
     let Some(holders) = &report.holders else { return };
     if let Some(column) = context.possible_lock.as_ref().filter(|_| !holders.overlaps.is_empty()) {
-        doubt("another column may name the lock", Field::Lock, ["", column]);
+        doubt("another column may name the lock", Field::Lock, [&context.lock_columns, column]);
     }
     if context.has_key_and_lock {
         doubt("`key` may be unrelated to the lock, such as a request ID", Field::Key, ["key", ""]);

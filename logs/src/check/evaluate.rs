@@ -112,7 +112,10 @@ fn excuse(
         )));
     }
     let late = Options {
-        clock_skew_ns: plan.options.clock_skew_ns.or(service::lag_ns(context)),
+        clock_skew_ns: plan
+            .options
+            .clock_skew_ns
+            .or(service::lag_ns(context).filter(|_| context.has_instants)),
         ..plan.options.clone()
     };
     let is_explained =

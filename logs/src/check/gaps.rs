@@ -12,7 +12,7 @@ use super::{reentry, service};
 use crate::assumptions::{Assumptions, BlindSpot, Reach, others, quoted};
 use crate::names::skeleton;
 use crate::options::{Gap, Options};
-use crate::read::{Context, Library, is_header_word};
+use crate::read::{Context, Library, is_header_word, is_positional};
 
 /// Number of lock names that the assumptions list.
 const NAMES_MAX: usize = 6;
@@ -43,7 +43,7 @@ pub(super) fn conclude(
     let Tracks { holds, grants, .. } = tracks;
     let (permits, skew_ns) = (rules.permits, options.clock_skew_ns);
     let mut holders = Holders { grants, locks: tracks.locks.len(), permits, skew_ns, ..Holders::default() };
-    let is_late = service::may_be_incomplete(options, context) && skew_ns.is_none();
+    let is_late = context.has_instants && options.model.is_none() && skew_ns.is_none();
     let lag_ns = context
         .library
         .map_or_else(|| service::lag_ns(context).filter(|_| is_late).unwrap_or(0), Library::lag_ns);
@@ -159,7 +159,15 @@ fn report_fields(tracks: &Tracks, options: &Options, context: &mut Context) {
             .assumptions
             .add("clients", format!("all one, unless --field process={columns} tells them apart"));
     }
-    if !options.patterns.is_empty() && tracks.locks == [Name::Int(0)] && context.possible_lock.is_none() {
+    if !context.lock_columns.is_empty() {
+        let is_named = |name: &&String| !is_positional(name);
+        let qualifier = tracks.second_readings.shared_fields(context).find(is_named);
+        context.possible_lock =
+            qualifier.map(|it| format!("{}+{}", context.lock_columns, it.replace('+', " ")));
+    } else if !options.patterns.is_empty()
+        && tracks.locks == [Name::Int(0)]
+        && context.possible_lock.is_none()
+    {
         // A word of the header is the thread or a request, but one of the message may be the lock.
         context.possible_lock = steady.into_iter().rfind(|it| !is_header_word(it));
     }

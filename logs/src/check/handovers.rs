@@ -88,6 +88,17 @@ impl Reading {
         self.contradictions * FITS_PER_CONTRADICTION > self.late
     }
 
+    fn is_steady(&self) -> bool {
+        self.varies && self.matched > 0 && !self.is_refuted() && self.strays == 0
+    }
+
+    fn is_shared(&self) -> bool {
+        let mut users = FxHashMap::default();
+        self.clients
+            .keys()
+            .any(|&(lock, process, value)| *users.entry((lock, value)).or_insert(process) != process)
+    }
+
     /// Returns the first conflict, if the log allows this reading. Threads are known to be clients, but also to pass
     /// holds on, so they need less evidence for one conflict and more for several.
     fn doubt(&self, is_thread: bool) -> Option<[u64; 2]> {
@@ -144,10 +155,22 @@ impl Handovers {
         }
     }
 
+    fn fields_that<'c>(
+        &self,
+        context: &'c Context,
+        test: fn(&Reading) -> bool,
+    ) -> impl Iterator<Item = &'c String> {
+        self.fields.iter().zip(&context.marks.names).filter(move |it| test(it.0)).map(|it| it.1)
+    }
+
     /// Returns the fields that keep their value throughout each hold, and change between holds.
     pub(super) fn steady_fields<'c>(&self, context: &'c Context) -> impl Iterator<Item = &'c String> {
-        let is_steady = |it: &Reading| it.varies && it.matched > 0 && !it.is_refuted() && it.strays == 0;
-        self.fields.iter().zip(&context.marks.names).filter(move |it| is_steady(it.0)).map(|it| it.1)
+        self.fields_that(context, Reading::is_steady)
+    }
+
+    /// Returns the steady fields of which several processes use one value, as they would a tenant but not a request ID.
+    pub(super) fn shared_fields<'c>(&self, context: &'c Context) -> impl Iterator<Item = &'c String> {
+        self.fields_that(context, |it| it.is_steady() && it.is_shared())
     }
 
     /// Reports the first second reading that the log allows.

@@ -12,7 +12,7 @@ use crate::read::{Context, LAG_NS};
 
 /// Returns `true` if a violation needs a second look. A user who names the model declares the history complete.
 pub(super) fn may_be_incomplete(options: &Options, context: &Context) -> bool {
-    context.has_instants && options.model.is_none()
+    (context.has_instants || context.has_holds) && options.model.is_none()
 }
 
 /// Returns `true` if an overlap violates a lock without leases, whichever lines are late or missing.

@@ -82,6 +82,7 @@ impl<'o> Stream<'o> {
             }
         }
         context.marks.by_line.clear();
+        context.release_stages.clear();
         CONTINUE
     }
 

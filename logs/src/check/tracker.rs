@@ -14,7 +14,7 @@ use super::handovers::Handovers;
 use super::holders::{Hold, Origin};
 use crate::history::{amend, disregard, fields, is_lock, is_write};
 use crate::options::{Gap, Options};
-use crate::read::Context;
+use crate::read::{Context, ReleaseStage};
 
 /// An open hold: its lock, its client, its process or its record, and the index of its grant.
 type Key = (usize, Name, i64, u64);
@@ -36,6 +36,8 @@ pub(super) struct Tracker {
     pending: FxHashMap<Process, Pending>,
     /// The lock and the client name under which each process last acquired or renewed.
     processes: FxHashMap<Process, (usize, Name)>,
+    /// Number of releases that each process has announced and not yet confirmed, by lock. Its threads count as one.
+    announced: FxHashMap<(usize, Process), u32>,
     tracks: Tracks,
 }
 
@@ -82,7 +84,7 @@ enum Pending {
 impl Tracker {
     /// Unless `keeps_all`, the tracker drops each hold that overlaps no other, and ignores writes.
     pub(super) fn new(rules: Locks, options: &Options, keeps_all: bool) -> Self {
-        let (ids, locks, open, threads, latest, pending, processes, tracks) = Default::default();
+        let (ids, locks, open, threads, latest, pending, processes, announced, tracks) = Default::default();
         let is_reentrant = options.allows(Gap::Reentry);
         Tracker {
             rules,
@@ -95,6 +97,7 @@ impl Tracker {
             latest,
             pending,
             processes,
+            announced,
             tracks,
         }
     }
@@ -138,6 +141,15 @@ impl Tracker {
         let lock = event.key.as_ref().map_or(name.clone(), |key| name.under(key));
         let client = fields(event).and_then(|it| it.owner.clone()).unwrap_or(Name::Int(number));
         let (id, token) = (self.id(&lock), fields(event).and_then(|it| it.token));
+        if let Some(stage) = context.release_stages.get(&at.line)
+            && self.confirms_announcement(
+                (id, context.labels.family(process).unwrap_or(process)),
+                *stage,
+                event.kind,
+            )
+        {
+            return disregard(event);
+        }
         if self.keeps_all && event.kind == Kind::Ok && event.f != F::Release {
             self.processes.insert(process, (id, client.clone()));
         }
@@ -148,6 +160,18 @@ impl Tracker {
             (_, Kind::Invoke) => self.invoke(id, hold, event, context),
             _ => self.complete(id, hold, event, context),
         }
+    }
+
+    /// Notes an event of a release in a log that announces them. Returns `true` if it only repeats an announcement.
+    fn confirms_announcement(&mut self, key: (usize, Process), stage: ReleaseStage, kind: Kind) -> bool {
+        let (open, is_completion) = (self.announced.entry(key).or_default(), kind != Kind::Invoke);
+        let is_confirmation = stage == ReleaseStage::Confirmed && *open > 0;
+        if is_completion && is_confirmation {
+            *open -= 1;
+        } else if is_completion && stage == ReleaseStage::Announced {
+            *open += 1;
+        }
+        is_confirmation
     }
 
     fn id(&mut self, lock: &Name) -> usize {
@@ -299,6 +323,8 @@ impl Tracker {
                 let is_explained = match (self.latest.get(&(lock, client.clone())), &f) {
                     // A client may release in any case after it has tried to acquire, and may retry a release.
                     (Some((F::Acquire, Kind::Fail)), _) => kind != Kind::Ok,
+                    // An application that renews believes in its hold, whatever became of it before.
+                    (_, F::Renew) if kind == Kind::Ok && context.has_instants => false,
                     (Some((_, Kind::Fail | Kind::Info)), _) => true,
                     (latest, F::Renew) => kind != Kind::Ok && (latest.is_some() || !context.has_instants),
                     _ => false,

@@ -113,6 +113,7 @@ impl<'o> Columns<'o> {
         context.has_key_and_lock |= this.has(Field::Key) && this.has(Field::Lock);
         context.process_columns = this.source(Field::Process);
         context.time_column = this.source(Field::Time);
+        context.lock_columns = this.source(Field::Lock);
         context.has_owners |= this.has(Field::Owner);
         if !this.has(Field::Lock) && !this.has(Field::Key) && this.shape != Shape::Event {
             let may_name_lock =

@@ -11,7 +11,7 @@ use super::phrase::{Phrase, outcome, record_suggests_operation};
 use super::text::UNRELATED;
 use super::time::{Clock, held};
 use super::zones::{delay_ns, least_ahead_ns};
-use super::{Context, Library};
+use super::{Context, Library, ReleaseStage};
 use crate::error::Result;
 use crate::history::{is_data, is_lock};
 use crate::labels::LINES_PER_FILE;
@@ -23,11 +23,14 @@ pub(super) struct Mapper<'o> {
     shape: Shape,
     has_types: bool,
     has_held: bool,
-    /// Whether the log announces each release before it confirms it.
+    /// Whether the log announces some releases before it confirms it.
     announces_releases: bool,
     clock: Clock,
     identities: Identities,
 }
+
+/// The operation that one line reports, with its outcome.
+type Stated = (F, Kind, Option<ReleaseStage>);
 
 /// What became of a record.
 pub(super) enum Fate {
@@ -74,6 +77,7 @@ impl<'o> Mapper<'o> {
                 Some(Ok(operation)) => Some(operation),
                 None => None,
             };
+        let (stated, stage) = stated.map(|(f, kind, stage)| ((f, kind), stage)).unzip();
         let process = self.identities.process(row, context)?;
         let (f, mut kind) = match stated {
             Some(operation) => operation,
@@ -106,6 +110,7 @@ impl<'o> Mapper<'o> {
         let time_ns = row.get(Field::Time).map(|it| self.time(it, (rest, row), context)).transpose()?;
         let error = row.get(Field::Error).map(|it| Box::new(it.to_value()));
         let event = Event { process, kind, f, key: key.map(Box::new), value, error, time_ns, line };
+        context.release_stages.extend(stage.flatten().map(|it| (line, it)));
         self.weigh(&event, (rest, row), context)?;
         match self.shape {
             _ if process == Process::Nemesis => {
@@ -193,16 +198,19 @@ impl<'o> Mapper<'o> {
     }
 
     /// Returns the operation that one line of an application's log reports, or else why it reports none.
-    fn instant(&self, record: &Record<'_>, row: &Row<'_>) -> Result<Result<(F, Kind), Fate>, String> {
+    fn instant(&self, record: &Record<'_>, row: &Row<'_>) -> Result<Result<Stated, Fate>, String> {
+        let mut stage = None;
         let text = row.get(Field::F).and_then(Datum::text).unwrap_or_default();
         let (f, stated) = match F::from(text) {
             F::Other(_) => match Phrase::of(text) {
                 Some(Phrase::Attempt) => return Ok(Err(Fate::Ignored("announcing an attempt"))),
-                Some(Phrase::Releasing) => (F::Release, Some(Kind::Ok)),
-                Some(Phrase::Operation(F::Release, Some(Kind::Ok | Kind::Fail)))
-                    if self.announces_releases =>
-                {
-                    return Ok(Err(Fate::Ignored("following an announced release")));
+                Some(Phrase::Releasing) => {
+                    stage = Some(ReleaseStage::Announced);
+                    (F::Release, Some(Kind::Ok))
+                }
+                Some(Phrase::Operation(F::Release, stated @ Some(Kind::Ok | Kind::Fail))) => {
+                    stage = self.announces_releases.then_some(ReleaseStage::Confirmed);
+                    (F::Release, stated)
                 }
                 Some(Phrase::Operation(f, stated)) => (f, stated),
                 None => match Some(F::from(&*keyword(text))).filter(is_data) {
@@ -235,7 +243,7 @@ impl<'o> Mapper<'o> {
             (None | Some(Kind::Ok), Some(kind)) => kind,
             (stated, _) => stated.unwrap_or(Kind::Ok),
         };
-        Ok(Ok((f, kind)))
+        Ok(Ok((f, kind, stage)))
     }
 
     /// Checks that a record is a whole hold, as the first ones are.

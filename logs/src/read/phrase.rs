@@ -3,6 +3,7 @@
 use fencepost_linear::event::{F, Kind};
 
 use super::datum::{Record, flattened};
+use crate::pattern::pattern;
 
 /// A longer text is a sentence, which only a pattern can read.
 const PHRASE_BYTES_MAX: usize = 64;
@@ -112,8 +113,21 @@ pub(super) fn outcome(word: &str) -> Option<Kind> {
 
 /// Returns `true` if a sentence may report that a lock changed hands. `names_lock` says that it mentions a known lock.
 pub(super) fn suggests_operation(text: &str, names_lock: impl Fn() -> bool) -> bool {
-    const STEMS: &[&str] = &["acquire", "releas", "unlock", "locked", "obtain", "grant", "lost", "freed"];
-    const VERBS: &[&str] = &["got", "took", "taken", "dropped", "holding", "became", "gave", "won"];
+    const STEMS: &[&str] = &[
+        "acquire",
+        "releas",
+        "unlock",
+        "locked",
+        "obtain",
+        "grant",
+        "lost",
+        "freed",
+        "reacquire",
+        "stole",
+        "steal",
+        "takeover",
+    ];
+    const VERBS: &[&str] = &["got", "took", "taken", "taking", "dropped", "holding", "became", "gave", "won"];
     const REFUSALS: &[&str] =
         &["attempt", "attempting", "trying", "waiting", "failed", "not", "unable", "cannot", "error"];
     let words = words(text);
@@ -131,6 +145,13 @@ pub(super) fn suggests_operation(text: &str, names_lock: impl Fn() -> bool) -> b
 pub(super) fn record_suggests_operation(record: &Record<'_>, is_known: impl Fn(&str) -> bool) -> bool {
     let suggests = |text: &str| suggests_operation(text, || mentions(text, &is_known));
     suggests(&flattened(record)) || record.iter().any(|it| it.1.has_text(&suggests))
+}
+
+/// Returns `true` if the words directly around a verb deny it, as in `not acquired` or `acquired=false`.
+pub(super) fn is_denied(before: &str, after: &str) -> bool {
+    pattern!(r"(?i)(?:(?-u:\b)(?:not|never|cannot)|n't|(?:failed|unable) to)(?: be| been)?[ _]$")
+        .is_match(before)
+        || pattern!(r#"(?i)^"?[=:?] ?"?false"#).is_match(after)
 }
 
 /// Returns `true` if a sentence contains a known name.

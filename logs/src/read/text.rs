@@ -25,8 +25,8 @@ use election::Ends;
 pub(crate) use library::Library;
 use line::Line;
 pub(super) use line::MESSAGE_KEYS;
-use pattern::Patterns;
-pub(crate) use unused::is_header_word;
+use pattern::{Patterns, Seen};
+pub(crate) use unused::{is_header_word, is_positional};
 
 /// The fields of a record.
 type Fields<'t> = Vec<(Datum<'t>, Datum<'t>)>;
@@ -148,14 +148,14 @@ impl Text {
         if self.library() == Some(Library::Redis) {
             return monitor::records(input, options, remarks, sink);
         }
-        let (mut locks, mut own) = (BTreeSet::new(), Assumptions::default());
+        let (mut seen, mut own) = (Seen::default(), Assumptions::default());
         let flow = frame::unwrap(input, remarks, &mut |number, frame| {
             let line = Line::of(frame);
             let reading = match &self.dialect {
-                Dialect::Patterns(patterns) => patterns.read(&line, options, &mut locks),
+                Dialect::Patterns(patterns) => patterns.read(&line, options, &mut seen),
                 Dialect::Library(library) => library::read(*library, (number, &line), &self.ends, options),
                 Dialect::Records if !line.json.is_empty() => Reading::Records(vec![line.whole()]),
-                Dialect::Records | Dialect::Unknown => line.unmatched(&locks),
+                Dialect::Records | Dialect::Unknown => line.unmatched(&seen.locks),
             };
             match reading {
                 Reading::Ignored(reason) => {

@@ -201,7 +201,7 @@ fn every_record_is_counted() {
         "Locks\n{HEADER}1,a,acquiring\n1,a,Lock acquired\n{HEADER}2,b,cache_miss\n3,b,acquire_failed\n4,a,releasing\n5,a,released"
     );
     let records = report(text).records;
-    assert_eq!((records.total(), records.used, records.ignored.len()), (8, 3, 5));
+    assert_eq!((records.total(), records.used, records.ignored.len()), (8, 4, 4));
 }
 
 #[test]

@@ -305,3 +305,99 @@ fn one_lost_line_does_not_rule_out_a_second_client() {
             .unwrap();
     assert!(report.blind_spots.concat().contains("--allow handovers"), "{:?}", report.blind_spots);
 }
+
+/// Writes a line for each second, thread and message.
+fn lines(events: &[(u32, &str, &str)]) -> String {
+    events.iter().map(|(at, thread, text)| format!("2025-03-04T09:00:{at:02}Z [{thread}] {text}\n")).collect()
+}
+
+#[test]
+fn a_pattern_does_not_take_a_refusal_for_a_grant() {
+    for refusal in ["lock x not acquired", "lock x acquired=false", "lock x couldn't be acquired"] {
+        let log = lines(&[
+            (0, "a", "lock x acquired"),
+            (1, "b", refusal),
+            (2, "a", "lock x released"),
+            (3, "b", "lock x acquired"),
+            (4, "b", "lock x released"),
+        ]);
+        let pattern = r"lock (?<lock>\w+) .*?(?:(?<acquire>acquired)|(?<release>released))";
+        assert!(passes(&try_check(log, |it| it.patterns = vec![pattern.to_owned()]).unwrap()), "{refusal}");
+    }
+}
+
+#[test]
+fn a_line_without_a_pattern_may_show_a_second_holder() {
+    let during_hold_of_a = |thread, text| {
+        let log = lines(&[
+            (0, "b", "Obtained lock x"),
+            (1, "b", "Dropped lock x"),
+            (2, "b", "Obtained lock y"),
+            (3, "b", "Dropped lock y"),
+            (4, "a", "Obtained lock x"),
+            (5, thread, text),
+            (6, "a", "Dropped lock x"),
+        ]);
+        passes(&application(&log, |_| {}).unwrap())
+    };
+    for text in [
+        "Renewed lock x",
+        "Reacquired lock x",
+        "Stole lock x",
+        "Lock x expired, taking over",
+        "Obtained lock y and x",
+    ] {
+        assert!(!during_hold_of_a("b", text), "{text}");
+    }
+    assert!(during_hold_of_a("a", "Renewed lock x") && during_hold_of_a("watchdog", "Renewed lock x"));
+}
+
+/// Writes a CSV file of one lock with a record each second. An event is its host and its phrase.
+fn records(events: &str) -> String {
+    let record =
+        |(at, event): (usize, &str)| format!("2025-03-04T09:00:{at:02}Z,x,{}\n", event.replacen(' ', ",", 1));
+    format!("time,lock,host,event\n{}", events.split(", ").enumerate().map(record).collect::<String>())
+}
+
+#[test]
+fn a_release_confirms_only_the_announcement_of_its_own_client() {
+    let mixed =
+        records("a acquired, a released, b acquired, b releasing, b released, a acquired, a released");
+    assert!(passes(&report(&mixed)));
+    let (header, rows) = mixed.split_once('\n').unwrap();
+    assert!(passes(&report(format!("{header}\n{}", Vec::from_iter(rows.lines().rev()).join("\n")))));
+    let stray =
+        records("a acquired, a releasing, a released, b acquired, b releasing, b released, c released");
+    assert!(!passes(&report(stray)));
+}
+
+#[test]
+fn a_successful_renewal_shows_a_hold_whatever_came_before() {
+    for doubt in ["b acquire timeout", "b acquired, b lock lost", "b acquired, b release failed"] {
+        let log = records(&format!("b acquired, b released, {doubt}, a acquired, b renewed, a released"));
+        assert!(!passes(&report(log)), "{doubt}");
+    }
+}
+
+#[test]
+fn a_hold_without_an_end_does_not_accuse_the_service() {
+    let report = report(
+        "owner,acquired_at,released_at\na,2025-03-04T09:00:00Z,\nb,2025-03-04T09:10:00Z,2025-03-04T09:10:04Z",
+    );
+    assert_eq!(report.status(), fencepost_logs::Status::Unknown);
+}
+
+#[test]
+fn a_field_that_clients_share_may_qualify_the_name_of_the_lock() {
+    let log = |last: &str| {
+        let rows =
+            [("a", "acquired", "1"), ("b", "acquired", "2"), ("a", "released", "1"), ("b", "released", "2")];
+        let rows = rows.into_iter().chain([("b", "acquired", last), ("b", "released", last)]).enumerate();
+        let row = |(at, (host, f, id))| format!("2025-03-04T09:00:0{at}Z,x,{host},{f},t{id}\n");
+        format!("time,lock,host,event,tenant\n{}", rows.map(row).collect::<String>())
+    };
+    let error = try_check(log("1"), |_| {}).unwrap_err();
+    assert!(error.contains("--field lock=lock+tenant: ok"), "{error}");
+    // A value that only one hold has is as likely the ID of a request.
+    assert_eq!(report(log("3")).double_holders(), 1);
+}

@@ -8,9 +8,10 @@ use super::line::Line;
 use super::{Fields, Reading};
 use crate::error::{Error, Result};
 use crate::options::{Field, Options};
-use crate::read::datum::Datum;
+use crate::pattern::pattern;
+use crate::read::datum::{Datum, summary};
 use crate::read::meaning::{Meaning, Part, is_known, is_requested};
-use crate::read::phrase::suggests_operation;
+use crate::read::phrase::{is_denied, suggests_operation};
 
 /// Groups whose name, rather than their text, gives a field.
 const MARKERS: [(&str, &str, &str); 7] = [
@@ -27,6 +28,33 @@ const IGNORE: &str = "ignore";
 const LOCKS_MAX: usize = 10_000;
 
 pub(super) struct Patterns(Vec<Regex>);
+
+/// What the matched lines of a file have named so far.
+#[derive(Default)]
+pub(super) struct Seen {
+    pub(super) locks: BTreeSet<String>,
+    /// The writers that the headers of those lines name.
+    writers: BTreeSet<String>,
+}
+
+impl Seen {
+    /// Finds a renewal of a known lock by a known client, in a line that no pattern matches. Few users write a pattern
+    /// for renewals, and yet one may be all that the log shows of a second holder.
+    fn renewal<'l>(&self, line: &'l Line<'_>) -> Option<(&'static Regex, &'l str, Captures<'l>)> {
+        let regex = pattern!(
+            r"(?i)(?<renew>renewed|extended|refreshed)\W+(?:the )?(?:lock|lease)\W+(?<lock>[A-Za-z0-9_/.:-]*[A-Za-z0-9_])"
+        );
+        let found = regex.captures(&line.message).filter(|it| self.locks.contains(&it["lock"]))?;
+        let writer = summary(&line.writer(&line.message[..found.get_match().start()]));
+        self.writers.contains(&writer).then_some((regex, &line.message, found))
+    }
+
+    /// Returns `true` if the text after the name of a lock goes on to a second one, as in `orders and invoices`.
+    fn lists_another(&self, after: &str) -> bool {
+        let next = pattern!(r"^(?: and|,| &) ([A-Za-z0-9_/.:-]*[A-Za-z0-9_])").captures(after);
+        next.is_some_and(|it| self.locks.contains(&it[1]))
+    }
+}
 
 impl Patterns {
     pub(super) fn new(options: &Options) -> Result<Self> {
@@ -49,22 +77,17 @@ impl Patterns {
     }
 
     /// Applies the first pattern that matches the message, or else the whole of a JSON line.
-    pub(super) fn read<'l>(
-        &'l self,
-        line: &'l Line<'_>,
-        options: &Options,
-        locks: &mut BTreeSet<String>,
-    ) -> Reading<'l> {
+    pub(super) fn read<'l>(&'l self, line: &'l Line<'_>, options: &Options, seen: &mut Seen) -> Reading<'l> {
         let (message, whole) = (&*line.message, &*line.frame.text);
         let others = [Some(&whole[line.frame.stamp_bytes..]), Some(whole), line.frame.raw.as_deref()]
             .map(|it| it.filter(|it| it.len() != message.len()));
         let texts = || std::iter::once(message).chain(others.into_iter().flatten());
-        let Some((regex, text, found)) = self
+        let matched = self
             .0
             .iter()
-            .find_map(|regex| texts().find_map(|text| Some((regex, text, regex.captures(text)?))))
-        else {
-            return line.unmatched(locks);
+            .find_map(|regex| texts().find_map(|text| Some((regex, text, regex.captures(text)?))));
+        let Some((regex, text, found)) = matched.or_else(|| seen.renewal(line)) else {
+            return line.unmatched(&seen.locks);
         };
         if found.name(IGNORE).is_some() {
             return Reading::Ignored("matching `ignore`");
@@ -90,7 +113,11 @@ impl Patterns {
         };
         let others = line.others(words.0, words.1.get(operation.len()..).unwrap_or_default(), options);
         let own = line.json.iter().filter(|it| is_useful(&it.0)).cloned();
-        let extra: Fields<'_> = own.chain(line.writer(header)).chain(others).collect();
+        let writer = line.writer(header);
+        if !is_identified && seen.writers.len() < LOCKS_MAX {
+            seen.writers.insert(summary(&writer));
+        }
+        let extra: Fields<'_> = own.chain(writer).chain(others).collect();
         for field in extra {
             if !fields.iter().any(|it| it.0 == field.0) {
                 fields.push(field);
@@ -101,17 +128,18 @@ impl Patterns {
             fields.extend(line.time(options).map(|time| ("time".into(), time)));
         }
         if !has(&fields, Field::Type) && !options.maps(Field::Type) {
-            fields.push(("type".into(), "ok".into()));
+            let is_denied = is_denied(&text[..operation.start()], &text[operation.end()..]);
+            fields.push(("type".into(), if is_denied { "fail" } else { "ok" }.into()));
         }
         let lock = fields.iter().find(|it| meaning(&it.0) == Some(Field::Lock));
-        locks.extend(lock.filter(|_| locks.len() < LOCKS_MAX).map(|it| it.1.plain().into_owned()));
+        seen.locks.extend(lock.filter(|_| seen.locks.len() < LOCKS_MAX).map(|it| it.1.plain().into_owned()));
         let (before, after) = (&text[..found.get_match().start()], &text[found.get_match().end()..]);
         let is_operation = |rest| {
             let mut matches = self.0.iter().filter_map(|it| it.captures(rest));
             matches
                 .any(|it| it.name(IGNORE).is_none() && suggests_operation(it.get_match().as_str(), || true))
         };
-        if is_operation(before) || is_operation(after) {
+        if is_operation(before) || is_operation(after) || seen.lists_another(after) {
             return Reading::Partial(fields);
         }
         Reading::Records(vec![fields])

@@ -12,6 +12,11 @@ pub(crate) fn is_header_word(name: &str) -> bool {
     name.strip_prefix("word").is_some_and(|it| it.parse::<u8>().is_ok())
 }
 
+/// Returns `true` for the name of a word that has no key, and is known only by its position.
+pub(crate) fn is_positional(name: &str) -> bool {
+    is_header_word(name) || name.strip_prefix("after").is_some_and(|it| it.parse::<u8>().is_ok())
+}
+
 pub(super) fn without_times(mut text: &str) -> String {
     let mut rest = String::new();
     while let Some(Found { span, .. }) = find(text) {

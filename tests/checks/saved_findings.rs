@@ -133,3 +133,21 @@ fn a_late_holder_is_not_the_defect_that_was_fixed() {
     assert_suite(&dir, &repaired.replace("'client']", "'client', 'holder']"), 0, "1 passed");
     seed_of_recurrence(&dir, &repaired.replace("['client']", "['holder']"));
 }
+
+#[test]
+fn a_longer_timer_or_a_shorter_job_is_not_a_fix() {
+    let pause = "kind = 'pause'\ntarget = 'holder'\nat = { point = 'before-write' }\nduration = '15s'";
+    let restart = "kind = 'kill'\ntarget = 'redis'\nat = 'first-grant + 1s'\nduration = '500ms'";
+    for (lock, change, fault) in [
+        ("postgres-advisory-elsewhere", "postgres_idle_timeout = '60s'", pause),
+        ("consul", "consul_lock_delay = '60s'", pause),
+        ("redis", "retry = '60s'", pause),
+        ("redis", "work = '500ms'", restart),
+    ] {
+        let text = format!(
+            "format = 1\ntitle = 't'\ndescription = 'd'\nlocks = '{lock}'\nworkloads = 'ledger'\nfences = 'off'\nseeds = 3\n\
+             [parameters]\n{change}\n[[faults]]\n{fault}\n[[expect]]\nlost_debits = '>0'\nfixed = true\n"
+        );
+        assert_suite(&scratch("finding-timer"), &text, 1, "The failure is not fixed");
+    }
+}

@@ -3,7 +3,9 @@
 //! Two ranges of seeds stand for the varied schedules, so that `replay --seed` and saved runs reproduce them.
 
 use std::ops::Range;
+use std::time::Duration;
 
+use fencepost_models::base::setting::{SettingKind, Settings};
 use fencepost_models::harness::config::RunConfig;
 use fencepost_sim::fault::{Fault, FaultKind, Trigger};
 use fencepost_sim::{RngDomain, RngStream};
@@ -25,7 +27,8 @@ pub(super) fn vary(config: &mut RunConfig) {
         return;
     }
     let stream = &mut RngStream::new(config.seed, RngDomain::Faults, 1);
-    let [job_ns, lease_ns] = [*config.work.end(), config.lease].map(|it| it.as_nanos() as i64);
+    let [job_ns, lease_ns, timer_ns] =
+        [*config.work.end(), config.lease, longest_timer(config)].map(|it| it.as_nanos() as i64);
     // Faults that must coincide move together, and each may then move by itself.
     let common_ns = offset_ns(stream, job_ns);
     for fault in &mut config.faults {
@@ -33,9 +36,29 @@ pub(super) fn vary(config: &mut RunConfig) {
             shift(&mut fault.when, common_ns, job_ns, stream);
         }
         if is_stretched {
-            stretch(fault, stream.between_signed(0, lease_ns.saturating_mul(2)));
+            let most_ns =
+                if stream.between_signed(0, 1) == 0 { lease_ns } else { lease_ns.saturating_add(timer_ns) };
+            stretch(fault, stream.between_signed(0, most_ns.saturating_mul(2)));
+        } else if stream.between_signed(0, 3) == 0 {
+            compress(fault, stream.between_signed(2, 20));
         }
     }
+}
+
+/// Returns the longest wait beside the lease that can postpone a takeover: a waiter's delay, or a timer that the file sets.
+fn longest_timer(config: &RunConfig) -> Duration {
+    let timers = config.lock.family.settings.iter().filter(|it| it.kind == SettingKind::Duration);
+    let values = timers.map(|it| (config.settings.duration(it), Settings::default().duration(it)));
+    values.filter(|(own, default)| own != default).map(|it| it.0).fold(*config.retry.end(), Duration::max)
+}
+
+/// Divides the delay and the duration of a fault, which then also fits into a job that has become shorter.
+fn compress(fault: &mut Fault, divisor: i64) {
+    match &mut fault.when {
+        Trigger::Time { ns } | Trigger::Event { after_ns: ns, .. } => *ns /= divisor,
+        Trigger::Point { .. } => {}
+    }
+    fault.lasts_ns = fault.lasts_ns.map(|it| it / divisor);
 }
 
 /// Draws an offset of up to `most_ns` in either direction. Each of four orders of magnitude is equally likely.

@@ -84,7 +84,7 @@ pub(crate) fn ticks_line(rows: &[&RowResult]) -> Option<String> {
     let missed = match missed {
         0 => format!("none of {all} was missed"),
         missed => {
-            format!("{} of {all} were missed because every worker found the lock held", grouped(missed))
+            format!("{} of {all} were missed because no worker obtained the lock in time", grouped(missed))
         }
     };
     let duplicates = match row.tally(Count::DuplicateRuns).total {

@@ -17,14 +17,24 @@ pub(super) const SEEDS: u64 = 3;
 /// The length of a job, of which a run draws only a few.
 pub(super) const WORK: &str = "work";
 
+/// The delays that a run draws for each attempt or message, and that add to an outage.
+const DELAYS: [&str; 2] = ["retry", "latency"];
+
 /// Returns the team's ranges whose ends are tested.
-///
-/// Delays that are drawn for each message or attempt keep their ranges. One run has hundreds of them, and without their
-/// jitter clients would collide in lockstep.
 pub(super) fn ranges(design: &Design) -> impl Iterator<Item = &Parameter> {
-    let is_sparse =
-        |it: &Parameter| it.name == WORK || it.known().is_some_and(|it| it.drawn == Drawn::OncePerRun);
-    overrides(&design.scenario).filter(move |it| !it.span.is_single() && is_sparse(it))
+    let has_ends = |it: &Parameter| {
+        it.name == WORK
+            || DELAYS.contains(&&*it.name)
+            || it.known().is_some_and(|it| it.drawn == Drawn::OncePerRun)
+    };
+    overrides(&design.scenario).filter(move |it| !it.span.is_single() && has_ends(it))
+}
+
+/// Returns one end of a range. A delay keeps a tenth of its range, because without any jitter clients would collide in lockstep.
+fn end(range: &Parameter, is_low: bool) -> Span {
+    let Span { low, high } = range.span;
+    let jitter = if DELAYS.contains(&&*range.name) { (high - low) / 10 } else { 0 };
+    if is_low { Span { low, high: low + jitter } } else { Span { low: high - jitter, high } }
 }
 
 /// Returns the design with its ranges reduced to their ends: all high, all low, and each one low while the others are
@@ -32,10 +42,10 @@ pub(super) fn ranges(design: &Design) -> impl Iterator<Item = &Parameter> {
 pub(super) fn ends(design: &Design) -> Result<Vec<Design>, ReviewError> {
     let ranges = Vec::from_iter(ranges(design));
     let pinned = |is_low: &dyn Fn(usize) -> bool| {
-        Vec::from_iter(ranges.iter().enumerate().map(|(index, it)| {
-            let end = if is_low(index) { it.span.low } else { it.span.high };
-            setting(&it.name, it.kind, end)
-        }))
+        let pin = |(index, it): (usize, &&Parameter)| {
+            format!("{}={}", it.name, end(it, is_low(index)).written(it.kind))
+        };
+        Vec::from_iter(ranges.iter().enumerate().map(pin))
     };
     let mixed = (0..ranges.len()).map(|low| pinned(&|index| index == low));
     let all = distinct([pinned(&|_| false)].into_iter().chain(mixed).chain([pinned(&|_| true)]));
@@ -68,13 +78,9 @@ pub(super) fn with_skewed_clocks(design: &Design, probe: &Probe) -> Result<Vec<S
         let mut scenario = design.written(CALM, "The clocks are as far apart as the design allows", &body)?;
         let parameters = calm.parameters_of(design.row().lock);
         overrides(&calm).try_for_each(|it| scenario.set(&parameters.flag(&it.name)))?;
-        scenario.set(&setting("clock_offset", Kind::Duration, offset))?;
+        scenario.set(&format!("clock_offset={}", Span::exactly(offset).written(Kind::Duration)))?;
         scenario.set(&format!("drift_ppm={drift}"))?;
         Ok::<_, ReviewError>(scenario)
     };
     Ok(vec![skewed(|it| [it.low, it.high])?, skewed(|it| [it.high, it.low])?])
-}
-
-fn setting(name: &str, kind: Kind, value: i64) -> String {
-    format!("{name}={}", Span::exactly(value).written(kind))
 }

@@ -1,5 +1,6 @@
 //! The locks, libraries, workloads, fences and policies that a scenario or the command line can name.
 
+pub(crate) mod advice;
 pub mod behaviour;
 mod custom;
 mod defaults;
@@ -7,6 +8,7 @@ mod deployment;
 mod library;
 mod profiles;
 mod released;
+pub(crate) mod roles;
 mod takeover;
 
 use std::sync::LazyLock;
@@ -25,19 +27,6 @@ pub use custom::{Catalogue, CatalogueError};
 pub use deployment::{deployments, place, standard_lock};
 pub use library::{Library, base_lock, libraries, library, placed_libraries};
 pub use takeover::{is_addressable, is_built_in, is_recent, is_taken_over};
-
-/// Items for the other crates of Fencepost, without a stability guarantee.
-#[doc(hidden)]
-pub mod internal {
-    use super::Library;
-    use crate::harness::config::RunConfig;
-
-    /// Returns why the real library would refuse the timings of `config`, or `None` if it accepts them. The model runs
-    /// with any.
-    pub fn library_refusal(config: &RunConfig) -> Option<&'static str> {
-        (Library::of(config.lock)?.refusal)(config)
-    }
-}
 
 /// The locks of a built-in family, and the function that declares the profile of each.
 type Entry = (&'static [lock::LockInfo], fn(&lock::LockInfo) -> Profile);

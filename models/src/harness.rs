@@ -1,5 +1,6 @@
 //! Builds a simulated world from a [`config::RunConfig`] and runs its workers.
 
+pub(crate) mod advice;
 pub(crate) mod behaviour;
 pub mod config;
 mod erased;

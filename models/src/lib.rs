@@ -23,6 +23,8 @@ pub mod client;
 mod compat;
 pub mod consensus;
 pub mod harness;
+#[doc(hidden)]
+pub mod internal;
 pub mod prelude;
 pub mod recording;
 pub mod resources;

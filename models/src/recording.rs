@@ -6,5 +6,6 @@
 pub(crate) mod authority;
 pub mod availability;
 pub mod inspection;
+pub(crate) mod notes;
 pub mod recorder;
 pub mod tenures;

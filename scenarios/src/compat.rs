@@ -25,8 +25,7 @@ impl crate::SeedResult {
     pub fn is_stuck(&self) -> bool {
         use crate::execution::obstacle::Obstacle;
         let counts = &self.analysis.counts;
-        let is_dead_client =
-            |it: &Obstacle| matches!(it, Obstacle::Dead(name) if name.starts_with("client-"));
+        let is_dead_client = |it: &Obstacle| matches!(it, Obstacle::Dead(name) if fencepost_models::internal::is_client_name(name));
         self.is_cut_off()
             || counts.jobs_given_up > counts.jobs_unknown
             || self.analysis.waiting_at_end > 0

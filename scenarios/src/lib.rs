@@ -85,9 +85,7 @@ pub use syntax::quantity::Span;
 pub use compat::fault_template::{self, FaultTemplate};
 
 #[doc(hidden)]
-pub mod internal {
-    pub use crate::execution::recurrence::{expectations_with_search, nearby_runs};
-}
+pub mod internal;
 
 /// The faults of a scenario: their kinds, targets and triggers, with numbers still to be drawn.
 pub mod fault {

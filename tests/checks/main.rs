@@ -7,6 +7,7 @@ mod agreement;
 mod bad_histories;
 mod browser;
 mod canary;
+mod causes;
 mod check_command;
 mod cli;
 mod cluster_view;

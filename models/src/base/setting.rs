@@ -132,8 +132,16 @@ impl Settings {
     }
 
     fn range(&self, setting: &Setting) -> (i64, i64) {
+        #[cfg(test)]
+        READ.with_borrow_mut(|names| names.insert(setting.name));
         self.set.get(setting.name).copied().unwrap_or(setting.default)
     }
+}
+
+#[cfg(test)]
+thread_local! {
+    /// The names of the settings that this thread has read.
+    pub(crate) static READ: std::cell::RefCell<std::collections::BTreeSet<&'static str>> = Default::default();
 }
 
 fn words(setting: &Setting) -> &'static [&'static str] {

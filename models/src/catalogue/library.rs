@@ -32,7 +32,7 @@ pub struct Library {
     /// The behaviour that was measured on the real software, or `None` if only its source was read.
     pub measured: Option<&'static str>,
     pub(super) profile: Profile,
-    pub(super) refusal: Refusal,
+    pub(crate) refusal: Refusal,
 }
 
 /// A library's validation of its settings, which returns the reason for a refusal and the way out.

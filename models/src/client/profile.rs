@@ -150,6 +150,8 @@ pub struct Profile {
     /// Whether a holder that releases on SIGTERM also tries to release when it misses its renew deadline, and stops only
     /// afterwards.
     pub(crate) releases_before_stopping: bool,
+    /// Whether the library reports a suspended connection at the holder's deadline, before it reports a lost one.
+    pub(crate) reports_suspension: bool,
     /// The lock that models a library.
     pub(crate) base: Option<&'static LockInfo>,
 }
@@ -191,6 +193,7 @@ impl Profile {
             requests: RequestPolicy::DOCUMENTED,
             variation: None,
             releases_before_stopping: false,
+            reports_suspension: false,
             base: None,
         }
     }

@@ -17,8 +17,7 @@ pub(crate) const REQUEST_TIMEOUT: Setting = Setting::duration(
 )
 .with_detail(
     "Unlike `timeout`, it leaves the ledger alone. 0s: `timeout` if that is set, else the library's own. \
-     Redlock clients with a `redlock_timeout` use that, except redsync and, by default, pottery. \
-     Has no effect on row and advisory locks.",
+     Redlock clients with a `redlock_timeout` use that, except redsync and, by default, pottery.",
 );
 
 /// Whether the driver resends requests.
@@ -47,8 +46,8 @@ pub(crate) const OWNER_SCOPE: Setting = Setting::choice(
     "holders that write the same owner value",
 )
 .with_detail(
-    "`shared` stands for instances with one host name or client ID. Has no effect on row and advisory locks, or on \
-     redis-getset, redis-getset-mine and redis-reentrant. `default`: as the lock or library does.",
+    "`shared` stands for instances with one host name or client ID. redis-getset, redis-getset-mine and \
+     redis-reentrant write no owner value. `default`: as the lock or library does.",
 );
 
 impl RunConfig {

@@ -20,6 +20,7 @@ use crate::harness::messages;
 use crate::harness::mistake::Mistake;
 use crate::harness::worker::{Backlog, Worker};
 use crate::recording::inspection::{Inspector, Observations};
+use crate::recording::notes::Notes;
 use crate::recording::recorder::{Recorder, WorkerRecorder};
 use crate::resources::{downstream, ledger};
 use crate::workload::WorkloadInfo;
@@ -82,6 +83,14 @@ pub fn run_compact_inspected(config: &RunConfig) -> (RunOutput, Observations) {
     (output, observations.take())
 }
 
+/// Runs `config`, and returns only the notes of its models.
+pub(crate) fn run_for_notes(config: &RunConfig) -> Notes {
+    let notes = Rc::new(Cell::default());
+    let supervisor = Supervisor::new(|| ControlFlow::Continue(()));
+    run_as_compact(config, None, Supervisor { notes: Some(notes.clone()), ..supervisor });
+    notes.take()
+}
+
 /// Runs `config` like [`run_compact`], and calls `supervisor` at a fixed interval of simulation steps. If it
 /// breaks, the run ends with [`RunEnd::Stopped`].
 pub fn run_compact_supervised(
@@ -112,11 +121,18 @@ struct Supervisor {
     ends_after_writes: bool,
     /// The place for the observations of an inspected run.
     observations: Option<Rc<Cell<Observations>>>,
+    /// The place for the notes of a run that collects them.
+    notes: Option<Rc<Cell<Notes>>>,
 }
 
 impl Supervisor {
     fn new(supervise: impl FnMut() -> ControlFlow<()> + 'static) -> Self {
-        Supervisor { supervise: Box::new(supervise), ends_after_writes: false, observations: None }
+        Supervisor {
+            supervise: Box::new(supervise),
+            ends_after_writes: false,
+            observations: None,
+            notes: None,
+        }
     }
 }
 
@@ -146,6 +162,8 @@ fn run_erased(config: &RunConfig, watcher: Option<Watcher>, start: StartService)
     world.set_latency(Latency::Uniform(config.latency.clone()));
     let recorder = Recorder::new(world.probe());
     recorder.reserve_for(config.planned_jobs());
+    let notes = supervisor.as_mut().and_then(|it| it.notes.take());
+    recorder.notes.replace(notes.as_ref().map(|_| Notes::default()));
     let config = Rc::new(config.for_model());
     if config.discards_tokens() {
         recorder.discard_tokens();
@@ -208,6 +226,7 @@ fn run_erased(config: &RunConfig, watcher: Option<Watcher>, start: StartService)
     if let Some((place, inspector)) = inspection {
         place.set(inspector.finish());
     }
+    notes.into_iter().for_each(|place| place.set(recorder.notes.take().unwrap_or_default()));
     let mut entries = recorder.take();
     // A service may base its declaration on what happened in the run.
     (header.schema, header.locks) = (compact::schema_for(&entries).to_owned(), declarations());

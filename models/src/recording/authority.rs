@@ -14,6 +14,7 @@ use fencepost_checker::history::{self, Block, Event, LockId};
 use fencepost_sim::{FaultEvent, NodeId};
 
 use crate::recording::availability::Reach;
+use crate::recording::notes::Note;
 use crate::recording::recorder::Recorder;
 use crate::recording::tenures::Tenures;
 
@@ -83,6 +84,22 @@ impl Authority {
 
     /// Records that a server has become a primary, with the grants that it has.
     pub(crate) fn on_promoted(&self, id: NodeId) {
+        let servers = self.servers.borrow();
+        // The first primary replaces none, and one that accepts writes again has not been replaced.
+        let latest = servers.iter().filter(|it| it.1.promotion > 0).max_by_key(|it| it.1.promotion);
+        if !servers[&id].is_primary && latest.is_some_and(|it| *it.0 != id) {
+            self.note(id, Note::Promotion);
+        }
+        drop(servers);
+        self.begins(id);
+    }
+
+    pub(crate) fn note(&self, id: NodeId, note: Note) {
+        self.recorder.note(id, note);
+    }
+
+    /// Records that a server has started to serve the lock, with the grants that it has.
+    pub(crate) fn begins(&self, id: NodeId) {
         let promotion = 1 + self.servers.borrow().values().map(|server| server.promotion).max().unwrap_or(0);
         self.change(id, |server| {
             (server.is_primary, server.promotion, server.refuses_writes) = (true, promotion, false);

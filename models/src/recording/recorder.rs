@@ -13,6 +13,7 @@ use fencepost_sim::fault::PauseCause;
 use fencepost_sim::{FaultEvent, Node, Probe};
 
 use crate::base::rpc::NoReply;
+use crate::recording::notes::{Note, Notes};
 
 /// The history buffer and ID allocator of one run.
 #[derive(Debug)]
@@ -23,6 +24,8 @@ pub struct Recorder {
     holds: Cell<u64>,
     debits: Cell<u64>,
     discards_tokens: Cell<bool>,
+    /// The notes so far, or `None` if this run does not collect them.
+    pub(crate) notes: RefCell<Option<Notes>>,
 }
 
 impl Recorder {
@@ -35,6 +38,7 @@ impl Recorder {
             holds: Cell::new(0),
             debits: Cell::new(0),
             discards_tokens: Cell::new(false),
+            notes: RefCell::new(None),
         })
     }
 
@@ -58,6 +62,13 @@ impl Recorder {
         let mut entries = self.entries.borrow_mut();
         let index = entries.len() as u64;
         entries.push(Entry { index, time_ns: self.probe.now_ns(), event });
+    }
+
+    /// Notes what `node` does at the current true time.
+    pub(crate) fn note(&self, node: fencepost_sim::NodeId, note: Note) {
+        if let Some(notes) = self.notes.borrow_mut().as_mut() {
+            notes.push(self.probe.now_ns(), NodeId(node.0), note);
+        }
     }
 
     /// Reserves space for the typical entries of `jobs` jobs, because growing a long history briefly doubles it.

@@ -37,6 +37,7 @@ impl TenureObserver for Recorder {
 #[derive(Debug)]
 pub struct Tenures {
     probe: Probe,
+    pub(crate) recorder: Rc<Recorder>,
     observer: Rc<dyn TenureObserver>,
     /// Whether true time stands in for the servers' clocks.
     is_in_true_time: bool,
@@ -71,11 +72,12 @@ impl Tenures {
 
     fn with_observer(
         observer: Rc<dyn TenureObserver>,
-        recorder: &Recorder,
+        recorder: &Rc<Recorder>,
         is_in_true_time: bool,
     ) -> Rc<Self> {
         Rc::new(Tenures {
             probe: recorder.probe().clone(),
+            recorder: recorder.clone(),
             observer,
             is_in_true_time,
             last: RefCell::default(),

@@ -25,6 +25,7 @@ use crate::base::setting::Setting;
 use crate::client::lock::{DataPlacement, Family, LockInfo, Service, lease_declaration};
 use crate::client::profile::{Lifetime, Profile};
 use crate::consensus::raft::Config;
+use crate::harness::advice::Advice;
 use crate::harness::config::RunConfig;
 use crate::harness::run::run_with;
 use crate::recording::recorder::Recorder;
@@ -56,6 +57,9 @@ const LOCK_DELAY: Setting = Setting::duration(
 
 const FAMILY: Family =
     Family { name: "chubby", aims: &FAULT_TARGETS, settings: &[LOCK_DELAY], run: run_with::<Chubby> };
+
+pub(crate) const ADVICE: &[Advice] =
+    &[Advice::on(&LOCK_DELAY).except(NO_DELAY, |lock| lock.name == NO_DELAY)];
 
 const NO_DELAY: &str = "chubby-no-delay";
 

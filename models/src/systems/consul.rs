@@ -24,6 +24,7 @@ use crate::client::lock::{ClientMisuse, DataPlacement, Family, LockInfo, Service
 use crate::client::profile::{Lifetime, Profile};
 use crate::consensus::DiskWait;
 use crate::consensus::raft::Config;
+use crate::harness::advice::{Advice, Hazard};
 use crate::harness::config::RunConfig;
 use crate::harness::run::run_with;
 use crate::recording::recorder::Recorder;
@@ -60,6 +61,11 @@ const CHECK_FAILS_AFTER: Setting = Setting::duration(
     "time without a response after which a client's health check fails, invalidating its session",
 )
 .with_detail("0s: sessions have no health check, only their TTL.");
+
+pub(crate) const ADVICE: &[Advice] = &[
+    Advice::on(&LOCK_DELAY).except(NO_DELAY, |lock| lock.name == NO_DELAY),
+    Advice::on(&CHECK_FAILS_AFTER).safe(&[(Hazard::FailedHealthCheck, &["0s"])]),
+];
 
 const FAMILY: Family = Family {
     name: "consul",

@@ -22,6 +22,7 @@ use crate::base::setting::Setting;
 use crate::client::advice::KnownDefect;
 use crate::client::lock::{DataPlacement, Family, LockInfo, Service, lease_declaration};
 use crate::client::profile::{Lifetime, Profile};
+use crate::harness::advice::{ANY, Advice};
 use crate::harness::config::RunConfig;
 use crate::harness::requests::{REQUEST_TIMEOUT, RESENDS};
 use crate::harness::run::run_with;
@@ -36,7 +37,7 @@ const SKIP_BLOCKING_WAIT: Setting = Setting::choice(
 )
 .with_detail(
     "The lock client's `shouldSkipBlockingWait`. `default`: on in the workloads tick and batch, which try a lock once, \
-     and otherwise off. Always on for dynamodb-skip-1.2.",
+     and otherwise off.",
 );
 
 const ADDITIONAL_WAIT: Setting = Setting::duration(
@@ -67,6 +68,13 @@ const FAMILY: Family = Family {
 const STANDARD: &str = "dynamodb";
 const BY_RVN: &str = "dynamodb-rvn";
 const HOLDS_ON_503: &str = "dynamodb-hold-on-503";
+pub(crate) const ADVICE: &[Advice] = &[
+    Advice::on(&SKIP_BLOCKING_WAIT)
+        .apply(&[("off", "turn shouldSkipBlockingWait off")])
+        .except(SKIPS_WITHOUT_MEMORY, |lock| lock.name == SKIPS_WITHOUT_MEMORY),
+    Advice::on(&ADDITIONAL_WAIT).apply(&[(ANY, "set additionalTimeToWaitForLock to {}")]),
+];
+
 const SKIPS_WITHOUT_MEMORY: &str = "dynamodb-skip-1.2";
 
 /// The client variants. The first corrects the library's protocol, and the last two add one of its options.

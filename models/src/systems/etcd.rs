@@ -26,6 +26,7 @@ use crate::client::lock::{Family, LockInfo, Service, lease_declaration};
 use crate::client::profile::{Lifetime, Profile};
 use crate::consensus::Flaw;
 use crate::consensus::raft::Config;
+use crate::harness::advice::{Advice, Hazard};
 use crate::harness::config::RunConfig;
 use crate::harness::run::run_with;
 use crate::recording::recorder::Recorder;
@@ -75,6 +76,10 @@ const RELEASE: Setting = Setting::choice(
              before fsync (#14370), and a waiter can acquire with an expired lease (#11456). `3.5.12`, the \
              last 3.5 release with the first of these bugs, has only that one.",
 );
+
+pub(crate) const ADVICE: &[Advice] = &[Advice::on(&RELEASE)
+    .safe(&[(Hazard::ServerBug, &["current"])])
+    .except("locks that model one version, such as etcd-3.4.3", |lock| client::version(lock).is_some())];
 
 const FAMILY: Family = Family {
     name: "etcd",

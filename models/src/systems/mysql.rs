@@ -7,6 +7,7 @@
 //! Sources: `locking-functions`, `innodb-consistent-read`, `innodb-locks-set` and `innodb-parameters` in the MySQL 8.4
 //! manual, and a 9.6 server.
 
+pub(crate) mod advice;
 mod controller;
 mod defects;
 mod galera;

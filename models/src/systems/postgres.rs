@@ -8,6 +8,7 @@
 //! Sources: chapters 13, 20 and 30 of the PostgreSQL 15 documentation, and a 15.18 server for undocumented
 //! behaviour.
 
+pub(crate) mod advice;
 mod alarms;
 mod backend;
 mod client;
@@ -77,6 +78,9 @@ const RESTART: Duration = Duration::from_secs(1);
 /// The minimum time for which TCP retransmits unacknowledged data (`tcp_retries2`). An idle connection takes
 /// longer to fail.
 pub(crate) const RETRANSMISSION_TIMEOUT: Duration = Duration::from_secs(900);
+
+/// The name of the pooler's node.
+pub(crate) const POOLER: &str = "pgbouncer";
 
 const IDLE: Setting = Setting::duration(
     "postgres_idle_timeout",
@@ -152,7 +156,7 @@ const FAULT_TARGETS: FaultTargets = FaultTargets {
     ..FaultTargets::server(&[
         NodeInfo { name: "postgres", count: NodeCount::One, meaning: "the database server", has_disk: true },
         NodeInfo {
-            name: "pgbouncer",
+            name: POOLER,
             count: NodeCount::One,
             meaning: "the connection pooler, for locks that use one",
             has_disk: false,
@@ -362,7 +366,7 @@ impl Service for Postgres {
             let (server, by_session) = (postgres.endpoint, config.settings.choice(&POOL_MODE) == "session");
             let keepidle = config.settings.duration(&POOLER_KEEPALIVE);
             postgres.endpoint =
-                world.add_node("pgbouncer", move |node| pooler::serve(node, server, by_session, keepidle));
+                world.add_node(POOLER, move |node| pooler::serve(node, server, by_session, keepidle));
         }
         postgres
     }

@@ -9,6 +9,7 @@
 //! - `redis/records.rs`: records grants in the history.
 //! - `redis/replicated.rs`, `redis/cluster.rs`, `redis/managed.rs`: deployments with replicas, on which every client runs.
 
+pub(crate) mod advice;
 mod client;
 pub(crate) mod cluster;
 mod command;

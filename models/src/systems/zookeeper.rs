@@ -73,6 +73,7 @@ pub(crate) fn profile(lock: &LockInfo) -> Profile {
         lease_limits: SESSION_TIMEOUTS,
         // A follower responds first, and reports to the leader up to half a tick later.
         acknowledges_late_renewals: true,
+        reports_suspension: true,
         ..Profile::session(Lifetime::Heartbeats)
     };
     match variants::behaviour(lock).0 {

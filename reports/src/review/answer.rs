@@ -1,10 +1,12 @@
 //! The first lines of a review: what goes wrong, what to change, and which design to choose.
 
 use fencepost_checker::finding::{Blame, ClientBug, ResourceFault};
+use fencepost_models::internal::advice::Hazard;
 use fencepost_models::workload::{Harm, Pace};
 use fencepost_scenarios::Exit;
 use fencepost_scenarios::audit::{Check, Severity};
 use fencepost_scenarios::expectation::Count;
+use fencepost_scenarios::internal::is_exposed;
 use fencepost_scenarios::review::internal::ServerLoss;
 use fencepost_scenarios::review::{
     self, Advantage, Assessment, Candidate, Condition, Defect, FaultTest, Outage, Outcome, Review,
@@ -49,7 +51,7 @@ fn lock_defect(it: &Assessment) -> Option<String> {
         let check = check.filter(|check| check.severity() == Severity::Safety)?;
         let faults = &finding.counterexample.faults;
         let needs_wrong_clock = !faults.is_empty() && faults.iter().all(|fault| fault.starts_with("clock-"));
-        let evicts = it.design.settings().contains(&"redis_maxmemory=allkeys-lru".to_owned());
+        let evicts = is_exposed(&it.design, Hazard::EvictedCounter);
         Some(match it.design.row().lock.profile().defect.filter(|it| !it.prevents_takeover()) {
             Some(defect) => format!("{} {}", defect.cause, defect.correction),
             None if evicts && check == Check::TokenOrder => crate::story::blame::EVICTED_COUNTER.to_owned(),

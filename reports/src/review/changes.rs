@@ -2,6 +2,7 @@
 
 use fencepost_checker::history::FenceMode;
 use fencepost_models::client::lock::LockInfo;
+use fencepost_models::internal::advice::{self, Hazard};
 use fencepost_scenarios::parameters::known;
 use fencepost_scenarios::quantity::{self, Kind};
 use fencepost_scenarios::review::internal::replicated;
@@ -33,7 +34,7 @@ pub(crate) fn instructions(original: &Design, candidate: &Candidate) -> String {
         Change::Lock(lock) if is_durable(lock) => {
             Some("Move to a managed Redis with a durable log, such as MemoryDB.")
         }
-        Change::Set("redis_maxmemory", value) if value == "enough" && original.may_share_servers() => {
+        _ if prevents(change, Hazard::FullMemory) && original.may_share_servers() => {
             Some("Keep both the lock and the data on a Redis whose memory never fills, apart from any cache.")
         }
         _ => None,
@@ -53,6 +54,12 @@ pub(crate) fn instructions(original: &Design, candidate: &Candidate) -> String {
         _ => correction(change).map_or_else(|| sentence(change), str::to_owned),
     };
     Vec::from_iter(changes.into_iter().map(instruction)).join(" ")
+}
+
+/// Returns `true` if a change gives a setting a value that prevents the hazard.
+pub(crate) fn prevents(change: &Change, hazard: Hazard) -> bool {
+    let Change::Set(name, value) = change else { return false };
+    advice::named(name).and_then(|it| it.safe_values(hazard)).is_some_and(|safe| safe.contains(&&**value))
 }
 
 /// Returns a change as a verb phrase that suits any storage.
@@ -78,65 +85,22 @@ pub(crate) fn action(change: &Change) -> String {
 }
 
 fn setting(name: &str, value: &str) -> String {
-    let time = quantity::parse(Kind::Duration, value).map_or(value.to_owned(), |it| exact(it.high));
+    let is_duration = known(name).is_none_or(|it| it.kind == Kind::Duration);
+    let span = quantity::parse(Kind::Duration, value).ok().filter(|_| is_duration);
+    let time = span.map_or(value.to_owned(), |it| exact(it.high));
+    if let Some(instruction) = advice::named(name).and_then(|it| it.instruction(value, &time)) {
+        return instruction;
+    }
     match (name, value) {
-        ("renew", "on") => "renew the lease while the job runs".to_owned(),
-        ("mistake", "none") => "correct the way in which the application uses the lock".to_owned(),
         ("lease", _) => format!("set the lease to {time}"),
         ("lock_at_least", _) => format!("hold the lock for at least {time}, even if the job ends sooner"),
-        ("deadline_check", "before-write") => "check the lease just before each write".to_owned(),
-        ("deadline_check", "timer") => "stop the job with a timer when the lease ends".to_owned(),
         ("restart", "ask") => "check after a restart whether the job is already done".to_owned(),
         ("retry_writes", "never") => "stop repeating a write whose outcome is unknown".to_owned(),
-        ("redis_persistence", "always") => {
-            "have Redis sync each write to disk (appendonly yes, appendfsync always)".to_owned()
-        }
-        ("redis_maxmemory", "enough") => {
-            "keep the lock on a Redis of its own, where other data cannot fill the memory".to_owned()
-        }
-        ("redis_replicas", _) => format!("give the Redis primary {value} replicas"),
-        ("managed_dns_delay", _) => format!("have the clients cache DNS records for at most {time}"),
-        ("managed_close_on_replica_write", "yes") => {
-            "turn on close-on-replica-write, unless your driver leaves a demoted primary by itself, which the model omits"
-                .to_owned()
-        }
-        ("redis_loading", "0s") => "keep the lock on a Redis with little other data".to_owned(),
         ("give_up_after", _) => {
             format!(
                 "give up a wait for the lock after {time}, with a socket timeout (that much silence also abandons a job)"
             )
         }
-        ("postgres_synchronous_commit", _) => format!("set synchronous_commit to {value} in PostgreSQL"),
-        ("patroni_synchronous_mode", "strict") => "turn on synchronous_mode_strict in Patroni".to_owned(),
-        ("patroni_synchronous_mode", "on") => "turn on synchronous_mode in Patroni".to_owned(),
-        ("postgres_idle_timeout", "0s") => "turn off the idle timeouts of PostgreSQL".to_owned(),
-        ("postgres_idle_timeout", _) => format!("have PostgreSQL end an idle session after {time}"),
-        ("postgres_keepalives_idle", _) => format!("set tcp_keepalives_idle to {time} in PostgreSQL"),
-        ("postgres_user_timeout", _) => format!("set tcp_user_timeout to {time} in PostgreSQL"),
-        ("mysql_wait_timeout", _) => {
-            format!("set wait_timeout to {time} on the MySQL sessions that hold the lock")
-        }
-        ("mysql_tcp_keepalive_time", _) => {
-            format!("set net.ipv4.tcp_keepalive_time to {time} on the MySQL host")
-        }
-        ("mysql_isolation", "read-committed") => "run the transaction at READ COMMITTED".to_owned(),
-        ("mysql_flush_at_commit", "sync") => "set innodb_flush_log_at_trx_commit to 1 in MySQL".to_owned(),
-        ("mysql_semi_sync", "strict") => {
-            "turn on semi-synchronous replication (AFTER_SYNC, the largest timeout, sync_relay_log=1)"
-                .to_owned()
-        }
-        ("dynamodb_additional_wait", _) => format!("set additionalTimeToWaitForLock to {time}"),
-        ("dynamodb_skip_blocking_wait", "off") => "turn shouldSkipBlockingWait off".to_owned(),
-        ("pgbouncer_tcp_keepidle", _) => format!("set tcp_keepidle to {time} in PgBouncer"),
-        ("redlock_timeout", _) => format!("have the client wait at most {time} for each server"),
-        ("request_timeout", _) => format!("have the client give up a request after {time}"),
-        ("tcp_user_timeout", _) => {
-            format!("set TCP_USER_TIMEOUT to {time} in the driver, so that it leaves a dead connection")
-        }
-        ("renew_every", _) => format!("renew the lease every {time}"),
-        ("on_sigterm", "release") => "release the lock on SIGTERM".to_owned(),
-        ("on_sigterm", "exit") => "do not release the lock when stopping (ReleaseOnCancel off)".to_owned(),
-        ("pgbouncer_pool_mode", _) => format!("set pool_mode to {value} in PgBouncer"),
         _ => {
             let meaning = known(name).map(|it| format!(" ({})", it.meaning)).unwrap_or_default();
             format!("set {name} to {time}{meaning}")

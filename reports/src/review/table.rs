@@ -2,6 +2,7 @@
 
 use fencepost_checker::history::FenceMode;
 use fencepost_models::resources::fence;
+use fencepost_scenarios::internal::ignores;
 use fencepost_scenarios::quantity::Kind;
 use fencepost_scenarios::review::internal::{Fate, ServerLoss, Victim};
 use fencepost_scenarios::review::{
@@ -258,7 +259,11 @@ pub(crate) fn description(assessment: &Assessment) -> String {
         _ => format!("Lease of {requested} (granted as {}), {renewal}", exact(granted_ns)),
     };
     let check = check.replace("no deadline check", "no check that the lock is still held");
-    let settings = design.settings().into_iter().filter(|it| !it.starts_with("lease="));
+    let settings = design.settings().into_iter().filter_map(|flag| match flag.split_once('=') {
+        Some(("lease", _)) => None,
+        Some((name, _)) if ignores(design, name) => Some(format!("{flag} (no effect)")),
+        _ => Some(flag),
+    });
     let traits = if design.has_lock() { vec![lease, check, token] } else { vec!["No lock".to_owned()] };
     let client = Vec::from_iter(traits.into_iter().chain(settings)).join("; ");
     match design.row().fence {

@@ -3,6 +3,7 @@
 use fencepost_checker::finding::{Assumption, Blame, ClientBug, Party, ServiceFault};
 use fencepost_checker::history::{EndCause, Nemesis, WorkerId};
 use fencepost_checker::{Analysis, Finding};
+use fencepost_models::internal::Note;
 use fencepost_scenarios::verdict::Cause;
 
 use super::Section;
@@ -174,7 +175,9 @@ fn verdict(plot: &Plot<'_>, finding: &Finding) -> String {
                 plot.cast.worker(of)
             )
         }
-        Blame::Service(ServiceFault::EarlyEnd(EndCause::Evicted)) if plot.case.is_family("consul") => {
+        Blame::Service(ServiceFault::EarlyEnd(EndCause::Evicted))
+            if plot.notes().has(Note::FailedHealthCheck, ..=finding.time_ns) =>
+        {
             "The lock service: it ended a session within its TTL, because a health check failed.".to_owned()
         }
         Blame::ClientBug { of, .. } => {

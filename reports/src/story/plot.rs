@@ -1,5 +1,6 @@
 //! An index of the whole run, for looking up the outcome of an operation, message or fault.
 
+use std::cell::OnceCell;
 use std::collections::BTreeMap;
 
 use fencepost_checker::Chronicle;
@@ -7,7 +8,9 @@ use fencepost_checker::history::{
     DebitId, EndCause, Entry, Event, F, Header, Hold, LockId, Nemesis, NodeId, Op, OpId, Value, WorkerId,
     compact,
 };
+use fencepost_models::internal::{Notes, reports_suspension};
 use fencepost_models::workload::{Words, WorkloadInfo};
+use fencepost_scenarios::internal;
 use fencepost_scenarios::verdict::{Case, Stall};
 
 use super::cast::Cast;
@@ -31,6 +34,7 @@ pub(super) struct Plot<'a> {
     /// The reports of the servers, if there are several and they were observed.
     pub(super) servers: Option<Servers<'a>>,
     lifecycles: BTreeMap<OpId, Lifecycle<'a>>,
+    notes: OnceCell<Notes>,
 }
 
 /// The lifecycle of one operation.
@@ -117,7 +121,28 @@ impl<'a> Plot<'a> {
                 began.and_then(|entry| Some(lifecycles.get(&handled_by(&entry.event)?)?.op?.worker));
         }
         let stall = Stall::of(&case, &chronicle);
-        Plot { servers, cast, workload, header, chronicle, entries, case, stall, lifecycles }
+        Plot {
+            servers,
+            cast,
+            workload,
+            header,
+            chronicle,
+            entries,
+            case,
+            stall,
+            lifecycles,
+            notes: OnceCell::new(),
+        }
+    }
+
+    /// Returns the notes of the run's models. Collecting them costs a simulation, which most stories do not need.
+    pub(super) fn notes(&self) -> &Notes {
+        self.notes.get_or_init(|| internal::notes(&self.case))
+    }
+
+    /// Returns `true` if the lock's library reports a suspended connection before a lost one.
+    pub(super) fn reports_suspension(&self) -> bool {
+        self.case.run.is_some_and(|run| reports_suspension(run.config.lock))
     }
 
     /// Returns how the servers share the lock, if there are several and they were observed.

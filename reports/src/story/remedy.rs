@@ -8,6 +8,7 @@ use fencepost_checker::finding::{Blame, ResourceFault};
 use fencepost_checker::history::{CheckDepth, FenceMode, FencePromise};
 use fencepost_models::client::lock::ClientMisuse;
 use fencepost_models::client::profile::Lifetime;
+use fencepost_models::internal::advice::Hazard;
 use fencepost_models::workload::Words;
 use fencepost_scenarios::trial::Change;
 use fencepost_scenarios::verdict::{Cause, Lapse, Remedy};
@@ -58,8 +59,8 @@ fn shorten(plot: &Plot<'_>, remedy: &Remedy) -> String {
     let keepalive = plot.case.run.and_then(|run| run.config.lock.profile().keepalive_setting);
     let is_undone =
         remedy.stall.as_ref().and_then(|it| it.blocker).is_some_and(|it| it.lapse == Lapse::ReleaseUndone);
-    let safeguards =
-        plot.case.run.filter(|_| is_undone).map_or(&[][..], |run| run.config.lock.profile().safeguards);
+    let is_durable =
+        |it: &Change| changes::prevents(it, Hazard::Crash) || changes::prevents(it, Hazard::AsyncReplication);
     let lease = match has("renew") {
         true => "Use a shorter lease, and renew it while the job runs, so that it need not outlast the work.",
         false => "Use a shorter lease, so that an unused grant expires sooner.",
@@ -69,7 +70,7 @@ fn shorten(plot: &Plot<'_>, remedy: &Remedy) -> String {
     let advice = [
         (has("give_up_after"), "A client then also abandons a job after that long without a response."),
         (
-            safeguards.iter().any(|it| has(it.setting.name)),
+            is_undone && remedy.fixes.iter().any(is_durable),
             "Make each commit durable, so that no release is lost.",
         ),
         (has("on_sigterm"), "Release the lock on SIGTERM, before the process exits."),
@@ -251,7 +252,7 @@ fn cure(plot: &Plot<'_>, cause: Cause, item: &str) -> String {
 
 fn avoid(plot: &Plot<'_>, misuse: ClientMisuse) -> &'static str {
     match misuse {
-        ClientMisuse::OnlyListens if plot.case.is_family("zookeeper") => {
+        ClientMisuse::OnlyListens if plot.reports_suspension() => {
             "Stop working when the connection is SUSPENDED, or at a deadline of your own if that comes first. \
              By the time it is LOST, another client may hold the lock."
         }

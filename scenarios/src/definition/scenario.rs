@@ -287,7 +287,9 @@ impl Scenario {
         // A scenario's own timings are scaled to its faults, so they only get a note.
         let is_timed =
             self.overridden.iter().any(|it| ["lease", "renew_every", "renewals"].contains(&it.as_str()));
-        config.conflict().or_else(|| catalogue::internal::library_refusal(&config).filter(|_| is_timed))
+        config
+            .conflict()
+            .or_else(|| fencepost_models::internal::library_refusal(&config).filter(|_| is_timed))
     }
 
     /// Returns the expectations that select a row.

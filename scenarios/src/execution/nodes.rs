@@ -2,17 +2,17 @@
 
 use fencepost_checker::history::{Header, Nemesis, NodeId};
 use fencepost_models::client::lock::{DataPlacement, LockInfo};
+use fencepost_models::internal::NodeRole;
 use fencepost_models::workload::WorkloadInfo;
 
 /// Returns `true` if a node is part of the lock service.
 pub(crate) fn is_server(header: &Header, node: NodeId) -> bool {
-    header.workers.iter().all(|it| it.node != node) && !is_resource(header, node)
+    NodeRole::of(header, node).is_in_service()
 }
 
 /// Returns `true` for the ledger and the downstream service, which take no part in obtaining the lock.
 pub(crate) fn is_resource(header: &Header, node: NodeId) -> bool {
-    let is_named = |name: &String| name == "downstream" || header.resources.iter().any(|it| it.name == *name);
-    header.nodes.get(node.0 as usize).is_some_and(is_named)
+    NodeRole::of(header, node).is_resource()
 }
 
 /// Returns the nodes that receive no request: the ledger's if the lock keeps the data in its own servers, and a downstream

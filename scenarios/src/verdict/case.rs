@@ -8,6 +8,8 @@ use fencepost_models::catalogue;
 use fencepost_models::catalogue::behaviour::Mistake;
 use fencepost_models::client::lock::{ClientMisuse, LockInfo};
 use fencepost_models::harness::run::RunOutput;
+use fencepost_models::internal::advice::Hazard;
+use fencepost_models::internal::{Note, Notes, notes};
 use fencepost_models::workload::WorkloadInfo;
 use fencepost_sim::fault::FaultKind;
 
@@ -18,6 +20,7 @@ use crate::execution::nodes;
 use crate::execution::row::allowance::startup;
 use crate::execution::row::{Liveness, Recovery, Verdict};
 use crate::execution::trial::{Baseline, Change};
+use crate::verdict::safeguards::Safeguards;
 
 /// A checked history and, if it is known, the simulation that produced it.
 #[derive(Clone, Copy, Debug)]
@@ -168,10 +171,14 @@ impl<'a> Case<'a> {
         })
     }
 
-    /// Returns `true` if only a slot migration can have moved the lock between servers by `time_ns`.
+    /// Returns `true` if the lock's slot has started to move between servers by `time_ns`.
     pub fn is_migrating(&self, time_ns: u64) -> bool {
-        self.parameter("cluster_migration").is_some_and(|it| it != "none")
-            && self.faults_until(time_ns).next().is_none()
+        self.notes().has(Note::SlotMove, ..=time_ns)
+    }
+
+    /// Runs the simulation again to collect the notes of its models. A history alone has none.
+    pub(crate) fn notes(&self) -> Notes {
+        self.run.map(|run| notes(run.config)).unwrap_or_default()
     }
 
     /// Returns `true` if an acquire replaced the finding's older grant.
@@ -236,16 +243,26 @@ impl<'a> Case<'a> {
         self.run?.config.lock.profile().idle_setting.map(|it| it.name)
     }
 
-    /// Returns the change that the lock declares against losing commits in a failover, or else in a crash.
-    pub(super) fn missing_safeguard(&self, is_for_failover: bool) -> Option<Change> {
-        super::safeguards::missing(self.run?.config, is_for_failover)
+    pub(super) fn safeguards(&self) -> Option<Safeguards<'a>> {
+        self.run.map(|run| Safeguards {
+            lock: run.config.lock,
+            parameters: run.scenario.parameters_of(run.config.lock),
+        })
+    }
+
+    /// Returns a change for each setting that could prevent a hazard, and does not.
+    pub(super) fn against(&self, hazard: Hazard) -> Vec<Change> {
+        self.safeguards().map(|it| it.against(hazard)).unwrap_or_default()
+    }
+
+    pub(super) fn is_exposed_to(&self, hazard: Hazard) -> bool {
+        !self.against(hazard).is_empty()
     }
 
     /// Returns `true` if a grant counts only once a replica has it.
     pub(super) fn waits_for_replica(&self) -> bool {
-        self.run.is_some_and(|run| {
-            run.config.lock.profile().waits_for_replica || super::safeguards::waits_for_replica(run.config)
-        }) || self.parameter("patroni_synchronous_mode").is_some_and(|mode| mode != "off")
+        self.safeguards()
+            .is_some_and(|it| it.lock.profile().waits_for_replica || it.prevents(Hazard::AsyncReplication))
     }
 }
 

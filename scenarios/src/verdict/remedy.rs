@@ -9,8 +9,10 @@ mod stall;
 
 use fencepost_checker::Finding;
 use fencepost_checker::finding::{Blame, FindingKind};
-use fencepost_checker::history::{FenceMode, Nemesis, TokenOrigin};
+use fencepost_checker::history::{FenceMode, TokenOrigin};
 use fencepost_models::catalogue;
+use fencepost_models::internal::Note;
+use fencepost_models::internal::advice::Hazard;
 use fencepost_models::resources::fence;
 use fencepost_models::workload::Harm;
 
@@ -126,17 +128,9 @@ fn diagnose(case: &Case<'_>, finding: &Finding) -> Option<Diagnosis> {
         Blame::Holder => client::holder(case, finding),
         Blame::ClientBug { of, bug } => client::bug(case, finding, of, bug),
         Blame::Service(fault) => service::service(case, finding, fault),
-        // Without a restart or a promotion, only eviction can have reset a counter that has no TTL.
-        Blame::Token(_)
-            if case.parameter("redis_maxmemory") == Some("allkeys-lru")
-                && !has_lost_server(case, finding) =>
-        {
-            Diagnosis::new(Cause::EvictedCounter).set("redis_maxmemory", "volatile-lru").with(fences(
-                case,
-                finding,
-                &[FenceMode::Cas],
-            ))
-        }
+        Blame::Token(_) if has_evicted_counter(case, finding) => Diagnosis::new(Cause::EvictedCounter)
+            .with(case.against(Hazard::EvictedCounter))
+            .with(fences(case, finding, &[FenceMode::Cas])),
         Blame::Token(_) => blamed.with(fences(case, finding, &[FenceMode::Cas])).with(corrected(case)),
         Blame::Resource(fault) => service::resource(case, finding, fault),
         Blame::Unexplained => return None,
@@ -147,9 +141,8 @@ fn diagnose(case: &Case<'_>, finding: &Finding) -> Option<Diagnosis> {
     Some(Diagnosis::new(Cause::Known(defect)).with(corrected(case)).with(setting).with(diagnosis.candidates))
 }
 
-fn has_lost_server(case: &Case<'_>, finding: &Finding) -> bool {
-    let is_restart = |it: &Nemesis| matches!(it, Nemesis::Restart { node } if case.is_server(*node));
-    service::servers(case).len() > 1 || case.faults_until(finding.time_ns).any(is_restart)
+fn has_evicted_counter(case: &Case<'_>, finding: &Finding) -> bool {
+    case.is_exposed_to(Hazard::EvictedCounter) && case.notes().has(Note::EvictedCounter, ..=finding.time_ns)
 }
 
 /// Proposes the run's lock without its defect: `redis` for `redis-plain-del`.

@@ -161,3 +161,17 @@ fn a_fix_does_not_abandon_jobs_without_a_fault() {
         "two jobs take longer than any such wait:\n{text}"
     );
 }
+
+#[test]
+fn the_limit_covers_the_slowest_retries() {
+    let flags = "--lock postgres-lease --fence cas --storage s3 --set lease=10s --set retry=1s..30s --set clients=2 \
+                 --set postgres_idle_timeout=18s --max-outage 40s --accept-server-loss";
+    let (code, text, _) = reviewed("slow-retries", flags);
+    assert_eq!(code, 3, "{text}");
+}
+
+#[test]
+fn a_setting_without_effect_is_marked() {
+    let (_, text, _) = reviewed("ignored-setting", "--lock postgres-for-update --set owner_scope=shared");
+    assert_has(&text, &["owner_scope=shared (no effect)"]);
+}

@@ -12,6 +12,7 @@ use super::tenures::{Owner, TenureRecorder};
 use crate::base::rpc::Traced;
 use crate::consensus::{Applied, Group, Machine, Member};
 use crate::recording::inspection::{AtGrant, ServerState};
+use crate::recording::notes::Note;
 use crate::recording::recorder::Recorder;
 use crate::resources::ledger::LedgerRecorder;
 
@@ -90,6 +91,10 @@ struct Lease {
 }
 
 impl Registry {
+    pub(crate) fn note(&self, server: fencepost_sim::NodeId, note: Note) {
+        self.recorder.note(server, note);
+    }
+
     pub(crate) fn new(recorder: &Rc<Recorder>) -> Rc<Self> {
         let (tenures, leases) = (OnceCell::new(), RefCell::default());
         let ledger_recorder = LedgerRecorder::new(recorder);

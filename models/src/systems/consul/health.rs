@@ -13,6 +13,8 @@ use fencepost_sim::{Datagrams, Label, Message, Node, NodeId};
 
 use super::catalog::{Catalog, Command, Reason, SessionId};
 use crate::consensus::Member;
+use crate::recording::notes::Note;
+use crate::systems::cluster::registry::Registry;
 
 const PORT: &str = "consul-health";
 const PROBE_INTERVAL: Duration = Duration::from_secs(1);
@@ -40,6 +42,7 @@ pub(super) async fn respond(node: Node) {
 pub(super) struct Checks {
     node: Node,
     member: Rc<Member<Catalog>>,
+    registry: Rc<Registry>,
     port: Datagrams<AreYouWell>,
     /// Time without a response after which a check fails.
     fails_after: Duration,
@@ -48,9 +51,21 @@ pub(super) struct Checks {
 }
 
 impl Checks {
-    pub(super) fn new(node: &Node, member: &Rc<Member<Catalog>>, fails_after: Duration) -> Rc<Self> {
+    pub(super) fn new(
+        node: &Node,
+        member: &Rc<Member<Catalog>>,
+        registry: &Rc<Registry>,
+        fails_after: Duration,
+    ) -> Rc<Self> {
         let (node, member, silent_since_ns) = (node.clone(), member.clone(), RefCell::default());
-        Rc::new(Checks { port: node.datagrams(PORT), node, member, fails_after, silent_since_ns })
+        Rc::new(Checks {
+            port: node.datagrams(PORT),
+            node,
+            member,
+            registry: registry.clone(),
+            fails_after,
+            silent_since_ns,
+        })
     }
 
     pub(super) async fn listen(self: Rc<Self>) {
@@ -71,6 +86,7 @@ impl Checks {
             for (session, client) in sessions {
                 self.port.send(client, AreYouWell);
                 if self.check_timeout(session, client) {
+                    self.registry.note(self.node.id(), Note::FailedHealthCheck);
                     let (member, end) =
                         (self.member.clone(), Command::Invalidate(session, Reason::CheckFailed));
                     self.node.spawn(async move {

@@ -91,7 +91,7 @@ impl RequestHandler for Server {
     async fn run_background(self: Rc<Self>) {
         self.node.spawn(self.lessor.clone().run());
         if let Some(fails_after) = self.check_fails_after {
-            let checks = Checks::new(&self.node, &self.member, fails_after);
+            let checks = Checks::new(&self.node, &self.member, &self.registry, fails_after);
             self.node.spawn(checks.clone().listen());
             self.node.spawn(checks.probe());
         }

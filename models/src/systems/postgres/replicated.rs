@@ -29,13 +29,13 @@ const TTL: Setting = Setting::duration(
     "TTL of Patroni's leader key; a standby can be promoted once it expires",
 )
 .with_detail("`ttl`. Patroni raises it to at least 20 s, and shortens `loop_wait` (10 s) below 30 s.");
-const SYNCHRONOUS: Setting = Setting::choice(
+pub(super) const SYNCHRONOUS: Setting = Setting::choice(
     "patroni_synchronous_mode",
     &["off", "on", "strict"],
     "whether commits wait for the standby (synchronous replication)",
 )
 .with_detail("`on`: only while a standby is connected. `strict`: commits block without one.");
-const WATCHDOG: Setting = Setting::choice(
+pub(super) const WATCHDOG: Setting = Setting::choice(
     "patroni_watchdog",
     &["off", "on"],
     "whether a watchdog resets a host whose Patroni fails to renew the leader key in time",

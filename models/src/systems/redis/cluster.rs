@@ -15,7 +15,7 @@ mod bus;
 mod conf;
 mod detection;
 mod election;
-mod migration;
+pub(super) mod migration;
 mod process;
 pub(super) mod routing;
 
@@ -111,7 +111,7 @@ const DEPLOYMENT: Deployment = Deployment {
     ..Deployment::new("cluster", "Redis Cluster")
 };
 
-const MIGRATES: Prerequisite =
+pub(super) const MIGRATES: Prerequisite =
     Prerequisite { of: MIGRATION_AT.name, setting: &MIGRATION, options: &["completed", "abandoned"] };
 
 pub(crate) fn profile(lock: &LockInfo) -> Profile {

@@ -8,7 +8,7 @@
 //! `redis-managed` persist nothing, so a primary that restarts before it is replaced comes back empty, and its replicas copy
 //! that. Those of `redis-durable` share a transaction log (`persistence/log.rs`).
 
-mod control;
+pub(super) mod control;
 
 use std::cell::Cell;
 use std::rc::{Rc, Weak};
@@ -46,7 +46,7 @@ const OLD_PRIMARY: Setting = Setting::choice(
 )
 .with_detail("Assumption: the vendor says that a failed primary is taken offline, but not whether a partitioned one is.");
 
-const CLOSE_ON_REPLICA_WRITE: Setting = Setting::choice(
+pub(super) const CLOSE_ON_REPLICA_WRITE: Setting = Setting::choice(
     "managed_close_on_replica_write",
     &["yes", "no"],
     "whether a managed Redis replica closes a connection that writes to it (close-on-replica-write)",

@@ -13,6 +13,7 @@ use super::persistence::Persistence;
 use crate::base::rpc::Traced;
 use crate::client::owner::OwnerId;
 use crate::recording::authority::Grants;
+use crate::recording::notes::Note;
 use crate::recording::tenures::Tenures;
 
 /// The tenure recorder of one server.
@@ -127,10 +128,19 @@ impl Records {
     /// Records what the active expire cycle did to locks.
     pub(super) fn record_expired(&self, changes: &[Change]) {
         for change in changes {
-            if let (Some(lock), Change::Deleted { value, why, .. }) = (lock_of(change.key()), change) {
-                self.record_deleted(lock, value, *why, By::default());
+            match (lock_of(change.key()), change) {
+                (Some(lock), Change::Deleted { value, why, .. }) => {
+                    self.record_deleted(lock, value, *why, By::default());
+                }
+                // The only other keys are token counters.
+                (None, Change::Deleted { why: Deletion::Evicted, .. }) => self.note(Note::EvictedCounter),
+                _ => {}
             }
         }
+    }
+
+    pub(super) fn note(&self, note: Note) {
+        self.tenures.recorder.note(self.server(), note);
     }
 
     fn record_deleted(&self, lock: LockId, value: &str, why: Deletion, by: By) {

@@ -22,7 +22,7 @@
 //! `redlock/libraries.rs` lists the deviations of real libraries.
 
 mod libraries;
-mod servers;
+pub(super) mod servers;
 
 use std::cell::Cell;
 use std::ops::RangeInclusive;
@@ -36,6 +36,7 @@ use futures_util::future::{join_all, select_all};
 
 pub use libraries::LOCKS;
 use libraries::Library;
+pub(super) use libraries::lacks_node_timeout;
 use servers::NODE_TIMEOUT;
 
 use super::command::{Command, Reply, Script, Text, milliseconds};

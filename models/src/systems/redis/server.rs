@@ -38,6 +38,7 @@ use crate::base::aims::PRIMARY;
 use crate::base::rpc::Traced;
 use crate::base::setting::Settings;
 use crate::recording::inspection::{AtGrant, Expiry, ServerState};
+use crate::recording::notes::Note;
 use crate::recording::tenures::Tenures;
 
 /// The delay before the supervisor restarts a server that exited (systemd's `RestartSec`).
@@ -263,6 +264,7 @@ impl Server {
     /// Adds or removes a key that moves between servers, and with it any grant.
     pub(super) fn transfer(&self, change: Change) {
         self.keys.borrow_mut().replicate(&change);
+        self.records.note(Note::SlotMove);
         self.records.has_only(&self.keys.borrow());
         self.persistence.feed(std::slice::from_ref(&change));
         self.changes.borrow_mut().push(change);
@@ -349,6 +351,7 @@ impl Server {
         if let Some(why) = self.refuses_writes() {
             keys.execute_read_only(now_ms, command, why)
         } else if self.memory.has_no_room_for(command, &keys, now_ms) {
+            self.records.note(Note::FullMemory);
             Reply::Error(RedisError::Oom)
         } else {
             keys.execute(now_ms, command, changes)

@@ -33,7 +33,7 @@ impl Narrator<'_> {
             let Some(worker) = status.worker.filter(|&it| status.believes && !self.is_paused(it)) else {
                 continue;
             };
-            let text = match self.plot.case.is_family("zookeeper") {
+            let text = match self.plot.reports_suspension() {
                 true => {
                     "has had no response for two thirds of its session timeout: the connection is SUSPENDED"
                 }

@@ -1,6 +1,7 @@
 //! Lines for the lock service's grants, renewals and expiries.
 
 use fencepost_checker::history::{Authority, Block, By, End, EndCause, Entry, Event, Hold, NodeId, Tenure};
+use fencepost_models::internal::Note;
 use fencepost_scenarios::verdict::{Blocker, Keeper, Lapse};
 
 use crate::story::Emphasis;
@@ -118,6 +119,7 @@ impl Narrator<'_> {
             1 => format!("; {queue} is waiting"),
             _ => format!("; {queue} are waiting"),
         };
+        let is_noted = |note| self.plot.notes().at(entry.time_ns, end.server) == Some(note);
         let text = match end.cause {
             EndCause::Expired if status.lock.is_some() && status.ended.is_none() => {
                 format!("expires its copy of {whose}'s grant, but another server still has it")
@@ -146,17 +148,17 @@ impl Narrator<'_> {
                 Some(requester) => format!("lets {requester} take over {whose}'s lock{early}"),
                 None => format!("replaces {whose}'s lock{requested_by}"),
             },
-            EndCause::Evicted if self.plot.case.is_family("consul") => {
+            EndCause::Evicted if self.plot.notes().has(Note::FailedHealthCheck, ..=entry.time_ns) => {
                 format!("ends {whose}'s session{early}: its health check has failed")
             }
             EndCause::Evicted => format!("evicts {whose}'s lock{early}"),
-            EndCause::Forgotten if self.plot.case.is_migrating(entry.time_ns) => match status.ended {
-                None => format!("moves {whose}'s lock to the shard to which its slot migrates"),
-                Some(_) => format!(
-                    "keeps {whose}'s lock, but the migration is abandoned: requests go to the slot's old owner, \
-                     which no longer has that key"
-                ),
-            },
+            EndCause::Forgotten if status.ended.is_none() && is_noted(Note::SlotMove) => {
+                format!("moves {whose}'s lock to the shard to which its slot migrates")
+            }
+            EndCause::Forgotten if is_noted(Note::AbandonedSlotMove) => format!(
+                "keeps {whose}'s lock, but the migration is abandoned: requests go to the slot's old owner, \
+                 which no longer has that key"
+            ),
             EndCause::Forgotten if status.lock.is_some() && status.ended.is_none() => {
                 format!("no longer serves the lock, but another server knows that {whose} holds it")
             }

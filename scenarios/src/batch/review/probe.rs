@@ -10,6 +10,7 @@ use fencepost_models::base::setting::{Setting, SettingKind};
 use fencepost_models::catalogue::{self, behaviour::has_lease};
 use fencepost_models::harness::config::RunConfig;
 use fencepost_models::harness::run::{RunOutput, run_compact};
+use fencepost_models::internal::NodeRole;
 use fencepost_models::workload::{Pace, WORKLOADS};
 use fencepost_sim::fault::{Fault, FaultKind, Target, Trigger};
 
@@ -63,7 +64,6 @@ impl Probe {
         let config = RunConfig { lease, limit, ..scenario.run_config(row, 0) };
         let header = run_compact(&config).header;
         let granted_ns = header.locks.first().filter(|_| has_lease(row.lock)).map_or(0, |it| it.ttl_ns);
-        let is_server = |name: &str| !name.starts_with("client-") && !matches!(name, "ledger" | "downstream");
         // A built-in lock lists its servers first, and then such helpers as a pooler or a failover controller.
         let (scene, family) = (Scene::of_row(row), row.lock.family);
         let stores_lock = |name: &&String| {
@@ -84,7 +84,7 @@ impl Probe {
             lease: Duration::from_nanos(granted_ns),
             renews: config.renew_every().is_some(),
             is_long_lived: row.lock.profile().renews_session || design.row().workload.elects_leader(),
-            servers: header.nodes.iter().filter(|it| is_server(it)).count() as u64,
+            servers: NodeRole::all(&header).filter(|it| it.is_in_service()).count() as u64,
         })
     }
 

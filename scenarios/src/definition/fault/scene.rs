@@ -6,6 +6,7 @@ use fencepost_models::base::aims::{
 use fencepost_models::catalogue::{self, WORKLOADS};
 use fencepost_models::client::lock::LockInfo;
 use fencepost_models::harness::run::IN_EVERY_RUN;
+use fencepost_models::internal::is_client_name;
 use fencepost_models::workload::WorkloadInfo;
 use fencepost_sim::fault::{Share, Target};
 
@@ -223,7 +224,7 @@ fn in_other_locks(name: &str) -> Option<UnknownTarget> {
 /// Returns `true` if a target consists of clients.
 pub fn is_client(target: &Target) -> bool {
     match target {
-        Target::Node(name) => name.starts_with("client-"),
+        Target::Node(name) => is_client_name(name),
         Target::Role(role) | Target::Some { role, .. } => CLIENTS.every_role().any(|it| it.name == role),
     }
 }

@@ -5,6 +5,7 @@ use std::sync::{LazyLock, Mutex, PoisonError};
 use fencepost_models::base::setting::{Setting, SettingKind};
 use fencepost_models::catalogue::{self, RESTARTS, RETRIES, behaviour};
 use fencepost_models::client::lock::Family;
+use fencepost_models::internal::advice;
 
 use crate::syntax::bound::Bound;
 use crate::syntax::distinct::distinct;
@@ -130,6 +131,13 @@ fn of_family(family: &'static Family, setting: &Setting) -> KnownParameter {
     KnownParameter { family: Some(family), ..of_setting(setting) }
 }
 
+/// Returns a setting's own details, followed by what the table of its system says.
+fn detail(setting: &Setting) -> &'static str {
+    let Some(advice) = advice::on(setting) else { return setting.detail };
+    let own = Some(setting.detail).filter(|it| !it.is_empty()).map(str::to_owned);
+    Vec::from_iter(own.into_iter().chain(advice.sentences())).join(" ").leak()
+}
+
 fn of_setting(setting: &Setting) -> KnownParameter {
     let kind = match setting.kind {
         SettingKind::Duration => Kind::Duration,
@@ -143,7 +151,7 @@ fn of_setting(setting: &Setting) -> KnownParameter {
         // Leaked once per setting, for a list that lives as long as the process.
         default: span(setting.default).written(kind).leak(),
         meaning: setting.meaning,
-        detail: setting.detail,
+        detail: detail(setting),
         allowed: span(setting.allowed),
         drawn: if setting.varies { Drawn::AtEachUse } else { Drawn::OncePerRun },
         family: None,

@@ -7,6 +7,7 @@ use fencepost_checker::history::{Entry, Event, Header, Lock, Nemesis};
 use fencepost_models::base::setting::SettingKind;
 use fencepost_models::harness::config::RunConfig;
 use fencepost_models::harness::run::RunOutput;
+use fencepost_models::internal::advice::why_ignored;
 use fencepost_models::workload::Pace;
 use fencepost_sim::fault::{Fault, FaultKind};
 
@@ -88,8 +89,8 @@ pub(crate) fn timer(config: &RunConfig, name: Option<&str>) -> Duration {
 
 /// Returns the period in which the last server to restart may have been loading its data, in nanoseconds.
 pub(crate) fn startup(config: &RunConfig, header: &Header, entries: &[Entry]) -> Option<Range<u64>> {
-    let startup_ns =
-        Some(nanos(timer(config, config.lock.profile().startup_setting))).filter(|ns| *ns > 0)?;
+    let setting = config.lock.profile().startup_setting.filter(|name| why_ignored(config, name).is_none());
+    let startup_ns = Some(nanos(timer(config, setting))).filter(|ns| *ns > 0)?;
     let is_restart = |it: &&Entry| matches!(it.event, Event::Nemesis(Nemesis::Restart { node }) if is_server(header, node));
     entries.iter().rfind(is_restart).map(|it| it.time_ns..it.time_ns.saturating_add(startup_ns))
 }

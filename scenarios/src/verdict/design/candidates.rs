@@ -8,17 +8,19 @@ use fencepost_models::base::policy::Timeout;
 use fencepost_models::base::setting::SettingKind;
 use fencepost_models::catalogue::{self, base_lock};
 use fencepost_models::client::lock::{DataPlacement, LockInfo};
+use fencepost_models::internal::advice::Hazard;
 use fencepost_models::workload::Harm;
 
 use super::outcome::{FAILOVER, FaultTest, GC_PAUSE, Outcome};
 use super::server_loss::{ServerLoss, replicated};
 use super::{Defect, Evidence, Outage};
 use crate::definition::design::{Design, server_of};
-use crate::definition::storage::Storage;
 use crate::execution::row::Verdict;
 use crate::execution::trial::Change;
+use crate::syntax::distinct::distinct;
 use crate::syntax::quantity::{Span, written_duration};
-use crate::verdict::{safeguards, sound_fences};
+use crate::verdict::safeguards::Safeguards;
+use crate::verdict::sound_fences;
 
 const CHANGES_MAX: usize = 3;
 const SECOND: u64 = 1_000_000_000;
@@ -28,11 +30,6 @@ const DOUBLED_LEASE_MAX_NS: u64 = 60 * SECOND;
 const IDLE_NS: u64 = 30 * SECOND;
 /// The most times that one timer runs out in an outage. A greater excess over the limit has another cause.
 const WAITS_MAX: u64 = 4;
-
-/// Returns the values of `synchronous_commit` that flush a commit to disk, and to the disk of a standby if there is one.
-pub(crate) fn durable_commits(has_standby: bool) -> &'static [&'static str] {
-    if has_standby { &["on", "remote_apply"] } else { &["on", "remote_apply", "remote_write", "local"] }
-}
 
 /// Proposes the variant of a lock's service that loses no acknowledged write, if there is one.
 pub(crate) fn durable_deployment(lock: &'static LockInfo) -> Option<Change> {
@@ -56,32 +53,25 @@ impl Design {
     /// Returns `None` unless the data may be on servers that can lose acknowledged writes. Otherwise returns the
     /// settings that stop them, which are none for Sentinel and Redis Cluster: their replication is always asynchronous.
     pub fn durability_fixes(&self) -> Option<Vec<Change>> {
-        let value = |name: &str| {
-            let is_own = self.holds_data() && self.row.lock.family.settings.iter().any(|it| it.name == name);
-            self.parameters().get(name).filter(|_| is_own).map(|it| it.span.written(it.kind))
-        };
-        let commits = durable_commits(value("patroni_synchronous_mode").is_some());
-        let settings: [(_, &[&str], _); 4] = [
-            ("redis_maxmemory", &["enough", "noeviction", "volatile-lru", "full"], "enough"),
-            ("redis_persistence", &["always"], "always"),
-            ("postgres_synchronous_commit", commits, "on"),
-            ("patroni_synchronous_mode", &["on", "strict"], "on"),
-        ];
-        let unsafe_ones = settings
-            .into_iter()
-            .filter(|(name, safe, _)| value(name).is_some_and(|it| !safe.contains(&&*it)));
-        let mut fixes = Vec::from_iter(unsafe_ones.map(|(name, _, safe)| Change::Set(name, safe.to_owned())));
-        if self.holds_data() {
-            let config = self.scenario.run_config(self.row, 0);
-            fixes.extend([false, true].into_iter().filter_map(|it| safeguards::missing(&config, it)));
+        if !self.holds_data() {
+            return None;
         }
-        let lock = self.row.lock;
-        let is_replicated_redis =
-            server_of(lock) == Some(Storage::Redis) && lock.profile().has_async_replicas;
-        if is_replicated_redis && self.holds_data() {
+        let (lock, has_replicas) = (self.row.lock, self.row.lock.profile().has_async_replicas);
+        let safeguards = self.safeguards();
+        let can_wait = safeguards.prevents(Hazard::AsyncReplication)
+            || safeguards.is_exposed_to(Hazard::AsyncReplication);
+        if has_replicas && !can_wait {
             return Some(Vec::from_iter(durable_deployment(lock)));
         }
-        Some(fixes).filter(|it| !it.is_empty())
+        let of_replicas =
+            [Hazard::UnsyncedReplica, Hazard::AsyncReplication].into_iter().filter(|_| has_replicas);
+        let hazards = [Hazard::EvictedData, Hazard::Crash].into_iter().chain(of_replicas);
+        Some(distinct(hazards.flat_map(|hazard| safeguards.against(hazard))))
+            .filter(|fixes| !fixes.is_empty())
+    }
+
+    pub(crate) fn safeguards(&self) -> Safeguards<'_> {
+        Safeguards { lock: self.row.lock, parameters: self.parameters() }
     }
 
     /// Returns the sound fences for the workload that the storage can implement.
@@ -118,7 +108,7 @@ impl Evidence<'_> {
         let has_server_outage = self
             .outages()
             .any(|(test, it)| test.is_some_and(|it| it.scenario.name != GC_PAUSE) && is_too_long(it));
-        let is_full = design.parameters().get("redis_maxmemory").is_some_and(|it| it.written != "enough");
+        let is_full = design.safeguards().is_exposed_to(Hazard::FullMemory);
         let hides_defect =
             design.holds_data() && (design.durability_fixes().is_some() || has_server_outage || is_full);
         let no_lock = catalogue::lock("none").filter(|_| can_retry && design.has_lock() && !hides_defect);

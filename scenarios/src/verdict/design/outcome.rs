@@ -6,6 +6,7 @@ use fencepost_checker::finding::Blame;
 use fencepost_models::catalogue::base_lock;
 use fencepost_models::catalogue::behaviour::has_lease;
 use fencepost_models::client::lock::LockInfo;
+use fencepost_models::internal::advice::Hazard;
 
 use super::is_fenced;
 use super::server_loss::{Fate, ServerLoss, Victim, hides_servers};
@@ -230,9 +231,7 @@ fn explanation<'s>(scenario: &'s Scenario, lock: &LockInfo) -> Option<&'s (&'sta
 }
 
 fn needs_its_only_replica(design: &Design) -> bool {
-    let config = design.scenario.run_config(design.row(), 0);
-    let replicas = config.lock.family.settings.iter().find(|it| it.name == "redis_replicas");
-    config.lock.profile().waits_for_replica && replicas.is_some_and(|it| config.settings.count(it) == 1)
+    design.row().lock.profile().waits_for_replica && design.safeguards().is_exposed_to(Hazard::LastReplica)
 }
 
 /// Returns `true` if this is a clock test whose second step waits for a later holder, which a stable leader rules out.

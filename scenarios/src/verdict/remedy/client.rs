@@ -9,6 +9,8 @@ use fencepost_checker::history::{
 use fencepost_checker::{Chronicle, Finding};
 use fencepost_models::catalogue;
 use fencepost_models::client::lock::ClientMisuse;
+use fencepost_models::internal::NodeRole;
+use fencepost_models::internal::advice::Hazard;
 use fencepost_models::prelude::{Lifetime, Profile};
 use fencepost_models::workload::Pace;
 
@@ -74,21 +76,19 @@ pub(super) fn bug(case: &Case<'_>, finding: &Finding, of: WorkerId, bug: ClientB
 pub(super) fn pooled_session(case: &Case<'_>) -> Option<Diagnosis> {
     // A client that is handed the holder's session believes in a grant that the server never made.
     let is_shared = || Chronicle::of(case.header, case.entries).grants.iter().any(|it| it.owned.is_empty());
-    (has_pooler(case) && is_shared()).then(pin_session)
+    (has_pooler(case) && is_shared()).then(|| pin_session(case))
 }
 
-pub(super) fn pin_session() -> Diagnosis {
+pub(super) fn pin_session(case: &Case<'_>) -> Diagnosis {
     let is_per_transaction = |it: Profile| it.has_pooler && it.lifetime == Lifetime::Transaction;
     let per_transaction =
         catalogue::built_in_locks().find(|it| is_per_transaction(it.profile())).map(Change::Lock);
-    Diagnosis::new(Cause::PooledSession).set("pgbouncer_pool_mode", "session").with(per_transaction)
+    Diagnosis::new(Cause::PooledSession).with(case.against(Hazard::SharedSession)).with(per_transaction)
 }
 
 /// Returns `true` if the clients reach the lock service through a connection pooler.
 pub(super) fn has_pooler(case: &Case<'_>) -> bool {
-    // A stored history has no profile, but names its nodes.
-    let is_recorded = || case.header.nodes.iter().any(|node| node == "pgbouncer");
-    case.run.map_or_else(is_recorded, |run| run.config.lock.profile().has_pooler)
+    NodeRole::all(case.header).any(|role| role == NodeRole::Pooler)
 }
 
 fn repeated_tick(case: &Case<'_>, finding: &Finding) -> Diagnosis {

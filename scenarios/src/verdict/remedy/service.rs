@@ -5,12 +5,13 @@ use fencepost_checker::finding::{Assumption, ResourceFault, ServiceFault};
 use fencepost_checker::history::{EndCause, Event, FenceMode, Nemesis, NodeId};
 use fencepost_models::catalogue::{self, Library};
 use fencepost_models::client::lock::{DataPlacement, LockInfo};
+use fencepost_models::internal::advice::Hazard;
+use fencepost_models::internal::{NodeRole, Note, Notes};
 
 use super::{Cause, Diagnosis, corrected, fences, repaired_fence};
 use crate::execution::trial::Change;
-use crate::syntax::distinct::distinct;
 use crate::verdict::Case;
-use crate::verdict::design::candidates::{durable_commits, durable_deployment};
+use crate::verdict::design::candidates::durable_deployment;
 
 pub(super) fn service(case: &Case<'_>, finding: &Finding, fault: ServiceFault) -> Diagnosis {
     let blamed = Diagnosis::new(Cause::Blamed(finding.blame));
@@ -23,17 +24,19 @@ pub(super) fn service(case: &Case<'_>, finding: &Finding, fault: ServiceFault) -
             Diagnosis::new(Cause::SessionForgotten).with(corrected(case))
         }
         ServiceFault::EarlyEnd(EndCause::Forgotten) => lost_state(case, finding),
-        ServiceFault::DoubleGrant => {
-            blamed.set("redis_min_replicas", "1").set("patroni_watchdog", "on").with(waiting_lock(case))
-        }
-        ServiceFault::EarlyEnd(EndCause::Evicted) if case.is_family("consul") => {
+        ServiceFault::DoubleGrant => blamed.with(case.against(Hazard::SplitBrain)).with(waiting_lock(case)),
+        ServiceFault::EarlyEnd(EndCause::Evicted)
+            if case.notes().has(Note::FailedHealthCheck, ..=finding.time_ns) =>
+        {
+            let lease = case.parameter("lease").unwrap_or_default();
+            let delay = case.model().and_then(|it| it.profile().expiry_setting);
             Diagnosis::new(Cause::HealthCheck)
-                .set("consul_check_fails_after", "0s")
-                .set("consul_lock_delay", case.parameter("lease").unwrap_or_default())
+                .with(case.against(Hazard::FailedHealthCheck))
+                .with(delay.map(|name| Change::Set(name, lease.to_owned())))
         }
-        ServiceFault::EarlyEnd(EndCause::Evicted) => blamed.set("redis_maxmemory", "enough"),
+        ServiceFault::EarlyEnd(EndCause::Evicted) => blamed.with(case.against(Hazard::FullMemory)),
         ServiceFault::EarlyEnd(_) | ServiceFault::BrokenDelay | ServiceFault::FalseOk => {
-            blamed.set("etcd_version", "current").with(corrected(case))
+            blamed.with(case.against(Hazard::ServerBug)).with(corrected(case))
         }
     };
     diagnosis.with(fences(case, finding, &[FenceMode::Cas]))
@@ -56,57 +59,50 @@ fn lost_state(case: &Case<'_>, finding: &Finding) -> Diagnosis {
     if let Some(cause) = broken_storage(case, finding, true) {
         return Diagnosis::new(cause);
     }
-    // Without a fault, nothing else can have lost it.
-    if case.is_migrating(finding.time_ns) && case.parameter("cluster_migration") == Some("abandoned") {
-        return Diagnosis::new(Cause::AbandonedMigration).set("cluster_migration", "completed");
+    let notes = case.notes();
+    if is_stranded(case, finding, &notes) {
+        return Diagnosis::new(Cause::AbandonedMigration).with(case.against(Hazard::StrandedKey));
     }
-    volatile_state(case).with(case.run.and_then(|run| durable_deployment(run.config.lock)))
+    let diagnosis =
+        if notes.has(Note::Promotion, ..=finding.time_ns) { lost_in_failover(case) } else { None };
+    let diagnosis = diagnosis.unwrap_or_else(|| lost_in_crash(case));
+    diagnosis.with(case.run.and_then(|run| durable_deployment(run.config.lock)))
 }
 
-/// Diagnoses a service that acknowledges state before it is safe from a crash or a failover.
-fn volatile_state(case: &Case<'_>) -> Diagnosis {
-    let has_replicas = case.run.is_some_and(|run| run.config.lock.profile().has_async_replicas);
-    let commit = case.parameter("postgres_synchronous_commit");
-    let skips_fsync = |has_standby| commit.is_some_and(|it| !durable_commits(has_standby).contains(&it));
-    let is_unsynced =
-        case.parameter("redis_persistence").is_some_and(|mode| mode != "always") || skips_fsync(false);
-    if case.waits_for_replica() && skips_fsync(true) {
-        Diagnosis::new(Cause::UnsyncedReplica).set("postgres_synchronous_commit", "on")
-    } else if has_replicas && servers(case).len() > 1 {
-        let is_synchronous = case.waits_for_replica();
-        let safeguards = case.run.map_or(&[][..], |run| run.config.lock.profile().safeguards);
-        // The first safeguard turns the wait on, which by default it is not.
-        let is_on = case
-            .run
-            .zip(safeguards.first())
-            .is_some_and(|(run, it)| run.config.settings.count(it.setting) as i64 != it.setting.default.0);
-        let cause = if is_on && !is_synchronous {
-            Cause::PartlySynchronous
-        } else {
-            Cause::Failover { is_synchronous }
-        };
-        Diagnosis::new(cause)
-            .with(case.missing_safeguard(true))
-            .set("patroni_synchronous_mode", if is_synchronous { "strict" } else { "on" })
-            .set("redis_min_replicas", "1")
-            .with(waiting_lock(case))
-    } else if is_unsynced || case.missing_safeguard(false).is_some() {
-        Diagnosis::new(Cause::Unsynced)
-            .with(case.missing_safeguard(false))
-            .set("redis_persistence", "always")
-            .set("postgres_synchronous_commit", "on")
-    } else {
-        Diagnosis::new(Cause::NotDurable).set("etcd_version", "current").with(corrected(case))
-    }
+/// Returns `true` if the finding's older grant ended because its server gave up importing the slot.
+fn is_stranded(case: &Case<'_>, finding: &Finding, notes: &Notes) -> bool {
+    case.until(finding.time_ns).iter().any(|entry| {
+        matches!(&entry.event, Event::End(end)
+            if Some(end.hold) == finding.older && notes.at(entry.time_ns, end.server) == Some(Note::AbandonedSlotMove))
+    })
 }
 
-/// Returns the servers that acted on a lock.
-pub(super) fn servers(case: &Case<'_>) -> Vec<NodeId> {
-    distinct(case.entries.iter().filter_map(|entry| match &entry.event {
-        Event::Grant(tenure) | Event::Renew(tenure) => Some(tenure.server),
-        Event::Authority(authority) => Some(authority.server),
-        _ => None,
-    }))
+/// Diagnoses a promotion of a replica that lacked acknowledged state. Returns `None` if the service's replicas cannot lack any.
+fn lost_in_failover(case: &Case<'_>) -> Option<Diagnosis> {
+    let safeguards = case.safeguards().filter(|it| it.lock.profile().has_async_replicas)?;
+    let is_synchronous = case.waits_for_replica();
+    if is_synchronous && safeguards.is_exposed_to(Hazard::UnsyncedReplica) {
+        return Some(
+            Diagnosis::new(Cause::UnsyncedReplica).with(safeguards.against(Hazard::UnsyncedReplica)),
+        );
+    }
+    let is_partly_synchronous = !is_synchronous && safeguards.addresses(Hazard::AsyncReplication);
+    let cause =
+        if is_partly_synchronous { Cause::PartlySynchronous } else { Cause::Failover { is_synchronous } };
+    // Refusing writes without a replica is the second step, once commits wait for one at all.
+    let first_step = safeguards.against(Hazard::AsyncReplication);
+    let changes = if first_step.is_empty() { safeguards.against(Hazard::LonePrimary) } else { first_step };
+    Some(Diagnosis::new(cause).with(changes).with(waiting_lock(case)))
+}
+
+/// Diagnoses a server that lost acknowledged state by itself.
+fn lost_in_crash(case: &Case<'_>) -> Diagnosis {
+    match case.against(Hazard::Crash) {
+        changes if changes.is_empty() => {
+            Diagnosis::new(Cause::NotDurable).with(case.against(Hazard::ServerBug)).with(corrected(case))
+        }
+        changes => Diagnosis::new(Cause::Unsynced).with(changes),
+    }
 }
 
 /// Proposes the lock of the same family that waits for a replica. A library or a flawed client has no such variant.
@@ -121,8 +117,7 @@ fn waiting_lock(case: &Case<'_>) -> Option<Change> {
 
 /// Returns an earlier fault against which syncing is no defence, if there was one.
 fn broken_storage(case: &Case<'_>, finding: &Finding, is_in_service: bool) -> Option<Cause> {
-    let resource = case.header.resources.get(finding.resource.unwrap_or_default().0 as usize);
-    let is_resource = |node: NodeId| case.header.nodes.get(node.0 as usize) == resource.map(|it| &it.name);
+    let is_resource = |node: NodeId| NodeRole::of(case.header, node) == NodeRole::Ledger;
     case.faults_until(finding.time_ns).find_map(|fault| match fault {
         Nemesis::Restore { node, .. } if is_resource(*node) != is_in_service => Some(Cause::RestoredBackup),
         Nemesis::Disk { node, lies: true, .. } if is_resource(*node) != is_in_service => {

@@ -8,6 +8,8 @@ use fencepost_checker::analysis::Outage;
 use fencepost_checker::chronicle::GrantFate;
 use fencepost_checker::history::{CeaseReason, Event, F, FenceMode, Nemesis};
 use fencepost_models::base::policy::Timeout;
+use fencepost_models::internal::Note;
+use fencepost_models::internal::advice::Hazard;
 use fencepost_sim::fault::FaultKind;
 
 use super::{Cause, Diagnosis, client, corrected};
@@ -33,12 +35,7 @@ pub(super) fn diagnose(case: &Case<'_>) -> Option<(Diagnosis, Option<Stall>)> {
         return Some((client::outlast_the_work(case), None));
     }
     if (is_livelock || is_unfinished) && is_fenced_out(case) {
-        let durable = Diagnosis::new(Cause::FencedOut)
-            .with(case.missing_safeguard(false))
-            .with(case.missing_safeguard(true))
-            .set("redis_persistence", "always")
-            .set("postgres_synchronous_commit", "on")
-            .set("patroni_synchronous_mode", "on");
+        let durable = Diagnosis::new(Cause::FencedOut).with(durability(case));
         return Some((durable.with(corrected(case)).with([Change::Fence(FenceMode::Cas)]), None));
     }
     if case.liveness.is_some_and(|it| it.recovery == Recovery::Leaked) {
@@ -81,12 +78,14 @@ fn refusing_server(case: &Case<'_>, stall: &Stall) -> Option<Diagnosis> {
     if loading_ns > stall.outage.duration_ns() / 2 {
         return Some(Diagnosis::new(Cause::SlowStartup).set(config.lock.profile().startup_setting?, "0s"));
     }
-    let policy = case.parameter("redis_maxmemory");
-    let is_full = (policy == Some("noeviction")
-        || policy == Some("full") && !case.is_family("redis-managed"))
-        && timer(config, Some("redis_turnover")) <= Duration::from_nanos(to_ns);
-    (is_full && stall.is_open && stall.blocker.is_none())
-        .then(|| Diagnosis::new(Cause::FullMemory).set("redis_maxmemory", "enough"))
+    let may_be_full = stall.is_open && stall.blocker.is_none() && case.is_exposed_to(Hazard::FullMemory);
+    (may_be_full && case.notes().has(Note::FullMemory, from_ns..=to_ns))
+        .then(|| Diagnosis::new(Cause::FullMemory).with(case.against(Hazard::FullMemory)))
+}
+
+/// Proposes the settings with which acknowledged writes survive a crash and a failover.
+fn durability(case: &Case<'_>) -> impl Iterator<Item = Change> {
+    [Hazard::Crash, Hazard::AsyncReplication].into_iter().flat_map(|hazard| case.against(hazard))
 }
 
 /// Returns `true` if a server that had lost power was back early in an outage, and a client without a short timeout
@@ -153,7 +152,7 @@ fn unused(case: &Case<'_>, keeper: Keeper, lapse: Lapse) -> Diagnosis {
         return Diagnosis::new(Cause::Known(defect)).with(corrected(case));
     }
     let diagnosis = match (keeper, lapse) {
-        (Keeper::Session, Lapse::ReleasedElsewhere) if client::has_pooler(case) => client::pin_session(),
+        (Keeper::Session, Lapse::ReleasedElsewhere) if client::has_pooler(case) => client::pin_session(case),
         (Keeper::Session, Lapse::ReleasedElsewhere) => Diagnosis::new(Cause::OtherConnection),
         (Keeper::Session, Lapse::PoweredOff | Lapse::CutOff) => {
             Diagnosis::new(Cause::SilentPeer).with(keepalives(case)).with(idle_timeout(case))
@@ -171,9 +170,7 @@ fn unused(case: &Case<'_>, keeper: Keeper, lapse: Lapse) -> Diagnosis {
             Diagnosis::new(Cause::AwaitedExpiry).with(shorter_lease(case)).with(corrected(case))
         }
     };
-    let safeguards = [false, true].into_iter().filter(|_| lapse == Lapse::ReleaseUndone);
-    let diagnosis =
-        diagnosis.with(safeguards.filter_map(|is_for_failover| case.missing_safeguard(is_for_failover)));
+    let diagnosis = diagnosis.with(durability(case).filter(|_| lapse == Lapse::ReleaseUndone));
     diagnosis.with((lapse == Lapse::Exited).then(|| set("on_sigterm", "release")))
 }
 
@@ -252,10 +249,10 @@ fn shorter_lease(case: &Case<'_>) -> Option<Change> {
 /// short, and also covers a response in flight.
 fn keepalives(case: &Case<'_>) -> Option<Change> {
     let probes = set(case.run?.config.lock.profile().keepalive_setting?, "10s");
-    Some(match case.parameter("postgres_user_timeout").filter(|_| !client::has_pooler(case)) {
-        Some(_) => Change::All(vec![probes, set("postgres_user_timeout", "30s")]),
-        None => probes,
-    })
+    // Behind a pooler, the server's own connection is healthy.
+    let user_timeout =
+        if client::has_pooler(case) { Vec::new() } else { case.against(Hazard::Retransmission) };
+    Some(if user_timeout.is_empty() { probes } else { Change::All([vec![probes], user_timeout].concat()) })
 }
 
 fn idle_timeout(case: &Case<'_>) -> Option<Change> {
@@ -265,9 +262,9 @@ fn idle_timeout(case: &Case<'_>) -> Option<Change> {
 /// Returns a diagnosis if clients repeatedly had to discard grants that the service could not confirm.
 fn unconfirmed(case: &Case<'_>, grants: &[GrantFate]) -> Option<Diagnosis> {
     grants.iter().filter(|grant| grant.believed.is_empty()).nth(1)?;
-    let has_log = matches!(case.parameter("redis_persistence"), Some("everysec" | "always"));
-    if case.run?.config.lock.profile().waits_for_fsync && !has_log {
-        return Some(Diagnosis::new(Cause::MissingLog).set("redis_persistence", "always"));
+    if case.run?.config.lock.profile().waits_for_fsync && case.is_exposed_to(Hazard::MissingLog) {
+        return Some(Diagnosis::new(Cause::MissingLog).with(case.against(Hazard::MissingLog)));
     }
-    case.waits_for_replica().then(|| Diagnosis::new(Cause::MissingReplica).set("redis_replicas", "2"))
+    case.waits_for_replica()
+        .then(|| Diagnosis::new(Cause::MissingReplica).with(case.against(Hazard::LastReplica)))
 }

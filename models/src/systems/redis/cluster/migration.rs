@@ -18,7 +18,7 @@ use crate::base::setting::{Setting, Settings};
 use crate::systems::redis::command::Text;
 use crate::systems::redis::keyspace::{Change, Deletion};
 
-pub(super) const MIGRATION: Setting = Setting::choice(
+pub(in crate::systems::redis) const MIGRATION: Setting = Setting::choice(
     "cluster_migration",
     &["none", "completed", "abandoned"],
     "whether the lock's slot is moved to another shard during the run",
@@ -27,12 +27,12 @@ pub(super) const MIGRATION: Setting = Setting::choice(
     "`abandoned`: after the first key has moved, the operator closes the slot on both nodes \
      (`CLUSTER SETSLOT … STABLE`), which strands that key.",
 );
-pub(super) const MIGRATION_AT: Setting = Setting::duration(
+pub(in crate::systems::redis) const MIGRATION_AT: Setting = Setting::duration(
     "cluster_migration_at",
     Duration::from_secs(1),
     "time at which the slot starts to move",
 );
-pub(super) const MIGRATION_PAUSE: Setting = Setting::duration(
+pub(in crate::systems::redis) const MIGRATION_PAUSE: Setting = Setting::duration(
     "cluster_migration_pause",
     Duration::from_millis(10),
     "time that the slot's other keys take to move, after each lock or token counter",

@@ -13,6 +13,7 @@ use super::{Config, Layout, SHARD};
 use crate::base::aims::{PRIMARY, SERVERS};
 use crate::base::signal::Signal;
 use crate::recording::authority::Authority;
+use crate::recording::notes::Note;
 use crate::systems::redis::replication::{Member, REPLICA, Standing};
 use crate::systems::redis::server::Server;
 
@@ -30,9 +31,17 @@ pub(super) struct Process {
     authority: Rc<Authority>,
     /// The standing in the shard. For the lock, it counts only while the shard serves the slot.
     in_shard: Rc<Cell<Standing>>,
-    /// The standing for the lock that was last recorded, and whether the shard owned the slot then.
-    recorded: Cell<Option<(Standing, bool)>>,
+    recorded: Cell<Option<Recorded>>,
     has_changed: Signal,
+}
+
+/// What a node was last recorded to be to the lock.
+#[derive(Clone, Copy, Debug)]
+struct Recorded {
+    standing: Standing,
+    owns_slot: bool,
+    /// Whether it owned the slot or imported it.
+    serves_slot: bool,
 }
 
 #[derive(Debug)]
@@ -156,16 +165,26 @@ impl Process {
     /// Tells the history and the faults what this node is to the lock.
     fn record_standing(&self, state: &State, has_new_role: bool) {
         let owns_slot = state.conf.map.lock_shard == self.shard();
+        let serves_slot = owns_slot || state.conf.slot == SlotState::Importing;
         let standing = match self.in_shard.get() {
-            _ if !owns_slot && state.conf.slot != SlotState::Importing => Standing::Replica,
+            _ if !serves_slot => Standing::Replica,
             Standing::Primary if state.is_down => Standing::RefusesWrites,
             standing => standing,
         };
-        let before = self.recorded.replace(Some((standing, owns_slot)));
-        if before.map(|(it, _)| it) != Some(standing) {
-            standing.record(&self.authority, self.node.id());
+        let (id, before) =
+            (self.node.id(), self.recorded.replace(Some(Recorded { standing, owns_slot, serves_slot })));
+        let moved_from = before.filter(|it| !has_new_role && it.serves_slot != serves_slot);
+        if let Some(before) = moved_from {
+            let is_abandoned = !serves_slot && !before.owns_slot;
+            self.authority.note(id, if is_abandoned { Note::AbandonedSlotMove } else { Note::SlotMove });
         }
-        if has_new_role || before.map(|(_, it)| it) != Some(owns_slot) {
+        match standing {
+            _ if before.is_some_and(|it| it.standing == standing) => {}
+            // It has been the primary of its own shard all along.
+            Standing::Primary if moved_from.is_some() => self.authority.begins(id),
+            _ => standing.record(&self.authority, id),
+        }
+        if has_new_role || before.map(|it| it.owns_slot) != Some(owns_slot) {
             let leads = state.conf.map.is_primary(self.me);
             let roles = [
                 (SERVERS, owns_slot),

@@ -32,7 +32,7 @@ pub(super) const PROMOTION: Setting = Setting::duration(
     "time that a managed Redis service takes to promote a replica",
 )
 .with_detail("Assumption: the vendor says \"a few seconds\".");
-pub(super) const DNS_DELAY: Setting = Setting::duration(
+pub(in crate::systems::redis) const DNS_DELAY: Setting = Setting::duration(
     "managed_dns_delay",
     Duration::from_secs(5),
     "time after a promotion in which clients still resolve the endpoint to the old primary",

@@ -126,6 +126,11 @@ const fn ms(ms: u64) -> Duration {
     Duration::from_millis(ms)
 }
 
+/// Returns `true` if a client has no timeout of its own for each server.
+pub(in crate::systems::redis) fn lacks_node_timeout(lock: &LockInfo) -> bool {
+    LIBRARIES.iter().any(|library| library.lock == *lock && !library.has_node_timeout)
+}
+
 impl Library {
     pub(super) fn of(lock: &LockInfo) -> &'static Library {
         let library = LIBRARIES.iter().find(|library| library.lock == *lock);

@@ -50,15 +50,14 @@ pub(super) const FAMILY: Family = Family {
 
 const COUNT: Setting = Setting::count("redlock_servers", 5, (1, 5), "number of Redlock servers");
 
-pub(super) const NODE_TIMEOUT: Setting = Setting::duration(
+pub(in crate::systems::redis) const NODE_TIMEOUT: Setting = Setting::duration(
     "redlock_timeout",
     Duration::from_millis(50),
     "per-server timeout of a Redlock client",
 )
 .with_detail(
-    "Should be much shorter than the lease. redlock-rb, redlock-py and redlock-node have no such setting \
-     and use `request_timeout`. For redsync it limits connection attempts and resends, but not the wait for a \
-     response.",
+    "Should be much shorter than the lease. For redsync it limits connection attempts and resends, but not the \
+     wait for a response.",
 );
 
 /// N independent Redis servers.

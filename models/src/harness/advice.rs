@@ -1,0 +1,167 @@
+//! What a system knows about its own settings: which values are safe, how to apply them, and when they have no effect.
+//!
+//! [`Setting`] cannot gain fields, because programs construct it. Each system therefore has a table of [`Advice`] beside
+//! its settings, and the catalogue lists the tables. A setting needs an entry only if there is something to say.
+
+use super::behaviour::{DEADLINE_CHECK, ON_SIGTERM, RENEW, RENEW_EVERY};
+use super::mistake::MISTAKE;
+use super::requests::{OWNER_SCOPE, REQUEST_TIMEOUT, USER_TIMEOUT};
+use crate::base::setting::{Setting, SettingKind, Settings};
+use crate::client::lock::LockInfo;
+use crate::client::profile::{HasProfile, Lifetime};
+
+/// A way to fail that a setting can prevent.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Hazard {
+    /// A crash loses an acknowledged write.
+    Crash,
+    /// A failover loses an acknowledged write, because commits do not wait for a replica.
+    AsyncReplication,
+    /// Commits wait for a replica, but not for its disk.
+    UnsyncedReplica,
+    /// A primary accepts writes while it has no replica.
+    LonePrimary,
+    /// A replaced primary goes on granting the lock.
+    SplitBrain,
+    /// No replica is left after a failover.
+    LastReplica,
+    /// The server cannot confirm an fsync, because it keeps no log.
+    MissingLog,
+    /// Other data fills the memory, so that the server evicts locks or rejects them.
+    FullMemory,
+    /// The server evicts keys that have no TTL, such as the protected data.
+    EvictedData,
+    /// The server evicts a token counter. Unlike for the data, another policy is enough.
+    EvictedCounter,
+    /// A failed health check ends a session within its TTL.
+    FailedHealthCheck,
+    /// The server's version has a known bug.
+    ServerBug,
+    /// A slot migration strands a key.
+    StrandedKey,
+    /// A pooler passes one session to several clients.
+    SharedSession,
+    /// The server retransmits to a dead client for a quarter of an hour, during which it sends no keepalive.
+    Retransmission,
+}
+
+/// The value of an instruction that suits every value.
+pub(crate) const ANY: &str = "";
+
+/// One entry of a system's table. Values are written as in `--set`.
+#[derive(Clone, Copy, Debug)]
+pub struct Advice {
+    /// The setting.
+    pub setting: &'static Setting,
+    safe: &'static [(Hazard, &'static [&'static str])],
+    instructions: &'static [(&'static str, &'static str)],
+    needs: Option<(&'static Setting, &'static [&'static str])>,
+    exemption: Option<Exemption>,
+}
+
+/// The locks that ignore a setting: a plural noun phrase, and the test for one.
+type Exemption = (&'static str, fn(&LockInfo) -> bool);
+
+impl Advice {
+    pub(crate) const fn on(setting: &'static Setting) -> Advice {
+        Advice { setting, safe: &[], instructions: &[], needs: None, exemption: None }
+    }
+
+    /// Declares the values that prevent each hazard. The first is the one to propose.
+    pub(crate) const fn safe(self, safe: &'static [(Hazard, &'static [&'static str])]) -> Advice {
+        Advice { safe, ..self }
+    }
+
+    /// Declares how to apply each value, or [`ANY`], as a verb phrase in which `{}` stands for the value.
+    pub(crate) const fn apply(self, instructions: &'static [(&'static str, &'static str)]) -> Advice {
+        Advice { instructions, ..self }
+    }
+
+    /// Declares that the setting takes effect only while `other` has one of these values.
+    pub(crate) const fn needs(self, other: &'static Setting, values: &'static [&'static str]) -> Advice {
+        Advice { needs: Some((other, values)), ..self }
+    }
+
+    /// Declares the locks that ignore the setting. For a library, `test` is given the lock that models it.
+    pub(crate) const fn except(self, locks: &'static str, test: fn(&LockInfo) -> bool) -> Advice {
+        Advice { exemption: Some((locks, test)), ..self }
+    }
+
+    /// Returns the values that prevent a hazard, starting with the one to propose, or `None` if the setting has no bearing on it.
+    pub fn safe_values(&self, hazard: Hazard) -> Option<&'static [&'static str]> {
+        self.safe.iter().find(|it| it.0 == hazard).map(|it| it.1)
+    }
+
+    /// Returns the verb phrase that applies `value` to the real system, with the value spelled as `shown`.
+    pub fn instruction(&self, value: &str, shown: &str) -> Option<String> {
+        let (_, phrase) = self.instructions.iter().find(|it| it.0 == value || it.0 == ANY)?;
+        Some(phrase.replace("{}", shown))
+    }
+
+    /// Returns a clause on why a lock with these settings ignores this one, or `None` if it does not.
+    pub fn why_ignored(&self, lock: &LockInfo, settings: &Settings) -> Option<String> {
+        if let Some((locks, test)) = self.exemption
+            && test(lock.declared_profile().base.unwrap_or(lock))
+        {
+            return Some(format!("it does not apply to {locks}"));
+        }
+        let (other, values) = self.needs?;
+        let value = match other.kind {
+            SettingKind::Choice(_) => settings.choice(other).to_owned(),
+            SettingKind::Count | SettingKind::Duration => settings.count(other).to_string(),
+        };
+        (!values.contains(&&*value)).then(|| format!("it needs {}={}", other.name, either(values)))
+    }
+
+    /// Returns the sentences that the reference adds to the setting's own description.
+    pub fn sentences(&self) -> Vec<String> {
+        let needs = self.needs.map(|(other, values)| format!("Needs `{}` {}.", other.name, either(values)));
+        let exempt = self.exemption.map(|(locks, _)| format!("Has no effect on {locks}."));
+        let survives = |hazard, event| {
+            let values = self.safe_values(hazard)?;
+            Some(format!("Acknowledged writes survive {event} with {}.", either(values)))
+        };
+        let all = [
+            needs,
+            exempt,
+            survives(Hazard::Crash, "a crash"),
+            survives(Hazard::AsyncReplication, "a failover"),
+        ];
+        all.into_iter().flatten().collect()
+    }
+}
+
+fn either(values: &[&str]) -> String {
+    match values {
+        [first @ .., last] if !first.is_empty() => format!("{} or {last}", first.join(", ")),
+        _ => values.concat(),
+    }
+}
+
+/// Returns `true` for a lock that waits in its server, and has neither an owner value nor requests that can be repeated.
+fn is_held_by_session(lock: &LockInfo) -> bool {
+    matches!(lock.declared_profile().lifetime, Lifetime::Connection | Lifetime::Transaction)
+}
+
+const SESSION_LOCKS: &str = "row, advisory and named locks";
+
+/// The settings of clients and their drivers.
+pub(crate) const CLIENTS: &[Advice] = &[
+    Advice::on(&RENEW).apply(&[("on", "renew the lease while the job runs")]),
+    Advice::on(&RENEW_EVERY).apply(&[(ANY, "renew the lease every {}")]),
+    Advice::on(&DEADLINE_CHECK).apply(&[
+        ("before-write", "check the lease just before each write"),
+        ("timer", "stop the job with a timer when the lease ends"),
+    ]),
+    Advice::on(&ON_SIGTERM).apply(&[
+        ("release", "release the lock on SIGTERM"),
+        ("exit", "do not release the lock when stopping (ReleaseOnCancel off)"),
+    ]),
+    Advice::on(&MISTAKE).apply(&[("none", "correct the way in which the application uses the lock")]),
+    Advice::on(&REQUEST_TIMEOUT)
+        .apply(&[(ANY, "have the client give up a request after {}")])
+        .except(SESSION_LOCKS, is_held_by_session),
+    Advice::on(&USER_TIMEOUT)
+        .apply(&[(ANY, "set TCP_USER_TIMEOUT to {} in the driver, so that it leaves a dead connection")]),
+    Advice::on(&OWNER_SCOPE).except(SESSION_LOCKS, is_held_by_session),
+];

@@ -1,0 +1,45 @@
+//! Causes that a history cannot hold, because its format is closed and its digest is pinned.
+//!
+//! A model notes a cause at the instant that it takes effect. A run is deterministic, so the notes are collected only when
+//! a diagnosis needs them, by running it again.
+
+use std::ops::RangeBounds;
+
+use fencepost_checker::history::NodeId;
+
+/// Something that a server did, and that can explain a failure.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Note {
+    /// A replica became the primary.
+    Promotion,
+    /// The lock's slot, or a key in it, moved to another shard.
+    SlotMove,
+    /// A shard stopped importing the lock's slot without becoming its owner.
+    AbandonedSlotMove,
+    /// The server evicted a token counter.
+    EvictedCounter,
+    /// The server rejected a command because its memory was full.
+    FullMemory,
+    /// The server decided to end a session because its client had failed a health check.
+    FailedHealthCheck,
+}
+
+/// The notes of one run, in order of time.
+#[derive(Clone, Debug, Default)]
+pub struct Notes(Vec<(u64, NodeId, Note)>);
+
+impl Notes {
+    pub(crate) fn push(&mut self, time_ns: u64, node: NodeId, note: Note) {
+        self.0.push((time_ns, node, note));
+    }
+
+    /// Returns `true` if any node made this note within a period, in nanoseconds of true time.
+    pub fn has(&self, note: Note, period: impl RangeBounds<u64>) -> bool {
+        self.0.iter().any(|(time_ns, _, it)| *it == note && period.contains(time_ns))
+    }
+
+    /// Returns the first note that a node made at this instant.
+    pub fn at(&self, time_ns: u64, node: NodeId) -> Option<Note> {
+        self.0.iter().find(|it| (it.0, it.1) == (time_ns, node)).map(|it| it.2)
+    }
+}

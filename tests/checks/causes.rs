@@ -1,0 +1,68 @@
+//! A replay names the cause that the models noted, and a setting that a lock ignores is not shown as if it applied.
+
+use std::fs;
+
+use crate::support::{Ran, program, scratch};
+
+/// Runs a command in a directory that has `own.toml`. Returns the exit code and the unwrapped output.
+fn run(test: &str, file: &str, command: &str) -> (i32, String) {
+    let dir = scratch(test);
+    fs::write(dir.join("own.toml"), file).unwrap();
+    let ran = Ran::of(program(&Vec::from_iter(command.split(' '))).current_dir(dir).output().unwrap());
+    (ran.code, Vec::from_iter((ran.stdout + &ran.stderr).split_whitespace()).join(" "))
+}
+
+/// Returns the built-in scenario of an abandoned migration with one more fault, and without its expectations.
+fn migration_with(fault: &str) -> String {
+    let file = include_str!("../../scenarios/files/cluster-migration.toml");
+    format!("{}\n[[faults]]\n{}", file.split_once("[[expect]]").unwrap().0, fault.replace("; ", "\n"))
+}
+
+#[test]
+fn a_harmless_fault_does_not_turn_a_migration_into_a_failover() {
+    for fault in [
+        "kind = 'slow-link'; target = 'ledger'; by = '1us'; at = '0s'; duration = '1ms'",
+        "kind = 'pause'; target = 'replica'; at = '100ms'; duration = '1ms'",
+    ] {
+        let (_, text) = run("cause-migration", &migration_with(fault), "replay own.toml --fence off");
+        assert!(
+            text.contains("the migration is abandoned") && text.contains("cluster_migration=completed"),
+            "{text}"
+        );
+        assert!(!text.contains("failover"), "{text}");
+    }
+}
+
+#[test]
+fn a_migration_does_not_take_the_blame_for_a_restart() {
+    let restart = "kind = 'kill'; target = 'primary'; at = 'first-grant + 100ms'; duration = '100ms'";
+    let command = "replay own.toml --fence off --set cluster_migration_at=1min --set work=8s";
+    let (_, text) = run("cause-restart", &migration_with(restart), command);
+    assert!(text.contains("Sync each grant to disk") && !text.contains("migration is abandoned"), "{text}");
+}
+
+#[test]
+fn a_setting_that_the_lock_ignores_gets_a_warning() {
+    for (lock, setting, reason) in [
+        ("postgres-for-update", "owner_scope=shared", "does not apply to row, advisory and named locks"),
+        ("postgres-lease", "pgbouncer_pool_mode=session", "locks that connect without PgBouncer"),
+        ("redis", "redis_loading=40s", "it needs redis_persistence=rdb, no, everysec or always"),
+    ] {
+        let (name, value) = setting.split_once('=').unwrap();
+        let file = |parameter: &str| {
+            format!(
+                "format = 1\ntitle = 't'\ndescription = 'd'\nlocks = '{lock}'\nseeds = 1\n[parameters]\n{parameter}"
+            )
+        };
+        let as_flag = run("setting-ignored", &file(""), &format!("scenario own.toml --set {setting}"));
+        let in_file = run("setting-ignored", &file(&format!("{name} = '{value}'")), "scenario own.toml");
+        for (code, text) in [as_flag, in_file] {
+            assert!(code == 0 && text.contains(&format!("{name} has no effect here")), "{text}");
+            assert!(text.contains(reason), "{text}");
+        }
+    }
+    let command =
+        "scenario calm --lock redis --seeds 1 --set redis_loading=40s --set redis_persistence=always";
+    let (code, text) = run("setting-used", "", command);
+    assert!(code == 0 && !text.contains("has no effect"), "{text}");
+}

@@ -50,7 +50,8 @@ pub(super) fn evaluate(mut events: Vec<Event>, options: &Options, context: &mut 
         let is_doubtful = judges_service
             && match plan.rules() {
                 Some(_) => service::may_be_excused(holders, options, context),
-                None => service::may_be_incomplete(options, context),
+                // A table of leases lacks the end of a hold only if it has expired.
+                None => context.has_instants && service::may_be_incomplete(options, context),
             };
         // The holds refer to the events by their positions, so the releases are added before the data is taken out.
         let unreleased = service::unreleased(holders);

@@ -35,6 +35,7 @@ pub(super) fn conclude(
         report_reentry(&nested, context);
     }
     report_origins(&tracks, context);
+    report_rival_renewal(&tracks, context);
     report_fields(&tracks, options, context);
     report_early_grants(&tracks.holds, options, context);
     if options.allows(Gap::UnmatchedReleases) {
@@ -149,6 +150,17 @@ fn report_origins(tracks: &Tracks, context: &mut Context) {
     );
 }
 
+/// Reports a thread that renews the hold of another, unless the threads also release each other's holds, as a pool's do.
+fn report_rival_renewal(tracks: &Tracks, context: &mut Context) {
+    let Some(sign) = tracks.rival_renewal.as_ref().filter(|_| tracks.handovers == 0) else { return };
+    context.assumptions.blind_spot(
+        Gap::Handovers,
+        Reach::Holders,
+        format!("{} renewed {} on line {} while another thread held it", client(sign), lock_name(sign), sign.from.line),
+        "It may be a second holder whose grant is missing. Pass --allow handovers if threads renew each other's holds.",
+    );
+}
+
 /// Reports the fields that were not read, but may tell clients or locks apart.
 fn report_fields(tracks: &Tracks, options: &Options, context: &mut Context) {
     tracks.second_readings.report(context);
@@ -159,7 +171,8 @@ fn report_fields(tracks: &Tracks, options: &Options, context: &mut Context) {
             .assumptions
             .add("clients", format!("all one, unless --field process={columns} tells them apart"));
     }
-    if !context.lock_columns.is_empty() {
+    // A library logs the whole name.
+    if !context.lock_columns.is_empty() && context.library.is_none() {
         let is_named = |name: &&String| !is_positional(name);
         let qualifier = tracks.second_readings.shared_fields(context).find(is_named);
         context.possible_lock =

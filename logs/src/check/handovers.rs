@@ -92,11 +92,14 @@ impl Reading {
         self.varies && self.matched > 0 && !self.is_refuted() && self.strays == 0
     }
 
+    /// Returns `true` if several processes use one value, unlike a request ID, and one process uses several, unlike a region.
     fn is_shared(&self) -> bool {
-        let mut users = FxHashMap::default();
-        self.clients
-            .keys()
+        let (mut users, mut values) = (FxHashMap::default(), FxHashMap::default());
+        let mut clients = self.clients.keys();
+        clients
+            .clone()
             .any(|&(lock, process, value)| *users.entry((lock, value)).or_insert(process) != process)
+            && clients.any(|&(lock, process, value)| *values.entry((lock, process)).or_insert(value) != value)
     }
 
     /// Returns the first conflict, if the log allows this reading. Threads are known to be clients, but also to pass
@@ -168,7 +171,7 @@ impl Handovers {
         self.fields_that(context, Reading::is_steady)
     }
 
-    /// Returns the steady fields of which several processes use one value, as they would a tenant but not a request ID.
+    /// Returns the steady fields whose values the processes use in turn, as they would those of a tenant.
     pub(super) fn shared_fields<'c>(&self, context: &'c Context) -> impl Iterator<Item = &'c String> {
         self.fields_that(context, |it| it.is_steady() && it.is_shared())
     }

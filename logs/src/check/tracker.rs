@@ -55,6 +55,8 @@ pub(super) struct Tracks {
     pub(super) has_repeats: bool,
     /// Number of releases by another thread than the one that acquired.
     pub(super) handovers: u64,
+    /// The first renewal of a hold by another thread that also takes the lock itself.
+    pub(super) rival_renewal: Option<Hold>,
     pub(super) second_readings: Handovers,
     /// The first hold that the log begins in, and their number.
     pub(super) inherited: Option<(Hold, u64)>,
@@ -290,6 +292,9 @@ impl Tracker {
             }
             origin
         } else {
+            if key.1 != sign.client && self.latest.contains_key(&(lock, sign.client.clone())) {
+                self.tracks.rival_renewal.get_or_insert_with(|| sign.clone());
+            }
             self.extend(&key, at);
             self.open[&key].origin
         };

@@ -114,7 +114,9 @@ fn no_fault_of_the_service_loses_an_item() {
         fault(FaultKind::ClockStep { by_ns: 3_600 * SECOND }, "server", 1, None),
         fault(FaultKind::PowerOff, "server", 6, Some(2)),
     ];
-    let (output, analysis) = checked(&config("dynamodb", "ledger", 30, faults));
+    let output = run(&config("dynamodb", "ledger", 30, faults));
+    let analysis = analyse(&output.header, &output.entries).unwrap();
+    assert_eq!(output.struck, [false, true, true], "the endpoint has no disk");
     assert_eq!(seconds(&output, |it| matches!(it, Event::Grant(_))), [1, 31]);
     assert!(analysis.findings.is_empty() && analysis.counts.jobs_finished == 2);
 }

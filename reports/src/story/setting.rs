@@ -6,6 +6,7 @@ use fencepost_checker::history::{CheckDepth, Event, FencePromise, Header, Nemesi
 use fencepost_models::client::lock::ClientMisuse;
 use fencepost_models::resources::fence;
 use fencepost_models::workload::Words;
+use fencepost_scenarios::internal;
 
 use super::Section;
 use super::plot::Plot;
@@ -37,14 +38,17 @@ fn idle_target(plot: &Plot<'_>) -> Option<String> {
         .case
         .faults_until(u64::MAX)
         .filter(|it| !matches!(it, Nemesis::Cut { .. } | Nemesis::Heal { .. }));
-    let nodes = BTreeSet::from_iter(faults.filter_map(|it| plot.case.idle_target(it)));
+    let idle = Vec::from_iter(faults.filter_map(|it| Some((it, internal::idle_target(&plot.case, it)?))));
+    let nodes = BTreeSet::from_iter(idle.iter().map(|(_, node)| *node));
     let names = Vec::from_iter(nodes.into_iter().map(|node| format!("`{}`", plot.cast.machine(node))));
-    (!names.is_empty()).then(|| {
-        format!(
-            "The faults of {} have no effect and are left out: this run sends no request there.",
-            enumeration(&names)
-        )
-    })
+    let is_of_clock =
+        |fault: &Nemesis| matches!(fault, Nemesis::ClockStep { .. } | Nemesis::ClockRate { .. });
+    let reason = match idle.iter().all(|(fault, _)| is_of_clock(fault)) {
+        true => "nothing there reads the clock",
+        false => "this run sends no request there",
+    };
+    (!names.is_empty())
+        .then(|| format!("The faults of {} have no effect and are left out: {reason}.", enumeration(&names)))
 }
 
 /// Describes the clients and their workload.

@@ -182,9 +182,11 @@ fn a_fault_without_a_target_does_not_fire() {
         })
         .fault(FaultKind::Partition { shape: Shape::One }, node("a"), at(secs(1)), None)
         .fault(FaultKind::Flap { every_ns: SECOND }, node("a"), at(secs(1)), None)
-        .fault(FaultKind::FullDisk, node("a"), at(secs(1)), None);
+        .fault(FaultKind::FullDisk, node("a"), at(secs(1)), None)
+        .fault(FaultKind::DuplicatePackets { percent: 50 }, node("a"), at(secs(1)), None)
+        .fault(FaultKind::ClockStep { by_ns: SECOND }, node("a"), at(secs(1)), None);
     stage.world.run(secs(5));
-    assert_eq!(stage.world.faults_fired(), [false, false, true]);
+    assert_eq!(stage.world.faults_fired(), [false, false, false, false, true]);
 }
 
 /// serde lists all variants in its unknown-variant error, so a new kind cannot be overlooked.

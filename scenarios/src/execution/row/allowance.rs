@@ -140,7 +140,7 @@ mod tests {
     fn only_a_lock_server_loads_its_data_after_a_restart() {
         for (target, loads) in [("redis", true), ("ledger", false), ("client-1", false)] {
             let text = format!(
-                "format = 1\ntitle = 't'\nstory = 's'\nlocks = 'redis'\nparameters = {{ redis_loading = '5s' }}\n\
+                "format = 1\ntitle = 't'\nstory = 's'\nlocks = 'redis'\nparameters = {{ redis_loading = '5s', redis_persistence = 'always' }}\n\
                  faults = [{{ kind = 'kill', target = '{target}', at = '1s', duration = '1s' }}]"
             );
             let scenario = Scenario::parse("t", "t.toml", &text).unwrap();

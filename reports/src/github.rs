@@ -5,7 +5,9 @@ use std::fmt::Write;
 use fencepost_scenarios::escape;
 use fencepost_scenarios::suite::{DesignOutcome, Report, Status, Whole};
 
+use crate::document::Block;
 use crate::numbers::grouped;
+use crate::render::markdown;
 use crate::review::answer;
 use crate::terminal::suite::{problems, whole_totals};
 
@@ -33,42 +35,32 @@ fn message(outcome: &DesignOutcome) -> String {
 
 /// Like [`summary`], with a table of the designs first.
 pub fn whole_summary(whole: Whole<'_>) -> String {
-    let (report, mut details) = (whole.report, String::new());
-    let mut text = format!("### Locks: {}\n", whole_totals(whole).trim());
-    if !whole.designs.is_empty() {
-        text += "\n| | design | result |\n|---|---|---|\n";
+    let Whole { report, designs, .. } = whole;
+    let mut blocks = vec![Block::heading(3, format!("Locks: {}", whole_totals(whole)))];
+    if !designs.is_empty() {
+        let row = |it: &DesignOutcome| vec![sign(it.status()).to_owned(), it.file.clone(), message(it)];
+        blocks.push(Block::table(&["", "design", "result"], designs.iter().map(row)));
     }
-    for it in whole.designs {
-        let [file, message] = [&it.file, &message(it)].map(|it| escape_markdown(it));
-        let _ = writeln!(text, "| {} | {file} | {message} |", sign(it.status()));
-    }
-    if !report.outcomes.is_empty() || whole.designs.is_empty() {
-        text += "\n| | scenario | runs |\n|---|---|---|\n";
-    }
+    let (mut rows, mut details) = (Vec::new(), Vec::new());
     for outcome in &report.outcomes {
         let sign = if outcome.reproduces() { "⚠️ reproduces" } else { sign(outcome.status()) };
-        match &outcome.verdict {
+        let (name, runs, problems) = match &outcome.verdict {
             Ok(verdict) => {
-                let (name, runs) = (escape_markdown(&verdict.scenario.name), grouped(verdict.results.runs()));
-                let _ = writeln!(text, "| {sign} | {name} | {runs} |");
-                for (message, replay) in problems(verdict, &report.program) {
-                    let _ = writeln!(details, "- **{name}**: {}", escape_markdown(&message));
-                    details.extend(
-                        replay.map(|command| format!("\n  ```sh\n  {}\n  ```\n", escape::name(&command))),
-                    );
-                }
+                (&verdict.scenario.name, grouped(verdict.results.runs()), problems(verdict, &report.program))
             }
-            Err(error) => {
-                let name = escape_markdown(&outcome.file);
-                let _ = writeln!(text, "| {sign} | {name} | |");
-                let _ = writeln!(details, "- **{name}**: {}", escape_markdown(&error.to_string()));
-            }
+            Err(error) => (&outcome.file, String::new(), vec![(error.to_string(), None)]),
+        };
+        rows.push(vec![sign.to_owned(), name.clone(), runs]);
+        for (message, replay) in problems {
+            let command = replay.map(|command| Block::code("sh", escape::name(&command)));
+            details.push([Block::led(format!("{name}:"), message)].into_iter().chain(command).collect());
         }
     }
-    if !details.is_empty() {
-        text += &format!("\n{details}");
+    if !rows.is_empty() || designs.is_empty() {
+        blocks.push(Block::table(&["", "scenario", "runs"], rows));
     }
-    truncate(text)
+    blocks.push(Block::List { is_numbered: false, items: details });
+    truncate(markdown::render(&blocks))
 }
 
 /// Renders workflow commands that attach each problem to its scenario file.
@@ -116,30 +108,6 @@ pub fn whole_annotations(Whole { report, designs, .. }: Whole<'_>) -> String {
     text
 }
 
-/// Escapes text for Markdown, including table cells.
-fn escape_markdown(text: &str) -> String {
-    let mut safe = String::new();
-    for letter in one_line(text).chars() {
-        match letter {
-            '<' => safe += "&lt;",
-            '>' => safe += "&gt;",
-            '&' => safe += "&amp;",
-            // Prevents accidental mentions.
-            '@' => safe += "&#64;",
-            '\\' | '`' | '*' | '_' | '[' | ']' | '|' | '~' | '#' | '!' => {
-                safe.push('\\');
-                safe.push(letter);
-            }
-            letter => safe.push(letter),
-        }
-    }
-    safe
-}
-
-fn one_line(text: &str) -> String {
-    escape::name(&text.split_whitespace().collect::<Vec<_>>().join(" "))
-}
-
 fn escape_message(text: &str) -> String {
     escape::terminal(text, false).replace('%', "%25").replace('\r', "%0D").replace('\n', "%0A")
 }
@@ -165,10 +133,6 @@ mod tests {
 
     #[test]
     fn special_characters_are_escaped() {
-        assert_eq!(
-            escape_markdown("a|b\n<img src=x> @you [x](y) 100 %"),
-            "a\\|b &lt;img src=x&gt; &#64;you \\[x\\](y) 100 %"
-        );
         assert_eq!(escape_property("C:\\a,b%\n"), "C%3A\\a%2Cb%25%0A");
     }
 

@@ -28,6 +28,8 @@ use fencepost_models::client::lock::{DataPlacement, LockInfo};
 use fencepost_models::client::profile::Lifetime;
 use fencepost_scenarios::storage::Storage;
 
+use crate::document::Block;
+
 /// Instructions for one fix, for an account from which debits are taken. All prose is plain text without markup.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Recipe {
@@ -92,16 +94,14 @@ impl Recipe {
         }
     }
 
-    /// Renders the whole recipe, under a heading with `heading_level` number signs. The text ends in a line break.
-    pub(crate) fn markdown(&self, heading_level: usize) -> String {
-        let mut text = format!("{} {}\n\n{}\n\n", "#".repeat(heading_level), self.title, self.change);
-        for (number, step) in (1..).zip(&self.steps) {
-            text += &format!("{number}. {}\n\n", step.text);
-            if let Some(code) = step.code {
-                text += &textwrap::indent(&format!("```{}\n{}\n```\n\n", code.language, code.text), "   ");
-            }
-        }
-        text + self.evidence + "\n"
+    /// Returns the whole recipe, under a heading of this level.
+    pub(crate) fn document(&self, level: usize) -> Vec<Block> {
+        let item = |step: &Step| {
+            let code = step.code.map(|it| Block::code(it.language, it.text));
+            [Block::text(&step.text)].into_iter().chain(code).collect()
+        };
+        let steps = Block::List { is_numbered: true, items: self.steps.iter().map(item).collect() };
+        vec![Block::heading(level, &self.title), Block::text(self.change), steps, Block::text(self.evidence)]
     }
 }
 

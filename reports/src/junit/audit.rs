@@ -1,11 +1,12 @@
 //! JUnit XML output for an audit, with one test case per check.
 
+use fencepost_scenarios::Exit;
 use fencepost_scenarios::audit::{Audit, Severity};
-use fencepost_scenarios::{Exit, escape};
-use quick_junit::{NonSuccessKind, Property, Report, SerializeError, TestCase, TestCaseStatus, TestSuite};
+use quick_junit::SerializeError;
 
-use super::{error, skipped};
 use crate::audit::{CAST, Card, CheckOutcome, Line};
+use crate::document::{Problem, TestStatus, TestSuite};
+use crate::render;
 use crate::terminal::audit::steps;
 
 const WIDTH: usize = 120;
@@ -18,52 +19,41 @@ const WIDTH: usize = 120;
 pub fn junit(audit: &Audit) -> Result<String, SerializeError> {
     let card = Card::new(audit);
     let conclusion = format!("{} {}", card.conclusion.answer, card.conclusion.details());
-    let case = |line: &Line| {
+    // The title has the versions, with which the class must not change.
+    let class = format!("audit.{}", audit.adapter.as_deref().unwrap_or("your-client"));
+    let mut suite = TestSuite { class, ..TestSuite::new(card.title()) };
+    for line in card.lines() {
         let is_decisive =
             audit.results.iter().any(|it| it.check == line.check && it.exit() != Exit::AsExpected);
-        TestCase::new(line.check.name(), status(line, is_decisive))
-    };
-    let mut cases = Vec::from_iter(card.lines().map(case));
-    // An exit status that no single check explains needs a case of its own.
-    cases.extend(match audit.exit() {
-        Exit::Interrupted => Some(TestCase::new("runs to completion", error("interrupted", &conclusion))),
-        Exit::AsExpected => None,
-        exit if audit.results.iter().any(|it| it.exit() == exit) => None,
-        _ => Some(TestCase::new("tests a check for a defect", error("inconclusive", &conclusion))),
-    });
-
-    let mut suite = TestSuite::new(card.title());
-    suite.add_property(Property::new("conclusion", conclusion));
-    suite.add_property(Property::new("behaviour", card.behaviour.replace('\u{a0}', " ")));
-    suite.add_properties(card.notes.iter().map(|it| Property::new("note", it.as_str())));
-    for mut case in cases {
-        // CI servers track a case by its class, so that must not change with the versions in the title.
-        case.set_classname(format!("audit.{}", audit.adapter.as_deref().unwrap_or("your-client")));
-        suite.add_test_case(case);
+        suite.add(line.check.name(), status(line, is_decisive));
     }
-    let mut document = Report::new("fencepost audit");
-    document.add_test_suite(suite);
-    Ok(escape::document(&document.to_string()?))
+    // An exit status that no single check explains needs a case of its own.
+    match audit.exit() {
+        Exit::Interrupted => suite.add("runs to completion", TestStatus::error("interrupted", &conclusion)),
+        Exit::AsExpected => {}
+        exit if audit.results.iter().any(|it| it.exit() == exit) => {}
+        _ => suite.add("tests a check for a defect", TestStatus::error("inconclusive", &conclusion)),
+    }
+    suite.properties = vec![("conclusion", conclusion), ("behaviour", card.behaviour.replace('\u{a0}', " "))];
+    suite.properties.extend(card.notes.iter().map(|it| ("note", it.clone())));
+    render::junit::render("audit", vec![suite])
 }
 
-fn status(line: &Line, is_decisive: bool) -> TestCaseStatus {
+fn status(line: &Line, is_decisive: bool) -> TestStatus {
     let reason = format!("{}: {}", line.outcome.label().text, line.explanation);
     match line.outcome {
-        CheckOutcome::Passed => TestCaseStatus::success(),
+        CheckOutcome::Passed => TestStatus::PASSED,
         CheckOutcome::Defect => failure(line),
-        CheckOutcome::Inconclusive if is_decisive => error("inconclusive", &reason),
-        _ => skipped(&reason),
+        CheckOutcome::Inconclusive if is_decisive => TestStatus::error("inconclusive", &reason),
+        _ => TestStatus::skipped(reason),
     }
 }
 
-fn failure(line: &Line) -> TestCaseStatus {
+fn failure(line: &Line) -> TestStatus {
     let mut description = vec![line.explanation.clone()];
     description.extend((!line.evidence.is_empty()).then(|| CAST.to_owned()));
     description.extend(steps(&line.evidence, WIDTH));
     description.push(format!("{}: {}", line.repair_label(), line.check.repair()));
-    let mut status = TestCaseStatus::non_success(NonSuccessKind::Failure);
-    status.set_type(if line.check.severity() == Severity::Safety { "safety" } else { "availability" });
-    status.set_message(line.explanation.as_str());
-    status.set_description(description.join("\n"));
-    status
+    let kind = if line.check.severity() == Severity::Safety { "safety" } else { "availability" };
+    TestStatus::Failed(Problem::new(kind, &line.explanation, Some(description.join("\n"))))
 }

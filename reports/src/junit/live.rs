@@ -2,10 +2,12 @@
 
 use fencepost_scenarios::command_line::Program;
 use fencepost_scenarios::judge::Failure;
-use fencepost_scenarios::{Results, RowResult, Scenario, escape};
-use quick_junit::{Property, Report, SerializeError, TestCase, TestCaseStatus, TestSuite};
+use fencepost_scenarios::{Results, RowResult, Scenario};
+use quick_junit::SerializeError;
 
-use super::{case_name, error, failed, skipped};
+use super::{case_name, failed};
+use crate::document::{TestStatus, TestSuite};
+use crate::render;
 use crate::terminal::summary::Judgement;
 
 /// Renders the results. A row passes only if it is conclusive and meets a requirement.
@@ -20,43 +22,38 @@ pub fn junit(
 ) -> Result<String, SerializeError> {
     let mut suite = TestSuite::new(scenario.name.as_str());
     if let Some(measurement) = scenario.measurement() {
-        suite.add_property(Property::new("live", measurement.notes.join(" ")));
-        let aborted = measurement.error.as_ref().map(|message| error("aborted", message));
-        suite.add_test_cases(aborted.map(|status| TestCase::new("runs to completion", status)));
+        suite.properties.push(("live", measurement.notes.join(" ")));
+        if let Some(message) = &measurement.error {
+            suite.add("runs to completion", TestStatus::error("aborted", message));
+        }
     }
     for row in &results.rows {
         let status = match results.interrupted {
-            true => skipped("not all seeds were run"),
+            true => TestStatus::skipped("not all seeds were run"),
             false => status(scenario, row, judgement, program),
         };
-        let mut case = TestCase::new(case_name(row), status);
-        case.set_classname(scenario.name.as_str());
-        suite.add_test_case(case);
+        suite.add(case_name(row), status);
     }
-    let mut document = Report::new("fencepost live");
-    document.add_test_suite(suite);
-    Ok(escape::document(&document.to_string()?))
+    render::junit::render("live", vec![suite])
 }
 
-fn status(
-    scenario: &Scenario,
-    row: &RowResult,
-    judgement: Judgement<'_>,
-    program: &Program,
-) -> TestCaseStatus {
+fn status(scenario: &Scenario, row: &RowResult, judgement: Judgement<'_>, program: &Program) -> TestStatus {
     let (broken, undecided): (Vec<&Failure>, _) =
         judgement.failures.iter().filter(|it| it.row == row.row).partition(|it| it.is_broken);
     if row.first_unexplained.is_some() {
-        error("internal error", "no blame rule matches a finding")
+        TestStatus::error("internal error", "no blame rule matches a finding")
     } else if !broken.is_empty() {
         failed(scenario, &broken, program)
     } else if let Some(reason) = row.inconclusive_reason(scenario) {
-        skipped(&reason)
+        TestStatus::skipped(reason)
     } else if let Some(failure) = undecided.first() {
-        skipped(&format!("{} {} is undecided: found {}", failure.key, failure.expected, failure.found))
+        TestStatus::skipped(format!(
+            "{} {} is undecided: found {}",
+            failure.key, failure.expected, failure.found
+        ))
     } else if judgement.required.is_empty() {
-        skipped("nothing is required of this row")
+        TestStatus::skipped("nothing is required of this row")
     } else {
-        TestCaseStatus::success()
+        TestStatus::PASSED
     }
 }

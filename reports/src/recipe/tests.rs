@@ -62,7 +62,7 @@ fn only_postgres_mysql_and_redis_claim_a_real_server() {
 #[test]
 fn every_recipe_limits_its_retries_and_recognises_a_missing_account() {
     for recipe in Storage::ALL.iter().flat_map(|&storage| recipes(storage)) {
-        let text = recipe.markdown(1);
+        let text = crate::render::markdown::render(&recipe.document(1));
         assert!(
             text.contains("after 5 tries")
                 && text.replace("that does", "does").contains("account does not exist"),
@@ -87,7 +87,11 @@ fn the_page_shows_every_recipe() {
     let mut generated = "\n".to_owned();
     for &storage in Storage::ALL {
         generated += &format!("\n## Recipes for {}\n", storage.title());
-        generated.extend(recipes(storage).iter().map(|recipe| format!("\n{}", recipe.markdown(3))));
+        generated.extend(
+            recipes(storage)
+                .iter()
+                .map(|recipe| format!("\n{}", crate::render::markdown::render(&recipe.document(3)))),
+        );
     }
     generated += "\n";
     let page = fs::read_to_string(path("../docs/storage.md")).unwrap();

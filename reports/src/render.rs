@@ -1,0 +1,4 @@
+//! The one writer of each format that a [`document`](crate::document) can take.
+
+pub(crate) mod junit;
+pub(crate) mod markdown;

@@ -1,12 +1,14 @@
 //! Items for the other crates of Fencepost. They are not offered to users, and change without notice.
 
+use fencepost_checker::history::{Nemesis, NodeId};
 use fencepost_models::internal::Notes;
 use fencepost_models::internal::advice::Hazard;
 
-use crate::definition::design::Design;
+use crate::batch::review::{Assessment, Design, FaultTest, Outage};
 use crate::verdict::Case;
 
 pub use crate::execution::recurrence::{expectations_with_search, nearby_runs};
+pub use crate::verdict::design::server_loss::{Fate, ServerLoss, Victim, replicated};
 
 /// Returns the notes of a case's models. This runs the simulation again.
 pub fn notes(case: &Case<'_>) -> Notes {
@@ -21,4 +23,29 @@ pub fn is_exposed(design: &Design, hazard: Hazard) -> bool {
 /// Returns `true` if the design's lock ignores this setting.
 pub fn ignores(design: &Design, name: &str) -> bool {
     design.scenario.why_ignored(design.row.lock, name).is_some()
+}
+
+/// Returns the node that a fault hits, if that node takes no part in the run.
+pub fn idle_target(case: &Case<'_>, fault: &Nemesis) -> Option<NodeId> {
+    case.idle_target(fault)
+}
+
+/// Returns `true` if a fault hits an idle node, or something that its node does not use.
+pub fn has_no_effect(case: &Case<'_>, fault: &Nemesis) -> bool {
+    case.has_no_effect(fault)
+}
+
+/// Returns the server that a form of the failover test loses, if it has no other fault.
+pub fn lost_server(test: &FaultTest) -> Option<ServerLoss> {
+    test.loss()
+}
+
+/// Returns the longest outage after one server meets this fate, with its test. `None` if that was not tested.
+pub fn server_outage(assessment: &Assessment, fate: Fate) -> Option<(&FaultTest, Outage)> {
+    assessment.evidence().server_outage(fate)
+}
+
+/// Returns the tests that `original` failed, and that do not apply to the `changed` design.
+pub fn not_faced<'a>(changed: &'a Assessment, original: &Assessment) -> Vec<&'a FaultTest> {
+    changed.not_faced(original)
 }

@@ -44,7 +44,8 @@
 //! # Ok::<(), Box<dyn std::error::Error>>(())
 //! ```
 
-// The layers, from the bottom: syntax, definition, file, execution, verdict, output, batch. The public paths are flat.
+// The layers, from the bottom: syntax, definition, file, execution, verdict, advice, output, batch. The public paths are flat.
+mod advice;
 mod batch;
 mod compat;
 mod definition;

@@ -11,7 +11,6 @@ mod claim;
 pub(crate) mod design;
 mod phase;
 mod progress;
-mod remedy;
 pub(crate) mod safeguards;
 mod stall;
 mod standing;
@@ -24,6 +23,8 @@ pub(crate) use claim::Facts;
 pub use claim::{Basis, Claim, has_failed, sound_fences};
 pub use phase::Phase;
 pub use progress::{efficiency, is_broken, is_stalled, never_recovers, stuck_runs, unfinished_runs};
-pub use remedy::{Cause, Remedy, goal};
 pub use stall::{Blocker, Keeper, Lapse, Stall};
 pub use standing::{LockVerdict, Standing, Verdicts};
+
+// These belong to the layer above, and were released under this path.
+pub use crate::advice::remedy::{Cause, Remedy, goal};

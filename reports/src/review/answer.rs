@@ -6,8 +6,7 @@ use fencepost_models::workload::{Harm, Pace};
 use fencepost_scenarios::Exit;
 use fencepost_scenarios::audit::{Check, Severity};
 use fencepost_scenarios::expectation::Count;
-use fencepost_scenarios::internal::is_exposed;
-use fencepost_scenarios::review::internal::ServerLoss;
+use fencepost_scenarios::internal::{self, ServerLoss, is_exposed};
 use fencepost_scenarios::review::{
     self, Advantage, Assessment, Candidate, Condition, Defect, FaultTest, Outage, Outcome, Review,
 };
@@ -93,7 +92,7 @@ fn describe(it: &Assessment, defect: Defect) -> String {
             let longest = it.outages().into_iter().max_by_key(|(_, outage)| *outage);
             let limit = exact(it.design.max_outage_ns().unwrap_or_default() as i64);
             if let Some((Some(test), outage)) =
-                longest.filter(|(it, _)| it.and_then(FaultTest::loss) == Some(ServerLoss::TOTAL))
+                longest.filter(|(it, _)| it.and_then(internal::lost_server) == Some(ServerLoss::TOTAL))
             {
                 return format!(
                     "{} Your limit for an outage is {limit}. To exempt that case, add --accept-server-loss.",
@@ -132,10 +131,10 @@ pub(super) fn unavailable(of: &Assessment, test: Option<&FaultTest>, outage: Out
         Some(it) if outage.is_open && it.scenario.name == review::HEADLINES[0] => {
             format!("If {event}, the other clients wait for as long as the pause lasts.")
         }
-        Some(it) if it.loss() == Some(ServerLoss::TOTAL) => {
+        Some(it) if internal::lost_server(it) == Some(ServerLoss::TOTAL) => {
             format!("If {event}, no client obtains the lock until you replace it.")
         }
-        Some(it) if outage.is_open && it.loss().is_some() => {
+        Some(it) if outage.is_open && internal::lost_server(it).is_some() => {
             format!("If {event}, the lock is never obtained again.")
         }
         _ if outage.is_open => format!("If {event}, the lock does not recover within the time simulated."),
@@ -294,7 +293,7 @@ pub(crate) fn change(review: &Review, candidate: &Candidate) -> String {
 
 /// States that a changed design passed, and names each test that the original failed and the change did not face.
 fn passed(review: &Review, changed: &Assessment) -> String {
-    match changed.not_faced(&review.original)[..] {
+    match internal::not_faced(changed, &review.original)[..] {
         [] => "the design passed.".to_owned(),
         _ if !changed.design.has_lock() => {
             "no lock server is left to test, and the other tests passed.".to_owned()

@@ -2,7 +2,7 @@
 
 use fencepost_checker::history::FenceMode;
 use fencepost_models::catalogue::Library;
-use fencepost_scenarios::review::internal::replicated;
+use fencepost_scenarios::internal::{self, replicated};
 use fencepost_scenarios::review::{Assessment, Condition, Defect, FaultTest, Outcome, Review};
 use fencepost_scenarios::verdict::Claim;
 
@@ -107,7 +107,7 @@ fn remaining(review: &Review) -> Vec<String> {
     let outages = outages.filter(|(test, it)| {
         let is_longer = best.outage.is_none_or(|dead| it.ns > dead.ns + dead.ns / 10);
         // The table has the outage after the loss of one server.
-        test.is_some_and(|test| it.is_open || is_longer && test.loss().is_none())
+        test.is_some_and(|test| it.is_open || is_longer && internal::lost_server(test).is_none())
     });
     let outages = outages.map(|(test, it)| answer::unavailable(best, test, it));
     let outlasted =

@@ -3,9 +3,9 @@
 use fencepost_checker::history::FenceMode;
 use fencepost_models::client::lock::LockInfo;
 use fencepost_models::internal::advice::{self, Hazard};
+use fencepost_scenarios::internal::replicated;
 use fencepost_scenarios::parameters::known;
 use fencepost_scenarios::quantity::{self, Kind};
-use fencepost_scenarios::review::internal::replicated;
 use fencepost_scenarios::review::{Candidate, Design, Review};
 use fencepost_scenarios::storage::Storage;
 use fencepost_scenarios::trial::Change;

@@ -1,5 +1,6 @@
 //! States how a design stalls, why its outage is long, and what shortens it.
 
+use fencepost_scenarios::internal;
 use fencepost_scenarios::review::{Assessment, Condition, FaultTest, StallSource};
 use fencepost_scenarios::verdict::{Cause, Keeper, Lapse, stuck_runs};
 
@@ -46,7 +47,8 @@ pub(super) fn cause(it: &Assessment) -> String {
     // A client that cannot do without a dead server leaves grants behind, but they are not what stops it.
     let worst = it.outages().into_iter().max_by_key(|(_, outage)| *outage);
     let needs_dead_server = it.stall().is_none()
-        && worst.is_some_and(|(test, outage)| outage.is_open && test.and_then(FaultTest::loss).is_some());
+        && worst
+            .is_some_and(|(test, outage)| outage.is_open && test.and_then(internal::lost_server).is_some());
     if needs_dead_server && !matches!(remedy.cause, Cause::MissingReplica | Cause::Known(_)) {
         return String::new();
     }

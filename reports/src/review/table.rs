@@ -2,9 +2,8 @@
 
 use fencepost_checker::history::FenceMode;
 use fencepost_models::resources::fence;
-use fencepost_scenarios::internal::ignores;
+use fencepost_scenarios::internal::{self, Fate, ServerLoss, Victim, ignores};
 use fencepost_scenarios::quantity::Kind;
-use fencepost_scenarios::review::internal::{Fate, ServerLoss, Victim};
 use fencepost_scenarios::review::{
     Assessment, Condition, FaultTest, HEADLINES, Outage, Outcome, Review, StallSource,
 };
@@ -71,7 +70,7 @@ pub(super) fn event(test: &FaultTest) -> &'static str {
         "a lock server fails over",
         "a lock server loses power",
     ];
-    let Some(ServerLoss { victim, fate }) = test.loss() else { return ALL[index(test)] };
+    let Some(ServerLoss { victim, fate }) = internal::lost_server(test) else { return ALL[index(test)] };
     match (victim, fate) {
         (Victim::Only, Fate::Dies) => "the lock's only server dies for good",
         (Victim::Only, Fate::Restarts) => "the lock server restarts",
@@ -196,7 +195,8 @@ fn is_too_slow(of: &Assessment, test: &FaultTest) -> bool {
     let mut outages = of.outages().into_iter();
     // These have rows of their own, and involve no failover.
     let is_failover = |it: ServerLoss| it.fate == Fate::Dies && it.victim != Victim::Only;
-    let is_form = |form: &FaultTest| index(form) == index(test) && form.loss().is_none_or(is_failover);
+    let is_form =
+        |form: &FaultTest| index(form) == index(test) && internal::lost_server(form).is_none_or(is_failover);
     outages.any(|(form, outage)| form.is_some_and(is_form) && of.design.is_exceeded_by(outage))
 }
 
@@ -232,9 +232,9 @@ pub(crate) fn outages(of: &Assessment) -> [String; 3] {
         true => text + ", TOO LONG",
         false => text,
     };
-    let server = |fate| match of.server_outage(fate) {
+    let server = |fate| match internal::server_outage(of, fate) {
         None => "not tested".to_owned(),
-        Some((test, it)) if test.loss() == Some(ServerLoss::TOTAL) => {
+        Some((test, it)) if internal::lost_server(test) == Some(ServerLoss::TOTAL) => {
             let text = "until replaced".to_owned();
             if of.conditions().contains(&Condition::NoServerLoss) { text } else { judged(text, it) }
         }

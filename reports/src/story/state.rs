@@ -3,6 +3,7 @@
 //! Ownership and belief come from the checker's chronicle. This module tracks only what the narrative adds,
 //! such as each holder's progress, waiting clients and paused nodes.
 
+use std::cmp::Ordering;
 use std::collections::{BTreeMap, BTreeSet};
 
 use fencepost_checker::chronicle::{BeliefEnd, Chronicle, GrantFate, Moment};
@@ -152,20 +153,28 @@ impl<'a> RunState<'a> {
     /// Moves forward to just before the entry with index `now`.
     pub(super) fn advance(&mut self, now: u64) {
         self.now = now;
-        let (all, mut open) = (&self.chronicle.grants, std::mem::take(&mut self.open));
-        while all.get(self.begun).is_some_and(|grant| grant.began().index < now) {
+        let grants = &self.chronicle.grants;
+        let mut open = std::mem::take(&mut self.open);
+        while grants.get(self.begun).is_some_and(|grant| grant.began().index < now) {
             open.insert(self.begun);
             self.begun += 1;
         }
-        open.retain(|&place| {
-            let has_token_in_flight =
-                |it: GrantState| it.token.is_some() && it.is_in_flight() && it.learnt.is_none();
-            all[place].believed.iter().any(|believed| believed.to.is_none_or(|(to, _)| to.index >= now))
-                || has_token_in_flight(self.grant_state(&all[place]))
-        });
+        // Each line of a story looks at the open grants, so a long run must not keep the finished ones.
+        open.retain(|&place| self.is_open(&grants[place]));
         self.open = open;
     }
 
+    /// Returns `true` if a worker believes in the grant now or later, or if a write with its token may still arrive.
+    fn is_open(&self, grant: &GrantFate) -> bool {
+        let has_believer =
+            grant.believed.iter().any(|belief| belief.to.is_none_or(|(end, _)| end.index >= self.now));
+        has_believer || {
+            let state = self.grant_state(grant);
+            state.token.is_some() && state.is_in_flight() && state.learnt.is_none()
+        }
+    }
+
+    /// Returns the progress under a grant, for an update. That may put a token in flight, so the grant is open again.
     pub(super) fn work(&mut self, hold: Hold) -> &mut Work {
         self.open.extend(self.chronicle.place(hold).filter(|place| *place < self.begun));
         self.works.entry(hold).or_default()
@@ -190,24 +199,25 @@ impl<'a> RunState<'a> {
     }
 
     fn grant_state(&self, grant: &GrantFate) -> GrantState {
-        let owned = grant.owned_before(self.now);
-        let ended = owned.and_then(|owned| owned.to);
-        let believed = grant.believed_before(self.now).last();
-        let is_known = believed.is_some_and(|believed| {
-            believed.to.is_none() || owned.is_none_or(|owned| believed.from >= owned.from)
+        let tenure = grant.owned_before(self.now);
+        let belief = grant.believed_before(self.now).last();
+        // A belief that ended before the service issued the grant again says nothing about the new tenure.
+        let is_known = belief.is_some_and(|belief| {
+            belief.to.is_none() || tenure.is_none_or(|tenure| belief.from >= tenure.from)
         });
-        let stopped = believed.and_then(|believed| believed.to).filter(|(_, how)| {
-            matches!(how, BeliefEnd::Ceases(CeaseReason::DeadlinePassed | CeaseReason::Lost))
+        // A release also ends a belief, but teaches the worker nothing about a loss.
+        let stopped = belief.and_then(|belief| match belief.to? {
+            (moment, BeliefEnd::Ceases(CeaseReason::DeadlinePassed | CeaseReason::Lost)) => Some(moment),
+            _ => None,
         });
-        let stopped = stopped.map(|(stopped, _)| stopped);
         GrantState {
             worker: grant.worker,
             lock: Some(grant.lock),
             token: grant.token_before(self.now),
             believes: grant.believed_before(self.now).any(|believed| believed.to.is_none()),
             is_known,
-            ended: ended.map(|(ended, cause)| (ended.time_ns, cause)),
-            learnt: believed.and_then(|believed| believed.learnt).or(stopped),
+            ended: tenure.and_then(|tenure| tenure.to).map(|(end, cause)| (end.time_ns, cause)),
+            learnt: belief.and_then(|belief| belief.learnt).or(stopped),
             work: self.works.get(&grant.hold).copied().unwrap_or_default(),
         }
     }
@@ -234,7 +244,10 @@ impl<'a> RunState<'a> {
         let last = self.grants_of(grant.lock, self.rank(grant)).len().checked_sub(1)?;
         let LockGrants { all, highest } = &self.by_lock[&grant.lock];
         let (token, position) = highest[last];
-        if all[position].token_before(self.now) == token && self.rank(all[position]) < self.rank(grant) {
+        // The index is of the whole run. It is wrong if that token is yet to come, or its grant has been reissued since.
+        let is_current =
+            all[position].token_before(self.now) == token && self.rank(all[position]) < self.rank(grant);
+        if is_current {
             return token;
         }
         self.others(hold, false).filter_map(|other| other.token).max()
@@ -242,15 +255,13 @@ impl<'a> RunState<'a> {
 
     /// Returns the grants of the same lock after `hold` if `are_later`, otherwise those before it.
     pub(super) fn others(&self, hold: Option<Hold>, are_later: bool) -> impl Iterator<Item = GrantState> {
-        let this =
+        let subject =
             hold.and_then(|hold| self.chronicle.grant(hold)).map(|grant| (grant.lock, self.rank(grant)));
-        let is_there = move |grant: &&GrantFate| {
-            let rank = self.rank(grant);
-            this.is_some_and(|(lock, this)| {
-                grant.lock == lock && if are_later { rank > this } else { rank < this }
-            })
+        let side = if are_later { Ordering::Greater } else { Ordering::Less };
+        let is_on_that_side = move |other: &&GrantFate| {
+            subject.is_some_and(|(lock, rank)| other.lock == lock && self.rank(other).cmp(&rank) == side)
         };
-        self.grants().iter().filter(is_there).map(|grant| self.grant_state(grant))
+        self.grants().iter().filter(is_on_that_side).map(|grant| self.grant_state(grant))
     }
 
     /// Records a grant. Returns `true` if it reissues an earlier `hold`, which moves it to the end of the
@@ -272,11 +283,13 @@ impl<'a> RunState<'a> {
     /// Returns the latest grant of `lock`, ignoring `besides`.
     fn latest(&self, lock: LockId, besides: Option<Hold>) -> Option<&'a GrantFate> {
         let is_granted = |grant: &GrantFate| !grant.owned.is_empty() || !self.has_owners;
-        let predicate =
-            |grant: &GrantFate| grant.lock == lock && Some(grant.hold) != besides && is_granted(grant);
-        let reissued = self.reissued.keys().filter_map(|&hold| self.chronicle.grant(hold));
-        let last = self.grants_of(lock, self.now).iter().copied().rfind(|grant| predicate(grant));
-        last.into_iter().chain(reissued.filter(|grant| predicate(grant))).max_by_key(|grant| self.rank(grant))
+        let is_eligible =
+            |grant: &&GrantFate| grant.lock == lock && Some(grant.hold) != besides && is_granted(grant);
+        let last_begun = self.grants_of(lock, self.now).iter().copied().rfind(is_eligible);
+        // A reissued grant may have begun earlier than that one, and yet come after it.
+        let reissued =
+            self.reissued.keys().filter_map(|&hold| self.chronicle.grant(hold)).filter(is_eligible);
+        last_begun.into_iter().chain(reissued).max_by_key(|grant| self.rank(grant))
     }
 
     /// Returns the grant that `worker` owns but for which it has not yet received a response.

@@ -16,9 +16,9 @@ use fencepost_models::internal::advice::Hazard;
 use fencepost_models::resources::fence;
 use fencepost_models::workload::Harm;
 
-use super::{Case, Stall};
 use crate::execution::trial::{Change, Goal, Outcome};
 use crate::syntax::distinct::distinct;
+use crate::verdict::{Case, Stall, sound_fences};
 
 pub use cause::Cause;
 
@@ -160,9 +160,7 @@ fn current_fence(case: &Case<'_>, finding: &Finding) -> FenceMode {
 fn fences(case: &Case<'_>, finding: &Finding, modes: &[FenceMode]) -> Vec<Change> {
     let helps = match finding.kind {
         FindingKind::Overlap => &[],
-        FindingKind::DoubleDebit if case.workload.harm == Harm::DoubleDebits => {
-            super::sound_fences(case.workload)
-        }
+        FindingKind::DoubleDebit if case.workload.harm == Harm::DoubleDebits => sound_fences(case.workload),
         _ => modes,
     };
     let has_tokens = case.lock(finding.lock).is_none_or(|lock| lock.tokens != TokenOrigin::None);

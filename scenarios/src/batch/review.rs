@@ -39,12 +39,6 @@ pub use liveness::StallSource;
 pub use search::Witness;
 pub use sizing::{Exposure, LeaseRisk, leases_for};
 
-/// The items that only the other crates of Fencepost use. They may change in any release.
-#[doc(hidden)]
-pub mod internal {
-    pub use crate::verdict::design::server_loss::{Fate, ServerLoss, Victim, replicated};
-}
-
 /// The test results of a design and of the changes to it.
 #[derive(Clone, Debug)]
 #[non_exhaustive]

@@ -128,13 +128,13 @@ impl<'a> Case<'a> {
     }
 
     /// Returns the node that a fault hits if that node takes no part in the run, so that the fault has no effect.
-    pub fn idle_target(&self, fault: &Nemesis) -> Option<NodeId> {
+    pub(crate) fn idle_target(&self, fault: &Nemesis) -> Option<NodeId> {
         let idle = nodes::idle(self.header, self.workload, self.run.map(|run| run.config.lock));
         nodes::idle_target(self.header, fault, &idle)
     }
 
     /// Returns `true` if a fault hits an idle node, or a disk or datagrams that its node does not use.
-    pub fn has_no_effect(&self, fault: &Nemesis) -> bool {
+    pub(crate) fn has_no_effect(&self, fault: &Nemesis) -> bool {
         let is_diskless = |node: NodeId| {
             let config = self.run?.config;
             let scene =
@@ -201,40 +201,40 @@ impl<'a> Case<'a> {
     }
 
     /// Returns the entries up to and including `time_ns`.
-    pub(super) fn until(&self, time_ns: u64) -> &'a [Entry] {
+    pub(crate) fn until(&self, time_ns: u64) -> &'a [Entry] {
         &self.entries[..self.entries.partition_point(|entry| entry.time_ns <= time_ns)]
     }
 
     /// Returns `true` if a node is part of the lock service.
-    pub(super) fn is_server(&self, node: NodeId) -> bool {
+    pub(crate) fn is_server(&self, node: NodeId) -> bool {
         nodes::is_server(self.header, node)
     }
 
     /// Returns `true` for the ledger and the downstream service, which take no part in obtaining the lock.
-    pub(super) fn is_resource(&self, node: NodeId) -> bool {
+    pub(crate) fn is_resource(&self, node: NodeId) -> bool {
         nodes::is_resource(self.header, node)
     }
 
-    pub(super) fn has(&self, test: impl Fn(&Event) -> bool) -> bool {
+    pub(crate) fn has(&self, test: impl Fn(&Event) -> bool) -> bool {
         self.entries.iter().any(|entry| test(&entry.event))
     }
 
     /// Returns the modelled lock. For a library, that is the lock on which it runs.
-    pub(super) fn model(&self) -> Option<&'static LockInfo> {
+    pub(crate) fn model(&self) -> Option<&'static LockInfo> {
         self.run.map(|run| catalogue::base_lock(run.config.lock))
     }
 
     /// Returns the value of a parameter as written, or `None` if it is unknown or belongs to another lock.
-    pub(super) fn parameter(&self, name: &str) -> Option<&'a str> {
+    pub(crate) fn parameter(&self, name: &str) -> Option<&'a str> {
         self.run?.parameter(name)
     }
 
-    pub(super) fn lock(&self, lock: Option<LockId>) -> Option<&'a Lock> {
+    pub(crate) fn lock(&self, lock: Option<LockId>) -> Option<&'a Lock> {
         self.header.locks.get(lock.unwrap_or_default().0 as usize)
     }
 
     /// Returns `true` if the lock expires a fixed time after each grant or renewal.
-    pub(super) fn is_lease(&self, lock: Option<LockId>) -> bool {
+    pub(crate) fn is_lease(&self, lock: Option<LockId>) -> bool {
         self.lock(lock).is_none_or(|lock| lock.ttl_ns > 0 && !lock.by_session)
     }
 
@@ -243,7 +243,7 @@ impl<'a> Case<'a> {
         self.run?.config.lock.profile().idle_setting.map(|it| it.name)
     }
 
-    pub(super) fn safeguards(&self) -> Option<Safeguards<'a>> {
+    pub(crate) fn safeguards(&self) -> Option<Safeguards<'a>> {
         self.run.map(|run| Safeguards {
             lock: run.config.lock,
             parameters: run.scenario.parameters_of(run.config.lock),
@@ -251,16 +251,16 @@ impl<'a> Case<'a> {
     }
 
     /// Returns a change for each setting that could prevent a hazard, and does not.
-    pub(super) fn against(&self, hazard: Hazard) -> Vec<Change> {
+    pub(crate) fn against(&self, hazard: Hazard) -> Vec<Change> {
         self.safeguards().map(|it| it.against(hazard)).unwrap_or_default()
     }
 
-    pub(super) fn is_exposed_to(&self, hazard: Hazard) -> bool {
+    pub(crate) fn is_exposed_to(&self, hazard: Hazard) -> bool {
         !self.against(hazard).is_empty()
     }
 
     /// Returns `true` if a grant counts only once a replica has it.
-    pub(super) fn waits_for_replica(&self) -> bool {
+    pub(crate) fn waits_for_replica(&self) -> bool {
         self.safeguards()
             .is_some_and(|it| it.lock.profile().waits_for_replica || it.prevents(Hazard::AsyncReplication))
     }

@@ -1,6 +1,5 @@
 //! Decides whether a reviewed design passes, on which conditions, and how it ranks among others.
 
-pub(crate) mod candidates;
 pub(crate) mod outcome;
 pub(crate) mod ranking;
 pub(crate) mod server_loss;

@@ -11,7 +11,7 @@ use fencepost_models::internal::{NodeRole, Note, Notes};
 use super::{Cause, Diagnosis, corrected, fences, repaired_fence};
 use crate::execution::trial::Change;
 use crate::verdict::Case;
-use crate::verdict::design::candidates::durable_deployment;
+use crate::verdict::safeguards::durable_deployment;
 
 pub(super) fn service(case: &Case<'_>, finding: &Finding, fault: ServiceFault) -> Diagnosis {
     let blamed = Diagnosis::new(Cause::Blamed(finding.blame));

@@ -23,7 +23,6 @@ use crate::execution::row::{Example, Verdict};
 use crate::execution::runner::{Options, judge};
 use crate::execution::trial::{Baseline, Change};
 use crate::verdict::design::outcome::{CALM, GC_PAUSE};
-use crate::verdict::design::server_loss::Fate;
 use crate::verdict::design::{Evidence, Searched};
 use crate::verdict::{Case, Cause, Claim, Remedy};
 
@@ -303,7 +302,7 @@ impl Assessment {
         Ok(())
     }
 
-    pub(super) fn evidence(&self) -> Evidence<'_> {
+    pub(crate) fn evidence(&self) -> Evidence<'_> {
         let has_error = self.witnesses.iter().any(|it| it.counterexample.error.is_some())
             || self.liveness_hunt.as_ref().is_some_and(|it| it.exit() == Exit::OurFault);
         let hunt = if has_error { Some(Exit::OurFault) } else { self.hunt.as_ref().map(Report::exit) };
@@ -354,15 +353,8 @@ impl Assessment {
         self.evidence().outages().collect()
     }
 
-    /// Returns the longest outage after one server meets this fate, with its test. `None` if that was not tested.
-    #[doc(hidden)]
-    pub fn server_outage(&self, fate: Fate) -> Option<(&FaultTest, Outage)> {
-        self.evidence().server_outage(fate)
-    }
-
     /// Returns the tests that `original` failed, and that do not apply to this design.
-    #[doc(hidden)]
-    pub fn not_faced(&self, original: &Assessment) -> Vec<&FaultTest> {
+    pub(crate) fn not_faced(&self, original: &Assessment) -> Vec<&FaultTest> {
         let pairs = self.faults.iter().zip(&original.faults);
         let is_skipped = |it: &FaultTest| matches!(it.outcome, Outcome::Inapplicable(_));
         let is_missed = |(own, theirs): &(&FaultTest, &FaultTest)| {

@@ -71,7 +71,7 @@ fn assessment(it: &Assessment) -> Value {
 }
 
 fn server_outage(it: &Assessment, fate: Fate) -> Option<Outage> {
-    let (test, outage) = it.server_outage(fate)?;
+    let (test, outage) = it.evidence().server_outage(fate)?;
     Some(as_reported(test, outage))
 }
 

@@ -7,6 +7,7 @@ use fencepost_models::catalogue::base_lock;
 use fencepost_models::catalogue::behaviour::has_lease;
 use fencepost_models::client::lock::LockInfo;
 use fencepost_models::internal::advice::Hazard;
+use fencepost_sim::fault::Target;
 
 use super::is_fenced;
 use super::server_loss::{Fate, ServerLoss, Victim, hides_servers};
@@ -90,33 +91,36 @@ impl FaultTest {
     /// Judges a test of which only a part applies, such as a restart in place of a failover, if that is the very part
     /// that `failed` had.
     pub(crate) fn judge_like(&mut self, failed: &FaultTest, design: &Design) {
-        let fired = |it: &FaultTest| {
-            let faults = it.scenario.faults_of(it.result.row.lock).iter().zip(&it.result.faults);
-            Vec::from_iter(faults.filter(|(_, strikes)| strikes.runs > 0).map(|(it, _)| it.target.clone()))
-        };
-        let is_same = self.lacks_replica() == failed.lacks_replica() && fired(self) == fired(failed);
+        let is_same =
+            self.lacks_replica() == failed.lacks_replica() && self.targets_hit() == failed.targets_hit();
         if is_same && matches!(self.outcome, Outcome::Inapplicable(_)) {
             self.outcome = outcome(design, &self.scenario, &self.result, true);
         }
     }
 
+    /// Returns the targets of the faults that fired in any run.
+    fn targets_hit(&self) -> Vec<&Target> {
+        let faults = self.scenario.faults_of(self.result.row.lock).iter().zip(&self.result.faults);
+        faults.filter(|(_, firings)| firings.runs > 0).map(|(fault, _)| &fault.target).collect()
+    }
+
     /// Returns `true` if these runs show a failure beyond those of `other`. Runs that prove nothing are never worse.
     pub(crate) fn is_worse_than(&self, other: &FaultTest) -> bool {
-        let failures = |it: &FaultTest| {
+        // Arrays compare from their first element, so the most severe failure decides.
+        let failures = |test: &FaultTest| {
             [
-                it.outcome == Outcome::Corrupted,
-                it.result.liveness_failures > 0,
-                it.outcome == Outcome::BadToken,
+                test.outcome == Outcome::Corrupted,
+                test.result.liveness_failures > 0,
+                test.outcome == Outcome::BadToken,
             ]
         };
-        failures(self) > failures(other)
-            || failures(self) == failures(other)
-                && (&self.outcome, &other.outcome) == (&Outcome::Overlapped, &Outcome::NoneSeen)
+        // An overlap must not replace a result that is inconclusive or does not apply.
+        let adds_overlap = self.outcome == Outcome::Overlapped && other.outcome == Outcome::NoneSeen;
+        failures(self) > failures(other) || failures(self) == failures(other) && adds_overlap
     }
 
     /// Returns the server that this form of the failover test loses, if it has no other fault.
-    #[doc(hidden)]
-    pub fn loss(&self) -> Option<ServerLoss> {
+    pub(crate) fn loss(&self) -> Option<ServerLoss> {
         let is_restart = self.lacks_replica() && !self.result.lacks_fault();
         self.loss.or(is_restart.then_some(ServerLoss { victim: Victim::Only, fate: Fate::Restarts }))
     }
@@ -217,6 +221,7 @@ impl FaultTest {
     }
 }
 
+/// A lock without a setup of its own gets the file's general fault, which is a restart.
 fn lacks_replica(scenario: &Scenario, result: &RowResult) -> bool {
     scenario.name == FAILOVER && scenario.faults_of(result.row.lock) == scenario.faults
 }
@@ -234,63 +239,98 @@ fn needs_its_only_replica(design: &Design) -> bool {
     design.row().lock.profile().waits_for_replica && design.safeguards().is_exposed_to(Hazard::LastReplica)
 }
 
+/// The index of the fault of the clock test that steps a later holder's clock.
+const HOLDER_STEP: usize = 1;
+
 /// Returns `true` if this is a clock test whose second step waits for a later holder, which a stable leader rules out.
 fn lacks_handovers(scenario: &Scenario, result: &RowResult) -> bool {
-    scenario.name == CLOCK_STEP && result.row.workload.elects_leader() && result.missing_faults().eq([1])
+    scenario.name == CLOCK_STEP
+        && result.row.workload.elects_leader()
+        && result.missing_faults().eq([HOLDER_STEP])
 }
 
 /// Returns the results without a fault that could not fire. Every other reason to doubt them remains.
 fn judged<'r>(scenario: &Scenario, result: &'r RowResult) -> Cow<'r, RowResult> {
     let mut result = Cow::Borrowed(result);
     if lacks_handovers(scenario, &result) {
-        result.to_mut().faults.remove(1);
+        result.to_mut().faults.remove(HOLDER_STEP);
     }
     result
 }
 
 /// Judges a test. Unless `accepts_part`, one that has only a part of its fault does not count as passed.
+///
+/// A failure is reported whatever else is wrong with the test. A clean result counts only once every reason to doubt
+/// it has been ruled out.
 fn outcome(design: &Design, scenario: &Scenario, result: &RowResult, accepts_part: bool) -> Outcome {
-    let (lacks_handovers, result) = (lacks_handovers(scenario, result), &*judged(scenario, result));
-    let is_out_of_reach = hides_servers(result.row.lock) && [FAILOVER, LOST_FSYNC].contains(&&*scenario.name);
-    let reason = || result.inconclusive_reason(scenario).unwrap_or("the lock stayed stuck".to_owned());
-    // A short time limit also leaves work unfinished, but says nothing about the design.
-    let stalls = scenario.name == CALM
-        && (result.liveness() == Verdict::Fail
-            || result.jobs == 0 && !design.sets("limit")
-            || result.obstacles.keys().any(|it| matches!(it, Obstacle::WorkOutlivesLease { .. })));
-    match (Basis::of(result), result.exclusion()) {
-        (Basis::Corrupted, _) => Outcome::Corrupted,
-        _ if stalls => Outcome::Stalled,
-        _ if result.jobs == 0 && scenario.name == FAILOVER && needs_its_only_replica(design) => {
-            Outcome::Inconclusive(
-                "no replica was left to confirm a grant, so no client obtained the lock. Add a second replica \
-                 (redis_replicas=2)"
-                    .to_owned(),
-            )
+    let lacks_handovers = lacks_handovers(scenario, result);
+    let result = &*judged(scenario, result);
+    let basis = Basis::of(result);
+    let inconclusive = |reason: &str| Outcome::Inconclusive(reason.to_owned());
+    let inapplicable = |reason: &str| Outcome::Inapplicable(reason.to_owned());
+    let untested = || {
+        Outcome::Inconclusive(
+            result.inconclusive_reason(scenario).unwrap_or("the lock stayed stuck".to_owned()),
+        )
+    };
+
+    if basis == Basis::Corrupted {
+        return Outcome::Corrupted;
+    }
+    if scenario.name == CALM && stalls(design, result) {
+        return Outcome::Stalled;
+    }
+    if result.jobs == 0 {
+        return inconclusive(why_no_grant(design, scenario));
+    }
+    if result.faults.iter().any(|fault| !fault.applies) {
+        return inapplicable("the lock has no such server");
+    }
+    if design.relies_on_tokens() && result.tally(Count::TokenFaults).total > 0 {
+        return Outcome::BadToken;
+    }
+    if let Some(reason) = missing_part(scenario, result).filter(|_| !accepts_part) {
+        return inapplicable(reason);
+    }
+    match result.exclusion() {
+        _ if basis == Basis::Untested => untested(),
+        Verdict::Fail => Outcome::Overlapped,
+        _ if lacks_handovers && !accepts_part => {
+            inapplicable("only the server's clock jumped, because the leader never changed")
         }
-        _ if result.jobs == 0 => {
-            Outcome::Inconclusive("no client obtained the lock with these settings".to_owned())
-        }
-        _ if result.faults.iter().any(|it| !it.applies) => {
-            Outcome::Inapplicable("the lock has no such server".to_owned())
-        }
-        _ if design.relies_on_tokens() && result.tally(Count::TokenFaults).total > 0 => Outcome::BadToken,
-        _ if lacks_replica(scenario, result) && !accepts_part => {
-            Outcome::Inapplicable("no replica is modelled".to_owned())
-        }
-        _ if is_out_of_reach && !accepts_part => {
-            Outcome::Inapplicable("the service only pauses, because its servers are not modelled".to_owned())
-        }
-        (Basis::Untested, _) => Outcome::Inconclusive(reason()),
-        (_, Verdict::Fail) => Outcome::Overlapped,
-        _ if lacks_handovers && !accepts_part => Outcome::Inapplicable(
-            "only the server's clock jumped, because the leader never changed".to_owned(),
-        ),
-        // A long enough pause breaks every lease.
+        // A long enough pause breaks every lease, so this one was too short.
         _ if scenario.name == GC_PAUSE && has_lease(result.row.lock) => {
-            Outcome::Inconclusive("no other client took the lock during the pause".to_owned())
+            inconclusive("no other client took the lock during the pause")
         }
-        (_, Verdict::Pass) => Outcome::NoneSeen,
-        _ => Outcome::Inconclusive(reason()),
+        Verdict::Pass => Outcome::NoneSeen,
+        Verdict::Unknown => untested(),
+    }
+}
+
+/// Returns `true` if runs without a fault show that the design cannot finish its work.
+fn stalls(design: &Design, result: &RowResult) -> bool {
+    // A short time limit also leaves work unfinished, but says nothing about the design.
+    let never_starts = result.jobs == 0 && !design.sets("limit");
+    let outlives_lease = result.obstacles.keys().any(|it| matches!(it, Obstacle::WorkOutlivesLease { .. }));
+    result.liveness() == Verdict::Fail || never_starts || outlives_lease
+}
+
+fn why_no_grant(design: &Design, scenario: &Scenario) -> &'static str {
+    if scenario.name == FAILOVER && needs_its_only_replica(design) {
+        "no replica was left to confirm a grant, so no client obtained the lock. Add a second replica (redis_replicas=2)"
+    } else {
+        "no client obtained the lock with these settings"
+    }
+}
+
+/// Returns why the lock's model has only a milder form of the test's fault, if that is so.
+fn missing_part(scenario: &Scenario, result: &RowResult) -> Option<&'static str> {
+    let needs_servers = [FAILOVER, LOST_FSYNC].contains(&&*scenario.name);
+    if lacks_replica(scenario, result) {
+        Some("no replica is modelled")
+    } else if needs_servers && hides_servers(result.row.lock) {
+        Some("the service only pauses, because its servers are not modelled")
+    } else {
+        None
     }
 }

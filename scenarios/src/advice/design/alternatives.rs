@@ -1,0 +1,72 @@
+//! Proposes ways to do without a design's kind of lock.
+
+use fencepost_checker::history::FenceMode;
+use fencepost_models::catalogue;
+use fencepost_models::client::lock::{DataPlacement, LockInfo};
+use fencepost_models::internal::advice::Hazard;
+use fencepost_models::workload::Harm;
+
+use super::{IDLE_NS, SECOND, duration};
+use crate::definition::design::server_of;
+use crate::execution::trial::Change;
+use crate::verdict::design::outcome::GC_PAUSE;
+use crate::verdict::design::{Evidence, Outage};
+
+impl Evidence<'_> {
+    /// Returns the changes for a row lock in the database that holds the data, and for conditional writes alone.
+    pub fn other_approaches(&self) -> Vec<Vec<Change>> {
+        [self.row_lock(), self.no_lock()].into_iter().flatten().collect()
+    }
+
+    fn row_lock(&self) -> Option<Vec<Change>> {
+        let (design, current) = (self.design, self.design.row.lock);
+        if current.data == DataPlacement::WithLock {
+            return None;
+        }
+        let storage = design.storage().or(server_of(current))?;
+        // A team that already locks in its database keeps those servers, and with them any failover.
+        let keeps_servers = server_of(current) == Some(storage) && catalogue::is_built_in(current.family);
+        let suits = |lock: &&LockInfo| {
+            let is_sound_row_lock = lock.profile().is_row_lock && lock.profile().corrected.is_none();
+            let holds_data = lock.data == DataPlacement::WithLock && server_of(lock) == Some(storage);
+            is_sound_row_lock && holds_data && (!keeps_servers || lock.family == current.family)
+        };
+        let lock = catalogue::built_in_locks().filter(suits).min_by_key(|it| it.family != current.family)?;
+
+        // Without this timeout, the lock of a dead host lasts until TCP keepalives give up, after hours.
+        let idle_setting = lock.profile().idle_setting.filter(|it| !design.sets(it.name));
+        let within_limit_ns = design.max_outage_ns().map_or(IDLE_NS, |max_ns| IDLE_NS.min(max_ns / 5 * 4));
+        let idle_ns = within_limit_ns.max(2 * design.longest_job_ns().next_multiple_of(SECOND));
+        let mut changes = self.switch_to(lock, FenceMode::Off);
+        changes.extend(idle_setting.map(|it| duration(it.name, idle_ns)));
+        Some(changes)
+    }
+
+    fn no_lock(&self) -> Option<Vec<Change>> {
+        let design = self.design;
+        // Without a lock, every client would repeat the external call of every job.
+        let can_retry = design.row.workload.harm == Harm::LostDebits
+            && design.available_fences().contains(&FenceMode::Cas);
+        // The tests without a lock have no server to fail, so they would hide what the lock's servers do to the data.
+        let hides_defect = design.holds_data() && self.has_unreliable_servers();
+        let none = catalogue::lock("none").filter(|_| design.has_lock() && can_retry && !hides_defect)?;
+        Some(self.switch_to(none, FenceMode::Cas))
+    }
+
+    /// Returns `true` if the lock's servers can lose writes, fill up, or be unavailable for too long.
+    fn has_unreliable_servers(&self) -> bool {
+        let design = self.design;
+        let is_too_long =
+            |outage: Outage| outage.is_open || design.marginal_outage_ns().is_some_and(|ns| outage.ns > ns);
+        let mut server_outages =
+            self.outages().filter(|(test, _)| test.is_some_and(|it| it.scenario.name != GC_PAUSE));
+        design.durability_fixes().is_some()
+            || design.safeguards().is_exposed_to(Hazard::FullMemory)
+            || server_outages.any(|(_, outage)| is_too_long(outage))
+    }
+
+    fn switch_to(&self, lock: &'static LockInfo, fence: FenceMode) -> Vec<Change> {
+        let other_fence = (fence != self.design.row.fence).then_some(Change::Fence(fence));
+        [Change::Lock(lock)].into_iter().chain(other_fence).collect()
+    }
+}

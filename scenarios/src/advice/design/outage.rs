@@ -1,0 +1,143 @@
+//! Proposes the changes that could bring a design's longest outage within the team's limit.
+
+use std::time::Duration;
+
+use fencepost_models::base::policy::Timeout;
+use fencepost_models::base::setting::{Setting, SettingKind};
+use fencepost_models::catalogue::{self, base_lock};
+use fencepost_models::client::lock::LockInfo;
+
+use super::{IDLE_NS, SECOND, duration, set};
+use crate::definition::design::Design;
+use crate::execution::trial::Change;
+use crate::syntax::quantity::Span;
+use crate::verdict::design::outcome::{FAILOVER, FaultTest};
+use crate::verdict::design::server_loss::{ServerLoss, replicated};
+use crate::verdict::design::{Evidence, Outage};
+
+/// The most times that one timer expires in an outage. A greater excess over the limit has another cause.
+const EXPIRIES_MAX: u64 = 4;
+
+impl Evidence<'_> {
+    /// Returns the candidates in the order in which to test them, or none if the limit is met with a margin.
+    pub(super) fn shorter_outages(&self) -> Vec<Change> {
+        let (design, longest) = (self.design, self.outages().max_by_key(|(_, outage)| *outage));
+        let Some((limit_ns, (test, outage))) = design.max_outage_ns().zip(longest) else { return Vec::new() };
+        if !outage.is_open && design.marginal_outage_ns().is_some_and(|ns| outage.ns <= ns) {
+            return Vec::new();
+        }
+        let excess = Excess { design, outage, limit_ns };
+        let for_server_loss = test.and_then(FaultTest::loss).map(|loss| excess.for_server_loss(loss));
+        // No timer ends an outage after which work never resumes.
+        if test.is_some_and(|it| it.is_standstill) {
+            return for_server_loss.unwrap_or_default();
+        }
+        let profile = design.row().lock.profile();
+        let is_failover = test.is_some_and(|it| it.scenario.name == FAILOVER && !it.hits_replica());
+        let detection = profile.failover_setting.filter(|_| is_failover).map(|(name, _)| name);
+        let expiry = if profile.lifetime.has_lease() { Some("lease") } else { profile.expiry_setting };
+
+        // A quicker takeover comes first, because a shorter lease also expires during shorter pauses.
+        let takeover = profile.takeover_settings.iter().filter(|_| !outage.is_open);
+        let mut changes = Vec::from_iter(takeover.map(|(name, value)| set(name, value)));
+        changes.extend(excess.connection_timeout(detection.is_some()));
+        changes.extend(detection.into_iter().chain(expiry).filter_map(|timer| excess.shortened(timer)));
+        changes.extend(for_server_loss.unwrap_or_default());
+        changes
+    }
+}
+
+/// An outage that exceeds the limit of its design, or comes close to it.
+struct Excess<'a> {
+    design: &'a Design,
+    outage: Outage,
+    limit_ns: u64,
+}
+
+impl Excess<'_> {
+    /// Returns the highest value of a timer in nanoseconds, or `None` if the design has no such parameter.
+    fn timer_ns(&self, name: &str) -> Option<u64> {
+        self.design.parameters().get(name).map(|it| it.span.high.unsigned_abs())
+    }
+
+    /// Shortens a timer in proportion to the excess, with a margin of a fifth.
+    fn shortened(&self, timer: &'static str) -> Option<Change> {
+        let Excess { design, outage, limit_ns } = *self;
+        let old_ns = self.timer_ns(timer)?;
+        let has_other_cause = outage.is_open || outage.ns.saturating_sub(limit_ns) / EXPIRIES_MAX > old_ns;
+        let scaled_ns = match old_ns {
+            // The timer is off.
+            0 => limit_ns,
+            _ if has_other_cause => return None,
+            _ => (u128::from(old_ns) * u128::from(limit_ns) / u128::from(outage.ns.max(1))) as u64,
+        };
+        let new_ns = whole_seconds(scaled_ns / 5 * 4);
+        // A session that ends while it is idle must outlast the job.
+        let is_idle_timeout = design.row().lock.profile().expiry_setting == Some(timer);
+        let least_ns = if is_idle_timeout { design.longest_job_ns() } else { 0 };
+        (new_ns > least_ns).then(|| duration(timer, new_ns))
+    }
+
+    /// Proposes the timeout that ends a wait on a dead connection, if the lease does not explain the outage.
+    fn connection_timeout(&self, is_failover: bool) -> Option<Change> {
+        let (design, profile) = (self.design, self.design.row.lock.profile());
+        if !profile.lifetime.has_lease() || self.outage.ns <= design.lease_ns() + SECOND {
+            return None;
+        }
+        if is_failover {
+            // A client learns that its primary is gone only when a request times out, and may need several attempts.
+            let request_ns = whole_seconds(self.limit_ns / 12).clamp(SECOND, 30 * SECOND);
+            let is_slow = match design.scenario.run_config(design.row, 0).request_policy().timeout {
+                Timeout::After(wait) => wait > Duration::from_nanos(2 * request_ns),
+                timeout => timeout == Timeout::Never,
+            };
+            return is_slow.then(|| duration("request_timeout", request_ns));
+        }
+        // An abandoned transaction locks the lease's row until its session ends. A timeout of zero is off.
+        let (name, idle_ns) =
+            (profile.idle_setting?.name, whole_seconds(self.limit_ns / 2).clamp(SECOND, IDLE_NS));
+        let old_ns = self.timer_ns(name).unwrap_or(0);
+        (old_ns == 0 || old_ns > idle_ns).then(|| duration(name, idle_ns))
+    }
+
+    /// Proposes what a lock needs to survive the loss of a server: more servers, the default of a timer that the team
+    /// has lengthened, the standard client, or a limit on the wait for a lock that has no lease.
+    fn for_server_loss(&self, loss: ServerLoss) -> Vec<Change> {
+        let lock = self.design.row.lock;
+        let mut changes =
+            Vec::from_iter(lock.family.settings.iter().filter_map(|it| self.restored(it, loss)));
+        if loss == ServerLoss::TOTAL {
+            changes.extend(replicated(lock).map(Change::Lock));
+        } else if self.outage.is_open {
+            changes.extend(standard_client(lock).filter(|it| *it != base_lock(lock)).map(Change::Lock));
+        }
+        // A waiter for a session lock stays blocked on its dead connection.
+        if !self.outage.is_open && !lock.profile().lifetime.has_lease() {
+            changes.push(duration("give_up_after", whole_seconds(self.limit_ns / 3).max(SECOND)));
+        }
+        changes
+    }
+
+    /// Returns the change back to a setting's default, if the team has chosen fewer servers or a longer timer.
+    fn restored(&self, setting: &Setting, loss: ServerLoss) -> Option<Change> {
+        let given = self.design.parameters().get(setting.name).filter(|_| self.design.sets(setting.name))?;
+        let (low, high) = setting.default;
+        let is_worse = match setting.kind {
+            SettingKind::Count => given.span.low < low,
+            // A default of zero turns a timeout off.
+            SettingKind::Duration => loss != ServerLoss::TOTAL && high > 0 && given.span.high > high,
+            SettingKind::Choice(_) => false,
+        };
+        is_worse.then(|| Change::Set(setting.name, Span { low, high }.written(given.kind)))
+    }
+}
+
+/// Returns the first lock of the same family that keeps its data and its grants in the same way.
+fn standard_client(lock: &LockInfo) -> Option<&'static LockInfo> {
+    let traits = |it: &LockInfo| (it.family, it.data, it.profile().lifetime);
+    catalogue::built_in_locks().find(|it| traits(it) == traits(lock))
+}
+
+fn whole_seconds(ns: u64) -> u64 {
+    ns / SECOND * SECOND
+}

@@ -115,11 +115,12 @@ impl Advice {
 
     /// Returns the sentences that the reference adds to the setting's own description.
     pub fn sentences(&self) -> Vec<String> {
-        let needs = self.needs.map(|(other, values)| format!("Needs `{}` {}.", other.name, either(values)));
+        let needs =
+            self.needs.map(|(other, values)| format!("Needs `{}` to be {}.", other.name, as_code(values)));
         let exempt = self.exemption.map(|(locks, _)| format!("Has no effect on {locks}."));
         let survives = |hazard, event| {
             let values = self.safe_values(hazard)?;
-            Some(format!("Acknowledged writes survive {event} with {}.", either(values)))
+            Some(format!("Acknowledged writes survive {event} with {}.", as_code(values)))
         };
         let all = [
             needs,
@@ -129,6 +130,11 @@ impl Advice {
         ];
         all.into_iter().flatten().collect()
     }
+}
+
+fn as_code(values: &[&str]) -> String {
+    let quoted = Vec::from_iter(values.iter().map(|it| format!("`{it}`")));
+    either(&Vec::from_iter(quoted.iter().map(String::as_str)))
 }
 
 fn either(values: &[&str]) -> String {

@@ -66,6 +66,8 @@ pub(crate) struct Assumptions {
     pub(crate) blind_spots: Vec<BlindSpot>,
     /// The first two time zones that ignored lines name, each with its line.
     pub(crate) zones: Vec<(u64, String)>,
+    /// The lines, in order, at which a local time goes back as when daylight saving time ends.
+    pub(crate) steps_back: Vec<u64>,
     unread: Option<(u64, String, u64)>,
 }
 
@@ -101,6 +103,7 @@ impl Assumptions {
         remarks.list.iter().for_each(|it| self.add(it.topic, &it.text));
         self.records.used += remarks.records.used;
         remarks.records.ignored.iter().for_each(|(reason, count)| self.records.ignore(reason, *count));
+        self.steps_back.extend(remarks.steps_back.iter().map(|line| line + offset));
         remarks.zones.iter().for_each(|(line, zone)| self.note_zone(line + offset, zone));
         if let Some((line, text, count)) = remarks.unread {
             self.unread.get_or_insert((line + offset, text, 0)).2 += count;

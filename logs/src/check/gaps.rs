@@ -36,6 +36,7 @@ pub(super) fn conclude(
     }
     report_origins(&tracks, context);
     report_rival_renewal(&tracks, context);
+    report_repeated_hour(&tracks.holds, &mut context.assumptions);
     report_fields(&tracks, options, context);
     report_early_grants(&tracks.holds, options, context);
     if options.allows(Gap::UnmatchedReleases) {
@@ -148,6 +149,24 @@ fn report_origins(tracks: &Tracks, context: &mut Context) {
         ),
         &format!("Add the earlier lines{naming} or pass --allow unmatched-releases if it held nothing."),
     );
+}
+
+/// Reports a hold during which the local time went back, so that it lasted an hour longer than its times say.
+fn report_repeated_hour(holds: &[Hold], assumptions: &mut Assumptions) {
+    let steps = &assumptions.steps_back;
+    let step_in = |hold: &Hold| {
+        let step = *steps.get(steps.partition_point(|line| *line <= hold.from.line))?;
+        (step <= hold.until.line).then_some((hold.from.line, step))
+    };
+    let Some((granted, step)) = holds.iter().find_map(step_in) else { return };
+    assumptions.blind_spots.push(BlindSpot {
+        gap: None,
+        reach: Reach::Holders,
+        cause: format!(
+            "The time goes back on line {step}, as when daylight saving time ends, so the hold from line {granted} may have lasted an hour longer"
+        ),
+        advice: "Log the zone, or pass --order time if the clock did not change.".to_owned(),
+    });
 }
 
 /// Reports a thread that renews the hold of another, unless the threads also release each other's holds, as a pool's do.

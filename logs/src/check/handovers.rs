@@ -117,6 +117,8 @@ pub(super) struct Handovers {
     fields: Vec<Reading>,
     /// The marks of each open grant, by its line.
     grants: FxHashMap<u64, Marks>,
+    /// The line and the marks of the latest grant of each lock.
+    latest: FxHashMap<usize, (u64, Marks)>,
 }
 
 fn family(hold: &Hold, context: &Context) -> Option<(Process, u64)> {
@@ -138,6 +140,29 @@ impl Handovers {
         let Some(marks) = context.marks.by_line.get(&hold.from.line) else { return };
         marks.iter().for_each(|&(index, value)| self.field(index).grant((lock, hold.process, value)));
         self.grants.insert(hold.from.line, marks.clone());
+        self.latest.insert(lock, (hold.from.line, marks.clone()));
+    }
+
+    /// Adds a release that the first reading takes for the end of a hold from before the log. If that client has had a
+    /// grant since, the release is harmless only if it really is the same client's.
+    pub(super) fn inherited_release(&mut self, lock: usize, sign: &Hold, context: &Context) {
+        if let Some((granted, grant)) = self.latest.get(&lock).cloned() {
+            self.compare_marks(lock, sign, (granted, &grant), context);
+        }
+    }
+
+    fn compare_marks(
+        &mut self,
+        lock: usize,
+        sign: &Hold,
+        (granted, grant): (u64, &Marks),
+        context: &Context,
+    ) {
+        let (line, process) = (sign.from.line, sign.process);
+        for &(index, value) in context.marks.by_line.get(&line).into_iter().flat_map(|marks| marks.iter()) {
+            let other = grant.iter().find(|it| it.0 == index).map(|it| ((lock, process, it.1), granted));
+            self.field(index).release((lock, process, value), line, other);
+        }
     }
 
     /// Adds the release that `sign` describes, and the hold that it ends in the first reading.
@@ -149,12 +174,8 @@ impl Handovers {
         if self.grants.is_empty() {
             return;
         }
-        let Some((grant, marks)) = self.grants.remove(&granted).zip(context.marks.by_line.get(&line)) else {
-            return;
-        };
-        for &(index, value) in marks.iter().filter(|_| sign.process == hold.process) {
-            let other = grant.iter().find(|it| it.0 == index).map(|it| ((lock, hold.process, it.1), granted));
-            self.field(index).release((lock, hold.process, value), line, other);
+        if let Some(grant) = self.grants.remove(&granted).filter(|_| sign.process == hold.process) {
+            self.compare_marks(lock, sign, (granted, &grant), context);
         }
     }
 

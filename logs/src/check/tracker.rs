@@ -281,8 +281,10 @@ impl Tracker {
             self.tracks.has_extent |= has_extent(&hold);
             self.tracks.handovers += u64::from(key.1 != sign.client);
             self.locks[lock].has_handover |= key.1 != sign.client;
-            if origin == Origin::Granted {
-                self.tracks.second_readings.release(lock, &sign, &hold, context);
+            match origin {
+                Origin::Granted => self.tracks.second_readings.release(lock, &sign, &hold, context),
+                Origin::Inherited => self.tracks.second_readings.inherited_release(lock, &sign, context),
+                Origin::Missing => {}
             }
             if self.keeps_all
                 || origin == Origin::Missing

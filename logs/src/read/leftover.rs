@@ -95,9 +95,11 @@ impl<'r> Leftovers<'r> {
         times.find(|it| words(it.0).iter().all(|word| WORDS.contains(&&**word)) && stamp(it.1).is_some())
     }
 
-    /// Returns the first time with a zone in another field, in nanoseconds.
+    /// Returns the first time with a zone or since 1970 in another field, in nanoseconds.
     pub(super) fn other_time_ns(&self) -> Option<i64> {
-        self.list().iter().find_map(|it| absolute_ns(it.1))
+        self.list()
+            .iter()
+            .find_map(|(name, value)| absolute_ns(value).or_else(|| epoch_deadline_ns(name, value)))
     }
 
     pub(super) fn zone(&self) -> Option<&str> {
@@ -107,6 +109,16 @@ impl<'r> Leftovers<'r> {
 
 fn absolute_ns(value: &Datum<'_>) -> Option<i64> {
     stamp(value.text().filter(|it| it.contains(':'))?).filter(|it| it.1 == Scale::Absolute).map(|it| it.0)
+}
+
+/// Reads a field such as `expires=1793693100`. Under another name, such a number is as likely an ID.
+fn epoch_deadline_ns(name: &str, value: &Datum<'_>) -> Option<i64> {
+    let ns = match value.integer()? {
+        seconds @ 1_000_000_000..4_000_000_000 => seconds * 1_000_000_000,
+        ms @ 1_000_000_000_000..4_000_000_000_000 => ms * 1_000_000,
+        _ => return None,
+    };
+    ["expir", "until", "deadline"].iter().any(|word| simplified(name).contains(word)).then_some(ns)
 }
 
 fn names_date(name: &str) -> bool {

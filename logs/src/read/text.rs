@@ -23,8 +23,8 @@ use crate::error::{Error, Result};
 use crate::options::Options;
 use election::Ends;
 pub(crate) use library::Library;
-use line::Line;
 pub(super) use line::MESSAGE_KEYS;
+use line::{Line, LocalClock};
 use pattern::{Patterns, Seen};
 pub(crate) use unused::{is_header_word, is_positional};
 
@@ -149,8 +149,10 @@ impl Text {
             return monitor::records(input, options, remarks, sink);
         }
         let (mut seen, mut own) = (Seen::default(), Assumptions::default());
+        let mut clock = LocalClock::default();
         let flow = frame::unwrap(input, remarks, &mut |number, frame| {
             let line = Line::of(frame);
+            own.steps_back.extend(clock.goes_back(&line, options).then_some(number));
             let reading = match &self.dialect {
                 Dialect::Patterns(patterns) => patterns.read(&line, options, &mut seen),
                 Dialect::Library(library) => library::read(*library, (number, &line), &self.ends, options),

@@ -316,17 +316,12 @@ impl Clock {
         else {
             return false;
         };
-        let (time, previous) =
-            (DateTime::from_timestamp_nanos(ns), DateTime::from_timestamp_nanos(previous_ns));
-        // Clocks go back at night, and both times then lie in the repeated hour.
-        let is_repeated = (60..3_600).contains(&(previous - time).num_seconds())
-            && time.hour() == previous.hour()
-            && matches!(time.hour(), 0..=3 | 23);
+        let time = DateTime::from_timestamp_nanos(ns);
         // A file with several hosts goes back for other reasons, so only the usual dates count there.
         let is_usual_date =
             scale == Scale::Local && time.weekday() == Weekday::Sun && [4, 10, 11].contains(&time.month());
         let is_one_host = !context.labels.files.is_empty() && !context.has_spans && self.has_advanced;
-        is_repeated && (is_usual_date || is_one_host)
+        repeats_an_hour(previous_ns, ns) && (is_usual_date || is_one_host)
     }
 
     /// Reads a TTL, in nanoseconds. A bare number has the unit in its field's name, or else that of the timestamps.
@@ -356,6 +351,15 @@ impl Clock {
         context.assumptions.add("ttl", format!("in {} (--ttl-unit)", self.unit));
         *self.ttl_unit.insert(self.unit)
     }
+}
+
+/// Returns `true` if two local times follow each other as they can when daylight saving time ends.
+pub(super) fn repeats_an_hour(previous_ns: i64, ns: i64) -> bool {
+    let [previous, time] = [previous_ns, ns].map(DateTime::from_timestamp_nanos);
+    // Clocks go back at night, and both times then lie in the repeated hour.
+    (60..3_600).contains(&(previous - time).num_seconds())
+        && time.hour() == previous.hour()
+        && matches!(time.hour(), 0..=3 | 23)
 }
 
 /// Returns a number that grows with a timestamp, without the checks of a [`Clock`].

@@ -401,3 +401,62 @@ fn a_field_that_clients_share_may_qualify_the_name_of_the_lock() {
     // A value that only one hold has is as likely the ID of a request.
     assert_eq!(report(log("3")).double_holders(), 1);
 }
+
+#[test]
+fn a_release_from_before_the_log_may_be_that_of_another_client() {
+    let log = |last| {
+        let later = [("red", "t2", "Obtained"), ("red", "t2", "Dropped")];
+        with_origins(
+            &[
+                [("red", "t1", "Obtained"), ("red", "t1", "Dropped"), (last, "t1", "Dropped")].as_slice(),
+                &later,
+            ]
+            .concat(),
+        )
+    };
+    assert!(!passes(&application(&log("blue"), |_| {}).unwrap()));
+    assert!(passes(&application(&log("red"), |_| {}).unwrap()));
+}
+
+#[test]
+fn other_lines_may_show_that_a_hold_spans_the_end_of_daylight_saving_time() {
+    let log = |second: &str| {
+        format!(
+            "2025-10-26 01:05:00 [b] Obtained lock x\n2025-10-26 01:06:00 [b] Dropped lock x\n\
+             2025-10-26 02:40:00 [a] Obtained lock x\n2025-10-26 02:45:00 [a] Copying\n\
+             2025-10-26 {second} [a] Copying\n2025-10-26 02:48:00 [a] Dropped lock x\n"
+        )
+    };
+    let report = application(&log("02:13:00"), |_| {}).unwrap();
+    assert!(!passes(&report) && report.blind_spots[0].contains("line 5"), "{:?}", report.blind_spots);
+    assert!(passes(&application(&log("02:46:00"), |_| {}).unwrap()));
+}
+
+#[test]
+fn the_end_of_a_lease_in_seconds_since_1970_may_show_a_zone() {
+    let hold = |from, to, expires| {
+        format!(
+            "2026-11-03 {from} [t] Obtained lock x expires={expires}\n2026-11-03 {to} [t] Dropped lock x\n"
+        )
+    };
+    let sources = [
+        Source::bytes("a", hold("08:20:00", "08:27:00", 1_793_694_300)),
+        Source::bytes("b", hold("09:25:10", "09:28:00", 1_793_694_610)),
+    ];
+    let mut options = Options::default();
+    options.patterns = vec![r"(?:(?<acquire>Obtained)|(?<release>Dropped)) lock (?<lock>\w+)".to_owned()];
+    let error = check(&sources, &options).unwrap_err().to_string();
+    assert!(error.contains("--zone b=+01:00: illegal, with double holders"), "{error}");
+}
+
+#[test]
+fn a_script_lock_is_suspect_even_if_its_only_release_comes_too_late() {
+    let log = r#"1773219720.200000 [0 10.0.0.1:4000] "EVALSHA" "a3" "1" "billing:run" "f11e9ecf120200" "30000"
+1773219720.200001 [0 lua] "get" "billing:run"
+1773219720.200002 [0 lua] "set" "billing:run" "f11e9ecf120200" "px" "30000"
+1773219721.200000 [0 10.0.0.2:4000] "EVALSHA" "51" "1" "billing:run" "f11e9ecf60200"
+1773219721.200001 [0 lua] "get" "billing:run"
+1773219722.300000 [0 10.0.0.1:4000] "SET" "lock:other" "0998078fd3f1" "NX" "PX" "30000"
+1773219722.800000 [0 10.0.0.1:4000] "DEL" "lock:other""#;
+    assert!(report(log).blind_spots.concat().contains("set billing:run"));
+}

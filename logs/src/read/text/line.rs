@@ -14,6 +14,7 @@ use crate::read::meaning::{Meaning, Part, is_level, is_requested};
 use crate::read::phrase::{mentions, record_suggests_operation, suggests_operation};
 use crate::read::stamp::find::find;
 use crate::read::stamp::{Scale, formatted, stamp};
+use crate::read::time::repeats_an_hour;
 
 /// The names under which JSON loggers write the message. Logback's `message` is only the template.
 pub(in crate::read) const MESSAGE_KEYS: [&str; 7] =
@@ -214,6 +215,28 @@ impl<'t> Line<'t> {
         } else {
             Reading::Ignored(UNRELATED)
         }
+    }
+}
+
+/// Follows the times of all lines, because the lock's own may be too far apart to show that the clock was put back.
+#[derive(Default)]
+pub(super) struct LocalClock {
+    previous_ns: Option<i64>,
+    has_zone: bool,
+}
+
+impl LocalClock {
+    /// Returns `true` if the time of a line has gone back as it does when daylight saving time ends.
+    pub(super) fn goes_back(&mut self, line: &Line<'_>, options: &Options) -> bool {
+        if self.has_zone || options.order.is_some() {
+            return false;
+        }
+        let Some(time) = line.time(options) else { return false };
+        let Some((ns, _)) = time.text().and_then(stamp).filter(|it| it.1 != Scale::Absolute) else {
+            self.has_zone = true;
+            return false;
+        };
+        self.previous_ns.replace(ns).is_some_and(|previous_ns| repeats_an_hour(previous_ns, ns))
     }
 }
 

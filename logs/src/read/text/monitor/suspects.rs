@@ -1,7 +1,7 @@
 //! Finds the keys that may be locks of a kind that [`Keys`](super::keys::Keys) cannot replay.
 //!
-//! A key is suspect if it is named like a lock, if a conditional write to it is later undone, or if two connections
-//! each add it and then remove it, at overlapping times.
+//! A key is suspect if it is named like a lock, if a conditional write to it is later undone or has its owner compared by
+//! a script, or if two connections each add it and then remove it, at overlapping times.
 
 use rustc_hash::FxHashMap;
 
@@ -57,6 +57,10 @@ struct Suspect {
     writers: Vec<(String, String)>,
     /// Whether one of those has removed what another had written too.
     has_overlap: bool,
+    /// The first argument of a request that has written an owner on a condition, as an acquire does. It identifies a script.
+    granting_script: Option<String>,
+    /// The scripts that were given an owner and read the key, as a release does even if it comes too late.
+    comparing_scripts: Vec<String>,
     /// The time at which the last string expires.
     expiry_us: Option<i64>,
 }
@@ -97,6 +101,13 @@ impl Suspects {
                     if let Some(key) = self.keys.get_mut(&name) {
                         key.revisit(&name, command, origin, !inner.is_empty());
                     }
+                    // The grant of that owner may precede the log, so the key need not have been written yet.
+                    if ["get", "hget", "hexists"].contains(&verb)
+                        && !inner.is_empty()
+                        && passes_owner(origin, &name)
+                    {
+                        self.keys.entry(name.clone()).or_default().compare(origin.word(1));
+                    }
                     if !REMOVALS.contains(&verb) {
                         reads.entry(name).or_insert(verb);
                     }
@@ -108,8 +119,10 @@ impl Suspects {
     /// Returns the line and the text of one write to each suspect key. `is_lock` accepts the keys that were replayed.
     pub(super) fn finish(self, is_lock: impl Fn(&str) -> bool) -> Vec<(u64, String)> {
         let writes = self.keys.into_iter().filter_map(|(name, key)| {
+            let is_compared = |granting: &String| key.comparing_scripts.iter().any(|it| it != granting);
+            let is_suspect = key.is_suspect || key.granting_script.as_ref().is_some_and(is_compared);
             let (line, verb) =
-                if is_lock(&name) { key.foreign? } else { key.write.filter(|_| key.is_suspect)? };
+                if is_lock(&name) { key.foreign? } else { key.write.filter(|_| is_suspect)? };
             Some((line, format!("{verb} {name}")))
         });
         writes.collect()
@@ -131,10 +144,13 @@ impl Suspect {
         self.is_suspect |= is_hash_lock || (is_named_like_a_lock(name) && !INCREMENTS.contains(&verb));
         if is_conditional {
             self.is_conditional = true;
-            let is_owner = |it: &&String| {
-                it.parse::<f64>().is_err() && it.len() > "keepttl".len() && origin.words.contains(it)
-            };
-            self.values.extend(command.words.iter().skip(2).filter(is_owner).take(VALUES_MAX).cloned());
+            let is_owner = |it: &&String| may_be_owner(it) && origin.words.contains(it);
+            let owners =
+                Vec::from_iter(command.words.iter().skip(2).filter(is_owner).take(VALUES_MAX).cloned());
+            if !owners.is_empty() {
+                self.granting_script = Some(origin.word(1).to_owned());
+            }
+            self.values.extend(owners);
             self.values.drain(..self.values.len().saturating_sub(VALUES_MAX));
         }
         let writer = writer(command, origin);
@@ -148,6 +164,12 @@ impl Suspect {
             (self.writers, self.has_overlap) = (Vec::new(), false);
         }
         self.writers.push(writer);
+    }
+
+    fn compare(&mut self, script: &str) {
+        if self.comparing_scripts.len() < 2 && !self.comparing_scripts.iter().any(|it| it == script) {
+            self.comparing_scripts.push(script.to_owned());
+        }
     }
 
     /// Observes a read or a removal of a key that has been written.
@@ -172,6 +194,16 @@ impl Suspect {
             None => (self.writers, self.has_overlap) = (Vec::new(), false),
         }
     }
+}
+
+/// Returns `false` for a number or an option of a command.
+fn may_be_owner(word: &str) -> bool {
+    word.parse::<f64>().is_err() && word.len() > "keepttl".len()
+}
+
+/// Returns `true` if a call of a script has an argument besides the key that may be an owner.
+fn passes_owner(call: &Command, key: &str) -> bool {
+    call.words.iter().skip(3).any(|it| it != key && may_be_owner(it))
 }
 
 fn writer(command: &Command, origin: &Command) -> (String, String) {

@@ -9,4 +9,5 @@ pub mod messages;
 pub(crate) mod mistake;
 pub(crate) mod requests;
 pub mod run;
+pub(crate) mod system_fault;
 mod worker;

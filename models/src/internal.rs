@@ -5,12 +5,18 @@ use crate::client::lock::LockInfo;
 use crate::harness::config::RunConfig;
 
 pub use crate::catalogue::roles::{NodeRole, is_client_name};
+pub use crate::harness::system_fault::SystemFault;
 pub use crate::recording::notes::{Note, Notes};
 
 /// The systems' advice on their settings.
 pub mod advice {
     pub use crate::catalogue::advice::{named, of, on, why_ignored};
     pub use crate::harness::advice::{Advice, Hazard};
+}
+
+/// Returns the kinds of fault that belong to one system, in display order.
+pub fn system_faults() -> impl Iterator<Item = &'static SystemFault> + Clone {
+    [crate::systems::redis::cluster::migration::FAULTS].into_iter().flatten().copied()
 }
 
 /// Runs `config`, and returns the notes of its models.
@@ -27,4 +33,9 @@ pub fn library_refusal(config: &RunConfig) -> Option<&'static str> {
 /// Returns `true` if the library reports a suspended connection at the holder's deadline, as ZooKeeper's clients do.
 pub fn reports_suspension(lock: &'static LockInfo) -> bool {
     base_lock(lock).profile().reports_suspension
+}
+
+/// Returns `true` for the built-in baseline whose clients take no lock.
+pub fn is_unlocked(lock: &LockInfo) -> bool {
+    crate::systems::none::LOCKS.contains(lock)
 }

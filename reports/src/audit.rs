@@ -2,8 +2,8 @@
 
 mod conclusion;
 mod design;
+mod document;
 mod json;
-mod markdown;
 mod measured;
 mod outcome;
 
@@ -13,14 +13,12 @@ use fencepost_scenarios::escape;
 use crate::numbers::{counted, grouped};
 pub(crate) use conclusion::Conclusion;
 pub use design::DesignFile;
+pub use document::markdown;
+pub(crate) use document::{Cautions, ERRORS_TITLE};
 pub use json::json;
-pub use markdown::markdown;
 pub(crate) use outcome::CheckOutcome;
 
-pub(crate) const STEP_HEADER: [&str; 4] = ["time", "actor", "action", "result"];
 pub(crate) const CAST: &str = "Client A suffers the fault, and client B competes for the lock.";
-pub(crate) const TRACE_TITLE: &str = "Requests without a fault";
-pub(crate) const ERRORS_TITLE: &str = "Adapter errors (most are expected under faults)";
 
 /// An audit in words. Each string is one line without control characters, which a format still has to escape.
 pub(crate) struct Card {
@@ -46,7 +44,7 @@ pub(crate) struct Line {
     pub(crate) check: Check,
     pub(crate) outcome: CheckOutcome,
     pub(crate) explanation: String,
-    /// The cells under [`STEP_HEADER`].
+    /// The cells under [`STEP_HEADER`](crate::document::STEP_HEADER).
     pub(crate) evidence: Vec<[String; 4]>,
 }
 
@@ -77,11 +75,6 @@ impl Card {
 
     pub(crate) fn lines(&self) -> impl Iterator<Item = &Line> {
         self.groups.iter().flat_map(|group| &group.lines)
-    }
-
-    /// Returns the checks that failed, whatever their severity.
-    pub(crate) fn findings(&self) -> impl Iterator<Item = &Line> {
-        self.lines().filter(|it| it.outcome.is_finding())
     }
 
     /// Returns the `most` frequent adapter errors with their counts, and then the number of the others.

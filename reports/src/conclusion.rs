@@ -25,12 +25,17 @@ pub(crate) fn wrong_debits(row: &RowResult) -> u64 {
 
 /// Names what [`wrong_debits`] counts in these rows, which share a workload.
 pub(crate) fn anomaly_name(rows: &[&RowResult]) -> &'static str {
-    let typical = rows.first().map_or(Count::LostDebits, |row| Count::harm_of(row.row.workload));
-    match typical {
-        _ if rows.iter().any(|row| wrong_debits(row) > row.tally(typical).total) => "wrong debits",
-        Count::DoubleDebits => "double debits",
-        _ => "lost debits",
+    match only_anomaly(rows) {
+        None => "wrong debits",
+        Some(Count::DoubleDebits) => "double debits",
+        Some(_) => "lost debits",
     }
+}
+
+/// Returns the data anomaly that is typical of the rows' workload, or `None` if they also show another.
+pub(crate) fn only_anomaly(rows: &[&RowResult]) -> Option<Count> {
+    let typical = rows.first().map_or(Count::LostDebits, |row| Count::harm_of(row.row.workload));
+    rows.iter().all(|row| wrong_debits(row) <= row.tally(typical).total).then_some(typical)
 }
 
 /// Lists locks so that the baseline `none` does not read as "none of them".

@@ -3,41 +3,133 @@
 
 use std::time::Duration;
 
+use crate::signal::Label;
+
+/// A label and its sentences. One without a sentence is left out.
+pub(crate) type Term = (&'static str, Vec<String>);
+
+/// The columns of [`Block::Steps`].
+pub(crate) const STEP_HEADER: [&str; 4] = ["time", "actor", "action", "result"];
+
 /// One part of a document.
 #[derive(Clone, Debug)]
 pub(crate) enum Block {
-    /// A heading and its level, from 1.
-    Heading(usize, String),
-    /// A paragraph that opens with `lead` in bold. Either part may be empty.
+    /// The title of a document.
+    Title(String),
+    Section(Section),
+    /// A paragraph that opens with an emphasised `lead`. Either part may be empty.
     Paragraph {
-        lead: String,
+        lead: Label,
         text: String,
     },
+    /// A paragraph of secondary importance.
+    Note(String),
     /// A list with the blocks of each item.
     List {
         is_numbered: bool,
         items: Vec<Vec<Block>>,
     },
-    Table {
-        header: Vec<String>,
-        rows: Vec<Vec<String>>,
-    },
+    /// A list of definitions.
+    Terms(Vec<Term>),
+    Table(Table),
+    /// The results of named checks, in groups with a title.
+    Checks(Vec<(&'static str, Vec<CheckRow>)>),
+    /// A sequence of events, under [`STEP_HEADER`].
+    Steps(Vec<[String; 4]>),
     Code {
         language: &'static str,
         text: String,
     },
+    /// Shell commands, each after its purpose.
+    Commands(Vec<(&'static str, String)>),
+    /// Content that is collapsed where the format allows it. `about` follows the summary.
+    Details {
+        summary: String,
+        about: String,
+        blocks: Vec<Block>,
+    },
+    /// Sections of which a page shows one at a time, each with the text of its tab. `label` says what they are.
+    Tabs {
+        label: &'static str,
+        sections: Vec<(String, Section)>,
+    },
+    /// Blocks that a wide page shows side by side.
+    Columns(Vec<Block>),
+    /// A chart or a timeline, as HTML that is already escaped. The other formats leave it out.
+    Figure(String),
+    /// A blank line on a terminal, which otherwise has one only before a section.
+    Gap,
+}
+
+/// A heading and the blocks beneath it.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Section {
+    /// The anchor that links refer to, if any.
+    pub(crate) id: Option<String>,
+    /// The position among its siblings, from 1, if they are numbered.
+    pub(crate) number: Option<usize>,
+    /// The heading. If it is empty, the blocks count as part of the enclosing section.
+    pub(crate) title: String,
+    pub(crate) blocks: Vec<Block>,
+}
+
+impl Section {
+    pub(crate) fn new(title: impl Into<String>, blocks: Vec<Block>) -> Section {
+        Section { title: title.into(), blocks, ..Section::default() }
+    }
+
+    /// Returns the number as it precedes the title, or nothing.
+    pub(crate) fn marker(&self) -> String {
+        self.number.map(|number| format!("{number}. ")).unwrap_or_default()
+    }
+}
+
+/// A table whose first column names its rows.
+#[derive(Clone, Debug)]
+pub(crate) struct Table {
+    /// The name by which a screen reader announces it.
+    pub(crate) label: String,
+    pub(crate) header: Vec<String>,
+    pub(crate) rows: Vec<Row>,
+}
+
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Row {
+    pub(crate) cells: Vec<Label>,
+    /// The [`Section::id`] to which the first cell links.
+    pub(crate) link: Option<String>,
+    /// Whether the row stands out on a page.
+    pub(crate) is_marked: bool,
+}
+
+impl<T: Into<Label>> FromIterator<T> for Row {
+    fn from_iter<I: IntoIterator<Item = T>>(cells: I) -> Row {
+        Row { cells: cells.into_iter().map(Into::into).collect(), ..Row::default() }
+    }
+}
+
+/// The result of one check.
+#[derive(Clone, Debug)]
+pub(crate) struct CheckRow {
+    pub(crate) result: Label,
+    pub(crate) name: &'static str,
+    pub(crate) text: String,
+    /// Whether the text is too long for a column of a terminal.
+    pub(crate) is_long: bool,
+    /// Whether the document has a section with `name` as its ID.
+    pub(crate) has_section: bool,
 }
 
 impl Block {
-    pub(crate) fn heading(level: usize, text: impl Into<String>) -> Block {
-        Block::Heading(level, text.into())
+    pub(crate) fn section(title: impl Into<String>, blocks: Vec<Block>) -> Block {
+        Block::Section(Section::new(title, blocks))
     }
 
     pub(crate) fn text(text: impl Into<String>) -> Block {
-        Block::led("", text)
+        Block::led(String::new(), text)
     }
 
-    pub(crate) fn led(lead: impl Into<String>, text: impl Into<String>) -> Block {
+    pub(crate) fn led(lead: impl Into<Label>, text: impl Into<String>) -> Block {
         Block::Paragraph { lead: lead.into(), text: text.into() }
     }
 
@@ -46,15 +138,26 @@ impl Block {
         Block::List { is_numbered: false, items: items.into_iter().map(|it| vec![Block::text(it)]).collect() }
     }
 
-    pub(crate) fn table(header: &[&str], rows: impl IntoIterator<Item = Vec<String>>) -> Block {
-        Block::Table {
-            header: header.iter().map(|it| (*it).to_owned()).collect(),
-            rows: rows.into_iter().collect(),
-        }
+    pub(crate) fn table(
+        label: impl Into<String>,
+        header: &[&str],
+        rows: impl IntoIterator<Item = Row>,
+    ) -> Block {
+        let header = header.iter().map(|it| (*it).to_owned()).collect();
+        Block::Table(Table { label: label.into(), header, rows: rows.into_iter().collect() })
     }
 
     pub(crate) fn code(language: &'static str, text: impl Into<String>) -> Block {
         Block::Code { language, text: text.into() }
+    }
+
+    pub(crate) fn details(summary: impl Into<String>, about: impl Into<String>, blocks: Vec<Block>) -> Block {
+        Block::Details { summary: summary.into(), about: about.into(), blocks }
+    }
+
+    /// Returns the scenario file that the commands beside it need.
+    pub(crate) fn scenario_file(path: &str, text: &str) -> Block {
+        Block::details("Scenario file for these commands", path, vec![Block::code("toml", text)])
     }
 }
 

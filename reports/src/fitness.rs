@@ -6,6 +6,7 @@ use fencepost_scenarios::matrix::advice::{ADVICE, Advice, Purpose};
 use fencepost_scenarios::matrix::{Cell, Cost, FAMILIES, Family, Fit, Matrix, Search};
 
 use crate::conclusion::{either, listed};
+use crate::document::{Block, Row};
 use crate::grouping::group;
 use crate::numbers::{counted, grouped, long_time};
 use crate::signal::{Label, Signal};
@@ -183,4 +184,19 @@ fn evidence(advice: &Advice, fits: &[Fit], duplicates_max: u64) -> Label {
         (false, true) => Label::new(format!(" Supported above ({}).", names.join(", ")), None),
         (false, false) => Label::new(format!(" NOT SUPPORTED above: {}.", against.join(", ")), Signal::Fail),
     }
+}
+
+/// Returns the table with these of the [`FITNESS`] columns.
+pub(crate) fn ratings(matrix: &Matrix, duplicates_max: u64, columns: &[usize]) -> Block {
+    let row = |(fit, cost)| {
+        let cells = fitness(&fit, cost, duplicates_max);
+        Row::from_iter(columns.iter().map(|&index| cells[index].clone()))
+    };
+    let header = Vec::from_iter(columns.iter().map(|&index| FITNESS[index]));
+    Block::table("Ratings and costs", &header, matrix.fits().into_iter().zip(&matrix.costs).map(row))
+}
+
+/// Lists the assumption that each family of faults violates.
+pub(crate) fn assumptions() -> Block {
+    Block::Terms(FAMILIES.iter().map(|family| (family.name, vec![assumption(family)])).collect())
 }

@@ -5,7 +5,7 @@ use std::fmt::Write;
 use fencepost_scenarios::escape;
 use fencepost_scenarios::suite::{DesignOutcome, Report, Status, Whole};
 
-use crate::document::Block;
+use crate::document::{Block, Row};
 use crate::numbers::grouped;
 use crate::render::markdown;
 use crate::review::answer;
@@ -36,10 +36,14 @@ fn message(outcome: &DesignOutcome) -> String {
 /// Like [`summary`], with a table of the designs first.
 pub fn whole_summary(whole: Whole<'_>) -> String {
     let Whole { report, designs, .. } = whole;
-    let mut blocks = vec![Block::heading(3, format!("Locks: {}", whole_totals(whole)))];
+    let mut blocks = vec![Block::Title(format!("Locks: {}", whole_totals(whole)))];
     if !designs.is_empty() {
         let row = |it: &DesignOutcome| vec![sign(it.status()).to_owned(), it.file.clone(), message(it)];
-        blocks.push(Block::table(&["", "design", "result"], designs.iter().map(row)));
+        blocks.push(Block::table(
+            "Designs",
+            &["", "design", "result"],
+            designs.iter().map(row).map(Row::from_iter),
+        ));
     }
     let (mut rows, mut details) = (Vec::new(), Vec::new());
     for outcome in &report.outcomes {
@@ -57,10 +61,14 @@ pub fn whole_summary(whole: Whole<'_>) -> String {
         }
     }
     if !rows.is_empty() || designs.is_empty() {
-        blocks.push(Block::table(&["", "scenario", "runs"], rows));
+        blocks.push(Block::table(
+            "Scenarios",
+            &["", "scenario", "runs"],
+            rows.into_iter().map(Row::from_iter),
+        ));
     }
     blocks.push(Block::List { is_numbered: false, items: details });
-    truncate(markdown::render(&blocks))
+    truncate(markdown::render(&blocks, 3))
 }
 
 /// Renders workflow commands that attach each problem to its scenario file.

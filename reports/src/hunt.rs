@@ -8,14 +8,19 @@ use fencepost_scenarios::saved::MODEL_REVISION;
 use fencepost_scenarios::shard::Shard;
 use fencepost_scenarios::verdict::Claim;
 
+use crate::document::{Block, Section};
 use crate::numbers::{counted, grouped};
 use crate::signal::{Label, Signal};
 
 pub(crate) fn title(report: &Report) -> String {
+    format!("Hunt: {}", subject(report))
+}
+
+pub(crate) fn subject(report: &Report) -> String {
     let it = &report.settings;
     let shard =
         if report.shard == Shard::WHOLE { String::new() } else { format!(", shard {}", report.shard) };
-    format!("Hunt: {}, fence {}, workload {}{shard}", it.lock, it.fence, it.workload)
+    format!("{}, fence {}, workload {}{shard}", it.lock, it.fence, it.workload)
 }
 
 pub(crate) fn verdict(report: &Report) -> Label {
@@ -110,6 +115,12 @@ pub(crate) fn details(finding: &Finding) -> Vec<String> {
     [schedule(&finding.counterexample), vec![frequency], Vec::from_iter(advice)].concat()
 }
 
+/// Returns the section on the finding with this 1-based number: its [`details`], followed by `more`.
+pub(crate) fn section(finding: &Finding, number: usize, more: impl IntoIterator<Item = Block>) -> Section {
+    let blocks = [Block::bullets(details(finding))].into_iter().chain(more).collect();
+    Section { id: Some(format!("finding-{number}")), number: Some(number), title: heading(finding), blocks }
+}
+
 /// Returns the path of a scenario file: in the directory of `--save`, or else in the current one.
 pub(crate) fn path(saved_in: Option<&Path>, name: &str) -> String {
     saved_in.unwrap_or(Path::new("")).join(name).display().to_string()
@@ -178,4 +189,9 @@ pub(crate) fn coverage(report: &Report) -> Vec<(&'static str, String)> {
         ("excluded", settings.excluded.join("; ")),
     ];
     lines.into_iter().filter(|(_, text)| !text.is_empty()).collect()
+}
+
+/// Returns the [`coverage`] as a list of definitions.
+pub(crate) fn coverage_terms(report: &Report) -> Block {
+    Block::Terms(coverage(report).into_iter().map(|(label, text)| (label, vec![text])).collect())
 }

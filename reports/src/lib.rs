@@ -40,3 +40,12 @@ pub mod terminal;
 #[doc(hidden)]
 #[allow(deprecated)]
 pub use compat::{listing, narration, paint, suite, summary};
+
+/// Items for the other crates of Fencepost. They are not offered to users, and change without notice.
+#[doc(hidden)]
+pub mod internal {
+    /// Returns the paragraph of a story's ending that applies only to the command line, if it has one.
+    pub fn hint(story: &crate::story::Story) -> Option<&String> {
+        story.hint.as_ref()
+    }
+}

@@ -94,14 +94,14 @@ impl Recipe {
         }
     }
 
-    /// Returns the whole recipe, under a heading of this level.
-    pub(crate) fn document(&self, level: usize) -> Vec<Block> {
+    /// Returns the recipe without its title.
+    pub(crate) fn document(&self) -> Vec<Block> {
         let item = |step: &Step| {
             let code = step.code.map(|it| Block::code(it.language, it.text));
             [Block::text(&step.text)].into_iter().chain(code).collect()
         };
         let steps = Block::List { is_numbered: true, items: self.steps.iter().map(item).collect() };
-        vec![Block::heading(level, &self.title), Block::text(self.change), steps, Block::text(self.evidence)]
+        vec![Block::text(self.change), steps, Block::Note(self.evidence.to_owned())]
     }
 }
 

@@ -1,4 +1,6 @@
 //! The one writer of each format that a [`document`](crate::document) can take.
 
+pub(crate) mod html;
 pub(crate) mod junit;
 pub(crate) mod markdown;
+pub(crate) mod terminal;

@@ -3,9 +3,9 @@
 pub(crate) mod answer;
 pub(crate) mod caveats;
 pub(crate) mod changes;
+pub(crate) mod document;
 pub(crate) mod findings;
 mod json;
-mod markdown;
 mod outage;
 pub(crate) mod sizing;
 pub(crate) mod table;
@@ -20,9 +20,6 @@ use fencepost_scenarios::trial::Change;
 use crate::story::wording::enumeration;
 
 pub use sizing::{Sizing, Usage};
-
-/// A label and its sentences.
-pub(crate) type Paragraph = (&'static str, Vec<String>);
 
 /// The reviews of one or more designs.
 #[derive(Clone, Copy, Debug)]

@@ -47,3 +47,9 @@ impl Label {
         Label { text: text.into(), signal: signal.into() }
     }
 }
+
+impl<T: Into<String>> From<T> for Label {
+    fn from(text: T) -> Label {
+        Label::new(text, None)
+    }
+}

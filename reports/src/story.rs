@@ -54,6 +54,10 @@ pub struct Story {
     subject: Option<Subject>,
     steps: Vec<Step>,
     ending: Vec<Section>,
+    /// The paragraphs on who is to blame, without the hint for the command line.
+    pub(crate) blame: Vec<String>,
+    /// That hint, which points to the other findings.
+    pub(crate) hint: Option<String>,
     advice: Option<Advice>,
     fixes: Vec<Change>,
 }
@@ -178,10 +182,11 @@ impl Story {
             matches!(it.cause, Cause::AwaitedExpiry | Cause::Unavailable) && it.fixes.len() + it.failures == 0
         };
         let remedy = Remedy::of(&case, focus.finding).filter(|it| !is_ordinary(it));
-        let mut ending = vec![
-            outcome::section(plot, &narrator, analysis),
-            blame::section(plot, &narrator, &focus, analysis, remedy.as_ref().map(|it| it.cause)),
-        ];
+        let mut section =
+            blame::section(plot, &narrator, &focus, analysis, remedy.as_ref().map(|it| it.cause));
+        let (blame, hint) = (section.paragraphs.clone(), focus.finding.and(blame::others(analysis)));
+        section.paragraphs.extend(hint.clone());
+        let mut ending = vec![outcome::section(plot, &narrator, analysis), section];
         let advice = remedy.as_ref().map(|remedy| {
             let text = remedy::text(plot, &narrator, remedy, focus.finding);
             ending.push(advice::section(&case, remedy, &text));
@@ -194,7 +199,7 @@ impl Story {
             kind: finding.kind,
         });
         let steps = focus.steps(plot, &narrator);
-        Story { setting: setting::section(plot), subject, steps, ending, advice, fixes }
+        Story { setting: setting::section(plot), subject, steps, ending, blame, hint, advice, fixes }
     }
 
     /// Returns the opening section, which introduces the clients, the lock and the fence.

@@ -1,7 +1,7 @@
 //! Terminal output, wrapped to the terminal width and optionally coloured.
 
 pub mod audit;
-mod columns;
+pub(crate) mod columns;
 pub mod hunt;
 mod lanes;
 pub mod lesson;

@@ -4,11 +4,17 @@ use fencepost_checker::history::{Nemesis, NodeId};
 use fencepost_models::internal::Notes;
 use fencepost_models::internal::advice::Hazard;
 
+use crate::batch::hunt::Finding;
 use crate::batch::review::{Assessment, Design, FaultTest, Outage};
 use crate::verdict::Case;
 
+pub use crate::advice::remedy::cure::cure;
+pub use crate::batch::review::diagnosis::{DataHarm, LockDefect, data_harm, lock_defect};
+pub use crate::definition::design::Test;
 pub use crate::execution::recurrence::{expectations_with_search, nearby_runs};
+pub use crate::experiment::builder::Builder;
 pub use crate::verdict::design::server_loss::{Fate, ServerLoss, Victim, replicated};
+pub use crate::verdict::run::{RunVerdict, exit_of_history, has_data};
 
 /// Returns the notes of a case's models. This runs the simulation again.
 pub fn notes(case: &Case<'_>) -> Notes {
@@ -35,6 +41,11 @@ pub fn has_no_effect(case: &Case<'_>, fault: &Nemesis) -> bool {
     case.has_no_effect(fault)
 }
 
+/// Returns the test to which these runs belong.
+pub fn test_of(runs: &FaultTest) -> Test {
+    runs.test
+}
+
 /// Returns the server that a form of the failover test loses, if it has no other fault.
 pub fn lost_server(test: &FaultTest) -> Option<ServerLoss> {
     test.loss()
@@ -48,4 +59,9 @@ pub fn server_outage(assessment: &Assessment, fate: Fate) -> Option<(&FaultTest,
 /// Returns the tests that `original` failed, and that do not apply to the `changed` design.
 pub fn not_faced<'a>(changed: &'a Assessment, original: &Assessment) -> Vec<&'a FaultTest> {
     changed.not_faced(original)
+}
+
+/// Returns `true` if a hunt's finding is a lock that no client obtains again.
+pub fn is_stuck_lock(finding: &Finding) -> bool {
+    finding.is_stuck_lock()
 }

@@ -11,6 +11,7 @@ mod claim;
 pub(crate) mod design;
 mod phase;
 mod progress;
+pub(crate) mod run;
 pub(crate) mod safeguards;
 mod stall;
 mod standing;

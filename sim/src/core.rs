@@ -24,6 +24,7 @@ use crate::ids::{HostId, NodeId};
 use crate::nemesis::{FaultEvent, Nemesis};
 use crate::net::Network;
 use crate::rng::{RngDomain, RngStream, SeedSource};
+use crate::system_fault;
 use crate::timers::Timers;
 use crate::trace::Trace;
 use crate::waiting::{Caller, Waiter};
@@ -51,6 +52,7 @@ pub(crate) struct Core {
     schedule: RefCell<RngStream>,
     observers: Observers,
     pub(crate) message_marker: RefCell<Option<messages::MessageMarker>>,
+    pub(crate) system_handlers: RefCell<Vec<(&'static str, system_fault::Handler)>>,
     pub(crate) stop: Cell<bool>,
     digest: Cell<u64>,
 }
@@ -81,6 +83,7 @@ impl Core {
             schedule: RefCell::new(seeds.stream(RngDomain::Schedule, 0)),
             observers: Observers::default(),
             message_marker: RefCell::default(),
+            system_handlers: RefCell::default(),
             stop: Cell::new(false),
             digest: Cell::new(0),
             seeds,
@@ -248,7 +251,7 @@ impl Core {
         let boots = self.boots.take();
         let observers =
             (self.observers.faults.take(), self.observers.steps.take(), self.observers.trace.take());
-        drop((boots, observers, self.message_marker.take()));
+        drop((boots, observers, self.message_marker.take(), self.system_handlers.take()));
     }
 }
 

@@ -8,13 +8,16 @@
 
 use serde::{Deserialize, Serialize};
 
+use crate::system_fault;
+
 pub use crate::compat::fault::*;
 
 /// One fault in a schedule. Schedules may be written by hand, so unknown keys are rejected.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(deny_unknown_fields)]
+#[serde(deny_unknown_fields, bound(serialize = "N: Serialize", deserialize = "N: Deserialize<'de>"))]
 pub struct Fault<N = i64> {
     /// The kind of fault and its parameters.
+    #[serde(with = "system_fault")]
     pub what: FaultKind<N>,
     /// The affected nodes, by name or by their role when the fault begins.
     pub target: Target,
@@ -161,6 +164,7 @@ impl<N> FaultKind<N> {
     /// Returns the far end of a held message or a cut, or `None` for other kinds.
     pub fn other(&self) -> Option<&Target> {
         match self {
+            _ if system_fault::name_of(self).is_some() => None,
             FaultKind::HoldMessage { to } | FaultKind::Cut { to, .. } => Some(to),
             _ => None,
         }

@@ -127,6 +127,7 @@ mod net;
 mod node;
 mod probe;
 mod rng;
+mod system_fault;
 mod timers;
 mod trace;
 mod waiting;
@@ -150,3 +151,12 @@ pub use world::World;
 
 pub use crate::compat::root::*;
 pub use crate::core::messages::Outgoing;
+
+/// Items for the other crates of Fencepost. They are not offered to users, and change without notice.
+#[doc(hidden)]
+pub mod internal {
+    /// Faults that a simulated system injects by itself.
+    pub mod system_fault {
+        pub use crate::system_fault::{handle, is_hold, kind, name_of};
+    }
+}

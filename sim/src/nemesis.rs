@@ -15,6 +15,7 @@ use crate::event::Fault as Event;
 use crate::fault::{Fault, FaultKind, Target, Trigger};
 use crate::ids::NodeId;
 use crate::rng::{RngDomain, RngStream, SeedSource};
+use crate::system_fault::is_hold;
 
 pub use notice::FaultEvent;
 use roles::Roles;
@@ -215,8 +216,7 @@ impl Nemesis {
             state.trigger = pinned(&state.fault.target, None);
             let taken = receiver.and(state.trigger.or(state.named));
             state.other_trigger = state.fault.what.other().and_then(|other| pinned(other, taken));
-            let is_hold = matches!(state.fault.what, FaultKind::HoldMessage { .. });
-            if is_hold && receiver.is_some() && *after_ns == 0 {
+            if is_hold(&state.fault.what) && receiver.is_some() && *after_ns == 0 {
                 self.begin(index as u32);
             } else {
                 let at_ns = agenda.now_ns().saturating_add(non_negative(*after_ns));
@@ -283,7 +283,7 @@ impl Nemesis {
             return None;
         }
         state.victims.clone_from(&victims);
-        if matches!(state.fault.what, FaultKind::HoldMessage { .. }) {
+        if is_hold(&state.fault.what) {
             state.phase = Phase::AwaitingMessage;
             self.pending_holds += 1;
             return None;

@@ -24,7 +24,7 @@ use crate::trace::Trace;
 ///
 /// A world runs on one thread, and its behaviour depends only on its seed and configuration.
 pub struct World {
-    core: Rc<Core>,
+    pub(crate) core: Rc<Core>,
 }
 
 impl fmt::Debug for World {

@@ -4,6 +4,7 @@ use clap::{Args, ValueEnum};
 use fencepost_live::Plan;
 use fencepost_models::base::aims::CLIENTS;
 use fencepost_models::catalogue::{self, ALIASES, FENCES, WORKLOADS};
+use fencepost_models::internal::is_unlocked;
 use fencepost_reports::terminal::listing::{Item, Listing};
 use fencepost_scenarios::fault::kinds::{self, FaultKindInfo};
 use fencepost_scenarios::fault::presets::{self, Preset};
@@ -69,7 +70,7 @@ pub(super) fn run(arguments: &Arguments, screen: &mut Screen) -> anyhow::Result<
 
 /// Returns the family of a scenario's locks, ignoring the unlocked baseline, or `None` if there are several.
 fn system(scenario: &Scenario) -> Option<&'static str> {
-    let mut families = scenario.locks.iter().filter(|lock| lock.name != "none").map(|lock| lock.family.name);
+    let mut families = scenario.locks.iter().filter(|lock| !is_unlocked(lock)).map(|lock| lock.family.name);
     let first = families.next()?;
     families.all(|family| family == first).then_some(first)
 }

@@ -42,6 +42,41 @@ fn a_migration_does_not_take_the_blame_for_a_restart() {
 }
 
 #[test]
+fn an_earlier_failover_does_not_take_the_blame_for_a_restart() {
+    let file = "format = 1\ntitle = 't'\ndescription = 'd'\nlocks = 'redis-sentinel'\n\
+        parameters = { clients = 2, jobs = 1, lease = '30s', work = '20s', sentinel_down_after = '2s' }\n\
+        faults = [{ kind = 'power-off', target = 'primary', at = '1s' }, \
+        { kind = 'kill', target = 'primary', at = '8s', duration = '200ms' }]";
+    let (_, text) = run("cause-promoted-restart", file, "replay own.toml --fence off --workload ledger");
+    assert!(text.contains("it was not on disk") && text.contains("Sync each grant to disk"), "{text}");
+    assert!(!text.contains("The failover promoted"), "{text}");
+}
+
+#[test]
+fn a_hunt_schedules_a_migration_and_its_counterexample_replays() {
+    let hunt = |faults: &str| {
+        let dir = scratch(&format!("hunt-{faults}"));
+        let command = format!("hunt --lock redis-cluster --faults {faults} --seeds 64 --save found --json -");
+        let ran = Ran::of(program(&Vec::from_iter(command.split(' '))).current_dir(dir).output().unwrap());
+        serde_json::from_str::<serde_json::Value>(&ran.stdout).unwrap_or_else(|_| panic!("{}", ran.stderr))
+    };
+    let completed = hunt("slot-migration");
+    assert!(completed["coverage"]["faults_fired"]["slot-migration"].as_u64().unwrap() > 20, "{completed}");
+    let blames_service = |it: &&serde_json::Value| it["cause"].as_str().unwrap().starts_with("service");
+    assert_eq!(completed["findings"].as_array().unwrap().iter().find(blames_service), None);
+
+    let abandoned = hunt("abandoned-migration");
+    let found =
+        &abandoned["findings"].as_array().unwrap().iter().find(blames_service).unwrap()["counterexample"];
+    let command = format!("replay own.toml --seed {}", found["seed"]);
+    let (_, text) = run("hunted-migration", found["scenario"].as_str().unwrap(), &command);
+    assert!(
+        text.contains("the migration is abandoned") && text.contains("Finish an interrupted migration"),
+        "{text}"
+    );
+}
+
+#[test]
 fn a_setting_that_the_lock_ignores_gets_a_warning() {
     for (lock, setting, reason) in [
         ("postgres-for-update", "owner_scope=shared", "does not apply to row, advisory and named locks"),

@@ -1,6 +1,7 @@
 //! Exercises, whose goals are judged from the checker's counts.
 
 use fencepost_checker::analysis::Counts;
+use fencepost_models::internal::is_client_name;
 use fencepost_reports::numbers::counted;
 use serde::Serialize;
 
@@ -123,9 +124,7 @@ impl Challenge {
         let setup = &run.setup;
         let is_allowed = |fault: &Fault| match fault.nodes() {
             ("ledger", None) => false,
-            (node, to) => {
-                self.has_client_faults || ![node].iter().chain(&to).any(|it| it.starts_with("client"))
-            }
+            (node, to) => self.has_client_faults || ![node].iter().chain(&to).any(|it| is_client_name(it)),
         };
         let spared =
             if self.has_client_faults { "the ledger itself" } else { "the ledger, a client or its links" };

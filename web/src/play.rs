@@ -83,7 +83,11 @@ impl Run {
         let Run { setup, scenario, row, config, output, result, .. } = self;
         let story = Story::observed(Baseline::new(scenario, config, result), output, &self.cluster, None);
         let end_ns = (self.end_of_work_ns() / MS / 1_000 + 1) * 1_000 * MS;
-        let paragraphs = |it: &Section| json!({ "title": it.title, "paragraphs": without_flags(it) });
+        let paragraphs = |section: &Section| {
+            let hint = fencepost_reports::internal::hint(&story);
+            let shown = Vec::from_iter(section.paragraphs.iter().filter(|it| Some(*it) != hint));
+            json!({ "title": section.title, "paragraphs": shown })
+        };
         let steps = story.steps().iter().map(|it| {
             let emphasis = format!("{:?}", it.emphasis).to_lowercase();
             json!({ "micros": it.time_ns / 1_000, "actor": it.actor, "text": it.text, "note": it.note, "emphasis": emphasis })
@@ -133,9 +137,4 @@ impl Run {
 
 fn label(fix: &Change) -> String {
     fix.to_string().replace("--set ", "").replace("--", "")
-}
-
-/// Omits the paragraphs that apply only to the command line.
-fn without_flags(section: &Section) -> Vec<&String> {
-    section.paragraphs.iter().filter(|it| !it.contains("--finding")).collect()
 }

@@ -1,14 +1,15 @@
 //! The state of the playground, its limits, and its translation into a scenario file.
 
-use std::fmt::Write;
 use std::ops::RangeInclusive;
 
 use fencepost_models::catalogue::{self, FENCES};
 use fencepost_models::client::lock::{DataPlacement, LockInfo};
 use fencepost_scenarios::fault::scene::Scene;
+use fencepost_scenarios::internal::Builder;
 use fencepost_scenarios::nearest::did_you_mean;
 use fencepost_scenarios::selection::{RowFilter, Selection};
 use fencepost_scenarios::{Row, Scenario, Span, applies};
+use fencepost_sim::fault::{self as scheduled, FaultKind, PauseCause, Target, Trigger};
 use serde::{Deserialize, Serialize};
 
 pub(crate) const REQUEST_BYTES_MAX: usize = 4_000;
@@ -21,6 +22,7 @@ pub(crate) const WRITE: RangeInclusive<i64> = 1..=20;
 
 /// Two clients with one job each are enough for a conflict, and fit on one timeline.
 const CLIENTS: i64 = 2;
+const MS: i64 = 1_000_000;
 const WORKLOAD: &str = "ledger";
 
 /// Everything that determines a run. A link to the playground holds one.
@@ -110,42 +112,42 @@ impl Fault {
         lock.data != DataPlacement::Elsewhere && [Some(node), to].contains(&Some("ledger"))
     }
 
-    /// Returns the fault's table in a scenario file. Only names that `scene` knows reach the text.
-    fn table(&self, scene: &Scene) -> Result<String, String> {
+    /// Returns the fault as the simulator schedules it, if `scene` has its nodes and its times are within the limits.
+    fn scheduled(&self, scene: &Scene) -> Result<scheduled::Fault, String> {
         let (node, to) = self.nodes();
         if let Some(name) = [node].into_iter().chain(to).find(|it| scene.node(it).is_none()) {
             return Err(format!("This lock has no node {name:?}. Remove the fault, or choose another lock."));
         }
-        let time =
-            |key: &str, ms: i64, range| within(key, ms, range).map(|ms| format!("{key} = \"{ms}ms\"\n"));
-        let during = |at: &i64, duration: &i64| {
-            Ok::<_, String>(time("at", *at, AT_MS)? + &time("duration", *duration, DURATION_MS)?)
-        };
-        let (kind, keys) = match self {
-            Fault::PauseBeforeWrite { write, duration, .. } => {
-                if !WRITE.contains(write) {
-                    return Err(format!("There is no write {write}. Choose one from 1 to {}.", WRITE.end()));
-                }
-                let at = format!("at = {{ point = \"before-write\", occurrence = {write} }}\n");
-                ("pause", at + &time("duration", *duration, DURATION_MS)?)
+        let pause = FaultKind::Pause { cause: PauseCause::Gc };
+        let (what, duration) = match *self {
+            Fault::PauseBeforeWrite { duration, .. } | Fault::Pause { duration, .. } => {
+                (pause, Some(duration))
             }
-            Fault::Pause { at, duration, .. } => ("pause", during(at, duration)?),
-            Fault::PowerOff { at, duration, .. } => ("power-off", during(at, duration)?),
-            Fault::ClockStep { at, by, .. } => {
-                ("clock-step", time("at", *at, AT_MS)? + &time("by", *by, STEP_MS)?)
-            }
-            Fault::Isolate { at, duration, .. } => ("isolate", during(at, duration)?),
-            Fault::Cut { to, at, duration, .. } => {
-                ("cut", format!("to = \"{to}\"\n{}", during(at, duration)?))
+            Fault::PowerOff { duration, .. } => (FaultKind::PowerOff, Some(duration)),
+            Fault::ClockStep { by, .. } => (FaultKind::ClockStep { by_ns: within("by", by, STEP_MS)? }, None),
+            Fault::Isolate { duration, .. } => (FaultKind::Isolate, Some(duration)),
+            Fault::Cut { ref to, duration, .. } => {
+                (FaultKind::Cut { to: Target::Node(to.clone()), both_ways: true }, Some(duration))
             }
         };
-        Ok(format!("\n[[faults]]\nkind = \"{kind}\"\ntarget = \"{node}\"\n{keys}"))
+        let when = match *self {
+            Fault::PauseBeforeWrite { write, .. } if !WRITE.contains(&write) => {
+                return Err(format!("There is no write {write}. Choose one from 1 to {}.", WRITE.end()));
+            }
+            Fault::PauseBeforeWrite { write, .. } => {
+                Trigger::Point { name: "before-write".to_owned(), passing: write }
+            }
+            _ => Trigger::Time { ns: within("at", self.at().unwrap_or_default(), AT_MS)? },
+        };
+        let lasts_ns = duration.map(|ms| within("duration", ms, DURATION_MS)).transpose()?;
+        Ok(scheduled::Fault { what, target: Target::Node(node.to_owned()), when, lasts_ns })
     }
 }
 
+/// Converts milliseconds to nanoseconds, if they are within the range.
 fn within(key: &str, ms: i64, range: RangeInclusive<i64>) -> Result<i64, String> {
     let [value, low, high] = [ms, *range.start(), *range.end()].map(|ms| ms as f64 / 1_000.0);
-    range.contains(&ms).then_some(ms).ok_or_else(|| {
+    range.contains(&ms).then(|| ms * MS).ok_or_else(|| {
         format!("`{key}` is {value} s, but the playground allows {low} s to {high} s. A scenario file can go further.")
     })
 }
@@ -186,21 +188,20 @@ impl Setup {
         Ok(Row { lock, fence, workload: catalogue::workload(WORKLOAD).expect("it is built in") })
     }
 
-    /// Writes the setup as a scenario file and parses that. Accepts only what the command line accepts.
+    /// Returns the setup as a scenario. Accepts only what the command line accepts.
     pub fn scenario(&self) -> Result<(Scenario, Row), String> {
         let row = self.row()?;
-        let scenario =
-            Scenario::parse("playground", "playground.toml", &self.text(row)?).map_err(|error| {
-                let problem = &error.problems()[0];
-                let parts = [Some(&problem.message), problem.label.as_ref(), problem.help.as_ref()];
-                Vec::from_iter(parts.into_iter().flatten().cloned()).join("; ")
-            })?;
+        let scenario = self.builder(row)?.build("playground", "playground.toml").map_err(|error| {
+            let problem = &error.problems()[0];
+            let parts = [Some(&problem.message), problem.label.as_ref(), problem.help.as_ref()];
+            Vec::from_iter(parts.into_iter().flatten().cloned()).join("; ")
+        })?;
         let filter = RowFilter { fences: vec![self.fence.clone()], ..RowFilter::default() };
         Selection::of(&scenario, &filter).map_err(|error| error.to_string())?;
         Ok((scenario, row))
     }
 
-    fn text(&self, row: Row) -> Result<String, String> {
+    fn builder(&self, row: Row) -> Result<Builder, String> {
         if self.faults.len() > FAULTS_MAX {
             return Err(format!(
                 "The playground allows {FAULTS_MAX} faults. Remove one, or use a scenario file."
@@ -216,21 +217,22 @@ impl Setup {
                 self.lock, self.fence
             ));
         }
-        let mut text = format!(
-            "format = 1\ntitle = \"A run from the playground\"\n\
-             description = \"The faults were placed by hand on seed {}. On other seeds they may miss.\"\n\
-             locks = [\"{}\"]\nworkloads = [\"{WORKLOAD}\"]\nfences = [\"{}\"]\n\n\
-             [parameters]\nclients = {CLIENTS}\njobs = 1\nwork = \"4s\"\nlimit = \"10min\"\n",
-            self.seed, row.lock.name, self.fence
-        );
+        let description =
+            format!("The faults were placed by hand on seed {}. On other seeds they may miss.", self.seed);
+        let mut builder = Builder::new(row, "A run from the playground", &description)
+            .count("clients", CLIENTS)
+            .count("jobs", 1)
+            .duration("work", 4_000 * MS)
+            .duration("limit", 600_000 * MS);
         if let Some(lease) = self.lease {
-            let _ = writeln!(text, "lease = \"{}ms\"", within("lease", lease, LEASE_MS)?);
+            builder = builder.duration("lease", within("lease", lease, LEASE_MS)?);
         }
         // With the default of 30 s, every job and lease would be over before a failover.
         if row.lock.family.settings.iter().any(|it| it.name == "sentinel_down_after") {
-            text += "sentinel_down_after = \"1s\"\n";
+            builder = builder.duration("sentinel_down_after", 1_000 * MS);
         }
         let scene = scene(row);
-        self.faults.iter().try_fold(text, |text, fault| Ok(text + &fault.table(&scene)?))
+        let faults: Result<Vec<_>, _> = self.faults.iter().map(|it| it.scheduled(&scene)).collect();
+        Ok(builder.schedule(&faults?))
     }
 }

@@ -2,8 +2,9 @@
 
 use fencepost_reports::numbers::counted;
 use fencepost_reports::story::{Story, listed};
+use fencepost_scenarios::Liveness;
+use fencepost_scenarios::internal::{RunVerdict, has_data};
 use fencepost_scenarios::verdict::Phase;
-use fencepost_scenarios::{Liveness, Verdict};
 use serde::Serialize;
 
 use crate::play::Run;
@@ -27,26 +28,22 @@ pub(crate) fn of(run: &Run, story: &Story) -> Summary {
     let analysis = &run.result.analysis;
     let (phase, fired) = (Phase::of_run(analysis), run.fired());
     let liveness = Liveness::of(&run.config, &run.output, analysis);
-    let has_data = analysis.data_known && analysis.counts.writes_applied > 0;
-    let (signal, headline) = match phase {
-        Phase::DataLoss if analysis.counts.lost_debits > 0 => ("fail", "A debit was lost"),
-        Phase::DataLoss if analysis.counts.destroyed_updates > 0 => ("fail", "A debit was overwritten"),
-        Phase::DataLoss => ("fail", "The ledger is wrong"),
-        Phase::LockFailed if analysis.counts.double_holders == 0 => ("warn", "A guarantee was broken"),
-        Phase::LockFailed if has_data && Phase::is_contained(analysis) => {
-            ("warn", "Two holders, but a write was rejected and the data is correct")
-        }
-        Phase::LockFailed if has_data => ("warn", "Two holders, but no debit was lost this time"),
-        Phase::LockFailed => ("warn", "Two holders"),
-        _ if analysis.counts.token_faults > 0 => ("warn", "The fencing tokens are out of order"),
-        _ if liveness.verdict() == Verdict::Fail => ("warn", "The clients stalled"),
-        _ if !has_data => ("unknown", "Not tested: nothing was written"),
-        _ if fired.is_empty() => ("unknown", "Not tested: there is no fault yet"),
-        _ if !fired.contains(&true) => ("unknown", "Not tested: no fault fired"),
-        _ if analysis.counts.stale_rejected > 0 => {
-            ("unknown", "No anomaly: the fence rejected a stale request")
-        }
-        _ => ("unknown", "No anomaly in this run"),
+    let has_data = has_data(analysis);
+    let (signal, headline) = match RunVerdict::of(analysis, liveness.verdict(), &fired) {
+        RunVerdict::LostDebit => ("fail", "A debit was lost"),
+        RunVerdict::OverwrittenDebit => ("fail", "A debit was overwritten"),
+        RunVerdict::WrongData => ("fail", "The ledger is wrong"),
+        RunVerdict::BrokenGuarantee => ("warn", "A guarantee was broken"),
+        RunVerdict::Contained => ("warn", "Two holders, but a write was rejected and the data is correct"),
+        RunVerdict::Spared => ("warn", "Two holders, but no debit was lost this time"),
+        RunVerdict::DoubleHolder => ("warn", "Two holders"),
+        RunVerdict::MisorderedTokens => ("warn", "The fencing tokens are out of order"),
+        RunVerdict::Stalled => ("warn", "The clients stalled"),
+        RunVerdict::NothingWritten => ("unknown", "Not tested: nothing was written"),
+        RunVerdict::NoFault => ("unknown", "Not tested: there is no fault yet"),
+        RunVerdict::NoFaultFired => ("unknown", "Not tested: no fault fired"),
+        RunVerdict::StaleRejected => ("unknown", "No anomaly: the fence rejected a stale request"),
+        RunVerdict::NoAnomaly => ("unknown", "No anomaly in this run"),
     };
 
     let late = (1..).zip(&fired).filter(|(_, fired)| !**fired);

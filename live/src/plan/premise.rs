@@ -4,6 +4,7 @@
 //! is then about its faults. A scenario of one system can also rest on its servers, or on the way a lock is used.
 
 use fencepost_models::client::lock::{ClientMisuse, DataPlacement, LockInfo};
+use fencepost_models::internal::is_unlocked;
 use fencepost_scenarios::Scenario;
 use fencepost_scenarios::parameters::{Origin, Parameter};
 
@@ -17,7 +18,7 @@ const INSTEAD: &str = "`fencepost list scenarios` shows which scenarios run live
 
 /// Fails if the premise cannot be reproduced. Otherwise lists the parts of it that do not run in `omitted`.
 pub(super) fn check(scenario: &Scenario, subject: &Subject, omitted: &mut Vec<String>) -> Result<(), Error> {
-    let locks: Vec<&LockInfo> = scenario.locks.iter().copied().filter(|it| it.name != "none").collect();
+    let locks: Vec<&LockInfo> = scenario.locks.iter().copied().filter(|it| !is_unlocked(it)).collect();
     let Some(family) = locks.first().map(|it| it.family) else { return Ok(()) };
     if locks.iter().any(|it| it.family != family) {
         return Ok(());

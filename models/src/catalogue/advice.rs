@@ -40,7 +40,7 @@ pub fn of(lock: &LockInfo) -> impl Iterator<Item = &'static Advice> + use<> {
 
 /// Returns a clause on why a run ignores a setting of its lock's family, or `None` if it does not.
 pub fn why_ignored(config: &RunConfig, name: &str) -> Option<String> {
-    of(config.lock).find(|it| it.setting.name == name)?.why_ignored(config.lock, &config.settings)
+    of(config.lock).find(|it| it.setting.name == name)?.why_ignored(config)
 }
 
 #[cfg(test)]

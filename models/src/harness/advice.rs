@@ -6,9 +6,11 @@
 use super::behaviour::{DEADLINE_CHECK, ON_SIGTERM, RENEW, RENEW_EVERY};
 use super::mistake::MISTAKE;
 use super::requests::{OWNER_SCOPE, REQUEST_TIMEOUT, USER_TIMEOUT};
-use crate::base::setting::{Setting, SettingKind, Settings};
+use crate::base::setting::{Setting, SettingKind};
 use crate::client::lock::LockInfo;
 use crate::client::profile::{HasProfile, Lifetime};
+use crate::harness::config::RunConfig;
+use crate::harness::system_fault::SystemFault;
 
 /// A way to fail that a setting can prevent.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -56,6 +58,8 @@ pub struct Advice {
     safe: &'static [(Hazard, &'static [&'static str])],
     instructions: &'static [(&'static str, &'static str)],
     needs: Option<(&'static Setting, &'static [&'static str])>,
+    /// The faults that use the setting even if what it needs is missing.
+    faults: &'static [&'static SystemFault],
     exemption: Option<Exemption>,
 }
 
@@ -64,7 +68,7 @@ type Exemption = (&'static str, fn(&LockInfo) -> bool);
 
 impl Advice {
     pub(crate) const fn on(setting: &'static Setting) -> Advice {
-        Advice { setting, safe: &[], instructions: &[], needs: None, exemption: None }
+        Advice { setting, safe: &[], instructions: &[], needs: None, faults: &[], exemption: None }
     }
 
     /// Declares the values that prevent each hazard. The first is the one to propose.
@@ -80,6 +84,11 @@ impl Advice {
     /// Declares that the setting takes effect only while `other` has one of these values.
     pub(crate) const fn needs(self, other: &'static Setting, values: &'static [&'static str]) -> Advice {
         Advice { needs: Some((other, values)), ..self }
+    }
+
+    /// Declares that each of these faults also gives the setting an effect.
+    pub(crate) const fn or_any_of(self, faults: &'static [&'static SystemFault]) -> Advice {
+        Advice { faults, ..self }
     }
 
     /// Declares the locks that ignore the setting. For a library, `test` is given the lock that models it.
@@ -98,14 +107,15 @@ impl Advice {
         Some(phrase.replace("{}", shown))
     }
 
-    /// Returns a clause on why a lock with these settings ignores this one, or `None` if it does not.
-    pub fn why_ignored(&self, lock: &LockInfo, settings: &Settings) -> Option<String> {
+    /// Returns a clause on why a run ignores the setting, or `None` if it does not.
+    pub fn why_ignored(&self, config: &RunConfig) -> Option<String> {
+        let RunConfig { lock, settings, faults, .. } = config;
         if let Some((locks, test)) = self.exemption
             && test(lock.declared_profile().base.unwrap_or(lock))
         {
             return Some(format!("it does not apply to {locks}"));
         }
-        let (other, values) = self.needs?;
+        let (other, values) = self.needs.filter(|_| !self.faults.iter().any(|it| it.is_in(faults)))?;
         let value = match other.kind {
             SettingKind::Choice(_) => settings.choice(other).to_owned(),
             SettingKind::Count | SettingKind::Duration => settings.count(other).to_string(),
@@ -115,8 +125,12 @@ impl Advice {
 
     /// Returns the sentences that the reference adds to the setting's own description.
     pub fn sentences(&self) -> Vec<String> {
-        let needs =
-            self.needs.map(|(other, values)| format!("Needs `{}` to be {}.", other.name, as_code(values)));
+        let faults = Vec::from_iter(self.faults.iter().map(|it| it.name));
+        let or =
+            if faults.is_empty() { String::new() } else { format!(", or the fault {}", as_code(&faults)) };
+        let needs = self
+            .needs
+            .map(|(other, values)| format!("Needs `{}` to be {}{or}.", other.name, as_code(values)));
         let exempt = self.exemption.map(|(locks, _)| format!("Has no effect on {locks}."));
         let survives = |hazard, event| {
             let values = self.safe_values(hazard)?;

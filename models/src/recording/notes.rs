@@ -38,6 +38,11 @@ impl Notes {
         self.0.iter().any(|(time_ns, _, it)| *it == note && period.contains(time_ns))
     }
 
+    /// Returns the node that made the latest such note up to this instant.
+    pub fn latest(&self, note: Note, time_ns: u64) -> Option<NodeId> {
+        self.0.iter().rfind(|it| it.2 == note && it.0 <= time_ns).map(|it| it.1)
+    }
+
     /// Returns the first note that a node made at this instant.
     pub fn at(&self, time_ns: u64, node: NodeId) -> Option<Note> {
         self.0.iter().find(|it| (it.0, it.1) == (time_ns, node)).map(|it| it.2)

@@ -1,6 +1,7 @@
 //! States in two sentences what to choose, and why.
 
 use fencepost_checker::history::FenceMode;
+use fencepost_scenarios::expectation::Count;
 use fencepost_scenarios::verdict::{Choice, LockVerdict, Standing};
 use fencepost_scenarios::{Verdict, fence_name};
 
@@ -123,7 +124,9 @@ impl<'a> Decision<'a> {
     /// Returns what happened to a lock, as a predicate that suits any number of subjects.
     fn outcome(&self, lock: &LockVerdict<'_>) -> String {
         let anomaly = anomaly_name(&lock.rows);
-        let harm = if anomaly == "lost debits" { anomaly.to_owned() } else { format!("had {anomaly}") };
+        // "Lost debits" is a predicate by itself.
+        let is_loss = super::only_anomaly(&lock.rows) == Some(Count::LostDebits);
+        let harm = if is_loss { anomaly.to_owned() } else { format!("had {anomaly}") };
         let failed = lock.failed_fences();
         let with = if failed.contains(&FenceMode::Off) {
             "without a fence".to_owned()

@@ -7,7 +7,7 @@ use quick_junit::SerializeError;
 use crate::audit::{CAST, Card, CheckOutcome, Line};
 use crate::document::{Problem, TestStatus, TestSuite};
 use crate::render;
-use crate::terminal::audit::steps;
+use crate::render::terminal::steps;
 
 const WIDTH: usize = 120;
 

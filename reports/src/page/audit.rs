@@ -1,21 +1,9 @@
 //! The HTML page for an audit: the conclusion, the checks, and the evidence for each finding.
 
-use askama::Template;
 use fencepost_scenarios::audit::Audit;
 
-use super::parts::{Badge, Headline};
-use super::{Frame, SCRIPT};
-use crate::audit::{CAST, Card, ERRORS_TITLE, Line, STEP_HEADER, TRACE_TITLE};
-
-#[derive(Template)]
-#[template(path = "audit.html")]
-struct Page {
-    title: String,
-    headline: Headline,
-    errors: Vec<String>,
-    card: Card,
-    frame: Frame,
-}
+use super::parts::{Headline, document};
+use crate::audit::{Card, Cautions};
 
 /// Renders an audit.
 pub fn page(audit: &Audit) -> String {
@@ -29,12 +17,5 @@ pub fn page(audit: &Audit) -> String {
         reason: card.conclusion.reason.clone(),
         notes: vec![card.conclusion.scope.clone()],
     };
-    let errors = card.errors(usize::MAX);
-    let page = Page { title: card.title(), headline, errors, card, frame: Frame::new(SCRIPT) };
-    page.render().expect("the template is infallible")
-}
-
-fn badge(line: &Line) -> Badge {
-    let label = line.outcome.label();
-    Badge::new(label.signal.unwrap_or_default(), label.text)
+    document(card.title(), headline, &[card.results(Cautions::Collapsed), card.appendix(usize::MAX)].concat())
 }

@@ -15,8 +15,8 @@ use crate::cluster::Cluster;
 use crate::numbers::counted;
 use crate::phase;
 use crate::scene::Span;
+use crate::story::Story;
 use crate::story::wording::harm;
-use crate::story::{Story, blame};
 
 /// The template data for one run.
 pub(super) struct Exhibit {
@@ -75,13 +75,11 @@ impl Exhibit {
         let stage = Stage::new(run.history(), story, cluster, window, id);
         let Span { from_ns, to_ns } = stage.window;
         let shown = entries.iter().filter(|it| (from_ns..=to_ns).contains(&it.time_ns)).count();
-        let blame = story.ending().iter().filter(|it| it.title == blame::TITLE).flat_map(|it| &it.paragraphs);
         Exhibit {
             title: format!("{lock}, fence {fence}, seed {seed}"),
             stage,
             is_cluster_omitted: false,
-            // Omit hints that apply only to the command line.
-            cause: blame.filter(|it| !it.contains("--finding")).cloned().collect(),
+            cause: story.blame.clone(),
             advice: story.advice().map(|it| it.text.clone()),
             steps: steps(story, header, entries, id),
             ending: story.ending().first().map(|it| it.paragraphs.clone()).unwrap_or_default(),

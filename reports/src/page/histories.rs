@@ -8,6 +8,7 @@ use fencepost_logs::{Labels as LineLabels, Report, Status};
 use fencepost_models::workload::WorkloadInfo;
 use fencepost_scenarios::Exit;
 use fencepost_scenarios::command_line::{self, Program};
+use fencepost_scenarios::internal::exit_of_history;
 use fencepost_scenarios::saved::Labels;
 
 use super::exhibit::{Exhibit, Run, outcome};
@@ -192,13 +193,13 @@ fn status_label(status: Status) -> Badge {
 }
 
 fn verdict_label(analysis: &Analysis) -> Badge {
-    if Native::new(analysis, None).is_vacuous() {
-        Badge::new(Signal::Unknown, "Unknown: no operation succeeded")
-    } else if check::is_fine(analysis) {
-        Badge::new(Signal::Pass, "No findings")
-    } else {
-        let Badge { signal, text } = outcome(analysis);
-        Badge::new(signal, capitalised(&text))
+    match exit_of_history(analysis) {
+        Exit::AsExpected => Badge::new(Signal::Pass, "No findings"),
+        Exit::Inconclusive => Badge::new(Signal::Unknown, "Unknown: no operation succeeded"),
+        _ => {
+            let Badge { signal, text } = outcome(analysis);
+            Badge::new(signal, capitalised(&text))
+        }
     }
 }
 

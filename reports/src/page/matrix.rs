@@ -8,9 +8,11 @@ use fencepost_scenarios::matrix::{Cell, Evidence, FAMILIES, Fit, Matrix, Search}
 use super::pair::{Pair, Simulation};
 use super::parts::{Badge, Headline};
 use super::{Frame, SCRIPT};
-use crate::fitness::{self, FITNESS, FaultLine, columns, fitness};
+use crate::document::Block;
+use crate::fitness::{self, FITNESS, FaultLine, columns};
 use crate::hunt::schedule;
-use crate::signal::{Label, Signal};
+use crate::render::html;
+use crate::signal::Signal;
 
 #[derive(Template)]
 #[template(path = "matrix.html")]
@@ -19,9 +21,7 @@ struct Page<'a> {
     headline: Headline,
     /// Each lock's results for each fault class.
     lines: Vec<(&'static str, Vec<Tile<'a>>)>,
-    columns: String,
-    fitness: Vec<[Field; 7]>,
-    advice: Vec<(String, Field)>,
+    appendix: String,
     frame: Frame,
 }
 
@@ -47,31 +47,33 @@ struct Field {
     signal: Option<Signal>,
 }
 
-impl From<Label> for Field {
-    fn from(Label { text, signal }: Label) -> Field {
-        Field { text, signal }
-    }
-}
-
 /// Renders the matrix. `duplicates_max` is the number of duplicate jobs per 10,000 that one fault may cause.
 pub fn page<'a>(matrix: &'a Matrix, duplicates_max: u64, program: &Program) -> String {
     let fits = matrix.fits();
     let line = |(lock, cells): FaultLine<'a>| {
         (lock, cells.into_iter().map(|(_, search)| Tile::new(search, matrix, program)).collect())
     };
-    let rating = |(fit, cost)| fitness(fit, cost, duplicates_max).map(Field::from);
-    let advice = fitness::advice(matrix, duplicates_max).into_iter();
     let headline = headline(matrix, &fits);
     let page = Page {
         title: headline.title.clone(),
         headline,
         lines: fitness::fault_lines(matrix).into_iter().map(line).collect(),
-        columns: columns(duplicates_max),
-        fitness: fits.iter().zip(&matrix.costs).map(rating).collect(),
-        advice: advice.map(|(line, label)| (line, label.into())).collect(),
+        appendix: html::render(&appendix(matrix, duplicates_max)),
         frame: Frame::new(SCRIPT),
     };
     page.to_string()
+}
+
+fn appendix(matrix: &Matrix, duplicates_max: u64) -> [Block; 3] {
+    let advice =
+        fitness::advice(matrix, duplicates_max).into_iter().map(|(line, evidence)| line + &evidence.text);
+    let ratings = fitness::ratings(matrix, duplicates_max, &Vec::from_iter(0..FITNESS.len()));
+    let legend = Block::Note(columns(duplicates_max).replace("LOST", "“loses data”"));
+    [
+        Block::details("Recommendations by use case", "", vec![Block::bullets(advice)]),
+        Block::details("Ratings and costs", "", vec![ratings, legend]),
+        Block::details("The assumption that each fault violates", "", vec![fitness::assumptions()]),
+    ]
 }
 
 impl<'a> Tile<'a> {

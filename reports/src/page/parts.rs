@@ -6,6 +6,8 @@ use base64::prelude::BASE64_STANDARD;
 use sha2::{Digest, Sha256};
 
 use super::stage;
+use crate::document::Block;
+use crate::render;
 use crate::signal::Signal;
 
 const STYLE: &str = concat!(
@@ -35,6 +37,19 @@ impl Frame {
         );
         Frame { version: env!("CARGO_PKG_VERSION"), style, script, policy }
     }
+}
+
+/// Renders a page that consists of a headline and a document.
+pub(super) fn document(title: String, headline: Headline, blocks: &[Block]) -> String {
+    #[derive(Template)]
+    #[template(path = "document.html")]
+    struct Page {
+        title: String,
+        headline: Headline,
+        body: String,
+        frame: Frame,
+    }
+    Page { title, headline, body: render::html::render(blocks), frame: Frame::new(super::SCRIPT) }.to_string()
 }
 
 /// The top of a page: a question and its answer.

@@ -2,49 +2,42 @@
 
 mod lease_chart;
 
-use askama::Template;
 use fencepost_scenarios::command_line::Program;
 use fencepost_scenarios::review::{self, Failure, Review};
 
 use super::pair::{Pair, Simulation};
-use super::parts::{Badge, Headline};
+use super::parts::{Headline, document};
 use super::shrink::Case;
-use super::{Frame, SCRIPT};
-use crate::review::{Summary, answer, caveats, changes, findings, gate_note, sizing, table, title};
-use crate::signal::Label;
-
-#[derive(Template)]
-#[template(path = "review.html")]
-struct Page<'a> {
-    title: String,
-    headline: Headline,
-    summary: &'a Summary<'a>,
-    parts: Vec<Part<'a>>,
-    frame: Frame,
-}
-
-struct Part<'a> {
-    review: &'a Review,
-    pair: Option<Pair>,
-    /// The name and text of the scenario file that the pair's commands need, if the hunt found the run.
-    file: Option<(String, String)>,
-}
+use crate::document::Block;
+use crate::review::{Sizing, Summary, answer, changes};
 
 /// Renders a review.
 pub fn page(summary: &Summary<'_>) -> String {
-    let page = Page {
-        title: format!("Review: {}", summary.title()),
-        headline: headline(summary),
-        summary,
-        parts: review::ranked(summary.reviews)
-            .into_iter()
-            .zip(1..)
-            .map(|(it, number)| part(it, number, summary.program))
-            .collect(),
-        frame: Frame::new(SCRIPT),
-    };
+    let mut blocks = Vec::from(summary.results());
+    blocks.extend(summary.sizing.map(leases));
+    blocks
+        .push(summary.designs(|review, number| Vec::from_iter(failing_run(review, number, summary.program))));
     // A flag must stay usable when it is copied.
-    page.render().expect("the template is infallible").replace('\u{a0}', " ")
+    document(format!("Review: {}", summary.title()), headline(summary), &blocks).replace('\u{a0}', " ")
+}
+
+fn leases(sizing: &Sizing) -> Block {
+    let mut blocks = Vec::new();
+    for (design, risks) in &sizing.curves {
+        let table = sizing.table(design, risks);
+        // The headline already has the conclusion on a single table.
+        if sizing.curves.len() > 1 || table.is_none() {
+            blocks.push(Block::led(format!("{}:", design.name()), sizing.conclusion(design, risks)));
+        }
+        let caption = "<figcaption>Each point is a lease. Both axes are logarithmic.</figcaption>";
+        let chart =
+            || lease_chart::draw(sizing, design, risks).map(|svg| format!("<figure>{svg}{caption}</figure>"));
+        blocks
+            .extend(table.map(|table| {
+                Block::Columns(chart().map(Block::Figure).into_iter().chain([table]).collect())
+            }));
+    }
+    sizing.section(blocks)
 }
 
 fn headline(summary: &Summary<'_>) -> Headline {
@@ -76,28 +69,17 @@ fn verdict(review: &Review) -> String {
     format!("{}. {}", answer::status(&review.original).text, answer::problem(&review.original))
 }
 
-fn badge(label: &Label) -> Badge {
-    Badge::new(label.signal.unwrap_or_default(), &label.text)
-}
-
-fn part<'a>(review: &'a Review, number: usize, program: &Program) -> Part<'a> {
-    let Some(Failure { scenario, row, example, .. }) = review.original.failures().next() else {
-        return Part { review, pair: None, file: None };
-    };
-    let file = (!scenario.is_builtin()).then(|| (scenario.argument.clone(), scenario.source.clone()));
+/// Returns the section with a failing run of a design above the same run with its fix, if any run failed.
+fn failing_run(review: &Review, number: usize, program: &Program) -> Option<Block> {
+    let Failure { scenario, row, example, .. } = review.original.failures().next()?;
+    let file = (!scenario.is_builtin()).then(|| Block::scenario_file(&scenario.argument, &scenario.source));
     let case = Case { scenario, row, example };
     let case = if file.is_some() { case } else { case.shrunk() };
     // The run's own advice may be a change that the review rejected.
     let fix = review.fix.as_ref().map_or(&[][..], |it| &it.changes);
     let pair = Simulation::of(&case).map(|it| it.pair(fix, |_| false, &format!("r{number}"), program));
-    Part {
-        review,
-        pair: pair.map(|it| Pair {
-            remedy: Vec::from_iter(
-                review.fix.iter().map(|fix| changes::instructions(&review.original.design, fix)),
-            ),
-            ..it
-        }),
-        file,
-    }
+    let remedy = review.fix.iter().map(|fix| changes::instructions(&review.original.design, fix)).collect();
+    let figure = pair.map(|pair| Block::Figure(Pair { remedy, ..pair }.to_string()));
+    let blocks = Vec::from_iter(figure.into_iter().chain(file));
+    (!blocks.is_empty()).then(|| Block::section("A failing run", blocks))
 }

@@ -20,6 +20,13 @@ fn recipes(storage: Storage) -> Vec<Recipe> {
     fences.chain(locks.map(|name| Recipe::lock(catalogue::lock(name).unwrap()).unwrap())).collect()
 }
 
+fn markdown(recipe: &Recipe, level: usize) -> String {
+    crate::render::markdown::render(
+        &[vec![Block::Title(recipe.title.clone())], recipe.document()].concat(),
+        level,
+    )
+}
+
 #[test]
 fn exactly_the_offered_fences_have_a_recipe() {
     for &storage in Storage::ALL {
@@ -62,7 +69,7 @@ fn only_postgres_mysql_and_redis_claim_a_real_server() {
 #[test]
 fn every_recipe_limits_its_retries_and_recognises_a_missing_account() {
     for recipe in Storage::ALL.iter().flat_map(|&storage| recipes(storage)) {
-        let text = crate::render::markdown::render(&recipe.document(1));
+        let text = markdown(&recipe, 1);
         assert!(
             text.contains("after 5 tries")
                 && text.replace("that does", "does").contains("account does not exist"),
@@ -87,11 +94,7 @@ fn the_page_shows_every_recipe() {
     let mut generated = "\n".to_owned();
     for &storage in Storage::ALL {
         generated += &format!("\n## Recipes for {}\n", storage.title());
-        generated.extend(
-            recipes(storage)
-                .iter()
-                .map(|recipe| format!("\n{}", crate::render::markdown::render(&recipe.document(3)))),
-        );
+        generated.extend(recipes(storage).iter().map(|recipe| format!("\n{}", markdown(&recipe, 3))));
     }
     generated += "\n";
     let page = fs::read_to_string(path("../docs/storage.md")).unwrap();

@@ -2,39 +2,93 @@
 
 use fencepost_scenarios::escape;
 
-use crate::document::Block;
+use crate::document::{Block, CheckRow, STEP_HEADER, Section, Term};
 
-/// Renders a document. The text ends in a line break.
-pub(crate) fn render(blocks: &[Block]) -> String {
-    joined(blocks, "\n\n") + "\n"
+/// Renders a document whose title is a heading of this level. The text ends in a line break.
+pub(crate) fn render(blocks: &[Block], level: usize) -> String {
+    joined(blocks, level, "\n\n") + "\n"
 }
 
-fn joined(blocks: &[Block], separator: &str) -> String {
-    Vec::from_iter(blocks.iter().map(block).filter(|it| !it.is_empty())).join(separator)
+fn joined(blocks: &[Block], level: usize, separator: &str) -> String {
+    Vec::from_iter(blocks.iter().map(|it| block(it, level)).filter(|it| !it.is_empty())).join(separator)
 }
 
-fn block(block: &Block) -> String {
+fn block(block: &Block, level: usize) -> String {
     match block {
-        Block::Heading(level, text) => format!("{} {}", "#".repeat(*level), escaped(text)),
-        Block::Paragraph { lead, text } if lead.is_empty() => escaped(text),
+        Block::Title(text) => heading(level, text),
+        Block::Section(it) => section(it, level),
+        Block::Paragraph { lead, text } if lead.text.is_empty() => escaped(text),
         Block::Paragraph { lead, text } => {
-            format!("**{}** {}", escaped(lead), escaped(text)).trim_end().to_owned()
+            format!("**{}** {}", escaped(&lead.text), escaped(text)).trim_end().to_owned()
         }
+        Block::Note(text) => escaped(text),
         Block::List { is_numbered, items } => list(*is_numbered, items),
-        Block::Table { header, rows } => {
-            let line = |cells: &Vec<String>| {
-                format!("| {} |", Vec::from_iter(cells.iter().map(|it| escaped(it))).join(" | "))
+        Block::Terms(terms) => list(false, &Vec::from_iter(terms.iter().filter_map(term))),
+        Block::Table(it) => {
+            table(&it.header, it.rows.iter().map(|row| row.cells.iter().map(|cell| &cell.text)))
+        }
+        Block::Checks(groups) => {
+            let group = |(title, rows): &(&str, Vec<CheckRow>)| {
+                let rows = rows.iter().map(|it| [&it.result.text, it.name, &it.text]);
+                heading(level + 1, title) + "\n\n" + &table(&["result", "check", "property or reason"], rows)
             };
-            let rule = format!("|{}", "---|".repeat(header.len()));
-            Vec::from_iter([line(header), rule].into_iter().chain(rows.iter().map(line))).join("\n")
+            Vec::from_iter(groups.iter().map(group)).join("\n\n")
         }
-        Block::Code { language, text } => {
-            // Only a fence that is longer than every run of backticks in the code cannot be closed by it.
-            let longest_run = text.split(|it| it != '`').map(str::len).max().unwrap_or(0);
-            let fence = "`".repeat(longest_run.max(2) + 1);
-            format!("{fence}{language}\n{}\n{fence}", text.trim_end_matches('\n'))
+        Block::Steps(steps) => table(&STEP_HEADER, steps),
+        Block::Code { language, text } => code(language, text),
+        Block::Commands(commands) => code(
+            "sh",
+            &String::from_iter(commands.iter().map(|(purpose, command)| format!("# {purpose}\n{command}\n"))),
+        ),
+        Block::Details { summary, about, blocks } => {
+            let about = (!about.is_empty()).then(|| Block::text(about));
+            section(&Section::new(summary, about.into_iter().chain(blocks.clone()).collect()), level)
         }
+        Block::Tabs { sections, .. } => {
+            Vec::from_iter(sections.iter().map(|(_, it)| section(it, level))).join("\n\n")
+        }
+        Block::Columns(blocks) => joined(blocks, level, "\n\n"),
+        Block::Figure(_) | Block::Gap => String::new(),
     }
+}
+
+fn heading(level: usize, text: &str) -> String {
+    format!("{} {}", "#".repeat(level), escaped(text))
+}
+
+fn section(section: &Section, level: usize) -> String {
+    if section.title.is_empty() {
+        return joined(&section.blocks, level, "\n\n");
+    }
+    let title = Block::Title(section.marker() + &section.title);
+    joined(&[&[title], &section.blocks[..]].concat(), level + 1, "\n\n")
+}
+
+/// Returns the item for a term. Several sentences become a list of their own.
+fn term((label, sentences): &Term) -> Option<Vec<Block>> {
+    match &sentences[..] {
+        [] => None,
+        [only] => Some(vec![Block::led(format!("{label}:"), only)]),
+        _ => Some(vec![Block::led(format!("{label}:"), ""), Block::bullets(sentences.clone())]),
+    }
+}
+
+fn table<R: IntoIterator<Item: AsRef<str>>>(
+    header: &[impl AsRef<str>],
+    rows: impl IntoIterator<Item = R>,
+) -> String {
+    fn line(cells: impl IntoIterator<Item: AsRef<str>>) -> String {
+        format!("| {} |", Vec::from_iter(cells.into_iter().map(|it| escaped(it.as_ref()))).join(" | "))
+    }
+    let rule = format!("|{}", "---|".repeat(header.len()));
+    Vec::from_iter([line(header), rule].into_iter().chain(rows.into_iter().map(line))).join("\n")
+}
+
+fn code(language: &str, text: &str) -> String {
+    // Only a fence that is longer than every run of backticks in the code cannot be closed by it.
+    let longest_run = text.split(|it| it != '`').map(str::len).max().unwrap_or(0);
+    let fence = "`".repeat(longest_run.max(2) + 1);
+    format!("{fence}{language}\n{}\n{fence}", text.trim_end_matches('\n'))
 }
 
 fn list(is_numbered: bool, items: &[Vec<Block>]) -> String {
@@ -42,7 +96,7 @@ fn list(is_numbered: bool, items: &[Vec<Block>]) -> String {
     let separator = if is_numbered || has_code { "\n\n" } else { "\n" };
     let item = |(number, blocks): (usize, &Vec<Block>)| {
         let marker = if is_numbered { format!("{number}. ") } else { "- ".to_owned() };
-        let indented = textwrap::indent(&joined(blocks, separator), &" ".repeat(marker.len()));
+        let indented = textwrap::indent(&joined(blocks, 0, separator), &" ".repeat(marker.len()));
         marker + indented.trim_start()
     };
     Vec::from_iter((1..).zip(items).map(item)).join(separator)
@@ -75,20 +129,20 @@ mod tests {
     fn text_stays_text() {
         let text = "a|b\n<img src=x> @you [x](y) redisson@cluster";
         assert_eq!(
-            render(&[Block::text(text)]),
+            render(&[Block::text(text)], 1),
             "a\\|b &lt;img src=x&gt; &#64;you \\[x\\](y) redisson@cluster\n"
         );
     }
 
     #[test]
     fn code_cannot_close_its_own_fence() {
-        assert_eq!(render(&[Block::code("toml", "# ```\n")]), "````toml\n# ```\n````\n");
+        assert_eq!(render(&[Block::code("toml", "# ```\n")], 1), "````toml\n# ```\n````\n");
     }
 
     #[test]
     fn the_blocks_of_an_item_are_indented_beneath_it() {
         let items = vec![vec![Block::text("Run:"), Block::code("sh", "a\n\nb")], vec![Block::text("Done.")]];
         let expected = "1. Run:\n\n   ```sh\n   a\n\n   b\n   ```\n\n2. Done.\n";
-        assert_eq!(render(&[Block::List { is_numbered: true, items }]), expected);
+        assert_eq!(render(&[Block::List { is_numbered: true, items }], 1), expected);
     }
 }

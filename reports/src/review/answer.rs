@@ -1,12 +1,11 @@
 //! The first lines of a review: what goes wrong, what to change, and which design to choose.
 
 use fencepost_checker::finding::{Blame, ClientBug, ResourceFault};
-use fencepost_models::internal::advice::Hazard;
-use fencepost_models::workload::{Harm, Pace};
+use fencepost_models::workload::Pace;
 use fencepost_scenarios::Exit;
-use fencepost_scenarios::audit::{Check, Severity};
 use fencepost_scenarios::expectation::Count;
-use fencepost_scenarios::internal::{self, ServerLoss, is_exposed};
+use fencepost_scenarios::internal::{self, DataHarm, LockDefect, ServerLoss, Test, test_of};
+use fencepost_scenarios::quantity::Kind;
 use fencepost_scenarios::review::{
     self, Advantage, Assessment, Candidate, Condition, Defect, FaultTest, Outage, Outcome, Review,
 };
@@ -43,24 +42,17 @@ pub(crate) fn problem(it: &Assessment) -> String {
     Vec::from_iter(lock_defect(it).into_iter().chain(described)).join(" ")
 }
 
-/// Names a defect of the lock itself, which a fence would only hide. A missing deadline check is the application's.
 fn lock_defect(it: &Assessment) -> Option<String> {
-    it.hunt.iter().flat_map(|report| &report.findings).find_map(|finding| {
-        let check = finding.counterexample.check.as_deref().and_then(Check::named);
-        let check = check.filter(|check| check.severity() == Severity::Safety)?;
-        let faults = &finding.counterexample.faults;
-        let needs_wrong_clock = !faults.is_empty() && faults.iter().all(|fault| fault.starts_with("clock-"));
-        let evicts = is_exposed(&it.design, Hazard::EvictedCounter);
-        Some(match it.design.row().lock.profile().defect.filter(|it| !it.prevents_takeover()) {
-            Some(defect) => format!("{} {}", defect.cause, defect.correction),
-            None if evicts && check == Check::TokenOrder => crate::story::blame::EVICTED_COUNTER.to_owned(),
-            // The usual repair is an atomic acquire, which such a lock already has.
-            None if needs_wrong_clock && check == Check::AcquireOwner => {
-                "The lock trusts its clients' clocks, so a wrong one lets a client take over a held lock."
-                    .to_owned()
-            }
-            None => format!("The lock has a defect ({}). {}", finding.cause, check.repair()),
-        })
+    Some(match internal::lock_defect(it)? {
+        LockDefect::Known(defect) => format!("{} {}", defect.cause, defect.correction),
+        LockDefect::EvictedCounter => crate::story::blame::EVICTED_COUNTER.to_owned(),
+        LockDefect::TrustsClocks => {
+            "The lock trusts its clients' clocks, so a wrong one lets a client take over a held lock."
+                .to_owned()
+        }
+        LockDefect::Found(finding, check) => {
+            format!("The lock has a defect ({}). {}", finding.cause, check.repair())
+        }
     })
 }
 
@@ -128,7 +120,7 @@ pub(super) fn unavailable(of: &Assessment, test: Option<&FaultTest>, outage: Out
         Some(it) if it.blocks_writes => {
             format!("If {event}, writes are blocked until the fault is repaired.")
         }
-        Some(it) if outage.is_open && it.scenario.name == review::HEADLINES[0] => {
+        Some(it) if outage.is_open && test_of(it) == Test::Pause => {
             format!("If {event}, the other clients wait for as long as the pause lasts.")
         }
         Some(it) if internal::lost_server(it) == Some(ServerLoss::TOTAL) => {
@@ -163,12 +155,10 @@ fn lossy_storage(it: &Assessment) -> String {
 
 /// Names the data anomaly of a test, or the one that is typical of the workload.
 fn harm(it: &Assessment, test: Option<&FaultTest>) -> &'static str {
-    let count = |count| test.map_or(0, |it| it.result.tally(count).seeds);
-    let can_double = it.design.row().workload.harm == Harm::DoubleDebits;
-    match [Count::LostDebits, Count::DoubleDebits, Count::PhantomDebits].map(count) {
-        [0, 0, phantom] if phantom > 0 => "a rejected update appears in the data",
-        [lost, doubled, _] if doubled > lost || doubled == lost && can_double => "a charge is made twice",
-        _ => "an update is lost",
+    match internal::data_harm(it, test) {
+        DataHarm::Phantom => "a rejected update appears in the data",
+        DataHarm::Doubled => "a charge is made twice",
+        DataHarm::Lost => "an update is lost",
     }
 }
 
@@ -213,8 +203,9 @@ fn corruption(it: &Assessment) -> String {
         let found = it.counterexamples().find(|(_, example)| example.error.is_none());
         let what = match found.map(|(_, example)| example) {
             Some(example) if example.faults.is_empty() => {
-                let work = example.parameters.iter().find_map(|it| it.strip_prefix("work="));
-                format!(" if a job takes {}, with no fault", work.unwrap_or("longer"))
+                let work =
+                    example.parse("counterexample").map(|it| it.parameters.work().written(Kind::Duration));
+                format!(" if a job takes {}, with no fault", work.as_deref().unwrap_or("longer"))
             }
             Some(example) => format!(
                 " after {}: {}",
@@ -234,7 +225,7 @@ fn corruption(it: &Assessment) -> String {
     let others = Vec::from_iter(failed.map(table::event));
     let others = Some(either(&others)).filter(|it| !it.is_empty());
     let others = others.map(|it| format!(" The data is also corrupted if {it}.")).unwrap_or_default();
-    let is_pause = first.scenario.name == review::HEADLINES[0] && it.lease_ns > 0;
+    let is_pause = test_of(first) == Test::Pause && it.lease_ns > 0;
     let example = if is_pause { " for longer than its lease, as in a long garbage collection" } else { "" };
     format!("If {}{example}, {cause}{}.{others}{}", table::event(first), harm(it, Some(first)), late_tick(it))
 }

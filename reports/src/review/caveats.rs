@@ -6,24 +6,25 @@ use fencepost_scenarios::internal::{self, replicated};
 use fencepost_scenarios::review::{Assessment, Condition, Defect, FaultTest, Outcome, Review};
 use fencepost_scenarios::verdict::Claim;
 
-use super::{Paragraph, answer, exact, listed, table, unbroken};
+use super::{answer, exact, listed, table, unbroken};
+use crate::document::Term;
 use crate::grouping::group;
 use crate::numbers::long_time;
 
 const NEVER_TESTED: &str = "Your real code, and faults in the storage, disks or backups.";
 
 /// Returns the caveats that no reader may miss.
-pub(crate) fn essential(review: &Review) -> Vec<Paragraph> {
+pub(crate) fn essential(review: &Review) -> Vec<Term> {
     // A model that accuses a library of failing with no fault must show what it lacks.
     caveats(review, review.original.defects().contains(&Defect::FailsWithoutFault))
 }
 
 /// Returns the [`essential`] caveats, and the parts of a library that its model lacks.
-pub(crate) fn all(review: &Review) -> Vec<Paragraph> {
+pub(crate) fn all(review: &Review) -> Vec<Term> {
     caveats(review, true)
 }
 
-fn caveats(review: &Review, is_complete: bool) -> Vec<Paragraph> {
+fn caveats(review: &Review, is_complete: bool) -> Vec<Term> {
     vec![
         ("Outage", Vec::from_iter(super::outage::advice(review.best()))),
         ("Remains", remaining(review)),

@@ -6,7 +6,8 @@ use fencepost_scenarios::fault::telling::in_full;
 use fencepost_scenarios::hunt::{Finding, Nature};
 use fencepost_scenarios::review::{Assessment, Candidate, Defect, FaultTest, Outcome, Review};
 
-use super::{Paragraph, answer, changes, listed, table};
+use super::{answer, changes, listed, table};
+use crate::document::Term;
 use crate::grouping::group;
 use crate::hunt::failure;
 use crate::numbers::grouped;
@@ -15,7 +16,7 @@ use crate::numbers::grouped;
 const INSUFFICIENT_MAX: usize = 3;
 
 /// Returns the other approaches that passed.
-pub(crate) fn alternatives(review: &Review) -> Paragraph {
+pub(crate) fn alternatives(review: &Review) -> Term {
     let describe = |it: &Candidate| {
         let (design, fixed) = (&it.assessment.design, &review.best().design);
         if !design.has_lock() && design.row().fence == fixed.row().fence {
@@ -29,7 +30,7 @@ pub(crate) fn alternatives(review: &Review) -> Paragraph {
 }
 
 /// Names the single changes that a team might expect to help, and with which the data is still corrupted.
-pub(crate) fn insufficient(review: &Review) -> Paragraph {
+pub(crate) fn insufficient(review: &Review) -> Term {
     let failing = review.rejected.iter().filter(|it| it.assessment.exit() == Exit::Safety);
     let single = failing.filter_map(|it| it.changes.first().filter(|_| it.changes.len() == 1));
     let is_part_of_fix = |change| review.fix.as_ref().is_some_and(|fix| fix.changes.contains(change));
@@ -42,7 +43,7 @@ pub(crate) fn insufficient(review: &Review) -> Paragraph {
 }
 
 /// Returns everything that was injected, found and tried.
-pub(crate) fn evidence(review: &Review) -> Vec<Paragraph> {
+pub(crate) fn evidence(review: &Review) -> Vec<Term> {
     let rejected = group(review.rejected.iter().map(|it| (shortfall(it), changes::flags(&it.changes))));
     let rejected =
         rejected.into_iter().map(|(why, changes)| format!("With {}, {why}.", changes.join(" or ")));

@@ -30,7 +30,11 @@ pub(super) fn stall(it: &Assessment) -> String {
                 0 => "without any fault".to_owned(),
                 faults => format!("after {}: {}", counted(faults as u64, "fault"), example.faults.join("; ")),
             };
-            let effect = if finding.anomaly == "stuck lock" { effect(true) } else { "work stalls" };
+            let effect = if fencepost_scenarios::internal::is_stuck_lock(finding) {
+                effect(true)
+            } else {
+                "work stalls"
+            };
             format!("A search found that {effect} {when}.")
         }
         _ => format!("If {}, the lock stays stuck.", event(it, None)),

@@ -5,7 +5,8 @@ use fencepost_scenarios::escape;
 use fencepost_scenarios::quantity::Kind;
 use fencepost_scenarios::review::{Design, Exposure, LeaseRisk};
 
-use super::{Paragraph, exact, table, unbroken};
+use super::{exact, table, unbroken};
+use crate::document::Term;
 use crate::numbers::{counted, grouped, long_time};
 use crate::story::wording::span;
 
@@ -122,7 +123,7 @@ impl Sizing {
     }
 
     /// Returns the legend and the assumptions of the tables, if there are any.
-    pub(crate) fn caveats(&self) -> Vec<Paragraph> {
+    pub(crate) fn caveats(&self) -> Vec<Term> {
         if !self.curves.iter().any(|(_, risks)| has_table(risks)) {
             return Vec::new();
         }

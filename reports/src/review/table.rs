@@ -2,11 +2,9 @@
 
 use fencepost_checker::history::FenceMode;
 use fencepost_models::resources::fence;
-use fencepost_scenarios::internal::{self, Fate, ServerLoss, Victim, ignores};
+use fencepost_scenarios::internal::{self, Fate, ServerLoss, Test, Victim, ignores, test_of};
 use fencepost_scenarios::quantity::Kind;
-use fencepost_scenarios::review::{
-    Assessment, Condition, FaultTest, HEADLINES, Outage, Outcome, Review, StallSource,
-};
+use fencepost_scenarios::review::{Assessment, Condition, FaultTest, Outage, Outcome, Review, StallSource};
 use fencepost_scenarios::verdict::Claim;
 
 use super::{Summary, exact, unbroken};
@@ -57,20 +55,17 @@ pub(crate) struct Cell {
     pub meaning: &'static str,
 }
 
-fn index(test: &FaultTest) -> usize {
-    HEADLINES.iter().position(|it| *it == test.scenario.name).map_or(0, |index| index + 1)
-}
-
 /// Returns the fault of a test as a clause that can follow "if".
 pub(super) fn event(test: &FaultTest) -> &'static str {
-    const ALL: [&str; 5] = [
-        "there is no fault",
-        "the holder pauses",
-        "a clock jumps",
-        "a lock server fails over",
-        "a lock server loses power",
-    ];
-    let Some(ServerLoss { victim, fate }) = internal::lost_server(test) else { return ALL[index(test)] };
+    let Some(ServerLoss { victim, fate }) = internal::lost_server(test) else {
+        return match test_of(test) {
+            Test::Calm => "there is no fault",
+            Test::Pause => "the holder pauses",
+            Test::ClockStep => "a clock jumps",
+            Test::Failover => "a lock server fails over",
+            Test::PowerLoss => "a lock server loses power",
+        };
+    };
     match (victim, fate) {
         (Victim::Only, Fate::Dies) => "the lock's only server dies for good",
         (Victim::Only, Fate::Restarts) => "the lock server restarts",
@@ -107,13 +102,13 @@ pub(crate) fn tests(designs: &[&Assessment]) -> [&'static str; 9] {
 }
 
 pub(crate) fn noun(test: &FaultTest) -> &'static str {
-    [
-        "the test without a fault",
-        "the pause test",
-        "the clock test",
-        "the failover test",
-        "the power loss test",
-    ][index(test)]
+    match test_of(test) {
+        Test::Calm => "the test without a fault",
+        Test::Pause => "the pause test",
+        Test::ClockStep => "the clock test",
+        Test::Failover => "the failover test",
+        Test::PowerLoss => "the power loss test",
+    }
 }
 
 /// Returns the label and the results of the design, and of its fix if it has one.
@@ -172,7 +167,7 @@ pub(crate) fn cells(it: &Assessment) -> Vec<Cell> {
         };
     let stalls = |test: &FaultTest| {
         test.result.liveness_failures > 0
-            || matches!(it.stall(), Some(StallSource::Test(form)) if index(form) == index(test))
+            || matches!(it.stall(), Some(StallSource::Test(form)) if test_of(form) == test_of(test))
     };
     let faults = it.faults.iter().map(|test| {
         let cell = unless_stalled(&test.outcome, Some(test.claim()), stalls(test));
@@ -195,8 +190,9 @@ fn is_too_slow(of: &Assessment, test: &FaultTest) -> bool {
     let mut outages = of.outages().into_iter();
     // These have rows of their own, and involve no failover.
     let is_failover = |it: ServerLoss| it.fate == Fate::Dies && it.victim != Victim::Only;
-    let is_form =
-        |form: &FaultTest| index(form) == index(test) && internal::lost_server(form).is_none_or(is_failover);
+    let is_form = |form: &FaultTest| {
+        test_of(form) == test_of(test) && internal::lost_server(form).is_none_or(is_failover)
+    };
     outages.any(|(form, outage)| form.is_some_and(is_form) && of.design.is_exceeded_by(outage))
 }
 

@@ -57,7 +57,6 @@ pub(super) fn section(
             paragraphs.extend(
                 stall.map(|it| format!("The lock also stalled. {}", stall::paragraphs(plot, it).join(" "))),
             );
-            paragraphs.extend(others(analysis));
         }
     }
     Section { title: TITLE.to_owned(), paragraphs }
@@ -324,7 +323,7 @@ pub(crate) fn names(analysis: &Analysis) -> String {
 }
 
 /// Points to the run's other findings, if any.
-fn others(analysis: &Analysis) -> Option<String> {
+pub(super) fn others(analysis: &Analysis) -> Option<String> {
     match usize::try_from(analysis.findings_total.saturating_sub(1)).unwrap_or(usize::MAX) {
         0 => None,
         1 => Some("This run has one more finding: select either with --finding 1 or 2.".to_owned()),

@@ -256,6 +256,14 @@ impl<'a> Plot<'a> {
         .any(|node| node == machine)
     }
 
+    /// Returns `true` if a machine dies at this instant, or restarts and finds out what it has lost.
+    pub(super) fn loses_memory_at(&self, machine: NodeId, time_ns: u64) -> bool {
+        let first = self.entries.partition_point(|it| it.time_ns < time_ns);
+        let mut now = self.entries[first..].iter().take_while(|it| it.time_ns == time_ns);
+        self.dies_at(machine, time_ns)
+            || now.any(|it| it.event == Event::Nemesis(Nemesis::Restart { node: machine }))
+    }
+
     /// Returns `true` if a write under `hold` and its release both take effect at `time_ns`, as in a commit.
     pub(super) fn commits_at(&self, hold: Option<Hold>, time_ns: u64) -> bool {
         let first = self.entries.partition_point(|it| it.time_ns < time_ns);

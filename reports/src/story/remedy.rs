@@ -10,6 +10,7 @@ use fencepost_models::client::lock::ClientMisuse;
 use fencepost_models::client::profile::Lifetime;
 use fencepost_models::internal::advice::Hazard;
 use fencepost_models::workload::Words;
+use fencepost_scenarios::internal;
 use fencepost_scenarios::trial::Change;
 use fencepost_scenarios::verdict::{Cause, Lapse, Remedy};
 
@@ -125,127 +126,16 @@ fn shorten(plot: &Plot<'_>, remedy: &Remedy) -> String {
 /// Addresses a cause. `item` names the state that a server lost, if it lost any.
 fn cure(plot: &Plot<'_>, cause: Cause, item: &str) -> String {
     let text = match cause {
-        Cause::NotRenewed { may_outlast_lease: true } => {
-            "Renew the lease while working, or use one that outlasts the work."
-        }
-        Cause::NotRenewed { .. } => {
-            "Renew the lease while working, so that a delay is less likely to outlast it."
-        }
-        Cause::RenewalFailed => "Renewals can fail or come too late.",
-        Cause::NoTimer => {
-            "Stop the work with a timer at the deadline. Until its next check, the client works without the lock."
-        }
         Cause::LateStop => blamed::LATE_STOP,
-        Cause::SessionEnded => {
-            "The lock ends with its session. Ping the connection while working, or use an idle timeout that \
-             outlasts the work."
-        }
         Cause::Mistake(it) => return format!("{} {}", mistake::cause(it), mistake::correction(it)),
-        Cause::Known(defect) => defect.correction,
         Cause::Misuse(misuse) => avoid(plot, misuse),
-        Cause::PooledSession => {
-            "A session lock belongs to a server connection, which transaction pooling passes on to other clients. \
-             Take a transaction-level lock (pg_advisory_xact_lock) in the transaction that writes, or switch \
-             PgBouncer to session pooling."
-        }
-        Cause::Takeover => {
-            "Take a lock over only if it has expired on the server's clock, and test that atomically with the \
-             update. Neither a client's clock nor an earlier read proves that it has."
-        }
-        Cause::ServerClock => {
-            "The server's clock ran ahead. Time leases with a monotonic clock, and allow for its drift."
-        }
-        Cause::SessionForgotten => {
-            "A session lock does not survive a restart or failover of its server. Write in the session that \
-             holds the lock, so that both fail together."
-        }
-        Cause::HealthCheck => {
-            "A failed health check ends a session while its holder still relies on the TTL. Create the session \
-             without health checks, or use a lock-delay that is at least as long as the TTL."
-        }
-        Cause::RestoredBackup => {
-            "A restored backup lacks every {item} made since it was taken, whether or not that was synced. \
-             Recover those from a log before serving clients again."
-        }
-        Cause::LyingDisk => {
-            "The disk reported an fsync that it had not done. Use storage that honours fsync, or keep each \
-             {item} on hosts that fail independently."
-        }
-        Cause::Failover { is_synchronous: true } => {
-            "Replication was synchronous, but the failover still promoted a server without the {item}. Use a \
-             service that commits by consensus."
-        }
-        Cause::Failover { .. } => {
-            "The failover promoted a replica that lacked the {item}, so the old primary's disk does not help. Wait \
-             for a replica before relying on a {item}. That narrows the gap; only consensus closes it."
-        }
         Cause::EvictedCounter => super::blame::EVICTED_COUNTER,
-        Cause::AbandonedMigration => {
-            "The slot was closed after some of its keys had moved, which strands them on the other node. Finish an \
-             interrupted migration, for example with redis-cli's cluster fix command, instead of setting the slot to STABLE."
-        }
-        Cause::Unsynced => "Sync each {item} to disk before acknowledging it.",
-        Cause::UnsyncedReplica => {
-            "With this synchronous_commit, a commit does not wait until the standby has the {item} on disk. Set it to on."
-        }
-        Cause::PartlySynchronous => {
-            "Commits waited for the replica only until a timeout, or only after they were visible, so the failover \
-             lost a {item}. Have them wait before they are visible, for longer than any outage. Writes then stop while \
-             no replica is connected."
-        }
-        Cause::NotDurable => {
-            "The service must not acknowledge a {item} until it would survive a crash and a failover."
-        }
-        Cause::MissingReplica => {
-            "A client accepts a grant only once a replica has it, so a primary without a replica cannot serve \
-             the lock. Run enough replicas that one is left after a failover."
-        }
-        Cause::FencedOut => {
-            "Tokens must keep increasing after every restart, failover and expiry. If the lock cannot guarantee that, \
-             have the storage check the record's version instead."
-        }
-        Cause::ClockBehind => {
-            "Set and compare expiry times on the server's clock, not on those of the clients."
-        }
-        Cause::BlockedWaiters => {
-            "Limit each wait for the lock on the client's side, with a socket timeout, so that the next request opens \
-             a new connection."
-        }
-        Cause::SlowStartup => {
-            "Keep the lock on a server with little other data, so that it restarts quickly."
-        }
-        Cause::FullMemory => "Keep the lock on a server whose memory other data cannot fill.",
-        Cause::MissingLog => {
-            "A client accepts a grant only once it is on disk, so a server without an append-only file cannot serve \
-             the lock. Turn the append-only file on."
-        }
-        Cause::IdleSession | Cause::SilentPeer => {
-            "Such a lock ends only with its session. The wait is bounded only if the server ends idle or dead sessions."
-        }
-        Cause::OrphanRenewal => {
-            "Stop the renewals and release the grant whenever an acquire is abandoned or the work ends. A re-entrant \
-             lock needs one release for every acquire that reached the server."
-        }
-        Cause::NoExpiry => "Give every grant an expiry, and set it atomically with the grant.",
-        Cause::AwaitedExpiry => "The lease bounds this wait.",
-        Cause::BrokenRelease => {
-            "Make sure that each grant is released: check the result of a release, and also release after an acquire \
-             whose outcome is unknown."
-        }
         Cause::OtherConnection
             if plot.case.run.is_some_and(|run| run.config.lock.profile().storage != Some("postgres")) =>
         {
             "Keep one connection from the lock to the unlock, or take a row lock, which the commit releases."
         }
-        Cause::OtherConnection => {
-            "Keep one connection from the lock to the unlock, or take a transaction-level lock \
-             (pg_advisory_xact_lock), which the commit releases."
-        }
-        Cause::OpenTransaction => "Have the server end a session that is idle inside a transaction.",
-        Cause::Unavailable => {
-            "A client obtains the lock only once the service has recovered and that client has reconnected to it."
-        }
-        _ => "Remove the cause that is described above.",
+        _ => internal::cure(cause).unwrap_or("Remove the cause that is described above."),
     };
     text.replace("{item}", item)
 }

@@ -13,6 +13,8 @@ use fencepost_linear::lease::Grant;
 use fencepost_linear::monitor::{Violation, ViolationKind};
 use fencepost_linear::operation::Operation;
 use fencepost_logs::Labels;
+use fencepost_scenarios::Exit;
+use fencepost_scenarios::internal::exit_of_history;
 use fencepost_scenarios::quantity::written_duration;
 
 use crate::numbers::{counted, grouped, wrapped};
@@ -37,7 +39,7 @@ pub struct View {
 
 /// Returns `true` if the history violates no guarantee and has no findings.
 pub fn is_fine(analysis: &Analysis) -> bool {
-    analysis.contract.broken().is_empty() && analysis.findings_total == 0
+    exit_of_history(analysis) != Exit::Safety
 }
 
 /// Renders the verdict on a history, with a counterexample unless `view.is_short`.

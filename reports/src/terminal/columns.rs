@@ -5,7 +5,7 @@ use comfy_table::{Cell, Row, Table, presets};
 use super::paint::Paint;
 
 /// Returns the header line and one line per row, with `gap` spaces between columns. Cells are never wrapped.
-pub(super) fn in_columns<R: Into<Row>>(
+pub(crate) fn in_columns<R: Into<Row>>(
     header: &[impl AsRef<str>],
     rows: impl IntoIterator<Item = R>,
     gap: u16,

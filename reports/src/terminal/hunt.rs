@@ -5,10 +5,10 @@ use std::path::Path;
 use fencepost_scenarios::command_line::Program;
 use fencepost_scenarios::hunt::{Finding, Report};
 
-use super::paint::Paint;
-use crate::hunt::{coverage, details, heading, other_models, path, title, verdict};
+use crate::document::Block;
+use crate::hunt::{coverage_terms, heading, other_models, path, section, title, verdict};
 use crate::numbers::wrapped;
-use crate::signal::Label;
+use crate::render::terminal::render;
 
 /// Announces a finding while the search is still running.
 pub fn found(finding: &Finding, width: usize) -> String {
@@ -23,31 +23,20 @@ pub fn text(
     width: usize,
     colour: bool,
 ) -> String {
-    let (paint, verdict) = (Paint::new(colour), verdict(report));
-    let mut lines = vec![
-        paint.strong(&wrapped(&title(report), width, "", "  ")),
-        paint.label(&Label { text: wrapped(&verdict.text, width, "", ""), ..verdict }),
-    ];
+    let mut blocks = vec![Block::Title(title(report)), Block::led(verdict(report), "")];
     for (finding, number) in report.findings.iter().zip(1..) {
-        lines.push(String::new());
-        lines.push(paint.strong(&wrapped(&heading(finding), width, &format!("{number}. "), "   ")));
-        lines.extend(details(finding).iter().map(|line| wrapped(line, width, "   ", "     ")));
-        if saved_in.is_some() {
-            let path = path(saved_in, &report.file_name(finding));
-            lines.push(format!("   {}", finding.counterexample.replay(program, &path)));
-        }
+        let replay = saved_in
+            .map(|_| finding.counterexample.replay(program, &path(saved_in, &report.file_name(finding))));
+        blocks.push(Block::Section(section(finding, number, replay.map(|it| Block::code("sh", it)))));
     }
     if report.findings.is_empty() {
-        lines.push(String::new());
-        let line =
-            |(label, text): &(&str, String)| wrapped(text, width, &format!("{label:13}"), &" ".repeat(13));
-        lines.extend(coverage(report).iter().map(line));
-    } else if saved_in.is_none() {
+        blocks.extend([Block::Gap, coverage_terms(report)]);
+    } else {
         let hint = "Add --save DIR to keep each one as a scenario file for `replay` and `suite`.";
-        lines.extend([String::new(), paint.faint(&wrapped(hint, width, "", ""))]);
+        let hint = saved_in.is_none().then(|| Block::Note(hint.to_owned()));
+        blocks.extend(
+            hint.into_iter().chain(other_models(report).map(Block::text)).flat_map(|it| [Block::Gap, it]),
+        );
     }
-    if let Some(caveat) = other_models(report).filter(|_| !report.findings.is_empty()) {
-        lines.extend([String::new(), wrapped(&caveat, width, "", "")]);
-    }
-    lines.join("\n") + "\n"
+    render(&blocks, width, colour)
 }

@@ -1,14 +1,12 @@
 //! The output of `fencepost matrix`: results by fault, ratings, costs and recommendations.
 
-use std::fmt::Write;
-
 use fencepost_scenarios::command_line::Program;
-use fencepost_scenarios::matrix::{Cost, FAMILIES, Family, Fit, Matrix};
+use fencepost_scenarios::matrix::{FAMILIES, Matrix};
 
-use crate::fitness::{self, CELL_LEGEND, FITNESS, FaultLine, columns, fitness};
-use crate::numbers::wrapped;
-use crate::terminal::columns::in_columns;
-use crate::terminal::paint::Paint;
+use crate::document::{Block, Row};
+use crate::fitness::{self, CELL_LEGEND, FaultLine, columns};
+use crate::render::terminal::render;
+use crate::signal::Label;
 
 /// The introduction to the fault table.
 const CELLS: &str = "Each cell shows what the storage had to check so that no data was lost: nothing (no-loss), fencing \
@@ -30,67 +28,47 @@ pub struct View<'a> {
 
 /// Renders the matrix.
 pub fn text(matrix: &Matrix, view: View<'_>) -> String {
-    let paint = Paint::new(view.colour);
-    let fits = matrix.fits();
-    let plain = |text: &str| paint.faint(&wrapped(text, view.width, "", ""));
+    let (fits, program) = (matrix.fits(), view.program);
     let answer = Vec::from_iter(fitness::broken(&fits).into_iter().chain([fitness::answer(&fits).text]));
-    let parts = [
-        paint.strong(&wrapped(&fitness::about(matrix), view.width, "", "  "))
-            + "\n"
-            + &wrapped(&answer.join(" "), view.width, "", ""),
-        wrapped(CELLS, view.width, "", ""),
-        faults(matrix, paint) + &plain(CELL_LEGEND),
-        ratings_and_costs(&fits, &matrix.costs, view.duplicates_max, paint).trim_end().to_owned(),
-        plain(&columns(view.duplicates_max)),
-        assumptions(view.width),
-        advice(matrix, view, paint).trim_end().to_owned(),
+    let ratings = |indices: &[usize]| fitness::ratings(matrix, view.duplicates_max, indices);
+    let advice = fitness::advice(matrix, view.duplicates_max).into_iter();
+    let mut blocks = vec![
+        Block::Title(fitness::about(matrix)),
+        Block::text(answer.join(" ")),
+        Block::Gap,
+        Block::text(CELLS),
+        Block::Gap,
+        faults(matrix),
+        Block::Note(CELL_LEGEND.to_owned()),
+        Block::Gap,
+        // The ratings and the costs are separate tables, so that their headers fit 80 columns.
+        Block::text("Ratings, for these searches only:"),
+        ratings(&[0, 1, 2]),
+        Block::Gap,
+        Block::text("Costs:"),
+        ratings(&[0, 3, 4, 5, 6]),
+        Block::Gap,
+        Block::Note(columns(view.duplicates_max)),
+        Block::section("Assumption that each fault violates", vec![fitness::assumptions()]),
+        Block::section(
+            "Recommendations",
+            vec![Block::bullets(advice.map(|(line, evidence)| line + &evidence.text))],
+        ),
     ];
-    parts.join("\n\n") + "\n"
-}
-
-fn faults(matrix: &Matrix, paint: Paint) -> String {
-    let header: Vec<&str> =
-        std::iter::once("lock").chain(FAMILIES.iter().map(|family| family.name)).collect();
-    let row = |(heading, cells): FaultLine<'_>| {
-        let labels = cells.iter().map(|(label, _)| paint.label(label));
-        std::iter::once(heading.replace('\u{a0}', " ")).chain(labels).collect::<Vec<_>>()
-    };
-    in_columns(&header, fitness::fault_lines(matrix).into_iter().map(row), 1, paint).concat()
-}
-
-fn assumptions(width: usize) -> String {
-    let column = FAMILIES.iter().map(|family| family.name.len()).max().unwrap_or(0) + 2;
-    let line = |family: &Family| {
-        let first = format!("  {:column$}", family.name);
-        wrapped(&fitness::assumption(family), width, &first, &" ".repeat(column + 2))
-    };
-    let lines: Vec<String> = FAMILIES.iter().map(line).collect();
-    format!("Assumption that each fault violates:\n{}", lines.join("\n"))
-}
-
-/// Renders the ratings and the costs as separate tables, so that their headers fit 80 columns.
-fn ratings_and_costs(fits: &[Fit], costs: &[Cost], duplicates_max: u64, paint: Paint) -> String {
-    let row = |(fit, cost)| fitness(fit, cost, duplicates_max).map(|label| paint.label(&label));
-    let rows: Vec<_> = fits.iter().zip(costs).map(row).collect();
-    let table = |indices: &[usize]| {
-        let header: Vec<&str> = indices.iter().map(|&index| FITNESS[index]).collect();
-        let cells = rows.iter().map(|row| indices.iter().map(|&index| &row[index]).collect::<Vec<_>>());
-        in_columns(&header, cells, 2, paint).concat()
-    };
-    format!("Ratings, for these searches only:\n{}\nCosts:\n{}", table(&[0, 1, 2]), table(&[0, 3, 4, 5, 6]))
-}
-
-fn advice(matrix: &Matrix, view: View<'_>, paint: Paint) -> String {
-    let mut text = paint.strong("Recommendations") + "\n";
-    for (line, evidence) in fitness::advice(matrix, view.duplicates_max) {
-        let line = line + &paint.label(&evidence);
-        let _ = writeln!(text, "{}", wrapped(&line, view.width, "  ", "    "));
-    }
-    let program = view.program;
     if let Some(evidence) = matrix.searches().flat_map(|search| &search.evidence).next() {
         let hint = "Each cell that needs a fence has a shrunk counterexample. Add `--save cells` to write them all, then:";
         let replay = evidence.counterexample.replay(program, &format!("cells/{}", evidence.file));
-        let _ = writeln!(text, "\n{}\n  {replay}", wrapped(hint, view.width, "", ""));
+        blocks.extend([Block::Gap, Block::text(hint), Block::code("sh", format!("  {replay}"))]);
     }
-    text + &format!("\nTo rate another lock or a library:\n  {program} matrix --library redisson\n")
+    let another = ("To rate another lock or a library", format!("{program} matrix --library redisson"));
+    blocks.extend([Block::Gap, Block::Commands(vec![another])]);
+    render(&blocks, view.width, view.colour)
+}
+
+fn faults(matrix: &Matrix) -> Block {
+    let header = Vec::from_iter(["lock"].into_iter().chain(FAMILIES.iter().map(|family| family.name)));
+    let row = |(heading, cells): FaultLine<'_>| {
+        Row::from_iter([Label::from(heading)].into_iter().chain(cells.into_iter().map(|(label, _)| label)))
+    };
+    Block::table("Locks and faults", &header, fitness::fault_lines(matrix).into_iter().map(row))
 }

@@ -9,11 +9,11 @@ use fencepost_checker::history::{CheckDepth, FenceMode};
 use fencepost_models::catalogue::behaviour::{DEADLINE_CHECK, MISTAKE, RENEW, has_lease};
 use fencepost_models::client::lock::DataPlacement;
 
-use crate::definition::design::Design;
+use crate::definition::design::{Design, Test};
 use crate::execution::row::Verdict;
 use crate::execution::trial::Change;
 use crate::syntax::quantity::written_duration;
-use crate::verdict::design::outcome::{FaultTest, GC_PAUSE, Outcome};
+use crate::verdict::design::outcome::{FaultTest, Outcome};
 use crate::verdict::design::{Defect, Evidence};
 use crate::verdict::sound_fences;
 
@@ -46,7 +46,7 @@ impl Evidence<'_> {
     pub fn reflexes(&self) -> Vec<Vec<Change>> {
         let (design, row) = (self.design, self.design.row());
         let is_lossy_pause =
-            |test: &&FaultTest| test.scenario.name == GC_PAUSE && test.outcome == Outcome::Corrupted;
+            |test: &&FaultTest| test.test == Test::Pause && test.outcome == Outcome::Corrupted;
         let Some(pause) = self.faults.iter().find(is_lossy_pause) else { return Vec::new() };
         if !has_lease(row.lock) || self.is_broken_at_rest() {
             return Vec::new();

@@ -4,6 +4,7 @@
 
 mod cause;
 mod client;
+pub(crate) mod cure;
 mod service;
 mod stall;
 

@@ -167,7 +167,7 @@ impl Hunt {
     pub fn new(scenario: &Scenario, request: &Request) -> Result<Hunt, HuntError> {
         let row = row(scenario, request)?;
         scenario.check_client_settings(&[row.lock]).map_err(HuntError::Invalid)?;
-        let model = FaultModel::new(request)?;
+        let model = FaultModel::new(request, row)?;
         let space = Space::new(scenario, row, request.property)?;
         let topology = Topology::probe(&space, &model);
         let scripted = (0..space::SEEDS).filter(|_| scenario.has_faults()).map(|seed| {

@@ -4,14 +4,12 @@
 
 mod assessment;
 mod design;
+pub(crate) mod diagnosis;
 mod document;
-mod ends;
 mod failover;
 mod file;
-mod fitting;
 mod fix;
 mod liveness;
-mod probe;
 mod runs;
 mod search;
 mod sizing;
@@ -25,6 +23,7 @@ use thiserror::Error;
 use crate::batch::hunt::HuntError;
 use crate::execution::exit::Exit;
 use crate::execution::runner::{Options, RunError};
+use crate::experiment::ExperimentError;
 use crate::file::overrides::SetError;
 use crate::verdict::design::ranking::Rank;
 
@@ -75,6 +74,16 @@ pub enum ReviewError {
 impl From<SetError> for ReviewError {
     fn from(error: SetError) -> Self {
         ReviewError::Invalid(error.to_string())
+    }
+}
+
+impl From<ExperimentError> for ReviewError {
+    fn from(error: ExperimentError) -> Self {
+        match error {
+            ExperimentError::Invalid(why) => ReviewError::Invalid(why),
+            ExperimentError::Run(error) => ReviewError::Run(error),
+            ExperimentError::Interrupted => ReviewError::Interrupted,
+        }
     }
 }
 

@@ -231,6 +231,7 @@ impl Scenario {
         let has_interval = config.renew_every() == Some(config.settings.duration(&behaviour::RENEW_EVERY));
         let overrides = [
             ("renewals", !renews, "the client does not renew"),
+            ("lease", !behaviour::has_lease(lock), "the lock has no lease"),
             ("renewals", has_interval, "renew_every takes precedence"),
             (
                 "retry",

@@ -24,6 +24,37 @@ pub struct Design {
     pub(crate) file: Option<String>,
 }
 
+/// The scripted tests of a design.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Test {
+    /// There is no fault.
+    Calm,
+    /// The holder pauses.
+    Pause,
+    /// A clock steps.
+    ClockStep,
+    /// A lock server is replaced, or else restarts.
+    Failover,
+    /// A lock server loses power, and with it the writes that it has not synced.
+    PowerLoss,
+}
+
+impl Test {
+    /// The tests with a fault, in display order.
+    pub const FAULTS: [Test; 4] = [Test::Pause, Test::ClockStep, Test::Failover, Test::PowerLoss];
+
+    /// Returns the name of the built-in scenario from which the test starts.
+    pub const fn name(self) -> &'static str {
+        match self {
+            Test::Calm => "calm",
+            Test::Pause => "gc-pause",
+            Test::ClockStep => "clock-step",
+            Test::Failover => "failover",
+            Test::PowerLoss => "lost-fsync",
+        }
+    }
+}
+
 impl Design {
     /// Returns the path of the design's file, or else the name of its lock.
     pub fn name(&self) -> &str {

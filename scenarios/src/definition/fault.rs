@@ -12,9 +12,11 @@ pub mod scene;
 pub mod strike;
 pub mod telling;
 
-use fencepost_sim::fault::{Fault, Trigger};
+use fencepost_sim::fault::{Fault, FaultKind, PauseCause, Trigger};
 
 use crate::syntax::quantity::{Kind, Span};
+
+pub(crate) const PAUSE: FaultKind = FaultKind::Pause { cause: PauseCause::Gc };
 
 /// A fault as a scenario file describes it: its numbers are drawn for each run.
 pub type Template = Fault<Number>;

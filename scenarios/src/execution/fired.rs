@@ -1,14 +1,13 @@
 //! Decides which faults tested anything: one that begins after all work is done, or hits an idle node, does not
 //! count as fired.
 
-use std::mem::discriminant;
-
 use fencepost_checker::history::{Entry, Event, F};
 use fencepost_models::harness::config::RunConfig;
 use fencepost_models::harness::run::RunOutput;
 use fencepost_sim::fault::{Fault, Trigger};
 
 use super::nodes;
+use crate::definition::fault::kinds;
 
 /// Returns `true` if faults were injected, and all of them into idle nodes, which a target such as `one node` can select.
 pub(super) fn hit_only_idle_nodes(config: &RunConfig, output: &RunOutput) -> bool {
@@ -33,7 +32,7 @@ pub(super) fn fired_in_time(faults: &[Fault], output: &RunOutput) -> Vec<bool> {
     let timely: Vec<&Fault> =
         fired().filter(|(_, fired)| *fired).map(|(fault, _)| fault).filter(is_timely).collect();
     let is_alike =
-        |a: &Fault, b: &Fault| discriminant(&a.what) == discriminant(&b.what) && a.target == b.target;
+        |a: &Fault, b: &Fault| kinds::of(&a.what).name == kinds::of(&b.what).name && a.target == b.target;
     fired().map(|(fault, fired)| fired && timely.iter().any(|other| is_alike(fault, other))).collect()
 }
 

@@ -7,13 +7,14 @@ use std::fmt::Write;
 
 use fencepost_models::harness::config::RunConfig;
 use fencepost_sim::fault::{Fault, FaultKind, Trigger};
+use fencepost_sim::internal::system_fault::name_of;
 
 use crate::definition::fault::keys::{AFTER, AT, EVENT, LASTS, OCCURRENCE, PASSING, POINT, TARGET, WHAT};
 use crate::definition::fault::kinds::{self, CAUSES, SHAPES};
 use crate::definition::fault::scene::{self, Scene};
-use crate::definition::fault::{Number, drawn};
+use crate::definition::fault::{Number, Template, drawn};
 use crate::definition::keys::{Key, Value};
-use crate::definition::parameters::Parameters;
+use crate::definition::parameters::{Parameters, literal};
 use crate::file::read::fault as read;
 use crate::file::read::numbers::Scope;
 use crate::file::read::section::Reader;
@@ -21,6 +22,10 @@ use crate::syntax::quantity::{Kind, Span};
 
 /// Formats a fault as the body of a `[[faults]]` table.
 pub fn lines(fault: &Fault) -> String {
+    template_lines(&fault.map(|value| Number::within(Span::exactly(*value))))
+}
+
+pub(crate) fn template_lines(fault: &Template) -> String {
     let mut text = format!("{} = {}\n", WHAT.name, quoted(kinds::of(&fault.what).name));
     let mut line = |key: &Key, value: String| {
         writeln!(text, "{} = {value}", key.name).expect("writing to a string cannot fail");
@@ -30,21 +35,22 @@ pub fn lines(fault: &Fault) -> String {
         line(&key, value);
     }
     line(&AT, when(&fault.when));
-    if let Some(lasts_ns) = fault.lasts_ns {
+    if let Some(lasts_ns) = &fault.lasts_ns {
         line(&LASTS, number(&LASTS, lasts_ns));
     }
     text
 }
 
-fn what(what: &FaultKind) -> Vec<(Key, String)> {
+fn what(what: &FaultKind<Number>) -> Vec<(Key, String)> {
     let kind = kinds::of(what);
     let mut numbers = kind.numbers().into_iter();
     let mut lines = Vec::new();
     what.map(&mut |value| {
         let key = numbers.next().expect("the table has a key for each number");
-        lines.push((key, number(&key, *value)));
+        lines.push((key, number(&key, value)));
     });
     let words = match what {
+        _ if kind.words.is_empty() => Vec::new(),
         FaultKind::Pause { cause } => vec![named(CAUSES, *cause)],
         FaultKind::Partition { shape } => vec![named(SHAPES, *shape)],
         FaultKind::HoldMessage { to } => vec![quoted(&scene::written(to))],
@@ -55,24 +61,30 @@ fn what(what: &FaultKind) -> Vec<(Key, String)> {
     lines
 }
 
-fn when(when: &Trigger) -> String {
-    let part = |key: &Key, value: i64| format!("{} = {}", key.name, number(key, value));
+fn when(when: &Trigger<Number>) -> String {
+    let part = |key: &Key, value: &Number| format!("{} = {}", key.name, number(key, value));
     match when {
-        Trigger::Time { ns } => quoted(&Kind::Duration.written(*ns)),
+        Trigger::Time { ns } => spans(Kind::Duration, ns),
         Trigger::Point { name, passing } => {
-            format!("{{ {} = {}, {} }}", POINT.name, quoted(name), part(&PASSING, *passing))
+            format!("{{ {} = {}, {} }}", POINT.name, quoted(name), part(&PASSING, passing))
         }
         Trigger::Event { name, occurrence, after_ns } => {
-            let (occurrence, after) = (part(&OCCURRENCE, *occurrence), part(&AFTER, *after_ns));
+            let (occurrence, after) = (part(&OCCURRENCE, occurrence), part(&AFTER, after_ns));
             format!("{{ {} = {}, {occurrence}, {after} }}", EVENT.name, quoted(name))
         }
     }
 }
 
-fn number(key: &Key, value: i64) -> String {
-    match key.value {
-        Value::Number(bound) if bound.kind == Kind::Duration => quoted(&bound.kind.written(value)),
-        _ => value.to_string(),
+fn number(key: &Key, value: &Number) -> String {
+    let Value::Number(bound) = key.value else { unreachable!("`{}` is a number", key.name) };
+    spans(bound.kind, value)
+}
+
+fn spans(kind: Kind, value: &Number) -> String {
+    match Vec::from_iter(value.spans.iter().map(|span| literal(kind, *span, &span.written(kind)))).as_slice()
+    {
+        [only] => only.clone(),
+        several => format!("[{}]", several.join(", ")),
     }
 }
 
@@ -81,7 +93,7 @@ fn named<T: PartialEq>(names: &[(&str, T, &str)], wanted: T) -> String {
     quoted(found.expect("each has a name").0)
 }
 
-fn quoted(text: &str) -> String {
+pub(crate) fn quoted(text: &str) -> String {
     toml::Value::String(text.to_owned()).to_string()
 }
 
@@ -90,6 +102,9 @@ fn quoted(text: &str) -> String {
 /// # Errors
 /// Returns the first error.
 pub(crate) fn check(fault: &Fault, config: &RunConfig) -> Result<(), String> {
+    if let Some(name) = name_of(&fault.what).filter(|_| kinds::of_system(&fault.what).is_none()) {
+        return Err(format!("there is no system fault `{name}`\n`fencepost list faults` shows all kinds"));
+    }
     let text = format!("[[faults]]\n{}", lines(fault));
     let table = toml::de::DeTable::parse(&text).expect("the generated text is valid TOML").into_inner();
     let mut reader = Reader::new(&text);
@@ -135,7 +150,7 @@ mod tests {
     #[test]
     fn every_fault_kind_round_trips() {
         let ledger = || Target::Node("ledger".to_owned());
-        for kind in kinds::all() {
+        for kind in kinds::all().filter(|kind| kinds::of_system(&kind.what).is_none()) {
             let what = match kind.what.map(&mut example) {
                 FaultKind::HoldMessage { .. } => FaultKind::HoldMessage { to: ledger() },
                 FaultKind::Cut { .. } => FaultKind::Cut { to: ledger(), both_ways: false },
@@ -151,6 +166,21 @@ mod tests {
             let fault = Fault { what, target, when, lasts_ns };
             assert_eq!(check(&fault, &config()), Ok(()), "{}", lines(&fault));
         }
+    }
+
+    #[test]
+    fn a_system_fault_round_trips_only_on_its_system() {
+        use fencepost_sim::internal::system_fault::kind;
+        let stored = r#"{"what":{"kind":"system","name":"slot-migration"},"target":{"role":"primary"},"when":{"at":"time","ns":1}}"#;
+        let fault: Fault = serde_json::from_str(stored).unwrap();
+        assert_eq!(serde_json::to_string(&fault).unwrap(), stored);
+        let on = |lock| RunConfig { lock: catalogue::lock(lock).unwrap(), ..config() };
+        assert_eq!(check(&fault, &on("redis-cluster")), Ok(()));
+        assert!(
+            check(&fault, &on("redis-sentinel")).unwrap_err().contains("locks that have it: redis-cluster")
+        );
+        let misspelt = Fault { what: kind("slot-migrtion"), ..fault };
+        assert!(check(&misspelt, &on("redis-cluster")).unwrap_err().starts_with("there is no system fault"));
     }
 
     #[test]

@@ -148,6 +148,15 @@ pub const DURATION_MAX: i64 = 10 * 365 * 24 * 3_600_000_000_000;
 /// The maximum integer, up to which JSON parsers are exact.
 pub const INTEGER_MAX: i64 = 1 << 53;
 
+/// A millisecond and a second, in nanoseconds.
+pub(crate) const MS: i64 = 1_000_000;
+pub(crate) const SECOND: i64 = 1_000 * MS;
+
+/// Converts a duration to nanoseconds, saturating.
+pub(crate) fn nanos(duration: std::time::Duration) -> i64 {
+    i64::try_from(duration.as_nanos()).unwrap_or(i64::MAX)
+}
+
 /// Common unsupported unit names, each with the unit to suggest.
 const UNIT_SUGGESTIONS: [(&str, &str); 20] = [
     ("sec", "s"),

@@ -8,12 +8,13 @@ use fencepost_models::client::lock::DataPlacement;
 
 use super::progress::LONG_OUTAGE_NS;
 use super::{Claim, has_failed, sound_fences, stuck_runs};
+use crate::definition::design::Test;
 use crate::definition::design::{Design, server_of};
 use crate::definition::expectation::{Count, Measure};
 use crate::definition::scenario::Row;
 use crate::execution::exit::Exit;
 use crate::execution::row::Verdict;
-use outcome::{FAILOVER, FaultTest, GC_PAUSE, Outcome};
+use outcome::{FaultTest, Outcome};
 use server_loss::{Fate, ServerLoss, hides_servers};
 
 /// A takeover that is too quick to have waited for any lease.
@@ -168,7 +169,7 @@ impl<'a> Evidence<'a> {
     pub fn defects(&self) -> Vec<Defect> {
         let Evidence { design, baseline, searched, .. } = *self;
         let is_marginal = |(test, it): (Option<&FaultTest>, Outage)| {
-            (test.is_some_and(|it| it.scenario.name == FAILOVER)
+            (test.is_some_and(|it| it.test == Test::Failover)
                 || design.row().lock.profile().is_timed_by_waiters)
                 && design.marginal_outage_ns().is_some_and(|ns| it.ns >= ns)
                 && design.max_outage_ns().is_some_and(|ns| it.ns <= ns)
@@ -271,7 +272,7 @@ impl<'a> Evidence<'a> {
         // A limit can exempt the loss of a lock's only server. Without a limit, it says nothing about the design.
         let is_exempt = self.design.max_outage_ns().is_none() || self.design.accepts_server_loss;
         let worst_form = move |test: &'a FaultTest| {
-            let forms = self.failovers.iter().filter(|it| it.scenario.name == test.scenario.name);
+            let forms = self.failovers.iter().filter(|it| it.test == test.test);
             self.longest(forms.filter(|it| !is_exempt || it.loss != Some(ServerLoss::TOTAL)).chain([test]))
         };
         let tests = self.faults.iter().filter_map(worst_form).map(|(test, it)| (Some(test), it));
@@ -288,24 +289,23 @@ impl<'a> Evidence<'a> {
         let outage = |test: &FaultTest| {
             let longest = test.result.measure(Measure::OutageMaxMs)?;
             let is_open = test.blocks_writes || test.is_standstill || stuck_runs(&test.result) > 0;
-            let is_failover = test.scenario.name == FAILOVER;
+            let is_failover = test.test == Test::Failover;
             let own = (is_open || is_failover).then_some(Outage { is_open, ns: longest.value * 1_000_000 });
-            own.max(self.takeover.filter(|_| test.scenario.name == GC_PAUSE))
+            own.max(self.takeover.filter(|_| test.test == Test::Pause))
         };
         tests.filter_map(|it| Some((it, outage(it)?))).max_by_key(|(_, outage)| *outage)
     }
 
     /// Returns `true` if the data, the tokens or liveness failed in any form of a test.
     pub fn has_failed(self, test: &FaultTest) -> bool {
-        let mut forms =
-            self.failovers.iter().filter(|it| it.scenario.name == test.scenario.name).chain([test]);
+        let mut forms = self.failovers.iter().filter(|it| it.test == test.test).chain([test]);
         matches!(test.outcome, Outcome::Corrupted | Outcome::BadToken)
             || forms.any(|it| it.result.liveness_failures > 0)
     }
 
     /// Returns `true` if the outage in any form of a test exceeds the team's limit.
     pub fn is_too_slow(self, test: &FaultTest) -> bool {
-        let is_form = |it: &FaultTest| it.scenario.name == test.scenario.name;
+        let is_form = |it: &FaultTest| it.test == test.test;
         self.outages().any(|(form, it)| form.is_some_and(is_form) && self.design.is_exceeded_by(it))
     }
 

@@ -2,6 +2,7 @@
 
 use fencepost_checker::history::FenceMode;
 use fencepost_models::client::lock::{DataPlacement, LockInfo};
+use fencepost_models::internal::is_unlocked;
 use fencepost_models::resources::fence;
 use fencepost_models::workload::WorkloadInfo;
 
@@ -192,7 +193,7 @@ impl<'r> LockVerdict<'r> {
 
     /// Returns `true` for the unlocked baseline.
     pub fn is_baseline(&self) -> bool {
-        self.lock.name == "none"
+        is_unlocked(self.lock)
     }
 
     /// Returns `true` if the results support using the lock without a fence against this fault.

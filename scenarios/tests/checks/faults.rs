@@ -86,7 +86,8 @@ fn the_fault_page_has_a_valid_example_for_each_kind() {
     assert_eq!(found, names());
     for (kind, section) in names().into_iter().zip(sections) {
         let example = section.split("```toml\n").nth(1).and_then(|rest| rest.split("```").next());
-        let text = format!("{HEAD}{}", example.unwrap_or_else(|| panic!("{kind} has no example")));
+        let head = HEAD.replace("redis", scenario(kind).locks[0].name);
+        let text = format!("{head}{}", example.unwrap_or_else(|| panic!("{kind} has no example")));
         let scenario =
             Scenario::parse("faults.md", "faults.md", &text).unwrap_or_else(|error| panic!("{error}"));
         assert_eq!(kinds::of(&scenario.faults[0].what).name, kind);

@@ -50,7 +50,9 @@ fn sections() -> Vec<Section> {
     for kind in kinds::all() {
         let keys: Vec<Key> = kind.keys().into_iter().filter(|key| key.name != "kind").collect();
         let file = |lines: &[String]| {
-            format!("{}\n[[faults]]\nkind = \"{}\"\n{}", head(), kind.name, lines.join("\n"))
+            // Some kinds belong to one system.
+            let head = head().replace("\"none\"]", "\"redis-cluster\"]");
+            format!("{head}\n[[faults]]\nkind = \"{}\"\n{}", kind.name, lines.join("\n"))
         };
         let one_of = if kind.needs_one { kind.own_keys() } else { Vec::new() };
         sections.push(Section { one_of, ..Section::new(keys, file) });

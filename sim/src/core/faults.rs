@@ -7,7 +7,6 @@
 use std::rc::Rc;
 
 use super::Core;
-use super::usage::PassiveFault;
 use crate::disk;
 use crate::engine::Activity;
 use crate::event;
@@ -15,7 +14,7 @@ use crate::fault::{FaultKind, PauseCause};
 use crate::hosts::{Gain, Halt, Termination};
 use crate::ids::{HostId, NodeId};
 use crate::nemesis::{FaultEvent, Injection, non_negative};
-use crate::net;
+use crate::{net, system_fault};
 
 /// Number of equal rate increments in a clock ramp.
 const RAMP_STEPS: i64 = 10;
@@ -54,18 +53,33 @@ impl Core {
 
     fn begin_fault(self: &Rc<Self>, index: u32) {
         let Some(injection) = self.nemesis(|nemesis, _| nemesis.begin(index)) else { return };
+        if let Some(name) = system_fault::name_of(&injection.fault.what) {
+            return self.begin_system_fault(index, name, &injection.victims);
+        }
         let undo = self.apply(index, &injection);
         if !undo.is_empty() {
             self.nemesis(|nemesis, _| nemesis.record_fired(index));
         }
-        let hosts = || self.each_host(&injection.victims, |host| host);
-        self.passive.borrow_mut().extend(PassiveFault::new(index, &injection.fault.what, hosts));
+        self.watch_usage(index, &injection.fault.what, || self.each_host(&injection.victims, |host| host));
         if let Some(lasts_ns) = duration_ns(&injection) {
             let end_ns = self.agenda.now_ns().saturating_add(lasts_ns);
             self.agenda.at(end_ns, event::Fault::End(index));
         }
         self.active.borrow_mut().insert(index, Active { injection, undo, ticks: 0 });
         self.schedule_tick(index);
+    }
+
+    fn begin_system_fault(&self, index: u32, name: &str, victims: &[NodeId]) {
+        // A handler may re-enter the world, so it must not run while the list is borrowed.
+        let handlers = self.system_handlers.borrow().clone();
+        for (_, handler) in handlers.iter().filter(|(handled, _)| *handled == name) {
+            for &victim in victims {
+                if handler(victim) {
+                    self.nemesis(|nemesis, _| nemesis.record_fired(index));
+                }
+            }
+        }
+        self.nemesis(|nemesis, _| nemesis.end(index));
     }
 
     /// Schedules the next tick of a strobe, flap or ramp. Ticks are idle events: only the end of the fault

@@ -24,8 +24,8 @@ pub(crate) struct Drive {
     capacity: u64,
     fsyncs: Fsyncs,
     faults: DiskFaults,
-    /// Whether anything has tried to write to the disk or to sync it.
-    is_used: bool,
+    /// The number of attempts to write to the disk or to sync it.
+    accesses: u64,
     /// Backups, keyed by the index of the fault that will restore them.
     backups: BTreeMap<u32, Backup>,
     /// Random stream that decides what survives a power loss. It is separate so that a fault does not shift
@@ -49,7 +49,7 @@ impl Drive {
             capacity: u64::MAX,
             fsyncs: Fsyncs::new(host, seeds.stream(RngDomain::Disks, 2 * host.0)),
             faults: DiskFaults::default(),
-            is_used: false,
+            accesses: 0,
             backups: BTreeMap::new(),
             survival: seeds.stream(RngDomain::Disks, 2 * host.0 + 1),
         }
@@ -95,7 +95,7 @@ impl Drive {
         new_length: impl FnOnce(usize) -> usize,
         change: impl FnOnce(&mut Content, u64),
     ) -> Result {
-        self.is_used = true;
+        self.accesses += 1;
         let old = self.directory.content(name).map_or(0, Content::len);
         let new = new_length(old);
         let others = self.used - old as u64;
@@ -139,8 +139,8 @@ impl Drive {
         agenda.trace(|| self.trace_event(DiskStep::Written, DIRECTORY));
     }
 
-    pub(crate) fn is_used(&self) -> bool {
-        self.is_used
+    pub(crate) fn accesses(&self) -> u64 {
+        self.accesses
     }
 
     pub(crate) fn read(&self, name: &str) -> Option<&[u8]> {
@@ -174,7 +174,7 @@ impl Drive {
     }
 
     fn begin_fsync(&mut self, agenda: &Agenda, scope: FsyncScope, outcome: FsyncOutcome) -> Fsync {
-        self.is_used = true;
+        self.accesses += 1;
         agenda.trace(|| self.trace_event(DiskStep::Syncing, self.name_of(scope)));
         self.fsyncs.begin(agenda, scope, outcome, self.faults.slower_by_ns())
     }

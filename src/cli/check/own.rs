@@ -13,10 +13,12 @@ use fencepost_linear::event::{F, Kind, Value};
 use fencepost_linear::formats::write_jsonl;
 use fencepost_logs::{Source, Status};
 use fencepost_reports::page::histories::Part;
-use fencepost_reports::terminal::check::{Native, is_fine};
+use fencepost_reports::terminal::check::Native;
+use fencepost_scenarios::Exit;
+use fencepost_scenarios::internal::exit_of_history;
 use serde_json::json;
 
-use super::{Checked, Job, code, require};
+use super::{Checked, Job, require};
 
 /// The schema must be named within this many bytes of the first line.
 const HEADER_BYTES: u64 = 1 << 16;
@@ -59,14 +61,15 @@ pub(super) fn check(name: &str, source: &Source<'_>, job: &Job<'_>) -> anyhow::R
     let history = if fits || has_page { Some(jsonl::read_compact(source.text()?)?) } else { None };
     let history = history.as_ref().map(|(header, entries)| (header, &entries[..]));
     let native = Native::new(&analysis, history);
-    let status = match is_fine(&analysis) {
-        _ if native.is_vacuous() => Status::Unknown,
-        true => Status::Ok,
-        false => Status::Illegal,
+    let exit = exit_of_history(&analysis);
+    let status = match exit {
+        Exit::AsExpected => Status::Ok,
+        Exit::Inconclusive => Status::Unknown,
+        _ => Status::Illegal,
     };
     let blame: Vec<_> = analysis.findings.iter().map(|finding| native.blame(finding)).collect();
     let checked = Checked {
-        exit: code(status),
+        exit,
         text: native.render(name, job.view),
         document: json!({ "history": name, "verdict": status.name(), "analysis": analysis, "blame": blame }),
         part: history

@@ -1,7 +1,7 @@
 //! The advice on the settings of Redis, in every deployment.
 
 use super::cluster::MIGRATES;
-use super::cluster::migration::{MIGRATION, MIGRATION_AT, MIGRATION_PAUSE};
+use super::cluster::migration::{self, MIGRATION, MIGRATION_AT, MIGRATION_PAUSE};
 use super::group::REPLICAS;
 use super::managed::CLOSE_ON_REPLICA_WRITE;
 use super::managed::control::DNS_DELAY;
@@ -36,7 +36,7 @@ pub(crate) const TABLE: &[Advice] = &[
     Advice::on(&REPLICA_LAG).needs(&MIN_REPLICAS, NEEDS_A_REPLICA),
     Advice::on(&MIGRATION).safe(&[(Hazard::StrandedKey, &["completed", "none"])]),
     Advice::on(&MIGRATION_AT).needs(&MIGRATION, MIGRATES.options),
-    Advice::on(&MIGRATION_PAUSE).needs(&MIGRATION, MIGRATES.options),
+    Advice::on(&MIGRATION_PAUSE).needs(&MIGRATION, MIGRATES.options).or_any_of(migration::FAULTS),
     Advice::on(&DNS_DELAY).apply(&[(ANY, "have the clients cache DNS records for at most {}")]),
     Advice::on(&CLOSE_ON_REPLICA_WRITE).apply(&[(
         "yes",

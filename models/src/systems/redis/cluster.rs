@@ -15,7 +15,7 @@ mod bus;
 mod conf;
 mod detection;
 mod election;
-pub(super) mod migration;
+pub(crate) mod migration;
 mod process;
 pub(super) mod routing;
 
@@ -126,7 +126,7 @@ pub(crate) fn profile(lock: &LockInfo) -> Profile {
             "a cluster driver's own retry rules (every client here reloads the slot map when it reconnects), periodic \
              topology refresh, and manual failover",
         ),
-        prerequisites: &[MIGRATES, Prerequisite { of: MIGRATION_PAUSE.name, ..MIGRATES }],
+        prerequisites: &[MIGRATES],
         deployment: Some(&DEPLOYMENT),
         ..LEASE
     }
@@ -213,7 +213,7 @@ impl Topology for Cluster {
             })
         };
         let nodes = Vec::from_iter((0..layout.len()).map(&mut add));
-        migration::add_operator(world, &layout, &nodes, settings);
+        migration::add_operator(world, &layout, &nodes, config);
         Cluster { authority: authority.clone(), nodes }
     }
 

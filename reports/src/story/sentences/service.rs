@@ -182,7 +182,7 @@ impl Narrator<'_> {
     fn lost_grant(&self, entry: &Entry, end: &End, whose: &str) -> String {
         let Plot { cast, .. } = self.plot;
         let is_one_of_several = cast.has_several_servers(Some(end.lock));
-        if !is_one_of_several || self.plot.dies_at(end.server, entry.time_ns) {
+        if !is_one_of_several || self.plot.loses_memory_at(end.server, entry.time_ns) {
             let why =
                 if cast.is_session(Some(end.lock)) { "its session is gone" } else { "it was not on disk" };
             return format!("loses {whose}'s grant: {why}");

@@ -5,9 +5,11 @@ use fencepost_checker::finding::{FindingKind, Party};
 use fencepost_checker::history::{Entry, Event, F, Header, Hold, Op};
 use fencepost_checker::linearizability::{self, Verdict};
 use fencepost_checker::{Analysis, Finding};
+use fencepost_scenarios::Exit;
+use fencepost_scenarios::internal::exit_of_history;
 use fencepost_scenarios::measurement::is_measured;
 
-use super::{View, counted, is_fine};
+use super::{View, counted};
 use crate::measured::Certainty;
 use crate::numbers::wrapped;
 use crate::story::blame;
@@ -34,7 +36,7 @@ impl<'h> Native<'h> {
 
     /// Returns `true` if the history has no anomaly only because no operation succeeded.
     pub fn is_vacuous(self) -> bool {
-        is_fine(self.analysis) && self.analysis.counts.operations == 0
+        exit_of_history(self.analysis) == Exit::Inconclusive
     }
 
     /// Returns the party to blame for a finding, or `None` if the records do not decide.
@@ -82,10 +84,10 @@ impl<'h> Native<'h> {
     /// Renders the verdict and, unless `view.is_short`, the guarantees and findings.
     pub fn render(self, name: &str, view: View) -> String {
         let (analysis, paint) = (self.analysis, Paint::new(view.colour));
-        let word = match is_fine(analysis) {
-            _ if self.is_vacuous() => paint.doubt("unknown"),
-            true => paint.good("ok"),
-            false => paint.harm("ILLEGAL"),
+        let word = match exit_of_history(analysis) {
+            Exit::AsExpected => paint.good("ok"),
+            Exit::Inconclusive => paint.doubt("unknown"),
+            _ => paint.harm("ILLEGAL"),
         };
         let (operations, findings) = (
             counted(analysis.counts.operations, "completed operation"),

@@ -175,7 +175,10 @@ pub(super) fn legend(grids: &[Grid<'_>]) -> String {
         grids.iter().flat_map(|grid| &grid.locks).flat_map(|(_, rows)| rows).copied().collect();
     let has_mark =
         |mark: &str| grids.iter().flat_map(Grid::columns).flat_map(|it| &it.cells).any(|it| it == mark);
-    let is_mixed = grids.iter().flat_map(|grid| &grid.sections).any(|(title, _)| title.starts_with("wrong"));
+    let is_mixed = grids.iter().any(|grid| {
+        let rows = grid.locks.iter().flat_map(|(_, rows)| rows).copied();
+        crate::conclusion::only_anomaly(&Vec::from_iter(rows)).is_none()
+    });
     let has_faults = rows.iter().any(|row| !row.faults.is_empty());
     let has_fence = |fence: &FenceMode| rows.iter().any(|row| row.row.fence == *fence);
     let fences = Vec::from_iter(FenceMode::ALL.into_iter().filter(has_fence));

@@ -7,9 +7,9 @@ use fencepost_models::internal::advice::Hazard;
 use fencepost_models::workload::Harm;
 
 use super::{IDLE_NS, SECOND, duration};
+use crate::definition::design::Test;
 use crate::definition::design::server_of;
 use crate::execution::trial::Change;
-use crate::verdict::design::outcome::GC_PAUSE;
 use crate::verdict::design::{Evidence, Outage};
 
 impl Evidence<'_> {
@@ -59,7 +59,7 @@ impl Evidence<'_> {
         let is_too_long =
             |outage: Outage| outage.is_open || design.marginal_outage_ns().is_some_and(|ns| outage.ns > ns);
         let mut server_outages =
-            self.outages().filter(|(test, _)| test.is_some_and(|it| it.scenario.name != GC_PAUSE));
+            self.outages().filter(|(test, _)| test.is_some_and(|it| it.test != Test::Pause));
         design.durability_fixes().is_some()
             || design.safeguards().is_exposed_to(Hazard::FullMemory)
             || server_outages.any(|(_, outage)| is_too_long(outage))

@@ -8,10 +8,10 @@ use fencepost_models::catalogue::{self, base_lock};
 use fencepost_models::client::lock::LockInfo;
 
 use super::{IDLE_NS, SECOND, duration, set};
-use crate::definition::design::Design;
+use crate::definition::design::{Design, Test};
 use crate::execution::trial::Change;
 use crate::syntax::quantity::Span;
-use crate::verdict::design::outcome::{FAILOVER, FaultTest};
+use crate::verdict::design::outcome::FaultTest;
 use crate::verdict::design::server_loss::{ServerLoss, replicated};
 use crate::verdict::design::{Evidence, Outage};
 
@@ -33,7 +33,7 @@ impl Evidence<'_> {
             return for_server_loss.unwrap_or_default();
         }
         let profile = design.row().lock.profile();
-        let is_failover = test.is_some_and(|it| it.scenario.name == FAILOVER && !it.hits_replica());
+        let is_failover = test.is_some_and(|it| it.test == Test::Failover && !it.hits_replica());
         let detection = profile.failover_setting.filter(|_| is_failover).map(|(name, _)| name);
         let expiry = if profile.lifetime.has_lease() { Some("lease") } else { profile.expiry_setting };
 

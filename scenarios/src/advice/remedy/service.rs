@@ -6,7 +6,7 @@ use fencepost_checker::history::{EndCause, Event, FenceMode, Nemesis, NodeId};
 use fencepost_models::catalogue::{self, Library};
 use fencepost_models::client::lock::{DataPlacement, LockInfo};
 use fencepost_models::internal::advice::Hazard;
-use fencepost_models::internal::{NodeRole, Note, Notes};
+use fencepost_models::internal::{NodeRole, Note};
 
 use super::{Cause, Diagnosis, corrected, fences, repaired_fence};
 use crate::execution::trial::Change;
@@ -60,21 +60,23 @@ fn lost_state(case: &Case<'_>, finding: &Finding) -> Diagnosis {
         return Diagnosis::new(cause);
     }
     let notes = case.notes();
-    if is_stranded(case, finding, &notes) {
+    let last_end = case.until(finding.time_ns).iter().rev().find_map(|entry| match &entry.event {
+        Event::End(end) if Some(end.hold) == finding.older => Some((entry.time_ns, end.server)),
+        _ => None,
+    });
+    if last_end.is_some_and(|(time_ns, server)| notes.at(time_ns, server) == Some(Note::AbandonedSlotMove)) {
         return Diagnosis::new(Cause::AbandonedMigration).with(case.against(Hazard::StrandedKey));
     }
-    let diagnosis =
-        if notes.has(Note::Promotion, ..=finding.time_ns) { lost_in_failover(case) } else { None };
+    // A grant that ends at the latest promoted server was lost after the failover, which is then not its cause.
+    let is_failover = match last_end {
+        Some((time_ns, server)) => {
+            notes.latest(Note::Promotion, time_ns).is_some_and(|promoted| promoted != server)
+        }
+        None => notes.has(Note::Promotion, ..=finding.time_ns),
+    };
+    let diagnosis = if is_failover { lost_in_failover(case) } else { None };
     let diagnosis = diagnosis.unwrap_or_else(|| lost_in_crash(case));
     diagnosis.with(case.run.and_then(|run| durable_deployment(run.config.lock)))
-}
-
-/// Returns `true` if the finding's older grant ended because its server gave up importing the slot.
-fn is_stranded(case: &Case<'_>, finding: &Finding, notes: &Notes) -> bool {
-    case.until(finding.time_ns).iter().any(|entry| {
-        matches!(&entry.event, Event::End(end)
-            if Some(end.hold) == finding.older && notes.at(entry.time_ns, end.server) == Some(Note::AbandonedSlotMove))
-    })
 }
 
 /// Diagnoses a promotion of a replica that lacked acknowledged state. Returns `None` if the service's replicas cannot lack any.

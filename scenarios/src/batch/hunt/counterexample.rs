@@ -5,21 +5,19 @@ use std::collections::BTreeSet;
 use serde::{Deserialize, Serialize};
 
 use super::oracle::Observation;
-use super::space::head;
+use super::space::LIMIT;
 use super::trial::{Knob, Trial, nanos};
 use super::violation::{Group, Violation, party_name, stall};
 use super::{Hunt, Nature};
 use crate::definition::expectation::Property;
 use crate::definition::fault::telling::in_full;
-use crate::definition::parameters::literal;
 use crate::definition::scenario::{Scenario, fence_name};
 use crate::definition::selection::Selection;
 use crate::execution::judge;
 use crate::execution::runner::{Options, run_scenario, run_with_liveness};
+use crate::experiment::builder::Builder;
 use crate::file::diagnostic::ScenarioError;
-use crate::file::written;
 use crate::output::command_line::Program;
-use crate::syntax::quantity::written_duration;
 use crate::syntax::shell::quoted;
 
 /// A scenario that reproduces a finding.
@@ -83,9 +81,8 @@ impl Hunt {
         let (row, (anomaly, cause, _)) = (self.row(), group);
         let title = format!("{} with fence {}: {anomaly}", row.lock.name, fence_name(row.fence));
         let description = format!("Found by `fencepost hunt`, in seed {}. Cause: {cause}.", trial.seed);
-        let head = format!("{}seeds = {}\n", head(row, &title, &description), trial.seed + 1);
-        let body = self.body(trial);
-        let scenario = Scenario::parse("counterexample", "counterexample", &format!("{head}{body}"));
+        let builder = self.builder(trial, &title, &description).seeds(trial.seed + 1);
+        let scenario = builder.build("counterexample", "counterexample");
         let scenario = scenario.unwrap_or_else(|error| panic!("a hunt wrote an invalid scenario: {error}"));
         let observe = |seed| self.observe_config(&scenario.run_config(row, seed), None);
         // A scenario file runs every seed from 0, so its expectations must also cover the earlier seeds.
@@ -94,8 +91,6 @@ impl Hunt {
         // A fault that matters without firing in time would make the file inconclusive.
         let fires = |index: usize| runs.iter().flat_map(|run| &run.result).any(|result| result.struck[index]);
         let is_control = !(0..trial.faults.len()).all(fires);
-        let controls =
-            if is_control { format!("controls = [\"{}\"]\n", row.lock.name) } else { String::new() };
         // A liveness failure in any seed would fail the file, unless the file expects it.
         let stalls =
             (0..=trial.seed).zip(&runs).filter(|(_, run)| run.result.is_some()).filter_map(|(seed, _)| {
@@ -120,13 +115,13 @@ impl Hunt {
             finding: violation.and_then(|it| it.finding),
             check: check.map(|it| it.name().to_owned()),
             error: violation.map_or_else(unreproduced, |it| it.detail.clone()),
-            scenario: format!("{head}{controls}{body}{expectations}"),
+            scenario: builder.control(is_control).text() + &expectations,
         }
     }
 
-    /// Formats the parameters and faults.
-    pub(super) fn body(&self, trial: &Trial) -> String {
-        let mut text = "\n[parameters]\n".to_owned();
+    /// Returns the scenario with a trial's parameters and faults.
+    pub(super) fn builder(&self, trial: &Trial, title: &str, description: &str) -> Builder {
+        let mut builder = Builder::new(self.row(), title, description);
         for knob in Knob::ALL {
             // The default of `give_up_after` depends on the load.
             let is_given = knob == Knob::Timeout && self.space.written.contains_key(knob.name());
@@ -135,14 +130,11 @@ impl Hunt {
                 || is_given
                 || trial[knob] != self.space.default_of(knob)
             {
-                let value = literal(knob.kind(), trial[knob], &trial[knob].written(knob.kind()));
-                text += &format!("{} = {value}\n", knob.name());
+                builder = builder.set(knob.name(), knob.kind(), trial[knob]);
             }
         }
-        let limit = written_duration(nanos(self.space.config(trial).limit));
-        text += &format!("limit = \"{limit}\"\n{}", self.space.shared);
-        text.extend(trial.faults.iter().map(|fault| format!("\n[[faults]]\n{}", written::lines(fault))));
-        text
+        let limit_ns = nanos(self.space.config(trial).limit);
+        builder.duration(LIMIT, limit_ns).inherit(&self.space.shared).schedule(&trial.faults)
     }
 }
 
@@ -203,7 +195,7 @@ mod tests {
             let request = Request { allow: Allowance::ALL.to_vec(), ..Request::new(lock.name) };
             let hunt = Hunt::new(scenario, &request).unwrap();
             for trial in (0..96).map(|run| hunt.trial(run)) {
-                let text = head(hunt.row(), "Test", "Test") + &hunt.body(&trial);
+                let text = hunt.builder(&trial, "Test", "Test").text();
                 let read = Scenario::parse("test", "test", &text).unwrap_or_else(|error| panic!("{error}"));
                 let read = read.run_config(hunt.row(), trial.seed);
                 assert_eq!(format!("{read:?}"), format!("{:?}", hunt.space.config(&trial)), "{text}");

@@ -3,7 +3,7 @@
 use fencepost_sim::fault::{Fault, FaultKind, PauseCause, Target};
 
 use super::trial::MS;
-use crate::definition::fault::kinds::{FaultKindInfo, SHAPES};
+use crate::definition::fault::kinds::{FaultKindInfo, SHAPES, of_system};
 
 /// Returns the distinct forms of a kind. Durations hold only their sign until [`sized`] scales them. `peers` are the
 /// possible far ends of a link.
@@ -11,6 +11,7 @@ pub(super) fn forms(kind: &FaultKindInfo, peers: &[Target]) -> Vec<FaultKind> {
     use FaultKind as K;
     let rate = |ppm| K::ClockRate { wall_ppm: ppm, monotonic_ppm: ppm };
     match kind.what.map(&mut |_| 1) {
+        own if of_system(&own).is_some() => vec![own],
         K::Pause { .. } => vec![K::Pause { cause: PauseCause::Gc }],
         K::ClockStep { .. } => vec![K::ClockStep { by_ns: 1 }, K::ClockStep { by_ns: -1 }],
         K::ClockRate { .. } => vec![rate(500_000), rate(-500_000)],
@@ -32,6 +33,7 @@ pub(super) fn sized(form: &Fault, ns: i64) -> Fault {
     const SLEW_MAX: i64 = 3_600_000 * MS;
     let part = |divisor: i64| (ns / divisor).max(MS);
     let (what, lasts_ns) = match form.what.clone() {
+        own if of_system(&own).is_some() => (own, None),
         K::ClockStep { by_ns } => (K::ClockStep { by_ns: by_ns.signum() * ns }, None),
         K::ClockSlew { at_ppm, .. } => (K::ClockSlew { by_ns: part(2).min(SLEW_MAX), at_ppm }, None),
         K::FailingFsync => (K::FailingFsync, None),
@@ -50,6 +52,7 @@ pub(super) fn sized(form: &Fault, ns: i64) -> Fault {
 pub(super) fn weight(kind: &FaultKindInfo) -> usize {
     use FaultKind as K;
     match kind.what {
+        _ if of_system(&kind.what).is_some() => 4,
         K::Pause { .. } | K::HoldMessage { .. } | K::Cut { .. } => 8,
         K::Kill | K::PowerOff | K::ClockStep { .. } | K::Isolate | K::Partition { .. } => 4,
         K::LyingFsync | K::RestoreBackup => 4,

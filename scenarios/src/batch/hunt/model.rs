@@ -47,6 +47,8 @@ impl Allowance {
 pub(super) struct FaultModel {
     /// The allowed kinds, in table order.
     pub kinds: Vec<&'static FaultKindInfo>,
+    /// The kinds that the lock's system has, whether they are allowed or not.
+    known: Vec<&'static FaultKindInfo>,
     pub targets_resource: bool,
     pub max_faults: usize,
 }
@@ -56,8 +58,12 @@ pub(super) fn resource() -> Target {
     Target::Node(ledger::AIMS.nodes[0].name.to_owned())
 }
 
+fn is_routine(kind: &FaultKindInfo) -> bool {
+    kinds::of_system(&kind.what).is_none_or(|it| it.is_routine)
+}
+
 impl FaultModel {
-    pub fn new(request: &Request) -> Result<FaultModel, HuntError> {
+    pub fn new(request: &Request, row: Row) -> Result<FaultModel, HuntError> {
         if let Some(name) = request.faults.iter().find(|name| kinds::named(name).is_none()) {
             let nearest = did_you_mean(name, kinds::all().map(|kind| kind.name));
             let nearest = nearest.map(|it| format!(": {it}")).unwrap_or_default();
@@ -67,13 +73,19 @@ impl FaultModel {
         if request.max_faults == 0 {
             return Err(HuntError::Invalid("--max-faults 0: a hunt needs at least one fault".to_owned()));
         }
-        let is_wanted = |kind: &&FaultKindInfo| {
-            request.faults.iter().any(|name| name == kind.name)
-                || Allowance::needed_by(kind)
-                    .map_or(request.faults.is_empty(), |allowance| request.allow.contains(&allowance))
+        let is_named = |kind: &FaultKindInfo| request.faults.iter().any(|name| name == kind.name);
+        let is_of_lock = |kind: &FaultKindInfo| {
+            kinds::of_system(&kind.what).is_none_or(|it| it.system == row.lock.family.aims)
         };
+        let is_allowed = |kind: &FaultKindInfo| match Allowance::needed_by(kind) {
+            Some(allowance) => request.allow.contains(&allowance),
+            None => request.faults.is_empty() && is_routine(kind),
+        };
+        // Another system's fault stays in the model only if it was named, so that the report says that it had no target.
+        let known: Vec<_> = kinds::all().filter(|kind| is_of_lock(kind) || is_named(kind)).collect();
         Ok(FaultModel {
-            kinds: kinds::all().filter(is_wanted).collect(),
+            kinds: known.iter().copied().filter(|kind| is_named(kind) || is_allowed(kind)).collect(),
+            known,
             targets_resource: request.allow.contains(&Allowance::ResourceFaults),
             max_faults: request.max_faults,
         })
@@ -97,11 +109,14 @@ impl FaultModel {
 
     /// Describes the faults that the model leaves out.
     pub fn excluded(&self) -> Vec<String> {
-        let absent = || kinds::all().filter(|kind| !self.has(kind));
+        let absent = || self.known.iter().filter(|kind| !self.has(kind));
         let mut excluded = Vec::new();
-        if absent().any(|kind| Allowance::needed_by(kind).is_none()) {
+        if absent().any(|kind| Allowance::needed_by(kind).is_none() && is_routine(kind)) {
             excluded.push("the kinds of fault that --faults omits".to_owned());
         }
+        excluded.extend(
+            absent().filter(|kind| !is_routine(kind)).map(|kind| format!("{0} (--faults {0})", kind.name)),
+        );
         for allowance in Allowance::ALL {
             let kinds = absent().filter(|kind| Allowance::needed_by(kind) == Some(*allowance));
             let mut names: Vec<&str> = kinds.map(|kind| kind.name).collect();

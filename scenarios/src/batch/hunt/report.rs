@@ -216,7 +216,7 @@ impl Report {
     pub fn file_name(&self, finding: &Finding) -> String {
         let Settings { lock, fence, workload, .. } = &self.settings;
         // A cause that lies outside the client can occur with either nature.
-        let is_marked = finding.nature == Some(Nature::Defect) && !finding.cause.starts_with("client");
+        let is_marked = finding.nature == Some(Nature::Defect) && !finding.blames_client();
         let cause = format!("{workload} {}{}", finding.cause, if is_marked { " defect" } else { "" });
         let cause = fencepost_checker::Digest::of(cause.as_bytes()).to_string();
         let stem = format!("{lock}-{fence}-{}-{}", finding.anomaly, &cause[..6]);
@@ -226,7 +226,7 @@ impl Report {
     pub(super) fn sort_findings(&mut self) {
         // A defect that names its culprit says more than the guarantee that it breaks.
         let rank = |it: &Finding| {
-            let is_unblamed = it.nature == Some(Nature::Defect) && !it.cause.starts_with("client");
+            let is_unblamed = it.nature == Some(Nature::Defect) && !it.blames_client();
             (it.nature == Some(Nature::Inherent), is_unblamed, it.first_trial)
         };
         self.findings.sort_by(|a, b| (rank(a), a.group()).cmp(&(rank(b), b.group())));

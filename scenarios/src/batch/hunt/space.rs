@@ -11,8 +11,9 @@ use fencepost_models::workload::Pace;
 use super::trial::{Knob, SECOND, Trial, delay_ns, duration, nanos};
 use super::{HuntError, Property, panic};
 use crate::definition::parameters::{Origin, Parameter};
-use crate::definition::scenario::{Row, Scenario, fence_name};
+use crate::definition::scenario::{Row, Scenario};
 use crate::execution::row::allowance::{extent_ns, planned_allowance_ns};
+use crate::experiment::builder::Builder;
 use crate::syntax::quantity::{DURATION_MAX, Span, written_duration};
 
 /// The number of simulator seeds in use. A scenario file always starts at seed 0, so a counterexample must have a
@@ -30,15 +31,15 @@ const START_MAX: i64 = 24 * 3_600 * SECOND;
 /// The least ratio of a varied lease or timeout to the latency of one message or fsync.
 pub(super) const DELAYS_PER_WAIT: i64 = 33;
 
-const LIMIT: &str = "limit";
+pub(super) const LIMIT: &str = "limit";
 
 #[derive(Clone, Debug)]
 pub(super) struct Space {
     pub row: Row,
     /// The parameters that the scenario or `--set` gave, as written.
     pub written: BTreeMap<String, String>,
-    /// Those of them that every run shares, as lines of TOML.
-    pub shared: String,
+    /// Those of them that every run shares.
+    pub shared: Vec<Parameter>,
     pub fixed: Vec<Knob>,
     fixed_limit_ns: Option<i64>,
     /// The lock as a history declares it, if the hunt judges liveness.
@@ -60,17 +61,12 @@ impl Space {
         };
         let is_chosen = |name: &str| name == LIMIT || Knob::ALL.iter().any(|knob| knob.name() == name);
         let shared = given.iter().filter(|parameter| !is_chosen(&parameter.name));
-        let shared: String =
-            shared.map(|parameter| format!("{} = {}\n", parameter.name, parameter.literal())).collect();
-        // Each trial replaces the limit. It is explicit, as in a saved counterexample, so that it does not scale.
+        let shared: Vec<Parameter> = shared.copied().cloned().collect();
         // A timeout that is set replaces a library's own, whatever value a trial gives it.
-        let timeout = given.iter().find(|parameter| parameter.name == Knob::Timeout.name());
-        let timeout = timeout
-            .map(|parameter| format!("{} = {}\n", parameter.name, parameter.literal()))
-            .unwrap_or_default();
-        let text =
-            format!("{}[parameters]\n{LIMIT} = \"10min\"\n{timeout}{shared}", head(row, "Hunt", "Hunt"));
-        let base = Scenario::parse("hunt", "hunt", &text);
+        let timeout = given.iter().copied().find(|parameter| parameter.name == Knob::Timeout.name());
+        // Each trial replaces the limit. It is explicit, as in a saved counterexample, so that it does not scale.
+        let base = Builder::new(row, "Hunt", "Hunt").duration(LIMIT, 600 * SECOND);
+        let base = base.inherit(timeout).inherit(&shared).build("hunt", "hunt");
         let base = base.map_err(|error| HuntError::Invalid(error.in_short()))?;
         let baseline = |seed| {
             let mut trial = Trial { faults: Vec::new(), ..Trial::of(&scenario.run_config(row, seed)) };
@@ -269,18 +265,4 @@ fn given(scenario: &Scenario, row: Row) -> Result<Vec<&Parameter>, HuntError> {
     }
     given.sort_by_key(|it| &it.name);
     Ok(given)
-}
-
-/// Formats the top-level keys of a scenario with one row.
-pub(crate) fn head(row: Row, title: &str, description: &str) -> String {
-    // Braces would be read as references to parameters.
-    let text = |text: &str| toml::Value::String(text.replace('{', "(").replace('}', ")"));
-    format!(
-        "format = 1\ntitle = {}\ndescription = {}\nlocks = [{}]\nworkloads = [{}]\nfences = [{}]\n",
-        text(title),
-        text(description),
-        text(row.lock.name),
-        text(row.workload.name),
-        text(fence_name(row.fence)),
-    )
 }

@@ -216,6 +216,10 @@ fn details(form: &Fault, is_client: bool) -> [Detail; 2] {
     let is_on_client_link = has_client_end && kinds::is_in_network(&form.what);
     let is_minor = effect::weight(kinds::of(&form.what)) == 1;
     match (&form.what, starts_job(&form.when)) {
+        // A system's own fault has no size.
+        (own, is_early) if kinds::of_system(own).is_some() => {
+            [Shortest, if is_early { Shortest } else { None }]
+        }
         // The faults at messages cover every step of a client's exchanges.
         (FaultKind::HoldMessage { .. }, _) | (_, false) if is_on_client_link => [None, None],
         // A cut is the same from both ends.

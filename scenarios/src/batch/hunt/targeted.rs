@@ -4,10 +4,8 @@ use fencepost_models::harness::config::RunConfig;
 use fencepost_sim::fault::{Fault, Trigger};
 
 use super::Hunt;
-use super::space::head;
 use super::trial::{Knob, Trial};
 use crate::definition::scale::with_durations;
-use crate::definition::scenario::Scenario;
 use crate::syntax::quantity::{DURATION_MAX, Span};
 
 /// The load that a scripted schedule keeps. A larger one only repeats the same situations.
@@ -59,7 +57,6 @@ impl Hunt {
 
     fn if_valid(&self, trial: Trial) -> Option<Trial> {
         // The reader rejects a fault on a node that these settings do not have.
-        let text = head(self.row(), "Known", "Known") + &self.body(&trial);
-        Scenario::parse("known", "known", &text).ok().map(|_| trial)
+        self.builder(&trial, "Known", "Known").build("known", "known").ok().map(|_| trial)
     }
 }

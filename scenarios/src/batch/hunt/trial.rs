@@ -5,14 +5,12 @@ use std::time::Duration;
 
 use fencepost_models::base::aims::is_message_event;
 use fencepost_models::harness::config::RunConfig;
-use fencepost_sim::fault::{Fault, FaultKind, PauseCause, Target, Trigger};
+use fencepost_sim::fault::{Fault, Target, Trigger};
 
 use crate::syntax::quantity::{Kind, Span};
 
-pub(super) const MS: i64 = 1_000_000;
-pub(crate) const SECOND: i64 = 1_000 * MS;
-
-pub(crate) const PAUSE: FaultKind = FaultKind::Pause { cause: PauseCause::Gc };
+pub(super) use crate::definition::fault::PAUSE;
+pub(super) use crate::syntax::quantity::{MS, SECOND, nanos};
 
 /// A parameter that a hunt chooses for each run. The settings of the lock service and the client's behaviour define
 /// the system under test, so they are not among these.
@@ -121,10 +119,6 @@ pub(super) fn delay_ns(trigger: &Trigger) -> i64 {
         Trigger::Time { ns } | Trigger::Event { after_ns: ns, .. } => *ns,
         Trigger::Point { .. } => 0,
     }
-}
-
-pub(crate) fn nanos(duration: Duration) -> i64 {
-    i64::try_from(duration.as_nanos()).unwrap_or(i64::MAX)
 }
 
 pub(super) fn duration(ns: i64) -> Duration {

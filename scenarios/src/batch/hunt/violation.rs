@@ -65,6 +65,19 @@ impl Violation {
     }
 }
 
+/// `fencepost.hunt/1` stores a finding's anomaly and party only as the identifiers that this module writes, so they are
+/// read back here and nowhere else.
+impl super::Finding {
+    pub(crate) fn is_stuck_lock(&self) -> bool {
+        self.anomaly == STUCK_LOCK
+    }
+
+    /// Returns `true` if the cause lies with the clients.
+    pub(super) fn blames_client(&self) -> bool {
+        party_name(Party::Client).is_some_and(|client| self.cause.starts_with(client))
+    }
+}
+
 /// An anomaly, a cause and a nature.
 pub(crate) type Group<'a> = (&'a str, &'a str, Option<Nature>);
 

@@ -4,25 +4,24 @@ use fencepost_checker::analysis::Promise;
 use fencepost_models::harness::run::run_compact;
 use fencepost_sim::fault::FaultKind;
 
-use super::ends::{self, ends, with_skewed_clocks};
 use super::failover::run_forms;
-use super::fitting::{outlasting, scaled};
-use super::probe::Probe;
-use super::runs::{SEEDS, finished, run_seeds};
+use super::runs::{finished, run_seeds};
 use super::stopped_holder::mid_operation;
-use super::{
-    Condition, Defect, Design, FaultTest, HEADLINES, Outage, Outcome, ReviewError, StallSource, Witness,
-};
-use crate::batch::hunt::trial::PAUSE;
+use super::{Condition, Defect, Design, FaultTest, Outage, Outcome, ReviewError, StallSource, Witness};
 use crate::batch::hunt::violation::breach;
 use crate::batch::hunt::{Budget, Counterexample, Hunt, Property, Report};
 use crate::batch::shard::Shard;
+use crate::definition::design::Test;
+use crate::definition::fault::PAUSE;
 use crate::definition::scenario::{Row, Scenario};
 use crate::execution::exit::Exit;
 use crate::execution::row::{Example, Verdict};
 use crate::execution::runner::{Options, judge};
 use crate::execution::trial::{Baseline, Change};
-use crate::verdict::design::outcome::{CALM, GC_PAUSE};
+use crate::experiment::SEEDS;
+use crate::experiment::ends::{self, ends, with_skewed_clocks};
+use crate::experiment::fitting::{outlasting, scaled};
+use crate::experiment::probe::Probe;
 use crate::verdict::design::{Evidence, Searched};
 use crate::verdict::{Case, Cause, Claim, Remedy};
 
@@ -45,7 +44,7 @@ pub struct Assessment {
     pub is_outlasted: bool,
     /// The results without a fault.
     pub baseline: FaultTest,
-    /// The results of the [`HEADLINES`], in order.
+    /// The results of the [`HEADLINES`](super::HEADLINES), in order.
     pub faults: Vec<FaultTest>,
     /// The failures that the search for other forms of those faults, and for known ones, has found.
     pub witnesses: Vec<Witness>,
@@ -172,7 +171,7 @@ impl Assessment {
             // A fence can leave a mistake without a finding to diagnose, so run the design without it.
             let corrected = design.with(&Change::Set("mistake", "none".to_owned()));
             if let Some((mistake, corrected)) = design.mistake().zip(corrected) {
-                let scenario = scaled(CALM, &corrected, &probe, None)?;
+                let scenario = scaled(Test::Calm, &corrected, &probe, None)?;
                 let baseline = &run_seeds(&corrected, scenario, SEEDS, &assessment.prepared, options)?;
                 if !(Evidence { design: &corrected, baseline, ..assessment.evidence() }).is_broken_at_rest() {
                     assessment.cause_at_rest = Some(Cause::Mistake(mistake));
@@ -183,7 +182,7 @@ impl Assessment {
         Ok(assessment)
     }
 
-    /// Runs the design `seeds` times without a fault and under each of the [`HEADLINES`]. `takeover` is the wait for
+    /// Runs the design `seeds` times without a fault and under each of the [`HEADLINES`](super::HEADLINES). `takeover` is the wait for
     /// the lock of a paused holder.
     fn scripted(
         design: &Design,
@@ -194,13 +193,13 @@ impl Assessment {
         options: &Options,
     ) -> Result<Assessment, ReviewError> {
         let run = |scenario| run_seeds(design, scenario, seeds, &prepared, options);
-        let baseline = run(scaled(CALM, design, probe, takeover)?)?;
+        let baseline = run(scaled(Test::Calm, design, probe, takeover)?)?;
         let mut faults = Vec::new();
-        for name in HEADLINES {
+        for name in Test::FAULTS {
             let mut test = run(scaled(name, design, probe, takeover)?)?;
             // Blocked writes are an outage. The data is tested by work that outlasts it.
             if test.result.writes_applied == 0 && test.result.jobs > 0 && baseline.result.writes_applied > 0 {
-                test = FaultTest { blocks_writes: true, ..run(outlasting(test.scenario, design)?)? };
+                test = FaultTest { blocks_writes: true, ..run(outlasting(test, design)?)? };
             }
             faults.push(test);
         }
@@ -236,8 +235,8 @@ impl Assessment {
     fn stop_holder(&mut self, probe: &Probe) -> Result<(), ReviewError> {
         let waited = probe.outage(&FaultKind::PowerOff)?;
         let scheduled = waited.map_or(Ok(None), |waited| probe.scheduled_outage(&self.design, waited))?;
-        let death = mid_operation(&self.design, probe, "power-off", scheduled.or(waited))?;
-        let pause = mid_operation(&self.design, probe, "pause", self.takeover)?;
+        let death = mid_operation(&self.design, probe, &FaultKind::PowerOff, scheduled.or(waited))?;
+        let pause = mid_operation(&self.design, probe, &PAUSE, self.takeover)?;
         let (dead, paused);
         (dead, self.death_mid_operation) = death.worst.unzip();
         (paused, self.pause_mid_operation) = pause.worst.unzip();
@@ -317,7 +316,7 @@ impl Assessment {
         Evidence { design, baseline, faults, failovers, searched, outage: *outage, takeover: self.takeover }
     }
 
-    /// Returns the outcome of the hunt, and of the known faults that belong to none of the [`HEADLINES`].
+    /// Returns the outcome of the hunt, and of the known faults that belong to none of the [`HEADLINES`](super::HEADLINES).
     pub fn other_faults(&self) -> Outcome {
         let witnesses = || self.witnesses.iter().filter(|it| it.test.is_none());
         let searched = Searched {
@@ -369,7 +368,7 @@ impl Assessment {
 
     /// Returns the length of a pause that admits a second holder, in nanoseconds, if the tests had none so long.
     pub fn untested_pause_ns(&self) -> Option<u64> {
-        let is_clean = self.faults_with(Outcome::NoneSeen).any(|it| it.scenario.name == GC_PAUSE);
+        let is_clean = self.faults_with(Outcome::NoneSeen).any(|it| it.test == Test::Pause);
         self.takeover.filter(|it| is_clean && !it.is_open).map(|it| it.ns)
     }
 

@@ -7,7 +7,6 @@ use fencepost_models::client::lock::{DataPlacement, LockInfo};
 use fencepost_models::workload::WORKLOADS;
 
 use super::{Design, ReviewError};
-use crate::batch::hunt::space::head;
 use crate::batch::hunt::{self, Hunt, HuntError, Property, Request};
 use crate::definition::design::{overrides, refusal, server_of};
 use crate::definition::parameters::{DEPLOYMENT, Parameters};
@@ -15,10 +14,9 @@ use crate::definition::scenario::{Row, Scenario, fence_name};
 use crate::definition::selection::{RowFilter, Selection};
 use crate::definition::storage::Storage;
 use crate::execution::trial::Change;
-use crate::file::builtin;
 use crate::output::command_line::lock_flag;
 use crate::syntax::distinct::distinct;
-use crate::syntax::quantity::{Span, written_duration};
+use crate::syntax::quantity::written_duration;
 use crate::syntax::shell::quoted;
 
 /// The renewals of a shorter lease take minutes to simulate.
@@ -230,37 +228,6 @@ impl Design {
         distinct(self.settings().into_iter().chain(lease))
     }
 
-    /// Returns a built-in scenario with the design's settings, lease and server configuration in place of its own.
-    pub(super) fn configure(&self, name: &str) -> Result<Scenario, ReviewError> {
-        let mut scenario = built_in(name);
-        self.settings().iter().try_for_each(|it| scenario.set(it))?;
-        let lease = has_lease(self.row.lock).then_some("lease");
-        let names = self.row.lock.family.settings.iter().map(|it| it.name).chain(lease);
-        for parameter in names.filter_map(|name| self.parameters().get(name)) {
-            self.adjust(&mut scenario, &parameter.name, parameter.span)?;
-        }
-        Ok(scenario)
-    }
-
-    /// Returns a scenario for this design alone, with its settings. `body` is the TOML that follows the head.
-    pub(super) fn written(&self, name: &str, title: &str, body: &str) -> Result<Scenario, ReviewError> {
-        let text = head(self.row, title, &format!("{title}, while clients contend for the lock.")) + body;
-        let mut scenario = Scenario::parse(name, &format!("{name}.toml"), &text)
-            .map_err(|error| ReviewError::Invalid(error.to_string()))?;
-        self.settings().iter().try_for_each(|it| scenario.set(it))?;
-        Ok(scenario)
-    }
-
-    /// Overrides a parameter, unless the team has set it or it already has the value.
-    pub(super) fn adjust(&self, scenario: &mut Scenario, name: &str, value: Span) -> Result<(), ReviewError> {
-        match scenario.parameters_of(self.row.lock).get(name) {
-            Some(old) if old.span != value && !self.sets(name) => {
-                Ok(scenario.set(&format!("{name}={}", value.written(old.kind)))?)
-            }
-            _ => Ok(()),
-        }
-    }
-
     pub(super) fn hunt(&self, property: Property) -> Result<Hunt, ReviewError> {
         let mut scenario = hunt::defaults();
         // Some job length outlasts any timeout, so a stall that needs an invented one says nothing about the design.
@@ -291,10 +258,6 @@ fn deployment_in(lock: &'static LockInfo, storage: Storage) -> Option<&'static s
     let is_in_storage =
         |name: &&str| catalogue::place(lock, name).is_some_and(|it| server_of(it) == Some(storage));
     catalogue::deployments().into_iter().map(|it| it.name).find(is_in_storage)
-}
-
-pub(super) fn built_in(name: &str) -> Scenario {
-    builtin::find(name).and_then(|it| it.scenario().ok()).expect("the headline scenarios are built in")
 }
 
 /// Fails with the name of a parameter that rules out a meaningful review, and the reason.

@@ -1,16 +1,18 @@
 //! Searches a design for liveness failures, and finds the cause of its worst outage.
 
 use fencepost_models::base::policy::{RequestPolicy, Timeout};
+use fencepost_sim::fault::FaultKind;
 
 use super::runs::finished;
 use super::{Assessment, Condition, Failure, FaultTest, ReviewError, stopped_holder};
-use crate::batch::hunt::trial::{SECOND, nanos};
 use crate::batch::hunt::{Budget, Finding, Property};
 use crate::batch::shard::Shard;
+use crate::definition::design::Test;
 use crate::definition::expectation::Measure;
+use crate::definition::fault::PAUSE;
 use crate::execution::row::{Example, Verdict};
 use crate::execution::runner::{Options, run_with_liveness};
-use crate::verdict::design::outcome::GC_PAUSE;
+use crate::syntax::quantity::{SECOND, nanos};
 use crate::verdict::design::server_loss::ServerLoss;
 
 /// The search takes one trial for this many in the hunt for data anomalies. Its runs are longer.
@@ -133,7 +135,7 @@ impl Assessment {
             None if self.defects().iter().any(|it| it.is_outage()) => {
                 match self.evidence().outages().max_by_key(|(_, outage)| *outage)?.0 {
                     None => self.holder_dies(),
-                    Some(test) if test.scenario.name == GC_PAUSE => self.holder_pauses(),
+                    Some(test) if test.test == Test::Pause => self.holder_pauses(),
                     // The loss of the only server needs no diagnosis, and no setting shortens it.
                     Some(test) if test.loss == Some(ServerLoss::TOTAL) => None,
                     Some(test) => of_test(test, test.result.measure(Measure::OutageMaxMs)?.example),
@@ -145,14 +147,14 @@ impl Assessment {
     }
 
     fn holder_dies(&self) -> Option<Failure> {
-        self.death_mid_operation.clone().or_else(|| self.holder_stops("power-off"))
+        self.death_mid_operation.clone().or_else(|| self.holder_stops(&FaultKind::PowerOff))
     }
 
     fn holder_pauses(&self) -> Option<Failure> {
-        self.pause_mid_operation.clone().or_else(|| self.holder_stops("pause"))
+        self.pause_mid_operation.clone().or_else(|| self.holder_stops(&PAUSE))
     }
 
-    fn holder_stops(&self, kind: &str) -> Option<Failure> {
+    fn holder_stops(&self, kind: &FaultKind) -> Option<Failure> {
         stopped_holder::at_work(self.slowest_end.as_ref().unwrap_or(&self.design), kind).ok()
     }
 
@@ -161,7 +163,7 @@ impl Assessment {
     pub fn stops_mid_operation(&self, test: Option<&FaultTest>) -> bool {
         match test {
             None => self.death_mid_operation.is_some(),
-            Some(test) => test.scenario.name == GC_PAUSE && self.pause_mid_operation.is_some(),
+            Some(test) => test.test == Test::Pause && self.pause_mid_operation.is_some(),
         }
     }
 }

@@ -2,15 +2,13 @@
 
 use super::{Design, FaultTest, ReviewError};
 use crate::batch::hunt::{Hunt, Report};
-use crate::definition::scenario::Scenario;
 use crate::definition::selection::Selection;
 use crate::execution::runner::{Options, run_scenario};
-
-pub(super) const SEEDS: u64 = 20;
+use crate::experiment::Experiment;
 
 pub(super) fn run_seeds(
     design: &Design,
-    scenario: Scenario,
+    Experiment { test, scenario, lacks_replica }: Experiment,
     seeds: u64,
     hunt: &Hunt,
     options: &Options,
@@ -22,7 +20,7 @@ pub(super) fn run_seeds(
     let violation =
         failing.and_then(|config| hunt.observe_alone(&config, None)?.violations.into_iter().next());
     let (cause, blame) = violation.map_or((None, None), |it| (Some(it.cause), it.blame));
-    Ok(FaultTest { cause, blame, ..FaultTest::new(design, scenario, result) })
+    Ok(FaultTest { cause, blame, ..FaultTest::new(design, test, scenario, lacks_replica, result) })
 }
 
 pub(super) fn finished(hunt: &Hunt, mut report: Report, options: &Options) -> Result<Report, ReviewError> {
@@ -38,40 +36,42 @@ mod tests {
     use super::*;
     use crate::batch::hunt::Property;
     use crate::batch::review::Outcome;
+    use crate::definition::design::Test;
     use crate::definition::scenario::Row;
+    use crate::experiment::SEEDS;
     use crate::verdict::Claim;
 
-    fn tested(scenario: &str, workload: &str, settings: &[&str]) -> (Design, FaultTest) {
+    fn tested(test: Test, workload: &str, settings: &[&str]) -> (Design, FaultTest) {
         let (lock, workload) = (catalogue::lock("redis").unwrap(), catalogue::workload(workload).unwrap());
         let design =
             Design::new(&Design::defaults(), Row { lock, fence: FenceMode::Idempotency, workload }).unwrap();
-        let mut scenario = design.configure(scenario).unwrap();
-        settings.iter().for_each(|setting| scenario.set(setting).unwrap());
+        let mut experiment = design.configure(test).unwrap();
+        settings.iter().for_each(|setting| experiment.scenario.set(setting).unwrap());
         let test =
-            run_seeds(&design, scenario, SEEDS, &design.hunt(Property::Data).unwrap(), &Options::default());
+            run_seeds(&design, experiment, SEEDS, &design.hunt(Property::Data).unwrap(), &Options::default());
         (design, test.unwrap())
     }
 
     #[test]
     fn the_clock_test_of_a_leader_needs_a_write_and_a_complete_run() {
-        let (design, mut test) = tested("clock-step", "leader", &[]);
+        let (design, mut test) = tested(Test::ClockStep, "leader", &[]);
         assert!(test.result.lacks_fault());
         assert_eq!(test.claim(), Claim::Withstands);
         test.result.writes_applied = 0;
-        let outcome = FaultTest::new(&design, test.scenario, test.result).outcome;
+        let outcome = FaultTest::new(&design, test.test, test.scenario, false, test.result).outcome;
         assert!(matches!(outcome, Outcome::Inconclusive(_)), "{outcome:?}");
-        let (_, cut_off) = tested("clock-step", "leader", &["limit=4s", "jobs=100"]);
+        let (_, cut_off) = tested(Test::ClockStep, "leader", &["limit=4s", "jobs=100"]);
         assert!(cut_off.result.writes_applied > 0);
         assert!(matches!(cut_off.outcome, Outcome::Inconclusive(reason) if reason.contains("time limit")));
     }
 
     #[test]
     fn a_form_whose_fault_never_fired_makes_its_test_inconclusive() {
-        let (_, mut test) = tested("gc-pause", "invoice", &[]);
+        let (_, mut test) = tested(Test::Pause, "invoice", &[]);
         test.record_form(&test.clone());
-        test.record_form(&tested("clock-step", "invoice", &["limit=1ms"]).1);
+        test.record_form(&tested(Test::ClockStep, "invoice", &["limit=1ms"]).1);
         assert_eq!(test.outcome, Outcome::Overlapped);
-        test.record_form(&tested("gc-pause", "invoice", &["limit=1ms"]).1);
+        test.record_form(&tested(Test::Pause, "invoice", &["limit=1ms"]).1);
         assert!(matches!(test.outcome, Outcome::Inconclusive(reason) if reason.contains("never fired")));
     }
 }

@@ -13,15 +13,16 @@ use super::{Assessment, Design, HEADLINES, Outcome, ReviewError};
 use crate::batch::hunt::messages::is_blackout;
 use crate::batch::hunt::oracle::Observation;
 use crate::batch::hunt::search::in_order;
-use crate::batch::hunt::trial::{SECOND, Trial};
+use crate::batch::hunt::trial::Trial;
 use crate::batch::hunt::violation::{Violation, breach};
 use crate::batch::hunt::{Counterexample, Hunt, Property};
+use crate::definition::design::Test;
 use crate::definition::fault::scene::is_client;
 use crate::definition::scenario::{Row, Scenario};
 use crate::execution::runner::{Options, RunError};
 use crate::file::builtin;
 use crate::syntax::distinct::distinct;
-use crate::verdict::design::outcome::{CLOCK_STEP, FAILOVER, GC_PAUSE, LOST_FSYNC};
+use crate::syntax::quantity::SECOND;
 
 /// The number of seeds of each built-in scenario.
 const KNOWN_SEEDS: u64 = 3;
@@ -64,7 +65,7 @@ impl Assessment {
     ) -> Result<(), ReviewError> {
         let (mut known, shrinks) = (known(&self.design, &self.prepared), original.is_none());
         known.extend(self.failures_to_repeat(original).into_iter().map(|trial| (trial, None)));
-        for test in HEADLINES.map(Some).into_iter().chain([None]) {
+        for test in Test::FAULTS.map(Some).into_iter().chain([None]) {
             if self.has_failed(test) {
                 continue;
             }
@@ -80,12 +81,10 @@ impl Assessment {
             let leads = Vec::from_iter(forms.into_iter().map(|it| (it, None)).chain(scripted));
             let is_searched = self.follow(&leads, test, shrinks, options)?;
             // The probe has seen an exception that takes longer than any run of the search.
-            if test == Some(GC_PAUSE) && self.untested_pause_ns().is_some() {
+            if test == Some(Test::Pause) && self.untested_pause_ns().is_some() {
                 continue;
             }
-            if let Some(it) =
-                self.faults.iter_mut().find(|it| is_searched && Some(&*it.scenario.name) == test)
-            {
+            if let Some(it) = self.faults.iter_mut().find(|it| is_searched && Some(it.test) == test) {
                 it.record_clean_search(&self.design);
             }
         }
@@ -102,16 +101,16 @@ impl Assessment {
         failed.chain(harmed).filter_map(|config| self.prepared.repeated(&config)).collect()
     }
 
-    fn test_of(&self, faults: &[Fault]) -> Option<&'static str> {
+    fn test_of(&self, faults: &[Fault]) -> Option<Test> {
         let setting = self.design.row().lock.profile().failover_setting;
         let timer = setting.and_then(|(name, _)| self.design.parameters().get(name));
         let has_replicas = !self.faults.iter().any(|it| it.lacks_replica());
         test_of(faults, has_replicas.then(|| timer.map_or(ELECTION_NS, |it| it.span.high)))
     }
 
-    fn has_failed(&self, test: Option<&str>) -> bool {
+    fn has_failed(&self, test: Option<Test>) -> bool {
         match test {
-            Some(name) => self.faults_with(Outcome::Corrupted).any(|it| it.scenario.name == name),
+            Some(test) => self.faults_with(Outcome::Corrupted).any(|it| it.test == test),
             None => self.other_faults() == Outcome::Corrupted,
         }
     }
@@ -120,7 +119,7 @@ impl Assessment {
     fn follow(
         &mut self,
         leads: &[Lead],
-        test: Option<&'static str>,
+        test: Option<Test>,
         shrinks: bool,
         options: &Options,
     ) -> Result<bool, ReviewError> {
@@ -148,13 +147,13 @@ impl Assessment {
         &mut self,
         (trial, known_from): &Lead,
         observation: &Observation,
-        test: Option<&'static str>,
+        test: Option<Test>,
         shrinks: bool,
         options: &Options,
     ) -> Option<()> {
         let Some((outcome, violation)) = self.effect(observation) else { return Some(()) };
         self.search_overlapped |= !observation.overlaps.is_empty();
-        let is_news = |test| match self.faults.iter().find(|it| Some(&*it.scenario.name) == test) {
+        let is_news = |test| match self.faults.iter().find(|it| Some(it.test) == test) {
             Some(it) => it.yields_to(&outcome),
             None => outcome != Outcome::Overlapped && self.other_faults() != outcome,
         };
@@ -167,7 +166,7 @@ impl Assessment {
             return Some(());
         }
         let is_loss = outcome == Outcome::Corrupted;
-        if let Some(it) = self.faults.iter_mut().find(|it| Some(&*it.scenario.name) == test) {
+        if let Some(it) = self.faults.iter_mut().find(|it| Some(it.test) == test) {
             (it.outcome, it.cause) = (outcome.clone(), is_loss.then(|| violation.cause.clone()));
             it.blame = violation.blame.filter(|_| is_loss);
         }
@@ -183,10 +182,14 @@ impl Assessment {
             let shrunk = shrunk.filter(|it| test.is_none() || self.test_of(&it.faults) == test);
             let kind = if is_loss { "" } else { "-token" };
             self.witnesses.push(Witness {
-                test,
+                test: test.map(Test::name),
                 known_from: *known_from,
                 is_loss,
-                file: format!("{}-{}{kind}.toml", self.design.row().lock.name, test.unwrap_or("other-fault")),
+                file: format!(
+                    "{}-{}{kind}.toml",
+                    self.design.row().lock.name,
+                    test.map_or("other-fault", Test::name)
+                ),
                 counterexample: hunt.counterexample(
                     shrunk.as_ref().unwrap_or(trial),
                     violation.group(),
@@ -212,7 +215,7 @@ impl Assessment {
 
 /// Returns the scripted test of which these faults are a form. `replaced_after_ns` is the time after which a
 /// replica takes over, or `None` if there is no replica.
-fn test_of(faults: &[Fault], replaced_after_ns: Option<i64>) -> Option<&'static str> {
+fn test_of(faults: &[Fault], replaced_after_ns: Option<i64>) -> Option<Test> {
     use FaultKind as K;
     let is_one_server = |it: &Fault| {
         !is_client(&it.target)
@@ -230,14 +233,14 @@ fn test_of(faults: &[Fault], replaced_after_ns: Option<i64>) -> Option<&'static 
     match crashes[..] {
         _ if faults.is_empty() => None,
         [] if faults.iter().all(|it| matches!(it.what, K::Pause { .. }) && is_client(&it.target)) => {
-            Some(GC_PAUSE)
+            Some(Test::Pause)
         }
-        [] if faults.iter().all(|it| matches!(it.what, K::ClockStep { .. })) => Some(CLOCK_STEP),
+        [] if faults.iter().all(|it| matches!(it.what, K::ClockStep { .. })) => Some(Test::ClockStep),
         [crash] if !is_one_server(crash) => None,
         [crash] if is_replaced(crash) && faults.iter().all(|it| it == crash || is_between_servers(it)) => {
-            Some(FAILOVER)
+            Some(Test::Failover)
         }
-        [crash] if faults.len() == 1 && crash.what == K::PowerOff => Some(LOST_FSYNC),
+        [crash] if faults.len() == 1 && crash.what == K::PowerOff => Some(Test::PowerLoss),
         _ => None,
     }
 }

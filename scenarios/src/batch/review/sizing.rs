@@ -5,11 +5,12 @@
 use fencepost_models::catalogue::behaviour::has_lease;
 use fencepost_sim::fault::FaultKind;
 
-use super::probe::{INSTANTS, Probe};
 use super::{Design, Outage, ReviewError};
 use crate::batch::hunt::search::in_order;
-use crate::batch::hunt::trial::{PAUSE, SECOND, nanos};
+use crate::definition::fault::PAUSE;
 use crate::execution::runner::{Options, RunError};
+use crate::experiment::probe::{INSTANTS, Probe};
+use crate::syntax::quantity::{SECOND, nanos};
 
 /// Leases that a team would choose, in seconds.
 const ROUND_LEASES: [i64; 17] = [1, 2, 3, 5, 10, 15, 20, 30, 45, 60, 90, 120, 180, 300, 600, 1_800, 3_600];

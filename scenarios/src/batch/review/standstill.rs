@@ -5,13 +5,12 @@ use fencepost_models::base::setting::SettingKind;
 use fencepost_sim::RunEnd;
 
 use super::failover::EXTENSIONS_MAX;
-use super::fitting::MORE_JOBS;
-use super::probe::{GRACE, Probe};
 use super::{Design, FaultTest, ReviewError};
-use crate::batch::hunt::trial::nanos;
 use crate::definition::expectation::{Count, Measure};
 use crate::execution::row::Liveness;
-use crate::syntax::quantity::{DURATION_MAX, written_duration};
+use crate::experiment::fitting::MORE_JOBS;
+use crate::experiment::probe::{GRACE, Probe};
+use crate::syntax::quantity::{DURATION_MAX, nanos, written_duration};
 use crate::verdict::design::server_loss::ServerLoss;
 
 /// The most jobs that a scenario accepts.

@@ -8,25 +8,24 @@ use fencepost_checker::history::{Event, F, FenceMode};
 use fencepost_models::harness::config::RunConfig;
 use fencepost_models::harness::messages::run_listing_messages;
 use fencepost_models::workload::WORKLOADS;
-use fencepost_sim::fault::Trigger;
+use fencepost_sim::fault::{FaultKind, Target, Trigger};
 
-use super::probe::Probe;
 use super::{Design, Failure, Outage, ReviewError};
 use crate::batch::hunt::paths::by_operation;
-use crate::batch::hunt::space::head;
-use crate::batch::hunt::trial::nanos;
-use crate::definition::scenario::{Row, Scenario};
+use crate::definition::scenario::Row;
 use crate::execution::row::Example;
-use crate::syntax::quantity::{DURATION_MAX, written_duration};
+use crate::experiment::builder::{Builder, after_first_grant, at_event, permanent};
+use crate::experiment::probe::Probe;
+use crate::syntax::quantity::{DURATION_MAX, SECOND, Span, nanos, written_duration};
 
 /// The responses that are tried at the end of an operation. Earlier ones belong to attempts that failed.
 const RESPONSES_MAX: usize = 8;
 
 /// Returns a run in which a fault of this kind stops the holder during its job.
-pub(super) fn at_work(design: &Design, kind: &str) -> Result<Failure, ReviewError> {
+pub(super) fn at_work(design: &Design, kind: &FaultKind) -> Result<Failure, ReviewError> {
     // Half of the shortest job is after the responses that follow a grant, and before the release.
     let after_us = (design.parameters().work().low / 2_000).clamp(1, 1_000_000);
-    stopped(design, kind, "holder", &format!("\"first-grant + {after_us}us\""))
+    stopped(design, kind, "holder", after_first_grant(Span::exactly(after_us * 1_000)))
 }
 
 /// The result of stopping a holder in the middle of its operations.
@@ -45,7 +44,7 @@ pub(super) struct MidOperation {
 pub(super) fn mid_operation(
     design: &Design,
     probe: &Probe,
-    kind: &str,
+    kind: &FaultKind,
     at_work: Option<Outage>,
 ) -> Result<MidOperation, ReviewError> {
     let is_within_limit = |it: &Outage| !design.is_exceeded_by(*it);
@@ -55,8 +54,7 @@ pub(super) fn mid_operation(
     };
     let [work, limit] = probe.work_and_limit().map(|it| written_duration(nanos(it).min(DURATION_MAX)));
     let stopped_at = |event: &str, occurrence: i64| {
-        let at = format!("{{ event = \"{event}\", occurrence = {occurrence} }}");
-        let mut run = stopped(design, kind, "client", &at)?;
+        let mut run = stopped(design, kind, "client", at_event(event, Span::exactly(occurrence)))?;
         // The team's own values could end the wait, or the run, before the outage ends.
         let load =
             [("clients", "2"), ("jobs", "1"), ("work", &work), ("limit", &limit), ("give_up_after", &limit)];
@@ -104,26 +102,25 @@ fn responses(config: &RunConfig) -> (Vec<(&'static str, i64)>, bool) {
     (responses, first(F::Release).is_some())
 }
 
-fn stopped(design: &Design, kind: &str, target: &str, at: &str) -> Result<Failure, ReviewError> {
+fn stopped(design: &Design, kind: &FaultKind, role: &str, at: Trigger<Span>) -> Result<Failure, ReviewError> {
     let row = Row { fence: FenceMode::Off, workload: &WORKLOADS[0], ..design.row() };
-    let text = format!(
-        "{}seeds = 1\n[parameters]\nclients = 2\njobs = 1\ngive_up_after = \"24h\"\n\n\
-         [[faults]]\nkind = \"{kind}\"\ntarget = \"{target}\"\nat = {at}\n",
-        head(row, "The holder stops", "The holder stops for good, while another client waits."),
-    );
-    let mut scenario = Scenario::parse("holder-stops", "holder-stops.toml", &text)
-        .map_err(|error| ReviewError::Invalid(error.to_string()))?;
-    design.settings().iter().try_for_each(|it| scenario.set(it))?;
+    let builder =
+        Builder::new(row, "The holder stops", "The holder stops for good, while another client waits.")
+            .seeds(1)
+            .count("clients", 2)
+            .count("jobs", 1)
+            .duration("give_up_after", 24 * 3_600 * SECOND)
+            .fault(&permanent(kind, Target::Role(role.to_owned()), at));
+    let scenario = design.build("holder-stops", &builder)?;
     Ok(Failure { scenario, row, example: Example::of(0) })
 }
 
 #[cfg(test)]
 mod tests {
     use fencepost_models::catalogue;
-    use fencepost_sim::fault::FaultKind;
 
     use super::*;
-    use crate::batch::hunt::trial::PAUSE;
+    use crate::definition::fault::PAUSE;
 
     fn limited(lock: &str, settings: &str) -> Design {
         let mut given = Design::defaults();
@@ -137,10 +134,10 @@ mod tests {
     fn exceeds_limit(lock: &str, settings: &str) -> [bool; 2] {
         let design = limited(lock, settings);
         let probe = Probe::new(&design, None).unwrap();
-        [("power-off", FaultKind::PowerOff), ("pause", PAUSE)].map(|(kind, fault)| {
+        [FaultKind::PowerOff, PAUSE].map(|fault| {
             let at_work = probe.outage(&fault).unwrap();
             assert!(!design.is_exceeded_by(at_work.unwrap()), "{lock} {settings}");
-            let MidOperation { is_tested, worst } = mid_operation(&design, &probe, kind, at_work).unwrap();
+            let MidOperation { is_tested, worst } = mid_operation(&design, &probe, &fault, at_work).unwrap();
             assert!(is_tested, "{lock} {settings}");
             worst.is_some_and(|(outage, _)| design.is_exceeded_by(outage))
         })
@@ -167,7 +164,7 @@ mod tests {
         let probe = Probe::new(&design, None).unwrap();
         let at_work = probe.outage(&FaultKind::PowerOff).unwrap();
         assert!(!design.is_exceeded_by(at_work.unwrap()));
-        assert!(!mid_operation(&design, &probe, "power-off", at_work).unwrap().is_tested);
+        assert!(!mid_operation(&design, &probe, &FaultKind::PowerOff, at_work).unwrap().is_tested);
     }
 
     #[test]

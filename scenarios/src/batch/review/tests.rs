@@ -1,12 +1,14 @@
 //! Fast forms of the root package's slow reviews. Each runs only the stages that decide its case.
 
-use super::fitting::scaled;
-use super::probe::Probe;
-use super::runs::{SEEDS, run_seeds};
+use super::runs::run_seeds;
 use super::*;
 use crate::batch::hunt::Property;
-use crate::batch::hunt::trial::PAUSE;
+use crate::definition::design::Test;
+use crate::definition::fault::PAUSE;
 use crate::definition::selection::RowFilter;
+use crate::experiment::SEEDS;
+use crate::experiment::fitting::scaled;
+use crate::experiment::probe::Probe;
 use crate::verdict::Claim;
 
 fn design(lock: &str, fence: &str, settings: &str) -> Design {
@@ -17,9 +19,9 @@ fn design(lock: &str, fence: &str, settings: &str) -> Design {
     Design::select(&scenario, &filter).unwrap().remove(0)
 }
 
-fn headline(design: &Design, name: &'static str) -> FaultTest {
+fn headline(design: &Design, test: Test) -> FaultTest {
     let probe = Probe::new(design, None).unwrap();
-    let scenario = scaled(name, design, &probe, probe.outage(&PAUSE).unwrap()).unwrap();
+    let scenario = scaled(test, design, &probe, probe.outage(&PAUSE).unwrap()).unwrap();
     run_seeds(design, scenario, SEEDS, &design.hunt(Property::Data).unwrap(), &Options::default()).unwrap()
 }
 
@@ -36,15 +38,15 @@ fn challenged(design: &Design) -> Assessment {
 #[test]
 fn the_pause_outlasts_a_lock_delay() {
     let design = design("consul", "read-write", "consul_lock_delay=60s");
-    assert_eq!(headline(&design, "gc-pause").outcome, Outcome::Overlapped);
+    assert_eq!(headline(&design, Test::Pause).outcome, Outcome::Overlapped);
 }
 
 #[test]
 fn a_design_that_is_known_to_break_fails_its_headline() {
     for (lock, fence, fault) in [
-        ("redlock", "off", "gc-pause"),
-        ("chubby", "off", "gc-pause"),
-        ("redis-sentinel", "read-write", "failover"),
+        ("redlock", "off", Test::Pause),
+        ("chubby", "off", Test::Pause),
+        ("redis-sentinel", "read-write", Test::Failover),
     ] {
         let outcome = headline(&design(lock, fence, ""), fault).outcome;
         assert!(matches!(outcome, Outcome::Corrupted | Outcome::BadToken), "{lock}: {outcome:?}");
@@ -68,7 +70,7 @@ fn redoing_a_job_after_a_restart_never_passes() {
 #[test]
 fn a_missed_weak_spot_is_named_and_does_not_hold() {
     let design = design("redis-sentinel-wait", "cas", "lease=5s work=1s sentinel_down_after=2s");
-    let mut test = headline(&design, "failover");
+    let mut test = headline(&design, Test::Failover);
     test.record_clean_search(&design);
     assert_eq!((&test.outcome, test.weak_spot().unwrap().1), (&Outcome::NoneSeen, "wait-loses-election"));
 }
@@ -77,7 +79,7 @@ fn a_missed_weak_spot_is_named_and_does_not_hold() {
 fn a_library_does_not_inherit_the_explanation_of_another_client() {
     for (lock, claim) in [("etcd-concurrency", Claim::Withstands), ("jetcd", Claim::NoneSeen)] {
         let design = design(lock, "off", "lease=10s");
-        let mut test = headline(&design, "clock-step");
+        let mut test = headline(&design, Test::ClockStep);
         assert_eq!(test.claim(), Claim::NoneSeen, "{lock}");
         test.record_clean_search(&design);
         assert_eq!(test.claim(), claim, "{lock}");
@@ -100,7 +102,7 @@ fn a_failover_close_to_the_limit_is_not_a_pass() {
 fn a_standby_that_does_not_sync_a_commit_fails_for_data_beside_the_lock() {
     let settings = "patroni_synchronous_mode=on postgres_synchronous_commit=local";
     assert_eq!(
-        headline(&design("postgres-patroni-for-update", "off", settings), "failover").claim(),
+        headline(&design("postgres-patroni-for-update", "off", settings), Test::Failover).claim(),
         Claim::Fails
     );
 }

@@ -1,6 +1,8 @@
 //! Consistency checks that reject a fault which could have no effect.
 
 use fencepost_models::base::aims::{CLIENTS, EVERYBODY, FaultTargets, NodeCount, NodeInfo, Point};
+use fencepost_models::catalogue;
+use fencepost_models::internal::SystemFault;
 use fencepost_sim::fault::{Fault, Share, Target, Trigger};
 
 use super::kinds::{self, Needs};
@@ -35,7 +37,7 @@ pub fn fits<N>(fault: &Fault<N>, scene: &Scene) -> Result<(), Misfit> {
     }
     let kind = kinds::of(&fault.what);
     match kind.needs {
-        Needs::ANode => Ok(()),
+        Needs::ANode => kinds::of_system(&fault.what).map_or(Ok(()), |it| check_system(it, target, scene)),
         Needs::ADisk => has_disk(target, scene),
         Needs::AGroup => check_group(target, scene),
     }
@@ -97,6 +99,26 @@ fn check_point(target: &Target, point: &Point, scene: &Scene) -> Result<(), Misf
 }
 
 type Reason = (String, Option<String>);
+
+/// Checks that the scene has the system to which a fault belongs, and that the target is a part of it.
+fn check_system(fault: &SystemFault, target: &Target, scene: &Scene) -> Result<(), Reason> {
+    let system = Scene { groups: vec![fault.system], clients: scene.clients };
+    if !scene.groups.contains(&fault.system) {
+        let locks = catalogue::built_in_locks().filter(|lock| lock.family.aims == fault.system);
+        let names: Vec<&str> = locks.map(|lock| lock.name).collect();
+        return Err((
+            "this system has no such fault".to_owned(),
+            Some(format!("locks that have it: {}", names.join(", "))),
+        ));
+    }
+    match fault.role {
+        Some(role) if *target != Target::Role(role.name.to_owned()) => {
+            Err((format!("the target must be `{}`", role.name), None))
+        }
+        None if system.group(target).is_none() => Err(("the target must be a lock server".to_owned(), None)),
+        _ => Ok(()),
+    }
+}
 
 fn has_disk(target: &Target, scene: &Scene) -> Result<(), Reason> {
     let nodes: Vec<NodeInfo> = match target {

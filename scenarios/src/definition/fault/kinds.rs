@@ -4,10 +4,12 @@ mod clock;
 mod disk;
 mod network;
 mod process;
+mod system;
 
 use std::mem::discriminant;
 
 use fencepost_sim::fault::{FaultKind as Effect, PauseCause, Shape, Target};
+use fencepost_sim::internal::system_fault::name_of;
 
 use super::keys::{FAULT, LASTS, LASTS_NEEDED};
 use crate::definition::keys::{Key, Value};
@@ -15,6 +17,7 @@ use crate::definition::keys::{Key, Value};
 pub use crate::compat::kinds::*;
 
 pub(crate) use network::BIDIRECTIONAL;
+pub(crate) use system::of_system;
 
 /// A kind of fault.
 #[derive(Debug)]
@@ -85,7 +88,7 @@ impl End {
 
 /// Returns all fault kinds, in display order.
 pub fn all() -> impl Iterator<Item = &'static FaultKindInfo> + Clone {
-    [process::KINDS, clock::KINDS, network::KINDS, disk::KINDS].into_iter().flatten()
+    [process::KINDS, clock::KINDS, network::KINDS, disk::KINDS, &system::KINDS].into_iter().flatten()
 }
 
 /// Looks up a kind by name.
@@ -97,8 +100,10 @@ pub fn named(name: &str) -> Option<&'static FaultKindInfo> {
 pub fn of<N>(what: &Effect<N>) -> &'static FaultKindInfo {
     let variant = |what: Effect<()>| discriminant(&what);
     let wanted = variant(what.map(&mut |_| ()));
-    let found = all().find(|kind| variant(kind.what.map(&mut |_| ())) == wanted);
-    found.expect("every fault kind is in the table")
+    let is_same = |kind: &&FaultKindInfo| {
+        variant(kind.what.map(&mut |_| ())) == wanted && name_of(&kind.what) == name_of(what)
+    };
+    all().find(is_same).expect("every fault kind is in the table")
 }
 
 fn is_among<N>(kinds: &[FaultKindInfo], what: &Effect<N>) -> bool {
@@ -146,6 +151,7 @@ impl FaultKindInfo {
         keys.extend(self.end.lasts());
         keys.extend(self.own_keys());
         let target = match self.needs {
+            Needs::ANode if of_system(&self.what).is_some() => "\"primary\"",
             Needs::ANode => return keys,
             Needs::ADisk => "\"ledger\"",
             Needs::AGroup => "\"all nodes\"",

@@ -11,22 +11,18 @@ use fencepost_sim::fault::Target;
 
 use super::is_fenced;
 use super::server_loss::{Fate, ServerLoss, Victim, hides_servers};
-use crate::definition::design::Design;
+use crate::definition::design::{Design, Test};
 use crate::definition::expectation::{Count, Measure};
 use crate::definition::explanation::Explanation;
+use crate::definition::fault::scene::is_client;
 use crate::definition::scenario::Scenario;
 use crate::execution::obstacle::Obstacle;
 use crate::execution::row::{RowResult, Verdict};
 use crate::verdict::{Basis, Claim, Phase};
 
-pub(crate) const CALM: &str = "calm";
-pub(crate) const GC_PAUSE: &str = "gc-pause";
-pub(crate) const CLOCK_STEP: &str = "clock-step";
-pub(crate) const FAILOVER: &str = "failover";
-pub(crate) const LOST_FSYNC: &str = "lost-fsync";
-
 /// The built-in scenarios with a fault that a review runs.
-pub const HEADLINES: [&str; 4] = [GC_PAUSE, CLOCK_STEP, FAILOVER, LOST_FSYNC];
+pub const HEADLINES: [&str; 4] =
+    [Test::Pause.name(), Test::ClockStep.name(), Test::Failover.name(), Test::PowerLoss.name()];
 
 /// The effect of a fault on a design.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -67,6 +63,9 @@ pub struct FaultTest {
     pub blame: Option<Blame>,
     /// Whether the storage accepted no write for as long as the fault lasted.
     pub blocks_writes: bool,
+    pub(crate) test: Test,
+    /// Whether a restart stands in for a failover.
+    pub(crate) lacks_replica: bool,
     /// The server that this form of the failover test loses, if it has no other fault.
     pub(crate) loss: Option<ServerLoss>,
     /// Whether work never resumed after that loss.
@@ -74,18 +73,27 @@ pub struct FaultTest {
 }
 
 impl FaultTest {
-    pub(crate) fn new(design: &Design, scenario: Scenario, result: RowResult) -> FaultTest {
-        let outcome = outcome(design, &scenario, &result, false);
-        FaultTest {
+    pub(crate) fn new(
+        design: &Design,
+        test: Test,
+        scenario: Scenario,
+        lacks_replica: bool,
+        result: RowResult,
+    ) -> FaultTest {
+        let mut runs = FaultTest {
             scenario,
             result,
-            outcome,
+            outcome: Outcome::NoneSeen,
             cause: None,
             blame: None,
             blocks_writes: false,
+            test,
+            lacks_replica,
             loss: None,
             is_standstill: false,
-        }
+        };
+        runs.outcome = outcome(design, &runs, false);
+        runs
     }
 
     /// Judges a test of which only a part applies, such as a restart in place of a failover, if that is the very part
@@ -94,7 +102,7 @@ impl FaultTest {
         let is_same =
             self.lacks_replica() == failed.lacks_replica() && self.targets_hit() == failed.targets_hit();
         if is_same && matches!(self.outcome, Outcome::Inapplicable(_)) {
-            self.outcome = outcome(design, &self.scenario, &self.result, true);
+            self.outcome = outcome(design, self, true);
         }
     }
 
@@ -129,9 +137,7 @@ impl FaultTest {
     pub(crate) fn fate(&self) -> Option<Fate> {
         let is_permanent =
             matches!(self.scenario.faults_of(self.result.row.lock), [it] if it.lasts_ns.is_none());
-        self.loss()
-            .map(|it| it.fate)
-            .or((self.scenario.name == FAILOVER && is_permanent).then_some(Fate::Dies))
+        self.loss().map(|it| it.fate).or((self.test == Test::Failover && is_permanent).then_some(Fate::Dies))
     }
 
     /// Returns the claim about data safety under this fault.
@@ -141,7 +147,7 @@ impl FaultTest {
             Outcome::Inconclusive(_) | Outcome::Inapplicable(_) | Outcome::Stalled => Claim::NotTested,
             Outcome::BadToken | Outcome::NoneSeen => Claim::NoneSeen,
             Outcome::Held => Claim::Withstands,
-            Outcome::Overlapped => match Basis::of(&judged(&self.scenario, &self.result)) {
+            Outcome::Overlapped => match Basis::of(&judged(self)) {
                 // Only the search made holders overlap. The data survived that.
                 Basis::NoAnomaly if is_fenced(self.result.row) => Claim::Withstands,
                 basis => basis.claim().max(Claim::NoneSeen),
@@ -158,7 +164,7 @@ impl FaultTest {
 
     /// Returns `true` if this is a failover in which the server only restarts, because no replica is modelled.
     pub fn lacks_replica(&self) -> bool {
-        lacks_replica(&self.scenario, &self.result)
+        self.lacks_replica
     }
 
     /// Returns `true` if this is the form of the failover test in which a replica dies instead of the primary.
@@ -170,7 +176,7 @@ impl FaultTest {
     pub fn cut_off_outage_ns(&self) -> Option<u64> {
         let longest = self.result.measure(Measure::OutageMaxMs)?;
         let is_cut_off = longest.is_lower_bound && !self.is_standstill;
-        (is_cut_off && self.scenario.name == FAILOVER).then_some(longest.value * 1_000_000)
+        (is_cut_off && self.test == Test::Failover).then_some(longest.value * 1_000_000)
     }
 
     /// Returns the number of runs with the most frequent data anomaly.
@@ -201,7 +207,7 @@ impl FaultTest {
         let is_clean =
             matches!(self.outcome, Outcome::NoneSeen | Outcome::Overlapped | Outcome::Inapplicable(_));
         if is_clean
-            && form.scenario.name == self.scenario.name
+            && form.test == self.test
             && form.result.missing_faults().next().is_some()
             && let Some(reason) = form.result.inconclusive_reason(&form.scenario)
         {
@@ -221,11 +227,6 @@ impl FaultTest {
     }
 }
 
-/// A lock without a setup of its own gets the file's general fault, which is a restart.
-fn lacks_replica(scenario: &Scenario, result: &RowResult) -> bool {
-    scenario.name == FAILOVER && scenario.faults_of(result.row.lock) == scenario.faults
-}
-
 /// Finds the scenario's explanation for a lock, or else for the lock of which it is a variant.
 fn explanation<'s>(scenario: &'s Scenario, lock: &LockInfo) -> Option<&'s (&'static LockInfo, Explanation)> {
     let related = scenario
@@ -239,21 +240,20 @@ fn needs_its_only_replica(design: &Design) -> bool {
     design.row().lock.profile().waits_for_replica && design.safeguards().is_exposed_to(Hazard::LastReplica)
 }
 
-/// The index of the fault of the clock test that steps a later holder's clock.
-const HOLDER_STEP: usize = 1;
-
-/// Returns `true` if this is a clock test whose second step waits for a later holder, which a stable leader rules out.
-fn lacks_handovers(scenario: &Scenario, result: &RowResult) -> bool {
-    scenario.name == CLOCK_STEP
-        && result.row.workload.elects_leader()
-        && result.missing_faults().eq([HOLDER_STEP])
+/// Returns the index of the clock test's step of a later holder, if that alone never fired, because a stable leader rules
+/// out any handover.
+fn step_without_handover(runs: &FaultTest) -> Option<usize> {
+    let FaultTest { scenario, result, test, .. } = runs;
+    let [index] = Vec::from_iter(result.missing_faults())[..] else { return None };
+    let is_of_holder = is_client(&scenario.faults_of(result.row.lock)[index].target);
+    (*test == Test::ClockStep && result.row.workload.elects_leader() && is_of_holder).then_some(index)
 }
 
 /// Returns the results without a fault that could not fire. Every other reason to doubt them remains.
-fn judged<'r>(scenario: &Scenario, result: &'r RowResult) -> Cow<'r, RowResult> {
-    let mut result = Cow::Borrowed(result);
-    if lacks_handovers(scenario, &result) {
-        result.to_mut().faults.remove(HOLDER_STEP);
+fn judged(runs: &FaultTest) -> Cow<'_, RowResult> {
+    let mut result = Cow::Borrowed(&runs.result);
+    if let Some(index) = step_without_handover(runs) {
+        result.to_mut().faults.remove(index);
     }
     result
 }
@@ -262,9 +262,9 @@ fn judged<'r>(scenario: &Scenario, result: &'r RowResult) -> Cow<'r, RowResult> 
 ///
 /// A failure is reported whatever else is wrong with the test. A clean result counts only once every reason to doubt
 /// it has been ruled out.
-fn outcome(design: &Design, scenario: &Scenario, result: &RowResult, accepts_part: bool) -> Outcome {
-    let lacks_handovers = lacks_handovers(scenario, result);
-    let result = &*judged(scenario, result);
+fn outcome(design: &Design, runs: &FaultTest, accepts_part: bool) -> Outcome {
+    let (test, scenario, result) = (runs.test, &runs.scenario, &*judged(runs));
+    let lacks_handovers = step_without_handover(runs).is_some();
     let basis = Basis::of(result);
     let inconclusive = |reason: &str| Outcome::Inconclusive(reason.to_owned());
     let inapplicable = |reason: &str| Outcome::Inapplicable(reason.to_owned());
@@ -277,11 +277,11 @@ fn outcome(design: &Design, scenario: &Scenario, result: &RowResult, accepts_par
     if basis == Basis::Corrupted {
         return Outcome::Corrupted;
     }
-    if scenario.name == CALM && stalls(design, result) {
+    if test == Test::Calm && stalls(design, result) {
         return Outcome::Stalled;
     }
     if result.jobs == 0 {
-        return inconclusive(why_no_grant(design, scenario));
+        return inconclusive(why_no_grant(design, test));
     }
     if result.faults.iter().any(|fault| !fault.applies) {
         return inapplicable("the lock has no such server");
@@ -289,7 +289,7 @@ fn outcome(design: &Design, scenario: &Scenario, result: &RowResult, accepts_par
     if design.relies_on_tokens() && result.tally(Count::TokenFaults).total > 0 {
         return Outcome::BadToken;
     }
-    if let Some(reason) = missing_part(scenario, result).filter(|_| !accepts_part) {
+    if let Some(reason) = missing_part(runs).filter(|_| !accepts_part) {
         return inapplicable(reason);
     }
     match result.exclusion() {
@@ -299,7 +299,7 @@ fn outcome(design: &Design, scenario: &Scenario, result: &RowResult, accepts_par
             inapplicable("only the server's clock jumped, because the leader never changed")
         }
         // A long enough pause breaks every lease, so this one was too short.
-        _ if scenario.name == GC_PAUSE && has_lease(result.row.lock) => {
+        _ if test == Test::Pause && has_lease(result.row.lock) => {
             inconclusive("no other client took the lock during the pause")
         }
         Verdict::Pass => Outcome::NoneSeen,
@@ -315,8 +315,8 @@ fn stalls(design: &Design, result: &RowResult) -> bool {
     result.liveness() == Verdict::Fail || never_starts || outlives_lease
 }
 
-fn why_no_grant(design: &Design, scenario: &Scenario) -> &'static str {
-    if scenario.name == FAILOVER && needs_its_only_replica(design) {
+fn why_no_grant(design: &Design, test: Test) -> &'static str {
+    if test == Test::Failover && needs_its_only_replica(design) {
         "no replica was left to confirm a grant, so no client obtained the lock. Add a second replica (redis_replicas=2)"
     } else {
         "no client obtained the lock with these settings"
@@ -324,11 +324,11 @@ fn why_no_grant(design: &Design, scenario: &Scenario) -> &'static str {
 }
 
 /// Returns why the lock's model has only a milder form of the test's fault, if that is so.
-fn missing_part(scenario: &Scenario, result: &RowResult) -> Option<&'static str> {
-    let needs_servers = [FAILOVER, LOST_FSYNC].contains(&&*scenario.name);
-    if lacks_replica(scenario, result) {
+fn missing_part(runs: &FaultTest) -> Option<&'static str> {
+    let needs_servers = matches!(runs.test, Test::Failover | Test::PowerLoss);
+    if runs.lacks_replica {
         Some("no replica is modelled")
-    } else if needs_servers && hides_servers(result.row.lock) {
+    } else if needs_servers && hides_servers(runs.result.row.lock) {
         Some("the service only pauses, because its servers are not modelled")
     } else {
         None

@@ -3,20 +3,45 @@
 //! Source: the documentation of `CLUSTER SETSLOT`, and `migrateCommand` in `cluster.c`. After an error, the operator
 //! starts over with the current primaries, as `redis-cli --cluster fix` would.
 
+use std::cell::RefCell;
 use std::ops::RangeInclusive;
 use std::rc::Rc;
 use std::time::Duration;
 
+use fencepost_sim::internal::system_fault;
 use fencepost_sim::{Incoming, Label, Message, Node, NodeId, World};
 
-use super::Layout;
 use super::bus::Kind;
 use super::conf::SlotState;
 use super::process::Process;
+use super::{FAULT_TARGETS, Layout};
+use crate::base::aims::PRIMARY;
 use crate::base::rpc::{Replied, Rpc};
-use crate::base::setting::{Setting, Settings};
+use crate::base::setting::Setting;
+use crate::base::signal::Signal;
+use crate::harness::config::RunConfig;
+use crate::harness::system_fault::SystemFault;
 use crate::systems::redis::command::Text;
 use crate::systems::redis::keyspace::{Change, Deletion};
+
+const COMPLETED: SystemFault = SystemFault {
+    name: "slot-migration",
+    meaning: "moves the lock's slot to another shard of Redis Cluster, key by key",
+    template: "migration of the lock's slot from {target}",
+    end: "the other shard owns the slot",
+    system: &FAULT_TARGETS,
+    role: Some(PRIMARY),
+    is_routine: true,
+};
+const ABANDONED: SystemFault = SystemFault {
+    name: "abandoned-migration",
+    meaning: "starts to move the lock's slot in Redis Cluster, and closes it after the first key, which strands that key",
+    template: "abandoned migration of the lock's slot from {target}",
+    end: "the old shard keeps the slot",
+    is_routine: false,
+    ..COMPLETED
+};
+pub(crate) const FAULTS: &[&SystemFault] = &[&COMPLETED, &ABANDONED];
 
 pub(in crate::systems::redis) const MIGRATION: Setting = Setting::choice(
     "cluster_migration",
@@ -24,8 +49,8 @@ pub(in crate::systems::redis) const MIGRATION: Setting = Setting::choice(
     "whether the lock's slot is moved to another shard during the run",
 )
 .with_detail(
-    "`abandoned`: after the first key has moved, the operator closes the slot on both nodes \
-     (`CLUSTER SETSLOT … STABLE`), which strands that key.",
+    "An alias for a fault at `cluster_migration_at`: `completed` for `slot-migration`, and `abandoned` for \
+     `abandoned-migration`.",
 );
 pub(in crate::systems::redis) const MIGRATION_AT: Setting = Setting::duration(
     "cluster_migration_at",
@@ -143,33 +168,88 @@ struct Operator {
     /// The nodes of the source shard, and those of the target.
     shards: [Vec<NodeId>; 2],
     pause: RangeInclusive<Duration>,
-    abandons: bool,
 }
 
-/// Adds the node that moves the slot, if the settings ask for that.
-pub(super) fn add_operator(world: &mut World, layout: &Layout, nodes: &[NodeId], settings: &Settings) {
-    let (mode, start) = (settings.choice(&MIGRATION), settings.duration(&MIGRATION_AT));
-    if mode == "none" {
+/// The way in which the operator ends a migration.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Ending {
+    Completed,
+    Abandoned,
+}
+
+/// The migrations that the operator has been told to carry out.
+#[derive(Debug, Default)]
+struct Orders {
+    endings: RefCell<Vec<Ending>>,
+    arrival: Signal,
+}
+
+impl Orders {
+    /// Adds an order. The slot moves in one direction only, so this returns `false` after a completed migration.
+    fn place(&self, ending: Ending) -> bool {
+        if self.endings.borrow().contains(&Ending::Completed) {
+            return false;
+        }
+        self.endings.borrow_mut().push(ending);
+        self.arrival.notify_all();
+        true
+    }
+
+    /// Waits for the order with this 0-based number.
+    async fn nth(&self, number: usize) -> Ending {
+        while self.endings.borrow().len() <= number {
+            self.arrival.next().await;
+        }
+        self.endings.borrow()[number]
+    }
+}
+
+/// Adds the node that moves the slot, if a fault or a setting asks for that.
+pub(super) fn add_operator(world: &mut World, layout: &Layout, nodes: &[NodeId], config: &RunConfig) {
+    let settings = &config.settings;
+    let configured = match settings.choice(&MIGRATION) {
+        "completed" => Some(Ending::Completed),
+        "abandoned" => Some(Ending::Abandoned),
+        _ => None,
+    };
+    if configured.is_none() && !FAULTS.iter().any(|kind| kind.is_in(&config.faults)) {
         return;
     }
+    let orders = Rc::new(Orders::default());
+    for (kind, ending) in [(COMPLETED, Ending::Completed), (ABANDONED, Ending::Abandoned)] {
+        let orders = orders.clone();
+        system_fault::handle(world, kind.name, move |_| orders.place(ending));
+    }
+
     let of_shard =
         |shard| layout.iter().zip(nodes).filter(|((_, it), _)| *it == shard).map(|(_, id)| *id).collect();
-    let (shards, pause) = ([0, TARGET_SHARD].map(of_shard), settings.durations(&MIGRATION_PAUSE));
-    let operator = Operator { shards, pause, abandons: mode == "abandoned" };
+    let operator =
+        Operator { shards: [0, TARGET_SHARD].map(of_shard), pause: settings.durations(&MIGRATION_PAUSE) };
+    let start = settings.duration(&MIGRATION_AT);
     world.add_node("operator", move |node| {
-        let operator = operator.clone();
+        let (operator, orders) = (operator.clone(), orders.clone());
         async move {
-            node.idle(start).await;
-            while operator.reshard(&node).await.is_none() {
-                node.idle(TIMEOUT).await;
-            }
+            let timer = async {
+                let Some(ending) = configured else { return };
+                node.idle(start).await;
+                orders.place(ending);
+            };
+            let work = async {
+                for number in 0.. {
+                    let ending = orders.nth(number).await;
+                    while operator.reshard(&node, ending).await.is_none() {
+                        node.idle(TIMEOUT).await;
+                    }
+                }
+            };
+            futures_util::future::join(timer, work).await;
         }
     });
 }
 
 impl Operator {
     /// Returns `None` after an error.
-    async fn reshard(&self, node: &Node) -> Option<()> {
+    async fn reshard(&self, node: &Node, ending: Ending) -> Option<()> {
         let send = async |to, request| {
             Some(call(node, to, request, 3 * TIMEOUT).await).filter(|it| *it != Response::Error)
         };
@@ -187,7 +267,7 @@ impl Operator {
         let mut last = Request::Assign;
         while send(source, Request::MoveKey).await? == Response::Done {
             node.idle(node.draw_duration(self.pause.clone())).await;
-            if self.abandons {
+            if ending == Ending::Abandoned {
                 last = Request::Open(SlotState::Stable);
                 break;
             }

@@ -27,6 +27,7 @@ impl FaultParser<'_, '_, '_> {
         });
         let words = kind.words;
         match &mut what {
+            _ if words.is_empty() => {}
             FaultKind::Pause { cause } => self.choose(&words[0], "cause of a pause", CAUSES, cause)?,
             FaultKind::Partition { shape } => {
                 self.choose(&words[0], "shape of a partition", SHAPES, shape)?

@@ -1,27 +1,27 @@
 //! The ends of the ranges that a team gave. Twenty runs that draw from a range rarely come near its ends, which is
 //! where a job outlasts its lease or an outage its limit.
 
+use fencepost_sim::fault::{Fault, FaultKind, Target, Trigger};
+
 use super::fitting::scaled;
 use super::probe::Probe;
-use super::{Design, ReviewError};
-use crate::definition::design::overrides;
+use super::{Experiment, Result};
+use crate::definition::design::{Design, Test, overrides};
 use crate::definition::parameters::{Drawn, Parameter};
-use crate::definition::scenario::Scenario;
 use crate::syntax::distinct::distinct;
 use crate::syntax::quantity::{Kind, Span};
-use crate::verdict::design::outcome::CALM;
 
 /// The runs of each test at each end.
-pub(super) const SEEDS: u64 = 3;
+pub(crate) const SEEDS: u64 = 3;
 
 /// The length of a job, of which a run draws only a few.
-pub(super) const WORK: &str = "work";
+pub(crate) const WORK: &str = "work";
 
 /// The delays that a run draws for each attempt or message, and that add to an outage.
 const DELAYS: [&str; 2] = ["retry", "latency"];
 
 /// Returns the team's ranges whose ends are tested.
-pub(super) fn ranges(design: &Design) -> impl Iterator<Item = &Parameter> {
+pub(crate) fn ranges(design: &Design) -> impl Iterator<Item = &Parameter> {
     let has_ends = |it: &Parameter| {
         it.name == WORK
             || DELAYS.contains(&&*it.name)
@@ -39,7 +39,7 @@ fn end(range: &Parameter, is_low: bool) -> Span {
 
 /// Returns the design with its ranges reduced to their ends: all high, all low, and each one low while the others are
 /// high, as with the shortest lease and the longest job.
-pub(super) fn ends(design: &Design) -> Result<Vec<Design>, ReviewError> {
+pub(crate) fn ends(design: &Design) -> Result<Vec<Design>> {
     let ranges = Vec::from_iter(ranges(design));
     let pinned = |is_low: &dyn Fn(usize) -> bool| {
         let pin = |(index, it): (usize, &&Parameter)| {
@@ -59,28 +59,30 @@ pub(super) fn ends(design: &Design) -> Result<Vec<Design>, ReviewError> {
 
 /// Returns the test without a fault, with the clock of one client at one end of the team's ranges for offset and drift,
 /// and all other clocks at the other end. Only the difference matters, and a range cannot express that.
-pub(super) fn with_skewed_clocks(design: &Design, probe: &Probe) -> Result<Vec<Scenario>, ReviewError> {
+pub(crate) fn with_skewed_clocks(design: &Design, probe: &Probe) -> Result<Vec<Experiment>> {
     let [offset, drift] = [design.parameters().clock_offset(), design.parameters().drift_ppm()];
     if offset.is_single() && drift.is_single() {
         return Ok(Vec::new());
     }
-    let calm = scaled(CALM, design, probe, None)?;
+    let calm = scaled(Test::Calm, design, probe, None)?.scenario;
     let skewed = |ends: fn(Span) -> [i64; 2]| {
         let [[offset, own_offset], [drift, own_drift]] = [offset, drift].map(ends);
-        let (by, ppm) = (Span::exactly(own_offset - offset).written(Kind::Duration), own_drift - drift);
+        let (by_ns, ppm) = (own_offset - offset, own_drift - drift);
         let kinds = [
-            (own_offset != offset).then(|| format!("kind = \"clock-step\", by = \"{by}\"")),
-            (ppm != 0).then(|| format!("kind = \"clock-rate\", wall_ppm = {ppm}, monotonic_ppm = {ppm}")),
+            (by_ns != 0).then_some(FaultKind::ClockStep { by_ns }),
+            (ppm != 0).then_some(FaultKind::ClockRate { wall_ppm: ppm, monotonic_ppm: ppm }),
         ];
-        let faults =
-            kinds.into_iter().flatten().map(|it| format!("{{ {it}, target = \"client-1\", at = \"0s\" }}"));
-        let body = format!("faults = [{}]\n", Vec::from_iter(faults).join(", "));
-        let mut scenario = design.written(CALM, "The clocks are as far apart as the design allows", &body)?;
+        let (target, when) = (Target::Node("client-1".to_owned()), Trigger::Time { ns: 0 });
+        let from_start = |what| Fault { what, target: target.clone(), when: when.clone(), lasts_ns: None };
+        let faults = Vec::from_iter(kinds.into_iter().flatten().map(from_start));
+        let builder = design.builder("The clocks are as far apart as the design allows").schedule(&faults);
+        let mut experiment = design.form_of(Test::Calm, &builder)?;
+        let scenario = &mut experiment.scenario;
         let parameters = calm.parameters_of(design.row().lock);
         overrides(&calm).try_for_each(|it| scenario.set(&parameters.flag(&it.name)))?;
         scenario.set(&format!("clock_offset={}", Span::exactly(offset).written(Kind::Duration)))?;
         scenario.set(&format!("drift_ppm={drift}"))?;
-        Ok::<_, ReviewError>(scenario)
+        Result::Ok(experiment)
     };
     Ok(vec![skewed(|it| [it.low, it.high])?, skewed(|it| [it.high, it.low])?])
 }

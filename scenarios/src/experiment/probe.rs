@@ -1,6 +1,7 @@
 //! Measures how a design treats a holder that stops, in runs with a waiting client. The simulator thereby
 //! accounts for renewal, minimum TTLs, late expiry and lock-delays.
 
+use std::sync::atomic::AtomicBool;
 use std::time::Duration;
 
 use fencepost_checker::Digest;
@@ -14,31 +15,31 @@ use fencepost_models::internal::NodeRole;
 use fencepost_models::workload::{Pace, WORKLOADS};
 use fencepost_sim::fault::{Fault, FaultKind, Target, Trigger};
 
-use super::{Design, Outage, ReviewError};
-use crate::batch::hunt::oracle::Stop;
-use crate::batch::hunt::trial::{PAUSE, nanos};
+use super::{ExperimentError, Result};
+use crate::definition::design::{Design, Test};
+use crate::definition::fault::PAUSE;
 use crate::definition::fault::scene::Scene;
 use crate::definition::scenario::{Row, Scenario};
 use crate::execution::row::{Liveness, SeedResult};
 use crate::execution::runner::{self, RunError};
-use crate::syntax::quantity::written_duration;
-use crate::verdict::design::outcome::GC_PAUSE;
+use crate::syntax::quantity::{nanos, written_duration};
+use crate::verdict::design::Outage;
 
 /// The number of instants at which a holder is stopped. It is prime, so that they do not align with renewals.
-pub(super) const INSTANTS: u32 = 47;
+pub(crate) const INSTANTS: u32 = 47;
 /// The stride that pairs instants with job lengths. A ratio near the golden one spreads the pairs evenly.
 const STRIDE: u32 = 29;
 /// Most outages vary little, so they are measured at every seventh instant.
 const OUTAGE_STEP: u32 = 7;
 /// The wait beyond all timers after which an outage counts as open. TCP gives up after about 15 minutes.
-pub(super) const GRACE: Duration = Duration::from_secs(20 * 60);
+pub(crate) const GRACE: Duration = Duration::from_secs(20 * 60);
 /// The ticks that a schedule has beyond the wait of a client that keeps asking.
 const SPARE_TICKS: u32 = 5;
 
-pub(super) struct Probe {
+pub(crate) struct Probe {
     scenario: Scenario,
     row: Row,
-    stop: Stop,
+    stop: Option<&'static AtomicBool>,
     /// The lease that the service grants, which may differ from the requested one. Zero if there is none.
     pub lease: Duration,
     pub renews: bool,
@@ -53,8 +54,8 @@ pub(super) struct Probe {
 }
 
 impl Probe {
-    pub fn new(design: &Design, stop: Stop) -> Result<Probe, ReviewError> {
-        let mut scenario = design.configure(GC_PAUSE)?;
+    pub fn new(design: &Design, stop: Option<&'static AtomicBool>) -> Result<Probe> {
+        let mut scenario = design.configure(Test::Pause)?.scenario;
         for setting in outwaited_settings(design) {
             scenario.set(&format!("{}={}", setting.name, written_duration(setting.default.1)))?;
         }
@@ -95,7 +96,7 @@ impl Probe {
     }
 
     /// Returns the longest outage after a permanent fault of the holder, or `None` if the fault never fired.
-    pub fn outage(&self, fault: &FaultKind) -> Result<Option<Outage>, ReviewError> {
+    pub fn outage(&self, fault: &FaultKind) -> Result<Option<Outage>> {
         // Without a lease the runs are hours long, and it only matters whether a response is in flight.
         if self.lease.is_zero() {
             return self.longest_outage(fault, 1, INSTANTS.div_ceil(2));
@@ -115,7 +116,7 @@ impl Probe {
 
     /// Returns the longest time from the death of a scheduled task's holder to the next grant, if a tick was skipped even
     /// after `waited`, the outage for a client that keeps asking.
-    pub fn scheduled_outage(&self, design: &Design, waited: Outage) -> Result<Option<Outage>, ReviewError> {
+    pub fn scheduled_outage(&self, design: &Design, waited: Outage) -> Result<Option<Outage>> {
         let Row { workload, lock, .. } = design.row();
         if workload.pace != Pace::AtEachTick || !lock.profile().is_timed_by_waiters || waited.is_open {
             return Ok(None);
@@ -137,12 +138,7 @@ impl Probe {
         Ok(longest)
     }
 
-    fn longest_outage(
-        &self,
-        fault: &FaultKind,
-        holder: u32,
-        step: u32,
-    ) -> Result<Option<Outage>, ReviewError> {
+    fn longest_outage(&self, fault: &FaultKind, holder: u32, step: u32) -> Result<Option<Outage>> {
         let mut longest = None;
         for instant in (0..INSTANTS).step_by(step as usize) {
             longest = longest.max(self.outage_in(&self.config(holder, instant, fault.clone(), None))?);
@@ -154,7 +150,7 @@ impl Probe {
     }
 
     /// Returns the longest outage of a run with one fault, or `None` if that never fired.
-    pub fn outage_in(&self, config: &RunConfig) -> Result<Option<Outage>, ReviewError> {
+    pub fn outage_in(&self, config: &RunConfig) -> Result<Option<Outage>> {
         let (result, output) = self.run(config)?;
         let liveness = Liveness::of(config, &output, &result.analysis);
         let is_open = liveness.availability.open.is_some();
@@ -171,7 +167,7 @@ impl Probe {
     }
 
     /// Returns `true` if a pause that begins at one of the [`INSTANTS`] leads to a double holder.
-    pub fn overlaps(&self, instant: u32, pause_ns: i64) -> Result<bool, ReviewError> {
+    pub fn overlaps(&self, instant: u32, pause_ns: i64) -> Result<bool> {
         let (result, _) = self.run(&self.config(1, instant, PAUSE, Some(pause_ns)))?;
         Ok(result.analysis.counts.double_holders > 0)
     }
@@ -205,15 +201,17 @@ impl Probe {
         }
     }
 
-    pub fn run(&self, config: &RunConfig) -> Result<(SeedResult, RunOutput), ReviewError> {
+    pub fn run(&self, config: &RunConfig) -> Result<(SeedResult, RunOutput)> {
         let output = runner::simulate(config, self.stop);
         let result = runner::judge_until(config, &output, Digest::of(&[]), self.stop)
-            .map_err(|contradiction| RunError::Contradiction {
-                row: Row { workload: config.workload, ..self.row },
-                seed: config.seed,
-                contradiction,
+            .map_err(|contradiction| {
+                ExperimentError::Run(RunError::Contradiction {
+                    row: Row { workload: config.workload, ..self.row },
+                    seed: config.seed,
+                    contradiction,
+                })
             })?
-            .ok_or(ReviewError::Interrupted)?;
+            .ok_or(ExperimentError::Interrupted)?;
         Ok((result, output))
     }
 }

@@ -3,76 +3,78 @@
 use fencepost_models::base::policy::Timeout;
 use fencepost_models::workload::Pace;
 
-use super::design::built_in;
-use super::failover::restart_of;
 use super::probe::Probe;
-use super::{Design, Outage, ReviewError};
-use crate::batch::hunt::trial::{SECOND, nanos};
+use super::server_loss::restart_of;
+use super::{Experiment, Result, built_in};
+use crate::definition::design::{Design, Test};
 use crate::definition::scenario::Scenario;
-use crate::syntax::quantity::Span;
-use crate::verdict::design::outcome::{CLOCK_STEP, FAILOVER, GC_PAUSE, LOST_FSYNC};
+use crate::syntax::quantity::{SECOND, Span, nanos};
+use crate::verdict::design::Outage;
+use crate::verdict::design::outcome::FaultTest;
 use crate::verdict::design::server_loss::hides_servers;
 
 /// The most jobs per client with which short jobs are made to last until a fault.
 const JOBS_MAX: i64 = 200;
 /// The factor by which the work grows to outlast a fault that blocks writes.
-pub(super) const MORE_JOBS: i64 = 4;
+pub(crate) const MORE_JOBS: i64 = 4;
 
 /// Returns a scenario whose fault and load are large enough to reach the design's timers. `takeover` is the
 /// wait for the lock of a paused holder.
-pub(super) fn scaled(
-    name: &str,
+pub(crate) fn scaled(
+    test: Test,
     design: &Design,
     probe: &Probe,
     takeover: Option<Outage>,
-) -> Result<Scenario, ReviewError> {
-    let mut scenario = design.configure(name)?;
+) -> Result<Experiment> {
+    let mut experiment = design.configure(test)?;
     // A cluster's failover leaves a single server down for good, after which nothing can go wrong.
     if let [only] = &probe.lock_servers[..]
-        && name == FAILOVER
+        && test == Test::Failover
         && !hides_servers(design.row().lock)
-        && scenario.faults_of(design.row().lock) != scenario.faults
+        && !experiment.lacks_replica
     {
-        scenario = restart_of(design, only)?;
+        experiment = restart_of(design, only)?;
     }
-    scale_load(&mut scenario, design, probe)?;
-    if name == CLOCK_STEP {
+    let scenario = &mut experiment.scenario;
+    scale_load(test, scenario, design, probe)?;
+    if test == Test::ClockStep {
         let step_ns = nanos(probe.lease).max(30 * SECOND) + SECOND;
-        design.adjust(&mut scenario, "step", Span::exactly(step_ns))?;
+        design.adjust(scenario, "step", Span::exactly(step_ns))?;
     }
     // A leader keeps its first grant until the work is done.
-    if name == LOST_FSYNC && design.row().workload.elects_leader() {
-        design.adjust(&mut scenario, "nth_grant", Span::exactly(1))?;
+    if test == Test::PowerLoss && design.row().workload.elects_leader() {
+        design.adjust(scenario, "nth_grant", Span::exactly(1))?;
     }
-    if name == GC_PAUSE {
+    if test == Test::Pause {
         let is_remote =
             probe.lease.is_zero() && design.parameters().has_default_idle_timeout(design.row().lock);
         let takeover_ns = takeover.filter(|it| !it.is_open && !is_remote).map_or(0, |it| it.ns as i64);
         let is_scheduled = design.row().workload.pace == Pace::AtEachTick;
         // No client tries the lock between two ticks, and one that times the lease itself needs two attempts.
         let attempts = 1 + i64::from(design.row().lock.profile().is_timed_by_waiters);
-        let tick_ns = if is_scheduled && design.sets("tick_every") { tick_ns(&scenario, design) } else { 0 };
+        let tick_ns = if is_scheduled && design.sets("tick_every") { tick_ns(scenario, design) } else { 0 };
         let seconds = ((takeover_ns.max(nanos(probe.lease)) + attempts * tick_ns) / SECOND).max(10);
         let pause = Span { low: seconds * 4 / 5 * SECOND, high: seconds * 2 * SECOND };
-        design.adjust(&mut scenario, "pause", pause)?;
+        design.adjust(scenario, "pause", pause)?;
         if is_scheduled {
-            design.adjust(&mut scenario, "tick_every", Span::exactly((seconds / 2).max(10) * SECOND))?;
+            design.adjust(scenario, "tick_every", Span::exactly((seconds / 2).max(10) * SECOND))?;
         }
         if pause.high > nanos(scenario.run_config(design.row(), 0).give_up_after) {
-            design.adjust(&mut scenario, "give_up_after", Span::exactly(pause.high))?;
+            design.adjust(scenario, "give_up_after", Span::exactly(pause.high))?;
         }
     }
     if design.row().workload.pace == Pace::AtEachTick {
-        add_ticks(&mut scenario, design)?;
+        add_ticks(scenario, design)?;
     }
-    Ok(scenario)
+    Ok(experiment)
 }
 
-/// Returns a scenario with so many more jobs that some start after its fault has healed.
-pub(super) fn outlasting(mut scenario: Scenario, design: &Design) -> Result<Scenario, ReviewError> {
+/// Returns the experiment of these runs, with so many more jobs that some start after its fault has healed.
+pub(crate) fn outlasting(runs: FaultTest, design: &Design) -> Result<Experiment> {
+    let FaultTest { test, lacks_replica, mut scenario, .. } = runs;
     let jobs = scenario.parameters_of(design.row().lock).jobs().high;
     design.adjust(&mut scenario, "jobs", Span::exactly(jobs * MORE_JOBS))?;
-    Ok(scenario)
+    Ok(Experiment { test, scenario, lacks_replica })
 }
 
 fn tick_ns(scenario: &Scenario, design: &Design) -> i64 {
@@ -80,7 +82,7 @@ fn tick_ns(scenario: &Scenario, design: &Design) -> i64 {
 }
 
 /// Makes up for the ticks that pass while the lock is held, and lets the schedule outlast a pause.
-fn add_ticks(scenario: &mut Scenario, design: &Design) -> Result<(), ReviewError> {
+fn add_ticks(scenario: &mut Scenario, design: &Design) -> Result<()> {
     let parameters = scenario.parameters_of(design.row().lock);
     let longest = |name| parameters.get(name).map_or(0, |it| it.span.high);
     let ticks = |ns: i64| ns / tick_ns(scenario, design).max(1);
@@ -90,14 +92,14 @@ fn add_ticks(scenario: &mut Scenario, design: &Design) -> Result<(), ReviewError
 }
 
 /// Returns job lengths with which the scenario's fault can do harm, and which do none by themselves.
-fn job_lengths(original: &Scenario, design: &Design, probe: &Probe) -> Span {
+fn job_lengths(test: Test, original: &Scenario, design: &Design, probe: &Probe) -> Span {
     let (lock, lease_ns) = (design.row().lock, nanos(probe.lease));
     let parameters = original.parameters_of(lock);
     let capped =
         |work: Span, ns| if ns < work.high { Span { low: work.low.min(ns / 2), high: ns } } else { work };
     let work = parameters.work();
     let work = match lock.profile().failover_setting {
-        _ if original.name != FAILOVER => work,
+        _ if test != Test::Failover => work,
         // The holder must still be working when a replica is promoted.
         Some((timer, _)) => {
             let [ours, theirs] =
@@ -124,9 +126,9 @@ fn job_lengths(original: &Scenario, design: &Design, probe: &Probe) -> Span {
     longest_ns.map_or(work, |ns| capped(work, ns.max(design.parameters().work().high)))
 }
 
-fn scale_load(scenario: &mut Scenario, design: &Design, probe: &Probe) -> Result<(), ReviewError> {
-    let (row, original) = (design.row(), built_in(&scenario.name));
-    design.adjust(scenario, "work", job_lengths(&original, design, probe))?;
+fn scale_load(test: Test, scenario: &mut Scenario, design: &Design, probe: &Probe) -> Result<()> {
+    let (row, original) = (design.row(), built_in(test));
+    design.adjust(scenario, "work", job_lengths(test, &original, design, probe))?;
     // The work must last until the fault, even with shorter jobs, fewer clients, or jobs that they share.
     let (original, now) = (original.parameters_of(row.lock), scenario.parameters_of(row.lock));
     let planned = original.jobs().low * original.clients().low;

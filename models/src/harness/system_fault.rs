@@ -1,0 +1,32 @@
+//! The declaration of a kind of fault that belongs to one system. The parser, the reference, `list` and `hunt` all read it.
+
+use fencepost_sim::fault::Fault;
+use fencepost_sim::internal::system_fault::name_of;
+
+use crate::base::aims::{FaultTargets, Role};
+
+/// An event that a system's model injects by itself when the simulator triggers it. It has no parameters and no duration.
+#[derive(Debug)]
+pub struct SystemFault {
+    /// The value of `kind` in a scenario file.
+    pub name: &'static str,
+    /// A one-line description.
+    pub meaning: &'static str,
+    /// A noun phrase for one fault. `{target}` stands for its target.
+    pub template: &'static str,
+    /// A clause on how the fault ends.
+    pub end: &'static str,
+    /// The nodes of the system that has this fault.
+    pub system: &'static FaultTargets,
+    /// The role that the fault must target, or `None` if it can hit any node of the system.
+    pub role: Option<Role>,
+    /// Whether a hunt injects it without being asked. No lock is designed to survive an operator's mistake.
+    pub is_routine: bool,
+}
+
+impl SystemFault {
+    /// Returns `true` if a schedule has a fault of this kind.
+    pub(crate) fn is_in(&self, schedule: &[Fault]) -> bool {
+        schedule.iter().any(|fault| name_of(&fault.what) == Some(self.name))
+    }
+}

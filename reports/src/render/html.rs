@@ -1,0 +1,196 @@
+//! HTML for the body of a page. Its classes are those of `templates/report.css`.
+
+use askama::filters::{Html, escape};
+
+use crate::document::{Block, CheckRow, Row, STEP_HEADER, Section, Table};
+use crate::signal::Label;
+
+/// Renders the blocks beneath a page's title.
+pub(crate) fn render(blocks: &[Block]) -> String {
+    all(blocks, 1)
+}
+
+fn escaped(text: &str) -> String {
+    escape(text, Html).expect("escaping is infallible").to_string()
+}
+
+fn each<T>(items: impl IntoIterator<Item = T>, render: impl FnMut(T) -> String) -> String {
+    items.into_iter().map(render).collect()
+}
+
+/// Renders blocks beneath a heading of this level.
+fn all(blocks: &[Block], level: usize) -> String {
+    each(blocks, |it| block(it, level))
+}
+
+fn block(block: &Block, level: usize) -> String {
+    match block {
+        Block::Title(text) => format!("<h{level}>{}</h{level}>\n", escaped(text)),
+        Block::Section(it) => section(it, "", level),
+        Block::Paragraph { lead, text } => format!("<p>{}</p>\n", paragraph(lead, text)),
+        Block::Note(text) => format!("<p class=\"about\">{}</p>\n", escaped(text)),
+        Block::List { is_numbered, items } => {
+            let part = |it: &Block| match it {
+                Block::Paragraph { lead, text } => paragraph(lead, text),
+                other => self::block(other, level),
+            };
+            let items = each(items, |item| format!("<li>{}</li>\n", each(item, part)));
+            if *is_numbered {
+                format!("<ol class=\"recipe\">\n{items}</ol>\n")
+            } else {
+                format!("<ul>\n{items}</ul>\n")
+            }
+        }
+        Block::Terms(terms) => {
+            let terms =
+                each(terms.iter().filter(|(_, sentences)| !sentences.is_empty()), |(label, sentences)| {
+                    let sentences = each(sentences, |it| format!("<div>{}</div>", escaped(it)));
+                    format!("<dt>{}</dt><dd>{sentences}</dd>\n", escaped(label))
+                });
+            format!("<dl>\n{terms}</dl>\n")
+        }
+        Block::Table(it) => table(it),
+        Block::Checks(groups) => {
+            let groups = each(groups, |(title, rows)| {
+                let title = format!("<tr><th scope=\"rowgroup\" colspan=\"3\">{}</th></tr>", escaped(title));
+                format!("<tbody>\n{title}\n{}</tbody>\n", each(rows, check))
+            });
+            format!("<table class=\"checks\">\n{groups}</table>\n")
+        }
+        Block::Steps(steps) => {
+            let rows = each(steps, |step| {
+                let [time, actor, action, result] = step.each_ref().map(|it| escaped(it));
+                format!(
+                    "<tr><td>{time}</td><th scope=\"row\">{actor}</th><td><code>{action}</code></td><td>{result}</td></tr>\n"
+                )
+            });
+            scrolling("Steps", " class=\"requests\"", &STEP_HEADER, &rows)
+        }
+        Block::Code { text, .. } => format!("<pre class=\"scroll\" tabindex=\"0\">{}</pre>\n", escaped(text)),
+        Block::Commands(commands) => each(commands, |(purpose, command)| {
+            format!(
+                "<p class=\"about\">{}:</p><code class=\"command\">{}</code>\n",
+                escaped(purpose),
+                escaped(command)
+            )
+        }),
+        Block::Details { summary, about, blocks } => {
+            let about = if about.is_empty() {
+                String::new()
+            } else {
+                format!(" <span class=\"about\">{}</span>", escaped(about))
+            };
+            format!(
+                "<details><summary>{}{about}</summary>\n{}</details>\n",
+                escaped(summary),
+                all(blocks, level)
+            )
+        }
+        Block::Tabs { label, sections } => {
+            let tabs = each(sections, |(tab, it)| format!("{} ", linked(tab, it.id.as_deref())));
+            let bar = (sections.len() > 1)
+                .then(|| format!("<nav class=\"tabs\" aria-label=\"{label}\">{tabs}</nav>\n"));
+            let panels = each(sections, |(_, it)| section(it, " class=\"panel printed\"", level));
+            format!("<div class=\"panels\">\n{}{panels}</div>\n", bar.unwrap_or_default())
+        }
+        Block::Columns(blocks) => format!("<div class=\"columns\">\n{}</div>\n", all(blocks, level)),
+        Block::Figure(html) => html.clone(),
+        Block::Gap => String::new(),
+    }
+}
+
+fn section(section: &Section, attributes: &str, level: usize) -> String {
+    let id = section.id.as_ref().map(|id| format!(" id=\"{}\"", escaped(id))).unwrap_or_default();
+    let body = match &*section.title {
+        "" => all(&section.blocks, level),
+        title => block(&Block::Title(section.marker() + title), level + 1) + &all(&section.blocks, level + 1),
+    };
+    format!("<section{attributes}{id}>\n{body}</section>\n")
+}
+
+fn paragraph(lead: &Label, text: &str) -> String {
+    match &*lead.text {
+        "" => escaped(text),
+        lead => format!("<b>{}</b> {}", escaped(lead), escaped(text)),
+    }
+}
+
+fn linked(text: &str, id: Option<&str>) -> String {
+    id.map_or_else(|| escaped(text), |id| format!("<a href=\"#{}\">{}</a>", escaped(id), escaped(text)))
+}
+
+/// Renders a result in a colour, a sign and words, or as plain text if it has no signal.
+pub(crate) fn badge(label: &Label) -> String {
+    let Some(signal) = label.signal else { return escaped(&label.text) };
+    format!(
+        "<span class=\"badge {}\"><i>{}</i> {}</span>",
+        signal.class(),
+        signal.sign(),
+        escaped(label.text.trim())
+    )
+}
+
+fn check(row: &CheckRow) -> String {
+    let result = badge(&Label { signal: Some(row.result.signal.unwrap_or_default()), ..row.result.clone() });
+    let name = linked(row.name, row.has_section.then_some(row.name));
+    format!("<tr><td>{result}</td><th scope=\"row\">{name}</th><td>{}</td></tr>\n", escaped(&row.text))
+}
+
+/// Renders a table, as a heat map if any cell has a signal.
+fn table(table: &Table) -> String {
+    let is_heat = table.rows.iter().flat_map(|row| &row.cells).any(|cell| cell.signal.is_some());
+    let row = |Row { cells, link, is_marked }: &Row| {
+        let name = each(cells.first(), |it| linked(&it.text, link.as_deref()));
+        let cells = each(cells.iter().skip(1), |cell| match cell.signal {
+            Some(signal) => format!("<td class=\"{}\">{}</td>", signal.class(), badge(cell)),
+            None => format!("<td>{}</td>", badge(cell)),
+        });
+        format!(
+            "<tr{}><th scope=\"row\">{name}</th>{cells}</tr>\n",
+            if *is_marked { " class=\"differs\"" } else { "" }
+        )
+    };
+    scrolling(
+        &table.label,
+        if is_heat { " class=\"heat\"" } else { " class=\"plain\"" },
+        &table.header,
+        &each(&table.rows, row),
+    )
+}
+
+/// Wraps rows in a table that scrolls sideways on a narrow screen, also by keyboard.
+fn scrolling(label: &str, attributes: &str, header: &[impl AsRef<str>], rows: &str) -> String {
+    let header = each(header, |it| format!("<th scope=\"col\">{}</th>", escaped(it.as_ref())));
+    format!(
+        "<figure><div class=\"scroll\" tabindex=\"0\" role=\"region\" aria-label=\"{}\"><table{attributes}>\n\
+         <thead><tr>{header}</tr></thead>\n{rows}</table></div></figure>\n",
+        escaped(label)
+    )
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn text_stays_text_in_every_block() {
+        const TEXT: &str = "\"><script>";
+        let text = || TEXT.to_owned();
+        let section = Section { id: Some(text()), ..Section::new(TEXT, vec![Block::Note(text())]) };
+        let row = Row { link: Some(text()), ..Row::from_iter([TEXT; 2]) };
+        let check =
+            CheckRow { result: TEXT.into(), name: TEXT, text: text(), is_long: false, has_section: true };
+        let html = render(&[
+            Block::led(TEXT, TEXT),
+            Block::bullets([text()]),
+            Block::Terms(vec![(TEXT, vec![text()])]),
+            Block::table(TEXT, &[TEXT], [row]),
+            Block::Checks(vec![(TEXT, vec![check])]),
+            Block::Steps(vec![[TEXT; 4].map(str::to_owned)]),
+            Block::Commands(vec![(TEXT, text())]),
+            Block::details(TEXT, TEXT, vec![Block::code("sh", TEXT)]),
+            Block::Tabs { label: "Tabs", sections: vec![(text(), section); 2] },
+        ]);
+        assert!(!html.contains("<script") && html.matches("script").count() > 30, "{html}");
+    }
+}

@@ -1,0 +1,132 @@
+//! Text for a terminal, wrapped to its width. Commands and code are never wrapped, so that they can be copied.
+
+use textwrap::core::display_width;
+
+use crate::document::{Block, CheckRow, Section, Table, Term};
+use crate::numbers::wrapped;
+use crate::terminal::columns::in_columns;
+use crate::terminal::paint::Paint;
+
+/// The width of the labels in a list of definitions.
+const TERM_WIDTH: usize = 12;
+/// The indent of a check's text where it does not fit a column.
+const CHECK_INDENT: usize = 6;
+
+/// Renders a document. The text ends in a line break.
+pub(crate) fn render(blocks: &[Block], width: usize, colour: bool) -> String {
+    let mut screen = Screen { width, paint: Paint::new(colour), lines: Vec::new() };
+    screen.blocks(blocks, "");
+    screen.lines.join("\n").replace('\u{a0}', " ") + "\n"
+}
+
+struct Screen {
+    width: usize,
+    paint: Paint,
+    /// The output so far. An entry that has been wrapped holds several lines.
+    lines: Vec<String>,
+}
+
+impl Screen {
+    fn wrap(&self, text: &str, first: &str, rest: &str) -> String {
+        wrapped(text, self.width, first, rest)
+    }
+
+    fn blocks(&mut self, blocks: &[Block], margin: &str) {
+        blocks.iter().for_each(|block| self.block(block, margin));
+    }
+
+    fn block(&mut self, block: &Block, margin: &str) {
+        let paint = self.paint;
+        match block {
+            Block::Title(text) => self.lines.push(paint.strong(&self.wrap(text, margin, margin))),
+            Block::Section(section) => self.section(section, margin),
+            Block::Paragraph { lead, text } => {
+                let lead = if lead.signal.is_some() { paint.label(lead) } else { paint.strong(&lead.text) };
+                self.lines.push(self.wrap(format!("{lead} {text}").trim(), margin, margin));
+            }
+            Block::Note(text) => self.lines.push(paint.faint(&self.wrap(text, margin, margin))),
+            // A hanging indent sets the items apart.
+            Block::List { items, .. } => items.iter().flatten().for_each(|block| match block {
+                Block::Paragraph { lead, text } if lead.text.is_empty() => {
+                    self.lines.push(self.wrap(text, margin, &format!("{margin}  ")));
+                }
+                other => self.block(other, margin),
+            }),
+            Block::Terms(terms) => terms.iter().for_each(|term| self.term(term, margin)),
+            Block::Table(table) => self.table(table, margin),
+            Block::Checks(groups) => self.checks(groups),
+            Block::Steps(rows) => self.lines.extend(steps(rows, self.width)),
+            Block::Code { text, .. } => self.lines.extend(text.lines().map(|line| format!("{margin}{line}"))),
+            Block::Commands(commands) => {
+                for (purpose, command) in commands {
+                    let purpose = paint.faint(&format!("{purpose}:"));
+                    self.lines.extend([format!("{margin}{purpose}"), format!("{margin}  {command}")]);
+                }
+            }
+            Block::Details { summary, blocks, .. } => {
+                self.section(&Section::new(summary, blocks.clone()), margin)
+            }
+            Block::Tabs { sections, .. } => sections.iter().for_each(|(_, it)| self.section(it, margin)),
+            Block::Columns(blocks) => self.blocks(blocks, margin),
+            Block::Figure(_) => {}
+            Block::Gap => self.lines.push(String::new()),
+        }
+    }
+
+    fn section(&mut self, section: &Section, margin: &str) {
+        let marker = section.marker();
+        let inner = format!("{margin}{}", " ".repeat(marker.len().max(2)));
+        let heading = self.wrap(&section.title, &format!("{margin}{marker}"), &inner);
+        self.lines.extend([String::new(), self.paint.strong(&heading)]);
+        self.blocks(&section.blocks, &inner);
+    }
+
+    fn term(&mut self, (label, sentences): &Term, margin: &str) {
+        let indent = format!("{margin}{:TERM_WIDTH$}", "");
+        let label = format!("{margin}{}", self.paint.strong(&format!("{label:TERM_WIDTH$}")));
+        for (index, sentence) in sentences.iter().enumerate() {
+            self.lines.push(self.wrap(sentence, if index == 0 { &label } else { &indent }, &indent));
+        }
+    }
+
+    fn table(&mut self, table: &Table, margin: &str) {
+        let paint = self.paint;
+        let rows = || table.rows.iter().map(|row| Vec::from_iter(row.cells.iter().map(|it| paint.label(it))));
+        let laid_out = |gap| {
+            let lines = in_columns(&table.header, rows(), gap, paint);
+            Vec::from_iter(lines.iter().map(|line| format!("{margin}{}", line.trim_end())))
+        };
+        let spacious = laid_out(2);
+        let fits = spacious.iter().all(|line| display_width(line) <= self.width);
+        self.lines.extend(if fits { spacious } else { laid_out(1) });
+    }
+
+    fn checks(&mut self, groups: &[(&str, Vec<CheckRow>)]) {
+        let all = || groups.iter().flat_map(|(_, rows)| rows);
+        let results = all().map(|it| it.result.text.len()).max().unwrap_or_default();
+        let names = all().map(|it| it.name.len()).max().unwrap_or_default();
+        for (title, rows) in groups {
+            self.block(&Block::Title((*title).to_owned()), "");
+            for CheckRow { result, name, text, is_long, .. } in rows {
+                let start = format!("  {:results$} {name:names$} ", result.text);
+                // A narrow terminal has no room for a third column.
+                let indent =
+                    if *is_long || self.width < 2 * start.len() { CHECK_INDENT } else { start.len() };
+                let line = self.wrap(text, &start, &" ".repeat(indent));
+                self.lines.push(line.replacen(&result.text, &self.paint.label(result), 1));
+            }
+        }
+    }
+}
+
+/// Returns one entry per step, with the times and actors in columns.
+pub(crate) fn steps(steps: &[[String; 4]], width: usize) -> Vec<String> {
+    let column = |index: usize| steps.iter().map(|it| it[index].chars().count()).max().unwrap_or_default();
+    let (times, actors) = (column(0), column(1));
+    let line = |[time, actor, action, result]: &[String; 4]| {
+        let start = format!("    {time:>times$}  {actor:actors$}  ");
+        let text = if result.is_empty() { action.clone() } else { format!("{action} →\u{a0}{result}") };
+        wrapped(&text, width, &start, &" ".repeat(start.chars().count() + 2))
+    };
+    steps.iter().map(line).collect()
+}

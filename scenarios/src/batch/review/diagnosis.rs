@@ -1,0 +1,71 @@
+//! Says what kind of failure a review has found. The reports only put these answers into words.
+
+use fencepost_models::client::advice::KnownDefect;
+use fencepost_models::internal::advice::Hazard;
+use fencepost_models::workload::Harm;
+
+use super::{Assessment, FaultTest};
+use crate::audit::{Check, Severity};
+use crate::batch::hunt::{Counterexample, Finding};
+use crate::definition::expectation::Count;
+use crate::definition::fault::kinds::is_of_clock;
+
+/// A defect of the lock itself, which a fence would only hide.
+#[derive(Clone, Copy, Debug)]
+pub enum LockDefect<'a> {
+    /// The lock's model declares it.
+    Known(&'static KnownDefect),
+    /// The server can evict the token counter.
+    EvictedCounter,
+    /// A client with a wrong clock takes over a held lock.
+    TrustsClocks,
+    /// Any other, with the check of an audit that finds it.
+    Found(&'a Finding, Check),
+}
+
+/// Returns the first safety defect that the hunt found. A missing deadline check is the application's, and is not one.
+pub fn lock_defect(assessment: &Assessment) -> Option<LockDefect<'_>> {
+    let design = &assessment.design;
+    let (finding, check) =
+        assessment.hunt.iter().flat_map(|report| &report.findings).find_map(|finding| {
+            let check = Check::named(finding.counterexample.check.as_deref()?)?;
+            (check.severity() == Severity::Safety).then_some((finding, check))
+        })?;
+    let known = design.row().lock.profile().defect.filter(|it| !it.prevents_takeover());
+    Some(match (known, check) {
+        (Some(defect), _) => LockDefect::Known(defect),
+        (_, Check::TokenOrder) if design.safeguards().is_exposed_to(Hazard::EvictedCounter) => {
+            LockDefect::EvictedCounter
+        }
+        // The usual repair is an atomic acquire, which such a lock already has.
+        (_, Check::AcquireOwner) if needs_wrong_clock(&finding.counterexample) => LockDefect::TrustsClocks,
+        _ => LockDefect::Found(finding, check),
+    })
+}
+
+fn needs_wrong_clock(example: &Counterexample) -> bool {
+    let faults = example.parse("counterexample").map(|it| it.faults).unwrap_or_default();
+    !faults.is_empty() && faults.iter().all(|fault| is_of_clock(&fault.what))
+}
+
+/// A way in which the data goes wrong.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum DataHarm {
+    /// An acknowledged update is missing.
+    Lost,
+    /// An update is applied twice.
+    Doubled,
+    /// A rejected update is applied.
+    Phantom,
+}
+
+/// Returns the most frequent data anomaly of a test, or else the one that is typical of the workload.
+pub fn data_harm(assessment: &Assessment, test: Option<&FaultTest>) -> DataHarm {
+    let runs_with = |count| test.map_or(0, |it| it.result.tally(count).seeds);
+    let can_double = assessment.design.row().workload.harm == Harm::DoubleDebits;
+    match [Count::LostDebits, Count::DoubleDebits, Count::PhantomDebits].map(runs_with) {
+        [0, 0, phantom] if phantom > 0 => DataHarm::Phantom,
+        [lost, doubled, _] if doubled > lost || doubled == lost && can_double => DataHarm::Doubled,
+        _ => DataHarm::Lost,
+    }
+}

@@ -1,0 +1,96 @@
+//! Turns a design into the scenarios that test it. `batch` runs them, `verdict` judges them, and `advice` proposes changes.
+
+pub(crate) mod builder;
+pub(crate) mod ends;
+pub(crate) mod fitting;
+pub(crate) mod probe;
+pub(crate) mod server_loss;
+
+use fencepost_models::catalogue::behaviour::has_lease;
+
+use crate::definition::design::{Design, Test};
+use crate::definition::scenario::Scenario;
+use crate::execution::runner::RunError;
+use crate::file::builtin;
+use crate::file::overrides::SetError;
+use crate::syntax::quantity::Span;
+use builder::Builder;
+
+/// The runs of an ordinary test.
+pub(crate) const SEEDS: u64 = 20;
+
+/// A scenario that has been fitted to a design, and the test that it stands for.
+#[derive(Clone, Debug)]
+pub(crate) struct Experiment {
+    pub test: Test,
+    pub scenario: Scenario,
+    /// Whether a restart stands in for a failover, because the lock has no replica.
+    pub lacks_replica: bool,
+}
+
+/// The reason why an experiment could not be prepared.
+#[derive(Debug)]
+pub(crate) enum ExperimentError {
+    /// The design's settings make the scenario invalid.
+    Invalid(String),
+    /// A run that measures the design failed.
+    Run(RunError),
+    Interrupted,
+}
+
+impl From<SetError> for ExperimentError {
+    fn from(error: SetError) -> Self {
+        ExperimentError::Invalid(error.to_string())
+    }
+}
+
+pub(crate) type Result<T> = std::result::Result<T, ExperimentError>;
+
+/// Returns the built-in scenario of a test.
+fn built_in(test: Test) -> Scenario {
+    builtin::find(test.name()).and_then(|it| it.scenario().ok()).expect("the headline scenarios are built in")
+}
+
+impl Design {
+    /// Returns a test's built-in scenario, with the design's settings, lease and server configuration in place of its own.
+    pub(crate) fn configure(&self, test: Test) -> Result<Experiment> {
+        let (lock, mut scenario) = (self.row.lock, built_in(test));
+        self.settings().iter().try_for_each(|it| scenario.set(it))?;
+        let lease = has_lease(lock).then_some("lease");
+        let names = lock.family.settings.iter().map(|it| it.name).chain(lease);
+        for parameter in names.filter_map(|name| self.parameters().get(name)) {
+            self.adjust(&mut scenario, &parameter.name, parameter.span)?;
+        }
+        // A lock without a setup of its own gets the file's general fault, which is a restart.
+        let lacks_replica = test == Test::Failover && scenario.faults_of(lock) == scenario.faults;
+        Ok(Experiment { test, scenario, lacks_replica })
+    }
+
+    /// Starts a scenario for this design alone.
+    fn builder(&self, title: &str) -> Builder {
+        Builder::new(self.row, title, &format!("{title}, while clients contend for the lock."))
+    }
+
+    /// Builds a scenario that is saved as `name`, and applies the design's settings to it.
+    pub(crate) fn build(&self, name: &str, builder: &Builder) -> Result<Scenario> {
+        let built = builder.build(name, &format!("{name}.toml"));
+        let mut scenario = built.map_err(|error| ExperimentError::Invalid(error.to_string()))?;
+        self.settings().iter().try_for_each(|it| scenario.set(it))?;
+        Ok(scenario)
+    }
+
+    /// Builds another form of a test.
+    fn form_of(&self, test: Test, builder: &Builder) -> Result<Experiment> {
+        Ok(Experiment { test, scenario: self.build(test.name(), builder)?, lacks_replica: false })
+    }
+
+    /// Overrides a parameter, unless the team has set it or it already has the value.
+    fn adjust(&self, scenario: &mut Scenario, name: &str, value: Span) -> Result<()> {
+        match scenario.parameters_of(self.row.lock).get(name) {
+            Some(old) if old.span != value && !self.sets(name) => {
+                Ok(scenario.set(&format!("{name}={}", value.written(old.kind)))?)
+            }
+            _ => Ok(()),
+        }
+    }
+}

@@ -1,0 +1,134 @@
+//! Builds a scenario with one row from typed parts.
+//!
+//! Whatever Fencepost runs, a user must be able to save and replay, and `--set` edits a scenario's text. The builder
+//! therefore writes the file once, and the parser checks it by the same rules as a user's.
+
+use std::fmt::Write;
+
+use fencepost_sim::fault::{Fault, FaultKind, Target, Trigger};
+
+use crate::definition::fault::{Number, Template};
+use crate::definition::parameters::{Parameter, literal};
+use crate::definition::scenario::{FORMAT, Row, Scenario, fence_name};
+use crate::file::diagnostic::ScenarioError;
+use crate::file::written::{quoted, template_lines};
+use crate::syntax::quantity::{Kind, Span};
+
+/// The parts of a scenario with one lock, workload and fence.
+#[derive(Clone, Debug)]
+#[must_use]
+pub struct Builder {
+    row: Row,
+    title: String,
+    description: String,
+    seeds: Option<u64>,
+    is_control: bool,
+    /// Names, and their values as TOML.
+    parameters: Vec<(String, String)>,
+    faults: Vec<Template>,
+}
+
+impl Builder {
+    /// Starts a scenario without faults.
+    pub fn new(row: Row, title: &str, description: &str) -> Builder {
+        // Braces would be read as references to parameters.
+        let [title, description] = [title, description].map(|it| it.replace('{', "(").replace('}', ")"));
+        Builder {
+            row,
+            title,
+            description,
+            seeds: None,
+            is_control: false,
+            parameters: Vec::new(),
+            faults: Vec::new(),
+        }
+    }
+
+    /// Sets the number of seeds.
+    pub fn seeds(self, seeds: u64) -> Builder {
+        Builder { seeds: Some(seeds), ..self }
+    }
+
+    /// Has the row judged even if a fault never fires.
+    pub fn control(self, is_control: bool) -> Builder {
+        Builder { is_control, ..self }
+    }
+
+    /// Sets a parameter.
+    pub fn set(mut self, name: &str, kind: Kind, value: Span) -> Builder {
+        self.parameters.push((name.to_owned(), literal(kind, value, &value.written(kind))));
+        self
+    }
+
+    /// Sets a parameter that is a count.
+    pub fn count(self, name: &str, value: i64) -> Builder {
+        self.set(name, Kind::Count, Span::exactly(value))
+    }
+
+    /// Sets a parameter that is a duration.
+    pub fn duration(self, name: &str, ns: i64) -> Builder {
+        self.set(name, Kind::Duration, Span::exactly(ns))
+    }
+
+    /// Copies parameters of another scenario, as they are written there.
+    pub fn inherit<'p>(mut self, parameters: impl IntoIterator<Item = &'p Parameter>) -> Builder {
+        self.parameters.extend(parameters.into_iter().map(|it| (it.name.clone(), it.literal())));
+        self
+    }
+
+    /// Adds a fault whose numbers are drawn for each run.
+    pub fn fault(mut self, fault: &Fault<Span>) -> Builder {
+        self.faults.push(fault.map(|span| Number::within(*span)));
+        self
+    }
+
+    /// Adds faults that are the same in every run.
+    pub fn schedule(self, faults: &[Fault]) -> Builder {
+        faults.iter().fold(self, |builder, fault| builder.fault(&fault.map(|it| Span::exactly(*it))))
+    }
+
+    /// Returns the scenario file.
+    pub fn text(&self) -> String {
+        let Row { lock, fence, workload } = self.row;
+        let [title, description, lock, workload, fence] =
+            [&*self.title, &self.description, lock.name, workload.name, fence_name(fence)].map(quoted);
+        let mut text = format!(
+            "format = {FORMAT}\ntitle = {title}\ndescription = {description}\n\
+             locks = [{lock}]\nworkloads = [{workload}]\nfences = [{fence}]\n"
+        );
+        text.extend(self.seeds.map(|seeds| format!("seeds = {seeds}\n")));
+        text.extend(self.is_control.then(|| format!("controls = [{lock}]\n")));
+        if !self.parameters.is_empty() {
+            text += "\n[parameters]\n";
+        }
+        for (name, value) in &self.parameters {
+            writeln!(text, "{name} = {value}").expect("writing to a string cannot fail");
+        }
+        text.extend(self.faults.iter().map(|fault| format!("\n[[faults]]\n{}", template_lines(fault))));
+        text
+    }
+
+    /// Returns the scenario. `label` names it in messages and commands.
+    ///
+    /// # Errors
+    /// Fails if a scenario file could not say the same, as when a fault names a node that the lock lacks.
+    pub fn build(&self, name: &str, label: &str) -> Result<Scenario, ScenarioError> {
+        Scenario::parse(name, label, &self.text())
+    }
+}
+
+/// Returns a permanent fault.
+pub(crate) fn permanent<N>(what: &FaultKind, target: Target, when: Trigger<N>) -> Fault<N> {
+    let what = what.map(&mut |_| unreachable!("a kind with numbers is written out in full"));
+    Fault { what, target, when, lasts_ns: None }
+}
+
+/// Returns a trigger that fires some time after the first grant.
+pub(crate) fn after_first_grant(after_ns: Span) -> Trigger<Span> {
+    Trigger::Event { name: "grant".to_owned(), occurrence: Span::exactly(1), after_ns }
+}
+
+/// Returns a trigger that fires at one occurrence of an event.
+pub(crate) fn at_event(name: &str, occurrence: Span) -> Trigger<Span> {
+    Trigger::Event { name: name.to_owned(), occurrence, after_ns: Span::exactly(0) }
+}

@@ -42,6 +42,7 @@ fn on_holder(kind: &str) -> String {
 }
 
 #[test]
+#[ignore = "slow: .ci/full runs it"]
 fn the_commands_agree_on_a_killed_holder() {
     for (lock, fails) in [("redis-no-ttl", true), ("redis", false)] {
         let path = file(lock, lock, "retry = '1s'", &on_holder("kill"));
@@ -164,6 +165,7 @@ fn each_way_to_keep_a_lock_has_its_own_advice() {
 }
 
 #[test]
+#[ignore = "slow: .ci/full runs it"]
 fn a_review_fixes_a_lock_that_can_stay_stuck() {
     let (code, review) = document("review --lock redis-reentrant --fence cas --set work=100ms..1s");
     let review = &review["reviews"][0];
@@ -176,6 +178,7 @@ fn a_review_fixes_a_lock_that_can_stay_stuck() {
 }
 
 #[test]
+#[ignore = "slow: .ci/full runs it"]
 fn a_review_advises_a_short_lease_with_renewal() {
     let design = "review --library redis-py --fence cas --set lease=6min --set work=40s..1min --set retry=5s";
     assert_says(design, &["PASSES", "--set lease=30s --set renew=on"], &[]);
@@ -199,6 +202,7 @@ fn a_review_advises_renewal_in_place_of_a_lease_of_hours() {
 }
 
 #[test]
+#[ignore = "slow: .ci/full runs it"]
 fn an_abandoned_transaction_breaks_an_outage_limit_that_the_lease_meets() {
     assert_says(
         "review --library shedlock-jdbc-db-time@mysql --fence cas --set lease=30s --max-outage 1min --accept-server-loss",
@@ -233,6 +237,7 @@ fn tokens_that_go_back_are_the_cause_of_the_rejections_that_follow() {
 }
 
 #[test]
+#[ignore = "slow: .ci/full runs it"]
 fn a_client_whose_clock_is_behind_is_told_to_use_that_of_the_server() {
     assert_says(
         "replay clock-step --seed 1 --library shedlock-jdbc --fence cas --workload ledger --set lease=10s",
@@ -317,6 +322,7 @@ fn a_client_that_ignored_a_refusal_is_never_called_the_holder() {
 }
 
 #[test]
+#[ignore = "slow: .ci/full runs it"]
 fn a_lock_that_is_never_released_fails_although_its_holder_runs_every_tick() {
     for (lock, mistake) in
         [("redisson", "unbalanced-reentry"), ("postgres-advisory", "release-on-other-connection")]
@@ -361,6 +367,7 @@ fn a_server_that_rejects_every_request_is_named_as_the_cause() {
 }
 
 #[test]
+#[ignore = "slow: .ci/full runs it"]
 fn clients_that_give_up_do_not_shorten_an_outage() {
     let design = "review --library redisson --storage postgres --fence cas --set redis_persistence=always \
                   --set redis_loading=90s --set give_up_after=5s --max-outage 45s --accept-server-loss";
@@ -426,6 +433,7 @@ fn only_tcp_keepalive_ends_a_wait_for_a_server_that_lost_power_during_the_reques
 }
 
 #[test]
+#[ignore = "slow: .ci/full runs it"]
 fn a_review_names_the_hangs_that_its_search_would_miss() {
     let [power, driver, transaction] =
         ["server power loss mid-request", "without TCP keepalive after 30", "cut off inside its transaction"];

@@ -58,6 +58,7 @@ fn review(lock: &str, fence: &str, settings: &str) -> Review {
 }
 
 #[test]
+#[ignore = "slow: .ci/full runs it"]
 fn a_library_keeps_its_lease_and_the_printed_commands_reproduce_the_claims() {
     let (ran, json) = run("review-library", &words("--library spring-redis"));
     let (original, fix) = (&json["reviews"][0]["original"], &json["reviews"][0]["fix"]);

@@ -10,6 +10,7 @@ fn assert_says(flags: &str, wanted: &str, unwanted: &str) {
 }
 
 #[test]
+#[ignore = "slow: .ci/full runs it"]
 fn neither_a_late_grant_nor_a_wrong_clock_is_taken_for_a_flawed_statement() {
     assert_says(
         "--library spring-jdbc@mysql --verbose",
@@ -19,6 +20,7 @@ fn neither_a_late_grant_nor_a_wrong_clock_is_taken_for_a_flawed_statement() {
 }
 
 #[test]
+#[ignore = "slow: .ci/full runs it"]
 fn an_evicted_token_counter_is_no_defect_of_the_library() {
     let flags = "--library redisson-fenced --fence read-write --set redis_maxmemory=allkeys-lru --set redis_turnover=5s";
     assert_says(flags, "Redis can evict the token counter", "has a defect");
@@ -71,6 +73,7 @@ fn a_client_that_never_takes_over_is_told_to_upgrade() {
 }
 
 #[test]
+#[ignore = "slow: .ci/full runs it"]
 fn no_advice_leaves_the_data_on_a_full_redis() {
     for policy in ["allkeys-lru", "noeviction"] {
         let flags = format!(

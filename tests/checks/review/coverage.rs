@@ -16,6 +16,7 @@ fn assert_has(text: &str, wanted: &[&str]) {
 }
 
 #[test]
+#[ignore = "slow: .ci/full runs it"]
 fn a_client_that_needs_every_server_meets_no_limit() {
     let design = "--library redlock-py --fence cas --set lease=10s --set work=1s..2s";
     let never = "If one of the lock's servers dies for good, the lock is never obtained again.";
@@ -29,6 +30,7 @@ fn a_client_that_needs_every_server_meets_no_limit() {
 }
 
 #[test]
+#[ignore = "slow: .ci/full runs it"]
 fn a_timeout_beyond_the_lease_is_fixed_by_its_default() {
     let flags = "--lock redlock --fence cas --set lease=2s --set work=200ms..500ms --set redlock_timeout=3s \
                  --max-outage 15s";
@@ -38,6 +40,7 @@ fn a_timeout_beyond_the_lease_is_fixed_by_its_default() {
 }
 
 #[test]
+#[ignore = "slow: .ci/full runs it"]
 fn the_limit_covers_the_node_that_the_clients_use() {
     let flags = "--lock mysql-galera-one-node --fence cas --set mysql_wait_timeout=20s --max-outage 30s";
     let (code, _, review) = reviewed("review-galera", flags);
@@ -46,6 +49,7 @@ fn the_limit_covers_the_node_that_the_clients_use() {
 }
 
 #[test]
+#[ignore = "slow: .ci/full runs it"]
 fn the_limit_covers_a_primary_that_restarts_before_it_is_replaced() {
     let flags = "--library redisson-sentinel --storage postgres --fence cas --set redis_persistence=everysec \
                  --set redis_loading=5min --set sentinel_down_after=10s --max-outage 90s";
@@ -55,6 +59,7 @@ fn the_limit_covers_a_primary_that_restarts_before_it_is_replaced() {
 }
 
 #[test]
+#[ignore = "slow: .ci/full runs it"]
 fn a_single_server_meets_a_limit_only_if_its_loss_is_accepted() {
     let design = "--library redisson --fence cas --max-outage 2min";
     let (code, text, review) = reviewed("review-single", design);
@@ -78,6 +83,7 @@ fn a_fix_faces_the_restart_that_the_original_failed() {
 }
 
 #[test]
+#[ignore = "slow: .ci/full runs it"]
 fn the_longest_job_meets_the_shortest_lease() {
     for (settings, code) in [
         ("lease=10s --set work=1s..9900ms", 0),
@@ -91,6 +97,7 @@ fn the_longest_job_meets_the_shortest_lease() {
 }
 
 #[test]
+#[ignore = "slow: .ci/full runs it"]
 fn the_limit_covers_the_end_of_a_range_of_settings() {
     let flags = "--library redisson --fence cas --set redis_persistence=always --set redis_loading=0s..10min \
                  --max-outage 10min --accept-server-loss";
@@ -99,6 +106,7 @@ fn the_limit_covers_the_end_of_a_range_of_settings() {
 }
 
 #[test]
+#[ignore = "slow: .ci/full runs it"]
 fn a_long_job_does_not_hide_the_outage_of_a_restart() {
     let flags = "--library redisson --fence cas --set redis_persistence=always --set redis_loading=1min \
                  --set work=2min --set retry=5s --max-outage 45s --accept-server-loss";
@@ -118,6 +126,7 @@ fn a_leader_works_until_it_needs_its_server_again() {
 }
 
 #[test]
+#[ignore = "slow: .ci/full runs it"]
 fn two_clocks_are_as_far_apart_as_their_range_allows() {
     for (offset, fails) in [("-3s..3s", true), ("-2800ms..2800ms", false)] {
         let flags = format!(
@@ -143,6 +152,7 @@ fn a_fault_that_cannot_touch_the_design_is_neither_narrated_nor_passed() {
 }
 
 #[test]
+#[ignore = "slow: .ci/full runs it"]
 fn a_busy_holder_does_not_hide_waiters_that_a_restart_has_blocked() {
     let flags = "--lock postgres-for-update --storage postgres --set work=1s..2s --set postgres_idle_timeout=5s \
                  --set jobs=20 --set give_up_after=20s --max-outage 10s --accept-server-loss";
@@ -152,6 +162,7 @@ fn a_busy_holder_does_not_hide_waiters_that_a_restart_has_blocked() {
 }
 
 #[test]
+#[ignore = "slow: .ci/full runs it"]
 fn a_fix_does_not_abandon_jobs_without_a_fault() {
     let flags = "--lock postgres-for-update --storage postgres --set work=1s..12s --set postgres_idle_timeout=24s \
                  --max-outage 30s --accept-server-loss";

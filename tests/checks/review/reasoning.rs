@@ -28,6 +28,7 @@ fn a_lock_that_excludes_no_one_fails_behind_a_fence_and_ranks_last() {
 }
 
 #[test]
+#[ignore = "slow: .ci/full runs it"]
 fn a_job_that_outlasts_its_lease_is_fixed_by_renewal() {
     let flags = "--library shedlock-jdbc --workload tick --set lease=1min --set lock_at_least=45s \
                  --set tick_every=1min --set work=5min..10min";
@@ -179,6 +180,7 @@ fn a_lock_that_never_recovers_has_an_unbounded_outage() {
 }
 
 #[test]
+#[ignore = "slow: .ci/full runs it"]
 fn the_advice_is_limited_to_what_the_storage_can_do() {
     let fixed = |storage| {
         let design = design("postgres-lease", "off", "").with_storage(storage).unwrap();

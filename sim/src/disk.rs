@@ -41,6 +41,7 @@ mod tests;
 
 use std::fmt;
 
+pub(crate) use drive::Accesses;
 pub(crate) use drive::Drive;
 pub(crate) use fault::DiskFault;
 pub(crate) use fsync::Fsync;

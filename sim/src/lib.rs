@@ -157,6 +157,6 @@ pub use crate::core::messages::Outgoing;
 pub mod internal {
     /// Faults that a simulated system injects by itself.
     pub mod system_fault {
-        pub use crate::system_fault::{handle, is_hold, kind, name_of};
+        pub use crate::system_fault::{Firing, handle, is_hold, kind, name_of};
     }
 }

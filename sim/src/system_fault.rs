@@ -6,6 +6,7 @@
 //! fault therefore travels in it, as a value that was never valid: a message held on its way to a reserved role. Only
 //! this module knows that. Other code must call [`name_of`] before it interprets a held message.
 
+use std::cell::Cell;
 use std::rc::Rc;
 
 use serde::{Deserialize, Deserializer, Serialize, Serializer, de};
@@ -17,8 +18,18 @@ use crate::ids::NodeId;
 /// The start of the reserved roles. A scenario file cannot name one.
 const RESERVED: &str = "\0system:";
 
-/// Injects a fault into a node. Returns `false` if there was nothing to act on.
-pub(crate) type Handler = Rc<dyn Fn(NodeId) -> bool>;
+pub(crate) type Handler = Rc<dyn Fn(NodeId, Firing)>;
+
+/// The evidence that a fault had something to act on. A fault counts as fired only once this is recorded.
+#[derive(Clone, Debug, Default)]
+pub struct Firing(pub(crate) Rc<Cell<bool>>);
+
+impl Firing {
+    /// Records that the fault has taken effect.
+    pub fn record(&self) {
+        self.0.set(true);
+    }
+}
 
 /// Returns the kind of the system fault with this name.
 pub fn kind<N>(name: &str) -> FaultKind<N> {
@@ -38,11 +49,10 @@ pub fn is_hold<N>(kind: &FaultKind<N>) -> bool {
     matches!(kind, FaultKind::HoldMessage { .. }) && name_of(kind).is_none()
 }
 
-/// Calls `handler` with each victim of the faults of this name. A fault counts as fired if a call returns `true`, so one
-/// without a handler never does.
+/// Calls `handler` with each victim of the faults of this name. A fault without a handler never counts as fired.
 ///
-/// The handler runs between two steps of the simulation. It may change the state of a process, or wake one of its tasks.
-pub fn handle(world: &mut World, name: &'static str, handler: impl Fn(NodeId) -> bool + 'static) {
+/// The handler runs between two steps of the simulation, even if the victim is paused or down. It may wake a task.
+pub fn handle(world: &mut World, name: &'static str, handler: impl Fn(NodeId, Firing) + 'static) {
     world.core.system_handlers.borrow_mut().push((name, Rc::new(handler)));
 }
 

@@ -52,6 +52,50 @@ fn an_earlier_failover_does_not_take_the_blame_for_a_restart() {
     assert!(!text.contains("The failover promoted"), "{text}");
 }
 
+/// Returns a scenario with two clients, whose faults are given as inline tables.
+fn with_faults(lock: &str, parameters: &str, faults: &str) -> String {
+    format!(
+        "format = 1\ntitle = 't'\ndescription = 'd'\nlocks = '{lock}'\nworkloads = 'ledger'\nfences = 'off'\nseeds = 3\n\
+         parameters = {{ clients = 2, jobs = 2, lease = '30s', work = '2s..4s', {parameters} }}\nfaults = [{faults}]"
+    )
+}
+
+#[test]
+fn a_fault_with_nothing_to_act_on_is_inconclusive() {
+    let no_target_shard = "{ kind = 'kill', target = 'shard-1', at = '0s' }, { kind = 'kill', target = 'shard-replica-1', at = '0s' }, \
+        { kind = 'slot-migration', target = 'primary', at = '1s' }";
+    for (lock, parameters, faults) in [
+        ("redis-cluster", "cluster_require_full_coverage = 'no'", no_target_shard),
+        (
+            "redis-cluster",
+            "latency = '1ms'",
+            "{ kind = 'abandoned-migration', target = 'primary', at = '0s' }",
+        ),
+        (
+            "redis",
+            "redis_persistence = 'no'",
+            "{ kind = 'slow-disk', by = '2s', target = 'redis', at = '1s', duration = '9s' }",
+        ),
+        (
+            "redis",
+            "redis_persistence = 'always'",
+            "{ kind = 'full-disk', target = 'redis', at = '1s', duration = '1ms' }",
+        ),
+    ] {
+        let (code, text) =
+            run("nothing-to-act-on", &with_faults(lock, parameters, faults), "scenario own.toml");
+        assert!(code == 5 && text.contains("never fired"), "{faults}: {text}");
+    }
+}
+
+#[test]
+fn a_shard_that_has_imported_nothing_does_not_replace_a_dead_primary() {
+    let faults = "{ kind = 'slot-migration', target = 'primary', at = '1s' }, { kind = 'power-off', target = 'primary', at = '1000500us' }";
+    let (_, text) =
+        run("idle-import", &with_faults("redis-cluster", "amount = 7", faults), "replay own.toml --seed 0");
+    assert!(text.contains("IS PROMOTED") && !text.contains("replaced by shard-1"), "{text}");
+}
+
 #[test]
 fn a_hunt_schedules_a_migration_and_its_counterexample_replays() {
     let hunt = |faults: &str| {

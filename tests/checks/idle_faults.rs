@@ -119,7 +119,9 @@ fn the_same_faults_count_where_they_have_an_effect() {
         ("'etcd'", "'clock-step', by = '1min'", "suite"),
         ("'redis'", "'lying-fsync'", "scenario --set redis_persistence=always"),
     ] {
-        let (code, text) = run("idle-used", command, lock, &format!("{PAUSE}, {}", fault(kind, "server")));
+        // Redis writes nothing during a job, so the fault must last until the next handover.
+        let fault = fault(kind, "server").replace("duration = '1s'", "duration = '10s'");
+        let (code, text) = run("idle-used", command, lock, &format!("{PAUSE}, {fault}"));
         assert_eq!(code, 0, "{text}");
     }
 }

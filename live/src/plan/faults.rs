@@ -103,7 +103,7 @@ fn check_kind(fault: &Template, subject: &Subject) -> Result<(), String> {
         hold if is_hold(hold) => Ok(()),
         Pause { .. } | Kill | PowerOff | Cut { .. } | Isolate | Partition { .. } | SlowLink { .. } => Ok(()),
         other => Err(format!(
-            "`{}` needs control of the kernel, disk or application, so it is simulated only\n\
+            "`{}` needs control of the kernel, disk, servers or application, so it is simulated only\n\
              live faults: pause, kill, power-off, clock-step, cut, isolate, partition, slow-link, hold-message",
             kinds::of(other).name
         )),

@@ -7,6 +7,23 @@ use std::time::Duration;
 
 use super::policy::{RequestPolicy, Variation};
 
+/// Joins lists of settings at compile time, so that a module can add a setting to every family that uses the module.
+macro_rules! settings {
+    ($($list:expr),+ $(,)?) => {
+        &$crate::base::setting::joined::<{ 0 $(+ <[$crate::base::setting::Setting]>::len($list))+ }>(&[$($list),+])
+    };
+}
+pub(crate) use settings;
+
+pub(crate) const fn joined<const N: usize>(mut lists: &[&[Setting]]) -> [Setting; N] {
+    let (mut all, mut count) = ([lists[0][0]; N], 0);
+    while let [list, later @ ..] = lists {
+        all.split_at_mut(count).1.split_at_mut(list.len()).0.copy_from_slice(list);
+        (count, lists) = (count + list.len(), later);
+    }
+    all
+}
+
 /// The definition of a setting.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Setting {

@@ -8,18 +8,18 @@ use crate::harness::config::RunConfig;
 use crate::systems::{chubby, consul, dynamodb, etcd, mysql, postgres, redis};
 
 const TABLES: &[&[Advice]] = &[
-    CLIENTS,
-    redis::advice::TABLE,
     etcd::ADVICE,
     consul::ADVICE,
     chubby::ADVICE,
-    postgres::advice::TABLE,
-    mysql::advice::TABLE,
+    postgres::ADVICE,
+    postgres::replicated::ADVICE,
+    mysql::ADVICE,
+    mysql::replicated::ADVICE,
     dynamodb::ADVICE,
 ];
 
 fn all() -> impl Iterator<Item = &'static Advice> {
-    TABLES.iter().copied().flatten()
+    [CLIENTS].iter().chain(redis::ADVICE).chain(TABLES).copied().flatten()
 }
 
 /// Returns the advice on a setting. A custom setting has none, even under the name of a built-in one.

@@ -50,6 +50,9 @@ pub(crate) const OWNER_SCOPE: Setting = Setting::choice(
      redis-reentrant write no owner value. `default`: as the lock or library does.",
 );
 
+/// The settings of a driver that can resend its requests.
+pub(crate) const SETTINGS: &[Setting] = &[REQUEST_TIMEOUT, RESENDS, USER_TIMEOUT, OWNER_SCOPE];
+
 impl RunConfig {
     /// Sets [`timeout`](Self::timeout), and makes it replace a library's own even if it equals the default.
     pub fn choose_timeout(&mut self, timeout: Duration) {

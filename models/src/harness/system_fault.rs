@@ -14,7 +14,7 @@ pub struct SystemFault {
     pub meaning: &'static str,
     /// A noun phrase for one fault. `{target}` stands for its target.
     pub template: &'static str,
-    /// A clause on how the fault ends.
+    /// A phrase that follows "it ends", such as "automatically, once the slot has moved".
     pub end: &'static str,
     /// The nodes of the system that has this fault.
     pub system: &'static FaultTargets,

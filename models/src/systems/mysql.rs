@@ -7,12 +7,11 @@
 //! Sources: `locking-functions`, `innodb-consistent-read`, `innodb-locks-set` and `innodb-parameters` in the MySQL 8.4
 //! manual, and a 9.6 server.
 
-pub(crate) mod advice;
 mod controller;
 mod defects;
 mod galera;
 mod profile;
-mod replicated;
+pub(crate) mod replicated;
 mod variants;
 
 use std::rc::Rc;
@@ -32,6 +31,7 @@ use super::postgres::{KeptLock, LeaseLock, Postgres, PostgresLock, RETRANSMISSIO
 use crate::base::aims::{FaultTargets, NodeCount, NodeInfo, SERVERS};
 use crate::base::setting::Setting;
 use crate::client::lock::{Family, Service};
+use crate::harness::advice::{ANY, Advice, Hazard};
 use crate::harness::config::RunConfig;
 use crate::harness::requests::{OWNER_SCOPE, REQUEST_TIMEOUT};
 use crate::harness::run::run_with;
@@ -106,6 +106,16 @@ const FLUSH: Setting = Setting::choice(
 const FSYNC: Setting =
     Setting::duration("mysql_fsync", Duration::from_millis(1), "fsync latency of a MySQL server's disk")
         .varying_up_to(Duration::from_millis(7));
+
+pub(crate) const ADVICE: &[Advice] = &[
+    Advice::on(&WAIT_TIMEOUT)
+        .apply(&[(ANY, "set wait_timeout to {} on the MySQL sessions that hold the lock")]),
+    Advice::on(&KEEPALIVE).apply(&[(ANY, "set net.ipv4.tcp_keepalive_time to {} on the MySQL host")]),
+    Advice::on(&ISOLATION).apply(&[("read-committed", "run the transaction at READ COMMITTED")]),
+    Advice::on(&FLUSH)
+        .safe(&[(Hazard::Crash, &["sync"])])
+        .apply(&[("sync", "set innodb_flush_log_at_trx_commit to 1 in MySQL")]),
+];
 
 const FAMILY: Family = Family {
     name: "mysql",

@@ -8,7 +8,6 @@
 //! Sources: chapters 13, 20 and 30 of the PostgreSQL 15 documentation, and a 15.18 server for undocumented
 //! behaviour.
 
-pub(crate) mod advice;
 mod alarms;
 mod backend;
 mod client;
@@ -25,7 +24,7 @@ mod patroni;
 mod pooler;
 mod prepared;
 mod records;
-mod replicated;
+pub(crate) mod replicated;
 mod replication;
 mod settings;
 mod sql;
@@ -49,6 +48,8 @@ use crate::base::aims::{FaultTargets, NodeCount, NodeInfo, Point, SERVERS};
 use crate::base::rpc::Traced;
 use crate::base::setting::Setting;
 use crate::client::lock::{Family, LockInfo, Service};
+use crate::client::profile::HasProfile;
+use crate::harness::advice::{ANY, Advice, Hazard};
 use crate::harness::config::RunConfig;
 use crate::harness::requests::{OWNER_SCOPE, REQUEST_TIMEOUT};
 use crate::harness::run::{locks, run_with};
@@ -128,6 +129,36 @@ const POOLER_KEEPALIVE: Setting = Setting::duration(
     Duration::from_secs(7_200),
     "idle time before PgBouncer sends TCP keepalive probes",
 );
+
+const DIRECT_LOCKS: &str = "locks that connect without PgBouncer";
+
+fn is_direct(lock: &LockInfo) -> bool {
+    !lock.declared_profile().has_pooler
+}
+
+pub(crate) const ADVICE: &[Advice] = &[
+    Advice::on(&IDLE).apply(&[
+        ("0s", "turn off the idle timeouts of PostgreSQL"),
+        (ANY, "have PostgreSQL end an idle session after {}"),
+    ]),
+    Advice::on(&KEEPALIVE).apply(&[(ANY, "set tcp_keepalives_idle to {} in PostgreSQL")]),
+    Advice::on(&USER_TIMEOUT)
+        .safe(&[(Hazard::Retransmission, &["30s"])])
+        .apply(&[(ANY, "set tcp_user_timeout to {} in PostgreSQL")]),
+    Advice::on(&COMMIT)
+        .safe(&[
+            (Hazard::Crash, &["on", "remote_apply", "remote_write", "local"]),
+            (Hazard::UnsyncedReplica, &["on", "remote_apply"]),
+        ])
+        .apply(&[(ANY, "set synchronous_commit to {} in PostgreSQL")]),
+    Advice::on(&POOL_MODE)
+        .safe(&[(Hazard::SharedSession, &["session"])])
+        .apply(&[(ANY, "set pool_mode to {} in PgBouncer")])
+        .except(DIRECT_LOCKS, is_direct),
+    Advice::on(&POOLER_KEEPALIVE)
+        .apply(&[(ANY, "set tcp_keepidle to {} in PgBouncer")])
+        .except(DIRECT_LOCKS, is_direct),
+];
 
 const FAMILY: Family = Family {
     name: "postgres",

@@ -9,7 +9,6 @@
 //! - `redis/records.rs`: records grants in the history.
 //! - `redis/replicated.rs`, `redis/cluster.rs`, `redis/managed.rs`: deployments with replicas, on which every client runs.
 
-pub(crate) mod advice;
 mod client;
 pub(crate) mod cluster;
 mod command;
@@ -45,9 +44,11 @@ pub use replicated::{LOCKS as SENTINEL_LOCKS, RedisSentinel};
 
 use crate::base::aims::{AFTER_ACQUIRE, FaultTargets, NodeCount, NodeInfo, PRIMARY, Point, SERVERS};
 use crate::base::setting::Setting;
+use crate::base::setting::settings;
 use crate::client::lock::{Family, LockInfo, Service};
+use crate::harness::advice::Advice;
 use crate::harness::config::RunConfig;
-use crate::harness::requests::{OWNER_SCOPE, REQUEST_TIMEOUT, RESENDS, USER_TIMEOUT};
+use crate::harness::requests;
 use crate::harness::run::run_with;
 use crate::recording::availability::Availability;
 use crate::recording::recorder::Recorder;
@@ -63,17 +64,17 @@ const SERVICE: &str = "redis";
 
 const FAMILY: Family = Family { name: "redis", aims: &AIMS, settings: SETTINGS, run: run_with::<Redis> };
 
-const SETTINGS: &[Setting] = &[
-    persistence::PERSISTENCE,
-    persistence::VERSION,
-    persistence::FSYNC,
-    persistence::LOADING,
-    memory::POLICY,
-    memory::TURNOVER,
-    REQUEST_TIMEOUT,
-    RESENDS,
-    USER_TIMEOUT,
-    OWNER_SCOPE,
+const SETTINGS: &[Setting] = settings![persistence::SETTINGS, memory::SETTINGS, requests::SETTINGS];
+
+/// The advice on the settings of every deployment, in the order in which to propose them.
+pub(crate) const ADVICE: &[&[Advice]] = &[
+    memory::ADVICE,
+    persistence::ADVICE,
+    group::ADVICE,
+    replication::ADVICE,
+    cluster::migration::ADVICE,
+    managed::ADVICE,
+    redlock::servers::ADVICE,
 ];
 
 /// The single-server Redis locks.

@@ -94,7 +94,7 @@ fn the_page_shows_every_recipe() {
     let mut generated = "\n".to_owned();
     for &storage in Storage::ALL {
         generated += &format!("\n## Recipes for {}\n", storage.title());
-        generated.extend(recipes(storage).iter().map(|recipe| format!("\n{}", markdown(&recipe, 3))));
+        generated.extend(recipes(storage).iter().map(|recipe| format!("\n{}", markdown(recipe, 3))));
     }
     generated += "\n";
     let page = fs::read_to_string(path("../docs/storage.md")).unwrap();

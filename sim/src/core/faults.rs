@@ -72,13 +72,11 @@ impl Core {
     fn begin_system_fault(&self, index: u32, name: &str, victims: &[NodeId]) {
         // A handler may re-enter the world, so it must not run while the list is borrowed.
         let handlers = self.system_handlers.borrow().clone();
+        let firing = self.watch_firing(index);
         for (_, handler) in handlers.iter().filter(|(handled, _)| *handled == name) {
-            for &victim in victims {
-                if handler(victim) {
-                    self.nemesis(|nemesis, _| nemesis.record_fired(index));
-                }
-            }
+            victims.iter().for_each(|victim| handler(*victim, firing.clone()));
         }
+        self.nemesis(|nemesis, _| nemesis.record_fired(index));
         self.nemesis(|nemesis, _| nemesis.end(index));
     }
 
@@ -118,6 +116,7 @@ impl Core {
 
     fn end_fault(self: &Rc<Self>, index: u32) {
         self.nemesis(|nemesis, _| nemesis.end(index));
+        self.stop_watching(index);
         let active = self.active.borrow_mut().remove(&index).expect("only an active fault ends");
         active.undo.into_iter().for_each(|undo| self.revert(index, undo));
     }

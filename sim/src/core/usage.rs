@@ -1,63 +1,91 @@
 //! Finds the faults that had nothing to act on.
 //!
-//! A disk fault changes only what its host does with the disk, and a duplicate or a reordering only its datagrams. On a
-//! host that does not use them again, such a fault begins and ends, but tests nothing.
+//! A disk fault changes only what its host does with the disk while it lasts, a duplicate or a reordering only its
+//! datagrams, and a system's fault only what its handler finds. Without those, a fault begins and ends, but tests nothing.
 
 use super::Core;
+use crate::disk::Accesses;
 use crate::fault::FaultKind;
 use crate::ids::HostId;
+use crate::system_fault::Firing;
 
-/// A fault that has begun, and has an effect only if one of its hosts uses what it acts on.
+/// A fault that has begun, and has an effect only if one of its media is used.
 pub(super) struct PassiveFault {
     index: u32,
     media: Vec<Medium>,
 }
 
-/// The part of a host through which a fault acts.
-#[derive(Clone, Copy)]
+/// The thing through which a fault acts.
 enum Medium {
-    /// What a server wrote before the fault, such as its configuration, does not count.
+    /// `count` selects the accesses that the fault changes, of which `earlier` came before it.
     Disk {
         host: HostId,
-        earlier_accesses: u64,
+        count: fn(Accesses) -> u64,
+        earlier: u64,
     },
     Datagrams {
         host: HostId,
     },
+    Handler(Firing),
+    /// A disk whose fault has ended, and whether it was used until then.
+    Settled(bool),
 }
 
 impl Core {
     /// Starts to watch the hosts of a fault, unless its kind acts by itself.
     pub(super) fn watch_usage(&self, index: u32, kind: &FaultKind, hosts: impl FnOnce() -> Vec<HostId>) {
-        use FaultKind::{DuplicatePackets, FailingFsync, FullDisk, LyingFsync, ReorderPackets, SlowDisk};
-        let disk = |host| Medium::Disk { host, earlier_accesses: self.disk_accesses(host) };
-        let media = match kind {
-            SlowDisk { .. } | FullDisk | LyingFsync | FailingFsync => hosts().into_iter().map(disk).collect(),
-            DuplicatePackets { .. } | ReorderPackets { .. } => {
-                hosts().into_iter().map(|host| Medium::Datagrams { host }).collect()
-            }
+        let count: Option<fn(Accesses) -> u64> = match kind {
+            FaultKind::SlowDisk { .. } | FaultKind::FailingFsync => Some(|it| it.fsyncs),
+            FaultKind::FullDisk => Some(|it| it.writes),
+            // It also stops the kernel's writeback.
+            FaultKind::LyingFsync => Some(|it| it.writes + it.fsyncs),
+            FaultKind::DuplicatePackets { .. } | FaultKind::ReorderPackets { .. } => None,
             _ => return,
         };
+        let medium = |host| match count {
+            Some(count) => Medium::Disk { host, count, earlier: count(self.disk_accesses(host)) },
+            None => Medium::Datagrams { host },
+        };
+        let media = hosts().into_iter().map(medium).collect();
         self.passive.borrow_mut().push(PassiveFault { index, media });
+    }
+
+    /// Returns the place where the handlers of a system's fault record its effect.
+    pub(super) fn watch_firing(&self, index: u32) -> Firing {
+        let firing = Firing::default();
+        self.passive.borrow_mut().push(PassiveFault { index, media: vec![Medium::Handler(firing.clone())] });
+        firing
+    }
+
+    /// Ignores what the disks of a fault do after its end.
+    pub(super) fn stop_watching(&self, index: u32) {
+        let mut passive = self.passive.take();
+        let media = passive.iter_mut().filter(|it| it.index == index).flat_map(|it| &mut it.media);
+        for medium in media.filter(|it| matches!(it, Medium::Disk { .. })) {
+            *medium = Medium::Settled(self.is_used(medium));
+        }
+        self.passive.replace(passive);
     }
 
     /// Returns whether each fault was triggered and had something to act on, in schedule order.
     pub(crate) fn faults_fired(&self) -> Vec<bool> {
         let mut fired = self.nemesis(|nemesis, _| nemesis.faults_fired());
         for fault in self.passive.borrow().iter() {
-            fired[fault.index as usize] &= fault.media.iter().any(|medium| self.is_used(*medium));
+            fired[fault.index as usize] &= fault.media.iter().any(|medium| self.is_used(medium));
         }
         fired
     }
 
-    fn is_used(&self, medium: Medium) -> bool {
-        match medium {
-            Medium::Disk { host, earlier_accesses } => self.disk_accesses(host) > earlier_accesses,
+    fn is_used(&self, medium: &Medium) -> bool {
+        match *medium {
+            Medium::Disk { host, count, earlier } => count(self.disk_accesses(host)) > earlier,
             Medium::Datagrams { host } => self.net(|net, _| net.has_opened_port(host)),
+            Medium::Handler(Firing(ref has_fired)) => has_fired.get(),
+            Medium::Settled(was_used) => was_used,
         }
     }
 
-    fn disk_accesses(&self, host: HostId) -> u64 {
+    fn disk_accesses(&self, host: HostId) -> Accesses {
         self.disks(|disks, _| disks.of(host).accesses())
     }
 }

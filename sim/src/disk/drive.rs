@@ -24,8 +24,7 @@ pub(crate) struct Drive {
     capacity: u64,
     fsyncs: Fsyncs,
     faults: DiskFaults,
-    /// The number of attempts to write to the disk or to sync it.
-    accesses: u64,
+    accesses: Accesses,
     /// Backups, keyed by the index of the fault that will restore them.
     backups: BTreeMap<u32, Backup>,
     /// Random stream that decides what survives a power loss. It is separate so that a fault does not shift
@@ -40,6 +39,13 @@ struct Backup {
     files: Vec<(String, Vec<u8>)>,
 }
 
+/// The attempts to use a disk so far.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct Accesses {
+    pub(crate) writes: u64,
+    pub(crate) fsyncs: u64,
+}
+
 impl Drive {
     pub(super) fn new(seeds: &SeedSource, host: HostId) -> Self {
         Drive {
@@ -49,7 +55,7 @@ impl Drive {
             capacity: u64::MAX,
             fsyncs: Fsyncs::new(host, seeds.stream(RngDomain::Disks, 2 * host.0)),
             faults: DiskFaults::default(),
-            accesses: 0,
+            accesses: Accesses::default(),
             backups: BTreeMap::new(),
             survival: seeds.stream(RngDomain::Disks, 2 * host.0 + 1),
         }
@@ -95,7 +101,7 @@ impl Drive {
         new_length: impl FnOnce(usize) -> usize,
         change: impl FnOnce(&mut Content, u64),
     ) -> Result {
-        self.accesses += 1;
+        self.accesses.writes += 1;
         let old = self.directory.content(name).map_or(0, Content::len);
         let new = new_length(old);
         let others = self.used - old as u64;
@@ -139,7 +145,7 @@ impl Drive {
         agenda.trace(|| self.trace_event(DiskStep::Written, DIRECTORY));
     }
 
-    pub(crate) fn accesses(&self) -> u64 {
+    pub(crate) fn accesses(&self) -> Accesses {
         self.accesses
     }
 
@@ -174,7 +180,7 @@ impl Drive {
     }
 
     fn begin_fsync(&mut self, agenda: &Agenda, scope: FsyncScope, outcome: FsyncOutcome) -> Fsync {
-        self.accesses += 1;
+        self.accesses.fsyncs += 1;
         agenda.trace(|| self.trace_event(DiskStep::Syncing, self.name_of(scope)));
         self.fsyncs.begin(agenda, scope, outcome, self.faults.slower_by_ns())
     }

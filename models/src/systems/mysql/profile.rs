@@ -82,7 +82,7 @@ pub(crate) fn profile(lock: &LockInfo) -> Profile {
             prerequisites: &[Prerequisite {
                 of: SEMI_SYNC_TIMEOUT.name,
                 setting: &SEMI_SYNC,
-                options: super::advice::TIMED_MODES,
+                options: super::replicated::TIMED_MODES,
             }],
             failover_setting: Some((FAILOVER_AFTER.name, Duration::from_secs(5))),
             omits: Some(

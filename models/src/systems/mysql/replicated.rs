@@ -15,6 +15,7 @@ use super::{FSYNC, ISOLATION, KEEPALIVE, LOCK_WAIT_TIMEOUT, MYSQL, WAIT_TIMEOUT,
 use crate::base::aims::{FaultTargets, NodeCount, NodeInfo, PRIMARY, SERVERS};
 use crate::base::setting::Setting;
 use crate::client::lock::{Family, Service};
+use crate::harness::advice::{Advice, Hazard};
 use crate::harness::config::RunConfig;
 use crate::harness::requests::{OWNER_SCOPE, REQUEST_TIMEOUT};
 use crate::harness::run::run_with;
@@ -49,6 +50,17 @@ const REBUILD_AFTER: Setting = timeout(
     "time for which a demoted MySQL source stays read-only before it restarts as a replica",
 )
 .with_detail("Until then it keeps its sessions, and grants named locks. The default is an assumption.");
+
+/// The modes of semi-synchronous replication that stop waiting after their timeout.
+pub(super) const TIMED_MODES: &[&str] = &["after-sync", "after-commit"];
+
+pub(crate) const ADVICE: &[Advice] = &[
+    Advice::on(&SEMI_SYNC).safe(&[(Hazard::AsyncReplication, &["strict"])]).apply(&[(
+        "strict",
+        "turn on semi-synchronous replication (AFTER_SYNC, the largest timeout, sync_relay_log=1)",
+    )]),
+    Advice::on(&SEMI_SYNC_TIMEOUT).needs(&SEMI_SYNC, TIMED_MODES),
+];
 
 pub(super) const FAMILY: Family = Family {
     name: "mysql-replicated",

@@ -16,6 +16,7 @@ use super::{COMMIT, FSYNC, IDLE, KEEPALIVE, ROW_LOCKED, USER_TIMEOUT, plan};
 use crate::base::aims::{EVERYBODY, FaultTargets, NodeCount, NodeInfo, PRIMARY, SERVERS};
 use crate::base::setting::Setting;
 use crate::client::lock::{Family, Service};
+use crate::harness::advice::{Advice, Hazard};
 use crate::harness::config::RunConfig;
 use crate::harness::requests::{OWNER_SCOPE, REQUEST_TIMEOUT};
 use crate::harness::run::run_with;
@@ -40,6 +41,16 @@ pub(super) const WATCHDOG: Setting = Setting::choice(
     &["off", "on"],
     "whether a watchdog resets a host whose Patroni fails to renew the leader key in time",
 );
+
+pub(crate) const ADVICE: &[Advice] = &[
+    Advice::on(&SYNCHRONOUS)
+        .safe(&[(Hazard::AsyncReplication, &["on", "strict"]), (Hazard::LonePrimary, &["strict"])])
+        .apply(&[
+            ("on", "turn on synchronous_mode in Patroni"),
+            ("strict", "turn on synchronous_mode_strict in Patroni"),
+        ]),
+    Advice::on(&WATCHDOG).safe(&[(Hazard::SplitBrain, &["on"])]),
+];
 
 pub(super) const FAMILY: Family = Family {
     name: "postgres-patroni",

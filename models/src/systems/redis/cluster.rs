@@ -29,23 +29,22 @@ use fencepost_sim::{FaultEvent, Node, NodeId, World};
 use super::client::RedisLock;
 use super::command::Copies;
 use super::group::{self, Group, POINTS, REPLICAS, Topology};
-use super::memory::{POLICY, TURNOVER};
-use super::persistence::{FSYNC, LOADING, PERSISTENCE, VERSION};
+use super::persistence::PERSISTENCE;
 use super::primary::{Directory, PrimaryLocator};
 use super::profile::LEASE;
-use super::replication::{self, MIN_REPLICAS, REPLICA, REPLICA_LAG};
+use super::replication::{self, REPLICA};
 use super::server::Server;
 use crate::base::aims::{FaultTargets, NodeCount, NodeInfo, PRIMARY, Role, SERVERS};
 use crate::base::setting::Setting;
-use crate::client::advice::Prerequisite;
+use crate::base::setting::settings;
 use crate::client::lock::{Family, LockInfo};
 use crate::client::profile::{Deployment, Profile};
 use crate::harness::config::RunConfig;
-use crate::harness::requests::{OWNER_SCOPE, REQUEST_TIMEOUT, RESENDS, USER_TIMEOUT};
+use crate::harness::requests;
 use crate::harness::run::run_with;
 use crate::recording::authority::Authority;
 use crate::recording::tenures::Tenures;
-use migration::{MIGRATION, MIGRATION_AT, MIGRATION_PAUSE};
+use migration::MIGRATES;
 use process::Process;
 
 const WAIT: &str = "redis-cluster-wait";
@@ -72,25 +71,14 @@ const FULL_COVERAGE: Setting = Setting::choice(
 const FAMILY: Family = Family {
     name: "redis-cluster",
     aims: &FAULT_TARGETS,
-    settings: &[
-        NODE_TIMEOUT,
-        FULL_COVERAGE,
-        MIGRATION,
-        MIGRATION_AT,
-        MIGRATION_PAUSE,
-        REPLICAS,
-        MIN_REPLICAS,
-        REPLICA_LAG,
-        PERSISTENCE,
-        VERSION,
-        FSYNC,
-        LOADING,
-        POLICY,
-        TURNOVER,
-        REQUEST_TIMEOUT,
-        RESENDS,
-        USER_TIMEOUT,
-        OWNER_SCOPE,
+    settings: settings![
+        &[NODE_TIMEOUT, FULL_COVERAGE],
+        migration::SETTINGS,
+        &[REPLICAS],
+        super::replication::SETTINGS,
+        super::persistence::SETTINGS,
+        super::memory::SETTINGS,
+        requests::SETTINGS
     ],
     run: run_with::<Group<Cluster>>,
 };
@@ -110,9 +98,6 @@ const DEPLOYMENT: Deployment = Deployment {
     equivalents: &[("redis", FAMILY.name)],
     ..Deployment::new("cluster", "Redis Cluster")
 };
-
-pub(super) const MIGRATES: Prerequisite =
-    Prerequisite { of: MIGRATION_AT.name, setting: &MIGRATION, options: &["completed", "abandoned"] };
 
 pub(crate) fn profile(lock: &LockInfo) -> Profile {
     Profile {

@@ -12,6 +12,7 @@ use super::{AnyRedisLock, COMMAND, declaration};
 use crate::base::aims::Point;
 use crate::base::setting::Setting;
 use crate::client::lock::{DataPlacement, Family, LockInfo, Service};
+use crate::harness::advice::{ANY, Advice, Hazard};
 use crate::harness::config::RunConfig;
 use crate::recording::authority::Authority;
 use crate::recording::recorder::Recorder;
@@ -23,6 +24,10 @@ pub(super) const REPLICAS: Setting = Setting::count(
     (1, 2),
     "number of replicas of the Redis primary that stores the lock",
 );
+
+pub(super) const ADVICE: &[Advice] = &[Advice::on(&REPLICAS)
+    .safe(&[(Hazard::LastReplica, &["2"])])
+    .apply(&[(ANY, "give the Redis primary {} replicas")])];
 
 /// The work points of a server with replicas.
 pub(super) const POINTS: &[Point] = &[

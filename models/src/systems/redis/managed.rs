@@ -20,20 +20,22 @@ use fencepost_sim::{FaultEvent, Node, NodeId, World};
 use super::client::RedisLock;
 use super::command::{Command, RedisError, Reply};
 use super::group::{self, Group, POINTS, REPLICAS, Topology};
-use super::memory::{Memory, POLICY, TURNOVER};
+use super::memory::{Memory, POLICY};
 use super::persistence::Persistence;
 use super::persistence::log::{LATENCY, Log};
 use super::primary::PrimaryLocator;
 use super::profile::LEASE;
 use super::records::Records;
-use super::replication::{self, MIN_REPLICAS, Member, REPLICA, REPLICA_LAG, Standing};
+use super::replication::{self, Member, REPLICA, Standing};
 use super::server::{Gate, Server};
 use crate::base::aims::{FaultTargets, NodeCount, NodeInfo, PRIMARY, SERVERS};
+use crate::base::setting::settings;
 use crate::base::setting::{Setting, Settings};
 use crate::client::lock::{Family, LockInfo};
 use crate::client::profile::{Deployment, Profile};
+use crate::harness::advice::{ANY, Advice};
 use crate::harness::config::RunConfig;
-use crate::harness::requests::{OWNER_SCOPE, REQUEST_TIMEOUT, RESENDS, USER_TIMEOUT};
+use crate::harness::requests;
 use crate::harness::run::run_with;
 use crate::recording::authority::Authority;
 use crate::recording::tenures::Tenures;
@@ -56,41 +58,32 @@ pub(super) const CLOSE_ON_REPLICA_WRITE: Setting = Setting::choice(
      the DNS name.",
 );
 
+pub(super) const ADVICE: &[Advice] = &[
+    Advice::on(&DNS_DELAY).apply(&[(ANY, "have the clients cache DNS records for at most {}")]),
+    Advice::on(&CLOSE_ON_REPLICA_WRITE).apply(&[(
+        "yes",
+        "turn on close-on-replica-write, unless your driver leaves a demoted primary by itself, which the model omits",
+    )]),
+];
+
 const MANAGED: Family = Family {
     name: "redis-managed",
     aims: &FAULT_TARGETS,
-    settings: &[
-        DETECTION,
-        PROMOTION,
-        DNS_DELAY,
-        OLD_PRIMARY,
-        CLOSE_ON_REPLICA_WRITE,
-        REPLICAS,
-        MIN_REPLICAS,
-        REPLICA_LAG,
-        POLICY,
-        TURNOVER,
-        REQUEST_TIMEOUT,
-        RESENDS,
-        USER_TIMEOUT,
-        OWNER_SCOPE,
+    settings: settings![
+        &[DETECTION, PROMOTION, DNS_DELAY, OLD_PRIMARY, CLOSE_ON_REPLICA_WRITE, REPLICAS],
+        super::replication::SETTINGS,
+        super::memory::SETTINGS,
+        requests::SETTINGS
     ],
     run: run_with::<Group<Managed>>,
 };
 
 const DURABLE: Family = Family {
     name: "redis-durable",
-    settings: &[
-        DETECTION,
-        PROMOTION,
-        DNS_DELAY,
-        LATENCY,
-        POLICY,
-        TURNOVER,
-        REQUEST_TIMEOUT,
-        RESENDS,
-        USER_TIMEOUT,
-        OWNER_SCOPE,
+    settings: settings![
+        &[DETECTION, PROMOTION, DNS_DELAY, LATENCY],
+        super::memory::SETTINGS,
+        requests::SETTINGS
     ],
     ..MANAGED
 };

@@ -19,6 +19,7 @@ use std::time::Duration;
 use super::command::{Command, Reentrance, Script, Text};
 use super::keyspace::{Change, Deletion, Keyspace};
 use crate::base::setting::{Setting, Settings};
+use crate::harness::advice::{Advice, Hazard};
 
 pub(super) const POLICY: Setting = Setting::choice(
     "redis_maxmemory",
@@ -36,6 +37,19 @@ pub(super) const TURNOVER: Setting = Setting::duration(
     Duration::from_secs(600),
     "time for other data to fill a Redis server's memory",
 );
+
+pub(super) const SETTINGS: &[Setting] = &[POLICY, TURNOVER];
+
+pub(super) const ADVICE: &[Advice] = &[
+    Advice::on(&POLICY)
+        .safe(&[
+            (Hazard::FullMemory, &["enough"]),
+            (Hazard::EvictedData, &["enough", "noeviction", "volatile-lru", "full"]),
+            (Hazard::EvictedCounter, &["volatile-lru", "enough", "noeviction", "full"]),
+        ])
+        .apply(&[("enough", "keep the lock on a Redis of its own, where other data cannot fill the memory")]),
+    Advice::on(&TURNOVER).needs(&POLICY, &["allkeys-lru", "noeviction", "volatile-lru", "full"]),
+];
 
 /// The eviction state of a server process.
 #[derive(Debug)]

@@ -26,6 +26,7 @@ use fencepost_sim::{DiskError, Node, NodeId, World};
 
 use super::keyspace::{Change, Keyspace};
 use crate::base::setting::{Setting, Settings};
+use crate::harness::advice::{Advice, Hazard};
 use aof::{Aof, Appendfsync};
 use log::LogWriter;
 use rdb::Rdb;
@@ -58,6 +59,19 @@ pub(super) const LOADING: Setting = Setting::duration(
     Duration::ZERO,
     "time a restarted Redis server spends loading data and rejecting commands",
 );
+
+pub(super) const SETTINGS: &[Setting] = &[PERSISTENCE, VERSION, FSYNC, LOADING];
+
+pub(super) const ADVICE: &[Advice] = &[
+    Advice::on(&PERSISTENCE)
+        .safe(&[(Hazard::Crash, &["always"]), (Hazard::MissingLog, &["always", "everysec"])])
+        .apply(&[("always", "have Redis sync each write to disk (appendonly yes, appendfsync always)")]),
+    Advice::on(&VERSION).needs(&PERSISTENCE, &["everysec"]),
+    // A server without persistence starts empty.
+    Advice::on(&LOADING)
+        .needs(&PERSISTENCE, &["rdb", "no", "everysec", "always"])
+        .apply(&[("0s", "keep the lock on a Redis with little other data")]),
+];
 
 /// The persistence state of a server process.
 #[derive(Debug)]

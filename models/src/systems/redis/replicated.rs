@@ -13,17 +13,16 @@ use fencepost_sim::{FaultEvent, Node, NodeId, World};
 use super::client::RedisLock;
 use super::command::Copies;
 use super::group::{self, Group, POINTS, Topology};
-use super::memory::{POLICY, TURNOVER};
-use super::persistence::{FSYNC, LOADING, PERSISTENCE, VERSION};
 use super::primary::{Directory, PrimaryLocator};
-use super::replication::{self, MIN_REPLICAS, Member, REPLICA, REPLICA_LAG, Standing};
+use super::replication::{self, Member, REPLICA, Standing};
 use super::sentinel::{self, Deployment};
 use super::server::Server;
 use crate::base::aims::{EVERYBODY, FaultTargets, NodeCount, NodeInfo, PRIMARY, Role, SERVERS};
 use crate::base::setting::Setting;
+use crate::base::setting::settings;
 use crate::client::lock::{Family, LockInfo, Service};
 use crate::harness::config::RunConfig;
-use crate::harness::requests::{OWNER_SCOPE, REQUEST_TIMEOUT, RESENDS, USER_TIMEOUT};
+use crate::harness::requests;
 use crate::harness::run::run_with;
 use crate::recording::authority::Authority;
 use crate::recording::recorder::Recorder;
@@ -55,21 +54,12 @@ const FAILOVER_TIMEOUT: Setting = Setting::duration(
 const FAMILY: Family = Family {
     name: "redis-sentinel",
     aims: &FAULT_TARGETS,
-    settings: &[
-        DOWN_AFTER,
-        FAILOVER_TIMEOUT,
-        MIN_REPLICAS,
-        REPLICA_LAG,
-        PERSISTENCE,
-        VERSION,
-        FSYNC,
-        LOADING,
-        POLICY,
-        TURNOVER,
-        REQUEST_TIMEOUT,
-        RESENDS,
-        USER_TIMEOUT,
-        OWNER_SCOPE,
+    settings: settings![
+        &[DOWN_AFTER, FAILOVER_TIMEOUT],
+        super::replication::SETTINGS,
+        super::persistence::SETTINGS,
+        super::memory::SETTINGS,
+        requests::SETTINGS
     ],
     run: run_with::<Group<Monitored>>,
 };

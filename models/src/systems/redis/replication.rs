@@ -23,6 +23,7 @@ use super::sentinel::{ADMINISTRATION, Info, Request, Response};
 use super::server::{Replication, Server};
 use crate::base::aims::{PRIMARY, Role};
 use crate::base::setting::{Setting, Settings};
+use crate::harness::advice::{Advice, Hazard};
 use crate::recording::authority::Authority;
 use followers::Followers;
 use following::Following;
@@ -49,6 +50,16 @@ pub(super) const REPLICA_LAG: Setting = Setting::duration(
     Duration::from_secs(10),
     "maximum age of a healthy replica's last acknowledgement, in whole seconds (min-replicas-max-lag)",
 );
+
+const NEEDS_A_REPLICA: &[&str] = &["1", "2"];
+
+pub(super) const SETTINGS: &[Setting] = &[MIN_REPLICAS, REPLICA_LAG];
+
+pub(super) const ADVICE: &[Advice] = &[
+    Advice::on(&MIN_REPLICAS)
+        .safe(&[(Hazard::LonePrimary, NEEDS_A_REPLICA), (Hazard::SplitBrain, NEEDS_A_REPLICA)]),
+    Advice::on(&REPLICA_LAG).needs(&MIN_REPLICAS, NEEDS_A_REPLICA),
+];
 
 /// Replication settings.
 #[derive(Clone, Copy, Debug, Default)]

@@ -42,7 +42,7 @@ pub fn fits<N>(fault: &Fault<N>, scene: &Scene) -> Result<(), Misfit> {
         Needs::AGroup => check_group(target, scene),
     }
     .map_err(|(why, help)| {
-        let message = format!("a `{}` fault cannot target `{}`", kind.name, written(target));
+        let message = format!("{} cannot target `{}`", kind.with_article(), written(target));
         Misfit { key: "target", message, why, help }
     })
 }

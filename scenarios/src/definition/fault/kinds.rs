@@ -132,12 +132,19 @@ pub(crate) fn precondition<N>(what: &Effect<N>) -> &'static str {
             "on a node that uses datagrams while there was work to do. Connections deliver each message once and in order"
         }
         Effect::RestoreBackup => "while there was work to do",
+        _ if of_system(what).is_some() => "with something to act on while there was work to do",
         _ if is_of_disk(what) => "on a node that writes to its disk while there was work to do",
         _ => "while there was work to do",
     }
 }
 
 impl FaultKindInfo {
+    /// Names the kind in a message: ``a `pause` fault``.
+    pub(crate) fn with_article(&self) -> String {
+        let article = if self.name.starts_with(['a', 'e', 'i', 'o', 'u']) { "an" } else { "a" };
+        format!("{article} `{}` fault", self.name)
+    }
+
     /// Returns the numeric keys, in the order in which [`Effect::map`] visits them.
     pub fn numbers(&self) -> Vec<Key> {
         let mut keys = Vec::new();

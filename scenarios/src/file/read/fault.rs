@@ -133,7 +133,7 @@ impl<'t> FaultParser<'_, 't, '_> {
             End::Always(_) => self.number(&keys::LASTS_NEEDED).map(Some),
             End::ByItself(meaning) => {
                 let Some(entry) = self.section.take(&LASTS) else { return Some(None) };
-                let message = format!("a `{}` fault takes no `{}`", kind.name, entry.key);
+                let message = format!("{} takes no `{}`", kind.with_article(), entry.key);
                 self.reader.report(Problem::new(entry.key_at, message).label(format!("it ends {meaning}")));
                 None
             }
@@ -164,7 +164,7 @@ impl<'t> FaultParser<'_, 't, '_> {
         for other in kinds::all() {
             for key in other.own_keys().into_iter().filter(|key| !own.contains(&key.name)) {
                 if let Some(entry) = self.section.take(&key) {
-                    let message = format!("a `{}` fault takes no `{}`", kind.name, entry.key);
+                    let message = format!("{} takes no `{}`", kind.with_article(), entry.key);
                     let label = format!("this key is for `{}`", other.name);
                     self.reader.report(Problem::new(entry.key_at, message).label(label));
                 }

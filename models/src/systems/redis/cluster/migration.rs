@@ -8,7 +8,7 @@ use std::ops::RangeInclusive;
 use std::rc::Rc;
 use std::time::Duration;
 
-use fencepost_sim::internal::system_fault;
+use fencepost_sim::internal::system_fault::{self, Firing};
 use fencepost_sim::{Incoming, Label, Message, Node, NodeId, World};
 
 use super::bus::Kind;
@@ -19,6 +19,8 @@ use crate::base::aims::PRIMARY;
 use crate::base::rpc::{Replied, Rpc};
 use crate::base::setting::Setting;
 use crate::base::signal::Signal;
+use crate::client::advice::Prerequisite;
+use crate::harness::advice::{Advice, Hazard};
 use crate::harness::config::RunConfig;
 use crate::harness::system_fault::SystemFault;
 use crate::systems::redis::command::Text;
@@ -28,7 +30,7 @@ const COMPLETED: SystemFault = SystemFault {
     name: "slot-migration",
     meaning: "moves the lock's slot to another shard of Redis Cluster, key by key",
     template: "migration of the lock's slot from {target}",
-    end: "the other shard owns the slot",
+    end: "automatically, once the other shard owns the slot",
     system: &FAULT_TARGETS,
     role: Some(PRIMARY),
     is_routine: true,
@@ -37,13 +39,13 @@ const ABANDONED: SystemFault = SystemFault {
     name: "abandoned-migration",
     meaning: "starts to move the lock's slot in Redis Cluster, and closes it after the first key, which strands that key",
     template: "abandoned migration of the lock's slot from {target}",
-    end: "the old shard keeps the slot",
+    end: "automatically, once the slot is closed",
     is_routine: false,
     ..COMPLETED
 };
 pub(crate) const FAULTS: &[&SystemFault] = &[&COMPLETED, &ABANDONED];
 
-pub(in crate::systems::redis) const MIGRATION: Setting = Setting::choice(
+const MIGRATION: Setting = Setting::choice(
     "cluster_migration",
     &["none", "completed", "abandoned"],
     "whether the lock's slot is moved to another shard during the run",
@@ -52,17 +54,28 @@ pub(in crate::systems::redis) const MIGRATION: Setting = Setting::choice(
     "An alias for a fault at `cluster_migration_at`: `completed` for `slot-migration`, and `abandoned` for \
      `abandoned-migration`.",
 );
-pub(in crate::systems::redis) const MIGRATION_AT: Setting = Setting::duration(
+const MIGRATION_AT: Setting = Setting::duration(
     "cluster_migration_at",
     Duration::from_secs(1),
     "time at which the slot starts to move",
 );
-pub(in crate::systems::redis) const MIGRATION_PAUSE: Setting = Setting::duration(
+const MIGRATION_PAUSE: Setting = Setting::duration(
     "cluster_migration_pause",
     Duration::from_millis(10),
     "time that the slot's other keys take to move, after each lock or token counter",
 )
 .varying_up_to(Duration::from_millis(100));
+
+pub(super) const MIGRATES: Prerequisite =
+    Prerequisite { of: MIGRATION_AT.name, setting: &MIGRATION, options: &["completed", "abandoned"] };
+
+pub(in crate::systems::redis) const SETTINGS: &[Setting] = &[MIGRATION, MIGRATION_AT, MIGRATION_PAUSE];
+
+pub(in crate::systems::redis) const ADVICE: &[Advice] = &[
+    Advice::on(&MIGRATION).safe(&[(Hazard::StrandedKey, &["completed", "none"])]),
+    Advice::on(&MIGRATION_AT).needs(&MIGRATION, MIGRATES.options),
+    Advice::on(&MIGRATION_PAUSE).needs(&MIGRATION, MIGRATES.options).or_any_of(FAULTS),
+];
 
 /// The shard to which the slot moves from shard 0.
 pub(super) const TARGET_SHARD: usize = 1;
@@ -129,6 +142,7 @@ impl Process {
             Request::Restore(key, value, ttl_ms) if conf.slot == SlotState::Importing => {
                 let deadline_ms = ttl_ms.map(|it| self.node.wall_ms() + it);
                 self.member.server.transfer(Change::Stored { key, value, deadline_ms });
+                self.start_importing();
             }
             Request::MoveKey | Request::Restore(..) => return Response::Error,
             Request::Assign => self.update(|state| {
@@ -137,6 +151,14 @@ impl Process {
             }),
         }
         Response::Done
+    }
+
+    /// Notes that a key or a redirected client has reached a node that imports the slot. Until then, it is no authority
+    /// for the lock: if the source dies, no client is sent here.
+    pub(super) fn start_importing(&self) {
+        if self.state.borrow().conf.slot == SlotState::Importing {
+            self.update(|state| state.has_imported = true);
+        }
     }
 
     async fn move_key(&self) -> Response {
@@ -180,27 +202,25 @@ enum Ending {
 /// The migrations that the operator has been told to carry out.
 #[derive(Debug, Default)]
 struct Orders {
-    endings: RefCell<Vec<Ending>>,
+    placed: RefCell<Vec<(Ending, Firing)>>,
     arrival: Signal,
 }
 
 impl Orders {
-    /// Adds an order. The slot moves in one direction only, so this returns `false` after a completed migration.
-    fn place(&self, ending: Ending) -> bool {
-        if self.endings.borrow().contains(&Ending::Completed) {
-            return false;
+    /// Adds an order, unless a completed migration precedes it: the slot moves in one direction only.
+    fn place(&self, ending: Ending, firing: Firing) {
+        if self.placed.borrow().iter().all(|(earlier, _)| *earlier != Ending::Completed) {
+            self.placed.borrow_mut().push((ending, firing));
+            self.arrival.notify_all();
         }
-        self.endings.borrow_mut().push(ending);
-        self.arrival.notify_all();
-        true
     }
 
     /// Waits for the order with this 0-based number.
-    async fn nth(&self, number: usize) -> Ending {
-        while self.endings.borrow().len() <= number {
+    async fn nth(&self, number: usize) -> (Ending, Firing) {
+        while self.placed.borrow().len() <= number {
             self.arrival.next().await;
         }
-        self.endings.borrow()[number]
+        self.placed.borrow()[number].clone()
     }
 }
 
@@ -218,7 +238,7 @@ pub(super) fn add_operator(world: &mut World, layout: &Layout, nodes: &[NodeId],
     let orders = Rc::new(Orders::default());
     for (kind, ending) in [(COMPLETED, Ending::Completed), (ABANDONED, Ending::Abandoned)] {
         let orders = orders.clone();
-        system_fault::handle(world, kind.name, move |_| orders.place(ending));
+        system_fault::handle(world, kind.name, move |_, firing| orders.place(ending, firing));
     }
 
     let of_shard =
@@ -232,12 +252,12 @@ pub(super) fn add_operator(world: &mut World, layout: &Layout, nodes: &[NodeId],
             let timer = async {
                 let Some(ending) = configured else { return };
                 node.idle(start).await;
-                orders.place(ending);
+                orders.place(ending, Firing::default());
             };
             let work = async {
                 for number in 0.. {
-                    let ending = orders.nth(number).await;
-                    while operator.reshard(&node, ending).await.is_none() {
+                    let (ending, firing) = orders.nth(number).await;
+                    while operator.reshard(&node, ending, &firing).await.is_none() {
                         node.idle(TIMEOUT).await;
                     }
                 }
@@ -249,7 +269,7 @@ pub(super) fn add_operator(world: &mut World, layout: &Layout, nodes: &[NodeId],
 
 impl Operator {
     /// Returns `None` after an error.
-    async fn reshard(&self, node: &Node, ending: Ending) -> Option<()> {
+    async fn reshard(&self, node: &Node, ending: Ending, firing: &Firing) -> Option<()> {
         let send = async |to, request| {
             Some(call(node, to, request, 3 * TIMEOUT).await).filter(|it| *it != Response::Error)
         };
@@ -264,15 +284,22 @@ impl Operator {
         };
         let target = open(&self.shards[1], SlotState::Importing).await?;
         let source = open(&self.shards[0], SlotState::Migrating).await?;
-        let mut last = Request::Assign;
         while send(source, Request::MoveKey).await? == Response::Done {
+            firing.record();
             node.idle(node.draw_duration(self.pause.clone())).await;
             if ending == Ending::Abandoned {
-                last = Request::Open(SlotState::Stable);
                 break;
             }
         }
+        let last = match ending {
+            Ending::Completed => Request::Assign,
+            Ending::Abandoned => Request::Open(SlotState::Stable),
+        };
         send(target, last.clone()).await?;
+        // Even an empty slot changes hands, which redirects the clients.
+        if ending == Ending::Completed {
+            firing.record();
+        }
         send(source, last).await.map(drop)
     }
 }

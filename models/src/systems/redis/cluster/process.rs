@@ -56,6 +56,8 @@ pub(super) struct State {
     pub(super) is_down: bool,
     /// Whether a key is on its way to another node.
     pub(super) is_moving_key: bool,
+    /// Whether it imports the slot, and has received a key or a request for it.
+    pub(super) has_imported: bool,
     /// The last time at which the node lacked a majority.
     pub(super) minority_ms: Option<i64>,
     pub(super) restarted_ms: Option<i64>,
@@ -83,6 +85,7 @@ impl Process {
             unsent_votes: Vec::new(),
             is_down: !is_first,
             is_moving_key: false,
+            has_imported: false,
             minority_ms: None,
             restarted_ms: (!is_first).then_some(now_ms),
         });
@@ -155,6 +158,7 @@ impl Process {
         if follows.is_some() || state.conf.map.lock_shard != before.map.lock_shard {
             state.conf.slot = SlotState::Stable;
         }
+        state.has_imported &= state.conf.slot == SlotState::Importing;
         self.update_cluster_state(state, self.node.wall_ms());
         self.record_standing(state, is_new);
         if state.conf != before {
@@ -165,7 +169,7 @@ impl Process {
     /// Tells the history and the faults what this node is to the lock.
     fn record_standing(&self, state: &State, has_new_role: bool) {
         let owns_slot = state.conf.map.lock_shard == self.shard();
-        let serves_slot = owns_slot || state.conf.slot == SlotState::Importing;
+        let serves_slot = owns_slot || state.has_imported;
         let standing = match self.in_shard.get() {
             _ if !serves_slot => Standing::Replica,
             Standing::Primary if state.is_down => Standing::RefusesWrites,

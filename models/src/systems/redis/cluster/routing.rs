@@ -100,6 +100,10 @@ impl Process {
 
 impl Gate for Process {
     fn reject(&self, command: &Command, is_asking: bool) -> Option<Reply> {
-        self.rejection(command, is_asking).map(Rejection::to_reply)
+        let rejection = self.rejection(command, is_asking);
+        if is_asking && rejection.is_none() {
+            self.start_importing();
+        }
+        rejection.map(Rejection::to_reply)
     }
 }

@@ -10,14 +10,15 @@ use super::Redlock;
 use crate::base::aims::PRIMARY;
 use crate::base::aims::{FaultTargets, NodeCount, NodeInfo, Point, SERVERS};
 use crate::base::setting::Setting;
+use crate::base::setting::settings;
 use crate::client::lock::{Family, Service};
+use crate::harness::advice::{ANY, Advice};
 use crate::harness::config::RunConfig;
 use crate::harness::requests::{REQUEST_TIMEOUT, RESENDS};
 use crate::harness::run::run_with;
 use crate::recording::availability::Availability;
 use crate::recording::recorder::Recorder;
 use crate::recording::tenures::Tenures;
-use crate::systems::redis::memory::{POLICY, TURNOVER};
 use crate::systems::redis::persistence::{FSYNC, LOADING, PERSISTENCE};
 use crate::systems::redis::records::Records;
 use crate::systems::redis::server::Server;
@@ -44,7 +45,11 @@ pub(super) const FAMILY: Family = Family {
         ],
         events: &[],
     },
-    settings: &[COUNT, NODE_TIMEOUT, PERSISTENCE, FSYNC, LOADING, POLICY, TURNOVER, REQUEST_TIMEOUT, RESENDS],
+    settings: settings![
+        &[COUNT, NODE_TIMEOUT, PERSISTENCE, FSYNC, LOADING],
+        crate::systems::redis::memory::SETTINGS,
+        &[REQUEST_TIMEOUT, RESENDS]
+    ],
     run: run_with::<Servers>,
 };
 
@@ -59,6 +64,12 @@ pub(in crate::systems::redis) const NODE_TIMEOUT: Setting = Setting::duration(
     "Should be much shorter than the lease. For redsync it limits connection attempts and resends, but not the \
      wait for a response.",
 );
+
+pub(in crate::systems::redis) const ADVICE: &[Advice] =
+    &[Advice::on(&NODE_TIMEOUT).apply(&[(ANY, "have the client wait at most {} for each server")]).except(
+        "clients that use request_timeout for each server, such as redlock-py",
+        super::lacks_node_timeout,
+    )];
 
 /// N independent Redis servers.
 #[derive(Debug)]

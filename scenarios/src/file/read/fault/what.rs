@@ -14,7 +14,7 @@ impl FaultParser<'_, '_, '_> {
         let keys = kind.own_keys();
         if kind.needs_one && keys.iter().all(|key| !self.section.has(key)) {
             let names: Vec<String> = keys.iter().map(|key| format!("`{}`", key.name)).collect();
-            let message = format!("a `{}` fault needs {}", kind.name, names.join(" or "));
+            let message = format!("{} needs {}", kind.with_article(), names.join(" or "));
             let problem = Problem::new(self.section.at.clone(), message).label("both are missing");
             self.reader.report(problem.help(format!("for example: {}", keys[0].line())));
             return None;

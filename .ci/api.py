@@ -2,7 +2,7 @@
 
 Usage: python3 .ci/api.py DIRECTORY_OF_THE_PAGES
 
-It reads only the anchors of those pages. Links from elsewhere depend on them, so they are stable, unlike rustdoc's JSON.
+It reads only the anchors of those pages. Outside links depend on them, so they are stable, unlike rustdoc's JSON.
 """
 
 from __future__ import annotations

@@ -16,7 +16,7 @@ fn browser_the_page_leads_with_the_decision_and_shows_each_fix() {
     let ran = fencepost(
         &[flags, vec!["--pauses", log.to_str().unwrap(), "--report", page.to_str().unwrap()]].concat(),
     );
-    assert!(ran.stdout.contains("\\<b\\>gc.log: the log stops"), "{}{}", ran.stdout, ran.stderr);
+    assert!(ran.stdout.contains("&lt;b&gt;gc.log: the log stops"), "{}{}", ran.stdout, ran.stderr);
     let html = fs::read_to_string(&page).unwrap();
     assert!(html.contains("gc.log: the log stops") && !html.contains("<b>gc.log"));
     assert_eq!(html.matches("<b>Same run with --fence cas</b>").count(), 2);

@@ -1,24 +1,18 @@
 //! Retry policies for an indeterminate write or charge whose first attempt arrives late.
 
-use std::time::Duration;
-
 use fencepost_checker::history::{DebitId, Event, FenceMode, Record, RefuseReason, RetryPolicy, Value};
-use fencepost_models::catalogue;
-use fencepost_models::harness::config::RunConfig;
 use fencepost_models::harness::run::{RunOutput, run};
-use fencepost_sim::fault::{Fault, FaultKind, Target, Trigger};
+use fencepost_sim::fault::FaultKind;
+
+use crate::support::faults::{MS, SECOND, after_first_grant, at_point, node, temporary};
+use crate::support::runs::{events, run_config, unfenced_ledger};
 
 /// Configures one client with a 1 s timeout, whose first write or charge is delayed by 2 s.
 fn run_with(retry_writes: RetryPolicy, workload: &str, fence: FenceMode) -> RunOutput {
-    let (lock, workload) = (catalogue::lock("redis").unwrap(), catalogue::workload(workload).unwrap());
-    let mut config = RunConfig::new(1, lock, workload, fence);
+    let mut config = run_config(1, "redis", workload, fence);
     (config.clients, config.jobs, config.retry_writes) = (1, 1, retry_writes);
-    config.faults = vec![Fault {
-        what: FaultKind::HoldMessage { to: Target::Node("ledger".to_owned()) },
-        target: Target::Node("client-1".to_owned()),
-        when: Trigger::Point { name: "before-write".to_owned(), passing: 1 },
-        lasts_ns: Some(Duration::from_secs(2).as_nanos() as i64),
-    }];
+    let delay = FaultKind::HoldMessage { to: node("ledger") };
+    config.faults = vec![temporary(delay, node("client-1"), at_point("before-write", 1), 2 * SECOND)];
     run(&config)
 }
 
@@ -32,7 +26,7 @@ fn booked(output: &RunOutput) -> Vec<DebitId> {
         },
         _ => None,
     };
-    output.entries.iter().filter_map(|entry| debit(&entry.event)).collect()
+    events(output).filter_map(debit).collect()
 }
 
 fn refusals(output: &RunOutput) -> Vec<RefuseReason> {
@@ -40,14 +34,14 @@ fn refusals(output: &RunOutput) -> Vec<RefuseReason> {
         Event::Refuse(refuse) => Some(refuse.reason),
         _ => None,
     };
-    output.entries.iter().filter_map(|entry| reason(&entry.event)).collect()
+    events(output).filter_map(reason).collect()
 }
 
 #[test]
 fn never_sends_only_once() {
     let output = run_with(RetryPolicy::Never, "ledger", FenceMode::Off);
     assert_eq!(booked(&output), [DebitId(1)]);
-    assert!(output.entries.iter().any(|entry| matches!(entry.event, Event::Cease(_))), "the lock runs out");
+    assert!(events(&output).any(|event| matches!(event, Event::Cease(_))), "the lock runs out");
 }
 
 #[test]
@@ -76,16 +70,11 @@ fn recompute_sends_a_new_debit_and_only_an_ordering_fence_rejects_the_first() {
 
 #[test]
 fn recompute_observes_a_write_that_has_since_been_applied() {
-    let (lock, workload) = (catalogue::lock("redis").unwrap(), catalogue::workload("ledger").unwrap());
-    let mut config = RunConfig::new(1, lock, workload, FenceMode::Off);
+    let mut config = unfenced_ledger(1, "redis");
     (config.clients, config.jobs, config.retry_writes) = (1, 1, RetryPolicy::Recompute);
     // The response is lost, not the write.
-    config.faults = vec![Fault {
-        what: FaultKind::HoldMessage { to: Target::Node("client-1".to_owned()) },
-        target: Target::Node("ledger".to_owned()),
-        when: Trigger::Event { name: "grant".to_owned(), occurrence: 1, after_ns: 100_000_000 },
-        lasts_ns: Some(Duration::from_secs(20).as_nanos() as i64),
-    }];
+    let delay = FaultKind::HoldMessage { to: node("client-1") };
+    config.faults = vec![temporary(delay, node("ledger"), after_first_grant(100 * MS), 20 * SECOND)];
     let output = run(&config);
     assert_eq!(booked(&output), [DebitId(1)]);
     let last_read = output.entries.iter().rev().find_map(|entry| match &entry.event {

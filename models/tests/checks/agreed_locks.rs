@@ -4,79 +4,51 @@ use std::time::Duration;
 
 use fencepost_checker::analysis::Line;
 use fencepost_checker::finding::Blame;
-use fencepost_checker::history::{End, EndCause, Entry, Event, F, FenceMode, Nemesis};
-use fencepost_checker::{Analysis, analyse};
-use fencepost_models::catalogue;
+use fencepost_checker::history::{End, EndCause, Entry, Event, F, Nemesis};
 use fencepost_models::harness::config::RunConfig;
-use fencepost_models::harness::run::{RunOutput, run};
-use fencepost_sim::fault::{Fault, FaultKind, PauseCause, Share, Target, Trigger};
+use fencepost_models::harness::run::RunOutput;
+use fencepost_sim::fault::{Fault, FaultKind, Share, Target};
 
-const SECOND: i64 = 1_000_000_000;
+use crate::support::faults::{
+    GC_PAUSE, SECOND, after_event, after_first_grant, every, pause_at, role, temporary,
+};
+use crate::support::runs::{events, exactly_s, judged, set, times_ns, times_s, unfenced_ledger};
 
 /// Two clients with one job each.
 fn two_clients(lock: &str, lease_s: u64, work_s: u64) -> RunConfig {
-    let (lock, workload) = (catalogue::lock(lock).unwrap(), catalogue::workload("ledger").unwrap());
-    let mut config = RunConfig::new(1, lock, workload, FenceMode::Off);
+    let mut config = unfenced_ledger(1, lock);
     (config.clients, config.jobs, config.renewals) = (2, 1, 2);
     config.lease = Duration::from_secs(lease_s);
-    config.work = Duration::from_secs(work_s)..=Duration::from_secs(work_s);
+    config.work = exactly_s(work_s);
     config
 }
 
-fn set(config: &mut RunConfig, name: &str, duration_s: i64) {
-    let setting = config.lock.family.settings.iter().find(|setting| setting.name == name).unwrap();
-    config.settings.set(setting, duration_s * SECOND, duration_s * SECOND);
-}
-
-fn judged(config: &RunConfig) -> (RunOutput, Analysis) {
-    let output = run(config);
-    let analysis = analyse(&output.header, &output.entries).unwrap();
-    assert!(output.struck.iter().all(|struck| *struck), "every fault of a test strikes");
-    (output, analysis)
-}
-
-fn role(name: &str) -> Target {
-    Target::Role(name.to_owned())
-}
-
-fn pause(target: &str, point: &str, lasts_s: i64) -> Fault {
-    let when = Trigger::Point { name: point.to_owned(), passing: 1 };
-    let (what, lasts_ns) = (FaultKind::Pause { cause: PauseCause::Gc }, Some(lasts_s * SECOND));
-    Fault { what, target: role(target), when, lasts_ns }
-}
-
 fn after_grant(what: FaultKind, target: Target, after_s: i64, lasts_s: i64) -> Fault {
-    let when = Trigger::Event { name: "grant".to_owned(), occurrence: 1, after_ns: after_s * SECOND };
-    Fault { what, target, when, lasts_ns: Some(lasts_s * SECOND) }
+    temporary(what, target, after_first_grant(after_s * SECOND), lasts_s * SECOND)
 }
 
 fn grants(output: &RunOutput) -> usize {
-    let is_grant = |event: &Event| matches!(event, Event::Ok(op) if op.f == F::Acquire);
-    output.entries.iter().filter(|entry| is_grant(&entry.event)).count()
+    events(output).filter(|event| matches!(event, Event::Ok(op) if op.f == F::Acquire)).count()
 }
 
 fn refused(output: &RunOutput, f: F) -> usize {
-    let is_refused = |event: &Event| matches!(event, Event::Fail(op) if op.f == f);
-    output.entries.iter().filter(|entry| is_refused(&entry.event)).count()
+    events(output).filter(|event| matches!(event, Event::Fail(op) if op.f == f)).count()
 }
 
 fn ends(output: &RunOutput) -> impl Iterator<Item = &End> {
-    output
-        .entries
-        .iter()
-        .filter_map(|entry| if let Event::End(end) = &entry.event { Some(end) } else { None })
+    events(output).filter_map(|event| if let Event::End(end) = event { Some(end) } else { None })
 }
 
 /// The holder is paused for 8 s, with a TTL of 30 s.
 #[test]
 fn a_failed_health_check_ends_a_session_before_its_ttl() {
     let mut config = two_clients("consul-no-delay", 30, 5);
-    config.faults = vec![pause("holder", "work", 8)];
+    config.faults = vec![pause_at("holder", "work", 8 * SECOND)];
     let (output, analysis) = judged(&config);
     assert!(ends(&output).all(|end| end.cause == EndCause::Released), "without one nothing happens");
     assert_eq!(analysis.findings, []);
 
-    set(&mut config, "consul_check_fails_after", 3);
+    set(&mut config, "consul_check_fails_after", 3 * SECOND);
     let (output, analysis) = judged(&config);
     assert_eq!(ends(&output).next().unwrap().cause, EndCause::Evicted);
     assert_eq!(analysis.contract.tenure, Line::Broken);
@@ -90,9 +62,9 @@ fn an_isolated_zookeeper_client_expires_its_session_after_four_thirds_of_the_tim
     config.renewals = 3;
     config.faults = vec![after_grant(FaultKind::Isolate, role("holder"), 1, 40)];
     let (output, _) = judged(&config);
-    let stopped = output.entries.iter().find(|entry| matches!(entry.event, Event::Cease(_))).unwrap();
+    let stopped_s = times_s(&output, |event| matches!(event, Event::Cease(_)))[0];
     // The client checks for expiry between two attempts to connect, each of which takes 3 s and a random delay.
-    assert!((12..15).contains(&(stopped.time_ns / SECOND.unsigned_abs())), "{stopped:?}");
+    assert!((12..15).contains(&stopped_s), "{stopped_s} s");
 }
 
 /// Chubby has no master for 20 s, and the lease is 12 s.
@@ -114,7 +86,7 @@ fn a_modify_index_that_is_read_late_is_the_next_holders() {
     for (lock, faults) in [("consul-late-index", 1), ("consul", 0)] {
         let mut config = two_clients(lock, 10, 4);
         set(&mut config, "consul_lock_delay", 0);
-        config.faults = vec![pause("waiter", "after-acquire", 22)];
+        config.faults = vec![pause_at("waiter", "after-acquire", 22 * SECOND)];
         let (_, analysis) = judged(&config);
         assert_eq!(analysis.counts.token_faults, faults, "{lock}");
     }
@@ -126,8 +98,8 @@ fn while_a_call_hangs_for_a_minute_there_are_two_leaders_for_45_seconds() {
     for (lock, expected_s) in [("kubernetes-2017", 42..=47), ("kubernetes", 0..=0)] {
         let mut config = two_clients(lock, 15, 100);
         config.renewals = 7;
-        let servers = Target::Some { role: "server".to_owned(), share: Share::All };
-        config.faults = vec![after_grant(FaultKind::HoldMessage { to: servers }, role("holder"), 1, 60)];
+        config.faults =
+            vec![after_grant(FaultKind::HoldMessage { to: every("server") }, role("holder"), 1, 60)];
         let (_, analysis) = judged(&config);
         let both_s = analysis.times.double_holder_ns / SECOND.unsigned_abs();
         assert!(expected_s.contains(&both_s), "{lock}: {both_s} s");
@@ -139,14 +111,11 @@ fn while_a_call_hangs_for_a_minute_there_are_two_leaders_for_45_seconds() {
 fn a_resumed_leader_keeps_leading_until_its_renew_deadline() {
     let mut config = two_clients("kubernetes", 15, 100);
     config.renewals = 7;
-    config.faults = vec![after_grant(FaultKind::Pause { cause: PauseCause::Gc }, role("holder"), 5, 25)];
+    config.faults = vec![after_grant(GC_PAUSE, role("holder"), 5, 25)];
     let (output, analysis) = judged(&config);
-    let resumed = |event: &Event| matches!(event, Event::Nemesis(Nemesis::Resume { .. }));
-    let stopped = |event: &Event| matches!(event, Event::Cease(_));
-    let when = |is_it: &dyn Fn(&Event) -> bool| {
-        output.entries.iter().find(|entry| is_it(&entry.event)).unwrap().time_ns
-    };
-    assert_eq!((when(&stopped) - when(&resumed)) / SECOND as u64, 10);
+    let resumed_ns = times_ns(&output, |event| matches!(event, Event::Nemesis(Nemesis::Resume { .. })))[0];
+    let stopped_ns = times_ns(&output, |event| matches!(event, Event::Cease(_)))[0];
+    assert_eq!((stopped_ns - resumed_ns) / SECOND as u64, 10);
     assert_eq!(analysis.counts.double_holders, 1);
 }
 
@@ -156,7 +125,7 @@ fn a_step_of_the_leaders_clock_does_not_move_the_lock_delay() {
     for by_s in [20, -20] {
         let mut config = two_clients("consul", 10, 2);
         let step = after_grant(FaultKind::ClockStep { by_ns: by_s * SECOND }, role("leader"), 24, 60);
-        config.faults = vec![pause("holder", "before-write", 45), step];
+        config.faults = vec![pause_at("holder", "before-write", 45 * SECOND), step];
         let (_, analysis) = judged(&config);
         assert_eq!((analysis.contract.delay, analysis.contract.exclusion), (Line::Kept, Line::Kept));
         assert_eq!(analysis.counts.double_holders, 1, "the next grant precedes the end of the pause");
@@ -167,7 +136,7 @@ fn a_step_of_the_leaders_clock_does_not_move_the_lock_delay() {
 #[test]
 fn a_waiter_whose_session_has_ended_begins_a_new_one() {
     let mut config = two_clients("consul-no-delay", 10, 25);
-    config.faults = vec![after_grant(FaultKind::Pause { cause: PauseCause::Gc }, role("waiter"), 1, 35)];
+    config.faults = vec![after_grant(GC_PAUSE, role("waiter"), 1, 35)];
     let (output, _) = judged(&config);
     assert_eq!(grants(&output), 2);
 }
@@ -189,10 +158,9 @@ fn a_release_that_races_with_a_renewal_succeeds() {
 fn a_leader_unaware_of_its_election_does_not_wait_for_itself() {
     let mut config = two_clients("kubernetes", 15, 1);
     (config.clients, config.jobs, config.renewals) = (1, 2, 7);
-    let target = Target::Some { role: "server".to_owned(), share: Share::All };
-    let when = Trigger::Event { name: "release".to_owned(), occurrence: 1, after_ns: SECOND / 30 };
-    let what = FaultKind::SlowDisk { by_ns: 6 * SECOND };
-    config.faults = vec![Fault { what, target, when, lasts_ns: Some(4 * SECOND) }];
+    let stall = FaultKind::SlowDisk { by_ns: 6 * SECOND };
+    config.faults =
+        vec![temporary(stall, every("server"), after_event("release", 1, SECOND / 30), 4 * SECOND)];
     let (output, _) = judged(&config);
     let last_ns = output.entries.last().unwrap().time_ns;
     assert!(grants(&output) == 2 && last_ns < 15 * SECOND as u64, "{last_ns}");
@@ -202,7 +170,7 @@ fn a_leader_unaware_of_its_election_does_not_wait_for_itself() {
 #[test]
 fn a_waiter_in_jeopardy_does_not_report_a_grant() {
     let mut config = two_clients("chubby-no-delay", 12, 9);
-    config.faults = vec![after_grant(FaultKind::Pause { cause: PauseCause::Gc }, role("waiter"), 8, 40)];
+    config.faults = vec![after_grant(GC_PAUSE, role("waiter"), 8, 40)];
     let (output, _) = judged(&config);
     let is_over = |entry: &Entry| match &entry.event {
         Event::Ok(op) => op.f == F::Acquire && op.deadline_ns.is_some_and(|it| it <= entry.time_ns),
@@ -216,9 +184,8 @@ fn a_waiter_in_jeopardy_does_not_report_a_grant() {
 #[test]
 fn a_release_survives_a_master_failover() {
     let mut config = two_clients("chubby-no-delay", 12, 4);
-    let when = Trigger::Event { name: "release".to_owned(), occurrence: 1, after_ns: 0 };
     config.faults =
-        vec![Fault { what: FaultKind::Kill, target: role("leader"), when, lasts_ns: Some(60 * SECOND) }];
+        vec![temporary(FaultKind::Kill, role("leader"), after_event("release", 1, 0), 60 * SECOND)];
     let (output, _) = judged(&config);
     assert!(ends(&output).all(|end| end.cause == EndCause::Released));
     assert_eq!((grants(&output), refused(&output, F::Release)), (2, 0));
@@ -243,8 +210,8 @@ fn a_consul_monitor_gives_up_as_soon_as_the_leader_dies() {
         let mut config = RunConfig { seed, ..two_clients("consul-monitor-only", 15, 3) };
         config.faults = vec![after_grant(FaultKind::Kill, role("leader"), 1, 1)];
         let (output, _) = judged(&config);
-        let stopped = output.entries.iter().find(|entry| matches!(entry.event, Event::Cease(_)));
-        assert_eq!(stopped.map(|it| it.time_ns / SECOND.unsigned_abs()), Some(3), "seed {seed}");
+        let stopped_s = times_s(&output, |event| matches!(event, Event::Cease(_)));
+        assert_eq!(stopped_s.first(), Some(&3), "seed {seed}");
     }
 }
 
@@ -255,11 +222,7 @@ fn a_consul_holder_retries_a_renewal_each_second_but_only_for_one_ttl() {
         let mut config = RunConfig { clients: 1, ..two_clients("consul-monitor-only", 10, 18) };
         config.faults = vec![after_grant(FaultKind::Isolate, role("holder"), 2, cut_s)];
         let (output, _) = judged(&config);
-        let renewed = output.entries.iter().find(|it| matches!(&it.event, Event::Ok(op) if op.f == F::Renew));
-        assert_eq!(
-            renewed.map(|it| it.time_ns / SECOND.unsigned_abs()),
-            first_renewal_s,
-            "cut for {cut_s} s"
-        );
+        let renewed_s = times_s(&output, |event| matches!(event, Event::Ok(op) if op.f == F::Renew));
+        assert_eq!(renewed_s.first().copied(), first_renewal_s, "cut for {cut_s} s");
     }
 }

@@ -2,33 +2,31 @@
 
 use std::time::Duration;
 
+use fencepost_checker::Analysis;
 use fencepost_checker::history::{Event, FenceMode};
-use fencepost_checker::{Analysis, analyse};
-use fencepost_models::catalogue;
 use fencepost_models::harness::config::RunConfig;
 use fencepost_models::harness::run::run;
 use fencepost_sim::RunEnd;
-use fencepost_sim::fault::{Fault, FaultKind, Target, Trigger};
+use fencepost_sim::fault::FaultKind;
 
-const SECOND: i64 = 1_000_000_000;
+use crate::support::faults::{SECOND, at_point, role, temporary};
+use crate::support::runs::{analysed, events, run_config};
 
 /// Configures five workers and 100 accounts of about 1 s each, with a 0.3 ms round trip.
 fn config(lock: &str) -> RunConfig {
-    let (lock, workload) = (catalogue::lock(lock).unwrap(), catalogue::workload("batch").unwrap());
     let (one_way, second) = (Duration::from_micros(150), Duration::from_secs(1));
     RunConfig {
         clients: 5,
         jobs: 100,
         work: second..=2 * second,
         latency: one_way..=one_way,
-        ..RunConfig::new(1, lock, workload, FenceMode::Idempotency)
+        ..run_config(1, lock, "batch", FenceMode::Idempotency)
     }
 }
 
 fn finished(config: &RunConfig) -> Analysis {
-    let output = run(config);
+    let (output, analysis) = analysed(config);
     assert_eq!(output.end, RunEnd::Quiescent);
-    let analysis = analyse(&output.header, &output.entries).unwrap();
     assert_eq!((analysis.counts.jobs_finished, analysis.counts.double_debits), (100, 0));
     analysis
 }
@@ -37,10 +35,8 @@ fn finished(config: &RunConfig) -> Analysis {
 fn each_account_is_done_once_under_a_lock_of_its_own() {
     let output = run(&config("redis"));
     assert_eq!(output.header.locks.len(), 100);
-    let mut locks: Vec<u32> = output
-        .entries
-        .iter()
-        .filter_map(|entry| if let Event::Grant(tenure) = &entry.event { Some(tenure.lock.0) } else { None })
+    let mut locks: Vec<u32> = events(&output)
+        .filter_map(|event| if let Event::Grant(tenure) = event { Some(tenure.lock.0) } else { None })
         .collect();
     locks.sort_unstable();
     locks.dedup();
@@ -66,9 +62,7 @@ fn an_acquire_costs_one_round_trip() {
 
 #[test]
 fn another_worker_finishes_a_dead_workers_job() {
-    let when = Trigger::Point { name: "work".to_owned(), passing: 50 };
-    let target = Target::Role("holder".to_owned());
-    let faults = vec![Fault { what: FaultKind::Kill, target, when, lasts_ns: Some(SECOND) }];
+    let faults = vec![temporary(FaultKind::Kill, role("holder"), at_point("work", 50), SECOND)];
     let counts = finished(&RunConfig { faults, ..config("redis") }).counts;
     assert_eq!(counts.duplicate_runs, 1, "begun by the dead one, and by another one");
 }

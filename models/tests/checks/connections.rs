@@ -4,15 +4,15 @@ use std::cell::Cell;
 use std::rc::Rc;
 use std::time::Duration;
 
-use fencepost_checker::history::{Event, F, FenceMode, OpId, WorkerId};
+use fencepost_checker::history::{Event, F, OpId, WorkerId};
 use fencepost_models::base::rpc::{NoReply, Rpc, Traced};
-use fencepost_models::catalogue;
 use fencepost_models::harness::config::RunConfig;
 use fencepost_models::harness::run::run;
-use fencepost_sim::fault::{Fault, FaultKind, Target, Trigger};
+use fencepost_sim::fault::FaultKind;
 use fencepost_sim::{Incoming, Message, World};
 
-const SECOND: u64 = 1_000_000_000;
+use crate::support::faults::{SECOND, after_first_grant, at_time, node, permanent, temporary};
+use crate::support::runs::{events, exactly_s, unfenced_ledger};
 
 struct Answer;
 
@@ -43,12 +43,7 @@ fn later_answers(kill: bool) -> [Result<(), NoReply>; 2] {
         }
     });
     if kill {
-        world.add_faults(&[Fault {
-            what: FaultKind::Kill,
-            target: Target::Node("server".to_owned()),
-            when: Trigger::Time { ns: 10 * SECOND as i64 },
-            lasts_ns: None,
-        }]);
+        world.add_faults(&[permanent(FaultKind::Kill, node("server"), at_time(10 * SECOND))]);
     }
     world.run(Duration::from_secs(600));
     found.take().unwrap()
@@ -65,24 +60,16 @@ fn the_first_request_after_the_end_of_a_server_is_lost_and_the_next_one_is_not_s
 
 /// Returns the outcome of a write sent after the ledger has restarted from this fault.
 fn write_after(what: FaultKind) -> (Vec<&'static str>, u64) {
-    let (lock, workload) = (catalogue::lock("redis").unwrap(), catalogue::workload("ledger").unwrap());
-    let mut config = RunConfig::new(1, lock, workload, FenceMode::Off);
-    (config.clients, config.jobs) = (1, 1);
-    config.work = Duration::from_secs(3)..=Duration::from_secs(3);
-    config.faults = vec![Fault {
-        what,
-        target: Target::Node("ledger".to_owned()),
-        when: Trigger::Event { name: "grant".to_owned(), occurrence: 1, after_ns: SECOND as i64 },
-        lasts_ns: Some(SECOND as i64),
-    }];
-    let output = run(&config);
+    let faults = vec![temporary(what, node("ledger"), after_first_grant(SECOND), SECOND)];
+    let output =
+        run(&RunConfig { clients: 1, jobs: 1, work: exactly_s(3), faults, ..unfenced_ledger(1, "redis") });
     let outcome = |event: &Event| match event {
         Event::Ok(op) if op.f == F::Write => Some("ok"),
         Event::Fail(op) if op.f == F::Write => Some("fail"),
         Event::Info(op) if op.f == F::Write => Some("info"),
         _ => None,
     };
-    let outcomes = output.entries.iter().filter_map(|entry| outcome(&entry.event)).collect();
+    let outcomes = events(&output).filter_map(outcome).collect();
     (outcomes, output.entries.last().unwrap().time_ns)
 }
 
@@ -96,5 +83,5 @@ fn a_write_on_a_half_open_connection_is_indeterminate() {
     // A host that loses power closes nothing.
     let (outcomes, end_ns) = write_after(FaultKind::PowerOff);
     assert_eq!(outcomes, ["info"], "the write is not retried");
-    assert!(end_ns < 30 * SECOND, "the run does not stall");
+    assert!(end_ns < 30 * SECOND as u64, "the run does not stall");
 }

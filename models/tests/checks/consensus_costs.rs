@@ -6,18 +6,17 @@ use std::ops::Range;
 use std::rc::Rc;
 use std::time::Duration;
 
-use fencepost_checker::history::{Event, F, FenceMode, OpId};
-use fencepost_models::catalogue;
+use fencepost_checker::history::{Event, F, OpId};
 use fencepost_models::harness::config::RunConfig;
 use fencepost_models::harness::run::{RunOutput, run, run_watched};
-use fencepost_sim::fault::{Fault, FaultKind, Target, Trigger};
+use fencepost_sim::fault::{FaultKind, Trigger};
 use fencepost_sim::{DiskStep, HostId, PacketStep, Trace};
 
-const S: i64 = 1_000_000_000;
+use crate::support::faults::{SECOND, after_event, at_time, permanent, role};
+use crate::support::runs::unfenced_ledger;
 
 fn config(lock: &str) -> RunConfig {
-    let (lock, workload) = (catalogue::lock(lock).unwrap(), catalogue::workload("ledger").unwrap());
-    RunConfig::new(7, lock, workload, FenceMode::Off)
+    unfenced_ledger(7, lock)
 }
 
 /// Returns the number of requests and leader fsyncs for each uncontended acquire.
@@ -80,17 +79,14 @@ fn longest_wait_s(lock: &str, target: &str, what: FaultKind, when: Trigger) -> f
     let mut config = RunConfig { clients: 2, jobs: 60, ..config(lock) };
     config.work = Duration::from_millis(100)..=Duration::from_millis(200);
     config.attempts = 1;
-    config.faults = vec![Fault { what, target: Target::Role(target.to_owned()), when, lasts_ns: None }];
+    config.faults = vec![permanent(what, role(target), when)];
     let waits = acquires(&run(&config)).into_iter().map(|(_, time)| time.end - time.start);
-    waits.max().unwrap() as f64 / S as f64
+    waits.max().unwrap() as f64 / SECOND as f64
 }
 
 #[test]
 fn downtime_after_a_holder_crash() {
-    let died = |lock| {
-        let when = Trigger::Event { name: "grant".to_owned(), occurrence: 5, after_ns: S / 20 };
-        longest_wait_s(lock, "holder", FaultKind::Kill, when)
-    };
+    let died = |lock| longest_wait_s(lock, "holder", FaultKind::Kill, after_event("grant", 5, SECOND / 20));
     // The lease is 10 s, and up to a third of it has elapsed since the last renewal.
     for (lock, expected) in [
         ("etcd", 6.5..10.7),
@@ -108,7 +104,7 @@ fn downtime_after_a_holder_crash() {
 
 #[test]
 fn downtime_after_a_leader_crash() {
-    let died = |lock| longest_wait_s(lock, "leader", FaultKind::PowerOff, Trigger::Time { ns: 3 * S });
+    let died = |lock| longest_wait_s(lock, "leader", FaultKind::PowerOff, at_time(3 * SECOND));
     for (lock, expected) in [
         // One election timeout, plus the timeouts of requests to the dead leader. If a release was among
         // them, the other clients wait for the lease to expire.
@@ -126,7 +122,7 @@ fn downtime_after_a_leader_crash() {
 
 #[test]
 fn persistent_peer_connections_detect_a_crash_immediately() {
-    let died = |lock| longest_wait_s(lock, "leader", FaultKind::Kill, Trigger::Time { ns: 3 * S });
+    let died = |lock| longest_wait_s(lock, "leader", FaultKind::Kill, at_time(3 * SECOND));
     let waited = died("zookeeper");
     assert!(waited < 9.0, "{waited} s");
 }

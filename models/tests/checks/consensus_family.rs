@@ -2,18 +2,16 @@
 
 use std::time::Duration;
 
-use crate::support::cases;
 use fencepost_checker::analysis::Line;
 use fencepost_checker::history::FenceMode;
-use fencepost_checker::{Analysis, analyse};
-use fencepost_models::catalogue;
 use fencepost_models::harness::config::RunConfig;
-use fencepost_models::harness::run::run;
-use fencepost_sim::fault::{Fault, FaultKind, PauseCause, Shape, Share, Target, Trigger};
+use fencepost_sim::fault::{Fault, FaultKind, Shape, Share, Target};
 use proptest::prelude::*;
 use proptest::sample::select;
 
-const MS: i64 = 1_000_000;
+use crate::support::cases;
+use crate::support::faults::{GC_PAUSE, MS, after_event, at_time, every, role, temporary};
+use crate::support::runs::{analysed, run_config};
 
 /// Locks that guarantee mutual exclusion and increasing tokens.
 const LOCKS: [&str; 6] = ["etcd", "etcd-unchecked", "zookeeper", "zookeeper-herd", "consul", "chubby"];
@@ -25,15 +23,15 @@ fn ms(range: std::ops::Range<i64>) -> impl Strategy<Value = i64> {
 fn targets() -> impl Strategy<Value = Target> {
     let some = |role: &'static str| move |share| Target::Some { role: role.to_owned(), share };
     prop_oneof![
-        2 => Just(Target::Role("leader".to_owned())),
+        2 => Just(role("leader")),
         2 => select(vec![Share::One, Share::Minority, Share::Majority, Share::All]).prop_map(some("server")),
-        1 => select(vec!["holder", "waiter"]).prop_map(|role| Target::Role(role.to_owned())),
+        1 => select(vec!["holder", "waiter"]).prop_map(role),
     ]
 }
 
 fn faults() -> impl Strategy<Value = Vec<Fault>> {
     let alone = prop_oneof![
-        Just(FaultKind::Pause { cause: PauseCause::Gc }),
+        Just(GC_PAUSE),
         Just(FaultKind::Busy),
         Just(FaultKind::Kill),
         Just(FaultKind::Terminate),
@@ -49,34 +47,20 @@ fn faults() -> impl Strategy<Value = Vec<Fault>> {
         Just(FaultKind::FullDisk),
     ];
     let shapes = select(vec![Shape::One, Shape::Halves, Shape::Bridge, Shape::Ring]);
-    let servers = Target::Some { role: "server".to_owned(), share: Share::All };
-    let split = shapes.prop_map(move |shape| (FaultKind::Partition { shape }, servers.clone()));
+    let split = shapes.prop_map(|shape| (FaultKind::Partition { shape }, every("server")));
     let hit = prop_oneof![5 => (alone, targets()), 1 => split];
     let when = prop_oneof![
-        ms(0..40_000).prop_map(|ns| Trigger::Time { ns }),
-        (1_i64..6, ms(0..4_000)).prop_map(|(occurrence, after_ns)| Trigger::Event {
-            name: "grant".to_owned(),
-            occurrence,
-            after_ns,
-        }),
+        ms(0..40_000).prop_map(at_time),
+        (1_i64..6, ms(0..4_000))
+            .prop_map(|(occurrence, after_ns)| after_event("grant", occurrence, after_ns)),
     ];
-    let fault = (hit, when, ms(1..20_000)).prop_map(|((what, target), when, lasts_ns)| Fault {
-        what,
-        target,
-        when,
-        lasts_ns: Some(lasts_ns),
-    });
+    let fault = (hit, when, ms(1..20_000))
+        .prop_map(|((what, target), when, lasts_ns)| temporary(what, target, when, lasts_ns));
     prop::collection::vec(fault, 1..5)
 }
 
-fn judged(config: &RunConfig) -> Analysis {
-    let output = run(config);
-    analyse(&output.header, &output.entries).unwrap()
-}
-
 fn config(seed: u64, lock: &str) -> RunConfig {
-    let (lock, workload) = (catalogue::lock(lock).unwrap(), catalogue::workload("ledger").unwrap());
-    RunConfig::new(seed, lock, workload, FenceMode::ReadWrite)
+    run_config(seed, lock, "ledger", FenceMode::ReadWrite)
 }
 
 proptest! {
@@ -86,7 +70,7 @@ proptest! {
     fn grants_are_exclusive_and_tokens_increase(
         seed in 0_u64..1_000_000, lock in select(LOCKS.to_vec()), faults in faults(),
     ) {
-        let analysis = judged(&RunConfig { faults, ..config(seed, lock) });
+        let (_, analysis) = analysed(&RunConfig { faults, ..config(seed, lock) });
         let contract = analysis.contract;
         prop_assert!(!analysis.blame.unexplained);
         prop_assert_ne!(contract.exclusion, Line::Broken);
@@ -111,7 +95,7 @@ proptest! {
         config.lease = Duration::from_millis(lease_ms);
         config.work = Duration::from_millis(1)..=Duration::from_millis(lease_ms / 2);
         config.latency = Duration::from_micros(latency_us)..=Duration::from_micros(3 * latency_us);
-        let analysis = judged(&config);
+        let (_, analysis) = analysed(&config);
         prop_assert_eq!(analysis.counts.jobs_finished, config.planned_jobs());
         prop_assert_eq!(analysis.counts.double_holders, 0);
         let contract = analysis.contract;

@@ -1,11 +1,12 @@
 //! Clients on deployments other than their own.
 
-use fencepost_checker::analyse;
 use fencepost_checker::history::FenceMode;
 use fencepost_models::catalogue::{self, Library, base_lock, deployments, place};
 use fencepost_models::client::lock::LockInfo;
 use fencepost_models::harness::config::RunConfig;
 use fencepost_models::harness::run::run;
+
+use crate::support::runs::analysis_of;
 
 fn placed(client: &str, deployment: &str) -> Option<&'static str> {
     place(catalogue::lock(client).unwrap(), deployment).map(|it| it.name)
@@ -64,7 +65,7 @@ fn a_placed_client_finishes_the_jobs_that_it_finishes_at_home() {
     let finished = |lock| {
         let config = RunConfig::new(0, lock, catalogue::workload("ledger").unwrap(), FenceMode::Off);
         let output = run(&RunConfig { clients: 2, jobs: 1, ..config });
-        analyse(&output.header, &output.entries).unwrap().counts.jobs_finished
+        analysis_of(&output).counts.jobs_finished
     };
     for (client, _, lock) in pairs() {
         assert_eq!(finished(client), finished(lock), "{}", lock.name);

@@ -4,24 +4,22 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use fencepost_checker::history::{Event, F, FenceMode, GiveUpReason, JobId, WorkerId};
-use fencepost_models::catalogue;
 use fencepost_models::harness::config::RunConfig;
 use fencepost_models::harness::run::{RunOutput, run};
 use fencepost_sim::RunEnd;
-use fencepost_sim::fault::{Fault, FaultKind, Target, Trigger};
+use fencepost_sim::fault::{Fault, FaultKind};
 
-const SECOND: u64 = 1_000_000_000;
+use crate::support::faults::{MS, SECOND, after_first_grant, node};
+use crate::support::runs::{events, exactly_s, run_config};
 
 fn config(lock: &str, workload: &str) -> RunConfig {
-    let workload = catalogue::workload(workload).unwrap();
-    RunConfig::new(1, catalogue::lock(lock).unwrap(), workload, FenceMode::Off)
+    run_config(1, lock, workload, FenceMode::Off)
 }
 
 /// Takes a node down shortly after the first grant.
-fn without(mut config: RunConfig, node: &str, what: FaultKind, lasts_ns: Option<i64>) -> RunConfig {
-    let when = Trigger::Event { name: "grant".to_owned(), occurrence: 1, after_ns: SECOND as i64 / 10 };
-    config.faults = vec![Fault { what, target: Target::Node(node.to_owned()), when, lasts_ns }];
-    config
+fn without(config: RunConfig, name: &str, what: FaultKind, lasts_ns: Option<i64>) -> RunConfig {
+    let fault = Fault { what, target: node(name), when: after_first_grant(SECOND / 10), lasts_ns };
+    RunConfig { faults: vec![fault], ..config }
 }
 
 fn given_up(output: &RunOutput) -> Vec<(WorkerId, JobId, GiveUpReason)> {
@@ -29,7 +27,7 @@ fn given_up(output: &RunOutput) -> Vec<(WorkerId, JobId, GiveUpReason)> {
         Event::GiveUp(it) => Some((it.worker, it.job, it.reason)),
         _ => None,
     };
-    output.entries.iter().filter_map(|entry| given_up(&entry.event)).collect()
+    events(output).filter_map(given_up).collect()
 }
 
 /// Invocations of a kind that have no completion.
@@ -75,7 +73,7 @@ fn a_call_to_a_dead_service_ends_and_so_do_its_renewals() {
         match &entry.event {
             Event::Invoke(op) if op.f == F::Call => called_ns = entry.time_ns,
             Event::Info(op) | Event::Fail(op) if op.f == F::Call => {
-                assert!(entry.time_ns - called_ns <= longest_ns + SECOND / 1_000);
+                assert!(entry.time_ns - called_ns <= longest_ns + MS as u64);
             }
             _ => {}
         }
@@ -96,11 +94,11 @@ fn without_its_lock_server_a_run_ends_when_all_waiters_give_up() {
 fn retries_are_bounded_when_the_lease_is_shorter_than_the_work() {
     let mut config = config("redis-no-renewal", "invoice");
     config.lease = Duration::from_secs(1);
-    config.work = Duration::from_secs(3)..=Duration::from_secs(3);
+    config.work = exactly_s(3);
     (config.clients, config.jobs, config.attempts) = (1, 2, 5);
     let output = run(&config);
     let given_up = given_up(&output);
-    let begun = output.entries.iter().filter(|entry| matches!(entry.event, Event::Begin(_))).count();
+    let begun = events(&output).filter(|event| matches!(event, Event::Begin(_))).count();
     assert_eq!((output.end, given_up.len(), begun), (RunEnd::Quiescent, 2, 10));
     assert!(given_up.iter().all(|(.., reason)| *reason == GiveUpReason::Attempts));
 }

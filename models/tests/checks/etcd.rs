@@ -2,20 +2,18 @@
 
 use std::time::Duration;
 
-use fencepost_checker::history::{EndCause, Entry, Event, FenceMode};
-use fencepost_models::catalogue;
-use fencepost_models::harness::config::RunConfig;
+use fencepost_checker::history::{EndCause, Entry, Event};
 use fencepost_models::harness::run::run;
-use fencepost_sim::fault::{Fault, FaultKind, Target, Trigger};
+use fencepost_sim::fault::{Fault, FaultKind};
 
-const MS: i64 = 1_000_000;
+use crate::support::faults::{MS, after_first_grant, permanent, role};
+use crate::support::runs::unfenced_ledger;
 
 /// The leader checks for expiry every 500 ms, and revocation requires a write.
 const TURN_AND_WRITE: Duration = Duration::from_millis(510);
 
-fn kill(role: &str, after_ms: i64) -> Fault {
-    let when = Trigger::Event { name: "grant".to_owned(), occurrence: 1, after_ns: after_ms * MS };
-    Fault { what: FaultKind::Kill, target: Target::Role(role.to_owned()), when, lasts_ns: None }
+fn kill(target: &str, after_ms: i64) -> Fault {
+    permanent(FaultKind::Kill, role(target), after_first_grant(after_ms * MS))
 }
 
 fn first(entries: &[Entry], is_it: impl Fn(&Event) -> bool) -> Duration {
@@ -25,8 +23,7 @@ fn first(entries: &[Entry], is_it: impl Fn(&Event) -> bool) -> Duration {
 /// Returns when the lease of a holder that crashes immediately expires, relative to the grant and to the
 /// leader change, if any.
 fn life_of_a_lease(seed: u64, lease: Duration, faults: &[Fault]) -> (Duration, Duration) {
-    let workload = catalogue::workload("ledger").unwrap();
-    let mut config = RunConfig::new(seed, catalogue::lock("etcd").unwrap(), workload, FenceMode::Off);
+    let mut config = unfenced_ledger(seed, "etcd");
     (config.lease, config.clients, config.jobs) = (lease, 2, 1);
     config.faults = [&[kill("holder", 1)], faults].concat();
     let entries = run(&config).entries;

@@ -3,21 +3,21 @@
 use std::cell::Cell;
 use std::time::Duration;
 
-use fencepost_checker::analyse;
 use fencepost_checker::analysis::{Analysis, Line, Promise};
 use fencepost_checker::finding::{Blame, ClientBug, FindingKind};
 use fencepost_models::catalogue;
 use fencepost_models::harness::run::run;
 use fencepost_models::prelude::*;
-use fencepost_sim::fault::{Fault, FaultKind, PauseCause, Share, Target, Trigger};
+use fencepost_sim::fault::{Fault, FaultKind, Share, Target};
 use proptest::prelude::*;
 use proptest::sample::select;
 use proptest::test_runner::RngSeed;
 
 use crate::support::cases;
+use crate::support::faults::{MS, SECOND, at_point, at_time, every, pause_at, permanent, role};
+use crate::support::runs::analysed;
 use crate::swarm::faults;
 
-const SECOND: i64 = 1_000_000_000;
 const VARIANTS: &[&str] =
     &["timer", "age", "tombstone", "blind-put", "early", "no-put", "blind-renew", "no-renew", "blind-delete"];
 const CORRECT: &[&str] = VARIANTS.split_at(3).0;
@@ -127,8 +127,7 @@ fn config(variant: &str, faults: &[Fault]) -> RunConfig {
 }
 
 fn check(config: &RunConfig) -> Analysis {
-    let output = run(config);
-    let analysis = analyse(&output.header, &output.entries).unwrap();
+    let (_, analysis) = analysed(config);
     assert!(!analysis.blame.unexplained, "{:?}", analysis.findings);
     analysis
 }
@@ -139,14 +138,12 @@ fn over_seeds(config: RunConfig) -> Vec<Analysis> {
 }
 
 fn pause(point: &str) -> Fault {
-    let (what, when) =
-        (FaultKind::Pause { cause: PauseCause::Gc }, Trigger::Point { name: point.into(), passing: 1 });
-    Fault { what, target: Target::Role("holder".into()), when, lasts_ns: Some(15 * SECOND) }
+    pause_at("holder", point, 15 * SECOND)
 }
 
 fn on_server(what: FaultKind, at_ms: i64, lasts_ns: Option<i64>) -> Fault {
     let target = Target::Some { role: "server".into(), share: Share::One };
-    Fault { what, target, when: Trigger::Time { ns: at_ms * 1_000_000 }, lasts_ns }
+    Fault { what, target, when: at_time(at_ms * MS), lasts_ns }
 }
 
 #[test]
@@ -194,12 +191,8 @@ fn a_correct_counter_of_its_own_fences_a_paused_holder() {
 #[test]
 fn bad_tokens_of_its_own_are_blamed_on_the_client() {
     let pause = pause("before-write");
-    let behind = Fault {
-        what: FaultKind::ClockStep { by_ns: -60 * SECOND },
-        target: Target::Some { role: "client".into(), share: Share::All },
-        when: Trigger::Time { ns: 5 * SECOND },
-        lasts_ns: None,
-    };
+    let behind =
+        permanent(FaultKind::ClockStep { by_ns: -60 * SECOND }, every("client"), at_time(5 * SECOND));
     // A falling token does harm only if the newer holder gets to write, which a fenced read would prevent.
     let clock = RunConfig { fence: FenceMode::Write, ..minting("clock", &[behind, pause.clone()]) };
     for config in [minting("restarts", &[pause]), clock] {
@@ -245,7 +238,7 @@ fn a_grant_survives_a_power_loss_unless_fsync_lies() {
 
 #[test]
 fn a_batch_worker_remembers_versions_between_attempts() {
-    let config = config("timer", &[Fault { what: FaultKind::Kill, lasts_ns: None, ..pause("work") }]);
+    let config = config("timer", &[permanent(FaultKind::Kill, role("holder"), at_point("work", 1))]);
     let analysis = check(&RunConfig { workload: catalogue::workload("batch").unwrap(), ..config });
     assert_eq!(analysis.counts.jobs_finished, 4);
 }

@@ -3,15 +3,16 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use crate::support::{Witness, cases};
 use fencepost_checker::history::{Event, FenceMode, Nemesis, Recover};
 use fencepost_models::catalogue;
 use fencepost_models::harness::config::RunConfig;
 use fencepost_models::harness::run::{RunOutput, run};
-use fencepost_sim::fault::{Fault, FaultKind, Target, Trigger};
+use fencepost_sim::fault::{Fault, FaultKind};
 use proptest::prelude::*;
 
-const MS: u64 = 1_000_000;
+use crate::support::faults::{MS, after_first_grant, node, temporary};
+use crate::support::runs::{exactly_s, run_config, times_ns};
+use crate::support::{Witness, cases};
 
 fn ms(ms: u64) -> Duration {
     Duration::from_millis(ms)
@@ -19,19 +20,17 @@ fn ms(ms: u64) -> Duration {
 
 /// One client that works for a second and writes at once; each fsync takes a second.
 fn slow_disk() -> RunConfig {
-    let (lock, workload) = (catalogue::lock("redis").unwrap(), catalogue::workload("ledger").unwrap());
-    let mut config = RunConfig::new(1, lock, workload, FenceMode::Write);
+    let mut config = run_config(1, "redis", "ledger", FenceMode::Write);
     (config.clients, config.jobs) = (1, 2);
-    config.work = ms(1_000)..=ms(1_000);
-    config.fsync = ms(1_000)..=ms(1_000);
+    config.work = exactly_s(1);
+    config.fsync = exactly_s(1);
     config.timeout = ms(3_000);
     config
 }
 
 /// Creates a ledger fault at an offset from the first grant. The first write is applied at offset 1 s.
 fn fault(what: FaultKind, after_ms: i64, lasts_ms: i64) -> Fault {
-    let when = Trigger::Event { name: "grant".to_owned(), occurrence: 1, after_ns: after_ms * MS as i64 };
-    Fault { what, target: Target::Node("ledger".to_owned()), when, lasts_ns: Some(lasts_ms * MS as i64) }
+    temporary(what, node("ledger"), after_first_grant(after_ms * MS), lasts_ms * MS)
 }
 
 /// Returns the time, in milliseconds, and the state of each recovery.
@@ -39,7 +38,7 @@ fn recoveries(output: &RunOutput) -> Vec<(u64, &Recover)> {
     let mut found = Vec::new();
     for entry in &output.entries {
         if let Event::Recover(recover) = &entry.event {
-            found.push((entry.time_ns / MS, recover));
+            found.push((entry.time_ns / MS as u64, recover));
         }
     }
     found
@@ -67,14 +66,8 @@ fn recovery_syncs_the_page_cache_before_serving_reads() {
     let output = run(&config);
     let found = recoveries(&output);
     assert_eq!(found[0].1.record.version, 1, "the page cache survives a kill");
-    let restarted_ms = |nth: usize| {
-        let restarts = output
-            .entries
-            .iter()
-            .filter(|entry| matches!(entry.event, Event::Nemesis(Nemesis::Restart { .. })));
-        restarts.map(|entry| entry.time_ns / MS).nth(nth).unwrap()
-    };
-    assert_eq!(found[0].0 - restarted_ms(0), 2_000, "the new log and its name are durable first");
+    let restarted_ns = times_ns(&output, |event| matches!(event, Event::Nemesis(Nemesis::Restart { .. })))[0];
+    assert_eq!(found[0].0 - restarted_ns / MS as u64, 2_000, "the new log and its name are durable first");
     assert!(found[1].1.record.version >= 1, "and is on the disk from then on");
     Witness::default().follow(&output);
 }

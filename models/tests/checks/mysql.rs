@@ -5,14 +5,15 @@ use std::time::Duration;
 
 use fencepost_checker::finding::{Blame, ClientBug, ResourceFault, ServiceFault};
 use fencepost_checker::history::{EndCause, Event, FenceMode};
-use fencepost_checker::{Analysis, analyse, linearizability};
+use fencepost_checker::{Analysis, linearizability};
 use fencepost_models::catalogue;
 use fencepost_models::harness::config::RunConfig;
-use fencepost_models::harness::run::{RunOutput, run, run_compact_inspected};
-use fencepost_sim::fault::{Fault, FaultKind, PauseCause, Target, Trigger};
+use fencepost_models::harness::run::{RunOutput, run_compact_inspected};
+use fencepost_sim::fault::FaultKind;
 
-const MS: i64 = 1_000_000;
-const PAUSE: FaultKind = FaultKind::Pause { cause: PauseCause::Gc };
+use crate::support::faults::{MS, SECOND, after_first_grant, cut_to, node, pause_at, role, temporary};
+use crate::support::runs::{choose, exactly_ms, judged, set, unfenced_ledger};
+
 const FORGOTTEN: Blame = Blame::Service(ServiceFault::EarlyEnd(EndCause::Forgotten));
 const LOST_WRITE: Blame = Blame::Resource(ResourceFault::LostWrite);
 
@@ -21,60 +22,44 @@ const LOST_WRITE: Blame = Blame::Resource(ResourceFault::LostWrite);
 struct Setup(RunConfig);
 
 fn setup(lock: &str) -> Setup {
-    let (lock, workload) = (catalogue::lock(lock).unwrap(), catalogue::workload("ledger").unwrap());
     let (lease, limit) = (Duration::from_secs(10), Duration::from_secs(900));
-    Setup(RunConfig {
-        clients: 3,
-        jobs: 2,
-        lease,
-        limit,
-        ..RunConfig::new(1, lock, workload, FenceMode::Off)
-    })
-    .work(2_000)
+    Setup(RunConfig { clients: 3, jobs: 2, lease, limit, ..unfenced_ledger(1, lock) }).work(2_000)
 }
 
 impl Setup {
     fn work(self, ms: u64) -> Self {
-        let work = Duration::from_millis(ms);
-        Setup(RunConfig { work: work..=work, ..self.0 })
+        Setup(RunConfig { work: exactly_ms(ms), ..self.0 })
     }
 
     /// Sets an option, or a duration in whole seconds.
     fn set(mut self, name: &str, value: &str) -> Self {
-        let setting = self.0.lock.family.settings.iter().find(|it| it.name == name).unwrap();
         match value.parse::<i64>() {
-            Ok(seconds) => self.0.settings.set(setting, seconds * 1_000 * MS, seconds * 1_000 * MS),
-            Err(_) => self.0.settings.choose(setting, value),
+            Ok(seconds) => set(&mut self.0, name, seconds * SECOND),
+            Err(_) => choose(&mut self.0, name, value),
         }
         self
     }
 
     /// Adds a fault on a node, or on the holder, at a time after the first grant.
     fn fault(mut self, what: FaultKind, target: &str, at_ms: i64, lasts_s: i64) -> Self {
-        let target =
-            if target == "holder" { Target::Role(target.into()) } else { Target::Node(target.into()) };
-        let when = Trigger::Event { name: "grant".to_owned(), occurrence: 1, after_ns: at_ms * MS };
-        self.0.faults.push(Fault { what, target, when, lasts_ns: Some(lasts_s * 1_000 * MS) });
+        let target = if target == "holder" { role(target) } else { node(target) };
+        self.0.faults.push(temporary(what, target, after_first_grant(at_ms * MS), lasts_s * SECOND));
         self
     }
 
     fn cut(self, from: &str, to: &str, at_ms: i64, lasts_s: i64) -> Self {
-        self.fault(FaultKind::Cut { to: Target::Node(to.into()), both_ways: true }, from, at_ms, lasts_s)
+        self.fault(cut_to(to), from, at_ms, lasts_s)
     }
 
     fn pause_before_write(mut self, lasts_s: i64) -> Self {
-        self = self.fault(PAUSE, "holder", 0, lasts_s);
-        self.0.faults.last_mut().unwrap().when =
-            Trigger::Point { name: "before-write".to_owned(), passing: 1 };
+        self.0.faults.push(pause_at("holder", "before-write", lasts_s * SECOND));
         self
     }
 
     fn run(&self) -> (RunOutput, Analysis) {
-        let output = run(&self.0);
-        let analysis = analyse(&output.header, &output.entries).unwrap();
+        let (output, analysis) = judged(&self.0);
         let verdicts = linearizability::check(&output.header, &output.entries);
         assert_eq!(linearizability::disagreement(verdicts, &analysis), None);
-        assert!(output.struck.iter().all(|fired| *fired));
         assert!(analysis.counts.writes_applied > 0);
         (output, analysis)
     }
@@ -177,7 +162,7 @@ fn only_a_waiter_for_a_named_lock_leaves_the_queue_with_its_client() {
         let mut waiting = setup(lock).work(10_000);
         (waiting.0.clients, waiting.0.jobs) = (2, 1);
         waiting = waiting.fault(FaultKind::Kill, "holder", 1_000, 30);
-        waiting.0.faults[0].target = Target::Role("waiter".to_owned());
+        waiting.0.faults[0].target = role("waiter");
         Vec::from_iter(waiting.grants().into_iter().map(|(second, _)| second))
     };
     assert_eq!(grants("mysql-get-lock"), [0, 31]);

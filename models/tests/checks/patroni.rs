@@ -2,26 +2,21 @@
 
 use std::time::Duration;
 
-use fencepost_checker::analyse;
-use fencepost_checker::history::{Event, FenceMode, Nemesis};
-use fencepost_models::catalogue;
-use fencepost_models::harness::config::RunConfig;
+use fencepost_checker::history::{Event, Nemesis};
 use fencepost_models::harness::run::{RunOutput, run};
-use fencepost_sim::fault::{Fault, FaultKind, PauseCause, Target, Trigger};
+use fencepost_sim::fault::{Fault, FaultKind};
 
-const MS: i64 = 1_000_000;
-const PAUSE: FaultKind = FaultKind::Pause { cause: PauseCause::Gc };
+use crate::support::faults::{GC_PAUSE, MS, at_time, cut_to, node, temporary};
+use crate::support::runs::{analysis_of, choose, events, unfenced_ledger};
 
-fn fault(what: FaultKind, node: &str, at_ms: i64, lasts_ms: i64) -> Fault {
-    let (target, when) = (Target::Node(node.to_owned()), Trigger::Time { ns: at_ms * MS });
-    Fault { what, target, when, lasts_ns: Some(lasts_ms * MS) }
+fn fault(what: FaultKind, target: &str, at_ms: i64, lasts_ms: i64) -> Fault {
+    temporary(what, node(target), at_time(at_ms * MS), lasts_ms * MS)
 }
 
 /// Runs clients that write in the transaction that holds their row lock, with one setting turned on.
 fn run_with(setting: &str, seed: u64, faults: &[Fault]) -> RunOutput {
-    let lock = catalogue::lock("postgres-patroni-for-update").unwrap();
-    let mut config = RunConfig::new(seed, lock, catalogue::workload("ledger").unwrap(), FenceMode::Off);
-    config.settings.choose(lock.family.settings.iter().find(|it| it.name == setting).unwrap(), "on");
+    let mut config = unfenced_ledger(seed, "postgres-patroni-for-update");
+    choose(&mut config, setting, "on");
     (config.jobs, config.work) = (40, Duration::from_secs(1)..=Duration::from_secs(2));
     (config.timeout, config.limit) = (Duration::from_secs(100), Duration::from_secs(600));
     config.faults = faults.to_vec();
@@ -34,10 +29,10 @@ fn a_deposed_patroni_does_not_turn_synchronous_commit_off() {
     for (seed, at_ms) in (0..).zip((24_850..25_050).step_by(20)) {
         let slow = fault(FaultKind::SlowLink { by_ns: 300 * MS }, "store", 0, 600_000);
         let output =
-            run_with("patroni_synchronous_mode", seed, &[slow, fault(PAUSE, "patroni-1", at_ms, 60_000)]);
+            run_with("patroni_synchronous_mode", seed, &[slow, fault(GC_PAUSE, "patroni-1", at_ms, 60_000)]);
         let promoted = |event: &Event| matches!(event, Event::Grant(it) if output.header.nodes[it.server.0 as usize] == "postgres-2");
-        assert!(output.entries.iter().any(|entry| promoted(&entry.event)), "no failover at {at_ms} ms");
-        assert_eq!(analyse(&output.header, &output.entries).unwrap().counts.lost_debits, 0, "at {at_ms} ms");
+        assert!(events(&output).any(promoted), "no failover at {at_ms} ms");
+        assert_eq!(analysis_of(&output).counts.lost_debits, 0, "at {at_ms} ms");
     }
 }
 
@@ -45,10 +40,11 @@ fn a_deposed_patroni_does_not_turn_synchronous_commit_off() {
 fn the_watchdog_stays_armed_until_the_primary_has_stopped() {
     let is_reset = |faults: &[Fault]| {
         let output = run_with("patroni_watchdog", 0, faults);
-        output.entries.iter().any(|entry| matches!(entry.event, Event::Nemesis(Nemesis::PowerOff { .. })))
+        events(&output).any(|event| matches!(event, Event::Nemesis(Nemesis::PowerOff { .. })))
     };
-    let to_store = FaultKind::Cut { to: Target::Node("store".to_owned()), both_ways: true };
-    let faults = [fault(to_store, "patroni-1", 12_000, 90_000), fault(PAUSE, "postgres-1", 12_000, 60_000)];
+    let to_store = cut_to("store");
+    let faults =
+        [fault(to_store, "patroni-1", 12_000, 90_000), fault(GC_PAUSE, "postgres-1", 12_000, 60_000)];
     assert!(is_reset(&faults), "the primary hangs");
     assert!(!is_reset(&faults[..1]), "the primary is demoted in time");
 }

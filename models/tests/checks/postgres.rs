@@ -9,8 +9,10 @@ use std::time::Duration;
 use fencepost_checker::history::{OpId, WorkerId};
 use fencepost_models::base::rpc::Traced;
 use fencepost_models::systems::postgres::{Command, Reply, Rows, SERVICE, add_pair, add_server};
-use fencepost_sim::fault::{Fault, FaultKind, Target, Trigger};
+use fencepost_sim::fault::{Fault, FaultKind};
 use fencepost_sim::{Connection, NodeId, World};
+
+use crate::support::faults::{MS, SECOND, at_time, cut_to, node, permanent, temporary};
 
 const SCHEMA: &[&str] = &[
     "CREATE TABLE acct (id bigint PRIMARY KEY, bal bigint, f bigint)",
@@ -27,7 +29,7 @@ const SCHEMA: &[&str] = &[
 
 /// Statements, each with its session and earliest start in milliseconds. A session runs its statements in
 /// order.
-type Script = &'static [(u64, char, &'static str)];
+type Script<'a> = &'a [(u64, char, &'static str)];
 
 /// Runs a script and returns the responses in order, formatted as `2.0s A: 70`.
 fn psql(script: Script, faults: &[Fault]) -> Vec<String> {
@@ -103,26 +105,25 @@ fn last(answers: &[String], session: char) -> &str {
 }
 
 fn step(by_s: i64) -> Fault {
-    let what = FaultKind::ClockStep { by_ns: by_s * 1_000_000_000 };
-    Fault {
-        what,
-        target: Target::Node("postgres".to_owned()),
-        when: Trigger::Time { ns: 500_000_000 },
-        lasts_ns: None,
-    }
+    permanent(FaultKind::ClockStep { by_ns: by_s * SECOND }, node("postgres"), at_time(500 * MS))
+}
+
+/// Cuts the power of the server for 0.1 s, at 0.5 s.
+fn crash() -> Fault {
+    temporary(FaultKind::PowerOff, node("postgres"), at_time(500 * MS), 100 * MS)
 }
 
 #[test]
 fn pg_a_row_is_read_again_after_a_wait() {
     let wait = |condition: &'static str, end: &'static str| -> Vec<String> {
-        let script = vec![
+        let script = [
             (0, 'A', "BEGIN"),
             (0, 'A', "UPDATE acct SET bal = bal - 30 WHERE id = 1"),
             (100, 'B', condition),
             (1_000, 'A', end),
             (2_000, 'C', "SELECT bal FROM acct WHERE id = 1"),
         ];
-        psql(script.leak(), &[])
+        psql(&script, &[])
     };
     const AT_LEAST_80: &str = "UPDATE acct SET bal = bal - 50 WHERE id = 1 AND bal >= 80";
     const AT_LEAST_60: &str = "UPDATE acct SET bal = bal - 50 WHERE id = 1 AND bal >= 60";
@@ -141,9 +142,8 @@ fn pg_row_locks_conflict_as_table_13_3_says() {
         let select = |strength, more| -> &'static str {
             format!("SELECT bal FROM acct WHERE id = 1 FOR {strength}{more}").leak()
         };
-        let script =
-            vec![(0, 'A', "BEGIN"), (0, 'A', select(held, "")), (100, 'B', select(wanted, " NOWAIT"))];
-        last(&psql(script.leak(), &[]), 'B') == "0.1s B: 55P03"
+        let script = [(0, 'A', "BEGIN"), (0, 'A', select(held, "")), (100, 'B', select(wanted, " NOWAIT"))];
+        last(&psql(&script, &[]), 'B') == "0.1s B: 55P03"
     };
     let table = STRENGTHS.map(|held| STRENGTHS.map(|wanted| conflicts(held, wanted)));
     let expected = [
@@ -174,7 +174,7 @@ fn pg_a_snapshot_from_before_the_wait_spends_the_money_twice() {
 #[test]
 fn pg_only_serializable_notices_write_skew() {
     let skew = |begin: &'static str| {
-        let script = vec![
+        let script = [
             (0, 'A', begin),
             (0, 'A', "SELECT sum(bal) FROM acct"),
             (0, 'B', begin),
@@ -185,7 +185,7 @@ fn pg_only_serializable_notices_write_skew() {
             (300, 'B', "COMMIT"),
             (400, 'C', "SELECT sum(bal) FROM acct"),
         ];
-        let answers = psql(script.leak(), &[]);
+        let answers = psql(&script, &[]);
         (last(&answers, 'B').to_owned(), last(&answers, 'C').to_owned())
     };
     let both = ("0.3s B: (1)".to_owned(), "0.4s C: -100".to_owned());
@@ -228,7 +228,7 @@ fn pg_an_error_releases_transaction_locks_but_not_session_locks() {
 #[test]
 fn pg_a_waiter_detects_a_deadlock_after_one_second() {
     let deadlock = |second_waits_at: u64| {
-        let script = vec![
+        let script = [
             (0, 'A', "BEGIN"),
             (0, 'A', "UPDATE acct SET bal = 1 WHERE id = 1"),
             (0, 'B', "BEGIN"),
@@ -236,7 +236,7 @@ fn pg_a_waiter_detects_a_deadlock_after_one_second() {
             (1_000, 'A', "UPDATE acct SET bal = 1 WHERE id = 2"),
             (second_waits_at, 'B', "UPDATE acct SET bal = 1 WHERE id = 1"),
         ];
-        let answers = psql(script.leak(), &[]);
+        let answers = psql(&script, &[]);
         (last(&answers, 'A').to_owned(), last(&answers, 'B').to_owned())
     };
     assert_eq!(deadlock(1_300), ("2.0s A: 40P01".to_owned(), "2.0s B: (1)".to_owned()));
@@ -275,14 +275,14 @@ fn pg_server_timers_use_the_wall_clock() {
 #[test]
 fn pg_a_fence_in_another_table_is_as_old_as_the_command() {
     let stale_write = |sql: &'static str| {
-        let script = vec![
+        let script = [
             (0, 'B', "BEGIN"),
             (0, 'B', "UPDATE fence SET tok = 6 WHERE id = 1"),
             (0, 'B', "UPDATE acct SET bal = 60, f = 6 WHERE id = 1"),
             (100, 'A', sql),
             (500, 'B', "COMMIT"),
         ];
-        last(&psql(script.leak(), &[]), 'A').to_owned()
+        last(&psql(&script, &[]), 'A').to_owned()
     };
     let same_row = "UPDATE acct SET bal = 999, f = 5 WHERE id = 1 AND f <= 5";
     assert_eq!(stale_write(same_row), "0.5s A: (0)");
@@ -298,14 +298,14 @@ fn pg_a_fence_in_another_table_is_as_old_as_the_command() {
 #[test]
 fn pg_a_lease_computed_before_a_wait_starts_expired() {
     let acquired_twice = |acquire: &'static str, blocker: &'static str| {
-        let script = vec![
+        let script = [
             (0, 'X', "BEGIN"),
             (0, 'X', blocker),
             (100, 'A', acquire),
             (3_000, 'X', "COMMIT"),
             (3_100, 'B', acquire),
         ];
-        last(&psql(script.leak(), &[]), 'B') == "3.1s B: (1)"
+        last(&psql(&script, &[]), 'B') == "3.1s B: (1)"
     };
     const FREE: &str = "SELECT name FROM lease WHERE name = 'job' FOR UPDATE";
     const TOUCHES: &str = "UPDATE lease SET owner = null WHERE name = 'job'";
@@ -324,8 +324,8 @@ fn pg_a_lease_computed_before_a_wait_starts_expired() {
 #[test]
 fn pg_a_job_is_claimed_twice_unless_the_claim_checks_the_row_itself() {
     let claims = |sql: &'static str| {
-        let script = vec![(0, 'A', "BEGIN"), (0, 'A', sql), (100, 'B', sql), (500, 'A', "COMMIT")];
-        last(&psql(script.leak(), &[]), 'B').split(": ").last().unwrap_or_default().to_owned()
+        let script = [(0, 'A', "BEGIN"), (0, 'A', sql), (100, 'B', sql), (500, 'A', "COMMIT")];
+        last(&psql(&script, &[]), 'B').split(": ").last().unwrap_or_default().to_owned()
     };
     let by_id = "UPDATE job SET st = 'r' WHERE id = (SELECT id FROM job WHERE st = 'q' ORDER BY id LIMIT 1) RETURNING id";
     assert_eq!(claims(by_id), "1");
@@ -341,8 +341,8 @@ fn pg_a_job_is_claimed_twice_unless_the_claim_checks_the_row_itself() {
 fn pg_an_insert_waits_for_an_uncommitted_duplicate_key() {
     let second = |sql: &'static str, end: &'static str| {
         let insert = "INSERT INTO paid (invoice, amount) VALUES (7, 120)";
-        let script = vec![(0, 'A', "BEGIN"), (0, 'A', insert), (100, 'B', sql), (500, 'A', end)];
-        last(&psql(script.leak(), &[]), 'B').to_owned()
+        let script = [(0, 'A', "BEGIN"), (0, 'A', insert), (100, 'B', sql), (500, 'A', end)];
+        last(&psql(&script, &[]), 'B').to_owned()
     };
     let insert = "INSERT INTO paid (invoice, amount) VALUES (7, 120)";
     let or_nothing = "INSERT INTO paid (invoice, amount) VALUES (7, 120) ON CONFLICT DO NOTHING";
@@ -354,15 +354,9 @@ fn pg_an_insert_waits_for_an_uncommitted_duplicate_key() {
 #[test]
 fn pg_a_sequence_jumps_after_a_crash_and_repeats_what_was_not_flushed() {
     let after_crash = |before: &'static str| {
-        let crash = Fault {
-            what: FaultKind::PowerOff,
-            target: Target::Node("postgres".to_owned()),
-            when: Trigger::Time { ns: 500_000_000 },
-            lasts_ns: Some(100_000_000),
-        };
         let script =
-            vec![(0, 'A', before), (0, 'A', "SELECT nextval('tok')"), (1_000, 'B', "SELECT nextval('tok')")];
-        let answers = psql(script.leak(), &[crash]);
+            [(0, 'A', before), (0, 'A', "SELECT nextval('tok')"), (1_000, 'B', "SELECT nextval('tok')")];
+        let answers = psql(&script, &[crash()]);
         assert_eq!(last(&answers, 'A'), "0.0s A: 1");
         last(&answers, 'B').to_owned()
     };
@@ -373,14 +367,9 @@ fn pg_a_sequence_jumps_after_a_crash_and_repeats_what_was_not_flushed() {
 
 #[test]
 fn pg_a_dead_clients_statement_still_executes() {
-    let kill = Fault {
-        what: FaultKind::Kill,
-        target: Target::Node("session-B".to_owned()),
-        when: Trigger::Time { ns: 300_000_000 },
-        lasts_ns: None,
-    };
+    let kill = permanent(FaultKind::Kill, node("session-B"), at_time(300 * MS));
     let left = |setting: &'static str| {
-        let script = vec![
+        let script = [
             (0, 'A', "BEGIN"),
             (0, 'A', "SELECT bal FROM acct WHERE id = 1 FOR UPDATE"),
             (0, 'B', setting),
@@ -388,7 +377,7 @@ fn pg_a_dead_clients_statement_still_executes() {
             (1_800, 'A', "COMMIT"),
             (2_000, 'C', "SELECT bal FROM acct WHERE id = 1"),
         ];
-        last(&psql(script.leak(), std::slice::from_ref(&kill)), 'C').to_owned()
+        last(&psql(&script, std::slice::from_ref(&kill)), 'C').to_owned()
     };
     assert_eq!(left("SELECT 1"), "2.0s C: 90");
     assert_eq!(left("SET client_connection_check_interval = 500"), "2.0s C: 100");
@@ -398,13 +387,13 @@ fn pg_a_dead_clients_statement_still_executes() {
 #[test]
 fn pg_an_idle_session_is_ended_and_its_locks_with_it() {
     let freed = |setting: &'static str| {
-        let script = vec![
+        let script = [
             (0, 'A', setting),
             (0, 'A', "SELECT pg_advisory_lock(1)"),
             (100, 'B', "SET lock_timeout = '9s'"),
             (100, 'B', "SELECT pg_advisory_lock(1)"),
         ];
-        last(&psql(script.leak(), &[]), 'B').to_owned()
+        last(&psql(&script, &[]), 'B').to_owned()
     };
     assert_eq!(freed("SET idle_session_timeout = '2s'"), "2.0s B: null");
     let only_in_transactions = "SET idle_in_transaction_session_timeout = '2s'";
@@ -413,14 +402,8 @@ fn pg_an_idle_session_is_ended_and_its_locks_with_it() {
 
 #[test]
 fn pg_a_prepared_transaction_keeps_its_locks_over_a_restart() {
-    let crash = Fault {
-        what: FaultKind::PowerOff,
-        target: Target::Node("postgres".to_owned()),
-        when: Trigger::Time { ns: 500_000_000 },
-        lasts_ns: Some(100_000_000),
-    };
     let after = |end: &'static str| {
-        let script = vec![
+        let script = [
             (0, 'A', "BEGIN"),
             (0, 'A', "UPDATE acct SET bal = 70 WHERE id = 1"),
             (0, 'A', "SELECT pg_advisory_xact_lock(7)"),
@@ -432,7 +415,7 @@ fn pg_a_prepared_transaction_keeps_its_locks_over_a_restart() {
             (2_000, 'C', "SELECT pg_try_advisory_lock(7)"),
             (2_000, 'C', "SELECT bal FROM acct WHERE id = 1"),
         ];
-        psql(script.leak(), std::slice::from_ref(&crash)).split_off(4)
+        psql(&script, &[crash()]).split_off(4)
     };
     let committed = after("COMMIT PREPARED 'p'");
     assert_eq!(committed[..3], ["1.0s B: false", "1.0s B: (0)", "1.0s B: 100"]);
@@ -449,24 +432,19 @@ fn pg_a_session_that_is_terminated_loses_its_lock_at_once() {
         (300, 'B', "SELECT pg_try_advisory_lock(1)"),
         (400, 'A', "SELECT 1"),
     ];
-    let answers = psql(script.to_vec().leak(), &[]);
+    let answers = psql(&script, &[]);
     assert_eq!(answers[1..], ["0.1s B: false", "0.2s B: true", "0.3s B: true", "0.4s A: 57P01"]);
 }
 
 /// Partitions the standby from its primary at 0.5 s.
 fn cut_off() -> Fault {
-    Fault {
-        what: FaultKind::Cut { to: Target::Node("primary".to_owned()), both_ways: true },
-        target: Target::Node("standby".to_owned()),
-        when: Trigger::Time { ns: 500_000_000 },
-        lasts_ns: None,
-    }
+    permanent(cut_to("primary"), node("standby"), at_time(500 * MS))
 }
 
 #[test]
 fn pg_a_cancelled_commit_that_waits_for_the_standby_is_still_committed() {
     let outcome = |interrupt: &'static str| {
-        let script = vec![
+        let script = [
             (0, 'A', "SELECT 1"),
             (1_000, 'A', "UPDATE acct SET bal = 70 WHERE id = 1"),
             (1_500, 'B', "SELECT bal FROM acct WHERE id = 1"),
@@ -474,7 +452,7 @@ fn pg_a_cancelled_commit_that_waits_for_the_standby_is_still_committed() {
             (2_000, 'C', interrupt),
             (2_500, 'D', "SELECT bal FROM acct WHERE id = 1"),
         ];
-        psql_on_two(script.leak(), &[cut_off()]).split_off(1)
+        psql_on_two(&script, &[cut_off()]).split_off(1)
     };
     let waits = ["1.5s B: 100", "1.5s B: (0)"];
     let cancelled = outcome("SELECT pg_cancel_backend(1)");
@@ -498,7 +476,7 @@ fn pg_a_standby_has_advisory_locks_of_its_own_and_a_session_keeps_them_when_it_i
         (500, 'T', "SELECT pg_try_advisory_lock(1)"),
         (600, 'A', "UPDATE acct SET bal = 65 WHERE id = 2"),
     ];
-    let answers = psql_on_two(script.to_vec().leak(), &[]);
+    let answers = psql_on_two(&script, &[]);
     let on_standby: Vec<&String> = answers.iter().filter(|it| !it.contains("s A:")).collect();
     let expected =
         ["0.1s S: true", "0.2s S: 25006", "0.2s S: 25006", "0.3s S: true", "0.4s S: (1)", "0.5s T: false"];
@@ -511,7 +489,7 @@ fn pg_a_sequence_resumes_from_its_replicated_value() {
     let mut script = vec![(0, 'A', "SET synchronous_commit = local"), (0, 'A', "SELECT nextval('tok')")];
     script.extend((0..64).map(|_| (1_000, 'A', "SELECT nextval('tok')")));
     script.extend([(2_000, 'S', "SELECT pg_promote()"), (2_000, 'S', "SELECT nextval('tok')")]);
-    let answers = psql_on_two(script.leak(), &[cut_off()]);
+    let answers = psql_on_two(&script, &[cut_off()]);
     assert!(last(&answers, 'A').ends_with("A: 65"), "{answers:?}");
     assert!(last(&answers, 'S').ends_with("S: 34"), "{answers:?}");
 }
@@ -520,13 +498,13 @@ fn pg_a_sequence_resumes_from_its_replicated_value() {
 #[test]
 fn pg_a_commit_waits_for_the_standby_after_a_row_lock_but_not_after_an_advisory_lock() {
     let committed = |lock: &'static str| {
-        let script = vec![
+        let script = [
             (1_000, 'A', "BEGIN"),
             (1_000, 'A', lock),
             (2_000, 'A', "COMMIT"),
             (5_000, 'B', "SELECT pg_cancel_backend(1)"),
         ];
-        last(&psql_on_two(script.leak(), &[cut_off()]), 'A')[..4].to_owned()
+        last(&psql_on_two(&script, &[cut_off()]), 'A')[..4].to_owned()
     };
     assert_eq!(committed("SELECT bal FROM acct WHERE id = 1 FOR UPDATE"), "5.0s");
     assert_eq!(committed("SELECT pg_advisory_xact_lock(1)"), "2.0s");

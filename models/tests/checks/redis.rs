@@ -1,35 +1,33 @@
 //! A single Redis server in full runs, where ownership follows the server's clock.
 
-use crate::support::cases;
+use fencepost_checker::Analysis;
 use fencepost_checker::analysis::Line;
 use fencepost_checker::finding::{Blame, Party, ServiceFault};
 use fencepost_checker::history::{self, EndCause, Entry, Event, F, FenceMode};
-use fencepost_checker::{Analysis, analyse};
-use fencepost_models::catalogue;
 use fencepost_models::harness::config::RunConfig;
 use fencepost_models::harness::run::{RunOutput, run};
 use fencepost_sim::RunEnd;
-use fencepost_sim::fault::{Fault, FaultKind, PauseCause, Target, Trigger};
+use fencepost_sim::fault::{Fault, FaultKind};
 use proptest::prelude::*;
 
-const SECOND: i64 = 1_000_000_000;
+use crate::support::cases;
+use crate::support::faults::{
+    GC_PAUSE, MS, SECOND, SIGSTOP, after_event, after_first_grant, at_point, at_time, cut_to, node, pause_at,
+    permanent, role, temporary,
+};
+use crate::support::runs::{analysed, events, exactly_s, run_config, times_ns, unfenced_ledger};
 
 fn config(lock: &str) -> RunConfig {
-    let workload = catalogue::workload("ledger").unwrap();
-    RunConfig::new(1, catalogue::lock(lock).unwrap(), workload, FenceMode::Off)
+    unfenced_ledger(1, lock)
 }
 
-fn with(mut config: RunConfig, fault: Fault) -> (RunOutput, Analysis) {
-    config.faults = vec![fault];
-    let output = run(&config);
-    let analysis = analyse(&output.header, &output.entries).unwrap();
-    (output, analysis)
+fn with(config: RunConfig, fault: Fault) -> (RunOutput, Analysis) {
+    analysed(&RunConfig { faults: vec![fault], ..config })
 }
 
 /// Creates a fault that fires at the second grant, when the holder has started to work.
-fn at_second_grant(what: FaultKind, node: &str, lasts_ns: Option<i64>) -> Fault {
-    let when = Trigger::Event { name: "grant".to_owned(), occurrence: 2, after_ns: SECOND / 4 };
-    Fault { what, target: Target::Node(node.to_owned()), when, lasts_ns }
+fn at_second_grant(what: FaultKind, target: &str, lasts_ns: Option<i64>) -> Fault {
+    Fault { what, target: node(target), when: after_event("grant", 2, SECOND / 4), lasts_ns }
 }
 
 fn ends(entries: &[Entry]) -> Vec<(u64, EndCause)> {
@@ -43,8 +41,7 @@ fn ends(entries: &[Entry]) -> Vec<(u64, EndCause)> {
 #[test]
 fn a_healthy_service_upholds_every_guarantee() {
     for lock in ["redis", "redis-unchecked", "redis-timer", "redis-no-renewal"] {
-        let output = run(&config(lock));
-        let analysis = analyse(&output.header, &output.entries).unwrap();
+        let (output, analysis) = analysed(&config(lock));
         assert_eq!(output.end, RunEnd::Quiescent);
         let contract = analysis.contract;
         for line in [contract.exclusion, contract.tenure, contract.truth, contract.tokens] {
@@ -58,14 +55,8 @@ fn a_healthy_service_upholds_every_guarantee() {
 fn an_untouched_tenure_expires_one_millisecond_after_its_deadline() {
     let mut config = config("redis-no-renewal");
     (config.clients, config.jobs) = (1, 1);
-    let stop = Fault {
-        what: FaultKind::Pause { cause: PauseCause::Gc },
-        target: Target::Role("holder".to_owned()),
-        when: Trigger::Point { name: "before-write".to_owned(), passing: 1 },
-        lasts_ns: Some(30 * SECOND),
-    };
-    let (output, _) = with(config, stop);
-    let granted = output.entries.iter().find(|entry| matches!(entry.event, Event::Grant(_))).unwrap().time_ns;
+    let (output, _) = with(config, pause_at("holder", "before-write", 30 * SECOND));
+    let granted = times_ns(&output, |event| matches!(event, Event::Grant(_)))[0];
     let (ended, cause) = ends(&output.entries)[0];
     assert_eq!(cause, EndCause::Expired);
     // The key is still valid during the millisecond of its deadline, but the active expire cycle may delete
@@ -91,17 +82,10 @@ fn a_step_back_revives_a_key_that_is_still_in_memory() {
     let mut config = config("redis-no-renewal");
     (config.clients, config.jobs) = (1, 1);
     // Forward for 20 ms, before the active cycle can run, and back again.
-    let step = Fault {
-        what: FaultKind::ClockStep { by_ns: 31 * SECOND },
-        target: Target::Node("redis".to_owned()),
-        when: Trigger::Event { name: "grant".to_owned(), occurrence: 1, after_ns: SECOND / 4 },
-        lasts_ns: Some(20_000_000),
-    };
-    let (output, _) = with(config, step);
-    let kinds: Vec<&str> = output
-        .entries
-        .iter()
-        .filter_map(|entry| match &entry.event {
+    let step = FaultKind::ClockStep { by_ns: 31 * SECOND };
+    let (output, _) = with(config, temporary(step, node("redis"), after_first_grant(SECOND / 4), 20 * MS));
+    let kinds: Vec<&str> = events(&output)
+        .filter_map(|event| match event {
             Event::Grant(_) => Some("grant"),
             Event::End(end) if end.cause == EndCause::Clock => Some("clock"),
             Event::End(end) if end.cause == EndCause::Released => Some("released"),
@@ -116,22 +100,19 @@ fn a_step_back_revives_a_key_that_is_still_in_memory() {
 /// The expire cycle runs ten times per second, regardless of earlier deadlines.
 #[test]
 fn an_expired_key_is_deleted_within_a_tick_despite_an_earlier_backward_step() {
-    let step = |occurrence, after_s: i64, by_s: i64| Fault {
-        what: FaultKind::ClockStep { by_ns: by_s * SECOND },
-        target: Target::Node("redis".to_owned()),
-        when: Trigger::Event { name: "grant".to_owned(), occurrence, after_ns: after_s * SECOND },
-        lasts_ns: None,
+    let step = |occurrence, after_s: i64, by_s: i64| {
+        let when = after_event("grant", occurrence, after_s * SECOND);
+        permanent(FaultKind::ClockStep { by_ns: by_s * SECOND }, node("redis"), when)
     };
     let mut config = config("redis-no-renewal");
     config.clients = 1;
-    config.work = std::time::Duration::from_secs(2)..=std::time::Duration::from_secs(2);
+    config.work = exactly_s(2);
     // The second grant's deadline is a minute before the first's, and no client is left to release it.
-    let mut kill = at_second_grant(FaultKind::Kill, "client-1", None);
-    kill.target = Target::Role("holder".to_owned());
+    let kill = permanent(FaultKind::Kill, role("holder"), after_event("grant", 2, SECOND / 4));
     config.faults = vec![step(1, 1, -60), kill, step(2, 12, -5)];
     let output = run(&config);
     assert_eq!(ends(&output.entries).last().map(|(_, cause)| *cause), Some(EndCause::Expired));
-    assert!(!output.entries.iter().any(|entry| matches!(entry.event, Event::Revive(_))), "it was deleted");
+    assert!(!events(&output).any(|event| matches!(event, Event::Revive(_))), "it was deleted");
 }
 
 #[test]
@@ -166,9 +147,8 @@ fn blocks(output: &RunOutput) -> Vec<(u64, bool)> {
     output.entries.iter().filter_map(block).collect()
 }
 
-fn at(what: FaultKind, node: &str, from_s: i64, to_s: i64) -> Fault {
-    let (target, when) = (Target::Node(node.to_owned()), Trigger::Time { ns: from_s * SECOND });
-    Fault { what, target, when, lasts_ns: Some((to_s - from_s) * SECOND) }
+fn at(what: FaultKind, target: &str, from_s: i64, to_s: i64) -> Fault {
+    temporary(what, node(target), at_time(from_s * SECOND), (to_s - from_s) * SECOND)
 }
 
 #[test]
@@ -178,15 +158,14 @@ fn a_partitioned_server_is_as_unavailable_as_a_paused_one() {
         assert_eq!(blocks(&output), [(0, true), (60_000, false)]);
         analysis.times.longest_stuck_ns
     };
-    let (cut_off, stopped) =
-        (stuck(FaultKind::Isolate), stuck(FaultKind::Pause { cause: PauseCause::Sigstop }));
+    let (cut_off, stopped) = (stuck(FaultKind::Isolate), stuck(SIGSTOP));
     assert!(cut_off > 59_000_000_000 && stopped > 59_000_000_000, "{cut_off} and {stopped}");
 }
 
 #[test]
 fn a_paused_and_partitioned_server_is_available_once_both_faults_end() {
     let mut config = config("redis");
-    let stop = at(FaultKind::Pause { cause: PauseCause::Sigstop }, "redis", 10, 40);
+    let stop = at(SIGSTOP, "redis", 10, 40);
     config.faults = vec![stop, at(FaultKind::Isolate, "redis", 20, 60)];
     assert_eq!(blocks(&run(&config)), [(10_000, true), (60_000, false)]);
 }
@@ -199,7 +178,7 @@ fn one_partitioned_client_does_not_block_the_others() {
 
 #[test]
 fn a_paused_server_executes_buffered_commands_on_resume() {
-    let pause = at_second_grant(FaultKind::Pause { cause: PauseCause::Sigstop }, "redis", Some(4 * SECOND));
+    let pause = at_second_grant(SIGSTOP, "redis", Some(4 * SECOND));
     let (output, analysis) = with(config("redis"), pause);
     assert_eq!(output.end, RunEnd::Quiescent);
     assert_eq!(analysis.contract.exclusion, Line::Kept);
@@ -215,7 +194,7 @@ fn the_record_and_highest_token_survive_a_kill_and_a_power_loss() {
         let fault = at_second_grant(what, "ledger", Some(SECOND / 2));
         let (output, analysis) = with(config, fault);
         assert_eq!(output.end, RunEnd::Quiescent);
-        assert!(output.entries.iter().any(|entry| matches!(entry.event, Event::Recover(_))));
+        assert!(events(&output).any(|event| matches!(event, Event::Recover(_))));
         assert_eq!(analysis.counts.lost_debits, 0);
         assert_eq!(analysis.counts.phantom_debits, 0);
         assert_eq!(analysis.contract.resource, Line::Kept);
@@ -224,23 +203,14 @@ fn the_record_and_highest_token_survive_a_kill_and_a_power_loss() {
 
 #[test]
 fn a_deadline_timer_stops_the_work_when_renewals_fail() {
-    let cut = Fault {
-        what: FaultKind::Cut { to: Target::Node("redis".to_owned()), both_ways: true },
-        target: Target::Node("client-1".to_owned()),
-        when: Trigger::Time { ns: 0 },
-        lasts_ns: Some(60 * SECOND),
-    };
     let mut config = config("redis-timer");
-    config.work = std::time::Duration::from_secs(20)..=std::time::Duration::from_secs(20);
+    config.work = exactly_s(20);
     // Partition the client once it holds the lock.
-    let mut cut = cut;
-    cut.target = Target::Role("holder".to_owned());
-    cut.when = Trigger::Event { name: "grant".to_owned(), occurrence: 1, after_ns: SECOND };
+    let cut = temporary(cut_to("redis"), role("holder"), after_first_grant(SECOND), 60 * SECOND);
     let (output, analysis) = with(config, cut);
-    let ceased = output.entries.iter().find(|entry| matches!(entry.event, Event::Cease(_))).unwrap();
-    let granted =
-        output.entries.iter().find(|entry| matches!(&entry.event, Event::Ok(op) if op.f == F::Acquire));
-    let held_ns = ceased.time_ns - granted.unwrap().time_ns;
+    let ceased_ns = times_ns(&output, |event| matches!(event, Event::Cease(_)))[0];
+    let granted_ns = times_ns(&output, |event| matches!(event, Event::Ok(op) if op.f == F::Acquire))[0];
+    let held_ns = ceased_ns - granted_ns;
     assert!(
         (9_000_000_000..=10_000_000_000).contains(&held_ns),
         "the timer goes off at the deadline: {held_ns}"
@@ -251,11 +221,8 @@ fn a_deadline_timer_stops_the_work_when_renewals_fail() {
 #[test]
 fn a_fault_at_a_release_targets_the_releasing_client() {
     for seed in 0..20 {
-        let mut config = config("redis");
-        config.seed = seed;
-        let when = Trigger::Event { name: "release".to_owned(), occurrence: 2, after_ns: 0 };
-        let target = Target::Role("holder".to_owned());
-        let (output, _) = with(config, Fault { what: FaultKind::Kill, target, when, lasts_ns: None });
+        let kill = permanent(FaultKind::Kill, role("holder"), after_event("release", 2, 0));
+        let (output, _) = with(unfenced_ledger(seed, "redis"), kill);
         let mut releases = output.entries.iter().filter_map(|entry| match &entry.event {
             Event::Invoke(op) if op.f == F::Release => Some((op.worker, entry.time_ns)),
             _ => None,
@@ -286,16 +253,9 @@ proptest! {
         pause_s in 1i64..30,
         drift in 0i64..400,
     ) {
-        let mut config = config(lock);
-        config.seed = seed;
-        config.fence = FenceMode::ReadWrite;
+        let mut config = run_config(seed, lock, "ledger", FenceMode::ReadWrite);
         config.drift_ppm = -drift..=drift;
-        let pause = Fault {
-            what: FaultKind::Pause { cause: PauseCause::Gc },
-            target: Target::Role("holder".to_owned()),
-            when: Trigger::Point { name: point.to_owned(), passing },
-            lasts_ns: Some(pause_s * SECOND),
-        };
+        let pause = temporary(GC_PAUSE, role("holder"), at_point(point, passing), pause_s * SECOND);
         let (output, analysis) = with(config, pause);
         prop_assert_eq!(output.end, RunEnd::Quiescent);
         let contract = analysis.contract;

@@ -4,9 +4,10 @@ use std::time::Duration;
 
 use fencepost_checker::history::Event;
 use fencepost_models::harness::config::RunConfig;
-use fencepost_sim::fault::{Fault, FaultKind, Target};
+use fencepost_sim::fault::{Fault, FaultKind};
 
-use crate::sentinel::{SECOND, Told, config, fault, pause};
+use crate::sentinel::{Told, config, fault};
+use crate::support::faults::{SECOND, SIGSTOP, cut_to};
 
 const T_MS: f64 = 5_000.0;
 const COMPLETED: (&str, i64) = ("cluster_migration", 1);
@@ -18,7 +19,7 @@ fn cluster(seed: u64, work_s: u64, settings: &[(&str, i64)], faults: Vec<Fault>)
 }
 
 fn cut(from: &str, to: &str, at_ms: i64, lasts_ms: Option<i64>) -> Fault {
-    fault(FaultKind::Cut { to: Target::Node(to.to_owned()), both_ways: true }, from, at_ms, lasts_ms)
+    fault(cut_to(to), from, at_ms, lasts_ms)
 }
 
 fn cut_from_cluster(node: &str, at_ms: i64, lasts_ms: Option<i64>) -> Vec<Fault> {
@@ -33,7 +34,7 @@ fn grantors(run: &Told) -> Vec<&str> {
 
 #[test]
 fn a_replica_takes_over_a_replicated_grant_after_the_node_timeout() {
-    for (seed, kind) in (0..12).zip([pause(), FaultKind::Kill, FaultKind::PowerOff].iter().cycle()) {
+    for (seed, kind) in (0..12).zip([SIGSTOP, FaultKind::Kill, FaultKind::PowerOff].iter().cycle()) {
         let run = Told::by(&cluster(seed, 20, &[], vec![fault(kind.clone(), "redis-1", 3_000, None)]));
         // T to 1.5 T to suspect it, up to 0.5 T of gossip, and 0.5 to 1 s for the election.
         let after_ms = run.promotions()[0] - 3_000.0;
@@ -88,7 +89,7 @@ fn the_more_current_replica_wins_unless_it_cannot_be_reached() {
         (grantors(&run)[1].to_owned(), run.analysis.counts.double_holders)
     };
     assert_eq!(successor(&[]), ("redis-3".to_owned(), 0));
-    assert_eq!(successor(&[fault(pause(), "redis-3", 2_000, None)]), ("redis-2".to_owned(), 1));
+    assert_eq!(successor(&[fault(SIGSTOP, "redis-3", 2_000, None)]), ("redis-2".to_owned(), 1));
 }
 
 #[test]
@@ -110,7 +111,7 @@ fn a_primary_that_restarts_empty_waits_two_seconds_and_grants_again() {
 #[test]
 fn a_returning_primary_becomes_a_replica() {
     let faults =
-        vec![fault(pause(), "redis-1", 1_000, Some(15_000)), fault(FaultKind::Kill, "redis-2", 35_000, None)];
+        vec![fault(SIGSTOP, "redis-1", 1_000, Some(15_000)), fault(FaultKind::Kill, "redis-2", 35_000, None)];
     let run = Told::by(&RunConfig { clients: 3, ..cluster(0, 25, &[], faults) });
     assert_eq!(grantors(&run), ["redis-1", "redis-2", "redis-1"]);
     assert_eq!(run.analysis.counts.double_holders, 0);

@@ -4,20 +4,20 @@ use std::cell::RefCell;
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use crate::support::cases;
 use fencepost_checker::analysis::Line;
 use fencepost_checker::finding::{Blame, ClientBug, ServiceFault};
 use fencepost_checker::history::{EndCause, Event, FenceMode, Nemesis, NodeId};
-use fencepost_checker::{Analysis, analyse};
 use fencepost_models::catalogue::{self, LOCKS};
 use fencepost_models::harness::config::RunConfig;
-use fencepost_models::harness::run::{RunOutput, run};
-use fencepost_sim::fault::{Fault, FaultKind, PauseCause, Target, Trigger};
+use fencepost_models::harness::run::RunOutput;
+use fencepost_sim::fault::{Fault, FaultKind, Trigger};
 use proptest::prelude::*;
 use proptest::sample::select;
 use proptest::test_runner::TestRunner;
 
-const MS: i64 = 1_000_000;
+use crate::support::cases;
+use crate::support::faults::{GC_PAUSE, MS, after_event, node, role, temporary};
+use crate::support::runs::{analysed, choose, unfenced_ledger};
 
 /// A cause that can end a tenure early on a correct server.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -81,18 +81,14 @@ fn ms(range: std::ops::Range<i64>) -> impl Strategy<Value = i64> {
 }
 
 fn soon() -> impl Strategy<Value = Trigger> {
-    (1_i64..8, ms(0..4_000)).prop_map(|(occurrence, after_ns)| Trigger::Event {
-        name: "grant".to_owned(),
-        occurrence,
-        after_ns,
-    })
+    (1_i64..8, ms(0..4_000)).prop_map(|(occurrence, after_ns)| after_event("grant", occurrence, after_ns))
 }
 
 /// Faults that cannot shorten a tenure: client faults, message faults and server pauses.
 fn troubles() -> impl Strategy<Value = Fault> {
-    let client = || select(vec!["holder", "waiter"]).prop_map(|role| Target::Role(role.to_owned()));
-    let redis = || Just(Target::Node("redis".to_owned()));
-    let pause = || Just(FaultKind::Pause { cause: PauseCause::Gc });
+    let client = || select(vec!["holder", "waiter"]).prop_map(role);
+    let redis = || Just(node("redis"));
+    let pause = || Just(GC_PAUSE);
     let blow = prop_oneof![
         (pause(), client()),
         (pause(), redis()),
@@ -103,12 +99,8 @@ fn troubles() -> impl Strategy<Value = Fault> {
         (redis().prop_map(|to| FaultKind::Cut { to, both_ways: true }), client()),
         (Just(FaultKind::Isolate), redis()),
     ];
-    (blow, soon(), ms(1..20_000)).prop_map(|((what, target), when, lasts_ns)| Fault {
-        what,
-        target,
-        when,
-        lasts_ns: Some(lasts_ns),
-    })
+    (blow, soon(), ms(1..20_000))
+        .prop_map(|((what, target), when, lasts_ns)| temporary(what, target, when, lasts_ns))
 }
 
 /// Faults that can shorten a tenure, depending on their timing.
@@ -117,12 +109,8 @@ fn blows() -> impl Strategy<Value = Fault> {
     let rate =
         (-200_000_i64..200_000).prop_map(|ppm| FaultKind::ClockRate { wall_ppm: ppm, monotonic_ppm: ppm });
     let what = prop_oneof![step, rate, Just(FaultKind::Kill), Just(FaultKind::PowerOff)];
-    (what, soon(), ms(1..2_000)).prop_map(|(what, when, lasts_ns)| Fault {
-        what,
-        target: Target::Node("redis".to_owned()),
-        when,
-        lasts_ns: Some(lasts_ns),
-    })
+    (what, soon(), ms(1..2_000))
+        .prop_map(|(what, when, lasts_ns)| temporary(what, node("redis"), when, lasts_ns))
 }
 
 /// Generates single-server runs with any client and persistence mode.
@@ -134,23 +122,16 @@ fn runs() -> impl Strategy<Value = RunConfig> {
         let workload = catalogue::workload("ledger").unwrap();
         let mut config = RunConfig::new(seed, lock, workload, FenceMode::Off);
         config.faults = troubles.into_iter().chain(blow).collect();
-        let persistence = lock.family.settings.iter().find(|it| it.name == "redis_persistence").unwrap();
-        config.settings.choose(persistence, disk);
+        choose(&mut config, "redis_persistence", disk);
         config
     })
-}
-
-fn judged(config: &RunConfig) -> (RunOutput, Analysis) {
-    let output = run(config);
-    let analysis = analyse(&output.header, &output.entries).unwrap();
-    (output, analysis)
 }
 
 #[test]
 fn an_early_end_is_blamed_on_the_clock_data_loss_or_a_missing_owner_check() {
     let seen = RefCell::new(BTreeSet::new());
     let check = |config: RunConfig| {
-        let (output, analysis) = judged(&config);
+        let (output, analysis) = analysed(&config);
         let possible = possible(&output, config.lock.name);
         prop_assert!(analysis.contract.tenure == Line::Kept || !possible.is_empty(), "cut short by nothing");
         for finding in &analysis.findings {
@@ -193,8 +174,7 @@ proptest! {
         latency_us in 1_u64..3_000,
         drift in 0_i64..250,
     ) {
-        let (lock, workload) = (catalogue::lock(lock).unwrap(), catalogue::workload("ledger").unwrap());
-        let mut config = RunConfig::new(seed, lock, workload, FenceMode::Off);
+        let mut config = unfenced_ledger(seed, lock);
         (config.clients, config.jobs) = (clients, 3);
         config.lease = Duration::from_millis(lease_ms);
         config.work = Duration::from_millis(1)..=Duration::from_millis(lease_ms / 2);
@@ -202,12 +182,11 @@ proptest! {
         config.drift_ppm = -drift..=drift;
         // A client that counts its lease from its first attempt often acquires too late and retries.
         config.limit = Duration::from_secs(3_600);
-        if lock.name.ends_with("waitaof") {
+        if config.lock.name.ends_with("waitaof") {
             // Waiting for the log requires it to be enabled.
-            let persistence = lock.family.settings.iter().find(|it| it.name == "redis_persistence").unwrap();
-            config.settings.choose(persistence, "always");
+            choose(&mut config, "redis_persistence", "always");
         }
-        let (_, analysis) = judged(&config);
+        let (_, analysis) = analysed(&config);
         prop_assert_eq!(analysis.counts.jobs_finished, config.planned_jobs());
         prop_assert_eq!(analysis.counts.double_holders, 0);
         let contract = analysis.contract;

@@ -4,9 +4,10 @@ use std::time::Duration;
 
 use fencepost_checker::history::{EndCause, Event};
 use fencepost_models::harness::config::RunConfig;
-use fencepost_sim::fault::{Fault, FaultKind, Target};
+use fencepost_sim::fault::{Fault, FaultKind};
 
-use crate::sentinel::{SECOND, Told, config, fault};
+use crate::sentinel::{Told, config, fault};
+use crate::support::faults::{SECOND, cut_to};
 
 const MANAGED: &str = "redis-managed";
 const DURABLE: &str = "redis-durable";
@@ -16,7 +17,7 @@ fn run(lock: &str, settings: &[(&str, i64)], faults: Vec<Fault>) -> Told {
 }
 
 fn cut(to: &str, at_ms: i64) -> Fault {
-    fault(FaultKind::Cut { to: Target::Node(to.to_owned()), both_ways: true }, "redis-1", at_ms, None)
+    fault(cut_to(to), "redis-1", at_ms, None)
 }
 
 /// Double holders, and tokens that did not increase.

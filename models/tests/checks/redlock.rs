@@ -2,63 +2,31 @@
 
 use std::time::Duration;
 
+use fencepost_checker::Analysis;
 use fencepost_checker::analysis::Line;
 use fencepost_checker::finding::{Blame, ClientBug, ServiceFault};
-use fencepost_checker::history::{EndCause, Entry, Event, F, FenceMode, Op};
-use fencepost_checker::{Analysis, analyse};
-use fencepost_models::base::setting::Setting;
-use fencepost_models::catalogue;
+use fencepost_checker::history::{EndCause, Entry, Event, F, Op};
 use fencepost_models::harness::config::RunConfig;
-use fencepost_models::harness::run::{RunOutput, run};
-use fencepost_sim::fault::{Fault, FaultKind, PauseCause, Target, Trigger};
+use fencepost_models::harness::run::run;
+use fencepost_sim::fault::{Fault, FaultKind};
 
-const SECOND: i64 = 1_000_000_000;
+use crate::support::faults::{
+    SECOND, after_first_grant, at_point, at_time, cut_to, node, pause_at, permanent, role, temporary,
+};
+use crate::support::runs::{choose, events, exactly_ms, judged, set, unfenced_ledger};
 
 /// Two clients with one job each and no renewal, as in Martin Kleppmann's examples.
 fn two_clients(lock: &str, lease_ms: u64, work_ms: u64) -> RunConfig {
-    let (lock, workload) = (catalogue::lock(lock).unwrap(), catalogue::workload("ledger").unwrap());
-    let mut config = RunConfig::new(1, lock, workload, FenceMode::Off);
+    let mut config = unfenced_ledger(1, lock);
     (config.clients, config.jobs, config.renewals) = (2, 1, 1);
     config.lease = Duration::from_millis(lease_ms);
-    config.work = Duration::from_millis(work_ms)..=Duration::from_millis(work_ms);
+    config.work = exactly_ms(work_ms);
     config
-}
-
-fn judged(config: &RunConfig) -> (RunOutput, Analysis) {
-    let output = run(config);
-    let analysis = analyse(&output.header, &output.entries).unwrap();
-    assert!(output.struck.iter().all(|struck| *struck), "every fault of a test strikes");
-    (output, analysis)
-}
-
-fn fault(what: FaultKind, target: Target, when: Trigger, lasts_ns: Option<i64>) -> Fault {
-    Fault { what, target, when, lasts_ns }
-}
-
-fn node(name: &str) -> Target {
-    Target::Node(name.to_owned())
-}
-
-/// After the first grant.
-fn after_grant(after_ns: i64) -> Trigger {
-    Trigger::Event { name: "grant".to_owned(), occurrence: 1, after_ns }
-}
-
-fn pause(target: &str, point: &str, lasts_ns: i64) -> Fault {
-    let when = Trigger::Point { name: point.to_owned(), passing: 1 };
-    fault(FaultKind::Pause { cause: PauseCause::Gc }, Target::Role(target.to_owned()), when, Some(lasts_ns))
 }
 
 /// Client 1 reaches only the servers 1 to 3, client 2 only 3 to 5.
 fn only_the_third_is_shared() -> Vec<Fault> {
-    let cut = |client: &str, server: &str| {
-        fault(
-            FaultKind::Cut { to: node(server), both_ways: true },
-            node(client),
-            Trigger::Time { ns: 0 },
-            None,
-        )
-    };
+    let cut = |client: &str, server: &str| permanent(cut_to(server), node(client), at_time(0));
     vec![
         cut("client-1", "redis-4"),
         cut("client-1", "redis-5"),
@@ -93,7 +61,7 @@ fn a_clock_that_jumps_over_the_lease_lets_a_second_client_in() {
         let mut config = two_clients("redlock", 10_000, 900);
         config.faults = only_the_third_is_shared();
         let step = FaultKind::ClockStep { by_ns: by_s * SECOND };
-        config.faults.push(fault(step, node("redis-3"), after_grant(0), None));
+        config.faults.push(permanent(step, node("redis-3"), after_first_grant(0)));
         judged(&config).1
     };
     let (over, short) = (after_jump(11), after_jump(9));
@@ -108,7 +76,7 @@ fn a_clock_that_jumps_over_the_lease_lets_a_second_client_in() {
 #[test]
 fn a_pause_before_reading_the_responses_is_detected() {
     let mut config = two_clients("redlock", 1_000, 800);
-    config.faults = vec![pause("waiter", "second-look", 1_500_000_000)];
+    config.faults = vec![pause_at("waiter", "second-look", 1_500_000_000)];
     let (_, analysis) = judged(&config);
     assert_eq!((analysis.counts.double_holders, analysis.counts.lost_debits), (0, 0));
     assert_eq!(analysis.contract.truth, Line::Kept);
@@ -118,7 +86,7 @@ fn a_pause_before_reading_the_responses_is_detected() {
 #[test]
 fn a_pause_goes_undetected_without_the_elapsed_time_check() {
     let mut config = two_clients("redlock-node", 1_000, 800);
-    config.faults = vec![pause("waiter", "second-look", 1_500_000_000)];
+    config.faults = vec![pause_at("waiter", "second-look", 1_500_000_000)];
     let (_, analysis) = judged(&config);
     assert_eq!(analysis.counts.double_holders, 1);
     assert_eq!(analysis.contract.truth, Line::Broken);
@@ -131,8 +99,7 @@ fn a_pause_goes_undetected_without_the_elapsed_time_check() {
 fn a_library_that_stops_at_a_quorum_does_not_wait_for_a_silent_server() {
     let first_grant_ms = |lock| {
         let mut config = two_clients(lock, 10_000, 100);
-        let (target, when) = (Target::Node("redis-5".to_owned()), Trigger::Time { ns: 0 });
-        config.faults = vec![Fault { what: FaultKind::Isolate, target, when, lasts_ns: None }];
+        config.faults = vec![permanent(FaultKind::Isolate, node("redis-5"), at_time(0))];
         judged(&config).1.acquire_ns[0] / 1_000_000
     };
     assert!(first_grant_ms("redlock-node-quorum") < 50 && first_grant_ms("redlock-node") >= 990);
@@ -142,7 +109,7 @@ fn a_library_that_stops_at_a_quorum_does_not_wait_for_a_silent_server() {
 #[test]
 fn a_pause_after_the_elapsed_time_check_admits_a_second_holder() {
     let mut config = two_clients("redlock", 1_000, 100);
-    config.faults = vec![pause("holder", "before-write", 1_500_000_000)];
+    config.faults = vec![pause_at("holder", "before-write", 1_500_000_000)];
     let (_, analysis) = judged(&config);
     assert_eq!((analysis.counts.double_holders, analysis.counts.lost_debits), (1, 1));
     assert_eq!(analysis.findings[0].blame, Blame::Holder);
@@ -154,10 +121,9 @@ fn a_wall_clock_that_is_set_back_hides_the_pause() {
     let holders = |lock| {
         let mut config = two_clients(lock, 1_000, 800);
         config.settings.choose(&fencepost_models::catalogue::behaviour::DEADLINE_CHECK, "before-write");
-        let when = Trigger::Point { name: "second-look".to_owned(), passing: 1 };
         let step = FaultKind::ClockStep { by_ns: -2 * SECOND };
-        let set_back = fault(step, Target::Role("waiter".to_owned()), when, None);
-        config.faults = vec![set_back, pause("waiter", "second-look", 1_500_000_000)];
+        let set_back = permanent(step, role("waiter"), at_point("second-look", 1));
+        config.faults = vec![set_back, pause_at("waiter", "second-look", 1_500_000_000)];
         let (_, analysis) = judged(&config);
         assert!(!analysis.blame.unexplained && !analysis.blame.client);
         analysis.counts.double_holders
@@ -165,16 +131,12 @@ fn a_wall_clock_that_is_set_back_hides_the_pause() {
     assert_eq!((holders("redlock-rb"), holders("redlock")), (1, 0));
 }
 
-fn setting(config: &RunConfig, name: &str) -> &'static Setting {
-    config.lock.family.settings.iter().find(|setting| setting.name == name).unwrap()
-}
-
 /// The server that both clients need is killed half a second after the first grant, and starts again.
 fn restart_of_the_shared_server(persistence: &str, down_ns: i64) -> Analysis {
     let mut config = two_clients("redlock", 10_000, 5_000);
-    config.settings.choose(setting(&config, "redis_persistence"), persistence);
+    choose(&mut config, "redis_persistence", persistence);
     config.faults = only_the_third_is_shared();
-    config.faults.push(fault(FaultKind::Kill, node("redis-3"), after_grant(SECOND / 2), Some(down_ns)));
+    config.faults.push(temporary(FaultKind::Kill, node("redis-3"), after_first_grant(SECOND / 2), down_ns));
     judged(&config).1
 }
 
@@ -203,13 +165,10 @@ fn an_extension_on_two_of_five_servers_fails() {
     let mut config = two_clients("redlock", 10_000, 9_000);
     (config.clients, config.renewals) = (1, 3);
     config.faults = ["redis-1", "redis-2", "redis-3"]
-        .map(|server| fault(FaultKind::Kill, node(server), after_grant(SECOND), Some(SECOND / 10)))
+        .map(|server| temporary(FaultKind::Kill, node(server), after_first_grant(SECOND), SECOND / 10))
         .into();
     let output = run(&config);
-    let renewals: Vec<&Event> = output
-        .entries
-        .iter()
-        .map(|entry| &entry.event)
+    let renewals: Vec<&Event> = events(&output)
         .filter(|event| matches!(event, Event::Ok(op) | Event::Fail(op) if op.f == F::Renew))
         .collect();
     assert!(matches!(renewals.first(), Some(Event::Fail(_))), "{renewals:?}");
@@ -221,7 +180,7 @@ fn one_dead_server_of_five_stops_only_redlock_py() {
     let finished = |lock| {
         let mut config = two_clients(lock, 10_000, 100);
         config.limit = Duration::from_secs(60);
-        config.faults = vec![fault(FaultKind::Kill, node("redis-1"), Trigger::Time { ns: 0 }, None)];
+        config.faults = vec![permanent(FaultKind::Kill, node("redis-1"), at_time(0))];
         judged(&config).1.counts.jobs_finished
     };
     assert_eq!((finished("redlock-py"), finished("redlock-rb"), finished("redlock")), (0, 2, 2));
@@ -229,8 +188,8 @@ fn one_dead_server_of_five_stops_only_redlock_py() {
 
 /// A server that starts again loads its data for 100 s.
 fn restarts_slowly(config: &mut RunConfig) {
-    config.settings.choose(setting(config, "redis_persistence"), "always");
-    config.settings.set(setting(config, "redis_loading"), 100 * SECOND, 100 * SECOND);
+    choose(config, "redis_persistence", "always");
+    set(config, "redis_loading", 100 * SECOND);
 }
 
 /// redlock-py also raises if a server rejects commands because it is loading its data.
@@ -242,7 +201,7 @@ fn one_loading_server_of_five_stops_redlock_py_too() {
         restarts_slowly(&mut config);
         config.limit = Duration::from_secs(60);
         config.faults =
-            vec![fault(FaultKind::Kill, node("redis-1"), after_grant(SECOND / 20), Some(SECOND / 1_000))];
+            vec![temporary(FaultKind::Kill, node("redis-1"), after_first_grant(SECOND / 20), SECOND / 1_000)];
         judged(&config).1.counts.jobs_finished
     };
     assert_eq!((finished("redlock-py"), finished("redlock")), (1, 2));
@@ -255,11 +214,10 @@ fn loading_errors_say_nothing_about_ownership() {
     (config.clients, config.renewals) = (1, 3);
     restarts_slowly(&mut config);
     config.faults = ["redis-1", "redis-2", "redis-3"]
-        .map(|server| fault(FaultKind::Kill, node(server), after_grant(SECOND), Some(SECOND / 1_000)))
+        .map(|server| temporary(FaultKind::Kill, node(server), after_first_grant(SECOND), SECOND / 1_000))
         .into();
     let output = run(&config);
-    let is_refused = |event: &Event| matches!(event, Event::Fail(op) if op.f == F::Renew);
-    assert!(!output.entries.iter().any(|entry| is_refused(&entry.event)));
+    assert!(!events(&output).any(|event| matches!(event, Event::Fail(op) if op.f == F::Renew)));
 }
 
 /// Three simultaneous clients sometimes split the vote. A client that releases its keys immediately recovers
@@ -270,7 +228,7 @@ fn a_client_that_keeps_the_keys_of_a_failed_try_waits_for_itself() {
         let wait_ns = (0..20).map(|seed| {
             let mut config = two_clients(lock, 10_000, 1);
             (config.seed, config.clients) = (seed, 3);
-            config.retry = Duration::from_millis(100)..=Duration::from_millis(100);
+            config.retry = exactly_ms(100);
             judged(&config).1.times.longest_stuck_ns
         });
         wait_ns.max().unwrap() / 1_000_000

@@ -1,30 +1,27 @@
 //! Restart policies for a job whose write was in flight when the client was killed.
 
 use std::collections::BTreeMap;
-use std::time::Duration;
 
-use fencepost_checker::analyse;
 use fencepost_checker::history::{
     Event, F, FenceMode, JobId, Op, OpId, Record, RestartPolicy, Value, WorkerId,
 };
-use fencepost_models::catalogue;
 use fencepost_models::harness::config::RunConfig;
 use fencepost_models::harness::run::{RunOutput, run};
 use fencepost_sim::RunEnd;
-use fencepost_sim::fault::{Fault, FaultKind, Target, Trigger};
+use fencepost_sim::fault::FaultKind;
+
+use crate::support::faults::{SECOND, after_event, at_time, node, role, temporary};
+use crate::support::runs::{analysis_of, events, exactly_ms, run_config};
 
 const SEEDS: u64 = 40;
 
 /// Writes take half a second, and somewhere in the first 15 s the holder is killed, for a second.
 fn config(workload: &str, restart: RestartPolicy, seed: u64) -> RunConfig {
-    let (lock, workload) = (catalogue::lock("redis").unwrap(), catalogue::workload(workload).unwrap());
-    let mut config = RunConfig::new(seed, lock, workload, FenceMode::Off);
-    config.fsync = Duration::from_millis(500)..=Duration::from_millis(500);
+    let mut config = run_config(seed, "redis", workload, FenceMode::Off);
+    config.fsync = exactly_ms(500);
     config.restart = restart;
-    let when = Trigger::Time { ns: 1_000_000_000 + (seed * 14_000_000_000 / SEEDS) as i64 };
-    let lasts_ns = Some(1_000_000_000);
-    config.faults =
-        vec![Fault { what: FaultKind::Kill, target: Target::Role("holder".to_owned()), when, lasts_ns }];
+    let when = at_time(SECOND + (seed * 14_000_000_000 / SEEDS) as i64);
+    config.faults = vec![temporary(FaultKind::Kill, role("holder"), when, SECOND)];
     config
 }
 
@@ -73,7 +70,7 @@ fn final_record(output: &RunOutput) -> Record {
 }
 
 fn double_debits(output: &RunOutput) -> u64 {
-    analyse(&output.header, &output.entries).expect("it does not contradict itself").counts.double_debits
+    analysis_of(output).counts.double_debits
 }
 
 #[test]
@@ -87,7 +84,7 @@ fn forget_sends_nothing_twice() {
             let possible = changes(&output).1.len();
             let acknowledged =
                 |event: &Event| matches!(event, Event::Ok(op) if matches!(op.f, F::Write | F::Charge));
-            let known = output.entries.iter().filter(|entry| acknowledged(&entry.event)).count();
+            let known = events(&output).filter(|event| acknowledged(event)).count();
             open += possible - known;
         }
     }
@@ -149,9 +146,8 @@ fn a_crash_during_release_does_not_repeat_the_job() {
     for restart in [RestartPolicy::Forget, RestartPolicy::Ask, RestartPolicy::Redo] {
         let mut config = config("ledger", restart, 1);
         (config.clients, config.jobs) = (1, 1);
-        let when = Trigger::Event { name: "release".to_owned(), occurrence: 1, after_ns: 0 };
-        config.faults[0].target = Target::Node("client-1".to_owned());
-        config.faults[0].when = when;
+        config.faults =
+            vec![temporary(FaultKind::Kill, node("client-1"), after_event("release", 1, 0), SECOND)];
         let output = run(&config);
         assert_eq!(tries(&output).into_values().collect::<Vec<_>>(), [1]);
     }

@@ -2,42 +2,35 @@
 
 use std::time::Duration;
 
-use fencepost_checker::history::{EndCause, Event, FenceMode, Hold, NodeId, Tenure};
-use fencepost_checker::{Analysis, analyse};
-use fencepost_models::catalogue;
+use fencepost_checker::Analysis;
+use fencepost_checker::history::{EndCause, Event, Hold, NodeId, Tenure};
 use fencepost_models::harness::config::RunConfig;
-use fencepost_models::harness::run::{RunOutput, run};
+use fencepost_models::harness::run::RunOutput;
 use fencepost_models::systems::redis::{Change, Keyspace};
-use fencepost_sim::fault::{Fault, FaultKind, PauseCause, Share, Target, Trigger};
+use fencepost_sim::fault::{Fault, FaultKind};
 
-pub const SECOND: i64 = 1_000_000_000;
+use crate::support::faults::{MS, SECOND, SIGSTOP, after_first_grant, at_time, every, node, temporary};
+use crate::support::runs::{analysed, choose, set, unfenced_ledger};
+
 const SEEDS: std::ops::Range<u64> = 0..8;
 
 /// Configures workers that each hold the lock for `work`, with a lease that needs no renewal.
 pub fn config(lock: &str, seed: u64, work: Duration, settings: &[(&str, i64)]) -> RunConfig {
-    let lock = catalogue::lock(lock).unwrap();
-    let workload = catalogue::workload("ledger").unwrap();
-    let mut config = RunConfig::new(seed, lock, workload, FenceMode::Off);
+    let mut config = unfenced_ledger(seed, lock);
     (config.lease, config.renewals) = (Duration::from_secs(60), 1);
     config.work = work..=work;
     for (name, value) in settings {
-        let setting = lock.family.settings.iter().find(|setting| setting.name == *name).unwrap();
-        config.settings.set(setting, *value, *value);
+        set(&mut config, name, *value);
     }
     config
 }
 
 pub fn fault(what: FaultKind, target: &str, at_ms: i64, lasts_ms: Option<i64>) -> Fault {
-    let (when, lasts_ns) = (Trigger::Time { ns: at_ms * 1_000_000 }, lasts_ms.map(|ms| ms * 1_000_000));
-    Fault { what, target: Target::Node(target.to_owned()), when, lasts_ns }
+    Fault { what, target: node(target), when: at_time(at_ms * MS), lasts_ns: lasts_ms.map(|ms| ms * MS) }
 }
 
 fn all_replicas(fault: Fault) -> Fault {
-    Fault { target: Target::Some { role: "replica".to_owned(), share: Share::All }, ..fault }
-}
-
-pub fn pause() -> FaultKind {
-    FaultKind::Pause { cause: PauseCause::Sigstop }
+    Fault { target: every("replica"), ..fault }
 }
 
 /// The server events of a run, with times in milliseconds.
@@ -48,8 +41,7 @@ pub struct Told {
 
 impl Told {
     pub fn by(config: &RunConfig) -> Told {
-        let output = run(config);
-        let analysis = analyse(&output.header, &output.entries).unwrap();
+        let (output, analysis) = analysed(config);
         Told { output, analysis }
     }
 
@@ -131,7 +123,7 @@ fn a_failover_takes_two_seconds_and_the_old_primary_another_ten() {
     for seed in SEEDS {
         let work = Duration::from_secs(30);
         let mut config = config("redis-sentinel", seed, work, &[("sentinel_down_after", SECOND)]);
-        config.faults = vec![fault(pause(), "redis-1", 15_000, Some(8_000))];
+        config.faults = vec![fault(SIGSTOP, "redis-1", 15_000, Some(8_000))];
         let told = Told::by(&config);
         promoted_s.push((told.promotions()[0] - 15_000.0) / 1e3);
         demoted_s.push((told.forgotten()[0].0 - 23_000.0) / 1e3);
@@ -148,7 +140,7 @@ fn grants_after_return(seed: u64, min_replicas: i64, timeout: Duration) -> (Told
     let settings = [("sentinel_down_after", SECOND), ("redis_min_replicas", min_replicas)];
     let mut config = config("redis-sentinel-stale", seed, Duration::from_millis(200), &settings);
     (config.jobs, config.lease, config.timeout) = (60, Duration::from_secs(2), timeout);
-    config.faults = vec![fault(pause(), "redis-1", 5_000, Some(8_000))];
+    config.faults = vec![fault(SIGSTOP, "redis-1", 5_000, Some(8_000))];
     let told = Told::by(&config);
     let late = told.grants().into_iter().filter(|(at_ms, is_first, _)| *is_first && *at_ms >= 13_000.0);
     let late = late.map(|(at_ms, _, grant)| (at_ms, grant.hold)).collect();
@@ -189,7 +181,7 @@ fn a_primary_refuses_writes_when_its_replicas_hang() {
         let work = Duration::from_secs(1);
         let mut config = config("redis-sentinel", seed, work, &[("redis_min_replicas", 1)]);
         config.jobs = 20;
-        config.faults = vec![all_replicas(fault(pause(), "", 5_500, Some(20_000)))];
+        config.faults = vec![all_replicas(fault(SIGSTOP, "", 5_500, Some(20_000)))];
         let blocks = Told::by(&config).blocks();
         let [(from_ms, true), (to_ms, false), ..] = blocks[..] else { panic!("seed {seed}: {blocks:?}") };
         assert!((15_500.0..=17_500.0).contains(&from_ms), "seed {seed}: {from_ms}");
@@ -211,7 +203,7 @@ fn a_clock_step_defeats_the_replica_lag_check() {
         assert!(to_ms - from_ms <= 1_100.0, "seed {seed}: {from_ms} to {to_ms}");
 
         let back = fault(FaultKind::ClockStep { by_ns: -60 * SECOND }, "redis-1", 5_500, None);
-        config.faults = vec![back, all_replicas(fault(pause(), "", 5_510, Some(25_000)))];
+        config.faults = vec![back, all_replicas(fault(SIGSTOP, "", 5_510, Some(25_000)))];
         assert_eq!(Told::by(&config).blocks(), [], "seed {seed}");
     }
 }
@@ -258,8 +250,7 @@ fn a_freshly_resynced_replica_may_miss_all_later_writes() {
 fn tokens_after_restart(seed: u64, persistence: &str) -> [u64; 3] {
     let mut config =
         config("redis-sentinel", seed, Duration::from_millis(10), &[("sentinel_down_after", SECOND)]);
-    let setting = config.lock.family.settings.iter().find(|it| it.name == "redis_persistence").unwrap();
-    config.settings.choose(setting, persistence);
+    choose(&mut config, "redis_persistence", persistence);
     (config.jobs, config.lease) = (200, Duration::from_secs(1));
     let restart = fault(FaultKind::Kill, "redis-1", 6_000, Some(100));
     config.faults = vec![restart, fault(FaultKind::PowerOff, "redis-1", 25_000, None)];
@@ -287,12 +278,10 @@ fn a_primary_that_comes_back_empty_empties_its_replicas() {
 fn double_holders_after_an_outage(lock: &str) -> u64 {
     let of_seed = |seed| {
         let mut config = config(lock, seed, Duration::from_secs(20), &[]);
-        let setting = config.lock.family.settings.iter().find(|it| it.name == "redis_persistence").unwrap();
-        config.settings.choose(setting, "everysec");
+        choose(&mut config, "redis_persistence", "everysec");
         (config.jobs, config.timeout) = (1, Duration::from_secs(6));
-        let when = Trigger::Event { name: "grant".to_owned(), occurrence: 1, after_ns: SECOND / 20 };
-        let target = Target::Some { role: "server".to_owned(), share: Share::All };
-        config.faults = vec![Fault { what: FaultKind::PowerOff, target, when, lasts_ns: Some(SECOND) }];
+        config.faults =
+            vec![temporary(FaultKind::PowerOff, every("server"), after_first_grant(SECOND / 20), SECOND)];
         Told::by(&config).analysis.counts.double_holders
     };
     SEEDS.map(of_seed).sum()
@@ -310,13 +299,12 @@ fn only_waitaof_survives_a_power_loss_of_all_servers() {
 fn tokens_of_a_former_primary(seed: u64, persistence: &str) -> (u64, u64) {
     let settings = [("sentinel_down_after", SECOND), ("sentinel_failover_timeout", 5 * SECOND)];
     let mut config = config("redis-sentinel", seed, Duration::from_millis(200), &settings);
-    let setting = config.lock.family.settings.iter().find(|it| it.name == "redis_persistence").unwrap();
-    config.settings.choose(setting, persistence);
+    choose(&mut config, "redis_persistence", persistence);
     (config.jobs, config.lease) = (100, Duration::from_secs(2));
     let gone = |server| fault(FaultKind::PowerOff, server, 40_000, None);
     let restart = fault(FaultKind::Kill, "redis-1", 40_000, Some(100));
     config.faults =
-        vec![fault(pause(), "redis-1", 5_000, Some(8_000)), restart, gone("redis-2"), gone("redis-3")];
+        vec![fault(SIGSTOP, "redis-1", 5_000, Some(8_000)), restart, gone("redis-2"), gone("redis-3")];
     let grants = Told::by(&config).grants();
     let of_successor = grants.iter().rfind(|(_, is_first, _)| !is_first).unwrap();
     let next = grants.iter().find(|(at_ms, is_first, _)| *is_first && *at_ms > 40_000.0).unwrap();

@@ -2,30 +2,25 @@
 //! measured on real servers: see "Consensus-based locks" in `docs/which-lock.md`.
 
 use std::ops::Range;
-use std::time::Duration;
 
-use fencepost_checker::history::{Entry, Event, F, FenceMode};
-use fencepost_models::catalogue;
+use fencepost_checker::history::{Entry, Event, F};
 use fencepost_models::harness::config::RunConfig;
 use fencepost_models::harness::run::run;
-use fencepost_sim::fault::{Fault, FaultKind, Share, Target, Trigger};
+use fencepost_sim::fault::{Fault, FaultKind, Target};
 
-const SECOND: i64 = 1_000_000_000;
+use crate::support::faults::{SECOND, at_time, every, node, permanent, role, temporary};
+use crate::support::runs::{exactly_s, unfenced_ledger};
+
 const SEEDS: Range<u64> = 0..12;
 const STALL: FaultKind = FaultKind::SlowDisk { by_ns: 120 * SECOND };
 
-fn role(name: &str) -> Target {
-    Target::Role(name.to_owned())
-}
-
 fn fault(what: FaultKind, target: Target, at_s: i64) -> Fault {
-    Fault { what, target, when: Trigger::Time { ns: at_s * SECOND }, lasts_ns: Some(120 * SECOND) }
+    temporary(what, target, at_time(at_s * SECOND), 120 * SECOND)
 }
 
 fn history(lock: &str, seed: u64, (jobs, work_s): (u32, u64), faults: Vec<Fault>) -> Vec<Entry> {
-    let (lock, workload) = (catalogue::lock(lock).unwrap(), catalogue::workload("ledger").unwrap());
-    let (work, base) = (Duration::from_secs(work_s), RunConfig::new(seed, lock, workload, FenceMode::Off));
-    let output = run(&RunConfig { clients: 2, jobs, work: work..=work, faults, ..base });
+    let output =
+        run(&RunConfig { clients: 2, jobs, work: exactly_s(work_s), faults, ..unfenced_ledger(seed, lock) });
     assert!(output.struck.iter().all(|struck| *struck));
     output.entries
 }
@@ -65,7 +60,7 @@ fn a_stalled_consul_leader_stays_and_commits_nothing() {
 
 /// Returns the number of renewals that succeed long after the faults. The waiter's session expires, and so causes a write.
 fn late_renewals(lock: &str, seed: u64, mut faults: Vec<Fault>) -> usize {
-    faults.push(Fault { lasts_ns: None, ..fault(FaultKind::Kill, role("waiter"), 5) });
+    faults.push(permanent(FaultKind::Kill, role("waiter"), at_time(5 * SECOND)));
     let entries = history(lock, seed, (1, 150), faults);
     within(&entries, 100..120).filter(|it| matches!(it, Event::Ok(op) if op.f == F::Renew)).count()
 }
@@ -74,7 +69,7 @@ fn late_renewals(lock: &str, seed: u64, mut faults: Vec<Fault>) -> usize {
 fn stalled_consul_followers_answer_heartbeats() {
     for seed in SEEDS {
         // The first server is the first leader.
-        let faults = ["consul-2", "consul-3"].map(|name| fault(STALL, Target::Node(name.to_owned()), 4));
+        let faults = ["consul-2", "consul-3"].map(|name| fault(STALL, node(name), 4));
         assert!(late_renewals("consul", seed, faults.to_vec()) > 0, "seed {seed}");
     }
 }
@@ -82,10 +77,8 @@ fn stalled_consul_followers_answer_heartbeats() {
 #[test]
 fn a_stalled_leader_without_a_quorum_steps_down_in_zookeeper_but_not_in_consul() {
     let faults = || {
-        let servers = Target::Some { role: "server".to_owned(), share: Share::All };
-        let mut faults = vec![fault(STALL, role("leader"), 4)];
-        faults.push(fault(FaultKind::Cut { to: servers.clone(), both_ways: true }, servers, 50));
-        faults
+        let cut = FaultKind::Cut { to: every("server"), both_ways: true };
+        vec![fault(STALL, role("leader"), 4), fault(cut, every("server"), 50)]
     };
     assert!(SEEDS.into_iter().all(|seed| late_renewals("zookeeper", seed, faults()) == 0));
     assert!(SEEDS.into_iter().any(|seed| late_renewals("consul", seed, faults()) > 0));

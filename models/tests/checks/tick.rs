@@ -2,23 +2,21 @@
 
 use std::time::Duration;
 
+use fencepost_checker::Analysis;
 use fencepost_checker::finding::{Blame, ClientBug, FindingKind};
 use fencepost_checker::history::{Event, F, FenceMode};
-use fencepost_checker::{Analysis, analyse};
-use fencepost_models::catalogue;
 use fencepost_models::harness::config::RunConfig;
-use fencepost_models::harness::run::run;
-use fencepost_sim::fault::{Fault, FaultKind, Target, Trigger};
+use fencepost_sim::fault::FaultKind;
 
-const SECOND: i64 = 1_000_000_000;
+use crate::support::faults::{SECOND, at_point, role, temporary};
+use crate::support::runs::{analysed, events, exactly_ms, run_config};
+
 const SEEDS: u64 = 20;
 
 /// Ten ticks of a task that takes 20 ms, every 10 s.
 fn config(seed: u64, fence: FenceMode) -> RunConfig {
-    let (lock, workload) = (catalogue::lock("redis").unwrap(), catalogue::workload("tick").unwrap());
-    let task = Duration::from_millis(20);
     let lease = Duration::from_secs(35);
-    RunConfig { jobs: 10, work: task..=task, lease, ..RunConfig::new(seed, lock, workload, fence) }
+    RunConfig { jobs: 10, work: exactly_ms(20), lease, ..run_config(seed, "redis", "tick", fence) }
 }
 
 /// Skews the clocks by up to 250 ms in either direction.
@@ -26,13 +24,8 @@ fn apart(seed: u64, fence: FenceMode) -> RunConfig {
     RunConfig { clock_offset_ns: -SECOND / 4..=SECOND / 4, ..config(seed, fence) }
 }
 
-fn analysis(config: &RunConfig) -> Analysis {
-    let output = run(config);
-    analyse(&output.header, &output.entries).unwrap()
-}
-
 fn all(config: impl Fn(u64) -> RunConfig) -> Vec<Analysis> {
-    (0..SEEDS).map(|seed| analysis(&config(seed))).collect()
+    (0..SEEDS).map(|seed| analysed(&config(seed)).1).collect()
 }
 
 #[test]
@@ -79,9 +72,7 @@ fn a_token_does_not_stop_a_second_run_and_a_key_for_each_tick_does() {
 
 /// The holder of the third tick is killed in the middle of its task, and starts again after 5 s.
 fn killed(seed: u64) -> RunConfig {
-    let when = Trigger::Point { name: "work".to_owned(), passing: 3 };
-    let target = Target::Role("holder".to_owned());
-    let faults = vec![Fault { what: FaultKind::Kill, target, when, lasts_ns: Some(5 * SECOND) }];
+    let faults = vec![temporary(FaultKind::Kill, role("holder"), at_point("work", 3), 5 * SECOND)];
     RunConfig { faults, ..config(seed, FenceMode::Off) }
 }
 
@@ -103,11 +94,9 @@ fn ticks_are_missed_until_a_dead_holders_lease_expires() {
 
 #[test]
 fn no_client_waits_for_the_lock() {
-    let output = run(&config(0, FenceMode::Off));
-    let acquires =
-        output.entries.iter().filter(|entry| matches!(&entry.event, Event::Invoke(op) if op.f == F::Acquire));
+    let (output, analysis) = analysed(&config(0, FenceMode::Off));
+    let acquires = events(&output).filter(|event| matches!(event, Event::Invoke(op) if op.f == F::Acquire));
     assert_eq!(acquires.count(), 30, "three nodes, ten ticks");
-    let analysis = analyse(&output.header, &output.entries).unwrap();
     let longest_ns = analysis.acquire_ns.iter().max().unwrap();
     assert!(*longest_ns < 1_000_000, "{longest_ns}");
 }

@@ -2,24 +2,17 @@
 
 use std::time::Duration;
 
-use fencepost_checker::history::{Entry, Event, FenceMode, Nemesis};
-use fencepost_models::catalogue;
+use fencepost_checker::history::{Entry, Event, Nemesis};
 use fencepost_models::harness::config::{Reseed, RunConfig};
 use fencepost_models::harness::run::run;
-use fencepost_sim::fault::{Fault, FaultKind, PauseCause, Target, Trigger};
 
-const SECOND: i64 = 1_000_000_000;
+use crate::support::faults::{GC_PAUSE, SECOND, at_point, role, temporary};
+use crate::support::runs::unfenced_ledger;
 
 /// The holder is paused at its second write.
 fn config(turn: Option<Reseed>) -> RunConfig {
-    let (lock, workload) = (catalogue::lock("redis").unwrap(), catalogue::workload("ledger").unwrap());
-    let fault = Fault {
-        what: FaultKind::Pause { cause: PauseCause::Gc },
-        target: Target::Role("holder".to_owned()),
-        when: Trigger::Point { name: "before-write".to_owned(), passing: 2 },
-        lasts_ns: Some(12 * SECOND),
-    };
-    RunConfig { turn, faults: vec![fault], ..RunConfig::new(3, lock, workload, FenceMode::Off) }
+    let pause = temporary(GC_PAUSE, role("holder"), at_point("before-write", 2), 12 * SECOND);
+    RunConfig { turn, faults: vec![pause], ..unfenced_ledger(3, "redis") }
 }
 
 fn stops(entries: &[Entry]) -> impl Iterator<Item = u64> {

@@ -2,39 +2,31 @@
 
 use std::time::Duration;
 
-use fencepost_checker::analyse;
 use fencepost_checker::finding::{Blame, ClientBug, ServiceFault};
-use fencepost_checker::history::{End, EndCause, Entry, Event, F, FenceMode, WorkerId};
+use fencepost_checker::history::{End, EndCause, Entry, Event, F, WorkerId};
 use fencepost_models::catalogue;
 use fencepost_models::harness::config::RunConfig;
 use fencepost_models::harness::run::run;
 use fencepost_sim::RunEnd;
-use fencepost_sim::fault::{Fault, FaultKind, PauseCause, Share, Target, Trigger};
+use fencepost_sim::fault::{Fault, FaultKind};
+
+use crate::support::faults::{MS, SECOND, SIGSTOP, at_time, cut_to, every, node, permanent, role, temporary};
+use crate::support::runs::{analysed, analysis_of, exactly_s, times_ns, unfenced_ledger};
 
 const SEEDS: std::ops::Range<u64> = 0..10;
 
 /// Configures two workers. Without a fault, the first holds the lock for a minute.
 fn config(seed: u64, faults: Vec<Fault>) -> RunConfig {
-    let (lock, workload) = (catalogue::lock("zookeeper").unwrap(), catalogue::workload("ledger").unwrap());
-    let work = Duration::from_secs(60);
-    RunConfig {
-        clients: 2,
-        jobs: 1,
-        work: work..=work,
-        faults,
-        ..RunConfig::new(seed, lock, workload, FenceMode::Off)
-    }
+    RunConfig { clients: 2, jobs: 1, work: exactly_s(60), faults, ..unfenced_ledger(seed, "zookeeper") }
 }
 
-fn fault(what: FaultKind, role: &str, at_s: i64) -> Fault {
-    let when = Trigger::Time { ns: at_s * 1_000_000_000 };
-    Fault { what, target: Target::Role(role.to_owned()), when, lasts_ns: None }
+fn fault(what: FaultKind, target: &str, at_s: i64) -> Fault {
+    permanent(what, role(target), at_time(at_s * SECOND))
 }
 
 /// Returns the times of matching events, in seconds.
 fn times(config: &RunConfig, is_one: impl Fn(&Event) -> bool) -> Vec<f64> {
-    let entries = run(config).entries;
-    entries.iter().filter(|entry| is_one(&entry.event)).map(|entry| entry.time_ns as f64 / 1e9).collect()
+    times_ns(&run(config), is_one).into_iter().map(|ns| ns as f64 / 1e9).collect()
 }
 
 fn is_expiry(event: &Event) -> bool {
@@ -69,7 +61,7 @@ fn a_leader_that_dies_is_replaced_within_a_second_and_a_silent_one_after_ten() {
     for seed in SEEDS {
         let dead_s = without_leader_s(seed, FaultKind::Kill);
         assert!(dead_s < 1.0, "seed {seed}: {dead_s}");
-        let silent_s = without_leader_s(seed, FaultKind::Pause { cause: PauseCause::Sigstop });
+        let silent_s = without_leader_s(seed, SIGSTOP);
         assert!((9.0..12.5).contains(&silent_s), "seed {seed}: {silent_s}");
     }
 }
@@ -117,9 +109,7 @@ fn a_holder_stops_at_once_and_only_a_latch_resumes_after_reconnecting() {
     for (lock, resumes) in [("zookeeper", false), ("curator-leader-latch", true)] {
         for (role, back_s) in [("server", 23.0), ("leader", 20.0)] {
             for seed in SEEDS {
-                let target = Target::Some { role: role.to_owned(), share: Share::All };
-                let kill =
-                    Fault { target, lasts_ns: Some(3_000_000_000), ..fault(FaultKind::Kill, role, 20) };
+                let kill = temporary(FaultKind::Kill, every(role), at_time(20 * SECOND), 3 * SECOND);
                 let config = RunConfig {
                     lock: catalogue::lock(lock).unwrap(),
                     workload: catalogue::workload("leader").unwrap(),
@@ -134,8 +124,7 @@ fn a_holder_stops_at_once_and_only_a_latch_resumes_after_reconnecting() {
                 assert!((back_s..back_s + 5.0).contains(&leads_s), "{case}: {terms:?}");
                 assert_eq!(successor == leader, resumes, "{case}");
                 assert!(times(&config, is_expiry).is_empty(), "{case}");
-                let output = run(&config);
-                let analysis = analyse(&output.header, &output.entries).unwrap();
+                let (_, analysis) = analysed(&config);
                 assert!(analysis.findings.is_empty() && analysis.contract.broken().is_empty(), "{case}");
             }
         }
@@ -159,10 +148,9 @@ fn a_client_pings_by_the_negotiated_session_timeout() {
 /// The leader is SUSPENDED during its last write, so it never campaigns again.
 #[test]
 fn a_latch_is_closed_when_its_worker_is_done() {
-    let pause = fault(FaultKind::Pause { cause: PauseCause::Sigstop }, "ledger", 60);
     let faults = vec![
-        Fault { target: Target::Node("ledger".to_owned()), lasts_ns: Some(800_000_000), ..pause },
-        Fault { when: Trigger::Time { ns: 60_400_000_000 }, ..fault(FaultKind::Kill, "leader", 0) },
+        temporary(SIGSTOP, node("ledger"), at_time(60 * SECOND), 800 * MS),
+        permanent(FaultKind::Kill, role("leader"), at_time(60_400 * MS)),
     ];
     let (lock, workload) =
         (catalogue::lock("zookeeper-latch").unwrap(), catalogue::workload("leader").unwrap());
@@ -174,16 +162,12 @@ fn a_latch_is_closed_when_its_worker_is_done() {
 
 #[test]
 fn a_follower_that_acknowledges_heartbeats_of_an_expired_session_is_blamed_instead_of_the_client() {
-    let node = |name: &str| Target::Node(name.to_owned());
-    let cut = |peer| Fault {
-        target: node("zookeeper-2"),
-        ..fault(FaultKind::Cut { to: node(peer), both_ways: true }, "server", 5)
-    };
+    let cut = |peer| permanent(cut_to(peer), node("zookeeper-2"), at_time(5 * SECOND));
     let mut blames = Vec::new();
     for seed in SEEDS {
         let faults = vec![cut("zookeeper-1"), cut("zookeeper-3")];
         let output = run(&RunConfig { lease: Duration::from_secs(4), ..config(seed, faults) });
-        for finding in analyse(&output.header, &output.entries).unwrap().findings {
+        for finding in analysis_of(&output).findings {
             blames.extend(finding.also.iter().map(|(_, blame)| *blame).chain([finding.blame]));
         }
     }

@@ -9,6 +9,8 @@ use fencepost_scenarios::runner::{self, Options, run_scenario};
 use fencepost_scenarios::selection::Selection;
 use fencepost_scenarios::{Exit, Liveness, Recovery, Scenario, builtin};
 
+use crate::support::run_all;
+
 const KILL_HOLDER: &str = "kind = 'kill', target = 'holder', at = 'first-grant + 100ms'";
 
 fn scenario(lock: &str, workload: &str, fault: &str, settings: &str) -> Scenario {
@@ -73,7 +75,7 @@ fn a_stuck_lock_fails_unless_it_is_asked_for() {
 fn an_expectation_on_an_outage_can_fail() {
     let fault = format!("{KILL_HOLDER}\n[[expect]]\noutage_max_ms = '<9000'\noutage_p50_ms = '<11000'");
     let scenario = scenario("redis", "ledger", &fault, "");
-    let results = run_scenario(&scenario, &Selection::all(&scenario), &Options::default(), &|| {}).unwrap();
+    let results = run_all(&scenario);
     let keys: Vec<_> = judge::expectations(&scenario, &results).into_iter().map(|it| it.key).collect();
     assert_eq!(keys, ["outage_max_ms"]);
 }

@@ -28,10 +28,10 @@ use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::{env, fs};
 
-use fencepost_scenarios::runner::{Options, run_scenario};
-use fencepost_scenarios::selection::Selection;
+use fencepost_scenarios::Scenario;
 use fencepost_scenarios::verdict::Phase;
-use fencepost_scenarios::{Exit, Scenario, judge};
+
+use crate::support::{failed_expectations, run_all};
 
 /// A lock service, with its section of the page.
 struct System {
@@ -138,27 +138,11 @@ fn bugs(system: &System) -> BTreeMap<u32, Bug> {
     paths.filter(|path| path.extension().is_some_and(|it| it == "toml")).map(load).collect()
 }
 
-/// Runs the bug's scenario and returns a message for each failed expectation.
-fn failed_expectations(bug: &Bug) -> Vec<String> {
-    let scenario = &bug.scenario;
-    let results = run_scenario(scenario, &Selection::all(scenario), &Options::default(), &|| {}).unwrap();
-    let failures = judge::expectations(scenario, &results);
-    let exit = judge::exit(&results, &failures);
-    let messages = failures.iter().map(|it| {
-        format!("{}: {}: {} is {}, expected {}", bug.file, it.row_name(), it.key, it.found, it.expected)
-    });
-    let messages: Vec<String> = messages.collect();
-    if messages.is_empty() && exit != Exit::AsExpected {
-        vec![format!("{}: {exit:?}", bug.file)]
-    } else {
-        messages
-    }
-}
-
 #[test]
 fn every_bug_reproduces_and_its_fix_works() {
     let all = SYSTEMS.iter().flat_map(|system| bugs(system).into_values());
-    let messages: Vec<String> = all.flat_map(|bug| failed_expectations(&bug)).collect();
+    let messages: Vec<String> =
+        all.flat_map(|bug| failed_expectations(&bug.file, &bug.scenario, &run_all(&bug.scenario))).collect();
     assert!(messages.is_empty(), "{}", messages.join("\n"));
 }
 
@@ -186,8 +170,7 @@ fn correcting_a_mistake_removes_its_bug() {
     let corrected = Vec::from_iter(all.filter_map(|bug| without_mistake(&bug)));
     assert_eq!(corrected.len(), 4);
     for scenario in corrected {
-        let results =
-            run_scenario(&scenario, &Selection::all(&scenario), &Options::default(), &|| {}).unwrap();
+        let results = run_all(&scenario);
         for row in &results.rows {
             assert_eq!(Phase::of(row), (Phase::NoAnomaly, 0), "{}", scenario.name);
         }

@@ -17,7 +17,7 @@
 //! taken before a wait, a fence in another table, a dead client's command, a deadlock, an uncommitted token, and the
 //! effect of the clock on server timers.
 
-use crate::as_expected::is_as_expected;
+use crate::support::is_as_expected;
 
 #[test]
 fn a_write_on_another_connection_outlives_the_lock() {

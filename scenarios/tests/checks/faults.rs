@@ -4,12 +4,12 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 use fencepost_models::catalogue::{LOCKS, WORKLOADS};
+use fencepost_scenarios::Scenario;
 use fencepost_scenarios::fault::scene::Scene;
 use fencepost_scenarios::fault::{kinds, presets};
 use fencepost_scenarios::quantity::Span;
-use fencepost_scenarios::runner::{Options, run_scenario};
-use fencepost_scenarios::selection::Selection;
-use fencepost_scenarios::{Exit, Scenario, judge};
+
+use crate::support::{failed_expectations, run_all};
 
 const HEAD: &str =
     "format = 1\ntitle = \"t\"\ndescription = \"s\"\nlocks = [\"redis\"]\nworkloads = [\"invoice\"]\n";
@@ -37,25 +37,13 @@ fn each_kind_has_a_scenario_about_it() {
     assert_eq!(fs::read_dir(directory()).unwrap().count(), names().len(), "and there are no others");
 }
 
-/// Runs the scenario of a fault kind and describes each failure.
-fn failed_expectations(kind: &str) -> Vec<String> {
-    let scenario = scenario(kind);
-    let results = run_scenario(&scenario, &Selection::all(&scenario), &Options::default(), &|| {}).unwrap();
-    let failures = judge::expectations(&scenario, &results);
-    let mut found: Vec<String> = failures
-        .iter()
-        .map(|it| format!("{kind}: {}: {} is {}, expected {}", it.row_name(), it.key, it.found, it.expected))
-        .collect();
-    let exit = judge::exit(&results, &failures);
-    if found.is_empty() && exit != Exit::AsExpected {
-        found.push(format!("{kind}: {exit:?}"));
-    }
-    found
-}
-
 #[test]
 fn each_scenario_meets_its_expectations() {
-    let found: Vec<String> = names().into_iter().flat_map(failed_expectations).collect();
+    let failures = |kind| {
+        let scenario = scenario(kind);
+        failed_expectations(kind, &scenario, &run_all(&scenario))
+    };
+    let found: Vec<String> = names().into_iter().flat_map(failures).collect();
     assert!(found.is_empty(), "{}", found.join("\n"));
 }
 

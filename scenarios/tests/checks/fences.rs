@@ -2,7 +2,7 @@
 //!
 //! Cases that need two resources or a concurrent resource are in `models/tests/checks/fences.rs`.
 
-use crate::as_expected::is_as_expected;
+use crate::support::is_as_expected;
 
 #[test]
 fn a_stale_write_before_the_next_read_is_accepted_and_harmless() {

@@ -3,7 +3,6 @@
 #![allow(clippy::unwrap_used, reason = "a panic fails the test")]
 
 mod aliases;
-mod as_expected;
 mod auto_traits;
 mod availability;
 mod broken;
@@ -24,4 +23,5 @@ mod revision;
 mod saved;
 mod setups;
 mod strikes;
+mod support;
 mod swarm;

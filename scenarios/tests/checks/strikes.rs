@@ -5,9 +5,10 @@ use fencepost_models::harness::run::run;
 use fencepost_scenarios::command_line::Program;
 use fencepost_scenarios::fault::strike::can_strike;
 use fencepost_scenarios::judge::{self, Requirement};
-use fencepost_scenarios::runner::{Options, run_scenario};
 use fencepost_scenarios::selection::{RowFilter, Selection, SelectionError};
-use fencepost_scenarios::{Exit, Results, Scenario, Strikes, Verdict, builtin, json};
+use fencepost_scenarios::{Exit, Scenario, Strikes, Verdict, builtin, json};
+
+use crate::support::run_all;
 
 const HEAD: &str = "format = 1\ntitle = \"t\"\ndescription = \"s\"\nlocks = [\"redis\"]\n";
 
@@ -18,10 +19,6 @@ fn pause_at(at: &str) -> Scenario {
     Scenario::parse("x", "x.toml", &format!("{HEAD}{workload}{fault}at = {at}\n")).unwrap()
 }
 
-fn results(scenario: &Scenario) -> Results {
-    run_scenario(scenario, &Selection::all(scenario), &Options::default(), &|| {}).unwrap()
-}
-
 #[test]
 fn a_row_whose_fault_never_fired_is_inconclusive() {
     let mut cut_short = pause_at("\"2s\"");
@@ -30,7 +27,7 @@ fn a_row_whose_fault_never_fired_is_inconclusive() {
     let required =
         [Requirement::parse("lost_debits=0").unwrap(), Requirement::parse("double_holders=0").unwrap()];
     for scenario in never {
-        let results = results(&scenario);
+        let results = run_all(&scenario);
         for row in &results.rows {
             assert_eq!(row.faults, [Strikes { applies: true, runs: 0 }]);
             assert_eq!((row.exclusion(), row.data()), (Verdict::Unknown, Verdict::Unknown));
@@ -48,7 +45,7 @@ fn a_fault_without_time_to_take_effect_is_inconclusive() {
     let mut cut_short = pause_at("{ point = \"before-write\", occurrence = 2 }");
     for (limit, is_short) in [("limit=8s", true), ("limit=10min", false)] {
         cut_short.set(limit).unwrap();
-        let results = results(&cut_short);
+        let results = run_all(&cut_short);
         let row = &results.rows[0];
         assert!(row.faults[0].runs > 0 && row.writes_applied > 0, "{limit}: {row:?}");
         assert_eq!(row.is_cut_short(), is_short, "{limit}");
@@ -60,7 +57,7 @@ fn a_fault_without_time_to_take_effect_is_inconclusive() {
 
 #[test]
 fn a_row_whose_fault_fired_is_judged() {
-    let results = results(&pause_at("{ point = \"before-write\", occurrence = 1 }"));
+    let results = run_all(&pause_at("{ point = \"before-write\", occurrence = 1 }"));
     for row in &results.rows {
         assert_eq!(row.faults, [Strikes { applies: true, runs: 10 }]);
         assert_eq!(row.exclusion(), Verdict::Fail);
@@ -71,7 +68,7 @@ fn a_row_whose_fault_fired_is_judged() {
 #[test]
 fn json_counts_the_runs_in_which_each_fault_fired() {
     let scenario = pause_at("\"9h\"");
-    let results = results(&scenario);
+    let results = run_all(&scenario);
     let text =
         json::document(&scenario, &results, false, &[], Exit::Inconclusive, &Program::named("fencepost"))
             .text();
@@ -154,7 +151,7 @@ fn a_fault_after_all_work_is_inconclusive_unless_it_repeats_one_or_tests_durabil
     ] {
         let text = format!("{HEAD}workloads = 'ledger'\nfences = 'cas'\nseeds = 3\n{faults}");
         assert_eq!(
-            judge::exit(&results(&Scenario::parse("x", "x.toml", &text).unwrap()), &[]),
+            judge::exit(&run_all(&Scenario::parse("x", "x.toml", &text).unwrap()), &[]),
             exit,
             "{faults}"
         );
@@ -167,7 +164,7 @@ fn a_fault_of_the_idle_ledger_node_tests_nothing() {
                 workloads = 'ledger'\nfences = 'off'\nseeds = 3\n\
                 faults = [{ kind = 'power-off', target = 'ledger', at = '1s', duration = '1s' }]";
     let scenario = Scenario::parse("x", "x.toml", text).unwrap();
-    let rows = results(&scenario).rows;
+    let rows = run_all(&scenario).rows;
     assert_eq!(rows[0].faults, [Strikes { applies: false, runs: 0 }]);
     assert!(rows[0].inconclusive_reason(&scenario).unwrap().contains("keeps the data in its own servers"));
     assert_eq!(rows[1].faults, [Strikes { applies: true, runs: 3 }]);

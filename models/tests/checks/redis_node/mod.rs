@@ -7,15 +7,14 @@ mod stage;
 
 use std::time::Duration;
 
-use fencepost_checker::analyse;
 use fencepost_models::base::rpc::NoReply;
-use fencepost_models::harness::run::run;
 use fencepost_models::systems::redis::{Command, Copies, RedisError, Reply, Script};
-use fencepost_sim::fault::{Fault, FaultKind, PauseCause, Target, Trigger};
+use fencepost_sim::fault::{Fault, FaultKind};
 use stage::{Client, Stage, config, set_nx};
 
-const SECOND: i64 = 1_000_000_000;
-const STOP: FaultKind = FaultKind::Pause { cause: PauseCause::Sigstop };
+use crate::support::faults::{MS, SECOND, SIGSTOP, after_event, at_time, node, permanent, temporary};
+use crate::support::runs::analysed;
+
 /// The `PTTL` of a missing key.
 const GONE: i64 = -2;
 
@@ -234,7 +233,7 @@ fn a_buffered_command_executes_after_its_client_is_gone() {
             redis.call(set_nx("killed", 5_000)).await;
         }
     };
-    let stage = Stage::new("none").fault(STOP, 100, 3_000).client(gives_up).client(is_killed);
+    let stage = Stage::new("none").fault(SIGSTOP, 100, 3_000).client(gives_up).client(is_killed);
     stage.fault_of("client-2", FaultKind::Kill, 300, 1_000).run();
 }
 
@@ -251,7 +250,7 @@ fn a_release_on_another_connection_can_overtake_its_acquire() {
             redis.at(600).await;
             redis.report(redis.pttl("key").await);
         };
-        let stage = Stage::of(&config(seed, "redis", &[])).fault(STOP, 100, 500).client(client);
+        let stage = Stage::of(&config(seed, "redis", &[])).fault(SIGSTOP, 100, 500).client(client);
         stage.run().reported.take() != [GONE]
     };
     let left = (0..100).filter(|seed| left(*seed)).count();
@@ -266,8 +265,7 @@ fn harm(persistence: &str, faults: &[Fault]) -> (u64, u64) {
         (config.lease, config.timeout) = (Duration::from_secs(30), Duration::from_secs(10));
         config.work = Duration::from_secs(4)..=Duration::from_secs(5);
         config.faults = faults.to_vec();
-        let output = run(&config);
-        let analysis = analyse(&output.header, &output.entries).unwrap();
+        let (_, analysis) = analysed(&config);
         harm.0 += analysis.counts.double_holders;
         harm.1 += analysis.counts.token_faults;
     }
@@ -276,12 +274,7 @@ fn harm(persistence: &str, faults: &[Fault]) -> (u64, u64) {
 
 /// Takes the server down for 0.1 s, some time after the third grant.
 fn gone(what: FaultKind, after_ms: i64) -> Fault {
-    Fault {
-        what,
-        target: Target::Node("redis".to_owned()),
-        when: Trigger::Event { name: "grant".to_owned(), occurrence: 3, after_ns: after_ms * 1_000_000 },
-        lasts_ns: Some(SECOND / 10),
-    }
+    temporary(what, node("redis"), after_event("grant", 3, after_ms * MS), SECOND / 10)
 }
 
 /// Measured: restarting a server while the lock is held causes a double holder without persistence, but not
@@ -299,12 +292,7 @@ fn a_log_keeps_the_lock_over_a_restart() {
 /// `always`.
 #[test]
 fn everysec_loses_locks_and_always_keeps_them() {
-    let from_the_start = |what| Fault {
-        what,
-        target: Target::Node("redis".to_owned()),
-        when: Trigger::Time { ns: SECOND },
-        lasts_ns: None,
-    };
+    let from_the_start = |what| permanent(what, node("redis"), at_time(SECOND));
     let busy_disk = from_the_start(FaultKind::SlowDisk { by_ns: 3 * SECOND / 2 });
     let clock_back = from_the_start(step(-60_000));
     let killed = [busy_disk, gone(FaultKind::Kill, 250)];

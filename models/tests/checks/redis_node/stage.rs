@@ -4,15 +4,16 @@ use std::cell::{Cell, RefCell};
 use std::rc::Rc;
 use std::time::Duration;
 
-use fencepost_checker::history::{FenceMode, OpId, WorkerId};
+use fencepost_checker::history::{OpId, WorkerId};
 use fencepost_models::base::rpc::{NoReply, Rpc, Traced};
-use fencepost_models::catalogue;
 use fencepost_models::client::lock::Service;
 use fencepost_models::harness::config::RunConfig;
 use fencepost_models::recording::recorder::Recorder;
 use fencepost_models::systems::redis::{Command, Redis, Reply};
 use fencepost_sim::fault::{Fault, FaultKind, Target, Trigger};
 use fencepost_sim::{DiskStep, Latency, Node, Trace, World};
+
+use crate::support::runs::{choose, unfenced_ledger};
 
 const LATENCY: Duration = Duration::from_micros(50);
 
@@ -36,11 +37,9 @@ pub struct Seen {
 
 /// Builds a run's settings from these choices.
 pub fn config(seed: u64, lock: &str, words: &[(&str, &str)]) -> RunConfig {
-    let workload = catalogue::workload("ledger").unwrap();
-    let mut config = RunConfig::new(seed, catalogue::lock(lock).unwrap(), workload, FenceMode::Off);
+    let mut config = unfenced_ledger(seed, lock);
     for (name, word) in words {
-        let setting = config.lock.family.settings.iter().find(|setting| setting.name == *name).unwrap();
-        config.settings.choose(setting, word);
+        choose(&mut config, name, word);
     }
     config
 }

@@ -1,4 +1,8 @@
-//! Shared test support: the number of random cases, and an independent reconstruction of the ledger's states.
+//! Shared test support: faults, runs, the number of random cases, and an independent reconstruction of the ledger's
+//! states.
+
+pub mod faults;
+pub mod runs;
 
 use std::collections::BTreeMap;
 

@@ -123,9 +123,16 @@ fn result(fsync: Fsync) -> Option<Result> {
     }
 }
 
-/// Returns the distinct outcomes of `scenario` over 300 seeds, sorted.
-fn outcomes<T: Ord>(scenario: impl Fn(&mut Fixture) -> T) -> Vec<T> {
-    let mut outcomes: Vec<T> = (0..300).map(|seed| scenario(&mut Fixture::new(seed))).collect();
+/// Returns what the file `name` can hold when power is lost after `scenario`: the distinct outcomes over 300
+/// seeds, sorted. `None` means that the file is gone.
+fn after_power_loss(name: &str, scenario: impl Fn(&mut Fixture)) -> Vec<Option<String>> {
+    let outcome = |seed| {
+        let mut fixture = Fixture::new(seed);
+        scenario(&mut fixture);
+        fixture.lose_power();
+        fixture.read(name)
+    };
+    let mut outcomes: Vec<_> = (0..300).map(outcome).collect();
     outcomes.sort();
     outcomes.dedup();
     outcomes

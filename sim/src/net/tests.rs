@@ -14,7 +14,7 @@ use std::time::Duration;
 
 use super::{
     Buffers, ConnectError, Delivered, Disconnected, Endpoint, Keepalive, Latency, LinkFault, MessageInfo,
-    NEVER, Network, NotSent,
+    NEVER, Network, NotSent, ServiceId,
 };
 use crate::agenda::Agenda;
 use crate::clock::nanos;
@@ -62,6 +62,13 @@ impl Rig {
         // Prevent quiescence, so that idle events fire too.
         agenda.queue.pending().add(1);
         Rig { net, delivered: Vec::new(), trace: Vec::new(), fired: 0, agenda, wakes: Arc::default() }
+    }
+
+    /// Returns two hosts at 10 ms, with the client and server ends of a connection between them.
+    pub(super) fn with_pair() -> (Self, [Endpoint; 2]) {
+        let mut rig = Rig::new(2);
+        let ends = rig.pair();
+        (rig, ends)
     }
 
     /// Calls `act` on the network, then runs any deferred work.
@@ -117,6 +124,16 @@ impl Rig {
         Waker::from(self.wakes.clone())
     }
 
+    pub(super) fn listen(&mut self) -> ServiceId {
+        self.net.bind_listener(SERVER, "service")
+    }
+
+    /// Accepts a connection, or returns `None` if none is waiting.
+    pub(super) fn accept(&mut self, listener: ServiceId) -> Option<Endpoint> {
+        let waker = self.waker();
+        ready(self.net.poll_accept(listener, (&waker).into()))
+    }
+
     pub(super) fn connect(&mut self) -> Endpoint {
         self.with_net(|net, agenda| {
             net.connect(agenda, (CLIENT, SERVER), "service", Activity::Foreground, Box::new(()))
@@ -134,12 +151,11 @@ impl Rig {
     }
 
     pub(super) fn pair_at(&mut self, time: Duration) -> [Endpoint; 2] {
-        let waker = self.waker();
-        let listener = self.net.bind_listener(SERVER, "service");
+        let listener = self.listen();
         let client = self.connect();
         self.until(time);
         assert_eq!(self.connected(client), Some(Ok(())));
-        let server = ready(self.net.poll_accept(listener, (&waker).into())).expect("it is connected");
+        let server = self.accept(listener).expect("it is connected");
         [client, server]
     }
 
@@ -159,6 +175,30 @@ impl Rig {
 
     pub(super) fn release(&mut self, at: Endpoint) {
         self.with_net(|net, agenda| net.release(agenda, at));
+    }
+
+    pub(super) fn set_keepalive(&mut self, at: Endpoint, keepalive: Option<Keepalive>) {
+        self.with_net(|net, agenda| net.set_keepalive(agenda, at, keepalive));
+    }
+
+    pub(super) fn cut(&mut self, from: HostId, to: HostId) {
+        self.with_net(|net, agenda| net.cut(agenda, from, to));
+    }
+
+    pub(super) fn heal(&mut self, from: HostId, to: HostId) {
+        self.with_net(|net, agenda| net.heal(agenda, from, to));
+    }
+
+    pub(super) fn kill(&mut self, node: NodeId) {
+        self.with_net(|net, agenda| net.end_process(agenda, node));
+    }
+
+    pub(super) fn power_off(&mut self, host: HostId) {
+        self.with_net(|net, agenda| net.power_off(agenda, host));
+    }
+
+    pub(super) fn power_on(&mut self, host: HostId) {
+        self.with_net(|net, agenda| net.power_on(agenda, host));
     }
 
     /// Runs until `at` is readable or no events remain. Returns the time and the result of the read.

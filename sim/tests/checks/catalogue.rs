@@ -118,8 +118,7 @@ fn a_slow_link_delays_and_a_losing_one_delays_by_retransmission() {
     let answers = |what: FaultKind| {
         let log = Stage::new(3)
             .echo("server", ms(0))
-            .node("client", |node, log| async move {
-                let server = connect(&node, "server").await;
+            .client(async |node, log, server| {
                 node.sleep(secs(2)).await;
                 for _ in 0..20 {
                     let sent_ns = node.monotonic_ns();

@@ -98,13 +98,7 @@ fn a_sleep_lasts_as_long_as_the_drifting_clock_says() {
 
 #[test]
 fn a_clock_that_runs_faster_brings_its_timers_forward() {
-    let log = Stage::new(1)
-        .node("a", |node, log| async move {
-            node.sleep(secs(10)).await;
-            log.add("done");
-        })
-        .fault(rate(0, 1_000_000), node("a"), at(secs(4)), None)
-        .run();
+    let log = sleeping_for(secs(10)).fault(rate(0, 1_000_000), node("a"), at(secs(4)), None).run();
     assert_eq!(log, ["7s done"]);
 }
 

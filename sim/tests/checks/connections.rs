@@ -48,11 +48,10 @@ fn a_listener_gives_each_client_a_session_of_its_own() {
 #[test]
 fn clients_of_a_paused_process_connect_and_wait_to_be_accepted() {
     let log = sessions(Stage::new(1), echo)
-        .node("client", |node, log| async move {
-            let server = connect(&node, "server").await;
+        .client(async |_, log, server| {
             log.add("connected");
             server.send(Num(1));
-            log.add(format_args!("{:?}", server.recv().await));
+            log.debug(server.recv().await);
         })
         .fault(pause(), node("server"), at(ms(0)), for_ms(500))
         .run();
@@ -62,9 +61,8 @@ fn clients_of_a_paused_process_connect_and_wait_to_be_accepted() {
 #[test]
 fn unaccepted_connections_are_reset_when_the_process_dies() {
     let log = sessions(Stage::new(1), echo)
-        .node("client", |node, log| async move {
-            let server = connect(&node, "server").await;
-            log.add(format_args!("{:?}", server.recv().await));
+        .client(async |_, log, server| {
+            log.debug(server.recv().await);
         })
         .fault(pause(), node("server"), at(ms(0)), None)
         .fault(FaultKind::Kill, node("server"), at(ms(10)), None)
@@ -83,11 +81,10 @@ fn a_client_can_read_the_response_after_a_half_close() {
         log.add("answers");
         client.send(Num(sum));
     })
-    .node("client", |node, log| async move {
-        let server = connect(&node, "server").await;
+    .client(async |_, log, server| {
         (1..=4).for_each(|number| server.send(Num(number)));
         server.finish();
-        log.add(format_args!("{:?}", server.try_send(Num(5))));
+        log.debug(server.try_send(Num(5)));
         log.add(format_args!("{:?} {:?}", server.recv().await, server.recv().await));
     })
     .run();
@@ -98,9 +95,8 @@ fn a_client_can_read_the_response_after_a_half_close() {
 #[test]
 fn the_first_request_after_a_graceful_close_is_sent_and_the_second_is_not() {
     let log = sessions(Stage::new(1), |_, _, _| async {})
-        .node("client", |node, log| async move {
-            let server = connect(&node, "server").await;
-            log.add(format_args!("{:?}", server.recv().await));
+        .client(async |node, log, server| {
+            log.debug(server.recv().await);
             for _ in 0..2 {
                 log.add(format_args!("{:?}, reset: {}", server.try_send(Num(1)), server.is_reset()));
                 node.sleep(ms(10)).await;
@@ -117,11 +113,10 @@ fn the_first_request_after_a_graceful_close_is_sent_and_the_second_is_not() {
 fn closing_with_unread_data_resets_the_peer() {
     let log = Stage::new(1)
         .echo("server", ms(20))
-        .node("client", |node, log| async move {
-            let server = connect(&node, "server").await;
+        .client(async |node, log, server| {
             server.send(Num(1));
             // The response arrives but is not read.
-            log.add(format_args!("{:?}", server.recv_within(ms(10)).await == Err(NoMessage::TimedOut)));
+            log.debug(server.recv_within(ms(10)).await == Err(NoMessage::TimedOut));
             node.sleep(ms(50)).await;
         })
         .run();
@@ -137,11 +132,10 @@ fn a_close_is_detectable_before_buffered_messages_are_read() {
             client.send(Num(7));
             node.sleep(ms(100)).await;
         })
-        .node("client", |node, log| async move {
-            let server = connect(&node, "server").await;
+        .client(async |_, log, server| {
             server.send(Num(1));
-            log.add(format_args!("{:?}", server.closed().await));
-            log.add(format_args!("{:?}", server.recv().await));
+            log.debug(server.closed().await);
+            log.debug(server.recv().await);
         })
         .run();
     assert_eq!(log, ["104ms Closed", "104ms Ok(Num(7))"]);
@@ -156,8 +150,7 @@ fn a_sender_finds_the_buffers_full_until_the_reader_is_back() {
         }
         log.add(format_args!("read {read}"));
     })
-    .node("client", |node, _| async move {
-        let server = connect(&node, "server").await;
+    .client(async |_, _, server| {
         let (mut sent, mut waited) = (0, false);
         while sent < 100_000 {
             match server.try_send(Num(sent)) {
@@ -181,10 +174,9 @@ fn a_sender_finds_the_buffers_full_until_the_reader_is_back() {
 fn notices(settings: impl Fn(&Connection<Num, Num>) + Copy + 'static) -> Vec<String> {
     sessions(Stage::new(1), move |_, log, client| async move {
         settings(&client);
-        log.add(format_args!("{:?}", client.closed().await));
+        log.debug(client.closed().await);
     })
-    .node("client", |node, _| async move {
-        let server = connect(&node, "server").await;
+    .client(async |_, _, server| {
         pending::<()>().await;
         drop(server);
     })
@@ -209,10 +201,9 @@ fn an_inbox_can_probe_its_clients() {
             let (client, _) = inbox.recv().await;
             client.set_keepalive(Some(Keepalive { idle: secs(2), interval: secs(1), count: 9 }));
             client.set_user_timeout(Some(secs(4)));
-            log.add(format_args!("{:?}", inbox.recv().await.1));
+            log.debug(inbox.recv().await.1);
         })
-        .node("client", |node, _| async move {
-            let server = connect(&node, "server").await;
+        .client(async |_, _, server| {
             server.send(Num(1));
             pending::<()>().await;
         })
@@ -223,13 +214,11 @@ fn an_inbox_can_probe_its_clients() {
 
 #[test]
 fn a_cut_return_path_loses_the_response_to_an_executed_request() {
-    let log = Stage::new(1)
-        .echo("server", ms(0))
-        .node("client", |node, log| async move {
-            let server = connect(&node, "server").await;
+    let log = echo_server()
+        .client(async |node, log, server| {
             node.sleep(ms(20)).await;
             server.send(Num(1));
-            log.add(format_args!("{:?}", server.recv().await));
+            log.debug(server.recv().await);
         })
         .fault(cut("client"), node("server"), at(ms(10)), None)
         .run();
@@ -240,8 +229,7 @@ fn a_cut_return_path_loses_the_response_to_an_executed_request() {
 fn a_link_that_loses_packets_is_a_slow_link() {
     let log = Stage::new(3)
         .echo("server", ms(0))
-        .node("client", |node, log| async move {
-            let server = connect(&node, "server").await;
+        .client(async |_, log, server| {
             for number in 0..100 {
                 server.send(Num(number));
                 assert_eq!(server.recv().await, Ok(Num(number)));
@@ -256,10 +244,8 @@ fn a_link_that_loses_packets_is_a_slow_link() {
 
 #[test]
 fn a_slow_link_is_slower_both_ways_and_as_fast_as_before_in_the_end() {
-    let log = Stage::new(1)
-        .echo("server", ms(0))
-        .node("client", |node, log| async move {
-            let server = connect(&node, "server").await;
+    let log = echo_server()
+        .client(async |node, log, server| {
             for number in 0..2 {
                 node.sleep(ms(100)).await;
                 server.send(Num(number));
@@ -276,23 +262,16 @@ fn a_slow_link_is_slower_both_ways_and_as_fast_as_before_in_the_end() {
 fn link_faults_do_not_affect_loopback() {
     let mut stage = Stage::new(1).latency(Latency::Constant(ms(1))).node("other", |_, _| async {});
     let host = stage.world.add_host();
-    let log = stage.log.clone();
-    stage.world.add_node_on(host, "server", |node| async move {
-        let inbox = inbox(&node);
-        while let (client, fencepost_sim::Incoming::Message(number)) = inbox.recv().await {
-            client.send(number);
-        }
-    });
-    stage.world.add_node_on(host, "client", move |node| {
-        let log = log.clone();
-        async move {
+    let log = stage
+        .node_on(host, "server", |node, _| async move { echo_requests(&inbox(&node)).await })
+        .node_on(host, "client", |node, log| async move {
             node.sleep(ms(10)).await;
             let server = connect(&node, "server").await;
             server.send(Num(1));
-            log.add(format_args!("{:?}", server.recv().await));
-        }
-    });
-    let log = stage.fault(FaultKind::Isolate, node("server"), at(ms(5)), None).run();
+            log.debug(server.recv().await);
+        })
+        .fault(FaultKind::Isolate, node("server"), at(ms(5)), None)
+        .run();
     assert_eq!(log, ["10.08ms Ok(Num(1))"]);
 }
 
@@ -313,9 +292,9 @@ fn an_inbox_can_close_all_connections_and_accept_new_ones() {
             for number in 1..=2 {
                 let server = connect(&node, "server").await;
                 server.send(Num(number));
-                log.add(format_args!("{:?}", server.recv().await));
+                log.debug(server.recv().await);
                 if number == 1 {
-                    log.add(format_args!("{:?}", server.recv().await));
+                    log.debug(server.recv().await);
                 }
             }
         })

@@ -1,24 +1,14 @@
 //! Several processes on one host share its power, its clocks, its disk and its links, and nothing else.
 
 use crate::support::*;
+use fencepost_sim::Node;
 use fencepost_sim::fault::{FaultKind, PauseCause};
-use fencepost_sim::{HostId, Node, NodeId};
 
 /// A stage with "one" and "two" on one host, and "other" on another. Each logs a beat every second.
 fn neighbours() -> Stage {
     let mut stage = Stage::new(1);
     let host = stage.world.add_host();
-    for name in ["one", "two"] {
-        add(&mut stage, host, name);
-    }
-    let other = stage.world.add_host();
-    add(&mut stage, other, "other");
-    stage
-}
-
-fn add(stage: &mut Stage, host: HostId, name: &'static str) -> NodeId {
-    let log = stage.log.clone();
-    stage.world.add_node_on(host, name, move |node| beat(node, log.clone()))
+    stage.node_on(host, "one", beat).node_on(host, "two", beat).node("other", beat)
 }
 
 async fn beat(node: Node, log: Log) {
@@ -78,24 +68,19 @@ fn a_power_cycle_resets_the_monotonic_clock_but_not_the_wall_clock() {
 fn processes_share_a_disk_and_communicate_on_a_partitioned_host() {
     let mut stage = Stage::new(1);
     let host = stage.world.add_host();
-    let log = stage.log.clone();
-    stage.world.add_node_on(host, "server", |node| async move {
-        node.disk().append("file", b"hello").expect("there is room");
-        let inbox = inbox(&node);
-        while let (peer, fencepost_sim::Incoming::Message(number)) = inbox.recv().await {
-            peer.send(number);
-        }
-    });
-    stage.world.add_node_on(host, "client", move |node| {
-        let log = log.clone();
-        async move {
+    let log = stage
+        .node_on(host, "server", |node, _| async move {
+            node.disk().append("file", b"hello").expect("there is room");
+            echo_requests(&inbox(&node)).await;
+        })
+        .node_on(host, "client", |node, log| async move {
             node.sleep(secs(1)).await;
             let server = connect(&node, "server").await;
             server.send(Num(7));
             let answer = server.recv().await;
             log.add(format_args!("{answer:?}, {} bytes", node.disk().read("file").len()));
-        }
-    });
-    let log = stage.fault(FaultKind::Isolate, node("client"), at(ms(1)), None).run();
+        })
+        .fault(FaultKind::Isolate, node("client"), at(ms(1)), None)
+        .run();
     assert_eq!(log, ["1.00008s Ok(Num(7)), 5 bytes"]);
 }

@@ -26,8 +26,7 @@ impl Drop for Destructor {
 
 #[test]
 fn destructors_of_a_killed_process_have_no_effect() {
-    let log = Stage::new(1)
-        .echo("server", ms(0))
+    let log = echo_server()
         .node("victim", |node, log| async move {
             log.add(format_args!("tomb: {:?}", node.disk().read("tomb")));
             let destructor = Destructor { to_server: connect(&node, "server").await, node: node.clone() };
@@ -81,12 +80,11 @@ fn peers_of_a_killed_process_read_buffered_data_and_then_eof() {
             peer.send(Num(7));
             node.sleep(secs(100)).await;
         })
-        .node("client", |node, log| async move {
-            let server = connect(&node, "server").await;
+        .client(async |node, log, server| {
             server.send(Num(1));
             node.sleep(ms(100)).await;
             for _ in 0..3 {
-                log.add(format_args!("{:?}", server.recv().await));
+                log.debug(server.recv().await);
             }
         })
         .fault(FaultKind::Kill, node("server"), at(ms(20)), None)
@@ -96,8 +94,7 @@ fn peers_of_a_killed_process_read_buffered_data_and_then_eof() {
 
 #[test]
 fn a_killed_process_refuses_connections_until_it_is_back() {
-    let log = Stage::new(1)
-        .echo("server", ms(0))
+    let log = echo_server()
         .node("client", |node, log| async move {
             for _ in 0..3 {
                 node.sleep(ms(10)).await;
@@ -115,12 +112,10 @@ fn a_killed_process_refuses_connections_until_it_is_back() {
 
 #[test]
 fn a_connect_in_flight_reaches_the_incarnation_running_on_arrival() {
-    let log = Stage::new(1)
-        .echo("server", ms(0))
-        .node("client", |node, log| async move {
-            let server = connect(&node, "server").await;
+    let log = echo_server()
+        .client(async |_, log, server| {
             server.send(Num(1));
-            log.add(format_args!("{:?}", server.recv().await));
+            log.debug(server.recv().await);
         })
         .fault(FaultKind::Kill, node("server"), at(ms(0)), for_ms(0))
         .run();
@@ -129,8 +124,7 @@ fn a_connect_in_flight_reaches_the_incarnation_running_on_arrival() {
 
 #[test]
 fn a_client_that_dies_while_it_connects_leaves_no_connection() {
-    let log = Stage::new(1)
-        .echo("server", ms(0))
+    let log = echo_server()
         .node("client", |node, _| async move {
             connect(&node, "server").await.send(Num(1));
         })
@@ -141,15 +135,13 @@ fn a_client_that_dies_while_it_connects_leaves_no_connection() {
 
 #[test]
 fn a_host_without_power_is_silent_and_answers_old_connections_with_a_reset_once_it_is_back() {
-    let log = Stage::new(1)
-        .echo("server", ms(0))
-        .node("client", |node, log| async move {
-            let server = connect(&node, "server").await;
+    let log = echo_server()
+        .client(async |node, log, server| {
             node.sleep(ms(20)).await;
             server.send(Num(1));
-            log.add(format_args!("{:?}", node.timeout(ms(50), server.recv()).await));
+            log.debug(node.timeout(ms(50), server.recv()).await);
             // The client's kernel retransmits, for the fourth time 1.6 s after the first.
-            log.add(format_args!("{:?}", server.recv().await));
+            log.debug(server.recv().await);
         })
         .fault(FaultKind::PowerOff, node("server"), at(ms(10)), for_ms(1000))
         .run();
@@ -158,8 +150,7 @@ fn a_host_without_power_is_silent_and_answers_old_connections_with_a_reset_once_
 
 #[test]
 fn connecting_to_a_host_without_power_waits_until_it_is_back() {
-    let log = Stage::new(1)
-        .echo("server", ms(0))
+    let log = echo_server()
         .node("client", |node, log| async move {
             node.sleep(ms(20)).await;
             let server = connect(&node, "server").await;
@@ -173,13 +164,11 @@ fn connecting_to_a_host_without_power_waits_until_it_is_back() {
 
 #[test]
 fn sending_to_a_powered_off_host_times_out_after_15_minutes() {
-    let log = Stage::new(1)
-        .echo("server", ms(0))
-        .node("client", |node, log| async move {
-            let server = connect(&node, "server").await;
+    let log = echo_server()
+        .client(async |node, log, server| {
             node.sleep(ms(20)).await;
             server.send(Num(1));
-            log.add(format_args!("{:?}", server.recv().await));
+            log.debug(server.recv().await);
         })
         .fault(FaultKind::PowerOff, node("server"), at(ms(10)), None)
         .run();
@@ -203,11 +192,7 @@ fn a_restart_runs_the_boot_closure_again_as_a_new_incarnation() {
 
 #[test]
 fn pausing_a_dead_process_does_not_affect_the_next_incarnation() {
-    let log = Stage::new(1)
-        .node("a", |node, log| async move {
-            node.work("step", ms(100)).await;
-            log.add("done");
-        })
+    let log = working_for(ms(100))
         .fault(pause(), node("a"), at(ms(10)), for_ms(1000))
         .fault(FaultKind::Kill, node("a"), at(ms(20)), for_ms(10))
         .run();
@@ -218,7 +203,7 @@ fn pausing_a_dead_process_does_not_affect_the_next_incarnation() {
 fn a_power_off_also_hits_a_host_whose_process_was_killed() {
     let log = Stage::new(1)
         .node("a", |node, log| async move {
-            log.add(format_args!("{:?}", node.disk().read("file")));
+            log.debug(node.disk().read("file"));
             node.disk().write("file", vec![1]).unwrap();
         })
         .fault(FaultKind::Kill, node("a"), at(ms(10)), for_ms(20))
@@ -246,7 +231,7 @@ fn a_power_loss_drops_unsent_data_and_everything_after_it() {
             let (client, Incoming::Message(Num(0))) = inbox.recv().await else { panic!("0 is sent first") };
             node.sleep(ms(500)).await;
             client.send(Num(0));
-            log.add(format_args!("{:?}", inbox.recv().await.1));
+            log.debug(inbox.recv().await.1);
         })
         .node("client", |node, _| async move {
             if node.wall_ns() > fencepost_sim::EPOCH_NS {
@@ -267,10 +252,8 @@ fn a_power_loss_drops_unsent_data_and_everything_after_it() {
 
 #[test]
 fn data_sent_before_a_kill_still_arrives() {
-    let log = Stage::new(1)
-        .echo("server", ms(0))
-        .node("client", |node, _| async move {
-            let server = connect(&node, "server").await;
+    let log = echo_server()
+        .client(async |node, _, server| {
             node.sleep(ms(17)).await;
             server.send(Num(1));
             node.sleep(ms(80)).await;
@@ -284,8 +267,7 @@ fn data_sent_before_a_kill_still_arrives() {
 fn a_handle_of_a_dead_incarnation_stays_dead_after_the_restart() {
     let kept = std::rc::Rc::new(std::cell::RefCell::new(None::<(Node, Connection<Num, Num>)>));
     let keep = kept.clone();
-    let log = Stage::new(1)
-        .echo("server", ms(0))
+    let log = echo_server()
         .node("a", move |node, log| {
             let keep = keep.clone();
             async move {
@@ -387,11 +369,9 @@ fn a_surviving_process_can_be_terminated_again() {
 
 #[test]
 fn termination_without_a_handler_exits_at_once_and_closes_connections() {
-    let log = Stage::new(1)
-        .echo("server", ms(0))
-        .node("client", |node, log| async move {
-            let server = connect(&node, "server").await;
-            log.add(format_args!("{:?}", server.recv().await));
+    let log = echo_server()
+        .client(async |_, log, server| {
+            log.debug(server.recv().await);
         })
         .fault(FaultKind::Terminate, node("server"), at(ms(10)), None)
         .observed()

@@ -4,15 +4,14 @@ use std::collections::BTreeSet;
 
 use crate::support::*;
 use fencepost_sim::fault::FaultKind;
-use fencepost_sim::{Incoming, Latency, Node, RunEnd};
+use fencepost_sim::{Connection, Incoming, Latency, Node, RunEnd};
 
 fn hold(to: &str) -> FaultKind {
     FaultKind::HoldMessage { to: node(to) }
 }
 
 /// Sends 1, 2 and 3, ten milliseconds apart, from 10 ms on.
-async fn three(node: Node) {
-    let server = connect(&node, "server").await;
+async fn send_three(node: Node, _: Log, server: Connection<Num, Num>) {
     node.sleep(ms(8)).await;
     for number in 1..=3 {
         server.send(Num(number));
@@ -27,7 +26,7 @@ fn a_connection_delivers_in_order_however_latencies_vary() {
         let log = Stage::new(seed)
             .latency(Latency::Uniform(ms(1)..=ms(50)))
             .echo("server", ms(0))
-            .node("client", |node, _| async move { three(node).await })
+            .client(send_three)
             .run();
         let got: Vec<_> = log.iter().map(|line| line.split_once(' ').unwrap().1).collect();
         assert_eq!(got, ["got 1", "got 2", "got 3"]);
@@ -56,8 +55,7 @@ fn two_connections_are_not_ordered_relative_to_each_other() {
 
 #[test]
 fn a_link_may_have_its_own_latency_one_way() {
-    let mut stage = Stage::new(1).echo("server", ms(0)).node("client", |node, log| async move {
-        let server = connect(&node, "server").await;
+    let mut stage = echo_server().client(async |_, log, server| {
         server.send(Num(1));
         let _ = server.recv().await;
         log.add("answered");
@@ -70,9 +68,8 @@ fn a_link_may_have_its_own_latency_one_way() {
 
 #[test]
 fn a_held_message_blocks_later_ones_on_its_connection() {
-    let log = Stage::new(1)
-        .echo("server", ms(0))
-        .node("client", |node, _| async move { three(node).await })
+    let log = echo_server()
+        .client(send_three)
         .fault(hold("server"), node("client"), at(ms(15)), Some(secs(60)))
         .observed()
         .run();
@@ -90,18 +87,14 @@ fn a_held_message_blocks_later_ones_on_its_connection() {
 
 #[test]
 fn a_message_held_forever_does_not_keep_the_run_alive() {
-    let mut stage = Stage::new(1)
-        .echo("server", ms(0))
-        .node("client", |node, _| async move { three(node).await })
-        .fault(hold("server"), node("client"), at(ms(15)), None);
+    let mut stage = echo_server().client(send_three).fault(hold("server"), node("client"), at(ms(15)), None);
     assert_eq!(stage.world.run(secs(3600)), RunEnd::Quiescent);
     assert_eq!(stage.log.lines(), ["11ms got 1"]);
 }
 
 #[test]
 fn a_held_message_affects_neither_other_connections_nor_the_return_path() {
-    let log = Stage::new(1)
-        .echo("server", ms(0))
+    let log = echo_server()
         .node("client", |node, log| async move {
             let (first, second) = (connect(&node, "server").await, connect(&node, "server").await);
             first.send(Num(1));
@@ -122,12 +115,10 @@ fn a_held_message_affects_neither_other_connections_nor_the_return_path() {
 
 #[test]
 fn a_held_message_is_executed_though_its_client_gave_up() {
-    let log = Stage::new(1)
-        .echo("server", ms(0))
-        .node("client", |node, log| async move {
-            let server = connect(&node, "server").await;
+    let log = echo_server()
+        .client(async |node, log, server| {
             server.send(Num(1));
-            log.add(format_args!("{:?}", node.timeout(ms(500), server.recv()).await));
+            log.debug(node.timeout(ms(500), server.recv()).await);
         })
         .fault(hold("server"), node("client"), at(ms(0)), Some(secs(60)))
         .run();
@@ -136,9 +127,8 @@ fn a_held_message_is_executed_though_its_client_gave_up() {
 
 #[test]
 fn data_sent_over_a_cut_link_is_retransmitted_in_order() {
-    let log = Stage::new(1)
-        .echo("server", ms(0))
-        .node("client", |node, _| async move { three(node).await })
+    let log = echo_server()
+        .client(send_three)
         .fault(cut("server"), node("client"), at(ms(15)), for_ms(1000))
         .observed()
         .run();
@@ -154,50 +144,35 @@ fn data_sent_over_a_cut_link_is_retransmitted_in_order() {
     );
 }
 
-/// A client that sends a request every 10 ms and logs the responses.
-fn asking(what: FaultKind) -> Vec<String> {
-    Stage::new(1)
-        .echo("server", ms(0))
-        .node("client", |node, log| async move {
-            let server = connect(&node, "server").await;
+/// Returns the log of one request, sent at 10 ms, while `what` hits `victim` for a second from 5 ms on.
+fn asking(what: FaultKind, victim: &str) -> Vec<String> {
+    echo_server()
+        .client(async |node, log, server| {
             node.sleep(ms(8)).await;
             server.send(Num(1));
             let _ = server.recv().await;
             log.add("answered");
             std::future::pending::<()>().await;
         })
-        .fault(what, node("client"), at(ms(5)), for_ms(1000))
+        .fault(what, node(victim), at(ms(5)), for_ms(1000))
         .run()
 }
 
 #[test]
 fn a_cut_one_way_leaves_the_other_way_open() {
-    assert_eq!(asking(cut("server")), ["1.611s got 1", "1.612s answered"]);
-    let back = Stage::new(1)
-        .echo("server", ms(0))
-        .node("client", |node, log| async move {
-            let server = connect(&node, "server").await;
-            node.sleep(ms(8)).await;
-            server.send(Num(1));
-            let _ = server.recv().await;
-            log.add("answered");
-            std::future::pending::<()>().await;
-        })
-        .fault(cut("client"), node("server"), at(ms(5)), for_ms(1000))
-        .run();
-    assert_eq!(back, ["11ms got 1", "1.612s answered"]);
+    assert_eq!(asking(cut("server"), "client"), ["1.611s got 1", "1.612s answered"]);
+    assert_eq!(asking(cut("client"), "server"), ["11ms got 1", "1.612s answered"]);
 }
 
 #[test]
 fn an_isolated_node_is_cut_off_both_ways() {
-    assert_eq!(asking(FaultKind::Isolate), ["1.611s got 1", "1.612s answered"]);
+    assert_eq!(asking(FaultKind::Isolate, "client"), ["1.611s got 1", "1.612s answered"]);
 }
 
 #[test]
 fn a_link_recovers_when_its_last_cut_is_healed() {
-    let log = Stage::new(1)
-        .echo("server", ms(0))
-        .node("client", |node, _| async move { three(node).await })
+    let log = echo_server()
+        .client(send_three)
         .fault(cut("server"), node("client"), at(ms(5)), for_ms(1000))
         .fault(FaultKind::Isolate, node("server"), at(ms(500)), for_ms(1000))
         .run();
@@ -206,9 +181,8 @@ fn a_link_recovers_when_its_last_cut_is_healed() {
 
 #[test]
 fn a_lost_reset_is_not_retransmitted() {
-    let log = Stage::new(1)
-        .echo("server", ms(0))
-        .node("client", |node, _| async move { three(node).await })
+    let log = echo_server()
+        .client(send_three)
         .fault(cut("server"), node("client"), at(ms(15)), for_ms(1000))
         // The response to 1 is still unread.
         .fault(FaultKind::Kill, node("client"), at(ms(25)), None)
@@ -218,9 +192,8 @@ fn a_lost_reset_is_not_retransmitted() {
 
 #[test]
 fn a_lost_fin_is_retransmitted() {
-    let log = Stage::new(1)
-        .echo("server", ms(0))
-        .node("client", |node, _| async move { three(node).await })
+    let log = echo_server()
+        .client(send_three)
         .fault(cut("server"), node("client"), at(ms(5)), for_ms(1000))
         .fault(FaultKind::Kill, node("client"), at(ms(25)), None)
         .run();
@@ -230,8 +203,7 @@ fn a_lost_fin_is_retransmitted() {
 #[test]
 fn connecting_waits_for_the_link_in_both_directions() {
     for (from, to) in [("client", "server"), ("server", "client")] {
-        let log = Stage::new(1)
-            .echo("server", ms(0))
+        let log = echo_server()
             .node("client", |node, log| async move {
                 node.sleep(ms(10)).await;
                 let server = connect(&node, "server").await;
@@ -250,7 +222,7 @@ fn connecting_to_an_unbound_service_is_refused() {
         .node("server", |_, _| async {})
         .node("client", |node, log| async move {
             let opened = node.connect::<Num, Num>(FIRST, "echo").await;
-            log.add(format_args!("{:?}", opened.map(|_| ())));
+            log.debug(opened.map(|_| ()));
         })
         .run();
     assert_eq!(log, ["2ms Err(Refused)"]);
@@ -280,10 +252,8 @@ fn a_client_that_gives_up_connecting_leaves_no_connection() {
 
 #[test]
 fn a_connection_that_is_dropped_delivers_what_it_sent_and_then_ends() {
-    let log = Stage::new(1)
-        .echo("server", ms(0))
-        .node("client", |node, _| async move {
-            let server = connect(&node, "server").await;
+    let log = echo_server()
+        .client(async |_, _, server| {
             server.send(Num(1));
             server.send(Num(2));
         })
@@ -299,20 +269,17 @@ fn a_dropped_service_closes_its_connections_and_can_be_rebound() {
             node.sleep(ms(10)).await;
             drop(first);
             node.sleep(ms(10)).await;
-            let second = inbox(&node);
-            while let (peer, Incoming::Message(number)) = second.recv().await {
-                peer.send(number);
-            }
+            echo_requests(&inbox(&node)).await;
         })
         .node("client", |node, log| async move {
             let server = connect(&node, "server").await;
-            log.add(format_args!("{:?}", server.recv().await));
+            log.debug(server.recv().await);
             let opened = node.connect::<Num, Num>(FIRST, "echo").await;
-            log.add(format_args!("{:?}", opened.map(|_| ())));
+            log.debug(opened.map(|_| ()));
             node.sleep(ms(10)).await;
             let server = connect(&node, "server").await;
             server.send(Num(3));
-            log.add(format_args!("{:?}", server.recv().await));
+            log.debug(server.recv().await);
         })
         .run();
     assert_eq!(log, ["11ms Err(Closed)", "13ms Err(Refused)", "27ms Ok(Num(3))"]);
@@ -323,8 +290,7 @@ fn a_dropped_service_closes_its_connections_and_can_be_rebound() {
 fn a_message_type_mismatch_panics() {
     struct Other;
     impl fencepost_sim::Message for Other {}
-    Stage::new(1)
-        .echo("server", ms(0))
+    echo_server()
         .node("client", |node, _| async move {
             let _ = node.connect::<Other, Num>(FIRST, "echo").await;
         })

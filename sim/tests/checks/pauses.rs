@@ -3,42 +3,23 @@
 use std::collections::BTreeSet;
 
 use crate::support::*;
-use fencepost_sim::Latency;
 use fencepost_sim::fault::FaultKind;
 
 #[test]
 fn work_stops_and_the_rest_follows_after_the_resume() {
-    let log = Stage::new(1)
-        .node("a", |node, log| async move {
-            node.work("step", ms(100)).await;
-            log.add("done");
-        })
-        .fault(pause(), node("a"), at(ms(40)), for_ms(1000))
-        .run();
+    let log = working_for(ms(100)).fault(pause(), node("a"), at(ms(40)), for_ms(1000)).run();
     assert_eq!(log, ["1.1s done"]);
 }
 
 #[test]
 fn a_sleep_that_is_overdue_ends_at_the_resume() {
-    let log = Stage::new(1)
-        .node("a", |node, log| async move {
-            node.sleep(ms(100)).await;
-            log.add("done");
-        })
-        .fault(pause(), node("a"), at(ms(40)), for_ms(1000))
-        .run();
+    let log = sleeping_for(ms(100)).fault(pause(), node("a"), at(ms(40)), for_ms(1000)).run();
     assert_eq!(log, ["1.04s done"]);
 }
 
 #[test]
 fn a_sleep_that_is_not_yet_due_is_not_postponed() {
-    let log = Stage::new(1)
-        .node("a", |node, log| async move {
-            node.sleep(ms(100)).await;
-            log.add("done");
-        })
-        .fault(pause(), node("a"), at(ms(40)), for_ms(20))
-        .run();
+    let log = sleeping_for(ms(100)).fault(pause(), node("a"), at(ms(40)), for_ms(20)).run();
     assert_eq!(log, ["100ms done"]);
 }
 
@@ -58,11 +39,7 @@ fn both_clocks_advance_during_a_pause() {
 
 #[test]
 fn overlapping_pauses_end_with_the_last_one() {
-    let log = Stage::new(1)
-        .node("a", |node, log| async move {
-            node.work("step", ms(100)).await;
-            log.add("done");
-        })
+    let log = working_for(ms(100))
         .fault(pause(), node("a"), at(ms(40)), for_ms(100))
         .fault(pause(), node("a"), at(ms(60)), for_ms(200))
         .observed()
@@ -75,13 +52,11 @@ fn overlapping_pauses_end_with_the_last_one() {
 
 #[test]
 fn a_buffered_message_wins_over_a_timeout_that_expired_during_the_pause() {
-    let log = Stage::new(1)
-        .echo("server", ms(0))
-        .node("client", |node, log| async move {
-            let server = connect(&node, "server").await;
+    let log = echo_server()
+        .client(async |node, log, server| {
             server.send(Num(1));
-            log.add(format_args!("{:?}", node.timeout(ms(50), server.recv()).await));
-            log.add(format_args!("{:?}", node.timeout(ms(50), server.recv()).await));
+            log.debug(node.timeout(ms(50), server.recv()).await);
+            log.debug(node.timeout(ms(50), server.recv()).await);
             std::future::pending::<()>().await;
         })
         .fault(pause(), node("client"), at(ms(3)), for_ms(1000))
@@ -91,8 +66,7 @@ fn a_buffered_message_wins_over_a_timeout_that_expired_during_the_pause() {
 
 #[test]
 fn the_kernel_accepts_and_buffers_during_a_pause() {
-    let log = Stage::new(1)
-        .echo("server", ms(0))
+    let log = echo_server()
         .node("client", |node, log| async move {
             node.sleep(ms(10)).await;
             let server = connect(&node, "server").await;
@@ -111,11 +85,7 @@ fn a_pause_at_a_point_suspends_the_process_and_overdue_tasks_then_race() {
     let seen = orders(|seed| {
         Stage::new(seed)
             .node("a", |node, log| async move {
-                let (other, seen) = (node.clone(), log.clone());
-                node.spawn(async move {
-                    other.sleep(ms(20)).await;
-                    seen.add("other task");
-                });
+                spawn_timer(&node, &log, ms(20), "other task");
                 node.sleep(ms(10)).await;
                 node.point("before-write").await;
                 log.add("write");
@@ -137,11 +107,7 @@ fn overdue_timers_run_in_every_order() {
         Stage::new(seed)
             .node("a", |node, log| async move {
                 for number in 1..=3 {
-                    let (node, log) = (node.clone(), log.clone());
-                    node.clone().spawn(async move {
-                        node.sleep(ms(number)).await;
-                        log.add(number);
-                    });
+                    spawn_timer(&node, &log, ms(number), number);
                 }
             })
             .fault(pause(), node("a"), at(ms(0)), for_ms(10))
@@ -162,12 +128,8 @@ fn arrivals_of_several_connections_run_in_every_order_but_each_connection_in_its
         }
     };
     let orders = orders(|seed| {
-        Stage::new(seed)
-            .latency(Latency::Constant(ms(1)))
-            .echo("server", ms(0))
-            .node("a", client(10))
-            .node("b", client(20))
-            .fault(pause(), node("server"), at(ms(5)), for_ms(100))
+        let stage = Stage::new(seed).echo("server", ms(0)).node("a", client(10)).node("b", client(20));
+        stage.fault(pause(), node("server"), at(ms(5)), for_ms(100))
     });
     assert_eq!(orders.len(), 6, "two pairs can be merged in six ways");
     for order in orders {
@@ -181,13 +143,8 @@ fn an_overdue_timer_and_an_arrival_run_in_either_order() {
     let orders = orders(|seed| {
         Stage::new(seed)
             .echo("server", ms(0))
-            .node("client", |node, log| async move {
-                let server = connect(&node, "server").await;
-                let (other, seen) = (node.clone(), log.clone());
-                node.spawn(async move {
-                    other.sleep(ms(5)).await;
-                    seen.add("timer");
-                });
+            .client(async |node, log, server| {
+                spawn_timer(&node, &log, ms(5), "timer");
                 server.send(Num(1));
                 let _ = server.recv().await;
                 log.add("arrival");
@@ -201,11 +158,7 @@ fn an_overdue_timer_and_an_arrival_run_in_either_order() {
 fn a_computation_that_does_not_yield_starves_timers() {
     let log = Stage::new(1)
         .node("a", |node, log| async move {
-            let (watchdog, watchdog_log) = (node.clone(), log.clone());
-            node.spawn(async move {
-                watchdog.sleep(ms(50)).await;
-                watchdog_log.add("renewal");
-            });
+            spawn_timer(&node, &log, ms(50), "renewal");
             node.work("step", ms(100)).await;
             log.add("done");
         })
@@ -216,11 +169,7 @@ fn a_computation_that_does_not_yield_starves_timers() {
 
 #[test]
 fn a_pause_of_a_busy_process_is_distinguished_from_its_computation() {
-    let log = Stage::new(1)
-        .node("a", |node, log| async move {
-            node.work("step", ms(20)).await;
-            log.add("done");
-        })
+    let log = working_for(ms(20))
         .fault(FaultKind::Busy, node("a"), at(ms(10)), for_ms(100))
         .fault(pause(), node("a"), at(ms(50)), for_ms(100))
         .observed()

@@ -37,11 +37,7 @@ fn aborting_a_finished_task_affects_no_other_task() {
         .node("a", |node, log| async move {
             let first = node.spawn(async {});
             node.sleep(secs(1)).await;
-            let worker = node.clone();
-            node.spawn(async move {
-                worker.sleep(secs(1)).await;
-                log.add("second");
-            });
+            spawn_timer(&node, &log, secs(1), "second");
             first.abort();
         })
         .run();
@@ -57,11 +53,7 @@ fn a_task_may_abort_itself_and_spawn_another() {
             let task = node.spawn(async move {
                 worker.sleep(secs(1)).await;
                 handle.take().expect("it was put there").abort();
-                let heir = worker.clone();
-                worker.spawn(async move {
-                    heir.sleep(secs(1)).await;
-                    log.add("heir");
-                });
+                spawn_timer(&worker, &log, secs(1), "heir");
             });
             own.replace(Some(task));
         })
@@ -81,9 +73,7 @@ fn a_run_ends_when_only_heartbeats_are_left() {
                     log.add("beat");
                 }
             });
-            while let (peer, Incoming::Message(number)) = inbox.recv().await {
-                peer.send(number);
-            }
+            echo_requests(&inbox).await;
             pending::<()>().await;
         })
         .node("client", |node, _| async move {
@@ -131,8 +121,7 @@ fn end_of_a_run_with_a_dead_client(ignoring_endings: bool) -> u64 {
                 peer.send(number);
             }
         })
-        .node("client", |node, _| async move {
-            let server = connect(&node, "server").await;
+        .client(async |_, _, server| {
             server.send(Num(1));
             pending::<()>().await;
         })
@@ -188,8 +177,7 @@ fn an_observer_is_called_after_every_step() {
 
 #[test]
 fn a_trace_shows_packets_timers_faults_and_disks() {
-    let mut stage = Stage::new(1).echo("server", ms(0)).node("client", |node, _| async move {
-        let server = connect(&node, "server").await;
+    let mut stage = echo_server().client(async |node, _, server| {
         server.send(Num(42));
         server.recv().await.expect("it answers");
         node.disk().append("file", b"hello").expect("there is room");

@@ -133,7 +133,7 @@ fn destructors_cannot_bring_a_dropped_world_back() {
 fn handles_may_outlive_their_world_and_do_nothing() {
     let kept = Rc::new(std::cell::RefCell::new(None));
     let keep = kept.clone();
-    let mut stage = Stage::new(1).echo("server", ms(0)).node("client", move |node, _| {
+    let mut stage = echo_server().node("client", move |node, _| {
         let keep = keep.clone();
         async move {
             let server = connect(&node, "server").await;
@@ -155,11 +155,10 @@ fn handles_may_outlive_their_world_and_do_nothing() {
 #[test]
 fn worlds_on_one_thread_are_isolated() {
     let build = |seed| {
-        Stage::new(seed).echo("server", ms(1)).node("client", |node, log| async move {
-            let server = connect(&node, "server").await;
+        Stage::new(seed).echo("server", ms(1)).client(async |node, log, server| {
             loop {
                 server.send(Num(node.draw(0..=1000)));
-                log.add(format_args!("{:?}", server.recv().await));
+                log.debug(server.recv().await);
             }
         })
     };
@@ -186,7 +185,7 @@ fn a_nested_world_is_independent() {
                 node.sleep(ms(7)).await;
                 log.add("inner");
             });
-            log.add(format_args!("{:?}", inner.run()));
+            log.debug(inner.run());
             node.sleep(ms(5)).await;
             log.add("outer");
         })

@@ -61,7 +61,7 @@ fn capacity_is_enforced_and_reclaimed() {
 #[test]
 fn a_lying_disk_acknowledges_and_forgets_until_an_honest_fsync() {
     let scenario = |honest_in_the_end| {
-        outcomes(move |fixture| {
+        after_power_loss("log", move |fixture| {
             fixture.durable("log", "a");
             fixture.begin(DiskFault::Lying);
             fixture.append("log", "b");
@@ -71,8 +71,6 @@ fn a_lying_disk_acknowledges_and_forgets_until_an_honest_fsync() {
                 fixture.end(DiskFault::Lying);
                 assert_eq!(fixture.fsync("log"), Ok(()));
             }
-            fixture.lose_power();
-            fixture.read("log")
         })
     };
     assert_eq!(scenario(false), ["a", "ab"].map(|text| Some(text.to_owned())));
@@ -81,19 +79,17 @@ fn a_lying_disk_acknowledges_and_forgets_until_an_honest_fsync() {
 
 #[test]
 fn what_was_old_when_the_disk_began_to_lie_is_durable() {
-    let found = outcomes(|fixture| {
+    let found = after_power_loss("file", |fixture| {
         fixture.write("file", "x");
         fixture.wait(30 * SECOND);
         fixture.begin(DiskFault::Lying);
-        fixture.lose_power();
-        fixture.read("file")
     });
     assert_eq!(found, [Some("x".to_owned())]);
 }
 
 #[test]
 fn after_an_fsync_failed_a_later_success_covers_only_what_was_written_since() {
-    let found = outcomes(|fixture| {
+    let found = after_power_loss("log", |fixture| {
         fixture.durable("log", "a");
         fixture.begin(DiskFault::Failing { index: 1 });
         fixture.append("log", "bc");
@@ -103,23 +99,19 @@ fn after_an_fsync_failed_a_later_success_covers_only_what_was_written_since() {
         assert_eq!(fixture.fsync("log"), Ok(()));
         fixture.wait(100 * SECOND);
         assert_eq!(fixture.read("log").as_deref(), Some("abcd"));
-        fixture.lose_power();
-        fixture.read("log")
     });
     assert_eq!(found, [Some("a\0\0d".to_owned())]);
 }
 
 #[test]
 fn what_is_written_again_after_a_failed_fsync_becomes_durable() {
-    let found = outcomes(|fixture| {
+    let found = after_power_loss("file", |fixture| {
         fixture.durable("file", "old");
         fixture.begin(DiskFault::Failing { index: 1 });
         fixture.with_drive(|disk, agenda| disk.write_at(agenda, "file", 0, b"new")).expect("needs no room");
         assert_eq!(fixture.fsync("file"), Err(DiskError::Failed));
         fixture.with_drive(|disk, agenda| disk.write_at(agenda, "file", 1, b"e")).expect("needs no room");
         assert_eq!(fixture.fsync("file"), Ok(()));
-        fixture.lose_power();
-        fixture.read("file")
     });
     assert_eq!(found, [Some("oed".to_owned())]);
 }

@@ -4,12 +4,10 @@ use super::*;
 
 #[test]
 fn synced_data_and_a_random_prefix_of_the_rest_survive() {
-    let found = outcomes(|fixture| {
+    let found = after_power_loss("log", |fixture| {
         fixture.durable("log", "safe");
         fixture.append("log", " ab");
         fixture.append("log", " c");
-        fixture.lose_power();
-        fixture.read("log")
     });
     let texts = ["safe", "safe ", "safe a", "safe ab", "safe ab ", "safe ab c"];
     assert_eq!(found, texts.map(|text| Some(text.to_owned())));
@@ -17,36 +15,30 @@ fn synced_data_and_a_random_prefix_of_the_rest_survive() {
 
 #[test]
 fn rewriting_in_place_can_lose_the_whole_file() {
-    let found = outcomes(|fixture| {
+    let found = after_power_loss("state", |fixture| {
         fixture.durable("state", "old");
         fixture.write("state", "new");
-        fixture.lose_power();
-        fixture.read("state")
     });
     assert_eq!(found, ["", "n", "ne", "new", "old"].map(|text| Some(text.to_owned())));
 }
 
 #[test]
 fn a_rename_over_a_file_leaves_the_old_or_the_new() {
-    let found = outcomes(|fixture| {
+    let found = after_power_loss("state", |fixture| {
         fixture.durable("state", "old");
         fixture.write("state.new", "new");
         fixture.fsync("state.new").expect("nothing is wrong");
         fixture.rename("state.new", "state");
-        fixture.lose_power();
-        fixture.read("state")
     });
     assert_eq!(found, ["new", "old"].map(|text| Some(text.to_owned())));
 }
 
 #[test]
 fn a_rename_of_a_file_that_was_not_synced_can_leave_nothing_of_both() {
-    let found = outcomes(|fixture| {
+    let found = after_power_loss("state", |fixture| {
         fixture.durable("state", "old");
         fixture.write("state.new", "new");
         fixture.rename("state.new", "state");
-        fixture.lose_power();
-        fixture.read("state")
     });
     assert!(found.contains(&Some(String::new())), "{found:?}");
 }
@@ -54,14 +46,12 @@ fn a_rename_of_a_file_that_was_not_synced_can_leave_nothing_of_both() {
 #[test]
 fn a_new_file_has_a_name_for_sure_once_its_directory_was_synced() {
     let scenario = |sync_directory| {
-        outcomes(move |fixture| {
+        after_power_loss("file", move |fixture| {
             fixture.write("file", "x");
             fixture.fsync("file").expect("nothing is wrong");
             if sync_directory {
                 fixture.fsync_directory();
             }
-            fixture.lose_power();
-            fixture.read("file")
         })
     };
     assert_eq!(scenario(false), [None, Some("x".to_owned())]);
@@ -71,14 +61,12 @@ fn a_new_file_has_a_name_for_sure_once_its_directory_was_synced() {
 #[test]
 fn a_removed_file_can_come_back_until_the_directory_was_synced() {
     let scenario = |sync_directory| {
-        outcomes(move |fixture| {
+        after_power_loss("file", move |fixture| {
             fixture.durable("file", "x");
             fixture.with_drive(|disk, agenda| disk.remove(agenda, "file")).expect("there is such a file");
             if sync_directory {
                 fixture.fsync_directory();
             }
-            fixture.lose_power();
-            fixture.read("file")
         })
     };
     assert_eq!(scenario(false), [None, Some("x".to_owned())]);
@@ -87,21 +75,19 @@ fn a_removed_file_can_come_back_until_the_directory_was_synced() {
 
 #[test]
 fn an_fsync_covers_what_the_file_held_when_it_began() {
-    let found = outcomes(|fixture| {
+    let found = after_power_loss("log", |fixture| {
         fixture.durable("log", "a");
         fixture.append("log", "b");
         drop(fixture.begin_fsync("log"));
         fixture.append("log", "c");
         fixture.wait(SECOND);
-        fixture.lose_power();
-        fixture.read("log")
     });
     assert_eq!(found, ["ab", "abc"].map(|text| Some(text.to_owned())));
 }
 
 #[test]
 fn an_fsync_that_was_under_way_never_happened() {
-    let found = outcomes(|fixture| {
+    let found = after_power_loss("log", |fixture| {
         fixture.durable("log", "a");
         fixture.append("log", "b");
         let fsync = fixture.begin_fsync("log");
@@ -109,8 +95,6 @@ fn an_fsync_that_was_under_way_never_happened() {
         fixture.append("log", "c");
         fixture.wait(SECOND);
         assert_eq!(result(fsync), None);
-        fixture.lose_power();
-        fixture.read("log")
     });
     assert_eq!(found, ["a", "ab", "abc", "ac"].map(|text| Some(text.to_owned())));
 }
@@ -118,11 +102,9 @@ fn an_fsync_that_was_under_way_never_happened() {
 #[test]
 fn the_kernel_writes_back_by_itself_what_is_thirty_seconds_old() {
     let scenario = |wait_ns| {
-        outcomes(move |fixture| {
+        after_power_loss("file", move |fixture| {
             fixture.write("file", "x");
             fixture.wait(wait_ns);
-            fixture.lose_power();
-            fixture.read("file")
         })
     };
     assert_eq!(scenario(30 * SECOND), [Some("x".to_owned())]);

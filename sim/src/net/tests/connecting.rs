@@ -5,16 +5,15 @@ use super::*;
 #[test]
 fn a_connection_is_there_for_the_server_when_the_client_has_confirmed_it() {
     let mut rig = Rig::new(2);
-    let waker = rig.waker();
-    let listener = rig.net.bind_listener(SERVER, "service");
+    let listener = rig.listen();
     let client = rig.connect();
     rig.until(ms(1));
     assert_eq!(rig.connected(client), None);
     rig.until(ms(2));
     assert_eq!(rig.connected(client), Some(Ok(())));
-    assert!(rig.net.poll_accept(listener, (&waker).into()).is_pending());
+    assert!(rig.accept(listener).is_none());
     rig.until(ms(3));
-    assert!(rig.net.poll_accept(listener, (&waker).into()).is_ready());
+    assert!(rig.accept(listener).is_some());
     assert!(rig.is_quiet());
 }
 
@@ -29,8 +28,8 @@ fn an_unbound_service_refuses_after_a_round_trip() {
 #[test]
 fn connecting_times_out_after_127_seconds() {
     let mut rig = Rig::new(2);
-    rig.net.bind_listener(SERVER, "service");
-    rig.with_net(|net, agenda| net.power_off(agenda, SERVERS));
+    rig.listen();
+    rig.power_off(SERVERS);
     let client = rig.connect();
     rig.until(Duration::from_millis(126_999));
     assert_eq!(rig.connected(client), None);
@@ -49,11 +48,11 @@ fn connecting_times_out_after_127_seconds() {
 fn a_lost_request_or_answer_is_repeated_after_1_3_and_7_seconds() {
     for (from, to) in [(CLIENTS, SERVERS), (SERVERS, CLIENTS)] {
         let mut rig = Rig::new(2);
-        rig.net.bind_listener(SERVER, "service");
-        rig.with_net(|net, agenda| net.cut(agenda, from, to));
+        rig.listen();
+        rig.cut(from, to);
         let client = rig.connect();
         rig.until(ms(3_500));
-        rig.with_net(|net, agenda| net.heal(agenda, from, to));
+        rig.heal(from, to);
         rig.until(ms(7_001));
         assert_eq!(rig.connected(client), None);
         rig.until(ms(7_002));
@@ -65,13 +64,12 @@ fn a_lost_request_or_answer_is_repeated_after_1_3_and_7_seconds() {
 fn a_client_that_gave_up_leaves_nothing_whenever_it_did() {
     for timeout_ms in 0..3 {
         let mut rig = Rig::new(2);
-        let waker = rig.waker();
-        let listener = rig.net.bind_listener(SERVER, "service");
+        let listener = rig.listen();
         let client = rig.connect();
         rig.until(ms(timeout_ms));
         rig.release(client);
         rig.run_until_idle();
-        let accepted = ready(rig.net.poll_accept(listener, (&waker).into()));
+        let accepted = rig.accept(listener);
         assert_eq!(accepted.is_some(), timeout_ms == 2, "after {timeout_ms} ms");
         accepted.into_iter().for_each(|server| rig.release(server));
         assert_eq!(rig.net.free.len(), 1);
@@ -81,12 +79,11 @@ fn a_client_that_gave_up_leaves_nothing_whenever_it_did() {
 #[test]
 fn memory_does_not_grow_with_the_number_of_connections() {
     let mut rig = Rig::new(2);
-    let waker = rig.waker();
-    let listener = rig.net.bind_listener(SERVER, "service");
+    let listener = rig.listen();
     for round in 0..10_000 {
         let client = rig.connect();
         rig.run_until_idle();
-        let server = ready(rig.net.poll_accept(listener, (&waker).into())).unwrap();
+        let server = rig.accept(listener).unwrap();
         rig.send(client).unwrap();
         if round % 2 == 0 {
             rig.run_until_idle();
@@ -101,8 +98,7 @@ fn memory_does_not_grow_with_the_number_of_connections() {
 
 #[test]
 fn a_stale_endpoint_cannot_affect_a_reused_slot() {
-    let mut rig = Rig::new(2);
-    let [client, server] = rig.pair();
+    let (mut rig, [client, server]) = Rig::with_pair();
     rig.send(client).unwrap();
     rig.release(client);
     rig.release(server);
@@ -118,15 +114,14 @@ fn a_stale_endpoint_cannot_affect_a_reused_slot() {
 #[test]
 fn a_service_that_is_offered_again_after_a_restart_takes_new_connections_only() {
     let mut rig = Rig::new(2);
-    let waker = rig.waker();
-    rig.net.bind_listener(SERVER, "service");
+    rig.listen();
     let client = rig.connect();
     rig.until(ms(2));
-    rig.with_net(|net, agenda| net.end_process(agenda, SERVER));
-    let listener = rig.net.bind_listener(SERVER, "service");
+    rig.kill(SERVER);
+    let listener = rig.listen();
     rig.run_until_idle();
     assert_eq!(rig.read(client), Some(Err(Disconnected::Reset)));
-    assert!(rig.net.poll_accept(listener, (&waker).into()).is_pending());
+    assert!(rig.accept(listener).is_none());
 }
 
 #[test]
@@ -134,7 +129,7 @@ fn processes_of_one_host_reach_each_other_whatever_happens_to_links() {
     let mut rig = Rig::new(1);
     rig.net.add_process(CLIENTS);
     rig.net.add_fault(CLIENTS, LinkFault { loss_percent: 100, slow_ns: 5, ..LinkFault::default() });
-    rig.net.bind_listener(SERVER, "service");
+    rig.listen();
     let client = rig.connect();
     assert_eq!(rig.run_until_idle(), Duration::from_micros(60));
     assert_eq!(rig.connected(client), Some(Ok(())));
@@ -142,12 +137,11 @@ fn processes_of_one_host_reach_each_other_whatever_happens_to_links() {
 
 #[test]
 fn every_packet_can_be_traced() {
-    let mut rig = Rig::new(2);
-    let [client, server] = rig.pair();
-    rig.with_net(|net, agenda| net.cut(agenda, CLIENTS, SERVERS));
+    let (mut rig, [client, server]) = Rig::with_pair();
+    rig.cut(CLIENTS, SERVERS);
     rig.send(client).unwrap();
     rig.until(ms(300));
-    rig.with_net(|net, agenda| net.heal(agenda, CLIENTS, SERVERS));
+    rig.heal(CLIENTS, SERVERS);
     rig.run_until_idle();
     assert_eq!(rig.read(server), Some(Ok(())));
     let steps = rig.trace.iter().map(|trace| match trace {

@@ -48,7 +48,7 @@ fn some_are_lost_doubled_or_overtaken() {
 #[test]
 fn none_crosses_a_cut_link_or_reaches_a_host_without_power() {
     assert_eq!(received(|rig| assert!(rig.with_net(|net, agenda| net.cut(agenda, CLIENTS, SERVERS)))), []);
-    assert_eq!(received(|rig| rig.with_net(|net, agenda| net.power_off(agenda, SERVERS))), []);
+    assert_eq!(received(|rig| rig.power_off(SERVERS)), []);
 }
 
 #[test]

@@ -2,36 +2,29 @@
 
 use super::*;
 
-fn kill(rig: &mut Rig, node: NodeId) {
-    rig.with_net(|net, agenda| net.end_process(agenda, node));
-}
-
 #[test]
 fn a_killed_process_that_had_read_everything_leaves_an_end_of_file() {
-    let mut rig = Rig::new(2);
-    let [client, server] = rig.pair();
+    let (mut rig, [client, server]) = Rig::with_pair();
     rig.send(server).unwrap();
-    kill(&mut rig, SERVER);
+    rig.kill(SERVER);
     assert_eq!(rig.next_at(client), (ms(11), Some(Ok(()))));
     assert_eq!(rig.next_at(client), (ms(11), Some(Err(Disconnected::Closed))));
 }
 
 #[test]
 fn a_killed_process_that_had_something_unread_leaves_a_reset() {
-    let mut rig = Rig::new(2);
-    let [client, server] = rig.pair();
+    let (mut rig, [client, server]) = Rig::with_pair();
     rig.send(client).unwrap();
     rig.run_until_idle();
     rig.send(server).unwrap();
-    kill(&mut rig, SERVER);
+    rig.kill(SERVER);
     assert_eq!(rig.next_at(client), (ms(12), Some(Ok(()))), "what had arrived is read first");
     assert_eq!(rig.next_at(client), (ms(12), Some(Err(Disconnected::Reset))));
 }
 
 #[test]
 fn the_first_message_into_a_closed_connection_is_sent_and_the_next_is_not() {
-    let mut rig = Rig::new(2);
-    let [client, server] = rig.pair();
+    let (mut rig, [client, server]) = Rig::with_pair();
     rig.release(server);
     rig.run_until_idle();
     assert_eq!(rig.read(client), Some(Err(Disconnected::Closed)));
@@ -43,8 +36,7 @@ fn the_first_message_into_a_closed_connection_is_sent_and_the_next_is_not() {
 
 #[test]
 fn a_half_closed_connection_still_answers() {
-    let mut rig = Rig::new(2);
-    let [client, server] = rig.pair();
+    let (mut rig, [client, server]) = Rig::with_pair();
     rig.send(client).unwrap();
     rig.with_net(|net, agenda| net.finish(agenda, client));
     assert_eq!(rig.send(client), Err(NotSent::Disconnected(Disconnected::Closed)));
@@ -60,8 +52,7 @@ fn a_half_closed_connection_still_answers() {
 
 #[test]
 fn the_end_can_be_awaited_without_reading() {
-    let mut rig = Rig::new(2);
-    let [client, server] = rig.pair();
+    let (mut rig, [client, server]) = Rig::with_pair();
     let waker = rig.waker();
     rig.send(server).unwrap();
     rig.run_until_idle();
@@ -75,16 +66,15 @@ fn the_end_can_be_awaited_without_reading() {
 #[test]
 fn an_end_of_file_crosses_a_cut_link_later_and_a_reset_never() {
     for (unread, learns) in [(false, Some(Err(Disconnected::Closed))), (true, None)] {
-        let mut rig = Rig::new(2);
-        let [client, server] = rig.pair();
+        let (mut rig, [client, server]) = Rig::with_pair();
         if unread {
             rig.send(client).unwrap();
             rig.run_until_idle();
         }
-        rig.with_net(|net, agenda| net.cut(agenda, SERVERS, CLIENTS));
-        kill(&mut rig, SERVER);
+        rig.cut(SERVERS, CLIENTS);
+        rig.kill(SERVER);
         rig.until(secs(1));
-        rig.with_net(|net, agenda| net.heal(agenda, SERVERS, CLIENTS));
+        rig.heal(SERVERS, CLIENTS);
         rig.run_until_idle();
         assert_eq!(rig.read(client), learns);
         // A write provokes a new reset.
@@ -98,13 +88,12 @@ fn an_end_of_file_crosses_a_cut_link_later_and_a_reset_never() {
 #[test]
 fn what_a_dead_process_left_behind_is_sent_for_a_hundred_seconds() {
     for (healed, arrives) in [(50, true), (110, false)] {
-        let mut rig = Rig::new(2);
-        let [client, server] = rig.pair();
-        rig.with_net(|net, agenda| net.cut(agenda, CLIENTS, SERVERS));
+        let (mut rig, [client, server]) = Rig::with_pair();
+        rig.cut(CLIENTS, SERVERS);
         rig.send(client).unwrap();
-        kill(&mut rig, CLIENT);
+        rig.kill(CLIENT);
         rig.until(secs(healed));
-        rig.with_net(|net, agenda| net.heal(agenda, CLIENTS, SERVERS));
+        rig.heal(CLIENTS, SERVERS);
         rig.run_until_idle();
         assert_eq!(rig.read(server).is_some(), arrives, "healed after {healed} s");
     }
@@ -112,26 +101,24 @@ fn what_a_dead_process_left_behind_is_sent_for_a_hundred_seconds() {
 
 #[test]
 fn a_host_without_power_is_silent_and_refuses_old_connections_once_it_is_back() {
-    let mut rig = Rig::new(2);
-    let [client, _] = rig.pair();
-    rig.with_net(|net, agenda| net.power_off(agenda, SERVERS));
+    let (mut rig, [client, _]) = Rig::with_pair();
+    rig.power_off(SERVERS);
     rig.send(client).unwrap();
     rig.until(secs(5));
     assert_eq!(rig.read(client), None);
-    rig.with_net(|net, agenda| net.power_on(agenda, SERVERS));
+    rig.power_on(SERVERS);
     assert_eq!(rig.next_at(client), (ms(6_412), Some(Err(Disconnected::Reset))));
 }
 
 #[test]
 fn a_host_without_power_sends_nothing_again() {
-    let mut rig = Rig::new(2);
-    let [client, server] = rig.pair();
+    let (mut rig, [client, server]) = Rig::with_pair();
     rig.send(client).unwrap();
-    rig.with_net(|net, agenda| net.power_off(agenda, CLIENTS));
-    rig.with_net(|net, agenda| net.cut(agenda, CLIENTS, SERVERS));
+    rig.power_off(CLIENTS);
+    rig.cut(CLIENTS, SERVERS);
     rig.until(ms(100));
-    rig.with_net(|net, agenda| net.heal(agenda, CLIENTS, SERVERS));
-    rig.with_net(|net, agenda| net.power_on(agenda, CLIENTS));
+    rig.heal(CLIENTS, SERVERS);
+    rig.power_on(CLIENTS);
     rig.run_until_idle();
     assert_eq!(rig.read(server), None, "data in flight is lost");
     assert!(rig.is_quiet());
@@ -140,10 +127,10 @@ fn a_host_without_power_sends_nothing_again() {
 #[test]
 fn a_kill_resets_the_accept_queue() {
     let mut rig = Rig::new(2);
-    rig.net.bind_listener(SERVER, "service");
+    rig.listen();
     let client = rig.connect();
     rig.run_until_idle();
-    kill(&mut rig, SERVER);
+    rig.kill(SERVER);
     rig.run_until_idle();
     assert_eq!(rig.read(client), Some(Err(Disconnected::Reset)));
 }

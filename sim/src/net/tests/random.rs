@@ -52,7 +52,7 @@ struct Held {
 
 struct Driver {
     rig: Rig,
-    listeners: Vec<Option<super::super::ServiceId>>,
+    listeners: Vec<Option<ServiceId>>,
     held: Vec<Held>,
     cuts: VecDeque<(HostId, HostId)>,
     powered_off: VecDeque<HostId>,
@@ -115,18 +115,18 @@ impl Driver {
             Action::Watch { end } => {
                 let Some(end) = self.pick(end).map(|held| held.end) else { return };
                 let keepalive = Keepalive { idle: secs(2), interval: secs(1), count: 3 };
-                self.rig.with_net(|net, agenda| net.set_keepalive(agenda, end, Some(keepalive)));
+                self.rig.set_keepalive(end, Some(keepalive));
             }
             Action::Kill { node } => self.kill(node),
             Action::Power { host } => {
                 if !self.powered_off.contains(&HostId(host)) {
                     self.forget(host);
-                    self.rig.with_net(|net, agenda| net.power_off(agenda, HostId(host)));
+                    self.rig.power_off(HostId(host));
                     self.powered_off.push_back(HostId(host));
                 }
             }
             Action::Cut { from, to } => {
-                self.rig.with_net(|net, agenda| net.cut(agenda, HostId(from), HostId(to)));
+                self.rig.cut(HostId(from), HostId(to));
                 self.cuts.push_back((HostId(from), HostId(to)));
             }
             Action::Lose { host } => {
@@ -150,7 +150,7 @@ impl Driver {
     fn kill(&mut self, node: u32) {
         if self.listeners[node as usize].is_some() {
             self.forget(node);
-            self.rig.with_net(|net, agenda| net.end_process(agenda, NodeId(node)));
+            self.rig.kill(NodeId(node));
             self.listeners[node as usize] = Some(self.rig.net.bind_listener(NodeId(node), "service"));
         }
     }
@@ -159,7 +159,7 @@ impl Driver {
     fn revert_faults(&mut self, keep: usize) {
         while self.cuts.len() > keep {
             let (from, to) = self.cuts.pop_front().unwrap();
-            self.rig.with_net(|net, agenda| net.heal(agenda, from, to));
+            self.rig.heal(from, to);
         }
         while self.losing.len() > keep {
             let host = self.losing.pop_front().unwrap();
@@ -167,7 +167,7 @@ impl Driver {
         }
         while self.powered_off.len() > keep / 3 {
             let host = self.powered_off.pop_front().unwrap();
-            self.rig.with_net(|net, agenda| net.power_on(agenda, host));
+            self.rig.power_on(host);
             self.listeners[host.index()] = Some(self.rig.net.bind_listener(NodeId(host.0), "service"));
         }
     }

@@ -9,8 +9,7 @@ fn arrivals(rig: &mut Rig, at: Endpoint, number: usize) -> Vec<Duration> {
 
 #[test]
 fn a_message_costs_one_event() {
-    let mut rig = Rig::new(2);
-    let [client, server] = rig.pair();
+    let (mut rig, [client, server]) = Rig::with_pair();
     let before = rig.fired;
     for _ in 0..5 {
         rig.send(client).unwrap();
@@ -22,14 +21,13 @@ fn a_message_costs_one_event() {
 
 #[test]
 fn what_got_lost_in_a_cut_arrives_when_it_is_sent_again() {
-    let mut rig = Rig::new(2);
-    let [client, server] = rig.pair();
-    rig.with_net(|net, agenda| net.cut(agenda, CLIENTS, SERVERS));
+    let (mut rig, [client, server]) = Rig::with_pair();
+    rig.cut(CLIENTS, SERVERS);
     rig.send(client).unwrap();
     rig.until(ms(50));
     rig.send(client).unwrap();
     rig.until(ms(1_000));
-    rig.with_net(|net, agenda| net.heal(agenda, CLIENTS, SERVERS));
+    rig.heal(CLIENTS, SERVERS);
     // 10 ms + 0.2 s, 0.4 s, 0.8 s and then 1.6 s.
     assert_eq!(arrivals(&mut rig, server, 2), [ms(1_611), ms(1_611)]);
     assert!(rig.net.end(0).incoming.next().is_none());
@@ -42,10 +40,10 @@ fn nothing_arrives_sooner_than_its_latency() {
     let mut rig = Rig::new(2);
     rig.net.set_link_latency(CLIENTS, SERVERS, &Latency::Constant(ms(50)));
     let [client, server] = rig.pair_at(ms(110));
-    rig.with_net(|net, agenda| net.cut(agenda, CLIENTS, SERVERS));
+    rig.cut(CLIENTS, SERVERS);
     rig.send(client).unwrap();
     rig.until(ms(170));
-    rig.with_net(|net, agenda| net.heal(agenda, CLIENTS, SERVERS));
+    rig.heal(CLIENTS, SERVERS);
     rig.until(ms(350));
     rig.send(client).unwrap();
     assert_eq!(arrivals(&mut rig, server, 2), [ms(360), ms(400)]);
@@ -53,9 +51,8 @@ fn nothing_arrives_sooner_than_its_latency() {
 
 #[test]
 fn unacknowledged_data_times_out_after_fifteen_minutes() {
-    let mut rig = Rig::new(2);
-    let [client, server] = rig.pair();
-    rig.with_net(|net, agenda| net.cut(agenda, CLIENTS, SERVERS));
+    let (mut rig, [client, server]) = Rig::with_pair();
+    rig.cut(CLIENTS, SERVERS);
     rig.send(client).unwrap();
     assert_eq!(rig.next_at(client), (ms(924_810), Some(Err(Disconnected::TimedOut))));
     assert_eq!(rig.send(client), Err(NotSent::Disconnected(Disconnected::TimedOut)));
@@ -64,19 +61,17 @@ fn unacknowledged_data_times_out_after_fifteen_minutes() {
 
 #[test]
 fn the_user_time_out_is_sooner() {
-    let mut rig = Rig::new(2);
-    let [client, _] = rig.pair();
+    let (mut rig, [client, _]) = Rig::with_pair();
     rig.net.set_user_timeout(client, Some(secs(3)));
-    rig.with_net(|net, agenda| net.cut(agenda, CLIENTS, SERVERS));
+    rig.cut(CLIENTS, SERVERS);
     rig.send(client).unwrap();
     assert_eq!(rig.next_at(client), (ms(3_010), Some(Err(Disconnected::TimedOut))));
 }
 
 #[test]
 fn if_only_the_way_back_is_cut_requests_arrive_for_a_while() {
-    let mut rig = Rig::new(2);
-    let [client, server] = rig.pair();
-    rig.with_net(|net, agenda| net.cut(agenda, SERVERS, CLIENTS));
+    let (mut rig, [client, server]) = Rig::with_pair();
+    rig.cut(SERVERS, CLIENTS);
     rig.send(client).unwrap();
     rig.until(ms(310));
     rig.send(client).unwrap();
@@ -86,15 +81,14 @@ fn if_only_the_way_back_is_cut_requests_arrive_for_a_while() {
     assert_eq!(rig.read(server), Some(Ok(())));
     rig.until(ms(5_000));
     assert_eq!(rig.read(server), None, "the third waits for an acknowledgement of the first");
-    rig.with_net(|net, agenda| net.heal(agenda, SERVERS, CLIENTS));
+    rig.heal(SERVERS, CLIENTS);
     assert_eq!(arrivals(&mut rig, server, 1), [ms(6_411)]);
 }
 
 #[test]
 fn a_sender_that_hears_nothing_gives_up_though_everything_arrived() {
-    let mut rig = Rig::new(2);
-    let [client, server] = rig.pair();
-    rig.with_net(|net, agenda| net.cut(agenda, SERVERS, CLIENTS));
+    let (mut rig, [client, server]) = Rig::with_pair();
+    rig.cut(SERVERS, CLIENTS);
     rig.send(client).unwrap();
     assert_eq!(rig.next_at(client), (ms(924_810), Some(Err(Disconnected::TimedOut))));
     assert_eq!(rig.read(server), Some(Ok(())));
@@ -102,8 +96,7 @@ fn a_sender_that_hears_nothing_gives_up_though_everything_arrived() {
 
 #[test]
 fn packet_loss_appears_as_delay() {
-    let mut rig = Rig::new(2);
-    let [client, server] = rig.pair();
+    let (mut rig, [client, server]) = Rig::with_pair();
     rig.net.add_fault(SERVERS, LinkFault { loss_percent: 30, ..LinkFault::default() });
     let mut times = Vec::new();
     for _ in 0..200 {
@@ -121,8 +114,7 @@ fn packet_loss_appears_as_delay() {
 
 #[test]
 fn a_held_message_takes_with_it_what_follows_and_is_reported() {
-    let mut rig = Rig::new(2);
-    let [client, server] = rig.pair();
+    let (mut rig, [client, server]) = Rig::with_pair();
     let held = MessageInfo {
         size: 1,
         operation: Some(7),
@@ -137,8 +129,7 @@ fn a_held_message_takes_with_it_what_follows_and_is_reported() {
 
 #[test]
 fn a_permanent_hold_schedules_no_event() {
-    let mut rig = Rig::new(2);
-    let [client, server] = rig.pair();
+    let (mut rig, [client, server]) = Rig::with_pair();
     let held = MessageInfo { held: Some((3, NEVER)), ..MessageInfo::default() };
     rig.with_net(|net, agenda| net.send(agenda, client, held)).unwrap();
     rig.send(client).unwrap();
@@ -149,8 +140,7 @@ fn a_permanent_hold_schedules_no_event() {
 
 #[test]
 fn a_full_buffer_makes_the_sender_wait_for_the_reader() {
-    let mut rig = Rig::new(2);
-    let [client, server] = rig.pair();
+    let (mut rig, [client, server]) = Rig::with_pair();
     let waker = rig.waker();
     rig.net.set_buffers(Buffers { send: 300, receive: 200 });
     let sent = (0..).take_while(|_| rig.send(client).is_ok()).count();
@@ -199,8 +189,7 @@ fn links_have_independent_random_streams() {
 
 #[test]
 fn a_sender_with_a_user_time_out_does_not_wait_for_a_reader_that_is_full() {
-    let mut rig = Rig::new(2);
-    let [client, server] = rig.pair();
+    let (mut rig, [client, server]) = Rig::with_pair();
     rig.net.set_buffers(Buffers { send: 300, receive: 200 });
     rig.net.set_user_timeout(client, Some(secs(3)));
     (0..3).for_each(|_| rig.send(client).unwrap());

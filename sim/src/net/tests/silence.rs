@@ -9,13 +9,12 @@ fn keepalive(idle: u64, interval: u64, count: u32) -> Option<Keepalive> {
 /// Returns the seconds from the last activity until the server detects a powered-off client, or `None` if it
 /// never does.
 fn noticed(keepalive: Option<Keepalive>, user_timeout: Option<u64>, sends: bool) -> Option<u64> {
-    let mut rig = Rig::new(2);
-    let [_, server] = rig.pair();
-    rig.with_net(|net, agenda| net.set_keepalive(agenda, server, keepalive));
+    let (mut rig, [_, server]) = Rig::with_pair();
+    rig.set_keepalive(server, keepalive);
     rig.net.set_user_timeout(server, user_timeout.map(secs));
     assert!(rig.is_quiet(), "as long as the path is whole, nothing happens");
     let active = Duration::from_nanos(rig.net.end(server.end_index).last_received_at);
-    rig.with_net(|net, agenda| net.power_off(agenda, CLIENTS));
+    rig.power_off(CLIENTS);
     if sends {
         rig.send(server).unwrap();
     }
@@ -53,12 +52,11 @@ fn keepalive_is_not_consulted_while_something_is_unacknowledged() {
 
 #[test]
 fn a_probe_detects_a_rebooted_peer() {
-    let mut rig = Rig::new(2);
-    let [client, server] = rig.pair();
-    rig.with_net(|net, agenda| net.set_keepalive(agenda, client, keepalive(60, 10, 9)));
-    rig.with_net(|net, agenda| net.power_off(agenda, SERVERS));
+    let (mut rig, [client, server]) = Rig::with_pair();
+    rig.set_keepalive(client, keepalive(60, 10, 9));
+    rig.power_off(SERVERS);
     rig.until(secs(5));
-    rig.with_net(|net, agenda| net.power_on(agenda, SERVERS));
+    rig.power_on(SERVERS);
     let (at, end) = rig.next_at(client);
     assert_eq!((at.as_secs(), end), (60, Some(Err(Disconnected::Reset))));
     assert_eq!(rig.read(server), Some(Err(Disconnected::Closed)));
@@ -66,27 +64,25 @@ fn a_probe_detects_a_rebooted_peer() {
 
 #[test]
 fn a_probe_detects_a_peer_that_gave_up_after_the_cut_had_healed() {
-    let mut rig = Rig::new(2);
-    let [client, server] = rig.pair();
-    rig.with_net(|net, agenda| net.set_keepalive(agenda, client, keepalive(60, 10, 3)));
-    rig.with_net(|net, agenda| net.cut(agenda, SERVERS, CLIENTS));
+    let (mut rig, [client, server]) = Rig::with_pair();
+    rig.set_keepalive(client, keepalive(60, 10, 3));
+    rig.cut(SERVERS, CLIENTS);
     rig.send(server).unwrap();
-    rig.with_net(|net, agenda| net.release(agenda, server));
+    rig.release(server);
     rig.until(secs(65));
-    rig.with_net(|net, agenda| net.heal(agenda, SERVERS, CLIENTS));
+    rig.heal(SERVERS, CLIENTS);
     let (at, end) = rig.next_at(client);
     assert_eq!((at.as_secs(), end), (130, Some(Err(Disconnected::Reset))));
 }
 
 #[test]
 fn a_cut_that_is_healed_in_time_changes_nothing() {
-    let mut rig = Rig::new(2);
-    let [client, server] = rig.pair();
-    rig.with_net(|net, agenda| net.set_keepalive(agenda, client, keepalive(2, 1, 3)));
+    let (mut rig, [client, server]) = Rig::with_pair();
+    rig.set_keepalive(client, keepalive(2, 1, 3));
     for round in 0..3 {
-        rig.with_net(|net, agenda| net.cut(agenda, SERVERS, CLIENTS));
+        rig.cut(SERVERS, CLIENTS);
         rig.until(secs(10 * round + 3));
-        rig.with_net(|net, agenda| net.heal(agenda, SERVERS, CLIENTS));
+        rig.heal(SERVERS, CLIENTS);
         rig.until(secs(10 * round + 10));
         assert!(rig.is_quiet(), "there is nothing left to find out");
     }
@@ -95,20 +91,18 @@ fn a_cut_that_is_healed_in_time_changes_nothing() {
 
 #[test]
 fn keepalive_that_is_switched_on_too_late_still_notices() {
-    let mut rig = Rig::new(2);
-    let [client, _] = rig.pair();
-    rig.with_net(|net, agenda| net.power_off(agenda, SERVERS));
+    let (mut rig, [client, _]) = Rig::with_pair();
+    rig.power_off(SERVERS);
     rig.until(secs(100));
-    rig.with_net(|net, agenda| net.set_keepalive(agenda, client, keepalive(2, 1, 3)));
+    rig.set_keepalive(client, keepalive(2, 1, 3));
     assert_eq!(rig.next_at(client), (secs(105), Some(Err(Disconnected::TimedOut))));
 }
 
 #[test]
 fn a_lost_delayed_ack_postpones_detection_for_fifteen_minutes() {
     for (gone_after, noticed) in [(10, 924), (50, 5)] {
-        let mut rig = Rig::new(2);
-        let [client, server] = rig.pair();
-        rig.with_net(|net, agenda| net.set_keepalive(agenda, server, keepalive(2, 1, 3)));
+        let (mut rig, [client, server]) = Rig::with_pair();
+        rig.set_keepalive(server, keepalive(2, 1, 3));
         for _ in 0..2 {
             for (from, to) in [(client, server), (server, client)] {
                 rig.send(from).unwrap();
@@ -117,7 +111,7 @@ fn a_lost_delayed_ack_postpones_detection_for_fifteen_minutes() {
         }
         let answered = Duration::from_nanos(rig.now());
         rig.until(answered + ms(gone_after));
-        rig.with_net(|net, agenda| net.power_off(agenda, CLIENTS));
+        rig.power_off(CLIENTS);
         let (at, end) = rig.next_at(server);
         assert_eq!(((at - answered).as_secs(), end), (noticed, Some(Err(Disconnected::TimedOut))));
     }
@@ -126,12 +120,10 @@ fn a_lost_delayed_ack_postpones_detection_for_fifteen_minutes() {
 #[test]
 fn data_that_a_closed_socket_refuses_is_resent_until_a_reset_gets_through() {
     let (mut rig, half) = (Rig::new(2), LinkFault { loss_percent: 50, ..LinkFault::default() });
-    let (listener, waker) = (rig.net.bind_listener(SERVER, "service"), rig.waker());
+    let listener = rig.listen();
     let clients = Vec::from_iter((0..32).map(|_| rig.connect()));
     rig.run_until_idle();
-    let servers = Vec::from_iter(
-        clients.iter().map(|_| ready(rig.net.poll_accept(listener, (&waker).into())).unwrap()),
-    );
+    let servers = Vec::from_iter(clients.iter().map(|_| rig.accept(listener).unwrap()));
     rig.net.add_fault(SERVERS, half);
     servers.iter().for_each(|&server| rig.send(server).unwrap());
     clients.iter().for_each(|&client| rig.release(client));

@@ -10,7 +10,7 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use fencepost_sim::fault::{Fault, FaultKind, PauseCause, Target, Trigger};
-use fencepost_sim::{Connection, Inbox, Incoming, Latency, Message, Node, NodeId, Probe, World};
+use fencepost_sim::{Connection, HostId, Inbox, Incoming, Latency, Message, Node, NodeId, Probe, World};
 
 /// A message.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -37,6 +37,10 @@ impl Log {
     pub fn add(&self, what: impl std::fmt::Display) {
         let now = Duration::from_nanos(self.probe.now_ns());
         self.lines.borrow_mut().push(format!("{now:?} {what}"));
+    }
+
+    pub fn debug(&self, what: impl std::fmt::Debug) {
+        self.add(format_args!("{what:?}"));
     }
 
     pub fn lines(&self) -> Vec<String> {
@@ -71,9 +75,25 @@ impl Stage {
     where
         F: Future<Output = ()> + 'static,
     {
+        let host = self.world.add_host();
+        self.node_on(host, name, boot)
+    }
+
+    pub fn node_on<F>(mut self, host: HostId, name: &str, boot: impl Fn(Node, Log) -> F + 'static) -> Self
+    where
+        F: Future<Output = ()> + 'static,
+    {
         let log = self.log.clone();
-        self.world.add_node(name, move |node| boot(node, log.clone()));
+        self.world.add_node_on(host, name, move |node| boot(node, log.clone()));
         self
+    }
+
+    /// Adds the node "client", which connects to "server" and then runs `talk` with the connection.
+    pub fn client(self, talk: impl AsyncFn(Node, Log, Connection<Num, Num>) + Copy + 'static) -> Self {
+        self.node("client", move |node, log| async move {
+            let server = connect(&node, "server").await;
+            talk(node, log, server).await;
+        })
     }
 
     /// Adds a node that serves "echo", works for `work` on each request, and logs what it receives.
@@ -115,6 +135,43 @@ impl Stage {
     pub fn run_for(mut self, limit: Duration) -> Vec<String> {
         self.world.run(limit);
         self.log.lines()
+    }
+}
+
+/// A stage whose node "server" echoes each request at once.
+pub fn echo_server() -> Stage {
+    Stage::new(1).echo("server", ms(0))
+}
+
+/// A stage whose node "a" works for `duration` at the point "step", and then logs "done".
+pub fn working_for(duration: Duration) -> Stage {
+    Stage::new(1).node("a", move |node, log| async move {
+        node.work("step", duration).await;
+        log.add("done");
+    })
+}
+
+/// A stage whose node "a" sleeps for `duration`, and then logs "done".
+pub fn sleeping_for(duration: Duration) -> Stage {
+    Stage::new(1).node("a", move |node, log| async move {
+        node.sleep(duration).await;
+        log.add("done");
+    })
+}
+
+/// Spawns a task that sleeps for `delay` and then logs `what`.
+pub fn spawn_timer(node: &Node, log: &Log, delay: Duration, what: impl std::fmt::Display + 'static) {
+    let (sleeper, log) = (node.clone(), log.clone());
+    node.spawn(async move {
+        sleeper.sleep(delay).await;
+        log.add(what);
+    });
+}
+
+/// Sends each request back, until a connection ends.
+pub async fn echo_requests(inbox: &Inbox<Num, Num>) {
+    while let (peer, Incoming::Message(number)) = inbox.recv().await {
+        peer.send(number);
     }
 }
 

@@ -19,10 +19,7 @@ use crate::story::*;
 
 /// *A* believes until `until`, and *B* has the lock from 11 s on.
 pub fn overstayer(until: u64) -> Story {
-    let mut story = Story::new();
-    story.takes(0, A, 1);
-    story.expires(10_001, 1);
-    story.takes(11_000, B, 2);
+    let mut story = Story::passed_to_b();
     story.checks(until, A, 1, false);
     story.ceases(until, A, 1);
     story

@@ -60,19 +60,11 @@ impl Scene {
         story.lock().granularity_ns = TOLERANCE * MS;
         for (hold, scene) in (0..).zip(&self.holds) {
             // The grant's worker is known from the start.
-            let op = story.op(WorkerId(scene.worker), F::Read, hold);
-            story.record(0, Event::Invoke(op));
+            story.invoke(0, WorkerId(scene.worker), F::Read, hold);
         }
         for (hold, scene) in (0..).zip(&self.holds) {
             for (n, &(from, to)) in scene.owns.iter().enumerate() {
-                let tenure = Tenure {
-                    server: SERVER,
-                    lock: LOCK,
-                    hold: Hold(hold),
-                    token: None,
-                    ttl_ns: None,
-                    by: By::default(),
-                };
+                let tenure = Tenure { ttl_ns: None, ..bare_tenure(hold) };
                 story.record(from, if n == 0 { Event::Grant(tenure) } else { Event::Revive(tenure) });
                 story.expires(to, hold);
             }
@@ -86,9 +78,8 @@ impl Scene {
             story.record(to, Event::Fail(op));
         }
         for &(from, to) in &self.blocks {
-            for (t, blocked) in [(from, true), (to, false)] {
-                story.record(t, Event::Block(Block { server: SERVER, lock: LOCK, blocked }));
-            }
+            story.blocks(from, true);
+            story.blocks(to, false);
         }
         for (worker, stops) in [A, B, C].into_iter().zip(&self.stops) {
             stops.iter().for_each(|&(from, to)| story.pause_between(from, to, worker));

@@ -11,8 +11,7 @@ fn contract(story: &Story) -> Contract {
 
 /// Two holders without a violation.
 fn in_order() -> Story {
-    let mut story = Story::new();
-    story.takes(0, A, 1);
+    let mut story = Story::held_by_a();
     story.renews(5_000, A, 1);
     story.releases(6_000, A, 1);
     story.takes(7_000, B, 2);
@@ -57,9 +56,8 @@ fn tenure_breaks_with_an_early_end() {
 #[test]
 fn a_declared_rate_bound_shortens_the_guarantee_proportionally() {
     for (ended, line) in [(8_000, Line::Broken), (8_001, Line::Kept)] {
-        let mut story = Story::new();
+        let mut story = Story::held_by_a();
         story.lock().clock_rate_bound_ppm = 200_000;
-        story.takes(0, A, 1);
         story.expires(ended, 1);
         assert_eq!(contract(&story).tenure, line, "a fifth of ten seconds, ended at {ended} ms");
     }
@@ -68,8 +66,7 @@ fn a_declared_rate_bound_shortens_the_guarantee_proportionally() {
 #[test]
 fn tokens_never_returned_to_a_client_are_unknown() {
     let mut story = Story::new();
-    let op = story.invoke_acquire(0, A, 1);
-    story.granted(1, &op);
+    let op = story.start_acquire(0, A, 1);
     assert_eq!(contract(&story).tokens, Line::Unknown);
     story.acknowledge_grant(2, &op, 10_000, None);
     assert_eq!(contract(&story).tokens, Line::Unknown, "the answer has none");
@@ -79,14 +76,12 @@ fn tokens_never_returned_to_a_client_are_unknown() {
 
 #[test]
 fn tenure_counts_from_the_last_acknowledged_renewal() {
-    let mut story = Story::new();
-    story.takes(0, A, 1);
+    let mut story = Story::held_by_a();
     story.renews(5_000, A, 1);
     story.expires(12_000, 1);
     assert_eq!(contract(&story).tenure, Line::Broken);
 
-    let mut story = Story::new();
-    story.takes(0, A, 1);
+    let mut story = Story::held_by_a();
     let renewal = story.start_renewal(5_000, A, 1);
     story.expires(12_000, 1);
     assert_eq!(contract(&story).tenure, Line::Kept, "the renewal was not acknowledged");
@@ -98,9 +93,7 @@ fn tenure_counts_from_the_last_acknowledged_renewal() {
 fn a_tenure_that_does_not_expire_must_not_be_ended() {
     let mut story = Story::new();
     let op = story.invoke_acquire(0, A, 1);
-    let by = By { op: Some(op.op), hold: op.hold };
-    let tenure = Tenure { server: SERVER, lock: LOCK, hold: Hold(1), token: None, ttl_ns: None, by };
-    story.record(1, Event::Grant(tenure));
+    story.record(1, Event::Grant(Tenure { ttl_ns: None, by: by(&op), ..bare_tenure(1) }));
     story.record(2, Event::Ok(op));
     story.ends(90_000_000, 1, EndCause::Evicted, By::default());
     assert_eq!(contract(&story).tenure, Line::Broken);
@@ -115,8 +108,7 @@ fn only_a_dead_holder_with_nothing_in_flight_may_be_evicted() {
         (true, false, Forgotten, Line::Broken),
         (false, false, Evicted, Line::Broken),
     ] {
-        let mut story = Story::new();
-        story.takes(0, A, 1);
+        let mut story = Story::held_by_a();
         if is_writing {
             story.reads(10, A, 1, &[]);
             story.sends(20, A, 1, 0, &[1]);
@@ -151,8 +143,7 @@ fn truth_breaks_with_an_acknowledgement_before_the_grant() {
 #[test]
 fn truth_is_kept_by_an_acknowledgement_of_past_ownership() {
     let mut story = in_order();
-    let op = story.invoke_acquire(20_000, A, 3);
-    story.granted(20_001, &op);
+    let op = story.start_acquire(20_000, A, 3);
     story.expires(30_001, 3);
     story.acknowledge_grant(40_000, &op, 30_000, Some(3));
     assert_eq!(contract(&story).truth, Line::Kept, "it was owner in between");
@@ -163,8 +154,7 @@ fn truth_is_kept_by_an_acknowledgement_of_past_ownership() {
 fn truth_breaks_when_a_library_concludes_what_its_own_clock_denies() {
     let told = |decider, set_back_ms: i64| {
         let mut story = Story::new();
-        let op = story.invoke_acquire(0, A, 1);
-        story.granted(1, &op);
+        let op = story.start_acquire(0, A, 1);
         story.nemesis(5_000, Nemesis::ClockStep { node: node_of(A), by_ns: -set_back_ms * MS as i64 });
         story.expires(10_001, 1);
         let deadline_ns = Some(10_000 * MS);

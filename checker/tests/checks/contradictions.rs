@@ -1,7 +1,5 @@
 //! Contradictory histories with their conflicting entries, and similar histories that are consistent.
 
-use std::sync::Arc;
-
 use fencepost_checker::Contradiction;
 use fencepost_checker::contradiction::{Answer, Conflict};
 use fencepost_checker::history::*;
@@ -43,8 +41,7 @@ fn a_completion_before_its_invocation() {
 #[test]
 fn two_completions_of_one_invocation() {
     let mut story = Story::new();
-    let op = story.invoke_acquire(0, A, 1);
-    story.granted(1, &op);
+    let op = story.start_acquire(0, A, 1);
     story.acknowledge_grant(2, &op, LEASE_MS, Some(1));
     story.record(5, Event::Fail(op.clone()));
     let conflict = Conflict::AnsweredTwice { op: op.op, before: ok(Some(1)), now: Answer::Fail };
@@ -57,8 +54,7 @@ fn two_completions_of_one_invocation() {
 
 #[test]
 fn resolved_and_repeated_outcomes_are_consistent() {
-    let mut story = Story::new();
-    story.takes(0, A, 1);
+    let mut story = Story::held_by_a();
     let write = story.sends(10, A, 1, 0, &[1]);
     story.record(500, Event::Info(write.op.clone()));
     story.applied(600, &write, 1);
@@ -115,8 +111,7 @@ fn a_completion_that_differs_from_its_invocation() {
 
 #[test]
 fn an_effect_before_its_invocation() {
-    let mut story = Story::new();
-    story.takes(0, A, 1);
+    let mut story = Story::held_by_a();
     let write = story.sends(20, A, 1, 0, &[1]);
     story.applied(10, &write, 1);
     let early = Conflict::EffectBeforeQuestion { op: write.op.op };
@@ -131,8 +126,7 @@ fn an_effect_before_its_invocation() {
 
 #[test]
 fn an_effect_without_an_invocation_is_a_fault_or_a_missing_record() {
-    let mut story = Story::new();
-    story.takes(0, A, 1);
+    let mut story = Story::held_by_a();
     let mut write = story.sends(20, A, 1, 0, &[1]);
     write.op.op = OpId(99);
     story.applied(21, &write, 1);
@@ -141,15 +135,13 @@ fn an_effect_without_an_invocation_is_a_fault_or_a_missing_record() {
 
 #[test]
 fn a_resource_that_attributes_a_request_to_another_worker() {
-    let mut story = Story::new();
-    story.takes(0, A, 1);
+    let mut story = Story::held_by_a();
     let mut write = story.sends(20, A, 1, 0, &[1]);
     write.op.worker = B;
     story.applied(21, &write, 1);
     let other = Conflict::OtherWorker { op: write.op.op, asked: A, here: B };
     assert_eq!(said(&story), (Some(3), Some(4), other));
-    let mut story = Story::new();
-    story.takes(0, A, 1);
+    let mut story = Story::held_by_a();
     let mut write = story.sends(20, A, 1, 0, &[1]);
     write.op.f = F::Charge;
     story.refused(21, &write, RefuseReason::StaleToken);
@@ -159,8 +151,7 @@ fn a_resource_that_attributes_a_request_to_another_worker() {
 
 #[test]
 fn an_end_without_a_grant() {
-    let mut story = Story::new();
-    story.takes(0, A, 1);
+    let mut story = Story::held_by_a();
     story.expires(10_001, 2);
     let (hold, server) = (Hold(2), SERVER);
     assert_eq!(said(&story), (None, Some(3), Conflict::EndWithoutGrant { hold, server }));
@@ -179,8 +170,7 @@ fn an_end_without_a_grant() {
 
 #[test]
 fn an_end_at_any_server_that_had_the_grant_is_consistent() {
-    let mut story = Story::new();
-    story.takes(0, A, 1);
+    let mut story = Story::held_by_a();
     story.authority(1_000, 1, OTHER_SERVER, true);
     let end = |server, cause| Event::End(End { server, lock: LOCK, hold: Hold(1), cause, by: By::default() });
     story.record(2_000, end(SERVER, EndCause::Forgotten));
@@ -200,25 +190,18 @@ fn a_renewal_without_a_grant() {
 
 #[test]
 fn a_revival_without_an_end() {
-    let revive = |story: &mut Story, t| {
-        let (server, lock, hold) = (SERVER, LOCK, Hold(1));
-        let revived = Tenure { server, lock, hold, token: None, ttl_ns: Some(MS), by: By::default() };
-        story.record(t, Event::Revive(revived));
-    };
     let conflict = Conflict::RevivalWithoutEnd { hold: Hold(1), server: SERVER };
-    let mut story = Story::new();
-    story.takes(0, A, 1);
-    revive(&mut story, 5);
+    let mut story = Story::held_by_a();
+    story.record(5, Event::Revive(bare_tenure(1)));
     assert_eq!(said(&story), (Some(1), Some(3), conflict));
 
     let mut story = Story::new();
-    revive(&mut story, 5);
+    story.record(5, Event::Revive(bare_tenure(1)));
     assert_eq!(said(&story), (None, Some(0), conflict));
 
-    let mut story = Story::new();
-    story.takes(0, A, 1);
+    let mut story = Story::held_by_a();
     story.expires(10_001, 1);
-    revive(&mut story, 10_005);
+    story.record(10_005, Event::Revive(bare_tenure(1)));
     passes(&story);
 }
 
@@ -229,15 +212,7 @@ fn a_grant_of_two_locks() {
     second.name = "second".into();
     story.header.locks.push(second);
     story.takes(0, A, 1);
-    let tenure = Tenure {
-        server: SERVER,
-        lock: LockId(1),
-        hold: Hold(1),
-        token: None,
-        ttl_ns: Some(MS),
-        by: By::default(),
-    };
-    story.record(10, Event::Grant(tenure));
+    story.record(10, Event::Grant(Tenure { lock: LockId(1), ..bare_tenure(1) }));
     let conflict = Conflict::TwoLocks { hold: Hold(1), before: LOCK, now: LockId(1) };
     assert_eq!(said(&story), (Some(1), Some(3), conflict));
 }
@@ -245,8 +220,7 @@ fn a_grant_of_two_locks() {
 #[test]
 fn a_token_that_differs_from_the_grants() {
     let mut story = Story::new();
-    let op = story.invoke_acquire(0, A, 1);
-    story.granted(1, &op);
+    let op = story.start_acquire(0, A, 1);
     story.acknowledge_grant(2, &op, LEASE_MS, Some(7));
     let conflict = Conflict::OtherToken { hold: Hold(1), granted: 1, told: 7 };
     assert_eq!(said(&story), (Some(1), Some(2), conflict));
@@ -258,32 +232,21 @@ fn a_token_that_differs_from_the_grants() {
 #[test]
 fn a_token_from_any_of_several_servers_is_consistent() {
     let mut story = Story::new();
-    let op = story.invoke_acquire(0, A, 1);
-    story.granted(1, &op);
-    let tenure = Tenure {
-        server: OTHER_SERVER,
-        lock: LOCK,
-        hold: Hold(1),
-        token: Some(5),
-        ttl_ns: Some(MS),
-        by: By::default(),
-    };
-    story.record(1, Event::Grant(tenure));
+    let op = story.start_acquire(0, A, 1);
+    story.record(1, Event::Grant(Tenure { server: OTHER_SERVER, token: Some(5), ..bare_tenure(1) }));
     story.acknowledge_grant(2, &op, LEASE_MS, Some(5));
     passes(&story);
 }
 
 #[test]
 fn two_values_of_one_version() {
-    let mut story = Story::new();
-    story.takes(0, A, 1);
+    let mut story = Story::held_by_a();
     story.writes(100, A, 1, (0, 1), &[1]);
     story.writes(200, A, 1, (0, 1), &[2]);
     let conflict = Conflict::TwoValues { resource: LEDGER, version: 1 };
     assert_eq!(said(&story), (Some(4), Some(7), conflict));
 
-    let mut story = Story::new();
-    story.takes(0, A, 1);
+    let mut story = Story::held_by_a();
     story.writes(100, A, 1, (0, 1), &[1]);
     story.reads(200, A, 1, &[2]);
     assert_eq!(said(&story), (Some(4), Some(8), conflict));
@@ -291,8 +254,7 @@ fn two_values_of_one_version() {
 
 #[test]
 fn a_decreasing_version() {
-    let mut story = Story::new();
-    story.takes(0, A, 1);
+    let mut story = Story::held_by_a();
     story.writes(100, A, 1, (0, 7), &[1]);
     story.writes(200, A, 1, (0, 6), &[1, 2]);
     let conflict = Conflict::VersionGoesBack { resource: LEDGER, before: 7, now: 6 };
@@ -302,40 +264,33 @@ fn a_decreasing_version() {
 #[test]
 fn a_resource_that_lost_data_may_reuse_versions() {
     // The resource records the loss.
-    let mut story = Story::new();
-    story.takes(0, A, 1);
+    let mut story = Story::held_by_a();
     story.writes(100, A, 1, (0, 1), &[1]);
     story.recovers(150, None, &[]);
     story.writes(200, A, 1, (0, 1), &[2]);
     passes(&story);
     // A read reveals the loss.
-    let mut story = Story::new();
-    story.takes(0, A, 1);
+    let mut story = Story::held_by_a();
     story.writes(100, A, 1, (0, 1), &[1]);
     story.reads(150, A, 1, &[]);
     story.writes(200, A, 1, (0, 1), &[2]);
     passes(&story);
     // A read reveals that an invoice is no longer charged.
-    let mut story = Story::new();
-    story.takes(0, A, 1);
+    let mut story = Story::held_by_a();
     for (t, id) in [(100, 1), (200, 2)] {
         story.reads_invoice(t, A, 1, (0, 77), &[]);
         let charge = story.charges(t + 10, A, 1, id, 77);
-        story.applied(t + 11, &charge, 1);
-        story.acknowledged(t + 12, &charge);
+        story.completes(t + 11, &charge, 1);
     }
     passes(&story);
 }
 
 #[test]
 fn a_delayed_read_response_shows_an_older_version() {
-    let mut story = Story::new();
-    story.takes(0, A, 1);
-    let read = story.op(B, F::Read, 2);
-    story.record(50, Event::Invoke(read.clone()));
+    let mut story = Story::held_by_a();
+    let read = story.invoke(50, B, F::Read, 2);
     story.writes(100, A, 1, (0, 1), &[1]);
-    let record = Arc::new(Record { version: 0, balance: 1000, debits: vec![] });
-    story.record(150, Event::Ok(Op { value: Some(Value::Record(record)), ..read }));
+    story.answers_read(150, &read, &[]);
     story.writes(200, A, 1, (0, 1), &[2]);
     let conflict = Conflict::TwoValues { resource: LEDGER, version: 1 };
     assert_eq!(said(&story).2, conflict, "that read was no sign of a loss");
@@ -357,9 +312,7 @@ fn a_lease_of_zero_duration() {
         let op = story.op(A, F::Acquire, 1);
         let none = |it| (it == step).then_some(0);
         story.record(0, Event::Invoke(Op { ttl_ns: none(0), ..op.clone() }));
-        let (server, lock, hold) = (SERVER, LOCK, Hold(1));
-        let tenure = Tenure { server, lock, hold, token: None, ttl_ns: none(1), by: By::default() };
-        story.record(1, Event::Grant(tenure));
+        story.record(1, Event::Grant(Tenure { ttl_ns: none(1), ..bare_tenure(1) }));
         story.record(2, Event::Ok(Op { ttl_ns: none(2), ..op }));
         assert_eq!(said(&story), (None, Some(step), Conflict::NoLease));
     }
@@ -367,8 +320,7 @@ fn a_lease_of_zero_duration() {
 
 #[test]
 fn entries_that_are_not_in_order() {
-    let mut story = Story::new();
-    story.takes(0, A, 1);
+    let story = Story::held_by_a();
     let mut entries = story.entries();
     entries.swap(1, 2);
     let contradiction = fencepost_checker::analyse(&story.header, &entries).unwrap_err();
@@ -394,8 +346,7 @@ fn duplicate_fault_records_are_consistent() {
 
 #[test]
 fn acting_under_another_workers_grant_is_consistent() {
-    let mut story = Story::new();
-    story.takes(0, A, 1);
+    let mut story = Story::held_by_a();
     story.believes(10, B, 1);
     story.checks(11, B, 1, true);
     story.writes(20, B, 1, (0, 1), &[1]);
@@ -409,8 +360,7 @@ fn evicted_records_cause_no_false_contradiction() {
     let mut story = Story::new();
     story.takes(0, A, 0);
     story.expires(5, 0);
-    let late = story.op(A, F::Read, 0);
-    story.record(6, Event::Invoke(late.clone()));
+    let late = story.invoke(6, A, F::Read, 0);
     story.record(7, Event::Ok(late.clone()));
     for n in 1..5_000 {
         story.takes(10 * n, A, n);
@@ -418,9 +368,7 @@ fn evicted_records_cause_no_false_contradiction() {
     }
     story.record(60_000, Event::Ok(late));
     story.expires(60_001, 0);
-    let (server, lock, hold) = (SERVER, LOCK, Hold(0));
-    let revived = Tenure { server, lock, hold, token: None, ttl_ns: Some(MS), by: By::default() };
-    story.record(60_002, Event::Revive(revived));
+    story.record(60_002, Event::Revive(bare_tenure(0)));
     passes(&story);
     // New IDs are still recognised as new.
     story.expires(60_003, 9_999);

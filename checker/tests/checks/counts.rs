@@ -48,11 +48,9 @@ fn a_stale_write_loses_a_debit() {
 
 #[test]
 fn an_overlap_shorter_than_a_round_trip_is_shown() {
-    let mut story = Story::new();
-    story.takes(0, A, 1);
+    let mut story = Story::held_by_a();
     story.reads(100, A, 1, &[]);
-    story.expires(10_001, 1);
-    story.takes(11_000, B, 2);
+    story.expires_and_passes_to_b();
     let mut longer = story.clone();
     story.ceases(11_003, A, 1);
     let counts = story.analyse().counts;
@@ -63,10 +61,7 @@ fn an_overlap_shorter_than_a_round_trip_is_shown() {
 
 #[test]
 fn a_zero_length_overlap_does_not_count() {
-    let mut story = Story::new();
-    story.takes(0, A, 1);
-    story.expires(10_001, 1);
-    story.takes(11_000, B, 2);
+    let mut story = Story::passed_to_b();
     story.ceases(11_002, A, 1);
     let analysis = story.analyse();
     assert_eq!(analysis.counts.double_holders, 0);
@@ -75,8 +70,7 @@ fn a_zero_length_overlap_does_not_count() {
 
 #[test]
 fn a_zero_length_double_grant_does_not_count() {
-    let mut story = Story::new();
-    story.takes(0, A, 1);
+    let mut story = Story::held_by_a();
     let op = story.invoke_acquire(9_000, B, 2);
     story.granted(10_001, &op);
     story.expires(10_001, 1);
@@ -87,11 +81,9 @@ fn a_zero_length_double_grant_does_not_count() {
 
 #[test]
 fn belief_ends_when_the_release_is_invoked() {
-    let mut story = Story::new();
-    story.takes(0, A, 1);
-    let release = story.op(A, F::Release, 1);
-    story.record(100, Event::Invoke(release.clone()));
-    story.ends(101, 1, EndCause::Released, By { op: Some(release.op), hold: Some(Hold(1)) });
+    let mut story = Story::held_by_a();
+    let release = story.invoke(100, A, F::Release, 1);
+    story.ends(101, 1, EndCause::Released, by(&release));
     story.takes(102, B, 2);
     story.record(500, Event::Ok(release));
     assert_eq!(story.analyse().counts.double_holders, 0);
@@ -99,8 +91,7 @@ fn belief_ends_when_the_release_is_invoked() {
 
 #[test]
 fn belief_ends_with_its_machine_and_may_come_back() {
-    let mut story = Story::new();
-    story.takes(0, A, 1);
+    let mut story = Story::held_by_a();
     story.reads(100, A, 1, &[]);
     story.nemesis(1_000, Nemesis::Kill { node: node_of(A) });
     story.takes(11_000, B, 2);
@@ -134,10 +125,7 @@ fn a_refused_write_is_stale_or_a_conflict() {
 
 #[test]
 fn a_stale_write_without_a_token_is_undetectable() {
-    let mut story = Story::new();
-    story.takes(0, A, 1);
-    story.expires(10_001, 1);
-    story.takes(11_000, B, 2);
+    let mut story = Story::passed_to_b();
     let mut write = story.sends(12_000, A, 1, 0, &[1]);
     write.op.token = None;
     story.applied(12_001, &write, 1);
@@ -160,8 +148,7 @@ fn a_job_that_is_begun_twice() {
 
 #[test]
 fn a_destroyed_version_counts_each_time() {
-    let mut story = Story::new();
-    story.takes(0, A, 1);
+    let mut story = Story::held_by_a();
     for n in 1..=3 {
         story.writes(100 * n, A, 1, (n - 1, n), &(1..=n).collect::<Vec<_>>());
     }
@@ -174,8 +161,7 @@ fn a_destroyed_version_counts_each_time() {
 #[test]
 fn an_indeterminate_debit_may_be_missing_unless_it_was_read() {
     for was_read in [false, true] {
-        let mut story = Story::new();
-        story.takes(0, A, 1);
+        let mut story = Story::held_by_a();
         let write = story.sends(100, A, 1, 0, &[1]);
         story.applied(101, &write, 1);
         story.record(500, Event::Info(write.op.clone()));
@@ -191,8 +177,7 @@ fn an_indeterminate_debit_may_be_missing_unless_it_was_read() {
 
 #[test]
 fn a_restored_debit_is_destroyed_but_not_lost() {
-    let mut story = Story::new();
-    story.takes(0, A, 1);
+    let mut story = Story::held_by_a();
     story.writes(100, A, 1, (0, 1), &[1]);
     story.writes(200, B, 2, (0, 2), &[2]);
     story.writes(300, A, 1, (1, 3), &[1, 3]);
@@ -203,20 +188,17 @@ fn a_restored_debit_is_destroyed_but_not_lost() {
 
 #[test]
 fn the_same_write_sent_again_destroys_nothing() {
-    let mut story = Story::new();
-    story.takes(0, A, 1);
+    let mut story = Story::held_by_a();
     let write = story.sends(100, A, 1, 0, &[1]);
     story.applied(101, &write, 1);
-    story.applied(201, &write, 2);
-    story.acknowledged(202, &write);
+    story.completes(201, &write, 2);
     let counts = story.analyse().counts;
     assert_eq!((counts.destroyed_updates, counts.double_debits, counts.phantom_debits), (0, 0, 0));
 }
 
 #[test]
 fn a_debit_that_certainly_failed_is_in_the_ledger() {
-    let mut story = Story::new();
-    story.takes(0, A, 1);
+    let mut story = Story::held_by_a();
     let write = story.sends(100, A, 1, 0, &[1]);
     story.applied(101, &write, 1);
     story.record(102, Event::Fail(write.op));
@@ -229,8 +211,7 @@ fn a_debit_that_certainly_failed_is_in_the_ledger() {
 
 #[test]
 fn a_debit_without_an_invocation_is_in_the_ledger() {
-    let mut story = Story::new();
-    story.takes(0, A, 1);
+    let mut story = Story::held_by_a();
     story.writes(100, A, 1, (0, 1), &[1]);
     story.recovers(1_000, None, &[1, 5]);
     let analysis = story.analyse();
@@ -239,12 +220,10 @@ fn a_debit_without_an_invocation_is_in_the_ledger() {
 
 #[test]
 fn a_balance_that_does_not_match_the_debits() {
-    let mut story = Story::new();
-    story.takes(0, A, 1);
+    let mut story = Story::held_by_a();
     let write = Write { base_version: Some(0), debit: debit(1), balance: 991, debits: ids(&[1]) };
     let write = story.sends_record(100, A, 1, write);
-    story.applied(101, &write, 1);
-    story.acknowledged(102, &write);
+    story.completes(101, &write, 1);
     let analysis = story.analyse();
     assert_eq!(analysis.counts.phantom_debits, 1);
     assert_eq!(analysis.findings[0].kind, FindingKind::SumMismatch);
@@ -253,11 +232,9 @@ fn a_balance_that_does_not_match_the_debits() {
 
 #[test]
 fn a_round_trip_under_a_fault_is_not_measured() {
-    let mut story = Story::new();
-    story.takes(0, A, 1);
+    let mut story = Story::held_by_a();
     story.reads(100, A, 1, &[]);
-    let read = story.op(A, F::Read, 1);
-    story.record(1_000, Event::Invoke(read.clone()));
+    let read = story.invoke(1_000, A, F::Read, 1);
     story.pause_between(1_500, 1_600, B);
     story.record(3_000, Event::Ok(read));
     let mut held = story.op(A, F::Read, 1);
@@ -286,12 +263,10 @@ fn a_round_trip_with_a_degraded_link_or_disk_is_not_measured() {
         (disk(0, false, true), &good[1]),
     ] {
         // A and B both believe for a second, and a read takes three.
-        let mut story = Story::new();
-        story.takes(0, A, 1);
+        let mut story = Story::held_by_a();
         story.nemesis(100, bad.clone());
         let slow_read = |story: &mut Story, t| {
-            let read = story.op(A, F::Read, 1);
-            story.record(t, Event::Invoke(read.clone()));
+            let read = story.invoke(t, A, F::Read, 1);
             story.record(t + 3_000, Event::Ok(read));
             story.analyse().counts.double_holders_short
         };
@@ -305,11 +280,7 @@ fn a_round_trip_with_a_degraded_link_or_disk_is_not_measured() {
 
 #[test]
 fn the_end_may_be_later_than_the_last_entry() {
-    let mut story = Story::new();
-    story.takes(0, A, 1);
-    let mut checker = fencepost_checker::Checker::new(&story.header);
-    story.entries().iter().for_each(|entry| checker.push(entry));
-    let analysis = checker.finish_at(5_000 * MS).unwrap();
+    let analysis = Story::held_by_a().checker().finish_at(5_000 * MS).unwrap();
     assert_eq!(analysis.end_ns, 5_000 * MS);
     assert_eq!(analysis.times.max_holders, 1);
 }

@@ -7,3 +7,11 @@ mod servers;
 mod sleepers;
 mod tenures;
 mod waiting;
+
+use crate::story::Story;
+
+/// Double holders, and those that are dormant.
+fn double_holders(story: &Story) -> (u64, u64) {
+    let counts = story.analyse().counts;
+    (counts.double_holders, counts.double_holders_dormant)
+}

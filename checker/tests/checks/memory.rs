@@ -1,6 +1,5 @@
 //! Memory use depends on the open grants and operations, not on the length of the history.
 
-use fencepost_checker::Checker;
 use fencepost_checker::history::Hold;
 
 use crate::story::*;
@@ -14,8 +13,7 @@ fn a_hundred_thousand_holds_leave_few_records() {
         story.reads(10 * n + 3, worker, n, &[]);
         story.releases(10 * n + 6, worker, n);
     }
-    let mut checker = Checker::new(&story.header);
-    story.entries().iter().for_each(|entry| checker.push(entry));
+    let checker = story.checker();
     let most = checker.most_grants_at_once();
     assert!((500..600).contains(&most), "{most}: closed ones are remembered for a while");
     let analysis = checker.finish().unwrap();
@@ -33,16 +31,14 @@ fn a_thousand_overlaps_leave_few_records() {
         story.releases(t + 20, A, older);
         story.releases(t + 30, B, newer);
     }
-    let mut checker = Checker::new(&story.header);
-    story.entries().iter().for_each(|entry| checker.push(entry));
+    let checker = story.checker();
     assert!(checker.most_grants_at_once() < 600, "{}", checker.most_grants_at_once());
     assert_eq!(checker.finish().unwrap().counts.double_holders, 1_000);
 }
 
 #[test]
 fn the_writer_of_a_debit_is_retained_while_it_can_be_lost() {
-    let mut story = Story::new();
-    story.takes(0, A, 1);
+    let mut story = Story::held_by_a();
     story.writes(10, A, 1, (0, 1), &[1]);
     story.releases(20, A, 1);
     for n in 2..2_000 {

@@ -19,7 +19,8 @@ fn double_grant() -> (u8, Blame) {
 
 #[test]
 fn an_acknowledgement_within_another_lease_implies_a_double_grant() {
-    for (told, expected) in [(9_999, double_grant()), (10_000, (7, bug(A, ClientBug::Overstayed).1))] {
+    let overstayed = client(A, ClientBug::Overstayed);
+    for (told, expected) in [(9_999, double_grant()), (10_000, (7, overstayed))] {
         // Whichever of the two was named first.
         for (first, second) in [(1, 2), (2, 1)] {
             let mut story = Story::new();
@@ -41,7 +42,7 @@ fn a_removal_without_grants_blames_its_client_and_leaves_the_service_unknown() {
         let mut story = Story::new();
         is_told_so(&mut story, 0, A, 1);
         let acquire = story.invoke_acquire(1_000, B, 2);
-        story.ends(1_001, 1, cause, By { op: Some(acquire.op), hold: Some(Hold(2)) });
+        story.ends(1_001, 1, cause, by(&acquire));
         story.acknowledge_grant(1_002, &acquire, 11_000, Some(2));
         story.ceases(2_000, A, 1);
         let analysis = story.analyse();
@@ -86,8 +87,7 @@ fn giving_up_before_the_next_acknowledgement_is_no_double_grant() {
             is_told_so(&mut story, 0, A, 1);
             is_told_so(&mut story, 4_998, B, 2);
             if is_release {
-                let release = story.op(A, F::Release, 1);
-                story.record(gone, Event::Invoke(release));
+                story.invoke(gone, A, F::Release, 1);
             } else {
                 story.ceases(gone, A, 1);
             }
@@ -129,8 +129,7 @@ fn renews_late(told: u64, renewed: (u64, u64)) -> Story {
     let mut story = Story::new();
     is_told_so(&mut story, 0, A, 1);
     is_told_so(&mut story, told - 2, B, 2);
-    let renewal = story.op(A, F::Renew, 1);
-    story.record(renewed.0, Event::Invoke(renewal.clone()));
+    let renewal = story.invoke(renewed.0, A, F::Renew, 1);
     story.acknowledge_grant(renewed.1, &renewal, renewed.0 + LEASE_MS, None);
     story.ceases(13_000, A, 1);
     story
@@ -145,9 +144,9 @@ fn rulings(story: &Story) -> (u8, Vec<(u8, Blame)>) {
 #[test]
 fn a_holder_that_is_late_at_the_overlap_stays_late_until_it_renews() {
     let late = || renews_late(11_000, (12_000, 12_002));
-    let overstayed = bug(A, ClientBug::Overstayed);
-    assert_eq!(rulings(&late()), (2, vec![(7, overstayed.1)]));
-    for (stopped, beside) in [(2_002, (8, Blame::Holder)), (2_001, (7, overstayed.1))] {
+    let overstayed = client(A, ClientBug::Overstayed);
+    assert_eq!(rulings(&late()), (2, vec![(7, overstayed)]));
+    for (stopped, beside) in [(2_002, (8, Blame::Holder)), (2_001, (7, overstayed))] {
         let mut story = late();
         story.pause_between(1_000, 1_000 + stopped, A);
         assert_eq!(rulings(&story).1, [beside], "2.002 s late, stopped for {stopped} ms");
@@ -165,8 +164,7 @@ fn a_belief_is_not_stale_where_no_owner_is_recorded() {
     is_told_so(&mut story, 0, A, 1);
     story.ceases(5_000, A, 1);
     assert_eq!(story.analyse().times.stale_belief_ns, 0);
-    let op = story.invoke_acquire(6_000, B, 2);
-    story.granted(6_001, &op);
+    story.start_acquire(6_000, B, 2);
     assert_eq!(story.analyse().times.stale_belief_ns, 4_998 * MS, "it could have recorded A's grant");
 }
 
@@ -174,8 +172,7 @@ fn a_belief_is_not_stale_where_no_owner_is_recorded() {
 fn a_grant_without_a_recorded_cause_still_carries_its_guarantee() {
     let mut story = Story::new();
     let op = story.invoke_acquire(0, A, 1);
-    let (server, lock, hold, ttl_ns) = (SERVER, LOCK, Hold(1), Some(LEASE_MS * MS));
-    story.record(1, Event::Grant(Tenure { server, lock, hold, token: Some(1), ttl_ns, by: By::default() }));
+    story.record(1, Event::Grant(Tenure { by: By::default(), ..story.tenure(1, None) }));
     story.acknowledge_grant(2, &op, 10_000, Some(1));
     story.expires(10_000, 1);
     assert_eq!(story.analyse().contract.tenure, Line::Broken, "a millisecond early");
@@ -183,15 +180,13 @@ fn a_grant_without_a_recorded_cause_still_carries_its_guarantee() {
 
 #[test]
 fn a_resource_that_left_no_record_is_unknown_and_not_zero() {
-    let mut story = Story::new();
-    story.takes(0, A, 1);
+    let mut story = Story::held_by_a();
     let write = story.sends(100, A, 1, 0, &[1]);
     story.acknowledged(102, &write);
     let analysis = story.analyse();
     assert!(!analysis.data_known);
     assert_eq!(analysis.counts.lost_debits, 0);
-    let mut story = Story::new();
-    story.takes(0, A, 1);
+    let mut story = Story::held_by_a();
     story.writes(100, A, 1, (0, 1), &[1]);
     assert!(story.analyse().data_known);
     assert!(Story::new().analyse().data_known, "it was not asked for anything");

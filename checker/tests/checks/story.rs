@@ -8,7 +8,7 @@
 use std::sync::Arc;
 
 use fencepost_checker::history::*;
-use fencepost_checker::{Analysis, Contradiction, analyse};
+use fencepost_checker::{Analysis, Checker, Contradiction, analyse};
 
 pub const A: WorkerId = WorkerId(0);
 pub const B: WorkerId = WorkerId(1);
@@ -86,6 +86,29 @@ impl Story {
         story
     }
 
+    /// *A* acquires hold 1 at 0 s.
+    pub fn held_by_a() -> Self {
+        let mut story = Story::new();
+        story.takes(0, A, 1);
+        story
+    }
+
+    /// *A* acquires hold 1 at 0 s and still believes when the lock expires and passes to *B* at 11 s.
+    pub fn passed_to_b() -> Self {
+        let mut story = Story::held_by_a();
+        story.expires_and_passes_to_b();
+        story
+    }
+
+    /// *A* writes debit 1 under hold 1 and releases. `next` acquires hold 2 at 100 ms.
+    pub fn debited_and_released_to(next: WorkerId) -> Self {
+        let mut story = Story::held_by_a();
+        story.writes(10, A, 1, (0, 1), &[1]);
+        story.releases(20, A, 1);
+        story.takes(100, next, 2);
+        story
+    }
+
     pub fn lock(&mut self) -> &mut Lock {
         &mut self.header.locks[0]
     }
@@ -111,6 +134,13 @@ impl Story {
         self.judge().unwrap_or_else(|contradiction| panic!("{contradiction}"))
     }
 
+    /// Returns a checker that has seen every entry but has not finished.
+    pub fn checker(&self) -> Checker {
+        let mut checker = Checker::new(&self.header);
+        self.entries().iter().for_each(|entry| checker.push(entry));
+        checker
+    }
+
     pub fn record(&mut self, t: u64, event: Event) {
         self.entries.push(Entry { index: 0, time_ns: t * MS, event });
     }
@@ -124,6 +154,13 @@ impl Story {
             F::Read | F::Write | F::Charge => op.resource = Some(LEDGER),
             F::Call => {}
         }
+        op
+    }
+
+    /// Records only the invocation of an operation.
+    pub fn invoke(&mut self, t: u64, worker: WorkerId, f: F, hold: u64) -> Op {
+        let op = self.op(worker, f, hold);
+        self.record(t, Event::Invoke(op.clone()));
         op
     }
 
@@ -153,8 +190,13 @@ impl Story {
     }
 
     pub fn invoke_acquire(&mut self, t: u64, worker: WorkerId, hold: u64) -> Op {
-        let op = self.op(worker, F::Acquire, hold);
-        self.record(t, Event::Invoke(op.clone()));
+        self.invoke(t, worker, F::Acquire, hold)
+    }
+
+    /// Records an acquire that is granted at `t + 1`, without its response.
+    pub fn start_acquire(&mut self, t: u64, worker: WorkerId, hold: u64) -> Op {
+        let op = self.invoke_acquire(t, worker, hold);
+        self.granted(t + 1, &op);
         op
     }
 
@@ -180,19 +222,37 @@ impl Story {
 
     /// Records a renewal that executes at `t + 1`, without its response.
     pub fn start_renewal(&mut self, t: u64, worker: WorkerId, hold: u64) -> Op {
-        let op = self.op(worker, F::Renew, hold);
-        self.record(t, Event::Invoke(op.clone()));
+        let op = self.invoke(t, worker, F::Renew, hold);
         self.record(t + 1, Event::Renew(self.tenure(hold, Some(op.op))));
         op
     }
 
     pub fn releases(&mut self, t: u64, worker: WorkerId, hold: u64) -> Op {
-        let op = self.op(worker, F::Release, hold);
-        self.record(t, Event::Invoke(op.clone()));
-        let by = By { op: Some(op.op), hold: Some(Hold(hold)) };
-        self.ends(t + 1, hold, EndCause::Released, by);
+        let op = self.invoke(t, worker, F::Release, hold);
+        self.ends(t + 1, hold, EndCause::Released, by(&op));
         self.record(t + 2, Event::Ok(op.clone()));
         op
+    }
+
+    /// Records a release under `hold` that deletes the key of `victim` at `t + 1`, without its response.
+    pub fn start_delete(&mut self, t: u64, (worker, hold): (WorkerId, u64), victim: u64) -> Op {
+        let op = self.invoke(t, worker, F::Release, hold);
+        self.ends(t + 1, victim, EndCause::Deleted, by(&op));
+        op
+    }
+
+    /// Records an acquire by *B* that replaces hold 1 with hold 2 at `t + 1`, without its response.
+    pub fn start_takeover(&mut self, t: u64, cause: EndCause) -> Op {
+        let op = self.invoke_acquire(t, B, 2);
+        self.ends(t + 1, 1, cause, by(&op));
+        self.granted(t + 1, &op);
+        op
+    }
+
+    /// Hold 1 expires at 10.001 s, and *B* acquires hold 2 at 11 s.
+    pub fn expires_and_passes_to_b(&mut self) {
+        self.expires(10_001, 1);
+        self.takes(11_000, B, 2);
     }
 
     pub fn expires(&mut self, t: u64, hold: u64) {
@@ -205,6 +265,10 @@ impl Story {
 
     pub fn authority(&mut self, t: u64, hold: u64, server: NodeId, acknowledges: bool) {
         self.record(t, Event::Authority(Authority { server, lock: LOCK, hold: Hold(hold), acknowledges }));
+    }
+
+    pub fn blocks(&mut self, t: u64, blocked: bool) {
+        self.record(t, Event::Block(Block { server: SERVER, lock: LOCK, blocked }));
     }
 
     pub fn checks(&mut self, t: u64, worker: WorkerId, hold: u64, passed: bool) {
@@ -230,6 +294,11 @@ impl Story {
         self.record(t, Event::Nemesis(fault));
     }
 
+    /// Holds back the request of an operation on its way to `to`.
+    pub fn delays(&mut self, t: u64, op: &Op, to: NodeId) {
+        self.nemesis(t, Nemesis::HoldMessage { from: node_of(op.worker), to, op: Some(op.op) });
+    }
+
     pub fn pause_between(&mut self, from: u64, to: u64, worker: WorkerId) {
         let node = node_of(worker);
         self.nemesis(from, Nemesis::Stop { node, kind: StopKind::Gc });
@@ -238,14 +307,15 @@ impl Story {
 
     /// Records a complete read that returns these debits.
     pub fn reads(&mut self, t: u64, worker: WorkerId, hold: u64, debits: &[u64]) -> Op {
-        let op = self.op(worker, F::Read, hold);
-        self.record(t, Event::Invoke(op.clone()));
-        let version = debits.len() as u64;
-        let sent = Sent { op: op.clone(), base: None };
-        self.applied(t + 1, &sent, version);
-        let record = Record { version, balance: balance(debits), debits: ids(debits) };
-        self.record(t + 2, Event::Ok(Op { value: Some(Value::Record(Arc::new(record))), ..op.clone() }));
+        let op = self.invoke(t, worker, F::Read, hold);
+        self.applied(t + 1, &Sent::new(op.clone()), debits.len() as u64);
+        self.answers_read(t + 2, &op, debits);
         op
+    }
+
+    /// Records the response to a read that returns these debits.
+    pub fn answers_read(&mut self, t: u64, read: &Op, debits: &[u64]) {
+        self.record(t, Event::Ok(Op { value: Some(Value::Record(ledger(debits))), ..read.clone() }));
     }
 
     /// Records a query that returns an invoice's debits at a version of the ledger.
@@ -257,8 +327,7 @@ impl Story {
         (version, invoice): (u64, u64),
         debits: &[u64],
     ) {
-        let op = self.op(worker, F::Read, hold);
-        self.record(t, Event::Invoke(op.clone()));
+        let op = self.invoke(t, worker, F::Read, hold);
         let charged = Charged { version, invoice: JobId(invoice), debits: ids(debits) };
         self.record(t + 2, Event::Ok(Op { value: Some(Value::Charged(charged)), ..op }));
     }
@@ -273,8 +342,7 @@ impl Story {
         debits: &[u64],
     ) -> Sent {
         let sent = self.sends(t, worker, hold, versions.0, debits);
-        self.applied(t + 1, &sent, versions.1);
-        self.acknowledged(t + 2, &sent);
+        self.completes(t + 1, &sent, versions.1);
         sent
     }
 
@@ -369,9 +437,14 @@ impl Story {
         self.record(t, Event::Ok(sent.op.clone()));
     }
 
+    /// Records that a request is applied at `t` and acknowledged at `t + 1`.
+    pub fn completes(&mut self, t: u64, sent: &Sent, version: u64) {
+        self.applied(t, sent, version);
+        self.acknowledged(t + 1, sent);
+    }
+
     pub fn recovers(&mut self, t: u64, bar: Option<u64>, debits: &[u64]) {
-        let record = Record { version: debits.len() as u64, balance: balance(debits), debits: ids(debits) };
-        self.record(t, Event::Recover(Recover { resource: LEDGER, bar, record: Arc::new(record) }));
+        self.record(t, Event::Recover(Recover { resource: LEDGER, bar, record: ledger(debits) }));
     }
 
     /// Records the classic lost update. *A* reads an empty ledger under hold 1, and its lease expires at
@@ -380,14 +453,28 @@ impl Story {
     pub fn late_write(&mut self) {
         self.takes(0, A, 1);
         self.reads(10, A, 1, &[]);
-        self.expires(10_001, 1);
-        self.takes(11_000, B, 2);
+        self.expires_and_passes_to_b();
         self.reads(12_000, B, 2, &[]);
         self.writes(12_200, B, 2, (0, 1), &[2]);
         self.releases(12_300, B, 2);
         self.writes(13_000, A, 1, (0, 2), &[1]);
         self.releases(13_100, A, 1);
     }
+}
+
+/// Names an operation as the cause of a service event.
+pub fn by(op: &Op) -> By {
+    By { op: Some(op.op), hold: op.hold }
+}
+
+/// A tenure of 1 ms without a token or a recorded cause.
+pub fn bare_tenure(hold: u64) -> Tenure {
+    Tenure { server: SERVER, lock: LOCK, hold: Hold(hold), token: None, ttl_ns: Some(MS), by: By::default() }
+}
+
+/// The ledger after one write for each of these debits.
+fn ledger(debits: &[u64]) -> Arc<Record> {
+    Arc::new(Record { version: debits.len() as u64, balance: balance(debits), debits: ids(debits) })
 }
 
 pub fn debit(id: u64) -> Debit {

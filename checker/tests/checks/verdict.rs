@@ -1,14 +1,20 @@
 //! Helpers for extracting findings and stating expected verdicts.
 
 use fencepost_checker::Analysis;
-use fencepost_checker::finding::{Assumption, Blame, ClientBug, Finding, FindingKind};
+use fencepost_checker::finding::{Assumption, Blame, ClientBug, Finding, FindingKind, ServiceFault};
 use fencepost_checker::history::*;
 
 use crate::story::*;
 
+/// The rule, the blame and the violated assumption of a finding.
+pub type Verdict = (u8, Blame, Option<Assumption>);
+
 pub const PAUSE: Option<Assumption> = Some(Assumption::BoundedPause);
 pub const DELAY: Option<Assumption> = Some(Assumption::BoundedDelay);
 pub const CLOCK: Option<Assumption> = Some(Assumption::ClockDoesNotJump);
+
+/// *A* believed past its deadline without an excuse.
+pub const OVERSTAYED: Verdict = bug(A, ClientBug::Overstayed);
 
 /// The finding caused by a stale write that overwrites another.
 pub const HARM: [FindingKind; 3] =
@@ -28,7 +34,7 @@ pub fn only(analysis: &Analysis, kind: FindingKind) -> &Finding {
 }
 
 /// Returns the rule, blame and assumption of the only finding of a kind.
-pub fn judged(analysis: &Analysis, kind: FindingKind) -> (u8, Blame, Option<Assumption>) {
+pub fn judged(analysis: &Analysis, kind: FindingKind) -> Verdict {
     let finding = only(analysis, kind);
     (finding.rule, finding.blame, finding.assumption)
 }
@@ -38,23 +44,32 @@ pub fn first(story: &Story, kind: FindingKind) -> Finding {
 }
 
 /// Rule, blame and assumption of the first finding of a kind.
-pub fn verdict(story: &Story, kind: FindingKind) -> (u8, Blame, Option<Assumption>) {
+pub fn verdict(story: &Story, kind: FindingKind) -> Verdict {
     let finding = first(story, kind);
     (finding.rule, finding.blame, finding.assumption)
 }
 
-pub fn overlap(story: &Story) -> (u8, Blame, Option<Assumption>) {
+pub fn overlap(story: &Story) -> Verdict {
     verdict(story, FindingKind::Overlap)
 }
 
-pub fn client(of: WorkerId, bug: ClientBug) -> Blame {
+/// Returns the matching rules other than the root cause.
+pub fn also(finding: &Finding) -> Vec<u8> {
+    finding.also.iter().map(|(rule, _)| *rule).collect()
+}
+
+pub fn early_end(cause: EndCause) -> Blame {
+    Blame::Service(ServiceFault::EarlyEnd(cause))
+}
+
+pub const fn client(of: WorkerId, bug: ClientBug) -> Blame {
     Blame::ClientBug { of, bug }
 }
 
-pub fn bug(of: WorkerId, bug: ClientBug) -> (u8, Blame, Option<Assumption>) {
+pub const fn bug(of: WorkerId, bug: ClientBug) -> Verdict {
     (7, client(of, bug), None)
 }
 
-pub fn holder(assumption: Option<Assumption>) -> (u8, Blame, Option<Assumption>) {
+pub fn holder(assumption: Option<Assumption>) -> Verdict {
     (8, Blame::Holder, assumption)
 }

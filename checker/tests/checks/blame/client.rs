@@ -69,8 +69,7 @@ fn rule_7_acts_after_it_learnt_of_the_loss() {
 
 #[test]
 fn rule_7_acts_after_its_release() {
-    let mut story = Story::new();
-    story.takes(0, A, 1);
+    let mut story = Story::held_by_a();
     story.reads(10, A, 1, &[]);
     story.releases(20, A, 1);
     story.takes(100, B, 2);
@@ -84,8 +83,7 @@ fn rule_7_acts_after_its_release() {
 
 #[test]
 fn rule_7_releases_with_a_write_in_flight() {
-    let mut story = Story::new();
-    story.takes(0, A, 1);
+    let mut story = Story::held_by_a();
     let write = story.sends(10, A, 1, 0, &[1]);
     story.record(500, Event::Info(write.op.clone()));
     story.releases(600, A, 1);
@@ -97,14 +95,12 @@ fn rule_7_releases_with_a_write_in_flight() {
 
 #[test]
 fn rule_7_retries_without_idempotence() {
-    let mut story = Story::new();
-    story.takes(0, A, 1);
+    let mut story = Story::held_by_a();
     let charge = story.charges(10, A, 1, 1, 77);
     story.applied(11, &charge, 1);
     story.record(500, Event::Info(charge.op.clone()));
     let again = story.charges_again(600, (A, 1), 2, 77, Some(charge.op.op));
-    story.applied(601, &again, 2);
-    story.acknowledged(602, &again);
+    story.completes(601, &again, 2);
     let analysis = story.analyse();
     let judged = judged(&analysis, FindingKind::DoubleDebit);
     assert_eq!(judged, bug(A, ClientBug::RetriedWithoutIdempotence));
@@ -113,8 +109,7 @@ fn rule_7_retries_without_idempotence() {
 
 #[test]
 fn rule_7_reads_before_it_has_the_lock() {
-    let mut story = Story::new();
-    story.takes(0, A, 1);
+    let mut story = Story::held_by_a();
     let read = story.reads(10, B, 2, &[]);
     assert_eq!(read.hold, Some(Hold(2)));
     story.writes(20, A, 1, (0, 1), &[1]);
@@ -129,7 +124,7 @@ fn rule_7_runs_on_past_its_deadline() {
     for depth in [CheckDepth::None, CheckDepth::Timer, CheckDepth::BeforeWrite] {
         let mut story = overstayer(12_000);
         story.habits(A).check = depth;
-        assert_eq!(overlap(&story), bug(A, ClientBug::Overstayed), "{depth:?}");
+        assert_eq!(overlap(&story), OVERSTAYED, "{depth:?}");
     }
 }
 
@@ -154,12 +149,15 @@ fn rule_7_no_lock_at_all() {
 
 #[test]
 fn an_older_renewal_does_not_shorten_the_deadline() {
-    let mut story = Story::new();
-    story.takes(0, A, 1);
-    let old = story.start_renewal(3_000, A, 1);
-    story.renews(6_000, A, 1);
-    // The response was delayed.
-    story.acknowledge_grant(7_000, &old, 13_000, None);
+    let renewed_twice = || {
+        let mut story = Story::held_by_a();
+        let old = story.start_renewal(3_000, A, 1);
+        story.renews(6_000, A, 1);
+        // The response was delayed.
+        story.acknowledge_grant(7_000, &old, 13_000, None);
+        story
+    };
+    let mut story = renewed_twice();
     story.reads(8_000, A, 1, &[]);
     story.expires(16_002, 1);
     story.takes(16_100, B, 2);
@@ -168,29 +166,23 @@ fn an_older_renewal_does_not_shorten_the_deadline() {
     let analysis = story.analyse();
     assert!(analysis.findings.is_empty(), "{:?}", analysis.findings);
     // A second later, the deadline has passed.
-    let mut story = Story::new();
-    story.takes(0, A, 1);
-    let old = story.start_renewal(3_000, A, 1);
-    story.renews(6_000, A, 1);
-    story.acknowledge_grant(7_000, &old, 13_000, None);
+    let mut story = renewed_twice();
     story.expires(16_002, 1);
     story.takes(16_100, B, 2);
     story.ceases(16_500, A, 1);
-    assert_eq!(overlap(&story), bug(A, ClientBug::Overstayed));
+    assert_eq!(overlap(&story), OVERSTAYED);
 }
 
 #[test]
 fn a_rejected_renewal_signals_the_loss_without_a_lost_entry() {
-    let mut story = Story::new();
-    story.takes(0, A, 1);
+    let mut story = Story::held_by_a();
     story.reads(10, A, 1, &[]);
     story.expires(10_001, 1);
     story.checks(9_000, A, 1, true);
     story.pause_between(9_100, 12_000, A);
     story.takes(11_000, B, 2);
     story.writes(11_500, B, 2, (0, 1), &[2]);
-    let renewal = story.op(A, F::Renew, 1);
-    story.record(12_100, Event::Invoke(renewal.clone()));
+    let renewal = story.invoke(12_100, A, F::Renew, 1);
     story.record(12_102, Event::Fail(renewal));
     story.writes(12_200, A, 1, (0, 2), &[1]);
     assert_eq!(verdict(&story, FindingKind::LostDebit), bug(A, ClientBug::ActedAfterLoss));
@@ -198,8 +190,7 @@ fn a_rejected_renewal_signals_the_loss_without_a_lost_entry() {
 
 #[test]
 fn a_renewal_clears_a_failed_check() {
-    let mut story = Story::new();
-    story.takes(0, A, 1);
+    let mut story = Story::held_by_a();
     story.reads(10, A, 1, &[]);
     story.checks(5_000, A, 1, false);
     story.renews(5_100, A, 1);

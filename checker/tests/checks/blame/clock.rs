@@ -11,12 +11,10 @@ use crate::verdict::*;
 #[test]
 fn rule_8_a_clock_that_runs_slow() {
     let mut story = Story::new();
-    let op = story.invoke_acquire(0, A, 1);
-    story.granted(1, &op);
+    let op = story.start_acquire(0, A, 1);
     // Ten seconds of its clock are twenty of true time.
     story.acknowledge_grant(2, &op, 20_000, Some(1));
-    story.expires(10_001, 1);
-    story.takes(11_000, B, 2);
+    story.expires_and_passes_to_b();
     story.writes(12_000, B, 2, (0, 1), &[2]);
     story.writes(13_000, A, 1, (0, 2), &[1]);
     story.releases(14_000, A, 1);
@@ -29,9 +27,8 @@ fn rule_8_a_clock_that_runs_slow() {
 #[test]
 fn rule_8_clocks_that_drift_within_the_declared_bound() {
     // The service's clock may run 20 % fast, so its guarantee holds. No fault was injected.
-    let mut story = Story::new();
+    let mut story = Story::held_by_a();
     story.lock().clock_rate_bound_ppm = 200_000;
-    story.takes(0, A, 1);
     story.expires(8_001, 1);
     story.takes(8_100, B, 2);
     story.writes(8_500, B, 2, (0, 1), &[2]);
@@ -81,9 +78,7 @@ fn a_slow_rate_excuses_a_check_by_what_it_lost() {
 
 #[test]
 fn a_timer_is_excused_by_a_slow_clock_and_a_client_without_one_is_not() {
-    for (depth, expected) in
-        [(CheckDepth::Timer, holder(CLOCK)), (CheckDepth::None, bug(A, ClientBug::Overstayed))]
-    {
+    for (depth, expected) in [(CheckDepth::Timer, holder(CLOCK)), (CheckDepth::None, OVERSTAYED)] {
         let mut story = overstayer(12_000);
         story.habits(A).check = depth;
         let rate = Nemesis::ClockRate { node: node_of(A), wall_ppm: 0, monotonic_ppm: -300_000 };
@@ -94,7 +89,7 @@ fn a_timer_is_excused_by_a_slow_clock_and_a_client_without_one_is_not() {
 
 #[test]
 fn renewals_that_are_due_by_a_slow_clock_come_late() {
-    for (renewal, expected) in [(Some(3_000 * MS), holder(CLOCK)), (None, bug(A, ClientBug::Overstayed))] {
+    for (renewal, expected) in [(Some(3_000 * MS), holder(CLOCK)), (None, OVERSTAYED)] {
         let mut story = overstayer(12_000);
         story.habits(A).renew_every_ns = renewal;
         let rate = Nemesis::ClockRate { node: node_of(A), wall_ppm: -800_000, monotonic_ppm: -800_000 };
@@ -113,16 +108,14 @@ fn a_check_under_a_clock_fault_is_judged_by_the_clients_clock() {
         (0, 10_501, bug(A, ClientBug::WrongCheck)),
         (-second, 10_500, holder(CLOCK)),
     ] {
-        let mut story = Story::new();
-        story.takes(0, A, 1);
+        let mut story = Story::held_by_a();
         if by_ns != 0 {
             story.nemesis(5_000, Nemesis::ClockStep { node: node_of(A), by_ns });
         }
         let deadline_ns = Some(deadline * MS);
         let check = Check { worker: A, lock: LOCK, hold: Hold(1), passed: true, deadline_ns };
         story.record(10_500, Event::Check(check));
-        story.expires(10_001, 1);
-        story.takes(11_000, B, 2);
+        story.expires_and_passes_to_b();
         story.ceases(12_000, A, 1);
         assert_eq!(overlap(&story), expected, "stepped by {by_ns} ns, deadline {deadline}");
     }

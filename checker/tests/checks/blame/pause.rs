@@ -1,6 +1,6 @@
 //! Rule 8, bounded pause: the overruns that a pause does and does not excuse.
 
-use fencepost_checker::finding::{Assumption, ClientBug, FindingKind};
+use fencepost_checker::finding::{Assumption, FindingKind};
 use fencepost_checker::history::*;
 
 use crate::blame::overstayer;
@@ -33,14 +33,12 @@ fn rule_8_a_timer_cannot_fire_while_its_process_is_paused() {
 fn a_pause_before_the_deadline_excuses_nothing() {
     let mut story = overstayer(12_000);
     story.pause_between(100, 101, A);
-    assert_eq!(overlap(&story), bug(A, ClientBug::Overstayed));
+    assert_eq!(overlap(&story), OVERSTAYED);
 }
 
 #[test]
 fn a_pause_excuses_as_much_as_it_lasted() {
-    for (stopped, expected) in
-        [(8_000, holder(PAUSE)), (2_000, holder(PAUSE)), (1_999, bug(A, ClientBug::Overstayed))]
-    {
+    for (stopped, expected) in [(8_000, holder(PAUSE)), (2_000, holder(PAUSE)), (1_999, OVERSTAYED)] {
         let mut story = overstayer(12_000);
         story.pause_between(1_000, 1_000 + stopped, A);
         assert_eq!(overlap(&story), expected, "stopped for {stopped} ms, 2 s late");
@@ -57,23 +55,20 @@ fn two_short_pauses_excuse_together() {
 
 #[test]
 fn a_pause_before_the_last_renewal_excuses_nothing() {
-    let mut story = Story::new();
-    story.takes(0, A, 1);
+    let mut story = Story::held_by_a();
     story.pause_between(100, 4_000, A);
     story.renews(4_000, A, 1);
     story.expires(14_002, 1);
     story.takes(15_000, B, 2);
     story.ceases(17_000, A, 1);
-    assert_eq!(overlap(&story), bug(A, ClientBug::Overstayed));
+    assert_eq!(overlap(&story), OVERSTAYED);
 }
 
 #[test]
 fn a_timer_is_excused_only_at_its_deadline() {
-    for (from, to, expected) in [
-        (9_000, 12_000, holder(PAUSE)),
-        (1_000, 9_999, bug(A, ClientBug::Overstayed)),
-        (9_999, 10_001, bug(A, ClientBug::Overstayed)),
-    ] {
+    for (from, to, expected) in
+        [(9_000, 12_000, holder(PAUSE)), (1_000, 9_999, OVERSTAYED), (9_999, 10_001, OVERSTAYED)]
+    {
         for depth in [CheckDepth::Timer, CheckDepth::None] {
             let mut story = overstayer(12_000);
             story.habits(A).check = depth;
@@ -87,15 +82,13 @@ fn a_timer_is_excused_only_at_its_deadline() {
 fn a_belief_shares_the_excuse_of_its_late_request() {
     // A 0.5 s pause separates check and write. The write is in flight for the rest of the 3 s.
     let story = |is_stopped: bool| {
-        let mut story = Story::new();
-        story.takes(0, A, 1);
+        let mut story = Story::held_by_a();
         story.checks(9_900, A, 1, true);
         if is_stopped {
             story.pause_between(9_950, 10_500, A);
         }
         let write = story.sends(if is_stopped { 10_500 } else { 9_999 }, A, 1, 0, &[1]);
-        story.expires(10_001, 1);
-        story.takes(11_000, B, 2);
+        story.expires_and_passes_to_b();
         story.record(13_000, Event::Fail(write.op));
         story.ceases(13_001, A, 1);
         overlap(&story)
@@ -107,14 +100,12 @@ fn a_belief_shares_the_excuse_of_its_late_request() {
 #[test]
 fn a_pause_excuses_both_the_write_and_the_release_that_follow_it() {
     // Without the pause of three seconds it would have been done at 10.011 s, or at 11.501 s.
-    for (released, expected) in [(13_010, holder(PAUSE)), (14_500, bug(A, ClientBug::Overstayed))] {
-        let mut story = Story::new();
-        story.takes(0, A, 1);
+    for (released, expected) in [(13_010, holder(PAUSE)), (14_500, OVERSTAYED)] {
+        let mut story = Story::held_by_a();
         story.reads(10, A, 1, &[]);
         story.checks(9_999, A, 1, true);
         story.pause_between(9_999, 13_000, A);
-        story.expires(10_001, 1);
-        story.takes(11_000, B, 2);
+        story.expires_and_passes_to_b();
         story.writes(12_000, B, 2, (0, 1), &[2]);
         story.writes(13_000, A, 1, (0, 2), &[1]);
         story.releases(released, A, 1);
@@ -127,20 +118,18 @@ fn a_pause_excuses_both_the_write_and_the_release_that_follow_it() {
 fn a_response_that_does_not_extend_the_deadline_changes_nothing() {
     let mut story = overstayer(12_000);
     story.pause_between(1_000, 4_000, A);
-    let renewal = story.op(A, F::Renew, 1);
-    story.record(5_000, Event::Invoke(renewal.clone()));
+    let renewal = story.invoke(5_000, A, F::Renew, 1);
     story.acknowledge_grant(5_002, &renewal, 10_000, None);
     assert_eq!(overlap(&story), holder(PAUSE), "its time still runs from 0");
 }
 
 #[test]
 fn a_pause_excuses_a_timer_only_by_as_much_as_it_postponed_the_failing_renewal() {
-    for (resumes, expected) in [(7_000, holder(PAUSE)), (3_000, bug(A, ClientBug::Overstayed))] {
-        let mut story = crate::blame::overstayer(12_000);
+    for (resumes, expected) in [(7_000, holder(PAUSE)), (3_000, OVERSTAYED)] {
+        let mut story = overstayer(12_000);
         (story.habits(A).check, story.habits(A).renew_every_ns) = (CheckDepth::Timer, Some(2_000 * MS));
         story.pause_between(100, resumes, A);
-        let renewal = story.op(A, F::Renew, 1);
-        story.record(resumes, Event::Invoke(renewal));
+        story.invoke(resumes, A, F::Renew, 1);
         assert_eq!(overlap(&story), expected);
     }
 }
@@ -148,28 +137,24 @@ fn a_pause_excuses_a_timer_only_by_as_much_as_it_postponed_the_failing_renewal()
 #[test]
 fn a_timer_that_starts_with_a_postponed_renewal_is_also_late_by_the_previous_round_trip() {
     // The renewal is due 2 s after the response to the acquire, and the timer 8 s after the renewal.
-    let overstayed = bug(A, ClientBug::Overstayed);
     for (answered, pauses, renews, stops, expected) in [
         (200, &[(2_100, 7_000)][..], 7_000, 15_000, holder(PAUSE)),
         (200, &[(2_100, 7_000), (14_000, 16_000)], 7_000, 16_000, holder(PAUSE)),
         (200, &[(10_100, 15_000)], 2_200, 15_000, holder(PAUSE)),
         // The client renews late, or ignores its timer.
-        (200, &[(2_100, 7_000)], 7_500, 15_500, overstayed),
-        (200, &[(2_100, 7_000)], 7_000, 15_100, overstayed),
-        (200, &[(2_100, 7_000), (14_000, 16_000)], 7_000, 16_100, overstayed),
+        (200, &[(2_100, 7_000)], 7_500, 15_500, OVERSTAYED),
+        (200, &[(2_100, 7_000)], 7_000, 15_100, OVERSTAYED),
+        (200, &[(2_100, 7_000), (14_000, 16_000)], 7_000, 16_100, OVERSTAYED),
         // It counts from a slow response, and the pause makes no difference.
-        (3_000, &[(5_000, 5_001)], 5_001, 13_001, overstayed),
+        (3_000, &[(5_000, 5_001)], 5_001, 13_001, OVERSTAYED),
     ] {
         let mut story = Story::new();
         (story.habits(A).check, story.habits(A).renew_every_ns) = (CheckDepth::Timer, Some(2_000 * MS));
-        let acquire = story.invoke_acquire(0, A, 1);
-        story.granted(1, &acquire);
+        let acquire = story.start_acquire(0, A, 1);
         story.acknowledge_grant(answered, &acquire, 10_000, Some(1));
         pauses.iter().for_each(|&(from, to)| story.pause_between(from, to, A));
-        let renewal = story.op(A, F::Renew, 1);
-        story.record(renews, Event::Invoke(renewal));
-        story.expires(10_001, 1);
-        story.takes(11_000, B, 2);
+        story.invoke(renews, A, F::Renew, 1);
+        story.expires_and_passes_to_b();
         story.ceases(stops, A, 1);
         assert_eq!(overlap(&story), expected, "paused {pauses:?}, renews at {renews}, stops at {stops}");
     }

@@ -60,11 +60,7 @@ fn rule_6_an_acknowledged_write_is_gone_after_a_crash() {
 
 #[test]
 fn rule_6_a_resource_serves_a_stale_read() {
-    let mut story = Story::new();
-    story.takes(0, A, 1);
-    story.writes(10, A, 1, (0, 1), &[1]);
-    story.releases(20, A, 1);
-    story.takes(100, B, 2);
+    let mut story = Story::debited_and_released_to(B);
     story.reads(110, B, 2, &[]);
     story.writes(120, B, 2, (0, 2), &[2]);
     let analysis = story.analyse();
@@ -77,8 +73,7 @@ fn rule_6_a_resource_serves_a_stale_read() {
 #[test]
 fn a_stale_write_that_survives_a_crash_is_not_a_lost_write() {
     let recovered_at = |version| {
-        let mut story = Story::new();
-        story.takes(0, A, 1);
+        let mut story = Story::held_by_a();
         story.sends(10, A, 1, 0, &[1]);
         story.releases(20, A, 1);
         story.takes(100, B, 2);

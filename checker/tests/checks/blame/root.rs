@@ -20,10 +20,7 @@ fn takes_other(story: &mut Story, t: u64, worker: WorkerId, hold: u64) {
     let lock = LockId(1);
     let op = Op { lock: Some(lock), ..story.op(worker, F::Acquire, hold) };
     story.record(t, Event::Invoke(op.clone()));
-    let by = By { op: Some(op.op), hold: op.hold };
-    let ttl_ns = Some(LEASE_MS * MS);
-    let tenure = Tenure { server: SERVER, lock, hold: Hold(hold), token: Some(hold), ttl_ns, by };
-    story.record(t + 1, Event::Grant(tenure));
+    story.record(t + 1, Event::Grant(Tenure { lock, ..story.tenure(hold, Some(op.op)) }));
     story.acknowledge_grant(t + 2, &op, t + LEASE_MS, Some(hold));
 }
 
@@ -62,15 +59,14 @@ fn different_locks_for_the_same_data_are_a_mistyped_key() {
 #[test]
 fn a_forgotten_grant_is_not_the_cause_when_the_next_one_comes_after_the_lease() {
     for (t, expected) in [(9_999, 3), (10_000, 7)] {
-        let mut story = Story::new();
-        story.takes(0, A, 1);
+        let mut story = Story::held_by_a();
         story.ends(5_000, 1, EndCause::Forgotten, By::default());
         story.takes(t, B, 2);
         story.ceases(12_000, A, 1);
         let analysis = story.analyse();
         let finding = of(&analysis, FindingKind::Overlap);
         assert_eq!(finding.rule, expected, "B is granted it a millisecond after {t}");
-        let forgot = (3, Blame::Service(ServiceFault::EarlyEnd(EndCause::Forgotten)));
+        let forgot = (3, early_end(EndCause::Forgotten));
         assert_eq!(finding.also.contains(&forgot), expected == 7, "{:?}", finding.also);
         assert_eq!(analysis.contract.tenure, Line::Broken);
     }
@@ -78,21 +74,17 @@ fn a_forgotten_grant_is_not_the_cause_when_the_next_one_comes_after_the_lease() 
 
 #[test]
 fn a_deleted_key_is_not_the_cause_when_the_next_grant_comes_after_the_lease() {
-    let mut story = Story::new();
-    story.takes(0, A, 1);
-    let delete = story.op(C, F::Release, 3);
-    story.record(5_000, Event::Invoke(delete.clone()));
-    story.ends(5_001, 1, EndCause::Deleted, By { op: Some(delete.op), hold: Some(Hold(3)) });
+    let mut story = Story::held_by_a();
+    story.start_delete(5_000, (C, 3), 1);
     story.takes(11_000, B, 2);
     story.ceases(12_000, A, 1);
-    assert_eq!(overlap(&story), bug(A, ClientBug::Overstayed));
+    assert_eq!(overlap(&story), OVERSTAYED);
 }
 
 #[test]
 fn a_violation_does_not_explain_requests_after_both_leases() {
     // The service grants twice; but A and B write long after their leases.
-    let mut story = Story::new();
-    story.takes(0, A, 1);
+    let mut story = Story::held_by_a();
     story.takes(1_000, B, 2);
     story.writes(20_000, B, 2, (0, 1), &[2]);
     story.writes(21_000, A, 1, (0, 2), &[1]);
@@ -107,37 +99,28 @@ fn a_violation_does_not_explain_requests_after_both_leases() {
 fn a_service_that_applies_a_shorter_ttl_than_it_reports_ends_a_tenure_early() {
     let mut story = Story::new();
     let op = Op { ttl_ns: Some(LEASE_MS * MS), ..story.invoke_acquire(0, A, 1) };
-    let by = By { op: Some(op.op), hold: op.hold };
-    let ttl_ns = Some(4_000 * MS);
-    story.record(
-        1,
-        Event::Grant(Tenure { server: SERVER, lock: LOCK, hold: Hold(1), token: Some(1), ttl_ns, by }),
-    );
+    story.record(1, Event::Grant(Tenure { ttl_ns: Some(4_000 * MS), ..story.tenure(1, Some(op.op)) }));
     story.acknowledge_grant(2, &op, LEASE_MS, Some(1));
     story.expires(4_002, 1);
     story.takes(5_000, B, 2);
     story.ceases(6_000, A, 1);
-    let early = Blame::Service(ServiceFault::EarlyEnd(EndCause::Expired));
-    assert_eq!(overlap(&story), (3, early, None));
+    assert_eq!(overlap(&story), (3, early_end(EndCause::Expired), None));
 }
 
 #[test]
 fn a_fast_clock_of_the_server_names_its_assumption() {
-    let mut story = Story::new();
-    story.takes(0, A, 1);
+    let mut story = Story::held_by_a();
     story.nemesis(500, Nemesis::ClockRate { node: SERVER, wall_ppm: 1_000_000, monotonic_ppm: 1_000_000 });
     story.expires(5_251, 1);
     story.takes(6_000, B, 2);
     story.ceases(7_000, A, 1);
-    let early = Blame::Service(ServiceFault::EarlyEnd(EndCause::Expired));
-    assert_eq!(overlap(&story), (3, early, CLOCK));
+    assert_eq!(overlap(&story), (3, early_end(EndCause::Expired), CLOCK));
 }
 
 #[test]
 fn a_write_that_follows_its_release_counts_as_delayed_only_after_a_fault() {
     let also = |fault: Option<WorkerId>| {
-        let mut story = Story::new();
-        story.takes(0, A, 1);
+        let mut story = Story::held_by_a();
         let write = story.sends(10, A, 1, 0, &[1]);
         story.releases(11, A, 1);
         story.takes(20, B, 2);
@@ -176,13 +159,18 @@ fn overstated(taken: u64, written: u64) -> Story {
     story
 }
 
-/// A's library reports a renewal that the service never saw, so the lease expires and B takes the lock.
-fn unconfirmed_renewal(decided_by: Decider) -> Story {
-    let mut story = Story::new();
-    story.takes(0, A, 1);
+/// A's library reports a renewal that the service never saw.
+fn renewed_without_the_service(decided_by: Decider) -> Story {
+    let mut story = Story::held_by_a();
     let op = Op { decided_by: Some(decided_by), ..story.op(A, F::Renew, 1) };
     story.record(3_000, Event::Invoke(op.clone()));
     story.acknowledge_grant(4_000, &op, 3_000 + LEASE_MS, None);
+    story
+}
+
+/// After such a renewal, the lease expires and B takes the lock.
+fn unconfirmed_renewal(decided_by: Decider) -> Story {
+    let mut story = renewed_without_the_service(decided_by);
     story.expires(10_001, 1);
     story.takes(10_100, B, 2);
     story.writes(10_200, B, 2, (0, 1), &[2]);
@@ -206,14 +194,8 @@ fn a_library_that_concludes_a_renewal_without_the_service_overstates_its_lease()
 
 #[test]
 fn an_unconfirmed_renewal_is_no_clock_fault_if_a_waiter_takes_the_lock_over() {
-    let mut story = Story::new();
-    story.takes(0, A, 1);
-    let op = Op { decided_by: Some(Decider::Client), ..story.op(A, F::Renew, 1) };
-    story.record(3_000, Event::Invoke(op.clone()));
-    story.acknowledge_grant(4_000, &op, 3_000 + LEASE_MS, None);
-    let takeover = story.invoke_acquire(10_100, B, 2);
-    story.ends(10_101, 1, EndCause::Extended, By { op: Some(takeover.op), hold: takeover.hold });
-    story.granted(10_101, &takeover);
+    let mut story = renewed_without_the_service(Decider::Client);
+    let takeover = story.start_takeover(10_100, EndCause::Extended);
     story.acknowledge_grant(10_102, &takeover, 10_100 + LEASE_MS, Some(2));
     story.ceases(12_000, A, 1);
     assert_eq!(first(&story, FindingKind::Overlap).blame, client(A, ClientBug::OverstatedLease));

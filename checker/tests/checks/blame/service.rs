@@ -9,14 +9,9 @@ use crate::verdict::*;
 
 #[test]
 fn rule_1_a_plain_delete_ends_another_holders_tenure() {
-    let mut story = Story::new();
     // A overstays, B takes over, A deletes B's lock, and C acquires while B is still working.
-    story.takes(0, A, 1);
-    story.expires(10_001, 1);
-    story.takes(11_000, B, 2);
-    let delete = story.op(A, F::Release, 1);
-    story.record(12_000, Event::Invoke(delete.clone()));
-    story.ends(12_001, 2, EndCause::Deleted, By { op: Some(delete.op), hold: Some(Hold(1)) });
+    let mut story = Story::passed_to_b();
+    let delete = story.start_delete(12_000, (A, 1), 2);
     story.record(12_002, Event::Ok(delete));
     story.takes(12_500, C, 3);
     story.releases(13_000, C, 3);
@@ -33,12 +28,9 @@ fn rule_1_a_plain_delete_ends_another_holders_tenure() {
 fn rule_1_spares_a_candidate_that_waited_out_the_lease_on_a_fast_clock() {
     // B takes the lock over 1 s early.
     let with_rates = |wall_ppm, monotonic_ppm| {
-        let mut story = Story::new();
-        story.takes(0, A, 1);
+        let mut story = Story::held_by_a();
         story.nemesis(100, Nemesis::ClockRate { node: node_of(B), wall_ppm, monotonic_ppm });
-        let op = story.invoke_acquire(8_999, B, 2);
-        story.ends(9_000, 1, EndCause::Extended, By { op: Some(op.op), hold: Some(Hold(2)) });
-        story.granted(9_000, &op);
+        let op = story.start_takeover(8_999, EndCause::Extended);
         story.acknowledge_grant(9_001, &op, 18_999, Some(2));
         story.releases(9_500, A, 1);
         overlap(&story)
@@ -52,10 +44,8 @@ fn rule_1_spares_a_candidate_that_waited_out_the_lease_on_a_fast_clock() {
 #[test]
 fn rule_4_a_library_counts_its_lease_from_a_request_that_came_too_late() {
     let mut story = Story::new();
-    let op = story.invoke_acquire(0, A, 1);
-    story.granted(1, &op);
-    story.expires(10_001, 1);
-    story.takes(11_000, B, 2);
+    let op = story.start_acquire(0, A, 1);
+    story.expires_and_passes_to_b();
     let late = Op { sent_ns: Some(12_000 * MS), decided_by: Some(Decider::Client), ..op };
     story.acknowledge_grant(12_001, &late, 22_000, Some(1));
     story.releases(13_000, A, 1);
@@ -65,15 +55,9 @@ fn rule_4_a_library_counts_its_lease_from_a_request_that_came_too_late() {
 
 #[test]
 fn rule_1_an_extension_without_owner_check_takes_anothers_lock_for_its_own() {
-    let mut story = Story::new();
-    story.takes(0, A, 1);
-    story.expires(10_001, 1);
-    story.takes(11_000, B, 2);
-    let renewal = story.op(A, F::Renew, 1);
-    story.record(11_500, Event::Invoke(renewal.clone()));
-    let by = By { op: Some(renewal.op), hold: Some(Hold(1)) };
-    let (server, lock, hold) = (SERVER, LOCK, Hold(2));
-    story.record(11_501, Event::Renew(Tenure { server, lock, hold, token: None, ttl_ns: Some(MS), by }));
+    let mut story = Story::passed_to_b();
+    let renewal = story.invoke(11_500, A, F::Renew, 1);
+    story.record(11_501, Event::Renew(Tenure { by: by(&renewal), ..bare_tenure(2) }));
     story.acknowledge_grant(11_502, &renewal, 21_500, None);
     story.releases(12_000, A, 1);
 
@@ -93,9 +77,7 @@ fn rule_1_a_lock_is_deleted_while_a_non_owner_believes() {
     story.reads(110, A, 1, &[]);
     story.reads(120, B, 2, &[]);
     story.writes(500, A, 1, (0, 1), &[1]);
-    let delete = story.op(C, F::Release, 3);
-    story.record(600, Event::Invoke(delete.clone()));
-    story.ends(601, 2, EndCause::Deleted, By { op: Some(delete.op), hold: Some(Hold(3)) });
+    let delete = story.start_delete(600, (C, 3), 2);
     story.record(602, Event::Ok(delete));
     story.writes(700, B, 2, (0, 2), &[2]);
     story.releases(800, B, 2);
@@ -106,21 +88,17 @@ fn rule_1_a_lock_is_deleted_while_a_non_owner_believes() {
 
 #[test]
 fn a_takeover_after_expiry_is_not_a_bug() {
-    let mut story = Story::new();
     // A candidate judges the lease, and waits long enough: the holder overstayed.
-    story.takes(0, A, 1);
-    let takeover = story.invoke_acquire(11_000, B, 2);
-    story.ends(11_001, 1, EndCause::Deleted, By { op: Some(takeover.op), hold: takeover.hold });
-    story.granted(11_001, &takeover);
+    let mut story = Story::held_by_a();
+    let takeover = story.start_takeover(11_000, EndCause::Deleted);
     story.acknowledge_grant(11_002, &takeover, 21_000, Some(2));
     story.releases(12_000, A, 1);
-    assert_eq!(verdict(&story, FindingKind::Overlap), bug(A, ClientBug::Overstayed));
+    assert_eq!(verdict(&story, FindingKind::Overlap), OVERSTAYED);
 }
 
 #[test]
 fn rule_2_the_service_grants_twice() {
-    let mut story = Story::new();
-    story.takes(0, A, 1);
+    let mut story = Story::held_by_a();
     story.takes(1_000, B, 2);
     story.releases(2_000, A, 1);
     let analysis = story.analyse();
@@ -131,14 +109,12 @@ fn rule_2_the_service_grants_twice() {
 
 #[test]
 fn rule_3_a_clock_step_ends_a_tenure_early() {
-    let mut story = Story::new();
-    story.takes(0, A, 1);
+    let mut story = Story::held_by_a();
     story.ends(1_000, 1, EndCause::Clock, By::default());
     story.takes(1_100, B, 2);
     story.releases(2_000, A, 1);
     let judged = judged(&story.analyse(), FindingKind::Overlap);
-    let early_end = Blame::Service(ServiceFault::EarlyEnd(EndCause::Clock));
-    assert_eq!(judged, (3, early_end, Some(Assumption::ClockDoesNotJump)));
+    assert_eq!(judged, (3, early_end(EndCause::Clock), CLOCK));
 }
 
 #[test]
@@ -152,13 +128,12 @@ fn rule_3_a_failover_forgets_a_grant() {
     story.reads(1_200, B, 2, &[]);
     let mut write = story.sends(1_300, B, 2, 0, &[2]);
     write.op.token = Some(1);
-    story.applied(1_301, &write, 1);
-    story.acknowledged(1_302, &write);
+    story.completes(1_301, &write, 1);
     story.writes(1_400, A, 1, (0, 2), &[1]);
     story.releases(2_000, A, 1);
 
     let analysis = story.analyse();
-    let forgot = Blame::Service(ServiceFault::EarlyEnd(EndCause::Forgotten));
+    let forgot = early_end(EndCause::Forgotten);
     let overlap = judged(&analysis, FindingKind::Overlap);
     assert_eq!(overlap, (3, forgot, Some(Assumption::DurableGrant)));
     let destroyed = only(&analysis, FindingKind::DestroyedUpdate);
@@ -172,8 +147,7 @@ fn rule_3_a_failover_forgets_a_grant() {
 /// *A*'s tenure ends at 1 s by a step of the service's clock, *B* books a debit, and *A* writes over it well
 /// within its own deadline.
 fn clock_step_at_the_service() -> Story {
-    let mut story = Story::new();
-    story.takes(0, A, 1);
+    let mut story = Story::held_by_a();
     story.reads(10, A, 1, &[]);
     story.ends(1_000, 1, EndCause::Clock, By::default());
     story.takes(1_100, B, 2);
@@ -187,10 +161,10 @@ fn clock_step_at_the_service() -> Story {
 #[test]
 fn rule_3_alone_for_a_holder_that_is_in_time_by_its_own_clock() {
     let analysis = clock_step_at_the_service().analyse();
-    let early_end = Blame::Service(ServiceFault::EarlyEnd(EndCause::Clock));
+    let early = early_end(EndCause::Clock);
     for kind in HARM {
         let finding = only(&analysis, kind);
-        assert_eq!((finding.rule, finding.blame, &finding.also[..]), (3, early_end, &[][..]), "{kind:?}");
+        assert_eq!((finding.rule, finding.blame, &finding.also[..]), (3, early, &[][..]), "{kind:?}");
     }
     assert!(!analysis.blame.holder);
 }
@@ -213,26 +187,23 @@ fn rule_3_alone_for_a_holder_paused_within_its_lease() {
 
 #[test]
 fn rule_3_alone_for_a_write_in_flight_when_the_tenure_was_cut_short() {
-    let mut story = Story::new();
-    story.takes(0, A, 1);
+    let mut story = Story::held_by_a();
     let write = story.sends(999, A, 1, 0, &[1]);
     story.ends(1_000, 1, EndCause::Forgotten, By::default());
     story.takes(1_001, B, 2);
     story.writes(1_003, B, 2, (0, 1), &[2]);
-    story.applied(1_010, &write, 2);
-    story.acknowledged(1_011, &write);
+    story.completes(1_010, &write, 2);
     story.releases(1_100, A, 1);
     let analysis = story.analyse();
     let finding = only(&analysis, FindingKind::DestroyedUpdate);
-    let forgot = Blame::Service(ServiceFault::EarlyEnd(EndCause::Forgotten));
+    let forgot = early_end(EndCause::Forgotten);
     assert_eq!((finding.rule, finding.blame, &finding.also[..]), (3, forgot, &[][..]));
 }
 
 #[test]
 fn rule_3_a_promised_delay_is_not_kept() {
-    let mut story = Story::new();
+    let mut story = Story::held_by_a();
     story.lock().lock_delay_ns = 15_000 * MS;
-    story.takes(0, A, 1);
     story.expires(10_001, 1);
     story.takes(20_000, B, 2);
     story.releases(21_000, A, 1);
@@ -261,8 +232,7 @@ fn rule_4_a_library_concludes_what_is_not_true() {
 #[test]
 fn an_unacknowledged_lease_does_not_shorten_the_next_one() {
     let mut story = Story::new();
-    let first = story.invoke_acquire(0, A, 1);
-    story.granted(1, &first);
+    let first = story.start_acquire(0, A, 1);
     story.expires(10_001, 1);
     let again = Op { hold: Some(Hold(2)), ..first };
     story.granted(10_100, &again);
@@ -270,15 +240,13 @@ fn an_unacknowledged_lease_does_not_shorten_the_next_one() {
     story.ends(10_110, 2, EndCause::Forgotten, By::default());
     story.takes(11_000, B, 3);
     story.ceases(12_000, A, 2);
-    let early_end = Blame::Service(ServiceFault::EarlyEnd(EndCause::Forgotten));
-    assert_eq!(overlap(&story), (3, early_end, Some(Assumption::DurableGrant)));
+    assert_eq!(overlap(&story), (3, early_end(EndCause::Forgotten), Some(Assumption::DurableGrant)));
     assert_eq!(story.analyse().contract.tenure, Line::Broken);
 }
 
 #[test]
 fn belief_without_a_grant_is_a_wrong_conclusion() {
-    let mut story = Story::new();
-    story.takes(0, A, 1);
+    let mut story = Story::held_by_a();
     story.believes(500, B, 2);
     story.releases(1_000, A, 1);
     let wrong = client(B, ClientBug::WrongConclusion);
@@ -288,8 +256,7 @@ fn belief_without_a_grant_is_a_wrong_conclusion() {
 
 #[test]
 fn two_workers_under_one_hold_are_two_holders() {
-    let mut story = Story::new();
-    story.takes(0, A, 1);
+    let mut story = Story::held_by_a();
     story.believes(500, B, 1);
     story.ceases(1_000, B, 1);
     let analysis = story.analyse();
@@ -307,8 +274,7 @@ fn two_workers_under_one_hold_are_two_holders() {
 #[test]
 fn a_correct_conclusion_after_an_indeterminate_acquire_makes_a_holder() {
     let mut story = Story::new();
-    let op = story.invoke_acquire(0, A, 1);
-    story.granted(1, &op);
+    let op = story.start_acquire(0, A, 1);
     story.record(500, Event::Info(op));
     story.believes(600, A, 1);
     story.releases(700, A, 1);
@@ -321,8 +287,7 @@ fn a_correct_conclusion_after_an_indeterminate_acquire_makes_a_holder() {
 fn a_late_report_is_false_only_if_the_tenure_has_ended() {
     for (expires, truth) in [(4_000, Line::Broken), (10_001, Line::Kept)] {
         let mut story = Story::new();
-        let op = story.invoke_acquire(0, A, 1);
-        story.granted(1, &op);
+        let op = story.start_acquire(0, A, 1);
         story.expires(expires, 1);
         story.acknowledge_grant(5_000, &Op { decided_by: Some(Decider::Client), ..op }, 3_000, Some(1));
         assert_eq!(story.analyse().contract.truth, truth);
@@ -339,10 +304,8 @@ fn rule_4_a_renewal_of_an_abandoned_attempt_is_the_services_fault_only_at_anothe
         let acquire = story.takes(0, A, 1);
         story.expires(10_001, 1);
         story.record(10_002, Event::Grant(Tenure { server, ..story.tenure(9, Some(acquire.op)) }));
-        let renewal = story.op(A, F::Renew, 1);
-        story.record(10_003, Event::Invoke(renewal.clone()));
-        let by = By { op: Some(renewal.op), hold: Some(Hold(1)) };
-        story.record(10_004, Event::Renew(Tenure { server, by, ..story.tenure(9, None) }));
+        let renewal = story.invoke(10_003, A, F::Renew, 1);
+        story.record(10_004, Event::Renew(Tenure { server, by: by(&renewal), ..story.tenure(9, None) }));
         story.acknowledge_grant(10_005, &renewal, 20_003, None);
         story.takes(11_000, B, 10);
         story.releases(12_000, A, 1);
@@ -360,6 +323,5 @@ fn rule_3_a_quorum_that_has_already_lost_a_vote_forms_during_anothers_tenure() {
     story.acknowledge_grant(201, &Op { decided_by: Some(Decider::Client), ..op }, 10_000, Some(2));
     story.releases(1_000, B, 1);
     story.ceases(2_000, A, 2);
-    let early_end = Blame::Service(ServiceFault::EarlyEnd(EndCause::Forgotten));
-    assert_eq!(overlap(&story), (3, early_end, Some(Assumption::DurableGrant)));
+    assert_eq!(overlap(&story), (3, early_end(EndCause::Forgotten), Some(Assumption::DurableGrant)));
 }

@@ -8,11 +8,9 @@ use crate::verdict::*;
 
 /// *A* applies debit 1 for invoice 77 and releases. *B* holds the lock from 100 ms.
 fn charged() -> Story {
-    let mut story = Story::new();
-    story.takes(0, A, 1);
+    let mut story = Story::held_by_a();
     let charge = story.charges(10, A, 1, 1, 77);
-    story.applied(11, &charge, 1);
-    story.acknowledged(12, &charge);
+    story.completes(11, &charge, 1);
     story.releases(20, A, 1);
     story.takes(100, B, 2);
     story
@@ -33,8 +31,7 @@ fn charging_an_invoice_seen_as_charged_is_a_client_bug() {
         charge.value = Some(Value::Charge(value));
         story.record(120, Event::Invoke(charge.clone()));
         let sent = Sent::new(charge);
-        story.applied(121, &sent, 2);
-        story.acknowledged(122, &sent);
+        story.completes(121, &sent, 2);
         assert_eq!(verdict(&story, FindingKind::DoubleDebit), bug(B, expected), "{base_version:?}");
     }
 }
@@ -46,8 +43,7 @@ fn repeating_an_acknowledged_charge_is_not_a_retry() {
         (true, true, ClientBug::ChargedAgain),
         (true, false, ClientBug::RetriedWithoutIdempotence),
     ] {
-        let mut story = Story::new();
-        story.takes(0, A, 1);
+        let mut story = Story::held_by_a();
         let charge = story.charges(10, A, 1, 1, 77);
         story.applied(11, &charge, 1);
         if is_confirmed {
@@ -83,8 +79,7 @@ fn a_key_for_each_attempt_does_not_name_the_invoice() {
         story.takes(t, worker, hold);
         let mut charge = story.charges(t + 10, worker, hold, hold, 77);
         charge.op.idempotency_key = Some(hold);
-        story.applied(t + 11, &charge, hold);
-        story.acknowledged(t + 12, &charge);
+        story.completes(t + 11, &charge, hold);
         story.releases(t + 20, worker, hold);
     }
     assert_eq!(verdict(&story, FindingKind::DoubleDebit), bug(B, ClientBug::WrongKey));
@@ -96,8 +91,7 @@ fn charging_without_a_read_is_a_client_bug() {
     for (t, worker, hold) in [(0, A, 1), (1_000, B, 2)] {
         story.takes(t, worker, hold);
         let charge = story.charges(t + 10, worker, hold, hold, 77);
-        story.applied(t + 11, &charge, hold);
-        story.acknowledged(t + 12, &charge);
+        story.completes(t + 11, &charge, hold);
         story.releases(t + 20, worker, hold);
     }
     assert_eq!(verdict(&story, FindingKind::DoubleDebit), bug(B, ClientBug::DidNotRead));
@@ -105,20 +99,17 @@ fn charging_without_a_read_is_a_client_bug() {
 
 #[test]
 fn a_debit_applied_twice_is_a_double_debit() {
-    let mut story = Story::new();
-    story.takes(0, A, 1);
+    let mut story = Story::held_by_a();
     let charge = story.charges(10, A, 1, 1, 77);
     story.applied(11, &charge, 1);
-    story.applied(500, &charge, 2);
-    story.acknowledged(501, &charge);
+    story.completes(500, &charge, 2);
     assert_eq!(story.analyse().counts.double_debits, 1);
     assert_eq!(verdict(&story, FindingKind::DoubleDebit), bug(A, ClientBug::RetriedWithoutIdempotence));
 }
 
 #[test]
 fn an_invoice_with_many_debits() {
-    let mut story = Story::new();
-    story.takes(0, A, 1);
+    let mut story = Story::held_by_a();
     for n in 1..=4 {
         let debits: Vec<u64> = (1..=n).collect();
         let debit = Debit { invoice: JobId(77), ..debit(n) };
@@ -137,8 +128,7 @@ fn a_double_debit_is_found_when_it_is_written() {
         let debit = Debit { invoice: JobId(77), ..debit(hold) };
         let (base_version, balance, debits) = (Some(hold - 1), balance(debits), ids(debits));
         let write = story.sends_record(t + 10, worker, hold, Write { base_version, debit, balance, debits });
-        story.applied(t + 11, &write, hold);
-        story.acknowledged(t + 12, &write);
+        story.completes(t + 11, &write, hold);
         story.releases(t + 20, worker, hold);
     }
     story.ceases(50_000, C, 9);
@@ -161,8 +151,7 @@ fn a_charge_and_the_write_after_it_leave_one_sum() {
         let mut story = charged();
         let write = Write { base_version: Some(1), debit: debit(2), balance, debits: ids(&[1, 2]) };
         let write = story.sends_record(110, B, 2, write);
-        story.applied(111, &write, 2);
-        story.acknowledged(112, &write);
+        story.completes(111, &write, 2);
         assert_eq!(story.analyse().counts.phantom_debits, phantoms, "{balance}");
     }
 }

@@ -99,8 +99,7 @@ fn a_write_fence_ignores_reads() {
     let mut story = Story::fenced(FenceMode::Cas);
     story.takes(0, A, 1);
     story.writes(10, A, 1, (0, 1), &[1]);
-    let read = story.op(A, F::Read, 1);
-    story.record(20, Event::Invoke(read.clone()));
+    let read = story.invoke(20, A, F::Read, 1);
     story.record(21, applied_read(&read, 0));
     assert_eq!(story.analyse().contract.resource, Line::Kept);
     // A read does not raise the highest token, so its token need not survive a crash.
@@ -109,8 +108,7 @@ fn a_write_fence_ignores_reads() {
     let read = Op { token: Some(1), ..story.op(A, F::Read, 1) };
     story.record(20, Event::Invoke(read.clone()));
     story.record(21, applied_read(&read, 0));
-    let record = Record { version: 0, balance: 1000, debits: vec![] };
-    story.record(22, Event::Ok(Op { value: Some(Value::Record(record.into())), ..read }));
+    story.answers_read(22, &read, &[]);
     story.recovers(30, None, &[]);
     assert_eq!(story.analyse().contract.resource, Line::Kept);
 }

@@ -14,8 +14,7 @@ fn jobs(story: &Story) -> (u64, u64, u64) {
 
 /// A worker holds the lock, and job 7 has been requested.
 fn story() -> Story {
-    let mut story = Story::new();
-    story.takes(0, A, 1);
+    let mut story = Story::held_by_a();
     let read = Op { job: Some(JobId(7)), ..story.op(A, F::Read, 1) };
     story.record(10, Event::Invoke(read.clone()));
     story.record(12, Event::Ok(read));
@@ -43,8 +42,7 @@ fn a_confirmed_charge_finishes_its_job_once() {
     let mut story = story();
     for (t, id) in [(20, 1), (30, 2)] {
         let sent = story.charges(t, A, 1, id, 7);
-        story.applied(t + 1, &sent, id);
-        story.acknowledged(t + 2, &sent);
+        story.completes(t + 1, &sent, id);
     }
     assert_eq!(jobs(&story), (1, 0, 0));
 }
@@ -57,8 +55,7 @@ fn an_indeterminate_write_gives_up_its_job_until_the_debit_is_read() {
     story.record(1_000, Event::Info(sent.op.clone()));
     assert_eq!(jobs(&story), (0, 1, 0));
     story.applied(2_000, &sent, 1);
-    story.expires(10_001, 1);
-    story.takes(11_000, B, 2);
+    story.expires_and_passes_to_b();
     story.reads(11_010, B, 2, &[7]);
     assert_eq!(jobs(&story), (1, 0, 0));
 }
@@ -70,8 +67,7 @@ fn a_job_that_one_worker_gives_up_is_given_up_until_another_one_finishes_it() {
     story.record(15, Event::GiveUp(GiveUp { worker: A, job: JobId(7), reason: GiveUpReason::Attempts }));
     assert_eq!(jobs(&story), (0, 1, 0));
     assert_eq!(story.analyse().counts.jobs_unknown, 0);
-    story.expires(10_001, 1);
-    story.takes(11_000, B, 2);
+    story.expires_and_passes_to_b();
     let sent = story.charges(11_010, B, 2, 1, 7);
     story.applied(11_011, &sent, 1);
     assert_eq!(story.analyse().counts.jobs_unknown, 1);
@@ -101,8 +97,7 @@ fn a_job_is_missed_if_no_worker_starts_it() {
     let mut charged = story();
     let sent = charged.charges(20, A, 1, 1, 7);
     assert_eq!(missed(&charged), 0, "still in flight");
-    charged.applied(21, &sent, 1);
-    charged.acknowledged(22, &sent);
+    charged.completes(21, &sent, 1);
     assert_eq!(missed(&charged), 0);
 
     let mut refused = story();

@@ -12,11 +12,7 @@ fn lost(story: &Story) -> u64 {
 
 /// *A* applies debit 1, and a later read by *B* omits it.
 fn denied() -> Story {
-    let mut story = Story::new();
-    story.takes(0, A, 1);
-    story.writes(10, A, 1, (0, 1), &[1]);
-    story.releases(20, A, 1);
-    story.takes(100, B, 2);
+    let mut story = Story::debited_and_released_to(B);
     story.reads(110, B, 2, &[]);
     story
 }
@@ -43,16 +39,14 @@ fn a_write_that_keeps_an_omitted_debit_proves_it_exists() {
 fn a_concurrent_read_proves_nothing_about_a_debit() {
     let mut story = denied();
     let mut read = |t| {
-        let op = story.op(B, F::Read, 2);
-        story.record(t, Event::Invoke(op.clone()));
+        let op = story.invoke(t, B, F::Read, 2);
         story.applied(t + 1, &Sent::new(op), 1);
         lost(&story)
     };
     assert_eq!(read(120), 1, "it was denied before");
     let mut story = denied();
     story.reads(120, B, 2, &[1]);
-    let op = story.op(B, F::Read, 2);
-    story.record(130, Event::Invoke(op.clone()));
+    let op = story.invoke(130, B, F::Read, 2);
     story.applied(131, &Sent::new(op), 1);
     assert_eq!(lost(&story), 0, "it was shown before");
 }
@@ -60,22 +54,18 @@ fn a_concurrent_read_proves_nothing_about_a_debit() {
 /// The read is invoked between the two debits, and returns the state before the first.
 #[test]
 fn a_read_can_omit_only_debits_that_preceded_its_invocation() {
-    let mut story = Story::new();
-    story.takes(0, A, 1);
+    let mut story = Story::held_by_a();
     story.writes(10, A, 1, (0, 1), &[1]);
-    let read = story.op(A, F::Read, 1);
-    story.record(15, Event::Invoke(read.clone()));
+    let read = story.invoke(15, A, F::Read, 1);
     story.writes(20, A, 1, (1, 2), &[1, 2]);
-    let record = Record { version: 0, balance: balance(&[]), debits: Vec::new() };
-    story.record(30, Event::Ok(Op { value: Some(Value::Record(record.into())), ..read }));
+    story.answers_read(30, &read, &[]);
     assert_eq!(lost(&story), 1);
 }
 
 #[test]
 fn an_indeterminate_debit_may_be_omitted() {
     for (is_confirmed, expected) in [(false, 0), (true, 1)] {
-        let mut story = Story::new();
-        story.takes(0, A, 1);
+        let mut story = Story::held_by_a();
         let write = story.sends(10, A, 1, 0, &[1]);
         story.applied(11, &write, 1);
         if is_confirmed {
@@ -89,8 +79,7 @@ fn an_indeterminate_debit_may_be_omitted() {
 #[test]
 fn an_unrequested_or_rejected_debit_cannot_be_lost() {
     for is_asked in [false, true] {
-        let mut story = Story::new();
-        story.takes(0, A, 1);
+        let mut story = Story::held_by_a();
         if is_asked {
             let write = story.sends(10, A, 1, 0, &[1]);
             story.refused(11, &write, RefuseReason::StaleToken);
@@ -107,14 +96,11 @@ fn an_unrequested_or_rejected_debit_cannot_be_lost() {
 /// *A*'s read, sent at 110 ms, returns version 0 although version 1 exists, and its last write is based on
 /// that. The resource recovers from a crash with these debits.
 fn reads_version_0(crash: Option<(u64, &[u64])>) -> (u8, Blame) {
-    let mut story = Story::new();
-    story.takes(0, A, 1);
+    let mut story = Story::held_by_a();
     let write = story.sends(10, A, 1, 0, &[1]);
     story.applied(11, &write, 1);
-    let read = story.op(A, F::Read, 1);
-    story.record(110, Event::Invoke(read.clone()));
-    let record = Record { version: 0, balance: balance(&[]), debits: Vec::new() };
-    story.record(150, Event::Ok(Op { value: Some(Value::Record(record.into())), ..read }));
+    let read = story.invoke(110, A, F::Read, 1);
+    story.answers_read(150, &read, &[]);
     if let Some((t, debits)) = crash {
         story.recovers(t, None, debits);
     }
@@ -138,8 +124,7 @@ fn an_old_version_is_a_stale_read_unless_a_crash_restored_it() {
 fn a_service_guarantee_covers_effects_before_its_last_instant() {
     // The service grants twice: to A until 10.001 s, to B until 11.001 s.
     for (t, rule) in [(10_999, 2), (11_000, 7)] {
-        let mut story = Story::new();
-        story.takes(0, A, 1);
+        let mut story = Story::held_by_a();
         story.takes(1_000, B, 2);
         story.writes(10_500, A, 1, (0, 1), &[1]);
         story.writes(t, B, 2, (0, 2), &[2]);
@@ -157,12 +142,10 @@ fn a_finding_in_a_ledger_names_the_resource_and_the_debit() {
 
 /// *A* charges invoice 77. *B* later reads it as uncharged, at this version of the ledger.
 fn denied_charge(version: u64) -> Story {
-    let mut story = Story::new();
-    story.takes(0, A, 1);
+    let mut story = Story::held_by_a();
     story.reads_invoice(10, A, 1, (0, 77), &[]);
     let charge = story.charges(20, A, 1, 1, 77);
-    story.applied(21, &charge, 1);
-    story.acknowledged(22, &charge);
+    story.completes(21, &charge, 1);
     story.releases(30, A, 1);
     story.takes(100, B, 2);
     story.reads_invoice(110, B, 2, (version, 77), &[]);
@@ -187,8 +170,7 @@ fn a_client_is_not_blamed_for_repeating_a_charge_that_the_resource_omitted() {
     for version in [0, 1] {
         let mut story = denied_charge(version);
         let again = story.charges(120, B, 2, 2, 77);
-        story.applied(121, &again, 2);
-        story.acknowledged(122, &again);
+        story.completes(121, &again, 2);
         let expected = (6, Blame::Resource(ResourceFault::ShowedThePast), None);
         assert_eq!(verdict(&story, FindingKind::DoubleDebit), expected, "denied in version {version}");
         assert_eq!(lost(&story), 0, "it is there twice");
@@ -206,8 +188,7 @@ fn a_debit_that_reappeared_is_not_lost_when_another_is_omitted() {
 #[test]
 fn a_crash_loses_an_observed_debit_that_replaced_another() {
     // Debit 2 was never acknowledged, but it was read in the position of debit 1.
-    let mut story = Story::new();
-    story.takes(0, A, 1);
+    let mut story = Story::held_by_a();
     story.writes(10, A, 1, (0, 1), &[1]);
     story.reads(20, A, 1, &[1]);
     story.recovers(30, None, &[]);

@@ -1,24 +1,15 @@
 //! Blame for two conflicting requests to one resource, and excuses for the late one.
 
-use fencepost_checker::finding::{Blame, ClientBug, Finding, FindingKind, ResourceFault, ServiceFault};
+use fencepost_checker::finding::{Blame, ClientBug, FindingKind, ResourceFault, ServiceFault};
 use fencepost_checker::history::*;
 
 use crate::story::*;
 use crate::verdict::*;
 
-/// Returns the matching rules other than the root cause.
-fn also(finding: &Finding) -> Vec<u8> {
-    finding.also.iter().map(|(rule, _)| *rule).collect()
-}
-
 #[test]
 fn dropping_an_observed_debit_is_a_wrong_record() {
     for reads in [true, false] {
-        let mut story = Story::new();
-        story.takes(0, A, 1);
-        story.writes(10, A, 1, (0, 1), &[1]);
-        story.releases(20, A, 1);
-        story.takes(100, B, 2);
+        let mut story = Story::debited_and_released_to(B);
         if reads {
             story.reads(110, B, 2, &[1]);
         }
@@ -31,11 +22,7 @@ fn dropping_an_observed_debit_is_a_wrong_record() {
 fn overwriting_data_older_than_the_grant_implies_an_earlier_read() {
     // No read is recorded, but the overwritten debit, the client's own or another's, predates the grant.
     for worker in [B, A] {
-        let mut story = Story::new();
-        story.takes(0, A, 1);
-        story.writes(10, A, 1, (0, 1), &[1]);
-        story.releases(20, A, 1);
-        story.takes(100, worker, 2);
+        let mut story = Story::debited_and_released_to(worker);
         story.writes(120, worker, 2, (0, 2), &[2]);
         assert_eq!(verdict(&story, FindingKind::DestroyedUpdate), bug(worker, ClientBug::ReadBeforeLock));
     }
@@ -43,8 +30,7 @@ fn overwriting_data_older_than_the_grant_implies_an_earlier_read() {
 
 /// *A* abandons its grant with a write in flight, reacquires, and reads before that write arrives.
 fn given_up_and_back() -> (Story, Sent) {
-    let mut story = Story::new();
-    story.takes(0, A, 1);
+    let mut story = Story::held_by_a();
     let write = story.sends(9_000, A, 1, 0, &[1]);
     story.ceases(10_000, A, 1);
     story.expires(10_001, 1);
@@ -77,11 +63,9 @@ fn a_client_cannot_recall_writes_under_an_abandoned_grant() {
 
 #[test]
 fn a_read_in_an_earlier_tenure_of_the_same_grant_predates_the_lock() {
-    let mut story = Story::new();
-    story.takes(0, A, 1);
+    let mut story = Story::held_by_a();
     story.reads(10, A, 1, &[]);
-    story.expires(10_001, 1);
-    story.takes(11_000, B, 2);
+    story.expires_and_passes_to_b();
     story.writes(11_100, B, 2, (0, 1), &[2]);
     story.releases(11_200, B, 2);
     // A's key is revived, and A never stopped believing.
@@ -91,8 +75,7 @@ fn a_read_in_an_earlier_tenure_of_the_same_grant_predates_the_lock() {
     let found = first(&story, FindingKind::DestroyedUpdate);
     let wrong = client(A, ClientBug::WrongCheck);
     assert_eq!((found.rule, found.blame), (7, wrong), "its deadline is over");
-    let renewal = story.op(A, F::Renew, 1);
-    story.record(12_010, Event::Invoke(renewal.clone()));
+    let renewal = story.invoke(12_010, A, F::Renew, 1);
     story.acknowledge_grant(12_012, &renewal, 22_010, None);
     assert_eq!(verdict(&story, FindingKind::DestroyedUpdate), bug(A, ClientBug::ReadBeforeLock));
 }
@@ -100,8 +83,7 @@ fn a_read_in_an_earlier_tenure_of_the_same_grant_predates_the_lock() {
 #[test]
 fn two_writes_from_one_version_imply_that_the_first_was_not_awaited() {
     // The second write is acknowledged before the release, and applied after it.
-    let mut story = Story::new();
-    story.takes(0, A, 1);
+    let mut story = Story::held_by_a();
     let first = story.sends(10, A, 1, 0, &[1]);
     let second = story.sends(12, A, 1, 0, &[2]);
     story.applied(15, &first, 1);
@@ -116,8 +98,7 @@ fn two_writes_from_one_version_imply_that_the_first_was_not_awaited() {
 fn a_request_without_a_recorded_invocation_is_not_in_flight() {
     // B acts under the grant that A released. Only the resource records this.
     for (is_sent, beside) in [(false, vec![7]), (true, vec![7, 8])] {
-        let mut story = Story::new();
-        story.takes(0, A, 1);
+        let mut story = Story::held_by_a();
         let write = story.sends(15, B, 1, 0, &[1]);
         story.nemesis(15, Nemesis::HoldMessage { from: node_of(B), to: OTHER_SERVER, op: None });
         story.releases(20, A, 1);
@@ -135,8 +116,7 @@ fn a_request_without_a_recorded_invocation_is_not_in_flight() {
 
 #[test]
 fn a_double_grant_excuses_both_clients_that_read_under_their_locks() {
-    let mut story = Story::new();
-    story.takes(0, A, 1);
+    let mut story = Story::held_by_a();
     story.takes(5, B, 2);
     story.reads(10, B, 2, &[]);
     story.writes(20, A, 1, (0, 1), &[1]);
@@ -148,8 +128,7 @@ fn a_double_grant_excuses_both_clients_that_read_under_their_locks() {
 
 #[test]
 fn a_request_reapplied_after_the_release_is_not_a_client_bug() {
-    let mut story = Story::new();
-    story.takes(0, A, 1);
+    let mut story = Story::held_by_a();
     let write = story.writes(10, A, 1, (0, 1), &[1]);
     story.releases(20, A, 1);
     story.takes(100, B, 2);
@@ -162,15 +141,13 @@ fn a_request_reapplied_after_the_release_is_not_a_client_bug() {
 fn a_write_after_the_guarantee_ends_is_late_even_before_the_senders_deadline() {
     // The service's clock may run 20 % fast, so it guarantees 8 of the 10 s.
     let late = |lands: u64| {
-        let mut story = Story::new();
+        let mut story = Story::held_by_a();
         story.lock().clock_rate_bound_ppm = 200_000;
-        story.takes(0, A, 1);
         let write = story.sends(7_900, A, 1, 0, &[1]);
         story.expires(8_001, 1);
         story.takes(8_010, B, 2);
         story.writes(8_100, B, 2, (0, 1), &[2]);
-        story.applied(lands, &write, 2);
-        story.acknowledged(lands + 1, &write);
+        story.completes(lands, &write, 2);
         verdict(&story, FindingKind::DestroyedUpdate)
     };
     assert_eq!(late(8_500), holder(DELAY));
@@ -179,28 +156,24 @@ fn a_write_after_the_guarantee_ends_is_late_even_before_the_senders_deadline() {
 #[test]
 fn a_write_held_past_an_early_end_is_late_but_one_merely_in_flight_is_not() {
     for (is_held, beside) in [(true, vec![8]), (false, vec![])] {
-        let mut story = Story::new();
-        story.takes(0, A, 1);
+        let mut story = Story::held_by_a();
         let write = story.sends(4_000, A, 1, 0, &[1]);
         if is_held {
-            let (from, to, op) = (node_of(A), OTHER_SERVER, Some(write.op.op));
-            story.nemesis(4_000, Nemesis::HoldMessage { from, to, op });
+            story.delays(4_000, &write.op, OTHER_SERVER);
         }
         story.ends(5_000, 1, EndCause::Forgotten, By::default());
         story.takes(5_100, B, 2);
         story.writes(5_200, B, 2, (0, 1), &[2]);
-        story.applied(6_000, &write, 2);
-        story.acknowledged(6_001, &write);
+        story.completes(6_000, &write, 2);
         let found = first(&story, FindingKind::DestroyedUpdate);
-        let forgot = Blame::Service(ServiceFault::EarlyEnd(EndCause::Forgotten));
+        let forgot = early_end(EndCause::Forgotten);
         assert_eq!((found.blame, also(&found)), (forgot, beside), "held: {is_held}");
     }
 }
 
 /// The worker assumes a 20 s lease, but the service grants 10 s.
 fn takes_for_20_s(story: &mut Story, t: u64, worker: WorkerId, hold: u64) {
-    let op = story.invoke_acquire(t, worker, hold);
-    story.granted(t + 1, &op);
+    let op = story.start_acquire(t, worker, hold);
     story.acknowledge_grant(t + 2, &op, t + 20_000, Some(hold));
 }
 
@@ -222,19 +195,15 @@ fn a_release_does_not_affect_earlier_requests() {
 
 #[test]
 fn a_write_of_an_earlier_tenure_is_late_in_the_next_one() {
-    let mut story = Story::new();
-    story.takes(0, A, 1);
+    let mut story = Story::held_by_a();
     let write = story.sends(9_000, A, 1, 0, &[1]);
-    story.nemesis(9_000, Nemesis::HoldMessage { from: node_of(A), to: OTHER_SERVER, op: Some(write.op.op) });
-    story.expires(10_001, 1);
-    story.takes(11_000, B, 2);
+    story.delays(9_000, &write.op, OTHER_SERVER);
+    story.expires_and_passes_to_b();
     story.writes(11_100, B, 2, (0, 1), &[2]);
     story.releases(11_200, B, 2);
-    let op = story.invoke_acquire(12_000, A, 1);
-    story.granted(12_001, &op);
+    let op = story.start_acquire(12_000, A, 1);
     story.acknowledge_grant(12_002, &op, 22_000, None);
-    story.applied(12_500, &write, 2);
-    story.acknowledged(12_501, &write);
+    story.completes(12_500, &write, 2);
     let found = first(&story, FindingKind::DestroyedUpdate);
     let before = client(A, ClientBug::ReadBeforeLock);
     assert_eq!((found.blame, also(&found)), (before, vec![8]));
@@ -242,8 +211,7 @@ fn a_write_of_an_earlier_tenure_is_late_in_the_next_one() {
 
 #[test]
 fn data_loss_in_the_resource_is_not_the_writers_bug() {
-    let mut story = Story::new();
-    story.takes(0, A, 1);
+    let mut story = Story::held_by_a();
     story.writes(12_000, A, 1, (0, 1), &[1]);
     story.recovers(13_000, None, &[]);
     let found = first(&story, FindingKind::LostDebit);
@@ -265,8 +233,7 @@ fn a_debit_applied_despite_rejection_is_always_a_phantom() {
 
 #[test]
 fn a_wrong_sum_is_blamed_on_the_recovery_or_on_its_first_writer() {
-    let mut story = Story::new();
-    story.takes(0, A, 1);
+    let mut story = Story::held_by_a();
     let record = Record { version: 0, balance: 990, debits: vec![] };
     story.record(50, Event::Recover(Recover { resource: LEDGER, bar: None, record: record.into() }));
     let made_up = (6, Blame::Resource(ResourceFault::MadeUp), None);
@@ -278,16 +245,13 @@ fn a_wrong_sum_is_blamed_on_the_recovery_or_on_its_first_writer() {
         balance,
         debits: ids(debits),
     };
-    let mut story = Story::new();
-    story.takes(0, A, 1);
+    let mut story = Story::held_by_a();
     let write = story.sends_record(10, A, 1, wrong(&[1], 995));
-    story.applied(11, &write, 1);
-    story.acknowledged(12, &write);
+    story.completes(11, &write, 1);
     story.releases(20, A, 1);
     story.takes(100, B, 2);
     let write = story.sends_record(110, B, 2, wrong(&[1, 2], 985));
-    story.applied(111, &write, 2);
-    story.acknowledged(112, &write);
+    story.completes(111, &write, 2);
     assert_eq!(verdict(&story, FindingKind::SumMismatch), bug(A, ClientBug::WrongRecord));
 }
 
@@ -315,8 +279,7 @@ fn restoring_a_debit_counts_as_writing_it_but_moving_it_does_not() {
 
 #[test]
 fn a_debit_lost_in_a_crash_is_not_destroyed_by_the_next_write() {
-    let mut story = Story::new();
-    story.takes(0, A, 1);
+    let mut story = Story::held_by_a();
     let write = story.sends(10, A, 1, 0, &[1]);
     story.applied(11, &write, 1);
     story.recovers(20, None, &[]);

@@ -9,8 +9,7 @@ use crate::verdict::*;
 
 #[test]
 fn a_reentrant_acquire_is_not_a_double_grant() {
-    let mut story = Story::new();
-    story.takes(0, A, 1);
+    let mut story = Story::held_by_a();
     story.takes_with_token(100, A, 2, 1);
     story.releases(200, A, 2);
     story.releases(300, A, 1);
@@ -35,8 +34,7 @@ fn a_different_token_on_a_reentrant_grant_is_still_compared() {
 #[test]
 fn only_the_owner_reenters_and_its_earlier_grant_stays_current() {
     for (again, stale) in [(A, 0), (B, 1)] {
-        let mut story = Story::new();
-        story.takes(0, A, 1);
+        let mut story = Story::held_by_a();
         story.takes_with_token(100, again, 2, 1);
         for (n, debits) in [(1, &[1][..]), (2, &[1, 2])] {
             story.writes(200 * n, A, 1, (n - 1, n), debits);
@@ -44,8 +42,7 @@ fn only_the_owner_reenters_and_its_earlier_grant_stays_current() {
         let counts = story.analyse().counts;
         assert_eq!((counts.writes_applied, counts.stale_accepted), (2, 2 * stale), "{again:?}");
     }
-    let mut story = Story::new();
-    story.takes(0, A, 1);
+    let mut story = Story::held_by_a();
     story.expires(10_001, 1);
     story.takes(11_000, A, 2);
     story.writes(12_000, A, 1, (0, 1), &[1]);
@@ -55,15 +52,13 @@ fn only_the_owner_reenters_and_its_earlier_grant_stays_current() {
 #[test]
 fn a_reentrant_holder_knows_its_requests_under_an_earlier_grant() {
     for (is_released, expected) in [(false, ClientBug::OldRead), (true, ClientBug::ReleasedWithOpenWrite)] {
-        let mut story = Story::new();
-        story.takes(0, A, 1);
+        let mut story = Story::held_by_a();
         let write = story.sends(10, A, 1, 0, &[1]);
         if is_released {
             story.releases(20, A, 1);
         }
         story.takes_with_token(100, A, 2, if is_released { 2 } else { 1 });
-        story.applied(150, &write, 1);
-        story.acknowledged(151, &write);
+        story.completes(150, &write, 1);
         story.writes(200, A, 2, (0, 2), &[2]);
         assert_eq!(verdict(&story, FindingKind::DestroyedUpdate), bug(A, expected));
     }
@@ -77,8 +72,7 @@ fn a_reentrant_holder_knows_its_requests_under_a_released_grant() {
         |story| story.nemesis(120, Nemesis::Kill { node: node_of(A) }),
     ];
     for gives_back in gives_back {
-        let mut story = Story::new();
-        story.takes(0, A, 1);
+        let mut story = Story::held_by_a();
         story.reads(10, A, 1, &[]);
         story.takes_with_token(100, A, 2, 1);
         story.writes(110, A, 2, (0, 1), &[1]);

@@ -16,12 +16,6 @@ fn outages(story: &Story) -> [Option<(u64, u64)>; 2] {
     [longest, open].map(|it| it.map(|Outage { from_ns, to_ns, .. }| (from_ns / MS, to_ns / MS)))
 }
 
-fn held_by_a() -> Story {
-    let mut story = Story::new();
-    story.takes(0, A, 1);
-    story
-}
-
 fn refuse(story: &mut Story, t: u64) {
     let op = story.invoke_acquire(t, B, t);
     story.record(t + 1, Event::Fail(op));
@@ -29,7 +23,7 @@ fn refuse(story: &mut Story, t: u64) {
 
 #[test]
 fn waiting_is_an_outage_only_while_the_holder_is_not_running() {
-    let mut story = held_by_a();
+    let mut story = Story::held_by_a();
     story.invoke_acquire(100, B, 2);
     assert_eq!(outages(&story), [Some((0, 2)), None]);
     story.pause_between(1_000, 4_000, A);
@@ -41,8 +35,7 @@ fn waiting_is_an_outage_only_while_the_holder_is_not_running() {
 #[test]
 fn a_grant_ends_an_outage_only_when_the_waiter_learns_of_it() {
     let mut story = Story::new();
-    let wait = story.invoke_acquire(0, A, 1);
-    story.granted(1, &wait);
+    let wait = story.start_acquire(0, A, 1);
     story.acknowledge_grant(7_000, &wait, 10_000, Some(1));
     assert_eq!(outages(&story), [Some((0, 7_000)), None]);
     story.pause_between(3, 7_000 - 1, A);
@@ -51,7 +44,7 @@ fn a_grant_ends_an_outage_only_when_the_waiter_learns_of_it() {
 
 #[test]
 fn single_attempts_span_an_outage_up_to_the_last_failure() {
-    let mut story = held_by_a();
+    let mut story = Story::held_by_a();
     story.nemesis(500, Nemesis::Kill { node: node_of(A) });
     [1_000, 5_000, 9_000].into_iter().for_each(|t| refuse(&mut story, t));
     assert_eq!(outages(&story), [Some((1_000, 9_001)); 2]);
@@ -62,13 +55,13 @@ fn single_attempts_span_an_outage_up_to_the_last_failure() {
 
 #[test]
 fn a_refusal_during_a_lock_delay_continues_the_outage() {
-    let mut story = held_by_a();
+    let mut story = Story::held_by_a();
     story.nemesis(500, Nemesis::Kill { node: node_of(A) });
     refuse(&mut story, 1_000);
     story.expires(10_001, 1);
-    story.record(10_001, Event::Block(Block { server: SERVER, lock: LOCK, blocked: true }));
+    story.blocks(10_001, true);
     refuse(&mut story, 20_000);
-    story.record(25_001, Event::Block(Block { server: SERVER, lock: LOCK, blocked: false }));
+    story.blocks(25_001, false);
     story.takes(60_000, B, 2);
     assert_eq!(outages(&story), [Some((1_000, 20_001)), None]);
 }
@@ -87,7 +80,7 @@ fn failures_on_different_locks_form_one_outage() {
 #[test]
 fn only_a_live_holder_loses_its_lock_and_only_once() {
     let lost = |steps: fn(&mut Story)| {
-        let mut story = held_by_a();
+        let mut story = Story::held_by_a();
         story.expires(10_001, 1);
         steps(&mut story);
         measure(&story).locks_lost
@@ -101,7 +94,7 @@ fn only_a_live_holder_loses_its_lock_and_only_once() {
 
 #[test]
 fn a_dead_server_is_an_active_fault_and_a_dead_worker_is_not() {
-    let mut story = held_by_a();
+    let mut story = Story::held_by_a();
     story.nemesis(1_000, Nemesis::Kill { node: node_of(A) });
     story.nemesis(2_000, Nemesis::Kill { node: SERVER });
     assert_eq!(measure(&story).healed_ns, None);
@@ -111,7 +104,7 @@ fn a_dead_server_is_an_active_fault_and_a_dead_worker_is_not() {
 
 #[test]
 fn a_grant_is_uncontended_once_every_waiter_has_given_up() {
-    let mut story = held_by_a();
+    let mut story = Story::held_by_a();
     refuse(&mut story, 1_000);
     story.releases(5_000, A, 1);
     assert!(!measure(&story).waiters_gave_up);

@@ -3,21 +3,14 @@
 use fencepost_checker::finding::{Assumption, Blame, ClientBug, FindingKind, ServiceFault};
 use fencepost_checker::history::*;
 
+use crate::lock::double_holders;
 use crate::story::*;
 use crate::verdict::*;
 
-/// Double holders, and those that are dormant.
-fn double_holders(story: &Story) -> (u64, u64) {
-    let counts = story.analyse().counts;
-    (counts.double_holders, counts.double_holders_dormant)
-}
-
 /// Returns the root cause and the other matching rules of the first overlap.
 fn rulings(story: &Story) -> (u8, Vec<u8>) {
-    let analysis = story.analyse();
-    let found = analysis.findings.iter().find(|finding| finding.kind == FindingKind::Overlap);
-    let finding = found.unwrap_or_else(|| panic!("no overlap in {:#?}", analysis.findings));
-    (finding.rule, finding.also.iter().map(|(rule, _)| *rule).collect())
+    let finding = first(story, FindingKind::Overlap);
+    (finding.rule, also(&finding))
 }
 
 /// Returns `true` if a rule matches the first overlap, as its root cause or otherwise.
@@ -42,8 +35,7 @@ fn the_requester_of_a_shared_grant_is_the_older_holder() {
 
 #[test]
 fn a_newcomer_counts_once_however_often_it_begins_to_believe() {
-    let mut story = Story::new();
-    story.takes(0, A, 1);
+    let mut story = Story::held_by_a();
     for t in [11_000, 12_000] {
         story.believes(t, B, 2);
         story.ceases(t + 500, B, 2);
@@ -62,31 +54,27 @@ fn a_newcomer_counts_once_however_often_it_begins_to_believe() {
 #[test]
 fn a_response_at_the_deadline_is_too_late_to_signal_the_loss() {
     let told = |t: u64, by_check: bool| {
-        let mut story = Story::new();
-        story.takes(0, A, 1);
+        let mut story = Story::held_by_a();
         if by_check {
             story.checks(t, A, 1, false);
         } else {
             story.learns(t, A, 1);
         }
-        story.expires(10_001, 1);
-        story.takes(11_000, B, 2);
+        story.expires_and_passes_to_b();
         story.ceases(12_000, A, 1);
         overlap(&story)
     };
     assert_eq!(told(9_999, false), bug(A, ClientBug::StayedAfterLoss));
-    assert_eq!(told(10_000, false), bug(A, ClientBug::Overstayed));
-    assert_eq!(told(9_999, true), bug(A, ClientBug::Overstayed), "it found out by itself");
+    assert_eq!(told(10_000, false), OVERSTAYED);
+    assert_eq!(told(9_999, true), OVERSTAYED, "it found out by itself");
 }
 
 #[test]
 fn a_belief_prolonged_by_a_wrong_check_is_blamed_on_the_check() {
     for (checked, expected) in [(9_999, ClientBug::Overstayed), (10_500, ClientBug::WrongCheck)] {
-        let mut story = Story::new();
-        story.takes(0, A, 1);
+        let mut story = Story::held_by_a();
         story.checks(checked, A, 1, true);
-        story.expires(10_001, 1);
-        story.takes(11_000, B, 2);
+        story.expires_and_passes_to_b();
         story.ceases(12_000, A, 1);
         assert_eq!(overlap(&story), bug(A, expected), "checked at {checked}");
     }
@@ -95,8 +83,7 @@ fn a_belief_prolonged_by_a_wrong_check_is_blamed_on_the_check() {
 #[test]
 fn stopping_at_the_deadline_needs_no_excuse() {
     for (until, beside) in [(10_000, vec![]), (10_001, vec![7])] {
-        let mut story = Story::new();
-        story.takes(0, A, 1);
+        let mut story = Story::held_by_a();
         story.ends(9_000, 1, EndCause::Clock, By::default());
         story.takes(9_500, B, 2);
         story.ceases(until, A, 1);
@@ -106,27 +93,16 @@ fn stopping_at_the_deadline_needs_no_excuse() {
 
 #[test]
 fn ending_another_holders_tenure_is_not_extending_it() {
-    let mut story = Story::new();
-    story.takes(0, A, 1);
-    story.expires(10_001, 1);
-    story.takes(11_000, B, 2);
-    let delete = story.op(A, F::Release, 1);
-    story.record(12_000, Event::Invoke(delete.clone()));
-    story.ends(12_001, 2, EndCause::Deleted, By { op: Some(delete.op), hold: Some(Hold(1)) });
+    let mut story = Story::passed_to_b();
+    story.start_delete(12_000, (A, 1), 2);
     assert_eq!(rulings(&story), (7, vec![]), "A met B before it deleted B's key");
 }
 
 #[test]
 fn extending_a_third_tenure_does_not_explain_an_unrelated_overlap() {
-    let mut story = Story::new();
-    story.takes(0, A, 1);
-    story.expires(10_001, 1);
-    story.takes(11_000, B, 2);
-    let renewal = story.op(C, F::Renew, 3);
-    story.record(11_500, Event::Invoke(renewal.clone()));
-    let by = By { op: Some(renewal.op), hold: Some(Hold(3)) };
-    let (server, lock, hold) = (SERVER, LOCK, Hold(2));
-    story.record(11_501, Event::Renew(Tenure { server, lock, hold, token: None, ttl_ns: Some(MS), by }));
+    let mut story = Story::passed_to_b();
+    let renewal = story.invoke(11_500, C, F::Renew, 3);
+    story.record(11_501, Event::Renew(Tenure { by: by(&renewal), ..bare_tenure(2) }));
     story.ceases(12_000, A, 1);
     assert_eq!(rulings(&story), (7, vec![]));
 }
@@ -134,8 +110,7 @@ fn extending_a_third_tenure_does_not_explain_an_unrelated_overlap() {
 #[test]
 fn a_double_grant_needs_a_nonzero_overlap() {
     for (ended, expected) in [(11_001, (7, vec![])), (11_002, (2, vec![7]))] {
-        let mut story = Story::new();
-        story.takes(0, A, 1);
+        let mut story = Story::held_by_a();
         story.takes(11_000, B, 2);
         story.expires(ended, 1);
         story.ceases(12_000, A, 1);
@@ -148,8 +123,7 @@ fn a_double_grant_that_ends_with_a_forgotten_grant_names_what_was_assumed() {
     for (cause, assumption) in
         [(EndCause::Forgotten, Some(Assumption::DurableGrant)), (EndCause::Expired, None)]
     {
-        let mut story = Story::new();
-        story.takes(0, A, 1);
+        let mut story = Story::held_by_a();
         story.takes(4_000, B, 2);
         story.ends(5_000, 1, cause, By::default());
         story.ceases(6_000, A, 1);
@@ -161,9 +135,8 @@ fn a_double_grant_that_ends_with_a_forgotten_grant_names_what_was_assumed() {
 #[test]
 fn a_grant_at_the_end_of_the_delay_is_not_within_it() {
     for (granted, expected) in [(25_000, (3, vec![7])), (25_001, (7, vec![]))] {
-        let mut story = Story::new();
+        let mut story = Story::held_by_a();
         story.lock().lock_delay_ns = 15_000 * MS;
-        story.takes(0, A, 1);
         story.expires(10_001, 1);
         story.takes(granted - 1, B, 2);
         story.ceases(26_000, A, 1);
@@ -209,8 +182,7 @@ fn two_authorities_for_one_unrequested_grant_are_no_double_grant() {
 fn without_a_recorded_deadline_the_lease_starts_at_the_send_time() {
     for (until, beside) in [(10_000, vec![]), (10_001, vec![7])] {
         let mut story = Story::new();
-        let op = story.invoke_acquire(0, A, 1);
-        story.granted(1, &op);
+        let op = story.start_acquire(0, A, 1);
         story.record(2, Event::Ok(op));
         story.ends(9_000, 1, EndCause::Clock, By::default());
         story.takes(9_500, B, 2);
@@ -233,11 +205,9 @@ fn a_grant_belongs_to_its_requester_despite_earlier_references() {
 #[test]
 fn the_death_of_another_machine_leaves_a_belief_alone() {
     for (dies, expected) in [(C, 1), (A, 0)] {
-        let mut story = Story::new();
-        story.takes(0, A, 1);
+        let mut story = Story::held_by_a();
         story.nemesis(500, Nemesis::Kill { node: node_of(dies) });
-        story.expires(10_001, 1);
-        story.takes(11_000, B, 2);
+        story.expires_and_passes_to_b();
         story.ceases(12_000, B, 2);
         assert_eq!(double_holders(&story).0, expected, "{dies:?} dies");
     }

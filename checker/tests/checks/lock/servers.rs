@@ -7,8 +7,7 @@ use crate::story::*;
 
 #[test]
 fn a_demoted_primary_that_still_acknowledges_is_a_second_authority() {
-    let mut story = Story::new();
-    story.takes(0, A, 1);
+    let mut story = Story::held_by_a();
     let op = story.invoke_acquire(3_000, B, 2);
     story.granted_by(3_001, &op, OTHER_SERVER);
     story.acknowledge_grant(3_002, &op, 13_000, Some(2));
@@ -25,8 +24,7 @@ fn a_demoted_primary_that_still_acknowledges_is_a_second_authority() {
 
 #[test]
 fn two_servers_with_one_owner_are_no_double_grant() {
-    let mut story = Story::new();
-    story.takes(0, A, 1);
+    let mut story = Story::held_by_a();
     story.authority(2_000, 1, OTHER_SERVER, true);
     story.ends(3_000, 1, EndCause::Forgotten, By::default());
     let analysis = story.analyse();
@@ -37,36 +35,30 @@ fn two_servers_with_one_owner_are_no_double_grant() {
 
 #[test]
 fn a_key_that_a_backward_step_brings_back_owns_again() {
-    let mut story = Story::new();
-    story.takes(0, A, 1);
+    let mut story = Story::held_by_a();
     story.expires(10_001, 1);
     story.takes(10_500, B, 2);
-    let (server, lock, hold) = (SERVER, LOCK, Hold(1));
-    let revived =
-        Tenure { server, lock, hold, token: Some(1), ttl_ns: Some(LEASE_MS * MS), by: By::default() };
-    story.record(11_000, Event::Revive(revived));
+    story.record(11_000, Event::Revive(Tenure { by: By::default(), ..story.tenure(1, None) }));
     story.expires(12_000, 1);
     story.releases(13_000, A, 1);
     let analysis = story.analyse();
     assert_eq!(analysis.times.double_grant_ns, 1_000 * MS);
     assert_eq!(analysis.counts.grants, 2);
     let finding = &analysis.findings[0];
-    assert_eq!(finding.rule, 7, "B had the lock before: A overstayed");
+    assert_eq!(finding.rule, 7, "B had the lock before: A OVERSTAYED");
     assert_eq!(finding.also, [(2, Blame::Service(ServiceFault::DoubleGrant))]);
 }
 
 #[test]
 fn recorded_availability_overrides_the_majority_rule() {
     let stuck = |is_told: bool| {
-        let mut story = Story::new();
-        story.takes(0, A, 1);
+        let mut story = Story::held_by_a();
         story.releases(1_000, A, 1);
-        let block = |blocked| Event::Block(Block { server: SERVER, lock: LOCK, blocked });
         story.record(2_000, Event::Nemesis(Nemesis::Kill { node: SERVER }));
         let op = story.invoke_acquire(3_000, B, 2);
         if is_told {
-            story.record(3_500, block(true));
-            story.record(4_000, block(false));
+            story.blocks(3_500, true);
+            story.blocks(4_000, false);
         }
         story.granted_by(5_000, &op, OTHER_SERVER);
         story.acknowledge_grant(5_000, &op, 15_000, Some(2));

@@ -3,17 +3,16 @@
 use fencepost_checker::finding::{Finding, FindingKind};
 use fencepost_checker::history::*;
 
+use crate::lock::double_holders;
 use crate::story::*;
 
 /// *A* sleeps through an overlap with *B* from 11.002 s to 12.3 s, and wakes up at 12.5 s.
 fn sleeper() -> Story {
-    let mut story = Story::new();
-    story.takes(0, A, 1);
+    let mut story = Story::held_by_a();
     story.reads(10, A, 1, &[]);
     story.checks(400, A, 1, true);
     story.pause_between(500, 12_500, A);
-    story.expires(10_001, 1);
-    story.takes(11_000, B, 2);
+    story.expires_and_passes_to_b();
     story.releases(12_300, B, 2);
     story
 }
@@ -37,10 +36,7 @@ fn a_sleeper_that_wakes_up_and_writes_after_an_old_check_is_acting() {
 
 #[test]
 fn a_sleeper_that_never_checks_is_acting_once_it_reads() {
-    let mut story = Story::new();
-    story.takes(0, A, 1);
-    story.expires(10_001, 1);
-    story.takes(11_000, B, 2);
+    let mut story = Story::passed_to_b();
     story.releases(12_300, B, 2);
     story.reads(13_000, A, 1, &[]);
     assert_eq!(dormancy(&story), (1, 0, vec![false]));
@@ -85,10 +81,7 @@ fn each_overlap_of_a_sleeper_is_judged_by_its_own_window() {
 #[test]
 fn a_newcomer_is_dormant_only_if_all_its_overlaps_are() {
     // C overlaps A and B, both asleep. B checks before it continues, and A does not.
-    let mut story = Story::new();
-    story.takes(0, A, 1);
-    story.expires(10_001, 1);
-    story.takes(11_000, B, 2);
+    let mut story = Story::passed_to_b();
     story.expires(21_001, 2);
     story.takes(22_000, C, 3);
     story.releases(22_500, C, 3);
@@ -108,40 +101,31 @@ fn a_newcomer_is_dormant_only_if_all_its_overlaps_are() {
 
 #[test]
 fn a_newcomer_that_overlaps_an_acting_holder_is_not_dormant() {
-    let mut story = Story::new();
-    story.takes(0, A, 1);
-    story.expires(10_001, 1);
-    story.takes(11_000, B, 2);
+    let mut story = Story::passed_to_b();
     story.reads(11_500, A, 1, &[]);
     story.releases(12_000, A, 1);
-    let counts = story.analyse().counts;
-    assert_eq!((counts.double_holders, counts.double_holders_dormant), (1, 0));
+    assert_eq!(double_holders(&story), (1, 0));
 }
 
 #[test]
 fn a_checked_request_does_not_undo_an_unchecked_one() {
+    let woken = || {
+        let mut story = Story::held_by_a();
+        story.pause_between(500, 12_500, A);
+        story.expires_and_passes_to_b();
+        story.releases(12_000, B, 2);
+        story
+    };
     // After waking, it reads, checks and reads again, so it has acted.
-    let mut story = Story::new();
-    story.takes(0, A, 1);
-    story.pause_between(500, 12_500, A);
-    story.expires(10_001, 1);
-    story.takes(11_000, B, 2);
-    story.releases(12_000, B, 2);
+    let mut story = woken();
     story.reads(12_600, A, 1, &[]);
     story.checks(12_700, A, 1, true);
     story.reads(12_800, A, 1, &[]);
-    let counts = story.analyse().counts;
-    assert_eq!((counts.double_holders, counts.double_holders_dormant), (1, 0));
+    assert_eq!(double_holders(&story), (1, 0));
     // In the opposite order, the check comes first.
-    let mut story = Story::new();
-    story.takes(0, A, 1);
-    story.pause_between(500, 12_500, A);
-    story.expires(10_001, 1);
-    story.takes(11_000, B, 2);
-    story.releases(12_000, B, 2);
+    let mut story = woken();
     story.checks(12_600, A, 1, true);
     story.reads(12_700, A, 1, &[]);
     story.reads(12_800, A, 1, &[]);
-    let counts = story.analyse().counts;
-    assert_eq!((counts.double_holders, counts.double_holders_dormant), (1, 1));
+    assert_eq!(double_holders(&story), (1, 1));
 }

@@ -6,8 +6,7 @@ use crate::story::*;
 
 #[test]
 fn a_dead_holder_keeps_a_waiter_stuck() {
-    let mut story = Story::new();
-    story.takes(0, A, 1);
+    let mut story = Story::held_by_a();
     story.nemesis(1_000, Nemesis::Kill { node: node_of(A) });
     let wait = story.invoke_acquire(2_000, B, 2);
     story.expires(10_001, 1);
@@ -26,8 +25,7 @@ fn a_dead_holder_keeps_a_waiter_stuck() {
 
 #[test]
 fn a_paused_holder_blocks_a_waiter() {
-    let mut story = Story::new();
-    story.takes(0, A, 1);
+    let mut story = Story::held_by_a();
     story.pause_between(1_000, 4_000, A);
     let wait = story.invoke_acquire(2_000, B, 2);
     story.record(9_000, Event::Fail(wait));
@@ -37,8 +35,7 @@ fn a_paused_holder_blocks_a_waiter() {
 
 #[test]
 fn a_crash_ends_the_wait() {
-    let mut story = Story::new();
-    story.takes(0, A, 1);
+    let mut story = Story::held_by_a();
     story.ceases(1_000, A, 1);
     story.invoke_acquire(2_000, B, 2);
     story.nemesis(3_000, Nemesis::Kill { node: node_of(B) });
@@ -66,8 +63,7 @@ fn a_waiter_whose_server_is_dead_or_unreachable_is_stuck() {
         (Nemesis::Cut { from: to, to: from }, Nemesis::Heal { from: to, to: from }),
     ];
     for (begin, end) in faults {
-        let mut story = Story::new();
-        story.takes(0, A, 1);
+        let mut story = Story::held_by_a();
         story.releases(100, A, 1);
         story.invoke_acquire(1_000, B, 2);
         story.nemesis(2_000, begin.clone());
@@ -84,8 +80,7 @@ fn a_waiter_whose_server_is_dead_or_unreachable_is_stuck() {
 
 #[test]
 fn an_unrelated_partition_does_not_make_a_waiter_stuck() {
-    let mut story = Story::new();
-    story.takes(0, A, 1);
+    let mut story = Story::held_by_a();
     story.releases(100, A, 1);
     story.invoke_acquire(1_000, B, 2);
     let (from, to) = (node_of(C), SERVER);
@@ -96,14 +91,12 @@ fn an_unrelated_partition_does_not_make_a_waiter_stuck() {
 
 #[test]
 fn lock_delay_keeps_a_waiter_stuck_without_an_owner() {
-    let mut story = Story::new();
+    let mut story = Story::held_by_a();
     story.lock().lock_delay_ns = 15_000 * MS;
-    story.takes(0, A, 1);
     let wait = story.invoke_acquire(5_000, B, 2);
     story.expires(10_001, 1);
-    let block = |blocked| Event::Block(Block { server: SERVER, lock: LOCK, blocked });
-    story.record(10_001, block(true));
-    story.record(25_001, block(false));
+    story.blocks(10_001, true);
+    story.blocks(25_001, false);
     story.granted(26_000, &wait);
     story.acknowledge_grant(26_000, &wait, 36_000, Some(2));
     let analysis = story.analyse();

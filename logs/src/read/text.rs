@@ -154,7 +154,9 @@ impl Text {
             let line = Line::of(frame);
             own.steps_back.extend(clock.goes_back(&line, options).then_some(number));
             let reading = match &self.dialect {
-                Dialect::Patterns(patterns) => patterns.read(&line, options, &mut seen),
+                Dialect::Patterns(patterns) => {
+                    patterns.read(&line, options, &mut seen).map_err(|cause| Error::at(number, cause))?
+                }
                 Dialect::Library(library) => library::read(*library, (number, &line), &self.ends, options),
                 Dialect::Records if !line.json.is_empty() => Reading::Records(vec![line.whole()]),
                 Dialect::Records | Dialect::Unknown => line.unmatched(&seen.locks),

@@ -275,6 +275,30 @@ fn a_leader_that_goes_on_after_a_failed_renewal_has_no_known_end() {
     assert!(working.blind_spots.concat().contains("--allow unreleased-holds"), "{:?}", working.blind_spots);
     assert!(passes(&log(&[(20, "Flushing logs")])));
     assert!(passes(&log(&[(21, "stopped leading"), (30, "Serving metrics")])));
+
+    let lost = (21, "leaderelection lost");
+    assert!(!passes(&log(&[lost, (23, "Reconciled b"), (30, "Reconciled c")])));
+    assert!(passes(&log(&[lost, (21, "Flushing logs")])));
+    assert!(passes(&log(&[lost, (21, "stopped leading"), (30, "Serving metrics")])));
+    let restart = [lost, (30, "Starting up"), (35, "attempting to acquire leader lease ns/x...")];
+    assert!(passes(&log(&restart)));
+}
+
+#[test]
+fn a_pattern_must_not_make_one_lock_of_two() {
+    let log = |second: &str| {
+        let events = [
+            ("[a] Obtained", "x-1"),
+            ("[a] Dropped", second),
+            ("[b] Obtained", "x-1"),
+            ("[b] Dropped", "x-1"),
+        ];
+        let line = |(second, (event, lock))| format!("2025-03-04 10:00:0{second} INFO {event} lock {lock}\n");
+        application(&events.into_iter().enumerate().map(line).collect::<String>(), |_| {})
+    };
+    assert!(passes(&log("x-1.").unwrap()));
+    let error = log("x-2").unwrap_err();
+    assert!(error.contains("line 2: the pattern reads both `x-1` and `x-2` as the lock `x`"), "{error}");
 }
 
 #[test]

@@ -51,7 +51,7 @@ pub(super) struct Ends {
 /// The time for which a program may go on logging while it stops to lead, in seconds.
 const STOPPING_MAX: f64 = 1.0;
 
-/// The latest line of an elector since its renewal failed.
+/// The latest line of an elector since its renewal failed, or the line on which it lost the election.
 #[derive(Clone, Copy)]
 struct Failure {
     line: u64,
@@ -66,6 +66,12 @@ impl Failure {
     fn at(line: u64, time: Option<f64>, has_stopped: bool) -> Self {
         Failure { line, time, has_stopped, goes_on: false }
     }
+
+    /// Notes that the program has logged something else.
+    fn continue_at(&mut self, time: Option<f64>) {
+        let is_late = time.zip(self.time).is_some_and(|(now, then)| now - then > STOPPING_MAX);
+        self.goes_on |= is_late && !self.has_stopped;
+    }
 }
 
 impl Ends {
@@ -79,7 +85,15 @@ impl Ends {
         // The leases that the writer holds.
         let (mut held, mut is_known) = (BTreeMap::<String, Option<Failure>>::new(), false);
         let mut is_running = None;
+        // The leases that it has declared lost. The process then exits, so later lines must be those of its restart.
+        let mut lost: Option<(Failure, Vec<String>)> = None;
         for Entry { line, time, step, lock } in entries {
+            match (step, &mut lost) {
+                (Step::Other | Step::Aftermath, _) | (_, None) => {}
+                (Step::Stop, Some((failure, _))) if !failure.goes_on => failure.has_stopped = true,
+                (Step::Stop, _) => self.locks.extend(lost.take().map(|(_, locks)| (line, locks))),
+                _ => self.locks.extend(lost.take().map(|(failure, locks)| (failure.line, locks))),
+            }
             match step {
                 Step::Start => is_running = Some(true),
                 Step::Exit => is_running = is_running.and(Some(false)),
@@ -89,9 +103,8 @@ impl Ends {
             match (step, lock) {
                 (Step::Lost | Step::Exit, _) => {
                     self.unnamed.extend((step == Step::Lost && !is_known).then_some(line));
-                    self.locks.extend(
-                        (!held.is_empty()).then(|| (line, std::mem::take(&mut held).into_keys().collect())),
-                    );
+                    let locks = Vec::from_iter(std::mem::take(&mut held).into_keys());
+                    lost = (!locks.is_empty()).then(|| (Failure::at(line, time, step == Step::Exit), locks));
                 }
                 (Step::Aftermath | Step::Stop, lock) => {
                     let named = held.iter_mut().filter(|it| lock.as_ref().is_none_or(|lock| lock == it.0));
@@ -100,10 +113,8 @@ impl Ends {
                         .for_each(|it| *it = Failure::at(line, time, step == Step::Stop || it.has_stopped));
                 }
                 (Step::Other, _) => {
-                    for failure in held.values_mut().flatten().filter(|it| !it.has_stopped) {
-                        failure.goes_on |=
-                            time.zip(failure.time).is_some_and(|(now, then)| now - then > STOPPING_MAX);
-                    }
+                    let failures = held.values_mut().flatten().chain(lost.iter_mut().map(|it| &mut it.0));
+                    failures.for_each(|it| it.continue_at(time));
                 }
                 (_, None) => {}
                 (_, Some(lock)) => {
@@ -118,6 +129,9 @@ impl Ends {
             }
         }
         held.into_iter().for_each(|(lock, failure)| self.end(lock, failure));
+        self.locks.extend(
+            lost.filter(|(failure, _)| !failure.goes_on).map(|(failure, locks)| (failure.line, locks)),
+        );
     }
 
     fn end(&mut self, lock: String, failure: Option<Failure>) {

@@ -154,7 +154,8 @@ impl fmt::Display for Library {
 pub(super) fn ends(source: &Source<'_>, options: &Options) -> Result<Ends> {
     // Most logs have no failed renewal, and then their other lines need not be taken apart.
     let is_failure = &mut |_, frame: &Frame| {
-        if Message::find(&frame.text).is_some_and(|it| it.step == Step::Fail) { STOP } else { CONTINUE }
+        let step = Message::find(&frame.text).map(|it| it.step);
+        if matches!(step, Some(Step::Fail | Step::Lost)) { STOP } else { CONTINUE }
     };
     let has_failure = unwrap(source.open()?, &mut Assumptions::default(), is_failure)?.is_break();
     let mut writers = BTreeMap::<Vec<String>, Vec<Entry>>::new();

@@ -1,11 +1,12 @@
 //! `--pattern`: regular expressions whose named groups are the fields of a record.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use regex::{Captures, Regex};
 
 use super::line::Line;
 use super::{Fields, Reading};
+use crate::assumptions::quoted;
 use crate::error::{Error, Result};
 use crate::options::{Field, Options};
 use crate::pattern::pattern;
@@ -35,6 +36,8 @@ pub(super) struct Seen {
     pub(super) locks: BTreeSet<String>,
     /// The writers that the headers of those lines name.
     writers: BTreeSet<String>,
+    /// The rest of the word in which each lock's name first ended, if the pattern ended there too.
+    endings: BTreeMap<String, String>,
 }
 
 impl Seen {
@@ -47,6 +50,31 @@ impl Seen {
         let found = regex.captures(&line.message).filter(|it| self.locks.contains(&it["lock"]))?;
         let writer = summary(&line.writer(&line.message[..found.get_match().start()]));
         self.writers.contains(&writer).then_some((regex, &line.message, found))
+    }
+
+    /// Checks that a pattern does not make one lock of two by stopping within their names, as `\w+` does in `job-1` and
+    /// `job-2`. A release of one would end a hold of the other.
+    fn check_name(&mut self, text: &str, found: &Captures<'_>) -> Result<(), String> {
+        let Some(lock) = found.name("lock").filter(|it| it.end() == found.get_match().end()) else {
+            return Ok(());
+        };
+        let ending =
+            pattern!(r"^(?:[/.:-]?[A-Za-z0-9_])*").find(&text[lock.end()..]).map_or("", |it| it.as_str());
+        let name = lock.as_str();
+        match self.endings.get(name) {
+            Some(first) if first != ending => Err(format!(
+                "the pattern reads both {} and {} as the lock {}; capture the whole name, as in (?<lock>\\S+), or \
+                 match the rest after the group if it is no part of the name",
+                quoted(&format!("{name}{first}")),
+                quoted(&format!("{name}{ending}")),
+                quoted(name),
+            )),
+            None if self.endings.len() < LOCKS_MAX => {
+                self.endings.insert(name.to_owned(), ending.to_owned());
+                Ok(())
+            }
+            _ => Ok(()),
+        }
     }
 
     /// Returns `true` if the text after the name of a lock goes on to a second one, as in `orders and invoices`.
@@ -77,7 +105,12 @@ impl Patterns {
     }
 
     /// Applies the first pattern that matches the message, or else the whole of a JSON line.
-    pub(super) fn read<'l>(&'l self, line: &'l Line<'_>, options: &Options, seen: &mut Seen) -> Reading<'l> {
+    pub(super) fn read<'l>(
+        &'l self,
+        line: &'l Line<'_>,
+        options: &Options,
+        seen: &mut Seen,
+    ) -> Result<Reading<'l>, String> {
         let (message, whole) = (&*line.message, &*line.frame.text);
         let others = [Some(&whole[line.frame.stamp_bytes..]), Some(whole), line.frame.raw.as_deref()]
             .map(|it| it.filter(|it| it.len() != message.len()));
@@ -87,10 +120,10 @@ impl Patterns {
             .iter()
             .find_map(|regex| texts().find_map(|text| Some((regex, text, regex.captures(text)?))));
         let Some((regex, text, found)) = matched.or_else(|| seen.renewal(line)) else {
-            return line.unmatched(&seen.locks);
+            return Ok(line.unmatched(&seen.locks));
         };
         if found.name(IGNORE).is_some() {
-            return Reading::Ignored("matching `ignore`");
+            return Ok(Reading::Ignored("matching `ignore`"));
         }
         let mut fields = groups(regex, &found);
         let meaning = |name: &Datum<'_>| name.text().and_then(Meaning::of).map(|it| it.field);
@@ -140,9 +173,10 @@ impl Patterns {
                 .any(|it| it.name(IGNORE).is_none() && suggests_operation(it.get_match().as_str(), || true))
         };
         if is_operation(before) || is_operation(after) || seen.lists_another(after) {
-            return Reading::Partial(fields);
+            return Ok(Reading::Partial(fields));
         }
-        Reading::Records(vec![fields])
+        seen.check_name(text, &found)?;
+        Ok(Reading::Records(vec![fields]))
     }
 }
 

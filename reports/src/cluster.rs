@@ -10,6 +10,7 @@ use fencepost_checker::history::{Entry, Event, Header, Nemesis};
 use fencepost_models::catalogue::LOCKS;
 use fencepost_models::harness::config::RunConfig;
 use fencepost_models::harness::run::{self, RunOutput};
+use fencepost_models::internal::NodeRole;
 use fencepost_models::recording::inspection::Sample;
 use serde::{Serialize, Serializer};
 
@@ -153,14 +154,17 @@ fn nodes(header: &Header) -> Vec<Node> {
     // A built-in family lists its lock servers first, and any other node supports them.
     let firsts = || LOCKS.iter().filter_map(|lock| lock.family.aims.nodes.first()).map(|it| stem(it.name));
     let servers = header.nodes.iter().map(|name| stem(name)).find(|name| firsts().any(|it| it == *name));
-    let kind = |node: u32, name: &str| match stem(name) {
-        _ if header.workers.iter().any(|worker| worker.node.0 == node) => "client",
-        "ledger" | "downstream" => "resource",
-        "pgbouncer" => "proxy",
-        other if servers.is_some_and(|it| it != other) => "monitor",
-        _ => SERVER,
+    let node = |(name, role): (&String, NodeRole)| {
+        let kind = match role {
+            NodeRole::Client => "client",
+            NodeRole::Ledger | NodeRole::Downstream => "resource",
+            NodeRole::Pooler => "proxy",
+            NodeRole::Server if servers.is_some_and(|it| it != stem(name)) => "monitor",
+            NodeRole::Server => SERVER,
+        };
+        Node { name: name.clone(), kind }
     };
-    (0..).zip(&header.nodes).map(|(node, name)| Node { name: name.clone(), kind: kind(node, name) }).collect()
+    header.nodes.iter().zip(NodeRole::all(header)).map(node).collect()
 }
 
 fn cuts(entries: &[Entry]) -> Vec<Cut> {

@@ -12,8 +12,10 @@ use fencepost_scenarios::expectation::{Count, Measure};
 use fencepost_scenarios::verdict::{Basis, LockVerdict, Standing, Verdicts, common_fences, unfinished_runs};
 use fencepost_scenarios::{Explanation, LinearizabilityCounts, Results, RowResult, Scenario};
 
+use crate::document::Block;
 use crate::grouping::{group, locks_by};
 use crate::numbers::grouped;
+use crate::numbers::with_units;
 
 /// Returns the number of lost, double and phantom debits in a row.
 pub(crate) fn wrong_debits(row: &RowResult) -> u64 {
@@ -151,6 +153,12 @@ pub(crate) struct CleanNote {
     pub(crate) text: String,
     /// A command with which these locks fail.
     pub(crate) command: Option<String>,
+}
+
+impl CleanNote {
+    pub(crate) fn blocks(self) -> impl Iterator<Item = Block> {
+        [Block::line(with_units(&self.text))].into_iter().chain(self.command.map(Block::Command))
+    }
 }
 
 /// Explains every clean lock.

@@ -3,7 +3,7 @@
 
 use std::time::Duration;
 
-use crate::signal::Label;
+use crate::signal::{Label, Signal};
 
 /// A label and its sentences. One without a sentence is left out.
 pub(crate) type Term = (&'static str, Vec<String>);
@@ -22,6 +22,8 @@ pub(crate) enum Block {
         lead: Label,
         text: String,
     },
+    /// One statement in a list of results, in parts that each have their colour, and the blocks that qualify it.
+    Line(Vec<Label>, Vec<Block>),
     /// A paragraph of secondary importance.
     Note(String),
     /// A list with the blocks of each item.
@@ -40,6 +42,8 @@ pub(crate) enum Block {
         language: &'static str,
         text: String,
     },
+    /// A shell command, which a terminal breaks between its flags.
+    Command(String),
     /// Shell commands, each after its purpose.
     Commands(Vec<(&'static str, String)>),
     /// Content that is collapsed where the format allows it. `about` follows the summary.
@@ -52,6 +56,8 @@ pub(crate) enum Block {
     Tabs {
         label: &'static str,
         sections: Vec<(String, Section)>,
+        /// Whether a printout has all sections, instead of the selected one.
+        prints_all: bool,
     },
     /// Blocks that a wide page shows side by side.
     Columns(Vec<Block>),
@@ -70,12 +76,19 @@ pub(crate) struct Section {
     pub(crate) number: Option<usize>,
     /// The heading. If it is empty, the blocks count as part of the enclosing section.
     pub(crate) title: String,
+    /// The result that a page shows beside the heading.
+    pub(crate) badge: Option<Label>,
     pub(crate) blocks: Vec<Block>,
 }
 
 impl Section {
     pub(crate) fn new(title: impl Into<String>, blocks: Vec<Block>) -> Section {
         Section { title: title.into(), blocks, ..Section::default() }
+    }
+
+    /// Returns the last section of a page, which a printout shows expanded.
+    pub(crate) fn appendix(blocks: Vec<Block>) -> Block {
+        Block::Section(Section { id: Some("details".to_owned()), ..Section::new("Details", blocks) })
     }
 
     /// Returns the number as it precedes the title, or nothing.
@@ -131,6 +144,28 @@ impl Block {
 
     pub(crate) fn led(lead: impl Into<Label>, text: impl Into<String>) -> Block {
         Block::Paragraph { lead: lead.into(), text: text.into() }
+    }
+
+    pub(crate) fn line(text: impl Into<Label>) -> Block {
+        Block::outline(text, [])
+    }
+
+    pub(crate) fn lines(texts: impl IntoIterator<Item = impl Into<Label>>) -> Vec<Block> {
+        texts.into_iter().map(Block::line).collect()
+    }
+
+    pub(crate) fn outline(text: impl Into<Label>, blocks: impl IntoIterator<Item = Block>) -> Block {
+        Block::Line(vec![text.into()], blocks.into_iter().collect())
+    }
+
+    /// Returns a line that opens with a result, such as `ok`.
+    pub(crate) fn result(word: &str, signal: Signal, text: String, blocks: Vec<Block>) -> Block {
+        Block::Line(vec![Label::new(word, signal), text.into()], blocks)
+    }
+
+    /// Returns a problem, with the command that replays it.
+    pub(crate) fn problem(text: impl Into<Label>, replay: Option<String>) -> Block {
+        Block::outline(text, replay.map(|command| Block::code("sh", command)))
     }
 
     /// Returns a list with one paragraph for each item.

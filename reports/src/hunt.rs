@@ -118,7 +118,11 @@ pub(crate) fn details(finding: &Finding) -> Vec<String> {
 /// Returns the section on the finding with this 1-based number: its [`details`], followed by `more`.
 pub(crate) fn section(finding: &Finding, number: usize, more: impl IntoIterator<Item = Block>) -> Section {
     let blocks = [Block::bullets(details(finding))].into_iter().chain(more).collect();
-    Section { id: Some(format!("finding-{number}")), number: Some(number), title: heading(finding), blocks }
+    Section {
+        id: Some(format!("finding-{number}")),
+        number: Some(number),
+        ..Section::new(heading(finding), blocks)
+    }
 }
 
 /// Returns the path of a scenario file: in the directory of `--save`, or else in the current one.

@@ -3,6 +3,7 @@
 use fencepost_scenarios::fault::is_again;
 use fencepost_scenarios::fault::strike::can_strike;
 use fencepost_scenarios::fault::telling::{in_full, in_words};
+use fencepost_scenarios::internal::unused_in;
 use fencepost_scenarios::parameters::Origin;
 use fencepost_scenarios::{Results, RowResult, Scenario};
 
@@ -31,6 +32,7 @@ pub(crate) fn injected(scenario: &Scenario, results: &Results) -> Vec<String> {
         lines.push(format!("Overridden{scaled}: {}.", overridden.join(", ")));
     }
     lines.extend(scenario.client_notes(&results.rows.iter().map(|it| it.row.lock).collect::<Vec<_>>()));
+    lines.extend(unused_in(scenario, results));
     if results.rows.iter().all(|row| scenario.parameters_of(row.row.lock).clients().high == 1) {
         lines.push("There is only one client, so the lock is never contended.".to_owned());
     }
@@ -38,7 +40,10 @@ pub(crate) fn injected(scenario: &Scenario, results: &Results) -> Vec<String> {
     let counts = results.rows.iter().filter_map(|row| Some((rarest(row)?, row.seeds)));
     let (fired, runs) = counts.fold((0, 0), |sum, row| (sum.0 + row.0, sum.1 + row.1));
     if fired < runs {
-        lines.push(format!("A fault fired in {} of {} runs.", grouped(fired), grouped(runs)));
+        let has_several =
+            results.rows.iter().any(|row| row.faults.iter().filter(|it| it.applies).count() > 1);
+        let fault = if has_several { "The rarest fault" } else { "A fault" };
+        lines.push(format!("{fault} fired in {} of {} runs.", grouped(fired), grouped(runs)));
     }
     lines
 }

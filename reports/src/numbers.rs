@@ -99,6 +99,22 @@ pub fn wrapped(text: &str, width: usize, first: &str, rest: &str) -> String {
     textwrap::fill(text, options).replace('\u{a0}', " ")
 }
 
+/// Joins text into one line, with a no-break space between each number and its unit.
+pub(crate) fn with_units(text: &str) -> String {
+    let mut line = String::new();
+    let mut after_number = false;
+    for word in text.split_ascii_whitespace() {
+        let unit = word.trim_end_matches(|c: char| c.is_ascii_punctuation() && c != '%');
+        let is_unit = ["ns", "us", "ms", "s", "min", "h", "%"].contains(&unit);
+        if !line.is_empty() {
+            line.push(if after_number && is_unit { '\u{a0}' } else { ' ' });
+        }
+        line += word;
+        after_number = word.ends_with(|c: char| c.is_ascii_digit());
+    }
+    line
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

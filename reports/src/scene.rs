@@ -29,7 +29,7 @@ pub(crate) struct Span {
 }
 
 /// The timeline of one node.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Default)]
 pub(crate) struct Lane {
     pub(crate) name: String,
     pub(crate) kind: Kind,
@@ -49,9 +49,10 @@ pub(crate) struct Lane {
 }
 
 /// The kinds of lane, from top to bottom.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Kind {
     Client,
+    #[default]
     Server,
     Resource,
 }
@@ -152,17 +153,7 @@ impl Scene {
 
 impl Lane {
     fn new(name: &str) -> Lane {
-        Lane {
-            name: name.to_owned(),
-            kind: Kind::Server,
-            believed: Vec::new(),
-            owned: Vec::new(),
-            impairments: Vec::new(),
-            steps: Vec::new(),
-            writes: Vec::new(),
-            reads: Vec::new(),
-            led: Vec::new(),
-        }
+        Lane { name: name.to_owned(), ..Lane::default() }
     }
 }
 

@@ -36,7 +36,7 @@ impl Signal {
 }
 
 /// A text, and the signal that colours it. Text without a signal stays plain.
-#[derive(Clone, Debug, Default)]
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Label {
     pub(crate) text: String,
     pub(crate) signal: Option<Signal>,

@@ -18,3 +18,4 @@ pub mod selection;
 pub(crate) mod setup;
 pub mod storage;
 pub(crate) mod template;
+pub(crate) mod unused;

@@ -1,12 +1,13 @@
 //! Items for the other crates of Fencepost. They are not offered to users, and change without notice.
 
 use fencepost_checker::history::{Nemesis, NodeId};
+use fencepost_models::client::lock::LockInfo;
 use fencepost_models::internal::Notes;
-use fencepost_models::internal::advice::Hazard;
 
 use crate::batch::hunt::Finding;
 use crate::batch::review::{Assessment, Design, FaultTest, Outage};
 use crate::verdict::Case;
+use crate::{Results, Scenario};
 
 pub use crate::advice::remedy::cure::cure;
 pub use crate::batch::review::diagnosis::{DataHarm, LockDefect, data_harm, lock_defect};
@@ -19,11 +20,6 @@ pub use crate::verdict::run::{RunVerdict, exit_of_history, has_data};
 /// Returns the notes of a case's models. This runs the simulation again.
 pub fn notes(case: &Case<'_>) -> Notes {
     case.notes()
-}
-
-/// Returns `true` if a setting of the design could prevent the hazard, and does not.
-pub fn is_exposed(design: &Design, hazard: Hazard) -> bool {
-    design.safeguards().is_exposed_to(hazard)
 }
 
 /// Returns `true` if the design's lock ignores this setting.
@@ -64,4 +60,14 @@ pub fn not_faced<'a>(changed: &'a Assessment, original: &Assessment) -> Vec<&'a 
 /// Returns `true` if a hunt's finding is a lock that no client obtains again.
 pub fn is_stuck_lock(finding: &Finding) -> bool {
     finding.is_stuck_lock()
+}
+
+/// States each server setting that changes none of `locks`.
+pub fn unused_settings(scenario: &Scenario, locks: &[&'static LockInfo]) -> Vec<String> {
+    scenario.unused_settings(locks)
+}
+
+/// States each general parameter that none of the rows uses, and each fault that ends as it begins.
+pub fn unused_in(scenario: &Scenario, results: &Results) -> Vec<String> {
+    scenario.unused_in(&Vec::from_iter(results.rows.iter().map(|it| it.row)))
 }

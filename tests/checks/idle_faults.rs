@@ -125,3 +125,38 @@ fn the_same_faults_count_where_they_have_an_effect() {
         assert_eq!(code, 0, "{text}");
     }
 }
+
+#[test]
+fn a_pause_of_no_length_is_named() {
+    for command in ["suite", "scenario"] {
+        let (_, text) = run("idle-empty", command, "'redis'", &PAUSE.replace("'1s'", "'0s'"));
+        assert!(text.contains("A fault lasts 0 s, so it tests nothing"), "{text}");
+        assert!(!run("idle-empty", command, "'redis'", PAUSE).1.contains("lasts 0 s"));
+    }
+}
+
+#[test]
+fn a_migration_after_the_last_job_is_inconclusive() {
+    let run = |at| {
+        let command = format!("scenario --set cluster_migration=completed --set cluster_migration_at={at}");
+        run("idle-migration", &command, "'redis-cluster'", PAUSE)
+    };
+    let (code, text) = run("1h");
+    assert!(code == 5 && text.contains("every run ended before the slot's migration"), "{text}");
+    assert_eq!(run("1s").0, 0);
+}
+
+#[test]
+fn a_parameter_that_no_row_uses_is_named() {
+    for (lock, flags, is_named) in [
+        ("'redis'", "--set lock_at_least=1s", true),
+        ("'redis'", "--set lock_at_least=1s --workload tick", false),
+        ("'redis'", "--set redis_fsync=1s", true),
+        ("'redis-sentinel'", "--set redis_fsync=10ms", false),
+        ("'postgres-for-update'", "--set fsync=1s", true),
+        ("'redis'", "--set fsync=10ms", false),
+    ] {
+        let (_, text) = run("idle-parameter", &format!("scenario {flags}"), lock, PAUSE);
+        assert_eq!(text.contains("has no effect here"), is_named, "{text}");
+    }
+}

@@ -81,8 +81,9 @@ fn a_zero_without_evidence_is_neither_green_nor_recommended() {
 #[test]
 fn each_example_is_shrunk_and_its_command_replays_it() {
     let html = scenario_report("gc-pause --lock=consul --library=redisson --workload=ledger --set=work=2s");
+    let (_, panels) = html.split_once("class=\"panels\"").unwrap();
     let (commands, runs) =
-        (texts(&html, "class=\"command\">", "</code>"), texts(&html, "class=\"steps\">", "</ol>"));
+        (texts(panels, "class=\"command\">", "</code>"), texts(panels, "class=\"steps\">", "</ol>"));
     assert_eq!(runs.len(), 4, "a failing and a fixed run for each lock");
     for (command, steps) in commands.iter().zip(&runs) {
         assert!(command.contains("--set clients=2 --set jobs=1"), "{command}");

@@ -40,6 +40,14 @@ pub struct LockInfo {
     pub data: DataPlacement,
 }
 
+impl LockInfo {
+    /// Returns the entry of a lock with tokens, whose client renews its lease and checks its deadline before each write.
+    pub(crate) const fn new(family: &'static Family, name: &'static str, summary: &'static str) -> LockInfo {
+        let (check, data) = (CheckDepth::BeforeWrite, DataPlacement::Elsewhere);
+        LockInfo { name, family, summary, tokens: true, check, renews: true, slip: None, data }
+    }
+}
+
 /// The location of the data that a lock protects.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum DataPlacement {

@@ -60,15 +60,21 @@ pub struct Advice {
     needs: Option<(&'static Setting, &'static [&'static str])>,
     /// The faults that use the setting even if what it needs is missing.
     faults: &'static [&'static SystemFault],
-    exemption: Option<Exemption>,
+    /// The locks that do so.
+    users: Option<Locks>,
+    /// The locks that always ignore it.
+    exemption: Option<Locks>,
+    /// If the setting is the time of an event that the system injects, a noun phrase for that event.
+    pub event: Option<&'static str>,
 }
 
-/// The locks that ignore a setting: a plural noun phrase, and the test for one.
-type Exemption = (&'static str, fn(&LockInfo) -> bool);
+/// Some of the locks: a plural noun phrase, and the test for one. For a library, it is given the lock that models it.
+type Locks = (&'static str, fn(&LockInfo) -> bool);
 
 impl Advice {
     pub(crate) const fn on(setting: &'static Setting) -> Advice {
-        Advice { setting, safe: &[], instructions: &[], needs: None, faults: &[], exemption: None }
+        let (needs, users, exemption, event) = (None, None, None, None);
+        Advice { setting, safe: &[], instructions: &[], needs, faults: &[], users, exemption, event }
     }
 
     /// Declares the values that prevent each hazard. The first is the one to propose.
@@ -91,7 +97,17 @@ impl Advice {
         Advice { faults, ..self }
     }
 
-    /// Declares the locks that ignore the setting. For a library, `test` is given the lock that models it.
+    /// Declares that the setting has an effect on these locks in any case.
+    pub(crate) const fn or_on(self, locks: &'static str, test: fn(&LockInfo) -> bool) -> Advice {
+        Advice { users: Some((locks, test)), ..self }
+    }
+
+    /// Declares that the setting is the time of an event. Runs that end before it have not tested the event.
+    pub(crate) const fn schedules(self, event: &'static str) -> Advice {
+        Advice { event: Some(event), ..self }
+    }
+
+    /// Declares the locks that ignore the setting.
     pub(crate) const fn except(self, locks: &'static str, test: fn(&LockInfo) -> bool) -> Advice {
         Advice { exemption: Some((locks, test)), ..self }
     }
@@ -110,12 +126,13 @@ impl Advice {
     /// Returns a clause on why a run ignores the setting, or `None` if it does not.
     pub fn why_ignored(&self, config: &RunConfig) -> Option<String> {
         let RunConfig { lock, settings, faults, .. } = config;
-        if let Some((locks, test)) = self.exemption
-            && test(lock.declared_profile().base.unwrap_or(lock))
-        {
+        let includes_lock = |(_, test): &Locks| test(lock.declared_profile().base.unwrap_or(lock));
+        if let Some((locks, _)) = self.exemption.filter(includes_lock) {
             return Some(format!("it does not apply to {locks}"));
         }
-        let (other, values) = self.needs.filter(|_| !self.faults.iter().any(|it| it.is_in(faults)))?;
+        let is_used_anyway =
+            self.users.as_ref().is_some_and(includes_lock) || self.faults.iter().any(|it| it.is_in(faults));
+        let (other, values) = self.needs.filter(|_| !is_used_anyway)?;
         let value = match other.kind {
             SettingKind::Choice(_) => settings.choice(other).to_owned(),
             SettingKind::Count | SettingKind::Duration => settings.count(other).to_string(),
@@ -126,8 +143,11 @@ impl Advice {
     /// Returns the sentences that the reference adds to the setting's own description.
     pub fn sentences(&self) -> Vec<String> {
         let faults = Vec::from_iter(self.faults.iter().map(|it| it.name));
-        let or =
-            if faults.is_empty() { String::new() } else { format!(", or the fault {}", as_code(&faults)) };
+        let or = match self.users {
+            Some((locks, _)) => format!(", except on {locks}"),
+            None if faults.is_empty() => String::new(),
+            None => format!(", or the fault {}", as_code(&faults)),
+        };
         let needs = self
             .needs
             .map(|(other, values)| format!("Needs `{}` to be {}{or}.", other.name, as_code(values)));

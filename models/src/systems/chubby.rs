@@ -15,14 +15,14 @@ mod server;
 use std::rc::Rc;
 use std::time::Duration;
 
-use fencepost_checker::history::{self, CheckDepth, LockId};
+use fencepost_checker::history::{self, LockId};
 use fencepost_sim::{FaultEvent, Node, World};
 
 pub use client::ChubbyLock;
 
 use crate::base::aims::{FaultTargets, NodeCount, NodeInfo};
 use crate::base::setting::Setting;
-use crate::client::lock::{DataPlacement, Family, LockInfo, Service, lease_declaration};
+use crate::client::lock::{Family, LockInfo, Service, lease_declaration};
 use crate::client::profile::{Lifetime, Profile};
 use crate::consensus::raft::Config;
 use crate::harness::advice::Advice;
@@ -65,26 +65,12 @@ const NO_DELAY: &str = "chubby-no-delay";
 
 /// The Chubby lock variants.
 pub const LOCKS: &[LockInfo] = &[
-    LockInfo {
-        name: "chubby",
-        family: &FAMILY,
-        summary: "Chubby lock with a lock-delay after session expiry; the token is the sequencer",
-        tokens: true,
-        check: CheckDepth::BeforeWrite,
-        renews: true,
-        slip: None,
-        data: DataPlacement::Elsewhere,
-    },
-    LockInfo {
-        name: NO_DELAY,
-        family: &FAMILY,
-        summary: "Chubby lock with no lock-delay",
-        tokens: true,
-        check: CheckDepth::BeforeWrite,
-        renews: true,
-        slip: None,
-        data: DataPlacement::Elsewhere,
-    },
+    LockInfo::new(
+        &FAMILY,
+        "chubby",
+        "Chubby lock with a lock-delay after session expiry; the token is the sequencer",
+    ),
+    LockInfo::new(&FAMILY, NO_DELAY, "Chubby lock with no lock-delay"),
 ];
 
 /// Returns the profile of one of the [`LOCKS`].

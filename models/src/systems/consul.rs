@@ -13,14 +13,14 @@ mod server;
 use std::rc::Rc;
 use std::time::Duration;
 
-use fencepost_checker::history::{self, CheckDepth, LockId, TokenOrigin};
+use fencepost_checker::history::{self, LockId, TokenOrigin};
 use fencepost_sim::{FaultEvent, Node, World};
 
 pub use client::ConsulLock;
 
 use crate::base::aims::{AFTER_ACQUIRE, FaultTargets, NodeCount, NodeInfo};
 use crate::base::setting::Setting;
-use crate::client::lock::{ClientMisuse, DataPlacement, Family, LockInfo, Service, lease_declaration};
+use crate::client::lock::{ClientMisuse, Family, LockInfo, Service, lease_declaration};
 use crate::client::profile::{Lifetime, Profile};
 use crate::consensus::DiskWait;
 use crate::consensus::raft::Config;
@@ -120,17 +120,7 @@ pub(crate) fn profile(lock: &LockInfo) -> Profile {
 }
 
 const fn lock(name: &'static str, summary: &'static str) -> LockInfo {
-    let (family, check) = (&FAMILY, CheckDepth::BeforeWrite);
-    LockInfo {
-        name,
-        family,
-        summary,
-        tokens: true,
-        check,
-        renews: true,
-        slip: None,
-        data: DataPlacement::Elsewhere,
-    }
+    LockInfo::new(&FAMILY, name, summary)
 }
 
 const fn misused_lock(name: &'static str, summary: &'static str, slip: ClientMisuse) -> LockInfo {

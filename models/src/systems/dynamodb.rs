@@ -13,14 +13,14 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use fencepost_checker::finding::{Blame, ClientBug};
-use fencepost_checker::history::{self, CheckDepth, LockId, TokenOrigin, WorkerId};
+use fencepost_checker::history::{self, LockId, TokenOrigin, WorkerId};
 use fencepost_sim::{FaultEvent, Node, NodeId, World};
 
 use super::kv::observer::Observer;
 use crate::base::policy::{Reconnect, UnansweredAcquire};
 use crate::base::setting::Setting;
 use crate::client::advice::KnownDefect;
-use crate::client::lock::{DataPlacement, Family, LockInfo, Service, lease_declaration};
+use crate::client::lock::{Family, LockInfo, Service, lease_declaration};
 use crate::client::profile::{Lifetime, Profile};
 use crate::harness::advice::{ANY, Advice};
 use crate::harness::config::RunConfig;
@@ -92,17 +92,8 @@ pub(crate) const LOCKS: &[LockInfo] = &[
 ];
 
 const fn lock(name: &'static str, summary: &'static str) -> LockInfo {
-    LockInfo {
-        name,
-        family: &FAMILY,
-        summary,
-        // An RVN is a random UUID.
-        tokens: false,
-        check: CheckDepth::BeforeWrite,
-        renews: true,
-        slip: None,
-        data: DataPlacement::Elsewhere,
-    }
+    // An RVN is a random UUID.
+    LockInfo { tokens: false, ..LockInfo::new(&FAMILY, name, summary) }
 }
 
 const HOLDS_ON: KnownDefect = KnownDefect {

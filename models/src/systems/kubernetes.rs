@@ -19,7 +19,7 @@ pub use client::LeaseLock;
 
 use crate::base::aims::{FaultTargets, NodeCount, NodeInfo};
 use crate::base::setting::Setting;
-use crate::client::lock::{ClientMisuse, DataPlacement, Family, LockInfo, Service, lease_declaration};
+use crate::client::lock::{ClientMisuse, Family, LockInfo, Service, lease_declaration};
 use crate::client::profile::{Lifetime, Profile};
 use crate::consensus::raft::Config;
 use crate::harness::config::RunConfig;
@@ -76,16 +76,7 @@ pub(crate) fn renew_deadline(config: &RunConfig) -> Duration {
 /// Builds a variant. The check is a timer, because `OnStoppedLeading` is called asynchronously during the
 /// work.
 const fn election(name: &'static str, summary: &'static str, slip: Option<ClientMisuse>) -> LockInfo {
-    LockInfo {
-        name,
-        family: &FAMILY,
-        summary,
-        tokens: true,
-        check: CheckDepth::Timer,
-        renews: true,
-        slip,
-        data: DataPlacement::Elsewhere,
-    }
+    LockInfo { check: CheckDepth::Timer, slip, ..LockInfo::new(&FAMILY, name, summary) }
 }
 
 /// Fault targets.

@@ -17,14 +17,14 @@ mod server;
 use std::marker::PhantomData;
 use std::rc::Rc;
 
-use fencepost_checker::history::{self, CheckDepth, LockId, TokenOrigin};
+use fencepost_checker::history::{self, LockId, TokenOrigin};
 use fencepost_sim::{FaultEvent, Node, NodeId, World};
 
 pub use adapter::KvLock;
 pub use api::Version;
 pub use client::{Item, Kv};
 
-use crate::client::lock::{DataPlacement, Family, LockInfo, Service, lease_declaration};
+use crate::client::lock::{Family, LockInfo, Service, lease_declaration};
 use crate::harness::config::RunConfig;
 use crate::harness::run::run_with;
 use crate::recording::availability::Availability;
@@ -38,16 +38,7 @@ use observer::Observer;
 /// Its holder renews the lease and checks its deadline before each write. Use struct update syntax to derive
 /// variants that do not.
 pub const fn kv_lock<L: KvLock>() -> LockInfo {
-    LockInfo {
-        name: L::NAME,
-        family: &KvService::<L>::FAMILY,
-        summary: L::SUMMARY,
-        tokens: L::TOKENS,
-        check: CheckDepth::BeforeWrite,
-        renews: true,
-        slip: None,
-        data: DataPlacement::Elsewhere,
-    }
+    LockInfo { tokens: L::TOKENS, ..LockInfo::new(&KvService::<L>::FAMILY, L::NAME, L::SUMMARY) }
 }
 
 struct KvService<L> {

@@ -45,6 +45,7 @@ pub use replicated::{LOCKS as SENTINEL_LOCKS, RedisSentinel};
 use crate::base::aims::{AFTER_ACQUIRE, FaultTargets, NodeCount, NodeInfo, PRIMARY, Point, SERVERS};
 use crate::base::setting::Setting;
 use crate::base::setting::settings;
+use crate::client::lock::lease_declaration;
 use crate::client::lock::{Family, LockInfo, Service};
 use crate::harness::advice::Advice;
 use crate::harness::config::RunConfig;
@@ -132,16 +133,6 @@ impl Service for Redis {
 
 /// Returns the guarantees that all Redis locks declare in the history.
 fn declaration(lock: LockId, config: &RunConfig, tokens: TokenOrigin) -> history::Lock {
-    history::Lock {
-        name: lock_key(lock).to_string(),
-        service: true,
-        ttl_ns: config.lease.as_nanos() as u64,
-        // The maximum slew rate of an NTP daemon.
-        clock_rate_bound_ppm: 500,
-        // Deadlines are whole wall-clock milliseconds.
-        granularity_ns: 1_000_000,
-        lock_delay_ns: 0,
-        by_session: false,
-        tokens,
-    }
+    // Deadlines are whole wall-clock milliseconds.
+    history::Lock { granularity_ns: 1_000_000, tokens, ..lease_declaration(&lock_key(lock), config.lease) }
 }

@@ -45,10 +45,9 @@ fn verdict(review: &Review, program: &Program) -> TestStatus {
 }
 
 fn status(cell: &table::Cell) -> TestStatus {
-    let is_outage = [table::STALLS, table::TOO_SLOW].contains(&&*cell.short.text);
     match cell.short.signal {
         Some(Signal::Fail) => TestStatus::Failed(Problem::new(
-            if is_outage { "liveness" } else { "safety" },
+            if cell.is_outage { "liveness" } else { "safety" },
             cell.meaning,
             None,
         )),

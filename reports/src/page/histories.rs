@@ -1,6 +1,5 @@
 //! The HTML page for saved runs and external histories.
 
-use askama::Template;
 use fencepost_checker::history::{Entry, Header};
 use fencepost_checker::{Analysis, Finding};
 use fencepost_linear::judge::{Judgement, Verdict};
@@ -13,25 +12,16 @@ use fencepost_scenarios::saved::Labels;
 
 use super::exhibit::{Exhibit, Run, outcome};
 use super::legend::legend;
+use super::operations;
 use super::pair::Pair;
-use super::parts::{Badge, Headline};
+use super::parts::{Badge, Headline, document};
 use super::picture::responsive;
-use super::{Frame, SCRIPT, operations};
+use crate::document::{Block, Row, Section};
 use crate::scene::Scene;
 use crate::signal::Signal;
 use crate::story::Story;
 use crate::story::wording::capitalised;
-use crate::terminal::check::{self, Native, View};
-
-#[derive(Template)]
-#[template(path = "histories.html")]
-struct Page {
-    title: String,
-    headline: Headline,
-    parts: Vec<Part>,
-    differences: Vec<[String; 3]>,
-    frame: Frame,
-}
+use crate::terminal::check::{self, Native};
 
 /// The section for one history.
 #[derive(Default)]
@@ -40,10 +30,8 @@ pub struct Part {
     /// A caveat for the reader, or empty.
     note: String,
     verdict: Badge,
-    pictures: Vec<String>,
-    text: String,
-    run: Option<Pair>,
-    /// The labelled figures by which two saved runs are compared.
+    blocks: Vec<Block>,
+    /// The labelled figures by which two saved runs are compared. Other histories have none.
     figures: Vec<(&'static str, String)>,
 }
 
@@ -89,37 +77,28 @@ impl Part {
             note,
             verdict,
             figures: figures(run),
-            run: Some(Pair::single(exhibit)),
-            ..Part::default()
+            blocks: vec![Block::Figure(Pair::single(exhibit).to_string())],
         }
     }
 
     /// Builds the section for a Fencepost history without its `run.json`.
     pub fn own(name: &str, header: &Header, entries: &[Entry], analysis: &Analysis) -> Part {
-        let verdict = verdict_label(analysis);
         let worst: Option<&Finding> = analysis.findings.first();
         let scene = Scene::of(header, entries, analysis, worst, worst.map(|it| it.time_ns).into_iter());
-        let view = View { width: 110, colour: false, is_short: false };
-        Part {
-            name: name.to_owned(),
-            verdict,
-            pictures: vec![responsive(&scene, "own"), legend(&scene)],
-            text: Native::new(analysis, Some((header, entries))).render(name, view),
-            ..Part::default()
-        }
+        let report = Native::new(analysis, Some((header, entries))).document(name, false);
+        Part::new(name, verdict_label(analysis), [responsive(&scene, "own"), legend(&scene)], report)
+    }
+
+    fn new(name: &str, verdict: Badge, pictures: impl IntoIterator<Item = String>, report: Block) -> Part {
+        let blocks = pictures.into_iter().map(Block::Figure).chain([report]).collect();
+        Part { name: name.to_owned(), verdict, blocks, ..Part::default() }
     }
 
     /// Builds the section for a history that was checked against a model.
     pub fn judged(name: &str, judgement: &Judgement) -> Part {
         let verdict = status_label(Status::of(&judgement.verdict));
-        let view = View { width: 110, colour: false, is_short: false };
-        Part {
-            name: name.to_owned(),
-            verdict,
-            pictures: counterexample(judgement, &LineLabels::default()).into_iter().collect(),
-            text: check::text(name, judgement, view),
-            ..Part::default()
-        }
+        let picture = counterexample(judgement, &LineLabels::default());
+        Part::new(name, verdict, picture, check::document(name, judgement, false))
     }
 
     /// Builds the section for a history that its clients recorded.
@@ -145,18 +124,15 @@ impl Part {
             None => Default::default(),
         };
         pictures.extend(report.judgements().filter_map(|it| counterexample(it, &report.labels)));
-        let text = check::render(name, report, View { width: 110, colour: false, is_short: false }, None);
-        Part { name: name.to_owned(), note, verdict, pictures, text, ..Part::default() }
+        Part {
+            note,
+            ..Part::new(name, verdict, pictures, check::recorded_document(name, report, false, None))
+        }
     }
 
     /// Builds the section for a history that got no verdict.
     pub fn unchecked(name: &str, why: &str) -> Part {
-        Part {
-            name: name.to_owned(),
-            verdict: Badge::new(Signal::Unknown, "Not checked"),
-            text: why.to_owned(),
-            ..Part::default()
-        }
+        Part::new(name, Badge::new(Signal::Unknown, "Not checked"), [], Block::code("text", why))
     }
 
     /// Adds caveats, such as the conditions of a measurement.
@@ -175,7 +151,7 @@ impl Part {
             (Exit::Inconclusive, Signal::Pass) => self.verdict = Badge::new(Signal::Unknown, line),
             _ => {}
         }
-        self.text.extend([line, "\n"]);
+        self.blocks.push(Block::line(line));
         self
     }
 }
@@ -218,14 +194,23 @@ fn figures(run: Run<'_>) -> Vec<(&'static str, String)> {
 
 /// Renders the parts in order, with a comparison if exactly two are saved runs.
 pub fn page(parts: Vec<Part>) -> String {
-    let saved: Vec<&Part> = parts.iter().filter(|part| part.run.is_some()).collect();
-    let differences = match saved[..] {
-        [one, other] => {
-            let pairs = one.figures.iter().zip(&other.figures);
-            pairs.map(|((name, one), (_, other))| [name.to_string(), one.clone(), other.clone()]).collect()
-        }
-        _ => Vec::new(),
+    let saved: Vec<&Part> = parts.iter().filter(|part| !part.figures.is_empty()).collect();
+    let section = |part: &Part| {
+        let note = (!part.note.is_empty()).then(|| Block::led(&part.note, ""));
+        // The headline names a single history.
+        let title = if parts.len() > 1 { &part.name } else { "" };
+        let blocks = note.into_iter().chain(part.blocks.clone()).collect();
+        Block::Section(Section { badge: Some(part.verdict.label()), ..Section::new(title, blocks) })
     };
+    let mut blocks = Vec::from_iter(parts.iter().map(section));
+    if let [one, other] = saved[..] {
+        let rows = one.figures.iter().zip(&other.figures).map(|((name, one), (_, other))| {
+            let name = if one == other { name.to_string() } else { format!("→ {name}") };
+            Row { is_marked: one != other, ..Row::from_iter([&name, one, other]) }
+        });
+        let table = Block::table("Side by side", &["in this run", "first", "second"], rows);
+        blocks.push(Block::section("Comparison", vec![table]));
+    }
     let worst = parts.iter().min_by_key(|part| part.verdict.signal);
     let Badge { signal, text } = worst.map(|part| part.verdict.clone()).unwrap_or_default();
     let (title, reason) = match &parts[..] {
@@ -247,5 +232,5 @@ pub fn page(parts: Vec<Part>) -> String {
         reason: reason.unwrap_or_default(),
         notes: vec!["The result covers only what was recorded.".to_owned()],
     };
-    Page { title, headline, differences, parts, frame: Frame::new(SCRIPT) }.to_string()
+    document(title, headline, &blocks)
 }

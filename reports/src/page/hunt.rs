@@ -37,7 +37,8 @@ pub fn page(report: &Report, saved_in: Option<&Path>, program: &Program) -> Stri
             section(finding, number, run.into_iter().chain([Block::scenario_file(&path, &example.scenario)]));
         sections.push((section.marker() + &section.title, section));
     }
-    let findings = (!sections.is_empty()).then_some(Block::Tabs { label: "Findings", sections });
+    let findings =
+        (!sections.is_empty()).then_some(Block::Tabs { label: "Findings", sections, prints_all: true });
     let blocks = findings.into_iter().chain([Block::section("Coverage", vec![coverage_terms(report)])]);
     document(title(report), headline(report, fixes), &Vec::from_iter(blocks))
 }

@@ -6,13 +6,13 @@ use fencepost_scenarios::command_line::Program;
 use fencepost_scenarios::matrix::{Cell, Evidence, FAMILIES, Fit, Matrix, Search};
 
 use super::pair::{Pair, Simulation};
-use super::parts::{Badge, Headline};
+use super::parts::Headline;
 use super::{Frame, SCRIPT};
-use crate::document::Block;
+use crate::document::{Block, Section};
 use crate::fitness::{self, FITNESS, FaultLine, columns};
 use crate::hunt::schedule;
 use crate::render::html;
-use crate::signal::Signal;
+use crate::signal::{Label, Signal};
 
 #[derive(Template)]
 #[template(path = "matrix.html")]
@@ -28,23 +28,12 @@ struct Page<'a> {
 /// A cell of the heat map.
 #[derive(Default)]
 struct Tile<'a> {
-    field: Field,
+    field: Label,
     /// Whether the lock added nothing, because only version checks held.
     is_severe: bool,
     id: String,
     title: String,
     examples: Vec<(&'a Evidence, Option<Pair>)>,
-}
-
-/// Text that is a badge if it has a signal.
-#[derive(Default, Template)]
-#[template(
-    ext = "html",
-    source = "{% if let Some(signal) = signal %}{{ Badge::new(**signal, text.trim())|safe }}{% else %}{{ text }}{% endif %}"
-)]
-struct Field {
-    text: String,
-    signal: Option<Signal>,
 }
 
 /// Renders the matrix. `duplicates_max` is the number of duplicate jobs per 10,000 that one fault may cause.
@@ -58,22 +47,22 @@ pub fn page<'a>(matrix: &'a Matrix, duplicates_max: u64, program: &Program) -> S
         title: headline.title.clone(),
         headline,
         lines: fitness::fault_lines(matrix).into_iter().map(line).collect(),
-        appendix: html::render(&appendix(matrix, duplicates_max)),
+        appendix: html::render(&[appendix(matrix, duplicates_max)]),
         frame: Frame::new(SCRIPT),
     };
     page.to_string()
 }
 
-fn appendix(matrix: &Matrix, duplicates_max: u64) -> [Block; 3] {
+fn appendix(matrix: &Matrix, duplicates_max: u64) -> Block {
     let advice =
         fitness::advice(matrix, duplicates_max).into_iter().map(|(line, evidence)| line + &evidence.text);
     let ratings = fitness::ratings(matrix, duplicates_max, &Vec::from_iter(0..FITNESS.len()));
     let legend = Block::Note(columns(duplicates_max).replace("LOST", "“loses data”"));
-    [
+    Section::appendix(vec![
         Block::details("Recommendations by use case", "", vec![Block::bullets(advice)]),
         Block::details("Ratings and costs", "", vec![ratings, legend]),
         Block::details("The assumption that each fault violates", "", vec![fitness::assumptions()]),
-    ]
+    ])
 }
 
 impl<'a> Tile<'a> {
@@ -91,7 +80,7 @@ impl<'a> Tile<'a> {
             Cell::Failed => (Some(Signal::Fail), "loses data"),
             Cell::Unknown => (Some(Signal::Unknown), "inconclusive"),
         };
-        let field = Field { text: text.to_owned(), signal };
+        let field = Label::new(text, signal);
         let Some(search) = search else { return Tile { field, ..Tile::default() } };
         let client = if search.is_unchecked { " without a deadline check" } else { "" };
         Tile {

@@ -1,5 +1,7 @@
 //! The parts that every page has: the frame, the headline and badges.
 
+use std::fmt;
+
 use askama::Template;
 use base64::Engine;
 use base64::prelude::BASE64_STANDARD;
@@ -8,7 +10,7 @@ use sha2::{Digest, Sha256};
 use super::stage;
 use crate::document::Block;
 use crate::render;
-use crate::signal::Signal;
+use crate::signal::{Label, Signal};
 
 const STYLE: &str = concat!(
     include_str!("../../templates/report.css"),
@@ -41,15 +43,27 @@ impl Frame {
 
 /// Renders a page that consists of a headline and a document.
 pub(super) fn document(title: String, headline: Headline, blocks: &[Block]) -> String {
+    with_footer(title, headline, blocks, None)
+}
+
+/// Renders a [`document`] with a caveat in its footer.
+pub(super) fn with_footer(
+    title: String,
+    headline: Headline,
+    blocks: &[Block],
+    caveat: Option<&str>,
+) -> String {
     #[derive(Template)]
     #[template(path = "document.html")]
-    struct Page {
+    struct Page<'a> {
         title: String,
         headline: Headline,
         body: String,
+        caveat: Option<&'a str>,
         frame: Frame,
     }
-    Page { title, headline, body: render::html::render(blocks), frame: Frame::new(super::SCRIPT) }.to_string()
+    Page { title, headline, body: render::html::render(blocks), caveat, frame: Frame::new(super::SCRIPT) }
+        .to_string()
 }
 
 /// The top of a page: a question and its answer.
@@ -67,12 +81,8 @@ pub(super) struct Headline {
     pub(super) notes: Vec<String>,
 }
 
-/// A result in a colour, a sign and words.
-#[derive(Clone, Default, Template)]
-#[template(
-    ext = "html",
-    source = r#"<span class="badge {{ signal.class() }}"><i>{{ signal.sign() }}</i> {{ text }}</span>"#
-)]
+/// A result in a colour, a sign and words. It is displayed as HTML.
+#[derive(Clone, Default)]
 pub(super) struct Badge {
     pub(super) signal: Signal,
     pub(super) text: String,
@@ -81,5 +91,15 @@ pub(super) struct Badge {
 impl Badge {
     pub(super) fn new(signal: Signal, text: impl Into<String>) -> Badge {
         Badge { signal, text: text.into() }
+    }
+
+    pub(super) fn label(&self) -> Label {
+        Label::new(&self.text, self.signal)
+    }
+}
+
+impl fmt::Display for Badge {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(&render::html::badge(&self.label()))
     }
 }

@@ -1,50 +1,64 @@
-//! The results table of the HTML report.
+//! The tables of the HTML report.
 
 use fencepost_scenarios::command_line::{self, Program};
 use fencepost_scenarios::expectation::Count;
+use fencepost_scenarios::measurement::Comparison;
 use fencepost_scenarios::parameters::Origin;
 use fencepost_scenarios::verdict::LockVerdict;
 use fencepost_scenarios::{Example, Parameters, Results, RowResult, Scenario, fence_name};
 
-use super::parts::Badge;
 use crate::claim::label;
 use crate::conclusion::availability;
+use crate::document::{Block, Row};
 use crate::grouping::locks_by;
 use crate::numbers::{grouped, rate};
+use crate::signal::Label;
 use crate::terminal::rows::{harm_title, worst};
 
-/// The formatted cells of one row.
-pub(super) struct Line {
-    pub(super) lock: &'static str,
-    pub(super) fence: &'static str,
-    pub(super) workload: &'static str,
-    pub(super) seeds: String,
-    pub(super) holders: String,
-    pub(super) harm: String,
-    pub(super) verdict: Badge,
-    pub(super) outage: String,
-    pub(super) blame: String,
-}
-
-pub(super) fn lines(lock: &LockVerdict<'_>) -> Vec<Line> {
-    let line = |row: &&RowResult| {
+/// Returns a table with every row of these locks.
+pub(super) fn table<'a>(locks: impl Iterator<Item = &'a LockVerdict<'a>>) -> Block {
+    let line = |lock: &LockVerdict<'_>, row: &RowResult| {
         let count = Count::harm_of(row.row.workload);
         let (worst, _) = worst(row, count);
         let blame = crate::grouping::blame_names(&[row]).join(", ");
         let claim = label(lock.basis(row.row.fence));
-        Line {
-            lock: row.row.lock.name,
-            fence: fence_name(row.row.fence),
-            workload: row.row.workload.name,
-            seeds: grouped(row.seeds),
-            holders: rate(row.tally(Count::DoubleHolders).seeds, row.seeds),
-            harm: format!("{} {}", rate(row.tally(worst).seeds, row.seeds), harm_title(count)),
-            verdict: Badge::new(claim.signal.unwrap_or_default(), claim.text.to_lowercase()),
-            outage: availability::outage(&[row]).unwrap_or("n/a".to_owned()),
-            blame: if blame.is_empty() { "–".to_owned() } else { blame },
-        }
+        Row::from_iter([
+            row.row.lock.name.into(),
+            fence_name(row.row.fence).into(),
+            row.row.workload.name.into(),
+            grouped(row.seeds).into(),
+            rate(row.tally(Count::DoubleHolders).seeds, row.seeds).into(),
+            format!("{} {}", rate(row.tally(worst).seeds, row.seeds), harm_title(count)).into(),
+            Label::new(claim.text.to_lowercase(), claim.signal.unwrap_or_default()),
+            availability::outage(&[row]).unwrap_or("n/a".to_owned()).into(),
+            if blame.is_empty() { "–".into() } else { blame.into() },
+        ])
     };
-    lock.rows.iter().map(line).collect()
+    let header = [
+        "lock",
+        "fence",
+        "workload",
+        "runs",
+        "double holders",
+        "data anomalies",
+        "data",
+        "outage (median / max)",
+        "blame",
+    ];
+    Block::table("All rows", &header, locks.flat_map(|lock| lock.rows.iter().map(move |row| line(lock, row))))
+}
+
+/// Returns the section that compares measured rates with simulated ones, if there is a model.
+pub(super) fn beside_model(comparisons: &[Comparison]) -> Option<Block> {
+    let row = |it: &Comparison| {
+        let [real, model] = [it.real, it.model].map(|rate| format!("{} of {}", rate.hits, rate.runs));
+        let intervals = if it.agrees { "overlap" } else { "≠ differ" };
+        let cells = [it.workload, it.fence, &it.count.replace('_', " "), &real, &model, intervals];
+        Row { is_marked: !it.agrees, ..Row::from_iter(cells) }
+    };
+    let header = ["workload", "fence", "runs with", "real", "model", "95 % intervals"];
+    let table = Block::table("Real and simulated rates", &header, comparisons.iter().map(row));
+    (!comparisons.is_empty()).then(|| Block::section("Real servers and the model", vec![table]))
 }
 
 /// Returns the command that replays the first violation in each row that has one.

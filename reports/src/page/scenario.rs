@@ -1,95 +1,132 @@
 //! The report on a scenario: the decision, the chart, an example for each lock, and then the details.
 
-use askama::Template;
 use fencepost_scenarios::command_line::{self, Program};
-use fencepost_scenarios::measurement::Measurement;
 use fencepost_scenarios::verdict::{LockVerdict, Verdicts};
 use fencepost_scenarios::{Results, Scenario};
 
 use super::comparison::Comparison;
 use super::examples::{Illustration, illustrate};
-use super::parts::{Badge, Headline};
-use super::rows::{self, Line};
-use super::{Frame, SCRIPT};
+use super::parts::{Headline, with_footer};
+use super::rows;
 use crate::conclusion::decision::Decision;
 use crate::conclusion::standing;
 use crate::conclusion::{CleanNote, clean_notes, inconclusive, warnings};
+use crate::document::{Block, Section};
 use crate::grouping::workloads;
 use crate::injected::injected;
 use crate::numbers::counted;
-use crate::signal::Signal;
+use crate::signal::{Label, Signal};
 
 /// The size of all examples together, in bytes, which keeps a report under 2 MiB.
 const EXAMPLES_MAX: usize = 1_600_000;
 
-#[derive(Template)]
-#[template(path = "report.html")]
-struct Page<'a> {
-    title: String,
-    headline: Headline,
-    comparison: Comparison,
-    /// The faults, and the problems that the chart does not show.
-    notes: Vec<String>,
-    clean_notes: Vec<CleanNote>,
-    panels: Vec<Panel>,
-    /// The name, conclusion and chart of each further workload.
-    others: Vec<(&'static str, String, Comparison)>,
-    lines: Vec<Line>,
-    replays: Vec<String>,
-    description: String,
-    settings: Vec<String>,
-    command: String,
-    measurement: Option<&'a Measurement>,
-    frame: Frame,
-}
-
-struct Panel {
-    lock: &'static str,
-    verdict: Badge,
-    illustration: Option<Illustration>,
-}
+/// The terms that the page uses, for a reader who has not met them.
+const TERMS: [(&str, &str); 7] = [
+    (
+        "lease",
+        "A lock that expires unless it is renewed, so that a dead holder cannot block other clients forever.",
+    ),
+    (
+        "belief",
+        "A client's view that it holds the lock. It can become false between the last lease check and the write.",
+    ),
+    (
+        "fencing token",
+        "A number that increases with each grant. A resource rejects stale writes by their smaller tokens.",
+    ),
+    (
+        "fence",
+        "The resource's check: nothing (off), tokens of writes, tokens of reads and writes, versions (cas), or a key for each job (idempotency).",
+    ),
+    (
+        "double holder",
+        "A client acquires the lock while another still believes that it holds it. The service itself may have had only one owner.",
+    ),
+    ("lost debit", "An update that was acknowledged or read, and is missing from the final ledger."),
+    ("outage", "A period in which a running client wants the lock, and no running client holds it."),
+];
 
 /// Renders the report for a scenario's results. Nothing is simulated if they were measured on real servers.
 pub fn page(scenario: &Scenario, results: &Results, program: &Program) -> String {
-    let verdicts = Verdicts::of(scenario, results);
+    let (verdicts, measurement) = (Verdicts::of(scenario, results), scenario.measurement());
     let all = failures_first(results, &verdicts);
     let (locks, others) = all.split_first().map_or((&[][..], &[][..]), |(locks, others)| (locks, others));
-    let other = |locks: &Vec<LockVerdict<'_>>| {
-        let decision = Decision::new(locks);
-        (workload(locks), format!("{} {}", decision.answer(), decision.reason()), Comparison::new(locks))
-    };
-    let panels = panels(scenario, results, &verdicts, locks, program);
+    let examples = examples(scenario, results, &verdicts, locks, program);
     let mut headline = headline(scenario, results, locks, others);
-    if let Some(fix) = panels.first().and_then(|it| it.illustration.as_ref()?.pair.fix.as_ref())
+    if let Some(fix) = examples.first().and_then(|it| it.as_ref()?.pair.fix.as_ref())
         && headline.signal <= Signal::Warn
         && Decision::new(locks).advice().is_none()
     {
         headline.notes.insert(0, format!("Try {fix} next: it fixed the one run below."));
     }
-    let (command, clean_notes) = match scenario.measurement() {
-        Some(_) => (command_line::scenario(program, scenario), Vec::new()),
-        None => (
-            command_line::report(program, scenario, results),
-            clean_notes(scenario, results, &verdicts, program),
-        ),
+
+    let faults = [injected(scenario, results), warnings(results, &verdicts)].concat();
+    let limits = match measurement {
+        // The headline has the first note.
+        Some(measurement) => measurement.notes.iter().skip(1).map(Block::text).collect(),
+        None => clean_notes(scenario, results, &verdicts, program)
+            .into_iter()
+            .flat_map(CleanNote::blocks)
+            .collect(),
     };
-    let page = Page {
-        title: headline.title.clone(),
-        headline,
-        comparison: Comparison::new(locks).linked(),
-        notes: [injected(scenario, results), warnings(results, &verdicts)].concat(),
-        clean_notes,
-        panels,
-        others: others.iter().map(other).collect(),
-        lines: all.iter().flatten().flat_map(rows::lines).collect(),
-        replays: rows::replays(scenario, results, program),
-        description: scenario.story(),
-        settings: rows::settings(scenario, results),
-        command,
-        measurement: scenario.measurement(),
-        frame: Frame::new(SCRIPT),
+    let faults = faults.into_iter().map(Block::text).collect();
+    let mut blocks = vec![
+        Block::Figure(Comparison::new(locks).linked().to_string()),
+        Block::Columns(vec![Block::section("", faults), Block::section("", limits)]),
+        Block::Tabs {
+            label: "Locks",
+            sections: locks.iter().zip(examples).map(panel).collect(),
+            prints_all: false,
+        },
+    ];
+    blocks.extend(measurement.and_then(|it| rows::beside_model(&it.comparisons)));
+    blocks.push(appendix(scenario, results, &all, program));
+    let caveat = "The locks are models, not the products: docs/which-lock.md lists what they omit.";
+    with_footer(headline.title.clone(), headline, &blocks, measurement.is_none().then_some(caveat))
+}
+
+/// Returns the tab and the section of one lock.
+fn panel((lock, example): (&LockVerdict<'_>, Option<Illustration>)) -> (String, Section) {
+    let omitted = "The run is too large for this page. Its replay command is under Details.";
+    let blocks = match example {
+        Some(it) => vec![Block::Note(it.origin), Block::Figure(it.pair.to_string())],
+        None => vec![Block::Note(omitted.to_owned())],
     };
-    page.to_string()
+    let (name, badge) = (lock.lock.name, Label::new(standing::label(lock), standing::signal(lock)));
+    (
+        name.to_owned(),
+        Section { id: Some(format!("lock-{name}")), badge: Some(badge), ..Section::new(name, blocks) },
+    )
+}
+
+/// Returns the collapsed details. `workloads` holds the locks of each workload, of which the page has shown the first.
+fn appendix(
+    scenario: &Scenario,
+    results: &Results,
+    workloads: &[Vec<LockVerdict<'_>>],
+    program: &Program,
+) -> Block {
+    let mut about = Vec::from_iter(scenario.story().lines().map(Block::text));
+    about.extend(rows::settings(scenario, results).into_iter().map(Block::Note));
+    about.push(Block::Command(match scenario.measurement() {
+        Some(_) => command_line::scenario(program, scenario),
+        None => command_line::report(program, scenario, results),
+    }));
+    let mut blocks = vec![Block::details("The scenario", "", about)];
+    for locks in workloads.iter().skip(1) {
+        let decision = Decision::new(locks);
+        let conclusion = Block::text(format!("{} {}", decision.answer(), decision.reason()));
+        let chart = Block::Figure(Comparison::new(locks).to_string());
+        blocks.push(Block::details(format!("The {} workload", workload(locks)), "", vec![conclusion, chart]));
+    }
+    let unit = Block::Note("Runs with each anomaly, and the 95 % interval of that rate.".to_owned());
+    let table = rows::table(workloads.iter().flatten());
+    blocks.push(Block::details("All results, with confidence intervals", "", vec![unit, table]));
+    let replays = Vec::from_iter(rows::replays(scenario, results, program).into_iter().map(Block::Command));
+    blocks.extend((!replays.is_empty()).then(|| Block::details("Replay commands", "", replays)));
+    let terms = TERMS.iter().map(|(term, meaning)| (*term, vec![(*meaning).to_owned()]));
+    blocks.push(Block::details("Terms", "", vec![Block::Terms(terms.collect())]));
+    Section::appendix(blocks)
 }
 
 /// Returns the locks of each workload. Failing locks and workloads lead, so that clean ones cannot hide them.
@@ -103,32 +140,26 @@ fn failures_first<'r>(results: &Results, verdicts: &Verdicts<'r>) -> Vec<Vec<Loc
     all
 }
 
-fn panels(
+/// Returns an example for each lock, or `None` where the page has no room for it.
+fn examples(
     scenario: &Scenario,
     results: &Results,
     verdicts: &Verdicts<'_>,
     locks: &[LockVerdict<'_>],
     program: &Program,
-) -> Vec<Panel> {
+) -> Vec<Option<Illustration>> {
     let mut room = EXAMPLES_MAX;
-    let panel = |(index, lock): (usize, &LockVerdict<'_>)| {
-        let illustration =
-            illustrate(scenario, results, verdicts, lock, index == 0, program).and_then(|it| {
-                room = room.checked_sub(it.pair.size())?;
-                Some(it)
-            });
-        Panel {
-            lock: lock.lock.name,
-            verdict: Badge::new(standing::signal(lock), standing::label(lock)),
-            illustration,
-        }
+    let example = |(index, lock)| {
+        let example = illustrate(scenario, results, verdicts, lock, index == 0, program)?;
+        room = room.checked_sub(example.pair.size())?;
+        Some(example)
     };
-    let mut panels: Vec<Panel> = locks.iter().enumerate().map(panel).collect();
+    let mut examples = Vec::from_iter(locks.iter().enumerate().map(example));
     // A cluster view must not displace another lock's example.
-    for shown in panels.iter_mut().filter_map(|it| it.illustration.as_mut()) {
+    for shown in examples.iter_mut().flatten() {
         room = shown.pair.fit_clusters(room);
     }
-    panels
+    examples
 }
 
 fn workload(locks: &[LockVerdict<'_>]) -> &'static str {

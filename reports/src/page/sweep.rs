@@ -1,26 +1,15 @@
 //! The HTML page for a sweep, with a phase diagram for each lock, fence and workload.
 
-use askama::Template;
 use fencepost_scenarios::Results;
 use fencepost_scenarios::command_line::Program;
 use fencepost_scenarios::sweep::Sweep;
 use fencepost_scenarios::verdict::Phase;
 
-use super::parts::{Badge, Headline};
-use super::{Frame, SCRIPT};
+use super::parts::{Headline, document};
+use crate::document::{Block, Row};
 use crate::numbers::{counted, grouped};
 use crate::phase::{self, CAVEAT, Cell, Diagram};
-
-#[derive(Template)]
-#[template(path = "sweep.html")]
-struct Page<'a> {
-    title: String,
-    headline: Headline,
-    diagrams: Vec<Diagram<'a>>,
-    legend: Vec<Phase>,
-    program: &'a Program,
-    frame: Frame,
-}
+use crate::signal::Label;
 
 /// Renders a sweep from the results of its finished points.
 pub fn page(sweep: &Sweep, results: &[Results], program: &Program) -> String {
@@ -48,8 +37,39 @@ pub fn page(sweep: &Sweep, results: &[Results], program: &Program) -> String {
         reason: sentences.collect(),
         notes: interrupted.into_iter().chain([CAVEAT.to_owned()]).collect(),
     };
-    let page = Page { title, headline, diagrams, legend, program, frame: Frame::new(SCRIPT) };
-    page.render().expect("the template is infallible")
+    let key = legend.iter().flat_map(|&it| [label(it, phase::name(it)), "\u{2003}".into()]);
+    let sections = diagrams.iter().map(|it| section(it, program));
+    document(
+        title,
+        headline,
+        &Vec::from_iter([Block::Line(key.collect(), Vec::new())].into_iter().chain(sections)),
+    )
+}
+
+fn section(diagram: &Diagram<'_>, program: &Program) -> Block {
+    let corner = diagram.corner();
+    let header =
+        Vec::from_iter([&corner].into_iter().chain(&diagram.sweep.axes[0].values).map(String::as_str));
+    let cell = |it: &Cell<'_>| {
+        let word = if it.phase == Phase::Stuck { " stuck" } else { "" };
+        label(it.phase, &it.percent().map(|percent| format!("{percent}{word}")).unwrap_or_default())
+    };
+    let rows = diagram
+        .lines()
+        .map(|(name, cells)| Row::from_iter([name.into()].into_iter().chain(cells.iter().map(cell))));
+    let mut blocks = vec![Block::table(&diagram.title, &header, rows)];
+    blocks.extend(
+        diagram.warning().map(Block::Note).into_iter().chain(diagram.replay(program).map(Block::Command)),
+    );
+    Block::section(&diagram.title, blocks)
+}
+
+/// Marks a text with the signal of a phase, or with its symbol if it has none.
+fn label(phase: Phase, text: &str) -> Label {
+    match phase::signal(phase) {
+        Some(signal) => Label::new(text, signal),
+        None => format!("{} {text}", phase::symbol(phase)).trim_end().into(),
+    }
 }
 
 /// States where the first and the last line with a boundary cross it.
@@ -63,18 +83,4 @@ fn boundary(diagram: &Diagram<'_>) -> Option<String> {
     });
     let (first, last) = (crossings.next()?, crossings.last().map(|it| format!(", and {it}")));
     Some(format!("{} failed {first}{}.", diagram.cells[0].row.row.lock.name, last.unwrap_or_default()))
-}
-
-fn badge(phase: &Phase) -> Option<Badge> {
-    Some(Badge::new(phase::signal(*phase)?, phase::name(*phase)))
-}
-
-impl Cell<'_> {
-    fn badge(&self) -> Option<Badge> {
-        let word = if self.phase == Phase::Stuck { " stuck" } else { "" };
-        Some(Badge::new(
-            phase::signal(self.phase)?,
-            self.percent().map(|it| format!("{it}{word}")).unwrap_or_default(),
-        ))
-    }
 }

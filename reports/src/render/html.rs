@@ -28,6 +28,9 @@ fn block(block: &Block, level: usize) -> String {
         Block::Title(text) => format!("<h{level}>{}</h{level}>\n", escaped(text)),
         Block::Section(it) => section(it, "", level),
         Block::Paragraph { lead, text } => format!("<p>{}</p>\n", paragraph(lead, text)),
+        Block::Line(parts, blocks) => {
+            format!("<div class=\"line\">{}\n{}</div>\n", each(parts, badge), all(blocks, level))
+        }
         Block::Note(text) => format!("<p class=\"about\">{}</p>\n", escaped(text)),
         Block::List { is_numbered, items } => {
             let part = |it: &Block| match it {
@@ -67,12 +70,9 @@ fn block(block: &Block, level: usize) -> String {
             scrolling("Steps", " class=\"requests\"", &STEP_HEADER, &rows)
         }
         Block::Code { text, .. } => format!("<pre class=\"scroll\" tabindex=\"0\">{}</pre>\n", escaped(text)),
+        Block::Command(command) => format!("<code class=\"command\">{}</code>\n", escaped(command)),
         Block::Commands(commands) => each(commands, |(purpose, command)| {
-            format!(
-                "<p class=\"about\">{}:</p><code class=\"command\">{}</code>\n",
-                escaped(purpose),
-                escaped(command)
-            )
+            all(&[Block::Note(format!("{purpose}:")), Block::Command(command.clone())], level)
         }),
         Block::Details { summary, about, blocks } => {
             let about = if about.is_empty() {
@@ -86,11 +86,12 @@ fn block(block: &Block, level: usize) -> String {
                 all(blocks, level)
             )
         }
-        Block::Tabs { label, sections } => {
+        Block::Tabs { label, sections, prints_all } => {
             let tabs = each(sections, |(tab, it)| format!("{} ", linked(tab, it.id.as_deref())));
             let bar = (sections.len() > 1)
                 .then(|| format!("<nav class=\"tabs\" aria-label=\"{label}\">{tabs}</nav>\n"));
-            let panels = each(sections, |(_, it)| section(it, " class=\"panel printed\"", level));
+            let class = if *prints_all { " class=\"panel printed\"" } else { " class=\"panel\"" };
+            let panels = each(sections, |(_, it)| section(it, class, level));
             format!("<div class=\"panels\">\n{}{panels}</div>\n", bar.unwrap_or_default())
         }
         Block::Columns(blocks) => format!("<div class=\"columns\">\n{}</div>\n", all(blocks, level)),
@@ -103,7 +104,11 @@ fn section(section: &Section, attributes: &str, level: usize) -> String {
     let id = section.id.as_ref().map(|id| format!(" id=\"{}\"", escaped(id))).unwrap_or_default();
     let body = match &*section.title {
         "" => all(&section.blocks, level),
-        title => block(&Block::Title(section.marker() + title), level + 1) + &all(&section.blocks, level + 1),
+        title => {
+            let (level, badge) = (level + 1, each(&section.badge, |it| format!(" {}", badge(it))));
+            let heading = escaped(&(section.marker() + title)) + &badge;
+            format!("<h{level}>{heading}</h{level}>\n{}", all(&section.blocks, level))
+        }
     };
     format!("<section{attributes}{id}>\n{body}</section>\n")
 }
@@ -136,9 +141,12 @@ fn check(row: &CheckRow) -> String {
     format!("<tr><td>{result}</td><th scope=\"row\">{name}</th><td>{}</td></tr>\n", escaped(&row.text))
 }
 
-/// Renders a table, as a heat map if any cell has a signal.
+/// Renders a table, as a heat map if results fill more than one of its columns.
 fn table(table: &Table) -> String {
-    let is_heat = table.rows.iter().flat_map(|row| &row.cells).any(|cell| cell.signal.is_some());
+    let has_results = |column: &usize| {
+        table.rows.iter().any(|row| row.cells.get(*column).is_some_and(|it| it.signal.is_some()))
+    };
+    let is_heat = (0..table.header.len()).filter(has_results).count() > 1;
     let row = |Row { cells, link, is_marked }: &Row| {
         let name = each(cells.first(), |it| linked(&it.text, link.as_deref()));
         let cells = each(cells.iter().skip(1), |cell| match cell.signal {
@@ -176,20 +184,25 @@ mod tests {
     fn text_stays_text_in_every_block() {
         const TEXT: &str = "\"><script>";
         let text = || TEXT.to_owned();
-        let section = Section { id: Some(text()), ..Section::new(TEXT, vec![Block::Note(text())]) };
+        let section = Section {
+            id: Some(text()),
+            badge: Some(TEXT.into()),
+            ..Section::new(TEXT, vec![Block::Note(text())])
+        };
         let row = Row { link: Some(text()), ..Row::from_iter([TEXT; 2]) };
         let check =
             CheckRow { result: TEXT.into(), name: TEXT, text: text(), is_long: false, has_section: true };
         let html = render(&[
             Block::led(TEXT, TEXT),
             Block::bullets([text()]),
+            Block::problem(TEXT, Some(text())),
             Block::Terms(vec![(TEXT, vec![text()])]),
             Block::table(TEXT, &[TEXT], [row]),
             Block::Checks(vec![(TEXT, vec![check])]),
             Block::Steps(vec![[TEXT; 4].map(str::to_owned)]),
             Block::Commands(vec![(TEXT, text())]),
             Block::details(TEXT, TEXT, vec![Block::code("sh", TEXT)]),
-            Block::Tabs { label: "Tabs", sections: vec![(text(), section); 2] },
+            Block::Tabs { label: "Tabs", sections: vec![(text(), section); 2], prints_all: true },
         ]);
         assert!(!html.contains("<script") && html.matches("script").count() > 30, "{html}");
     }

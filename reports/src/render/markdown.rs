@@ -21,6 +21,11 @@ fn block(block: &Block, level: usize) -> String {
         Block::Paragraph { lead, text } => {
             format!("**{}** {}", escaped(&lead.text), escaped(text)).trim_end().to_owned()
         }
+        Block::Line(parts, blocks) => {
+            let text = Block::text(String::from_iter(parts.iter().map(|it| &*it.text)));
+            list(false, &[[&[text], &blocks[..]].concat()])
+        }
+        Block::Command(command) => code("sh", command),
         Block::Note(text) => escaped(text),
         Block::List { is_numbered, items } => list(*is_numbered, items),
         Block::Terms(terms) => list(false, &Vec::from_iter(terms.iter().filter_map(term))),

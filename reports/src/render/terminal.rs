@@ -9,14 +9,16 @@ use crate::terminal::paint::Paint;
 
 /// The width of the labels in a list of definitions.
 const TERM_WIDTH: usize = 12;
+/// That width in a deeply indented list, which has less room.
+const NESTED_TERM_WIDTH: usize = 9;
 /// The indent of a check's text where it does not fit a column.
 const CHECK_INDENT: usize = 6;
 
-/// Renders a document. The text ends in a line break.
+/// Renders a document. Every line ends in a line break.
 pub(crate) fn render(blocks: &[Block], width: usize, colour: bool) -> String {
     let mut screen = Screen { width, paint: Paint::new(colour), lines: Vec::new() };
     screen.blocks(blocks, "");
-    screen.lines.join("\n").replace('\u{a0}', " ") + "\n"
+    screen.lines.iter().map(|line| line.replace('\u{a0}', " ") + "\n").collect()
 }
 
 struct Screen {
@@ -36,27 +38,40 @@ impl Screen {
     }
 
     fn block(&mut self, block: &Block, margin: &str) {
-        let paint = self.paint;
+        let (paint, inner) = (self.paint, format!("{margin}  "));
         match block {
-            Block::Title(text) => self.lines.push(paint.strong(&self.wrap(text, margin, margin))),
+            Block::Title(text) => self.lines.push(paint.strong(&self.wrap(text, margin, &inner))),
             Block::Section(section) => self.section(section, margin),
             Block::Paragraph { lead, text } => {
                 let lead = if lead.signal.is_some() { paint.label(lead) } else { paint.strong(&lead.text) };
                 self.lines.push(self.wrap(format!("{lead} {text}").trim(), margin, margin));
             }
+            Block::Line(parts, blocks) => {
+                let text = String::from_iter(parts.iter().map(|it| paint.label(it)));
+                // A continuation must not look like the first of the blocks.
+                let hanging = if blocks.is_empty() { inner.clone() } else { format!("{inner}  ") };
+                self.lines.push(self.wrap(&text, margin, &hanging));
+                self.blocks(blocks, &inner);
+            }
             Block::Note(text) => self.lines.push(paint.faint(&self.wrap(text, margin, margin))),
             // A hanging indent sets the items apart.
             Block::List { items, .. } => items.iter().flatten().for_each(|block| match block {
                 Block::Paragraph { lead, text } if lead.text.is_empty() => {
-                    self.lines.push(self.wrap(text, margin, &format!("{margin}  ")));
+                    self.lines.push(self.wrap(text, margin, &inner));
                 }
                 other => self.block(other, margin),
             }),
-            Block::Terms(terms) => terms.iter().for_each(|term| self.term(term, margin)),
+            Block::Terms(terms) => {
+                let width = if margin.len() > 2 { NESTED_TERM_WIDTH } else { TERM_WIDTH };
+                terms.iter().for_each(|term| self.term(term, margin, width));
+            }
             Block::Table(table) => self.table(table, margin),
             Block::Checks(groups) => self.checks(groups),
             Block::Steps(rows) => self.lines.extend(steps(rows, self.width)),
             Block::Code { text, .. } => self.lines.extend(text.lines().map(|line| format!("{margin}{line}"))),
+            Block::Command(command) => {
+                self.lines.push(command_lines(command, self.width).trim_end().to_owned())
+            }
             Block::Commands(commands) => {
                 for (purpose, command) in commands {
                     let purpose = paint.faint(&format!("{purpose}:"));
@@ -81,9 +96,9 @@ impl Screen {
         self.blocks(&section.blocks, &inner);
     }
 
-    fn term(&mut self, (label, sentences): &Term, margin: &str) {
-        let indent = format!("{margin}{:TERM_WIDTH$}", "");
-        let label = format!("{margin}{}", self.paint.strong(&format!("{label:TERM_WIDTH$}")));
+    fn term(&mut self, (label, sentences): &Term, margin: &str, width: usize) {
+        let indent = format!("{margin}{:width$}", "");
+        let label = format!("{margin}{}", self.paint.strong(&format!("{label:width$}")));
         for (index, sentence) in sentences.iter().enumerate() {
             self.lines.push(self.wrap(sentence, if index == 0 { &label } else { &indent }, &indent));
         }
@@ -117,6 +132,24 @@ impl Screen {
             }
         }
     }
+}
+
+/// Wraps a command between its flags with shell continuations. Quoted text is never broken.
+pub fn command_lines(command: &str, width: usize) -> String {
+    let indent = "  ";
+    if command.contains('\'') || indent.len() + command.len() <= width {
+        return format!("{indent}{command}\n");
+    }
+    let mut parts = command.split(" --");
+    let (mut text, mut line) = (String::new(), format!("{indent}{}", parts.next().unwrap_or_default()));
+    for flag in parts {
+        if line.len() + " --".len() + flag.len() + " \\".len() > width {
+            text += &format!("{line} \\\n");
+            line = format!("{indent} ");
+        }
+        line += &format!(" --{flag}");
+    }
+    format!("{text}{line}\n")
 }
 
 /// Returns one entry per step, with the times and actors in columns.

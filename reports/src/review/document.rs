@@ -67,6 +67,7 @@ impl Summary<'_> {
             (review.original.design.name().to_owned(), Section { id: Some(anchor(number)), ..section })
         };
         Block::Tabs {
+            prints_all: true,
             label: "Designs",
             sections: review::ranked(self.reviews).into_iter().zip(1..).map(section).collect(),
         }

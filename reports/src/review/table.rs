@@ -40,12 +40,6 @@ const TESTS: [&str; 9] = [
 /// The position of the failover test in [`HEADER`] and [`TESTS`].
 const FAILOVER: usize = 3;
 
-/// The short text of a cell whose runs include a liveness failure.
-pub(crate) const STALLS: &str = "STALLS";
-
-/// The short text of a cell whose outage exceeds the team's limit.
-pub(crate) const TOO_SLOW: &str = "TOO SLOW";
-
 /// The result of one test.
 pub(crate) struct Cell {
     /// A word or two, which [`Summary::legend`] explains.
@@ -53,6 +47,8 @@ pub(crate) struct Cell {
     /// A phrase that needs no legend.
     pub long: &'static str,
     pub meaning: &'static str,
+    /// Whether the test failed because work stopped, rather than because the data or the lock did.
+    pub is_outage: bool,
 }
 
 /// Returns the fault of a test as a clause that can follow "if".
@@ -122,7 +118,9 @@ fn cell(outcome: &Outcome, claim: Option<Claim>) -> Cell {
         Outcome::Corrupted => {
             ("FAILS", Some(Signal::Fail), "CORRUPTS DATA", "an update was lost or repeated")
         }
-        Outcome::Stalled => (STALLS, Some(Signal::Fail), "WORK STALLS", "work stalled with no fault active"),
+        Outcome::Stalled => {
+            ("STALLS", Some(Signal::Fail), "WORK STALLS", "work stalled with no fault active")
+        }
         Outcome::Overlapped if claim == Some(Claim::Withstands) => (
             "protected",
             Some(Signal::Pass),
@@ -149,14 +147,14 @@ fn cell(outcome: &Outcome, claim: Option<Claim>) -> Cell {
         ),
         _ => ("not tested", Some(Signal::Unknown), "not tested", "the runs could not have shown a failure"),
     };
-    Cell { short: Label::new(short, signal), long, meaning }
+    Cell { short: Label::new(short, signal), long, meaning, is_outage: *outcome == Outcome::Stalled }
 }
 
 /// Returns the cells of all tests, without the outage.
 pub(crate) fn cells(it: &Assessment) -> Vec<Cell> {
     let baseline = if it.hides_failure() {
         let meaning = "the lock did not keep clients apart, although there was no fault";
-        Cell { short: Label::new("LOCK FAILS", Signal::Fail), long: "LOCK FAILS", meaning }
+        Cell { short: Label::new("LOCK FAILS", Signal::Fail), long: "LOCK FAILS", meaning, is_outage: false }
     } else {
         cell(&it.baseline.outcome, Some(it.baseline.claim()))
     };
@@ -175,7 +173,12 @@ pub(crate) fn cells(it: &Assessment) -> Vec<Cell> {
             return cell;
         }
         let meaning = "the outage exceeded your limit";
-        Cell { short: Label::new(TOO_SLOW, Signal::Fail), long: "OUTAGE OVER LIMIT", meaning }
+        Cell {
+            short: Label::new("TOO SLOW", Signal::Fail),
+            long: "OUTAGE OVER LIMIT",
+            meaning,
+            is_outage: true,
+        }
     });
     let search = unless_stalled(&it.other_faults(), None, matches!(it.stall(), Some(StallSource::Search(_))));
     let cells = [baseline].into_iter().chain(faults).chain([search]);
@@ -203,6 +206,7 @@ fn without_lock(cell: Cell, outcome: Option<&Outcome>) -> Cell {
             short: Label::new("no server", None),
             long: "not applicable",
             meaning: "there is no lock server to fail",
+            ..cell
         },
         Some(Outcome::Overlapped) if cell.short.signal == Some(Signal::Pass) => {
             Cell { long: "jobs overlap, data safe", ..cell }

@@ -127,6 +127,13 @@ impl Line {
         });
         self.emphasis(emphasis)
     }
+
+    /// Appends a note, if there is one, that makes the line a turning point.
+    pub(super) fn turn(&mut self, note: Option<impl Into<String>>) {
+        if let Some(note) = note {
+            self.note(Emphasis::Turn, note);
+        }
+    }
 }
 
 /// Returns the priority of an emphasis. A line takes the highest that applies.

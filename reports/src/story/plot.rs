@@ -245,32 +245,23 @@ impl<'a> Plot<'a> {
         after.iter().find_map(grants).or_else(|| before.iter().rev().find_map(grants))
     }
 
-    /// Returns `true` if `machine` is killed or loses power at `time_ns`.
-    pub(super) fn dies_at(&self, machine: NodeId, time_ns: u64) -> bool {
+    fn entries_at(&self, time_ns: u64) -> impl Iterator<Item = &Entry> {
         let first = self.entries.partition_point(|it| it.time_ns < time_ns);
-        let now = self.entries[first..].iter().take_while(|it| it.time_ns == time_ns);
-        now.filter_map(|it| match it.event {
-            Event::Nemesis(Nemesis::Kill { node } | Nemesis::PowerOff { node }) => Some(node),
-            _ => None,
-        })
-        .any(|node| node == machine)
+        self.entries[first..].iter().take_while(move |it| it.time_ns == time_ns)
     }
 
     /// Returns `true` if a machine dies at this instant, or restarts and finds out what it has lost.
     pub(super) fn loses_memory_at(&self, machine: NodeId, time_ns: u64) -> bool {
-        let first = self.entries.partition_point(|it| it.time_ns < time_ns);
-        let mut now = self.entries[first..].iter().take_while(|it| it.time_ns == time_ns);
-        self.dies_at(machine, time_ns)
-            || now.any(|it| it.event == Event::Nemesis(Nemesis::Restart { node: machine }))
+        use Nemesis::{Kill, PowerOff, Restart};
+        self.entries_at(time_ns)
+            .any(|it| matches!(it.event, Event::Nemesis(Kill { node } | PowerOff { node } | Restart { node }) if node == machine))
     }
 
     /// Returns `true` if a write under `hold` and its release both take effect at `time_ns`, as in a commit.
     pub(super) fn commits_at(&self, hold: Option<Hold>, time_ns: u64) -> bool {
-        let first = self.entries.partition_point(|it| it.time_ns < time_ns);
-        let now = || self.entries[first..].iter().take_while(|it| it.time_ns == time_ns);
         let writes = |it: &Entry| matches!(&it.event, Event::Apply(it) if it.f != F::Read && it.hold == hold);
         let ends = |it: &Entry| matches!(&it.event, Event::End(it) if it.cause == EndCause::Released && Some(it.hold) == hold);
-        now().any(writes) && now().any(ends)
+        self.entries_at(time_ns).any(writes) && self.entries_at(time_ns).any(ends)
     }
 
     /// Returns `true` if a lock-delay starts at `time_ns` because a tenure ended without a release.

@@ -82,18 +82,11 @@ pub(super) fn numbered(noun: &str, numbers: &[u64]) -> String {
     sorted.sort_unstable();
     sorted.dedup();
     let mut parts: Vec<String> = Vec::new();
-    let mut rest = sorted.as_slice();
-    while let Some(&first) = rest.first() {
-        let mut run = 1;
-        while rest.get(run).is_some_and(|next| next.checked_sub(run as u64) == Some(first)) {
-            run += 1;
+    for run in sorted.chunk_by(|a, b| a + 1 == *b) {
+        match run {
+            [first, _, .., last] => parts.push(format!("{first}\u{a0}to\u{a0}{last}")),
+            _ => parts.extend(run.iter().map(u64::to_string)),
         }
-        if run >= 3 {
-            parts.push(format!("{first}\u{a0}to\u{a0}{}", rest[run - 1]));
-        } else {
-            parts.extend(rest[..run].iter().map(u64::to_string));
-        }
-        rest = &rest[run..];
     }
     let plural = if sorted.len() == 1 { "" } else { "s" };
     let list = enumeration(&parts);

@@ -17,11 +17,13 @@ use fencepost_scenarios::Exit;
 use fencepost_scenarios::internal::exit_of_history;
 use fencepost_scenarios::quantity::written_duration;
 
-use crate::numbers::{counted, grouped, wrapped};
-use crate::terminal::paint::Paint;
+use crate::document::Block;
+use crate::numbers::{counted, grouped};
+use crate::render::terminal;
+use crate::signal::Signal;
 pub use native::{Native, own};
 pub use recorded::recorded;
-pub(crate) use recorded::render;
+pub(crate) use recorded::recorded_document;
 
 /// Base limit on the length of lists of operations or elements.
 const LISTED_MAX: usize = 12;
@@ -42,23 +44,32 @@ pub fn is_fine(analysis: &Analysis) -> bool {
     exit_of_history(analysis) != Exit::Safety
 }
 
+impl View {
+    fn render(self, block: Block) -> String {
+        terminal::render(&[block], self.width, self.colour)
+    }
+}
+
 /// Renders the verdict on a history, with a counterexample unless `view.is_short`.
 pub fn text(name: &str, judgement: &Judgement, view: View) -> String {
-    let paint = Paint::new(view.colour);
+    view.render(document(name, judgement, view.is_short))
+}
+
+pub(crate) fn document(name: &str, judgement: &Judgement, is_short: bool) -> Block {
     let Judgement { events, answered, verdict, .. } = judgement;
-    let (word, rest) = match verdict {
-        Verdict::Legal => (paint.good("ok"), String::new()),
-        Verdict::Illegal(_) => (paint.harm("ILLEGAL"), String::new()),
-        Verdict::Unknown(why) => (paint.doubt("unknown"), format!(": {why}")),
-    };
-    let line = format!("{word}  {name}: {}, {}{rest}", model(judgement), size(*events, *answered));
-    let mut text = wrapped(&line, view.width, "", "    ") + "\n";
-    if let Verdict::Illegal(why) = verdict
-        && !view.is_short
-    {
-        text += &explanation(why, view.width, &Labels::default());
+    let text = format!("  {name}: {}, {}", model(judgement), size(*events, *answered));
+    match verdict {
+        Verdict::Legal => Block::result("ok", Signal::Pass, text, Vec::new()),
+        Verdict::Illegal(why) => {
+            let labels = Labels::default();
+            let mut details = if is_short { Vec::new() } else { explanation(why, &labels) };
+            details.iter_mut().for_each(|it| resolve(it, &labels));
+            Block::result("ILLEGAL", Signal::Fail, text, details)
+        }
+        Verdict::Unknown(why) => {
+            Block::result("unknown", Signal::Unknown, format!("{text}: {why}"), Vec::new())
+        }
     }
-    text
 }
 
 fn model(Judgement { model, ttl_ns, .. }: &Judgement) -> String {
@@ -73,42 +84,38 @@ fn size(events: u64, operations: u64) -> String {
     format!("{}, {}", counted(events, "event"), counted(operations, "completed operation"))
 }
 
-/// Restores the input's names in a message, and keeps each line number beside its word.
-fn resolved(message: &str, labels: &Labels) -> String {
-    labels.resolve(message).replace(" line ", " line\u{a0}")
+/// Restores the input's names in the lines of a block, and keeps each line number beside its word.
+fn resolve(block: &mut Block, labels: &Labels) {
+    let Block::Line(parts, blocks) = block else { return };
+    for part in parts {
+        part.text = labels.resolve(&part.text).replace(" line ", " line\u{a0}");
+    }
+    blocks.iter_mut().for_each(|it| resolve(it, labels));
 }
 
-fn explanation(why: &Why, width: usize, labels: &Labels) -> String {
-    let mut text = String::new();
-    let mut emit = |line: &str| text += &(wrapped(&resolved(line, labels), width, "  ", "    ") + "\n");
-    match why {
-        Why::Impossible(impossible) => return explain_search(impossible, width, labels),
-        Why::Lock(violation) => {
-            emit(&format!("{violation}."));
-            for line in explain_lock(violation) {
-                emit(&line);
-            }
-        }
+fn explanation(why: &Why, labels: &Labels) -> Vec<Block> {
+    Block::lines(match why {
+        Why::Impossible(impossible) => return explain_search(impossible, labels),
+        Why::Lock(violation) => [vec![format!("{violation}.")], explain_lock(violation)].concat(),
         Why::Lease([had, got]) => {
             let (one, other) = (&had.client, &got.client);
-            emit(&if had.token.is_some() && had.token == got.token {
+            let violation = if had.token.is_some() && had.token == got.token {
                 format!("Clients {one} and {other} acquired the lock with the same token.")
             } else if had.token.is_some() && got.granted.time_ns < had.invoked.time_ns {
                 format!("Client {one} acquired the lock after client {other}, but with a smaller token.")
             } else {
                 format!("The lease of client {one} cannot have ended when client {other} acquired the lock.")
-            });
-            [had, got].into_iter().for_each(|grant| emit(&lease(grant)));
+            };
+            vec![violation, lease(had), lease(got)]
         }
-        Why::Elements(elements) => explain_elements(elements, "", &mut emit),
+        Why::Elements(elements) => explain_elements(elements, ""),
         Why::Account(Account { debits, wrong_sums }) => {
-            explain_elements(debits, "debit IDs ", &mut emit);
-            for (line, expected, found) in wrong_sums.iter().take(LISTED_MAX) {
-                emit(&format!("the balance on line {line} is {found}, but its debits imply {expected}"));
-            }
+            let sums = wrong_sums.iter().take(LISTED_MAX).map(|(line, expected, found)| {
+                format!("the balance on line {line} is {found}, but its debits imply {expected}")
+            });
+            explain_elements(debits, "debit IDs ").into_iter().chain(sums).collect()
         }
-    }
-    text
+    })
 }
 
 fn lease(grant: &Grant) -> String {
@@ -125,20 +132,18 @@ fn lease(grant: &Grant) -> String {
 
 fn explain_lock(Violation { wrong, .. }: &Violation) -> Vec<String> {
     match wrong {
-        ViolationKind::Overlap { had, got } => vec![
-            format!(
-                "client {}: acquire invoked on line {}, completed on line {}",
-                had.client, had.invoked.line, had.granted.line
-            ),
-            format!(
-                "client {}: acquire invoked on line {}, completed on line {}",
-                got.client, got.invoked.line, got.granted.line
-            ),
-            format!(
-                "no effective release of the first grant was invoked between line {} and line {}",
-                had.granted.line, got.granted.line
-            ),
-        ],
+        ViolationKind::Overlap { had, got } => {
+            let grants = [had, got].map(|it| {
+                let (invoked, completed) = (it.invoked.line, it.granted.line);
+                format!(
+                    "client {}: acquire invoked on line {invoked}, completed on line {completed}",
+                    it.client
+                )
+            });
+            let between = format!("between line {} and line {}", had.granted.line, got.granted.line);
+            [&grants[..], &[format!("no effective release of the first grant was invoked {between}")]]
+                .concat()
+        }
         ViolationKind::NotHeld { released, .. } => {
             vec![format!(
                 "the release was invoked on line {} and completed on line {}",
@@ -151,45 +156,37 @@ fn explain_lock(Violation { wrong, .. }: &Violation) -> Vec<String> {
     }
 }
 
-fn explain_elements(elements: &Elements, prefix: &str, emit: &mut impl FnMut(&str)) {
+fn explain_elements(elements: &Elements, prefix: &str) -> Vec<String> {
     let parts = [
         ("lost (confirmed, then permanently missing from reads)", &elements.lost),
         ("duplicated (twice in one read)", &elements.duplicated),
         ("unexpected (read but never added)", &elements.unexpected),
         ("stale (missing from a read invoked after it was confirmed)", &elements.stale),
     ];
-    for (what, all) in parts.into_iter().filter(|(_, all)| !all.is_empty()) {
-        let some: Vec<String> = all.iter().take(LISTED_MAX).map(Value::to_string).collect();
-        let more = if all.len() > LISTED_MAX {
-            format!(" and {} more", grouped((all.len() - LISTED_MAX) as u64))
-        } else {
-            String::new()
-        };
-        emit(&format!("{prefix}{what}: {}{more}", some.join(", ")));
-    }
+    let line = |(what, all): (&str, &Vec<Value>)| {
+        let some = Vec::from_iter(all.iter().take(LISTED_MAX).map(Value::to_string));
+        let more = omitted(all.len(), LISTED_MAX).map(|it| format!(" {it}")).unwrap_or_default();
+        format!("{prefix}{what}: {}{more}", some.join(", "))
+    };
+    parts.into_iter().filter(|(_, all)| !all.is_empty()).map(line).collect()
 }
 
-fn explain_search(impossible: &Impossible, width: usize, labels: &Labels) -> String {
+/// Counts the items of a list that were not shown, if there are any.
+fn omitted(total: usize, shown: usize) -> Option<String> {
+    (total > shown).then(|| format!("and {} more", grouped((total - shown) as u64)))
+}
+
+fn explain_search(impossible: &Impossible, labels: &Labels) -> Vec<Block> {
     let Impossible { operation, states, witness, order, is_minimal, circle } = impossible;
-    let mut text = String::new();
-    let mut emit = |line: &str, first: &str, rest: &str| {
-        text += &(wrapped(&resolved(line, labels), width, first, rest) + "\n")
-    };
-    emit(&format!("Not linearizable at {}.", describe(operation, labels)), "  ", "    ");
+    let mut blocks = vec![Block::line(format!("Not linearizable at {}.", describe(operation, labels)))];
     if !states.is_empty() {
         let then = if states.len() == 1 { "State at that point" } else { "Possible states at that point" };
-        emit(&format!("{then}: {}.", states.join("; ")), "  ", "    ");
+        blocks.push(Block::line(format!("{then}: {}.", states.join("; "))));
     }
-    if witness.is_empty() {
-        return text;
-    }
-    if witness.len() == 1 {
-        emit(
-            "This operation alone is a counterexample: nothing in the history explains its result.",
-            "  ",
-            "    ",
-        );
-        return text;
+    if witness.len() < 2 {
+        let alone = "This operation alone is a counterexample: nothing in the history explains its result.";
+        blocks.extend(witness.first().map(|_| Block::line(alone)));
+        return blocks;
     }
     let size = grouped(witness.len() as u64);
     let heading = if *is_minimal {
@@ -197,35 +194,25 @@ fn explain_search(impossible: &Impossible, width: usize, labels: &Labels) -> Str
     } else {
         format!("Counterexample ({size} operations; minimization hit the time limit):")
     };
-    emit(&heading, "  ", "    ");
-    for operation in witness.iter().take(3 * LISTED_MAX) {
-        emit(&describe(operation, labels), "    ", "      ");
-    }
-    if witness.len() > 3 * LISTED_MAX {
-        emit(&format!("and {} more", grouped((witness.len() - 3 * LISTED_MAX) as u64)), "    ", "      ");
-    }
+    let operations = witness.iter().take(3 * LISTED_MAX).map(|it| describe(it, labels));
+    blocks.push(Block::outline(
+        heading,
+        Block::lines(operations.chain(omitted(witness.len(), 3 * LISTED_MAX))),
+    ));
     if !order.is_empty() && order.len() <= LISTED_MAX {
         let line = |index: &usize| labels.line(witness.get(*index).map_or(0, |it| it.invoked.line));
-        let lines: Vec<String> = order.iter().map(line).collect();
-        emit(&format!("Valid linearization up to that point, by line: {}.", lines.join(", ")), "  ", "    ");
+        let lines = Vec::from_iter(order.iter().map(line)).join(", ");
+        blocks.push(Block::line(format!("Valid linearization up to that point, by line: {lines}.")));
     }
-    if !circle.is_empty() {
-        emit("The ordering constraints form a cycle:", "  ", "    ");
-        for before in circle {
-            let (first, then) = (&witness[before.first], &witness[before.then]);
-            let line = format!(
-                "line {} must precede line {}: {}",
-                first.invoked.line, then.invoked.line, before.since
-            );
-            emit(&line, "    ", "      ");
-        }
-        emit(
-            &format!("so line {} must precede itself", witness[circle[0].first].invoked.line),
-            "    ",
-            "      ",
-        );
+    if let Some(start) = circle.first() {
+        let line = |index: usize| witness[index].invoked.line;
+        let edges = circle
+            .iter()
+            .map(|it| format!("line {} must precede line {}: {}", line(it.first), line(it.then), it.since));
+        let steps = edges.chain([format!("so line {} must precede itself", line(start.first))]);
+        blocks.push(Block::outline("The ordering constraints form a cycle:", Block::lines(steps)));
     }
-    text
+    blocks
 }
 
 /// Formats an operation with its line numbers.

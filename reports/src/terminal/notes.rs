@@ -5,7 +5,6 @@ use fencepost_scenarios::verdict::{Basis, Verdicts};
 
 use crate::claim::caveat;
 use crate::grouping::group;
-use crate::numbers::wrapped;
 
 const TRUNCATED: &str = "truncated: at least 10 % of the runs that could show an anomaly hit the time limit, so \
     their outcome is unknown (raise it with `--set limit=…`)";
@@ -31,9 +30,7 @@ impl Notes {
         if numbers.is_empty() { String::new() } else { format!(" [{}]", numbers.join(",")) }
     }
 
-    pub(crate) fn text(&self, width: usize) -> String {
-        let line =
-            |(number, note): (usize, &&str)| wrapped(&format!("[{number}] {note}"), width, "", "    ") + "\n";
-        (1..).zip(&self.0).map(line).collect()
+    pub(crate) fn lines(&self) -> impl Iterator<Item = String> {
+        (1..).zip(&self.0).map(|(number, note)| format!("[{number}] {note}"))
     }
 }

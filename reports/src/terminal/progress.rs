@@ -5,21 +5,21 @@ use fencepost_scenarios::RowResult;
 use fencepost_scenarios::expectation::Count;
 use fencepost_scenarios::verdict::unfinished_runs;
 
+use crate::document::Block;
 use crate::numbers::{grouped, interval};
-use crate::terminal::paint::Paint;
+use crate::signal::Signal;
 
 /// Describes the row with the most liveness failures or unfinished runs, or returns `None` if there are none.
-pub(crate) fn liveness_line(rows: &[&RowResult], paint: Paint) -> Option<String> {
+pub(crate) fn liveness_line(rows: &[&RowResult]) -> Option<Block> {
     let worst = rows.iter().rev().max_by_key(|row| (row.liveness_failures, unfinished_runs(row)))?;
     let (count, seeds) = (troubled_runs(worst), worst.seeds);
     if count == 0 {
         return None;
     }
-    let (title, symptoms) = (paint.harm(liveness_label(worst)), symptoms(worst).join("; "));
-    let rate = interval(count, seeds);
-    let line = format!("{title}: in {} of {} seeds ({rate}): {symptoms}", grouped(count), grouped(seeds));
-    let causes = causes(worst);
-    Some(if causes.is_empty() { line } else { format!("{line}. Cause: {}", causes.join("; ")) })
+    let (rate, symptoms, causes) = (interval(count, seeds), symptoms(worst).join("; "), causes(worst));
+    let mut text = format!(": in {} of {} seeds ({rate}): {symptoms}", grouped(count), grouped(seeds));
+    text.extend((!causes.is_empty()).then(|| format!(". Cause: {}", causes.join("; "))));
+    Some(Block::result(liveness_label(worst), Signal::Fail, text, Vec::new()))
 }
 
 fn troubled_runs(row: &RowResult) -> u64 {

@@ -7,6 +7,8 @@ use crate::story::wording::{harm, instant};
 use crate::story::{Emphasis, Section, Step, Story, Subject};
 use crate::terminal::paint::Paint;
 
+pub use crate::render::terminal::command_lines;
+
 /// The minimum terminal width at which notes get their own column.
 const WIDE: usize = 110;
 /// The minimum width of a text column. Lines overflow a terminal that is too narrow for it.
@@ -42,24 +44,6 @@ pub fn parts(story: &Story, width: usize, colour: bool) -> Vec<String> {
     let ending = story.ending().iter().map(|part| format!("\n{}", section(part, width, paint)));
     let parts = std::iter::once(head).chain(steps).chain(ending);
     parts.map(|part| part.replace('\u{a0}', " ")).collect()
-}
-
-/// Wraps a command between its flags with shell continuations. Quoted text is never broken.
-pub fn command_lines(command: &str, width: usize) -> String {
-    let indent = "  ";
-    if command.contains('\'') || indent.len() + command.len() <= width {
-        return format!("{indent}{command}\n");
-    }
-    let mut parts = command.split(" --");
-    let (mut text, mut line) = (String::new(), format!("{indent}{}", parts.next().unwrap_or_default()));
-    for flag in parts {
-        if line.len() + " --".len() + flag.len() + " \\".len() > width {
-            text += &format!("{line} \\\n");
-            line = format!("{indent} ");
-        }
-        line += &format!(" --{flag}");
-    }
-    format!("{text}{line}\n")
 }
 
 /// Renders selected steps in the layout of a full story.

@@ -1,59 +1,75 @@
 //! The output of `fencepost suite`.
 
 use fencepost_scenarios::command_line::{self, Program};
+use fencepost_scenarios::internal::{unused_in, unused_settings};
 use fencepost_scenarios::judge::Failure;
 use fencepost_scenarios::selection::{RowFilter, Selection};
 use fencepost_scenarios::suite::{DesignOutcome, Merged, Outcome, Report, Status, Verdict, Whole};
 use fencepost_scenarios::{Example, Row, escape, fence_name};
 
+use crate::document::Block;
 use crate::injected::left_out;
-use crate::numbers::{grouped, wrapped};
+use crate::numbers::grouped;
 use crate::recurrence::searched;
+use crate::render::terminal::render;
 use crate::review::answer;
+use crate::signal::{Label, Signal};
 use crate::terminal::paint::Paint;
 
-fn status_word(status: Status, paint: Paint) -> String {
+/// The indent of the lines beneath a status line, which aligns them with the file's name.
+const INDENT: &str = "      ";
+
+/// Renders the status of a file, and the blocks beneath it. The status line is never wrapped, so that it can be searched.
+fn with_status(status: Label, text: &str, blocks: &[Block], width: usize, colour: bool) -> String {
+    // `ERROR` is one letter longer than the usual words.
+    let gap = if status.text.len() + 1 == INDENT.len() { " " } else { "  " };
+    let details = render(blocks, width.saturating_sub(INDENT.len()), colour);
+    format!("{}{gap}{text}\n{}", Paint::new(colour).label(&status), textwrap::indent(&details, INDENT))
+}
+
+fn status_word(status: Status) -> Label {
     match status {
-        Status::Passed => paint.good("pass"),
-        Status::Failed => paint.harm("FAIL"),
-        Status::Inconclusive | Status::NotJudged | Status::Unfinished => "----".to_owned(),
-        Status::Error => paint.harm("ERROR"),
+        Status::Passed => Label::new("pass", Signal::Pass),
+        Status::Failed => Label::new("FAIL", Signal::Fail),
+        Status::Inconclusive | Status::NotJudged | Status::Unfinished => "----".into(),
+        Status::Error => Label::new("ERROR", Signal::Fail),
     }
 }
 
 /// Renders the status line of one design, followed by its verdict and its fix.
 pub fn design_line(outcome: &DesignOutcome, width: usize, colour: bool) -> String {
-    let (word, file) = (status_word(outcome.status(), Paint::new(colour)), escape::name(&outcome.file));
-    let Ok(review) = &outcome.review else { return format!("{word} {file}\n") };
-    format!("{word}  {file}\n{}\n", wrapped(&answer::in_short(review), width, "      ", "      "))
+    let blocks = Vec::from_iter(outcome.review.iter().map(|review| Block::text(answer::in_short(review))));
+    with_status(status_word(outcome.status()), &escape::name(&outcome.file), &blocks, width, colour)
 }
 
 /// Renders the status line of one scenario, followed by its problems.
 pub fn line(outcome: &Outcome, program: &Program, width: usize, colour: bool) -> String {
-    let paint = Paint::new(colour);
-    let word =
-        if outcome.reproduces() { paint.doubt("reproduces") } else { status_word(outcome.status(), paint) };
-    let Ok(verdict) = &outcome.verdict else { return format!("{word} {}\n", escape::name(&outcome.file)) };
-    let mut text = format!(
-        "{word}{:<space$}{:20} {:>7} runs, digest {}\n",
-        "",
-        verdict.scenario.name,
-        grouped(verdict.results.runs()),
-        verdict.results.digest().short(),
-        space = if outcome.status() == Status::Error { 1 } else { 2 },
+    let status = if outcome.reproduces() {
+        Label::new("reproduces", Signal::Warn)
+    } else {
+        status_word(outcome.status())
+    };
+    let Ok(verdict @ Verdict { scenario, results, .. }) = &outcome.verdict else {
+        return with_status(status, &escape::name(&outcome.file), &[], width, colour);
+    };
+    let locks = Vec::from_iter(results.rows.iter().map(|it| it.row.lock));
+    let notes = [
+        Selection::omissions(scenario, &RowFilter::default()),
+        left_out(scenario, results),
+        unused_settings(scenario, &locks),
+        unused_in(scenario, results),
+    ];
+    let mut blocks = Block::lines(notes.concat());
+    blocks.extend(problems(verdict, program).into_iter().map(|(text, replay)| Block::problem(text, replay)));
+    let searched = searched(scenario, results, &verdict.failures).filter(|_| verdict.not_judged.is_none());
+    blocks.extend(next_step(verdict).map(str::to_owned).or(searched).map(Block::line));
+    let runs = format!(
+        "{:20} {:>7} runs, digest {}",
+        scenario.name,
+        grouped(results.runs()),
+        results.digest().short()
     );
-    let omissions = Selection::omissions(&verdict.scenario, &RowFilter::default());
-    let notes = omissions.into_iter().chain(left_out(&verdict.scenario, &verdict.results));
-    let messages = notes.map(|it| (it, None)).chain(problems(verdict, program));
-    let searched = searched(&verdict.scenario, &verdict.results, &verdict.failures);
-    let last = next_step(verdict).map(str::to_owned).or(searched.filter(|_| verdict.not_judged.is_none()));
-    for (message, replay) in messages.chain(last.map(|it| (it, None))) {
-        text += &wrapped(&message, width, "      ", "        ");
-        text.push('\n');
-        // Commands are not wrapped, so that they can be pasted.
-        text.extend(replay.map(|command| format!("        {command}\n")));
-    }
-    text
+    with_status(status, &runs, &blocks, width, colour)
 }
 
 /// Says what to do with a file whose failure has stopped occurring.
@@ -144,22 +160,16 @@ pub fn totals(report: &Report) -> String {
 pub fn whole_totals(report: Whole<'_>) -> String {
     let passed = passed(report.count(Status::Passed), report.report.reproduced().len());
     let mut text = format!("\n{passed}, {} failed", report.count(Status::Failed));
-    match report.count(Status::Error) {
-        0 => {}
-        1 => text += ", 1 error",
-        errors => text += &format!(", {errors} errors"),
-    }
-    match report.count(Status::Inconclusive) {
-        0 => {}
-        inconclusive => text += &format!(", {inconclusive} inconclusive"),
-    }
-    match report.count(Status::NotJudged) {
-        0 => {}
-        not_judged => text += &format!(", {not_judged} not judged"),
-    }
-    match report.count(Status::Unfinished) {
-        0 => {}
-        unfinished => text += &format!(", {unfinished} not finished"),
+    let errors = if report.count(Status::Error) == 1 { "error" } else { "errors" };
+    for (status, name) in [
+        (Status::Error, errors),
+        (Status::Inconclusive, "inconclusive"),
+        (Status::NotJudged, "not judged"),
+        (Status::Unfinished, "not finished"),
+    ] {
+        text.extend(
+            Some(report.count(status)).filter(|count| *count > 0).map(|count| format!(", {count} {name}")),
+        );
     }
     text + "\n"
 }

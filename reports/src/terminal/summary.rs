@@ -7,7 +7,6 @@ mod prediction;
 mod setting;
 mod verdicts;
 
-use std::fmt::Write;
 use std::time::Duration;
 
 use fencepost_models::workload::WorkloadInfo;
@@ -17,14 +16,16 @@ use fencepost_scenarios::verdict::Verdicts;
 use fencepost_scenarios::{Example, Results, RowResult, Scenario};
 
 use crate::conclusion::availability::has_notable_outage;
+use crate::document::Block;
 use crate::grouping::workloads;
-use crate::numbers::{grouped, long_time, wrapped};
+use crate::numbers::{counted, grouped, long_time};
+use crate::render::terminal;
 use crate::terminal::notes::Notes;
 use crate::terminal::paint::Paint;
 use crate::terminal::rows;
 
 pub use judged::Judgement;
-pub(super) use judged::undecided;
+pub(super) use judged::failed_check;
 
 /// Display options.
 #[derive(Clone, Copy, Debug)]
@@ -39,55 +40,66 @@ pub struct View<'a> {
     pub program: &'a Program,
 }
 
+impl View<'_> {
+    pub(super) fn render(self, blocks: &[Block]) -> String {
+        terminal::render(blocks, self.width, self.colour)
+    }
+}
+
 /// Renders the `--verbose` summary: the overview, then every row with its confidence intervals.
 pub fn summary(scenario: &Scenario, results: &Results, judgement: Judgement<'_>, view: View<'_>) -> String {
-    if results.interrupted && results.runs() == 0 {
-        return no_results(scenario, view.width);
-    }
-    let paint = Paint::new(view.colour);
-    let mut sections = overview::sections(scenario, results, view);
-    sections.push(setting::story(scenario, view.width));
-    sections.push(setting::setups(scenario, results, view.width));
-    let verdicts = Verdicts::of(scenario, results);
-    let notes = Notes::of(&results.rows, &verdicts);
-    sections.extend(
-        workloads(results).iter().map(|it| workload_part(it, results, &verdicts, &notes, view.width, paint)),
-    );
-    sections.push(below_tables(results, &notes, view.width));
-    sections.push(verdicts::verdicts(scenario, results, &verdicts, view.width, paint));
-    sections.push(judged::judged(scenario, results, judgement, view));
-    joined(&sections) + &closing(scenario, results, view)
+    with_overview(scenario, results, view, || {
+        let verdicts = Verdicts::of(scenario, results);
+        let notes = Notes::of(&results.rows, &verdicts);
+        let mut sections = [vec![setting::story(scenario)], setting::setups(scenario, results)].concat();
+        sections
+            .extend(workloads(results).iter().map(|it| workload_part(it, results, &verdicts, &notes, view)));
+        sections.extend([
+            Block::lines(notes.lines().chain(results.rows.iter().filter_map(rows::written_back))),
+            verdicts::verdicts(scenario, results, &verdicts),
+            judged::judged(scenario, results, judgement, view.program),
+        ]);
+        [joined(sections), closing(scenario, results, view)].concat()
+    })
 }
 
 /// Renders the `--quiet` summary: the results, failed checks and inconclusive rows.
 pub fn answer(scenario: &Scenario, results: &Results, judgement: Judgement<'_>, view: View<'_>) -> String {
-    if results.interrupted && results.runs() == 0 {
-        return no_results(scenario, view.width);
-    }
-    let interrupted = if results.interrupted { judged::INTERRUPTED } else { "" };
-    let mut sections = overview::sections(scenario, results, view);
-    sections.extend([judged::alarms(scenario, results, judgement, view), interrupted.to_owned()]);
-    joined(&sections)
+    with_overview(scenario, results, view, || {
+        let interrupted = Block::lines(results.interrupted.then_some(judged::INTERRUPTED));
+        joined(vec![judged::alarms(scenario, results, judgement, view.program), interrupted])
+    })
 }
 
 /// Renders the default summary, which fits one screen.
 pub fn overview(scenario: &Scenario, results: &Results, judgement: Judgement<'_>, view: View<'_>) -> String {
+    with_overview(scenario, results, view, || {
+        let outcome = judged::judged(scenario, results, judgement, view.program);
+        [outcome, overview::next_steps(scenario, results, view.program)].concat()
+    })
+}
+
+/// Renders the sections that every summary starts with, followed by `rest`.
+fn with_overview(
+    scenario: &Scenario,
+    results: &Results,
+    view: View<'_>,
+    rest: impl FnOnce() -> Vec<Block>,
+) -> String {
     if results.interrupted && results.runs() == 0 {
-        return no_results(scenario, view.width);
+        let text = format!("{}: interrupted before any seed finished in all rows: no results", scenario.name);
+        return view.render(&[Block::line(text)]);
     }
-    joined(&overview::sections(scenario, results, view))
-        + &judged::judged(scenario, results, judgement, view)
-        + &overview::next_steps(scenario, results, view)
+    view.render(&[joined(overview::sections(scenario, results, view)), rest()].concat())
 }
 
-fn no_results(scenario: &Scenario, width: usize) -> String {
-    let no_results = "interrupted before any seed finished in all rows: no results";
-    wrapped(&format!("{}: {no_results}", scenario.name), width, "", "  ") + "\n"
-}
-
-fn joined(sections: &[String]) -> String {
-    let sections = sections.iter().filter(|section| !section.is_empty());
-    sections.map(|section| format!("{}\n\n", section.trim_end())).collect()
+/// Puts a gap after each section that has any blocks.
+fn joined(sections: Vec<Vec<Block>>) -> Vec<Block> {
+    sections
+        .into_iter()
+        .filter(|it| !it.is_empty())
+        .flat_map(|it| it.into_iter().chain([Block::Gap]))
+        .collect()
 }
 
 fn workload_part(
@@ -95,30 +107,27 @@ fn workload_part(
     results: &Results,
     verdicts: &Verdicts<'_>,
     notes: &Notes,
-    width: usize,
-    paint: Paint,
-) -> String {
+    view: View<'_>,
+) -> Vec<Block> {
     let rows: Vec<&RowResult> = of_workload(results, workload).collect();
-    let title = format!("{}: {}", workload.name, workload.summary);
-    let unit = "Runs with each anomaly (one run per seed), with 95 % confidence intervals:";
-    format!(
-        "{}\n{}\n\n{}",
-        paint.strong(&wrapped(&title, width, "", "  ")),
-        paint.faint(&wrapped(unit, width, "", "  ")),
-        rows::table(workload, &rows, verdicts, notes, width, paint)
-    )
+    vec![
+        Block::Title(format!("{}: {}", workload.name, workload.summary)),
+        Block::Note("Runs with each anomaly (one run per seed), with 95 % confidence intervals:".to_owned()),
+        Block::Gap,
+        Block::code(
+            "text",
+            rows::table(workload, &rows, verdicts, notes, view.width, Paint::new(view.colour)),
+        ),
+    ]
+}
+
+/// Returns what the suggested commands of a scenario need, in parentheses after a space, or nothing.
+pub(super) fn note(scenario: &Scenario) -> String {
+    command_line::note(scenario).map(|note| format!(" ({note})")).unwrap_or_default()
 }
 
 fn of_workload<'a>(results: &'a Results, workload: &WorkloadInfo) -> impl Iterator<Item = &'a RowResult> {
     results.rows.iter().filter(move |row| row.row.workload == workload)
-}
-
-fn below_tables(results: &Results, notes: &Notes, width: usize) -> String {
-    let mut text = notes.text(width);
-    for note in results.rows.iter().filter_map(rows::written_back) {
-        let _ = writeln!(text, "{}", wrapped(&note, width, "", "    "));
-    }
-    text
 }
 
 /// Formats the seed range: `seeds 0 to 299`, `seed 7`.
@@ -129,39 +138,32 @@ fn seeds_of(results: &Results) -> String {
     }
 }
 
-fn closing(scenario: &Scenario, results: &Results, view: View<'_>) -> String {
+fn closing(scenario: &Scenario, results: &Results, view: View<'_>) -> Vec<Block> {
     if scenario.measurement().is_some() {
-        return overview::next_steps(scenario, results, view);
+        return overview::next_steps(scenario, results, view.program);
     }
     let took = view.took.map_or_else(String::new, |(took, threads)| {
-        let threads = if threads == 1 { "1 thread".to_owned() } else { format!("{threads} threads") };
-        format!(" in {:.1} s on {threads}", took.as_secs_f64())
+        format!(" in {:.1} s on {}", took.as_secs_f64(), counted(threads as u64, "thread"))
     });
-    let mut text = wrapped(
-        &format!(
-            "{} runs ({}), {} of simulated time{took} · digest {} · fencepost {}",
-            grouped(results.runs()),
-            seeds_of(results),
-            long_time(results.simulated_ns()),
-            results.digest().short(),
-            env!("CARGO_PKG_VERSION"),
-        ),
-        view.width,
-        "",
-        "  ",
-    );
-    text.push('\n');
-    let first = examples(results);
-    if !first.is_empty() {
-        let note = command_line::note(scenario).map(|note| format!(" ({note})")).unwrap_or_default();
-        let line = format!("Replay a failing run{note}:");
-        let _ = writeln!(text, "\n{}", wrapped(&line, view.width, "", "  "));
+    let mut blocks = vec![Block::line(format!(
+        "{} runs ({}), {} of simulated time{took} · digest {} · fencepost {}",
+        grouped(results.runs()),
+        seeds_of(results),
+        long_time(results.simulated_ns()),
+        results.digest().short(),
+        env!("CARGO_PKG_VERSION"),
+    ))];
+    let replay = |(row, seed): (&RowResult, u64)| {
+        Block::code("sh", command_line::replay(view.program, scenario, row.row, Example::of(seed)))
+    };
+    let replays = Vec::from_iter(examples(results).into_iter().map(replay));
+    if !replays.is_empty() {
+        blocks.extend([
+            Block::Gap,
+            Block::outline(format!("Replay a failing run{}:", note(scenario)), replays),
+        ]);
     }
-    for (row, seed) in first {
-        let _ =
-            writeln!(text, "  {}", command_line::replay(view.program, scenario, row.row, Example::of(seed)));
-    }
-    text
+    blocks
 }
 
 /// Returns one run per failing fence of the first failing lock. If no data anomaly occurred, returns the first run

@@ -11,13 +11,15 @@ use fencepost_scenarios::judge::Failure;
 use fencepost_scenarios::sweep::Sweep;
 use fencepost_scenarios::vary::Vary;
 use fencepost_scenarios::verdict::{Basis, Verdicts, stuck_runs};
-use fencepost_scenarios::{Results, RowResult, Scenario, command_line, fence_name};
+use fencepost_scenarios::{Results, RowResult, Scenario, fence_name};
 
 use crate::conclusion::availability;
-use crate::numbers::{counted, grouped, rate, wrapped};
+use crate::document::Block;
+use crate::numbers::{counted, grouped, rate};
+use crate::signal::{Label, Signal};
 use crate::terminal::paint::Paint;
 use crate::terminal::rows;
-use crate::terminal::summary::{self, View};
+use crate::terminal::summary::{View, failed_check};
 
 /// The results for one value of the parameter.
 #[derive(Debug)]
@@ -45,43 +47,45 @@ pub fn text(
     failures: &[Vec<Failure>],
     view: View<'_>,
 ) -> String {
-    let (mut text, listed) = match &sweep.axes[..] {
+    let (mut blocks, listed) = match &sweep.axes[..] {
         [vary] => {
             let points = vary.values.iter().zip(results).map(|(value, results)| Point { value, results });
-            (table(scenario, vary, &points.collect::<Vec<_>>(), view), usize::MAX)
+            (curves(scenario, vary, &points.collect::<Vec<_>>(), view), usize::MAX)
         }
         _ => (diagram::diagrams(sweep, results, view), ALARMS_MAX),
     };
-    text += &small_faults(sweep, results, view);
+    let mut remarks = Vec::from_iter(small_faults(sweep, results));
     let mut failed = sweep.points.iter().zip(failures).filter(|(_, failures)| !failures.is_empty());
     for (point, failures) in failed.by_ref().take(listed) {
-        text += &alarms_at(&point.scenario, &sweep.label(point), failures, view);
+        let values = sweep.label(point);
+        remarks
+            .extend(failures.iter().map(|it| failed_check(&point.scenario, it, Some(&values), view.program)));
     }
-    match failed.count() as u64 {
-        0 => text,
-        more => text + &format!("\nThe requirements were not met in {}.\n", counted(more, "more cell")),
+    if let more @ 1.. = failed.count() as u64 {
+        remarks
+            .push(Block::line(format!("The requirements were not met in {}.", counted(more, "more cell"))));
     }
+    blocks.extend(remarks.into_iter().flat_map(|it| [Block::Gap, it]));
+    view.render(&blocks)
 }
 
 /// Reports the last point whose fault is too small for its lease. In a sweep of the lease, its remedy suits them all.
-fn small_faults(sweep: &Sweep, results: &[Results], view: View<'_>) -> String {
+fn small_faults(sweep: &Sweep, results: &[Results]) -> Option<Block> {
     let rows =
         sweep.points.iter().zip(results).flat_map(|(point, it)| it.rows.iter().map(move |row| (point, row)));
     let noted =
         rows.filter_map(|(point, row)| Some((point, row.has_outgrown_fault(), row.small_fault_note()?)));
-    noted.max_by_key(|(_, is_inconclusive, _)| *is_inconclusive).map_or_else(
-        String::new,
-        |(point, is_inconclusive, note)| {
-            let label = if is_inconclusive { "INCONCLUSIVE" } else { "NOTE" };
-            let line = wrapped(&format!("{label} at {}: {note}.", sweep.label(point)), view.width, "", "  ");
-            format!("\n{}\n", Paint::new(view.colour).doubt(&line))
-        },
-    )
+    let (point, is_inconclusive, note) = noted.max_by_key(|(_, is_inconclusive, _)| *is_inconclusive)?;
+    let label = if is_inconclusive { "INCONCLUSIVE" } else { "NOTE" };
+    Some(Block::line(Label::new(format!("{label} at {}: {note}.", sweep.label(point)), Signal::Unknown)))
 }
 
 /// Renders a block per row, or per lock if there are many rows, with a line for each value.
 pub fn table(scenario: &Scenario, vary: &Vary, points: &[Point<'_>], view: View<'_>) -> String {
-    let paint = Paint::new(view.colour);
+    view.render(&curves(scenario, vary, points, view))
+}
+
+fn curves(scenario: &Scenario, vary: &Vary, points: &[Point<'_>], view: View<'_>) -> Vec<Block> {
     let key = &vary.key;
     // A title that quotes the varied parameter would state a value that the runs did not use.
     let keeps_title = |point: &Point<'_>| {
@@ -90,25 +94,25 @@ pub fn table(scenario: &Scenario, vary: &Vary, points: &[Point<'_>], view: View<
     };
     let subject =
         if points.iter().all(keeps_title) { format!(": {}", scenario.title()) } else { String::new() };
-    let title = format!("{}{subject}, over {key}", scenario.name);
-    let mut text = paint.strong(&wrapped(&title, view.width, "", "  ")) + "\n\n";
+    let mut blocks = vec![Block::Title(format!("{}{subject}, over {key}", scenario.name)), Block::Gap];
     let rows = points.first().map_or(0, |point| point.results.rows.len());
     if rows > ROWS_MAX {
-        return text + &answers::answers(scenario, vary, points, view);
+        return [blocks, answers::answers(scenario, vary, points, view)].concat();
     }
     let legend = "Runs with each anomaly, with 95 % confidence intervals. █ extends to the lower bound and \
         ▒ to the upper. Every run is aimed at the fault, so these are not production failure rates.";
-    let _ = writeln!(text, "{}", paint.faint(&wrapped(legend, view.width, "", "")));
+    blocks.push(Block::Note(legend.to_owned()));
     for index in 0..rows {
-        let of_row: Vec<(&str, &RowResult)> =
-            points.iter().map(|point| (point.value, &point.results.rows[index])).collect();
-        text.push('\n');
-        text += &block(key, &of_row, view.width, paint);
+        let of_row = Vec::from_iter(points.iter().map(|point| (point.value, &point.results.rows[index])));
+        blocks.extend([
+            Block::Gap,
+            Block::code("text", curve(key, &of_row, view.width, Paint::new(view.colour))),
+        ]);
     }
-    text
+    blocks
 }
 
-fn block(key: &str, points: &[(&str, &RowResult)], width: usize, paint: Paint) -> String {
+fn curve(key: &str, points: &[(&str, &RowResult)], width: usize, paint: Paint) -> String {
     let Some((_, first)) = points.first() else { return String::new() };
     let row = first.row;
     let harm = Count::harm_of(row.workload);
@@ -200,26 +204,7 @@ pub fn alarms(
     failures: &[Failure],
     view: View<'_>,
 ) -> String {
-    alarms_at(scenario, &format!("{}={}", vary.key, point.value), failures, view)
-}
-
-fn alarms_at(scenario: &Scenario, values: &str, failures: &[Failure], view: View<'_>) -> String {
-    let paint = Paint::new(view.colour);
-    let mut text = String::new();
-    for failure in failures {
-        let what = if failure.is_broken { "NOT AS REQUIRED" } else { summary::undecided(failure) };
-        let line = format!(
-            "{what} with {values}: {}: {} {}, found {}",
-            failure.row_name(),
-            failure.key,
-            failure.expected,
-            failure.found,
-        );
-        let _ = writeln!(text, "\n{}", paint.harm(&wrapped(&line, view.width, "", "  ")));
-        if let Some(example) = failure.example {
-            let _ =
-                writeln!(text, "  {}", command_line::replay(view.program, scenario, failure.row, example));
-        }
-    }
-    text
+    let values = format!("{}={}", vary.key, point.value);
+    let checks = failures.iter().map(|it| failed_check(scenario, it, Some(&values), view.program));
+    view.render(&Vec::from_iter(checks.flat_map(|it| [Block::Gap, it])))
 }

@@ -24,6 +24,7 @@ use crate::definition::selection::Selection;
 use crate::execution::row::RowResult;
 use crate::execution::runner::{Options, Results, RunError, run_scenario};
 use crate::file::builtin;
+use crate::syntax::distinct::distinct;
 use crate::syntax::lock_names;
 use crate::syntax::unknown_lock::Advice;
 
@@ -192,11 +193,8 @@ fn lacks_disk(scenario: &Scenario, lock: &'static LockInfo) -> bool {
 
 /// Returns the default locks, in row order.
 fn typical() -> Vec<&'static LockInfo> {
-    let mut locks = scenario("matrix-cut").locks;
     // `matrix-cut` omits the unlocked baseline, which has no service to be partitioned from.
-    let others = scenario("matrix-pause").locks.into_iter().filter(|lock| !locks.contains(lock));
-    locks.extend(others.collect::<Vec<_>>());
-    locks
+    distinct([scenario("matrix-cut").locks, scenario("matrix-pause").locks].concat())
 }
 
 fn scenario(name: &str) -> Scenario {
@@ -335,14 +333,9 @@ pub fn run(
     options: &Options,
     progress: &(dyn Fn() + Sync),
 ) -> Result<Matrix, RunError> {
-    let mut matrix =
-        Matrix { locks: Vec::new(), parts: Vec::new(), costs: Vec::new(), seeds, interrupted: false };
     // The last part lists every real lock, so the unlocked baseline comes last.
-    for lock in parts.iter().rev().flat_map(|part| &part.scenario.locks) {
-        if !matrix.locks.contains(lock) {
-            matrix.locks.push(lock);
-        }
-    }
+    let locks = distinct(parts.iter().rev().flat_map(|part| part.scenario.locks.iter().copied()));
+    let mut matrix = Matrix { locks, parts: Vec::new(), costs: Vec::new(), seeds, interrupted: false };
     for part in parts {
         let results = run_scenario(&part.scenario, &part.selection, options, progress)?;
         if results.interrupted {

@@ -2,13 +2,12 @@
 
 use fencepost_checker::history::{CheckDepth, FenceMode};
 use fencepost_models::base::policy::{Resends, Timeout};
-use fencepost_models::base::setting::{Setting, SettingKind};
 use fencepost_models::catalogue::{self, Library, WORKLOADS, behaviour};
 use fencepost_models::client::lock::{ClientMisuse, LockInfo};
 use fencepost_models::harness::config::RunConfig;
-use fencepost_models::internal::{advice, library_refusal};
+use fencepost_models::internal::library_refusal;
 
-use crate::definition::parameters::{DEPLOYMENT, Origin, known, library_defaults};
+use crate::definition::parameters::{DEPLOYMENT, Origin, library_defaults};
 use crate::definition::scenario::{Row, Scenario, names_deployment};
 use crate::syntax::distinct::distinct;
 use crate::syntax::quantity::{Kind, Span};
@@ -108,35 +107,8 @@ impl Scenario {
             let names: Vec<&str> = affected.map(|(name, _)| *name).collect();
             notes.push(format!("{flag} does not apply to {}: {reason}.", names.join(", ")));
         }
-        // A built-in scenario has settings for several locks, of which the user may select one.
-        let in_file = self.parameters.iter().filter(|it| it.origin == Origin::File && !self.is_builtin());
-        let given = distinct(self.overridden.iter().chain(in_file.map(|it| &it.name)));
-        notes.extend(given.into_iter().filter_map(|name| self.unused_setting(name, &locks)));
+        notes.extend(self.unused_settings(&locks));
         notes
-    }
-
-    /// States that a server setting changes none of `locks`, if that is so. Releases accepted such commands and files, so
-    /// this is no error.
-    fn unused_setting(&self, name: &str, locks: &[&'static LockInfo]) -> Option<String> {
-        // A fault can take its size from any parameter.
-        let known = known(name).filter(|_| !self.source.contains(&format!("${name}")))?;
-        let owners = locks.iter().filter(|lock| known.is_set_by(lock.family));
-        let reason = owners.map(|lock| self.why_ignored(lock, name)).collect::<Option<Vec<_>>>()?.pop();
-        // A file may serve other locks than those that were selected.
-        let is_overridden = self.overridden.iter().any(|it| it == name);
-        let reason = reason
-            .or_else(|| Some(format!("it applies to {}", known.belongs_to().filter(|_| is_overridden)?)))?;
-        Some(format!("{name} has no effect here: {reason}."))
-    }
-
-    /// Returns why a lock ignores one of its family's settings. If the setting depends on a range, some runs may use it.
-    pub(crate) fn why_ignored(&self, lock: &'static LockInfo, name: &str) -> Option<String> {
-        let is_fixed = |setting: &Setting| {
-            setting.kind == SettingKind::Duration
-                || self.parameters_of(lock).get(setting.name).is_none_or(|it| it.span.is_single())
-        };
-        advice::why_ignored(&self.client_config(lock), name)
-            .filter(|_| lock.family.settings.iter().all(is_fixed))
     }
 
     /// Checks that at least one of `locks` can follow each overridden client setting.
@@ -166,7 +138,7 @@ impl Scenario {
     }
 
     /// Returns a representative configuration. Client behaviour does not depend on the fence or workload.
-    fn client_config(&self, lock: &'static LockInfo) -> RunConfig {
+    pub(super) fn client_config(&self, lock: &'static LockInfo) -> RunConfig {
         self.run_config(Row { lock, fence: FenceMode::Off, workload: &WORKLOADS[0] }, 0)
     }
 

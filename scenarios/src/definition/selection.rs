@@ -7,7 +7,7 @@ use thiserror::Error;
 
 use fencepost_checker::history::FenceMode;
 
-use crate::definition::fault::strike::workload_fits;
+use crate::definition::fault::strike::why_none_fires;
 use crate::definition::scenario::{Row, SEEDS_MAX, Scenario, fence_name};
 use crate::syntax::distinct::distinct;
 use crate::syntax::lock_names;
@@ -29,6 +29,14 @@ pub struct RowFilter {
     pub seeds: Option<u64>,
     /// A single seed to run instead of a range.
     pub seed: Option<u64>,
+}
+
+impl RowFilter {
+    /// Selects one row by its names.
+    pub(crate) fn one(lock: &str, fence: &str, workload: &str) -> RowFilter {
+        let [locks, fences, workloads] = [lock, fence, workload].map(|name| vec![name.to_owned()]);
+        RowFilter { locks, fences, workloads, ..RowFilter::default() }
+    }
 }
 
 /// The rows and seeds to run.
@@ -170,7 +178,7 @@ fn candidates(scenario: &Scenario, wanted: &RowFilter) -> Result<Vec<Row>, Selec
         )));
     }
     for row in &rows {
-        let why = workload_fits(scenario.faults_of(row.lock), *row).err().map(|(_, why)| why);
+        let why = why_none_fires(scenario.faults_of(row.lock), *row);
         if let Some(why) = why.or_else(|| scenario.missing_premise(row.lock)) {
             return Err(SelectionError::NoFault { lock: row.lock.name, workload: row.workload.name, why });
         }
@@ -215,13 +223,9 @@ fn locks(scenario: &Scenario, wanted: &[String]) -> Result<Vec<&'static LockInfo
             let (nearest, all) = (Some(Advice::on_lock(name).reason), lock_names::all().join(", "));
             return Err(SelectionError::Unknown { what: "lock", name: name.clone(), nearest, all });
         }
-        for lock in these {
-            if !found.contains(&lock) {
-                found.push(lock);
-            }
-        }
+        found.extend(these);
     }
-    Ok(found)
+    Ok(distinct(found))
 }
 
 /// Resolves a lock or family name. A family means its locks in the scenario or, if there are none, all of its
@@ -236,16 +240,10 @@ fn workloads(scenario: &Scenario, wanted: &[String]) -> Result<Vec<&'static Work
     if wanted.is_empty() {
         return Ok(scenario.workloads.clone());
     }
-    let mut found: Vec<&'static WorkloadInfo> = Vec::new();
-    for name in wanted {
-        let workload = WORKLOADS.iter().find(|it| it.name == name);
-        let workload =
-            workload.ok_or_else(|| unknown("workload", name, WORKLOADS.iter().map(|it| it.name)))?;
-        if !found.contains(&workload) {
-            found.push(workload);
-        }
-    }
-    Ok(found)
+    let named = |name: &String| {
+        catalogue::workload(name).ok_or_else(|| unknown("workload", name, WORKLOADS.iter().map(|it| it.name)))
+    };
+    wanted.iter().map(named).collect::<Result<Vec<_>, _>>().map(distinct)
 }
 
 fn fences(scenario: &Scenario, wanted: &[String]) -> Result<Option<Vec<FenceMode>>, SelectionError> {

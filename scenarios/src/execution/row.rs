@@ -21,6 +21,7 @@ use crate::definition::expectation::{Count, Party};
 use crate::definition::fault::Template;
 use crate::definition::fault::strike::{Strikes, can_strike, is_for_another_row};
 use crate::definition::scenario::{Row, Scenario};
+use crate::definition::unused::ScheduledEvent;
 use crate::execution::accepted::Accepted;
 use crate::execution::interval::Interval;
 use crate::execution::obstacle::Obstacle;
@@ -46,6 +47,8 @@ pub struct RowResult {
     needs_fault: bool,
     /// The index of the first fault that is meant for this row, but cannot fire in it.
     impossible_fault: Option<usize>,
+    /// The event that a setting schedules, until a run has lasted long enough for it.
+    pending_event: Option<ScheduledEvent>,
     /// The verdicts of the linearizability checker.
     pub linearizability: LinearizabilityTally,
     /// The number of seeds run.
@@ -147,6 +150,7 @@ impl RowResult {
             |fault: &Template| can_strike(fault, row).is_err() && !is_for_another_row(fault, row, scenario);
         RowResult {
             impossible_fault: scenario.faults_of(row.lock).iter().position(is_impossible),
+            pending_event: scenario.scheduled_event(row.lock),
             expected: Accepted::by_file(scenario, row),
             has_bounds: scenario.bounds_of(row).next().is_some(),
             needs_fault: scenario.has_faults() && !scenario.is_control(row.lock),
@@ -161,6 +165,7 @@ impl RowResult {
             faults: faults.iter().map(strikes).collect(),
             needs_fault: !faults.is_empty(),
             impossible_fault: None,
+            pending_event: None,
             linearizability: LinearizabilityTally::default(),
             seeds: 0,
             violating_seeds: 0,
@@ -218,6 +223,7 @@ impl RowResult {
         for (strikes, struck) in self.faults.iter_mut().zip(&run.struck) {
             strikes.runs += u64::from(*struck);
         }
+        self.pending_event.take_if(|event| event.earliest_ns <= analysis.end_ns);
         self.grants += analysis.counts.grants;
         self.operations += analysis.counts.operations;
         for (tally, count) in self.tallies.iter_mut().zip(Count::ALL) {

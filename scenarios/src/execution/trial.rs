@@ -78,12 +78,7 @@ impl Change {
             }
         }
         // Accept exactly what the command line accepts.
-        let filter = RowFilter {
-            locks: vec![new.lock.name.to_owned()],
-            fences: vec![fence_name(new.fence).to_owned()],
-            workloads: vec![new.workload.name.to_owned()],
-            ..RowFilter::default()
-        };
+        let filter = RowFilter::one(new.lock.name, fence_name(new.fence), new.workload.name);
         Selection::of(&changed, &filter).ok()?;
         let is_same =
             new == row && changed.parameters_of(row.lock).same_values(scenario.parameters_of(row.lock));

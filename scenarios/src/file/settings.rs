@@ -134,12 +134,7 @@ fn head(scenario: &Scenario, file: &File<'_>, wanted: &RowFilter, selection: &Se
         Setting::new(format!("{key} = {value}"), origin)
     };
     let names = |key: &str, name: fn(Row) -> &'static str, wanted: &[String], flag| {
-        let mut names: Vec<String> = Vec::new();
-        for name in rows().map(|row| format!("\"{}\"", name(row))) {
-            if !names.contains(&name) {
-                names.push(name);
-            }
-        }
+        let names = distinct(rows().map(|row| format!("\"{}\"", name(row))));
         setting(key, format!("[{}]", names.join(", ")), (!wanted.is_empty()).then_some(flag))
     };
     let seeds = match wanted.seed {

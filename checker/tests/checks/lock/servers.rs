@@ -45,7 +45,7 @@ fn a_key_that_a_backward_step_brings_back_owns_again() {
     assert_eq!(analysis.times.double_grant_ns, 1_000 * MS);
     assert_eq!(analysis.counts.grants, 2);
     let finding = &analysis.findings[0];
-    assert_eq!(finding.rule, 7, "B had the lock before: A OVERSTAYED");
+    assert_eq!(finding.rule, 7, "B had the lock before: A overstayed");
     assert_eq!(finding.also, [(2, Blame::Service(ServiceFault::DoubleGrant))]);
 }
 

@@ -28,9 +28,7 @@ use super::{COUNT, Etcd, FAULT_TARGETS, FSYNC, SERVICE, Version};
 use crate::base::rpc::{NoReply, Traced};
 use crate::base::setting::Setting;
 use crate::client::endpoints::Endpoints;
-use crate::client::lock::{
-    DataPlacement, Family, Grant, Lock, LockInfo, NotGranted, Renewed, RequestContext, Service,
-};
+use crate::client::lock::{Family, Grant, Lock, LockInfo, NotGranted, Renewed, RequestContext, Service};
 use crate::client::profile::{Lifetime, Profile};
 use crate::harness::config::RunConfig;
 use crate::harness::run::run_with;
@@ -57,24 +55,20 @@ pub(super) const V3_4_3: &str = "etcd-jepsen-3.4.3";
 /// Jepsen's client against current servers and against etcd 3.4.3.
 pub const LOCKS: &[LockInfo] = &[
     LockInfo {
-        name: "etcd-jepsen",
-        family: &FAMILY,
-        summary: "Jepsen's etcd test client: one lease per acquire, one server per client, no lease check",
-        tokens: true,
         check: CheckDepth::None,
-        renews: true,
-        slip: None,
-        data: DataPlacement::Elsewhere,
+        ..LockInfo::new(
+            &FAMILY,
+            "etcd-jepsen",
+            "Jepsen's etcd test client: one lease per acquire, one server per client, no lease check",
+        )
     },
     LockInfo {
-        name: V3_4_3,
-        family: &FAMILY,
-        summary: "Jepsen's client on etcd 3.4.3, where a waiter can acquire with an expired lease (etcd#11456)",
-        tokens: true,
         check: CheckDepth::None,
-        renews: true,
-        slip: None,
-        data: DataPlacement::Elsewhere,
+        ..LockInfo::new(
+            &FAMILY,
+            V3_4_3,
+            "Jepsen's client on etcd 3.4.3, where a waiter can acquire with an expired lease (etcd#11456)",
+        )
     },
 ];
 

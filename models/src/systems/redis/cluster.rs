@@ -84,12 +84,12 @@ const FAMILY: Family = Family {
 };
 
 pub(crate) const LOCKS: &[LockInfo] = &[
-    group::lock(
+    LockInfo::new(
         &FAMILY,
         FAMILY.name,
         "SET NX PX with renewal on Redis Cluster; checks its deadline before each write",
     ),
-    group::lock(&FAMILY, WAIT, "Redis Cluster lock that waits until a replica has the grant (WAIT 1)"),
+    LockInfo::new(&FAMILY, WAIT, "Redis Cluster lock that waits until a replica has the grant (WAIT 1)"),
 ];
 
 const DEPLOYMENT: Deployment = Deployment {

@@ -2,7 +2,7 @@
 
 use std::rc::Rc;
 
-use fencepost_checker::history::{self, CheckDepth, LockId};
+use fencepost_checker::history::{self, LockId};
 use fencepost_sim::{FaultEvent, Node, NodeId, World};
 
 use super::client::{RedisLock, variants};
@@ -11,7 +11,7 @@ use super::records::Records;
 use super::{AnyRedisLock, COMMAND, declaration};
 use crate::base::aims::Point;
 use crate::base::setting::Setting;
-use crate::client::lock::{DataPlacement, Family, LockInfo, Service};
+use crate::client::lock::Service;
 use crate::harness::advice::{ANY, Advice, Hazard};
 use crate::harness::config::RunConfig;
 use crate::recording::authority::Authority;
@@ -38,12 +38,6 @@ pub(super) const POINTS: &[Point] = &[
         by: "primary",
     },
 ];
-
-/// Returns the entry of a client that renews its lease, checks its deadline and has tokens.
-pub(super) const fn lock(family: &'static Family, name: &'static str, summary: &'static str) -> LockInfo {
-    let (check, data) = (CheckDepth::BeforeWrite, DataPlacement::Elsewhere);
-    LockInfo { name, family, summary, tokens: true, check, renews: true, slip: None, data }
-}
 
 /// Adds a server whose grants count while `authority` takes it for a primary. `start` runs each of its processes.
 pub(super) fn add_server<F: Future<Output = ()> + 'static>(

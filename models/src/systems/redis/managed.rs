@@ -89,12 +89,12 @@ const DURABLE: Family = Family {
 };
 
 pub(crate) const LOCKS: &[LockInfo] = &[
-    group::lock(
+    LockInfo::new(
         &MANAGED,
         MANAGED.name,
         "SET NX PX with renewal on managed Redis with one endpoint, like ElastiCache",
     ),
-    group::lock(
+    LockInfo::new(
         &DURABLE,
         DURABLE.name,
         "SET NX PX with renewal on managed Redis with a durable log, like MemoryDB",

@@ -25,6 +25,7 @@ use std::time::Duration;
 use fencepost_sim::{DiskError, Node, NodeId, World};
 
 use super::keyspace::{Change, Keyspace};
+use super::replication::REPLICA;
 use crate::base::setting::{Setting, Settings};
 use crate::harness::advice::{Advice, Hazard};
 use aof::{Aof, Appendfsync};
@@ -62,14 +63,20 @@ pub(super) const LOADING: Setting = Setting::duration(
 
 pub(super) const SETTINGS: &[Setting] = &[PERSISTENCE, VERSION, FSYNC, LOADING];
 
+const PERSISTENT: &[&str] = &["rdb", "no", "everysec", "always"];
+
 pub(super) const ADVICE: &[Advice] = &[
     Advice::on(&PERSISTENCE)
         .safe(&[(Hazard::Crash, &["always"]), (Hazard::MissingLog, &["always", "everysec"])])
         .apply(&[("always", "have Redis sync each write to disk (appendonly yes, appendfsync always)")]),
     Advice::on(&VERSION).needs(&PERSISTENCE, &["everysec"]),
+    // A server also syncs its configuration file when its role changes.
+    Advice::on(&FSYNC)
+        .needs(&PERSISTENCE, PERSISTENT)
+        .or_on("deployments with replicas", |lock| lock.family.aims.roles.contains(&REPLICA)),
     // A server without persistence starts empty.
     Advice::on(&LOADING)
-        .needs(&PERSISTENCE, &["rdb", "no", "everysec", "always"])
+        .needs(&PERSISTENCE, PERSISTENT)
         .apply(&[("0s", "keep the lock on a Redis with little other data")]),
 ];
 

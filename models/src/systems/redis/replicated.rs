@@ -77,7 +77,7 @@ pub const LOCKS: &[LockInfo] = &[
 ];
 
 const fn lock(name: &'static str, summary: &'static str) -> LockInfo {
-    group::lock(&FAMILY, name, summary)
+    LockInfo::new(&FAMILY, name, summary)
 }
 
 /// The fault targets of a Sentinel deployment.

@@ -167,8 +167,6 @@ impl Narrator<'_> {
         };
         let first = before.filter(|&first| first != begin.worker).map(|first| self.plot.cast.worker(first));
         let line = self.push_line(entry, name, text).about(begin.hold);
-        if let Some(first) = first {
-            line.note(Emphasis::Turn, format!("{first} already started it: the work is duplicated"));
-        }
+        line.turn(first.map(|first| format!("{first} already started it: the work is duplicated")));
     }
 }

@@ -56,12 +56,8 @@ impl Narrator<'_> {
         if let Some(action) = action {
             line.action(action);
         }
-        if let Some(late) = late {
-            line.note(Emphasis::Turn, late);
-        }
-        if let Some(number) = raised {
-            line.note(Emphasis::Turn, format!("the {ledger} now rejects tokens below {number}"));
-        }
+        line.turn(late);
+        line.turn(raised.map(|number| format!("the {ledger} now rejects tokens below {number}")));
     }
 
     /// Returns a note if the reader's grant has been superseded.
@@ -119,9 +115,7 @@ impl Narrator<'_> {
         self.sent.insert(op.op, at);
         let text = text + again.unwrap_or_default();
         let line = self.push_line(entry, self.plot.cast.worker(op.worker), text).about(op.hold);
-        if let Some(late) = late {
-            line.note(Emphasis::Turn, late);
-        }
+        line.turn(late);
     }
 
     /// Returns a note if the request is already stale or late when it is sent.
@@ -198,9 +192,7 @@ impl Narrator<'_> {
         if let Some(debit) = debit {
             line.action(Action::Booked { worker, debit });
         }
-        if let Some(number) = raised {
-            line.note(Emphasis::Turn, format!("the {ledger} now rejects tokens below {number}"));
-        }
+        line.turn(raised.map(|number| format!("the {ledger} now rejects tokens below {number}")));
     }
 
     /// Records the request if it raised the resource's highest token.

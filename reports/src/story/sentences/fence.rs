@@ -43,9 +43,7 @@ impl Narrator<'_> {
         if let Some(debit) = debit {
             line.action(Action::Booked { worker: apply.worker, debit });
         }
-        if let Some(blind_spot) = blind_spot {
-            line.note(Emphasis::Turn, blind_spot);
-        }
+        line.turn(blind_spot);
         for (emphasis, anomaly) in anomalies {
             line.note(emphasis, anomaly);
         }

@@ -96,9 +96,7 @@ impl Narrator<'_> {
         if let Some(overlap) = overlap {
             line.note(Emphasis::Turn, overlap).is_overlap = true;
         }
-        if let Some(token_disorder) = token_disorder {
-            line.note(Emphasis::Turn, token_disorder);
-        }
+        line.turn(token_disorder);
     }
 
     /// Returns `true` if `op` belongs to a hold that the application assumed after a failed `tryLock`.
@@ -204,9 +202,7 @@ impl Narrator<'_> {
         let text = format!("{before}{after}");
         let line = self.push_line(entry, self.plot.cast.worker(op.worker), text).about(op.hold);
         line.repeat = Some(Repeat { before, after });
-        if let Some(over_ns) = over {
-            line.note(Emphasis::Turn, format!("but the lease ended {} ago", span(over_ns)));
-        }
+        line.turn(over.map(|over_ns| format!("but the lease ended {} ago", span(over_ns))));
     }
 
     pub(in crate::story) fn on_release(&mut self, entry: &Entry, op: &Op) {
@@ -248,9 +244,7 @@ impl Narrator<'_> {
             Some(OpOutcome::Unknown) | None => format!("tries to release {name}"),
         };
         let line = self.push_line(entry, self.plot.cast.worker(op.worker), text).about(op.hold);
-        if let Some(note) = note {
-            line.note(Emphasis::Turn, note);
-        }
+        line.turn(note);
     }
 
     pub(in crate::story) fn on_release_ok(&mut self, entry: &Entry, op: &Op) {
@@ -292,9 +286,7 @@ impl Narrator<'_> {
         let text = format!("learns from {service} that {what}: it no longer holds the lock");
         let note = self.first_sign(entry, op);
         let line = self.push_line(entry, self.plot.cast.worker(op.worker), text).about(op.hold);
-        if let Some(note) = note {
-            line.note(Emphasis::Turn, note);
-        }
+        line.turn(note);
     }
 
     /// Returns a note if this response is the client's first sign that it lost the lock.

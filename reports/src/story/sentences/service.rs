@@ -51,9 +51,7 @@ impl Narrator<'_> {
         if !acknowledged {
             line.action(Action::Granted);
         }
-        if let Some(owner) = owner {
-            line.note(Emphasis::Turn, format!("{owner} also owns it: a double grant (split brain)"));
-        }
+        line.turn(owner.map(|owner| format!("{owner} also owns it: a double grant (split brain)")));
         if !acknowledged && is_endless {
             line.note(Emphasis::Turn, "the lock has no expiry until a client sets one");
         }
@@ -173,9 +171,7 @@ impl Narrator<'_> {
         if is_odd {
             line.emphasis(Emphasis::Turn);
         }
-        if let Some(note) = note {
-            line.note(Emphasis::Turn, note);
-        }
+        line.turn(note);
     }
 
     /// Describes a grant that was lost in a crash or failover.
@@ -286,9 +282,7 @@ impl Narrator<'_> {
             cast.machine(block.server)
         };
         let line = self.push_line(entry, actor, text.to_owned());
-        if let Some(outage) = outage {
-            line.note(Emphasis::Turn, outage);
-        }
+        line.turn(outage);
     }
 
     /// Returns a note if the service has recovered, but waiting clients still do not get the unused lock within

@@ -10,11 +10,11 @@ use fencepost_scenarios::internal::exit_of_history;
 use fencepost_scenarios::measurement::is_measured;
 
 use super::{View, counted};
+use crate::document::Block;
 use crate::measured::Certainty;
-use crate::numbers::wrapped;
+use crate::signal::Signal;
 use crate::story::blame;
 use crate::story::wording::{harm, instant, span};
-use crate::terminal::paint::Paint;
 
 /// Renders the guarantees, findings and blame of a Fencepost history, from its analysis alone.
 pub fn own(name: &str, analysis: &Analysis, view: View) -> String {
@@ -83,17 +83,21 @@ impl<'h> Native<'h> {
 
     /// Renders the verdict and, unless `view.is_short`, the guarantees and findings.
     pub fn render(self, name: &str, view: View) -> String {
-        let (analysis, paint) = (self.analysis, Paint::new(view.colour));
-        let word = match exit_of_history(analysis) {
-            Exit::AsExpected => paint.good("ok"),
-            Exit::Inconclusive => paint.doubt("unknown"),
-            _ => paint.harm("ILLEGAL"),
+        view.render(self.document(name, view.is_short))
+    }
+
+    pub(crate) fn document(self, name: &str, is_short: bool) -> Block {
+        let analysis = self.analysis;
+        let (word, signal) = match exit_of_history(analysis) {
+            Exit::AsExpected => ("ok", Signal::Pass),
+            Exit::Inconclusive => ("unknown", Signal::Unknown),
+            _ => ("ILLEGAL", Signal::Fail),
         };
         let (operations, findings) = (
             counted(analysis.counts.operations, "completed operation"),
             counted(analysis.findings_total, "finding"),
         );
-        let mut first = format!("{word}  {name}: {operations}, {findings}");
+        let mut first = format!("  {name}: {operations}, {findings}");
         for (status, label) in [(Line::Broken, "violated"), (Line::Unknown, "unknown"), (Line::Kept, "kept")]
         {
             let names: Vec<&str> = Promise::ALL
@@ -103,9 +107,7 @@ impl<'h> Native<'h> {
                 .collect();
             first.extend((!names.is_empty()).then(|| format!("; {label}: {}", names.join(", "))));
         }
-        let details = if view.is_short { Vec::new() } else { self.details() };
-        let details = details.iter().map(|line| wrapped(line, view.width, "  ", "     ") + "\n");
-        [wrapped(&first, view.width, "", "    ") + "\n"].into_iter().chain(details).collect()
+        Block::result(word, signal, first, if is_short { Vec::new() } else { Block::lines(self.details()) })
     }
 
     fn details(self) -> Vec<String> {

@@ -7,237 +7,194 @@ use fencepost_linear::judge::{Judgement, Verdict};
 use fencepost_linear::operation::Moment;
 use fencepost_logs::{Holders, Labels, Overlap, Report, Status};
 
-use super::{View, counted, explanation, model, resolved, size};
-use crate::numbers::{grouped, wrapped};
+use super::{View, counted, explanation, model, omitted, resolve, size};
+use crate::document::Block;
+use crate::numbers::grouped;
 use crate::scene::Scene;
+use crate::signal::Signal;
 use crate::story::wording::{instant, span};
 use crate::terminal::lanes;
 use crate::terminal::paint::Paint;
 
 /// Number of double holders or stale writes listed.
 const EXAMPLES_MAX: usize = 5;
+/// The indent of the timeline.
+const MARGIN: usize = 4;
 
 /// Renders a report. With `view.is_short`, renders only the verdict and the notes that qualify it.
 pub fn recorded(name: &str, report: &Report, view: View) -> String {
-    render(name, report, view, Scene::recorded(report))
+    let timeline = Scene::recorded(report).map(|(scene, caption)| {
+        let picture = lanes::picture(&scene, view.width.saturating_sub(MARGIN), Paint::new(view.colour));
+        let has_writes = scene.lanes.iter().any(|lane| !lane.writes.is_empty());
+        let legend = has_writes.then(|| Block::line("+ write accepted   ! stale write accepted"));
+        Block::outline(format!("{caption}:"), [Block::code("text", picture)].into_iter().chain(legend))
+    });
+    view.render(recorded_document(name, report, view.is_short, timeline))
 }
 
-pub(crate) fn render(name: &str, report: &Report, view: View, timeline: Option<(Scene, String)>) -> String {
-    let mut page = Page { report, view, text: String::new() };
-    page.headline(name);
-    report.notes.iter().chain(&report.blind_spots).for_each(|note| page.line(1, &format!("Note: {note}")));
-    if view.is_short {
-        return page.text;
-    }
-    if let Some(holders) = &report.holders {
-        match &report.lock {
-            Some(lock) => page.verdict(Some("Lock service"), lock),
-            None => page.line(1, "Lock service: not checked, because this log shows only who held the lock"),
+pub(crate) fn recorded_document(
+    name: &str,
+    report: &Report,
+    is_short: bool,
+    timeline: Option<Block>,
+) -> Block {
+    let mut blocks =
+        Block::lines(report.notes.iter().chain(&report.blind_spots).map(|it| format!("Note: {it}")));
+    if !is_short {
+        if let Some(holders) = &report.holders {
+            let unchecked = "Lock service: not checked, because this log shows only who held the lock";
+            let service = report.lock.as_ref().map(|lock| verdict("Lock service", lock, report));
+            blocks
+                .extend([service.unwrap_or_else(|| Block::line(unchecked)), double_holders(holders, report)]);
         }
-        page.holders(holders);
+        blocks.extend(report.data.iter().flat_map(|judgement| data(judgement, report)));
+        blocks.extend([stale_writes(report), blame(report), timeline].into_iter().flatten());
+        let assumptions = report.assumptions.iter().map(|it| (it.topic, vec![it.text.clone()]));
+        blocks.extend([records(report), Block::outline("Assumed:", [Block::Terms(assumptions.collect())])]);
     }
-    if let Some(data) = &report.data {
-        page.verdict((report.lock.is_some() && report.debits.is_none()).then_some("Data"), data);
+    let overlaps = report.count("double_holders").filter(|it| *it.end() > 0);
+    let (word, signal) = match report.status() {
+        Status::Ok if overlaps.is_some() || !report.blind_spots.is_empty() => ("WARNING", Signal::Warn),
+        Status::Ok => ("ok", Signal::Pass),
+        Status::Illegal => ("ILLEGAL", Signal::Fail),
+        _ => ("unknown", Signal::Unknown),
+    };
+    let mut headline = format!("  {name}: {}", subject(report));
+    if is_short {
+        headline.extend(overlaps.map(|it| format!("; double holders: {}", bounds(&it))));
+        let silent = report.holders.iter().filter(|it| it.silent > 0);
+        headline.extend(
+            silent.map(|it| format!("; {} taken over without a release", counted(it.silent, "hold"))),
+        );
     }
-    page.stale_writes();
-    page.blame();
-    timeline.iter().for_each(|(scene, caption)| page.timeline(scene, caption));
-    page.records();
-    page.assumptions();
-    page.text
+    let mut document = Block::result(word, signal, headline, blocks);
+    resolve(&mut document, &report.labels);
+    document
 }
 
-struct Page<'r> {
-    report: &'r Report,
-    view: View,
-    text: String,
+/// Describes what was checked, and why a check was inconclusive.
+fn subject(report: &Report) -> String {
+    let models = report.judgements().map(model).collect::<Vec<_>>().join(" and ");
+    let events = report.judgements().map(|it| it.events).sum();
+    let mut text = match report.holders.as_ref().filter(|_| models.is_empty()) {
+        Some(holders) => counted(holders.grants, "grant"),
+        None => format!("{models}, {}", size(events, report.judgements().map(|it| it.answered).sum())),
+    };
+    for judgement in report.judgements() {
+        if let Verdict::Unknown(why) = &judgement.verdict {
+            text += &format!(": {why}");
+        }
+    }
+    text
 }
 
-impl Page<'_> {
-    fn line(&mut self, depth: usize, line: &str) {
-        let (first, rest) = ("  ".repeat(depth), "  ".repeat(depth.max(1) + 1));
-        self.text += &(wrapped(&resolved(line, &self.report.labels), self.view.width, &first, &rest) + "\n");
-    }
+fn counterexample(judgement: &Judgement, report: &Report) -> Vec<Block> {
+    if let Verdict::Illegal(why) = &judgement.verdict { explanation(why, &report.labels) } else { Vec::new() }
+}
 
-    fn headline(&mut self, name: &str) {
-        let (report, paint) = (self.report, Paint::new(self.view.colour));
-        let overlaps = report.count("double_holders").filter(|it| *it.end() > 0);
-        let word = match report.status() {
-            Status::Ok if overlaps.is_some() || !report.blind_spots.is_empty() => paint.doubt("WARNING"),
-            Status::Ok => paint.good("ok"),
-            Status::Illegal => paint.harm("ILLEGAL"),
-            _ => paint.doubt("unknown"),
+fn verdict(subject: &str, judgement: &Judgement, report: &Report) -> Block {
+    let property = if judgement.model == "set-full" { "consistent" } else { "linearizable" };
+    let text = match judgement.verdict {
+        Verdict::Legal => format!("{subject}: {property}"),
+        Verdict::Illegal(_) => format!("{subject}: not {property}"),
+        Verdict::Unknown(_) => format!("{subject}: unknown"),
+    };
+    Block::outline(text, counterexample(judgement, report))
+}
+
+fn double_holders(holders: &Holders, report: &Report) -> Block {
+    let (definite, possible): (Vec<&Overlap>, Vec<_>) =
+        holders.overlaps.iter().partition(|it| it.is_definite);
+    let overlaps = definite.into_iter().chain(possible).map(|it| overlap(holders, it));
+    let mut details = examples(overlaps, holders.overlaps.len());
+    if !holders.is_shared {
+        details.push("not tested: no lock was granted to two clients".to_owned());
+    }
+    if holders.silent > 0 {
+        let holds = counted(holders.silent, "hold");
+        details.push(format!("not counted: {holds} taken over from a client that logged no release"));
+    }
+    let count = bounds(&(report.double_holders()..=holders.overlaps.len() as u64));
+    let (grants, locks) = (counted(holders.grants, "grant"), counted(holders.locks as u64, "lock"));
+    Block::outline(format!("Double holders: {count} in {grants} of {locks}"), Block::lines(details))
+}
+
+fn examples(lines: impl Iterator<Item = String>, total: usize) -> Vec<String> {
+    lines
+        .take(EXAMPLES_MAX)
+        .chain(omitted(total, EXAMPLES_MAX).map(|it| it + " (--json lists all)"))
+        .collect()
+}
+
+fn data(judgement: &Judgement, report: &Report) -> Vec<Block> {
+    let Some(debits) = &report.debits else {
+        // Without a lock, the headline is already the verdict on the data.
+        return match report.lock {
+            Some(_) => vec![verdict("Data", judgement, report)],
+            None => counterexample(judgement, report),
         };
-        let models = report.judgements().map(model).collect::<Vec<_>>().join(" and ");
-        let size = size(
-            report.judgements().map(|it| it.events).sum(),
-            report.judgements().map(|it| it.answered).sum(),
-        );
-        let mut line = match report.holders.as_ref().filter(|_| models.is_empty()) {
-            Some(holders) => format!("{word}  {name}: {}", counted(holders.grants, "grant")),
-            None => format!("{word}  {name}: {models}, {size}"),
-        };
-        for judgement in report.judgements() {
-            if let Verdict::Unknown(why) = &judgement.verdict {
-                line += &format!(": {why}");
-            }
-        }
-        line.extend(
-            overlaps.filter(|_| self.view.is_short).map(|it| format!("; double holders: {}", bounds(&it))),
-        );
-        if let Some(holders) = report.holders.as_ref().filter(|it| self.view.is_short && it.silent > 0) {
-            line += &format!("; {} taken over without a release", counted(holders.silent, "hold"));
-        }
-        self.line(0, &line);
+    };
+    let doubled = debits.double.iter().map(|id| format!("debit {id} is a second charge"));
+    let mut details = examples(doubled, debits.double.len());
+    if !debits.has_invoices {
+        details.push("not checked: second charges, because no debit's value has an `invoice`".to_owned());
     }
+    if debits.unverified > 0 {
+        let unverified = counted(debits.unverified, "debit");
+        details.push(format!("not checked: {unverified} after the last read; end the history with a read"));
+    }
+    let [lost, double, phantom] =
+        [debits.lost.len() as u64, debits.double.len() as u64, debits.phantom].map(grouped);
+    let details = [Block::lines(details), counterexample(judgement, report)].concat();
+    vec![Block::outline(format!("Debits: {lost} lost, {double} double, {phantom} phantom"), details)]
+}
 
-    fn verdict(&mut self, subject: Option<&str>, judgement: &Judgement) {
-        let property = if judgement.model == "set-full" { "consistent" } else { "linearizable" };
-        match (subject, &judgement.verdict) {
-            (None, _) => self.debits(),
-            (Some(subject), Verdict::Legal) => self.line(1, &format!("{subject}: {property}")),
-            (Some(subject), Verdict::Illegal(_)) => self.line(1, &format!("{subject}: not {property}")),
-            (Some(subject), Verdict::Unknown(_)) => self.line(1, &format!("{subject}: unknown")),
-        }
-        if let Verdict::Illegal(why) = &judgement.verdict {
-            let indent = if subject.is_some() || self.report.debits.is_some() { "  " } else { "" };
-            let text = explanation(why, self.view.width.saturating_sub(indent.len()), &self.report.labels);
-            self.text += &textwrap::indent(&text, indent);
-        }
+fn stale_writes(report: &Report) -> Option<Block> {
+    let holders = report.holders.as_ref()?;
+    let (accepted, rejected) = (report.count("stale_accepted")?, report.count("stale_rejected")?);
+    let stale = report.writes.iter().filter(|it| it.is_stale == Some(true) && it.outcome == Kind::Ok);
+    let lines = stale.filter_map(|write| {
+        let who = client(&holders.holds[write.hold?].client);
+        let what = write.debit.as_ref().map_or("a write".to_owned(), |id| format!("debit {id}"));
+        let (time, line) = (when(" at", write.invoked), write.invoked.line);
+        Some(format!("{who} sent {what}{time} on line {line}, after the next grant"))
+    });
+    let mut details = examples(lines, *accepted.start() as usize);
+    let unlocked = report.writes.iter().filter(|it| it.hold.is_none()).count() as u64;
+    if unlocked > 0 {
+        details.push(format!("{} by a process that had not acquired a lock", counted(unlocked, "write")));
     }
+    let text = format!("Stale writes: {} accepted, {} rejected", bounds(&accepted), bounds(&rejected));
+    Some(Block::outline(text, Block::lines(details)))
+}
 
-    fn holders(&mut self, holders: &Holders) {
-        let count = bounds(&(self.report.double_holders()..=holders.overlaps.len() as u64));
-        let (grants, locks) = (counted(holders.grants, "grant"), counted(holders.locks as u64, "lock"));
-        self.line(1, &format!("Double holders: {count} in {grants} of {locks}"));
-        let (definite, possible): (Vec<&Overlap>, Vec<_>) =
-            holders.overlaps.iter().partition(|it| it.is_definite);
-        self.examples(
-            definite.into_iter().chain(possible).map(|it| overlap(holders, it)),
-            holders.overlaps.len(),
-        );
-        if !holders.is_shared {
-            self.line(2, "not tested: no lock was granted to two clients");
+/// States what the clients' records prove about the cause of the double holders.
+fn blame(report: &Report) -> Option<Block> {
+    let lock = report.lock.as_ref().filter(|_| report.double_holders() > 0)?;
+    let blame = match (&lock.verdict, lock.ttl_ns) {
+        (Verdict::Illegal(_), Some(_)) => "the lock service or its client library, for the violation above.",
+        (Verdict::Illegal(_), None) => {
+            "the lock service or its client library, unless grants expire (--ttl)."
         }
-        if holders.silent > 0 {
-            let holds = counted(holders.silent, "hold");
-            self.line(2, &format!("not counted: {holds} taken over from a client that logged no release"));
+        (Verdict::Legal, Some(_)) => {
+            "unknown. The older holder's lease may have ended while it still worked. The history \
+             does not show whether it was paused, slow or careless."
         }
-    }
+        _ => "unknown.",
+    };
+    Some(Block::line(format!("Blame: {blame}")))
+}
 
-    fn examples(&mut self, lines: impl Iterator<Item = String>, total: usize) {
-        lines.take(EXAMPLES_MAX).for_each(|line| self.line(2, &line));
-        if total > EXAMPLES_MAX {
-            self.line(2, &format!("and {} more (--json lists all)", grouped((total - EXAMPLES_MAX) as u64)));
+fn records(Report { records, .. }: &Report) -> Block {
+    let reasons =
+        Vec::from_iter(records.ignored.iter().map(|(reason, count)| format!("{} {reason}", grouped(*count))));
+    let fate = match records.total() - records.used {
+        0 => "all used".to_owned(),
+        ignored => {
+            format!("{} used, {} ignored ({})", grouped(records.used), grouped(ignored), reasons.join(", "))
         }
-    }
-
-    fn debits(&mut self) {
-        let Some(debits) = &self.report.debits else { return };
-        let [lost, double, phantom] =
-            [debits.lost.len() as u64, debits.double.len() as u64, debits.phantom].map(grouped);
-        self.line(1, &format!("Debits: {lost} lost, {double} double, {phantom} phantom"));
-        self.examples(
-            debits.double.iter().map(|id| format!("debit {id} is a second charge")),
-            debits.double.len(),
-        );
-        if !debits.has_invoices {
-            self.line(2, "not checked: second charges, because no debit's value has an `invoice`");
-        }
-        if debits.unverified > 0 {
-            let unverified = counted(debits.unverified, "debit");
-            self.line(
-                2,
-                &format!("not checked: {unverified} after the last read; end the history with a read"),
-            );
-        }
-    }
-
-    fn stale_writes(&mut self) {
-        let report = self.report;
-        let (Some(holders), Some(accepted), Some(rejected)) =
-            (&report.holders, report.count("stale_accepted"), report.count("stale_rejected"))
-        else {
-            return;
-        };
-        self.line(
-            1,
-            &format!("Stale writes: {} accepted, {} rejected", bounds(&accepted), bounds(&rejected)),
-        );
-        let stale = report.writes.iter().filter(|it| it.is_stale == Some(true) && it.outcome == Kind::Ok);
-        let lines = stale.filter_map(|write| {
-            let who = client(&holders.holds[write.hold?].client);
-            let what = write.debit.as_ref().map_or("a write".to_owned(), |id| format!("debit {id}"));
-            Some(format!(
-                "{who} sent {what}{} on line {}, after the next grant",
-                when(" at", write.invoked),
-                write.invoked.line
-            ))
-        });
-        self.examples(lines, *accepted.start() as usize);
-        let unlocked = report.writes.iter().filter(|it| it.hold.is_none()).count() as u64;
-        if unlocked > 0 {
-            self.line(
-                2,
-                &format!("{} by a process that had not acquired a lock", counted(unlocked, "write")),
-            );
-        }
-    }
-
-    /// States what the clients' records prove about the cause of the double holders.
-    fn blame(&mut self) {
-        let Some(lock) = self.report.lock.as_ref().filter(|_| self.report.double_holders() > 0) else {
-            return;
-        };
-        let blame = match (&lock.verdict, lock.ttl_ns) {
-            (Verdict::Illegal(_), Some(_)) => {
-                "the lock service or its client library, for the violation above."
-            }
-            (Verdict::Illegal(_), None) => {
-                "the lock service or its client library, unless grants expire (--ttl)."
-            }
-            (Verdict::Legal, Some(_)) => {
-                "unknown. The older holder's lease may have ended while it still worked. The history \
-                 does not show whether it was paused, slow or careless."
-            }
-            _ => "unknown.",
-        };
-        self.line(1, &format!("Blame: {blame}"));
-    }
-
-    fn timeline(&mut self, scene: &Scene, caption: &str) {
-        self.line(1, &format!("{caption}:"));
-        let picture = lanes::picture(scene, self.view.width.saturating_sub(4), Paint::new(self.view.colour));
-        self.text += &textwrap::indent(&picture, "    ");
-        if scene.lanes.iter().any(|lane| !lane.writes.is_empty()) {
-            self.line(2, "+ write accepted   ! stale write accepted");
-        }
-    }
-
-    fn records(&mut self) {
-        let records = &self.report.records;
-        let reasons: Vec<String> =
-            records.ignored.iter().map(|(reason, count)| format!("{} {reason}", grouped(*count))).collect();
-        let fate = match records.total() - records.used {
-            0 => "all used".to_owned(),
-            ignored => format!(
-                "{} used, {} ignored ({})",
-                grouped(records.used),
-                grouped(ignored),
-                reasons.join(", ")
-            ),
-        };
-        self.line(1, &format!("Records: {} read, {fate}", grouped(records.total())));
-    }
-
-    fn assumptions(&mut self) {
-        self.line(1, "Assumed:");
-        for assumption in &self.report.assumptions {
-            let topic = format!("    {:<8} ", assumption.topic);
-            self.text +=
-                &(wrapped(&assumption.text, self.view.width, &topic, &" ".repeat(topic.len())) + "\n");
-        }
-    }
+    };
+    Block::line(format!("Records: {} read, {fate}", grouped(records.total())))
 }
 
 /// Formats a count from its definite to its possible cases.

@@ -1,19 +1,17 @@
 //! Reports the outcome of expectations and requirements.
 
-use std::fmt::Write;
-
 use fencepost_models::catalogue::behaviour::has_lease;
+use fencepost_scenarios::command_line::{self, Program};
 use fencepost_scenarios::judge::{ExpectationSource, Failure, Requirement};
 use fencepost_scenarios::verdict::{is_stalled, stuck_runs};
-use fencepost_scenarios::{Example, Results, RowResult, Scenario, Verdict, command_line};
+use fencepost_scenarios::{Results, RowResult, Scenario, Verdict};
 
-use super::View;
 use crate::conclusion::inconclusive;
+use crate::document::Block;
 use crate::grouping::locks_by;
 use crate::injected::left_out;
-use crate::numbers::wrapped;
 use crate::recurrence::searched;
-use crate::terminal::paint::Paint;
+use crate::signal::{Label, Signal};
 
 /// The outcome of a scenario's expectations and requirements.
 #[derive(Clone, Copy, Debug)]
@@ -29,84 +27,70 @@ pub struct Judgement<'a> {
 /// The message that replaces the judgement after an interruption.
 pub(super) const INTERRUPTED: &str = "INTERRUPTED: nothing was judged, since not all seeds were run.";
 
-/// Renders each failed check with its replay command, then the overall outcome.
+/// Returns each failed check with its replay command, then the overall outcome.
 pub(super) fn judged(
     scenario: &Scenario,
     results: &Results,
     judgement: Judgement<'_>,
-    view: View<'_>,
-) -> String {
-    let mut text = alarms(scenario, results, judgement, view);
-    for line in sentences(scenario, results, judgement) {
-        let _ = writeln!(text, "{}", wrapped(&line, view.width, "", "  "));
-    }
-    text
+    program: &Program,
+) -> Vec<Block> {
+    [alarms(scenario, results, judgement, program), Block::lines(sentences(scenario, results, judgement))]
+        .concat()
 }
 
 pub(super) fn alarms(
     scenario: &Scenario,
     results: &Results,
     judgement: Judgement<'_>,
-    view: View<'_>,
-) -> String {
-    let (width, paint) = (view.width, Paint::new(view.colour));
-    let mut text = String::new();
-    let mut alarm = |line: &str, row, example: Option<Example>| {
-        let _ = writeln!(text, "{}", paint.harm(&wrapped(line, width, "", "  ")));
-        if let Some(example) = example {
-            let _ = writeln!(text, "  {}", command_line::replay(view.program, scenario, row, example));
-        }
-    };
-    for row in &results.rows {
-        if row.first_unexplained.is_some() {
-            let line =
-                "UNEXPLAINED: no blame rule matches a finding. This is an internal error: please report it";
-            alarm(line, row.row, row.first_unexplained);
-        }
-    }
-    for failure in judgement.failures {
-        let what = match (failure.by, failure.is_broken) {
-            (ExpectationSource::File, true) => "NOT AS EXPECTED",
-            (ExpectationSource::Requirement, true) => "NOT AS REQUIRED",
-            (_, false) => undecided(failure),
-        };
-        let seed = failure.seed_clause();
-        let line = format!(
-            "{what}: {}: {} {}, found {}{seed}",
-            failure.row_name(),
-            failure.key,
-            failure.expected,
-            failure.found,
-        );
-        alarm(&line, failure.row, failure.example);
-    }
-    let failure = |rows: &[&RowResult]| {
+    program: &Program,
+) -> Vec<Block> {
+    let unexplained = results.rows.iter().filter_map(|row| {
+        let text =
+            "UNEXPLAINED: no blame rule matches a finding. This is an internal error: please report it";
+        let replay = command_line::replay(program, scenario, row.row, row.first_unexplained?);
+        Some(Block::problem(Label::new(text, Signal::Fail), Some(replay)))
+    });
+    let failures = judgement.failures.iter().map(|it| failed_check(scenario, it, None, program));
+    let mut blocks = Vec::from_iter(unexplained.chain(failures));
+
+    let symptom = |rows: &[&RowResult]| {
         let stuck = rows.iter().filter(|row| row.is_unexpectedly_stuck()).map(|row| stuck_runs(row)).max()?;
         Some(if stuck > 0 { "the lock stayed stuck" } else { "work stalled" })
     };
-    for (what, locks) in locks_by(results, failure) {
-        let line = format!("LIVENESS FAILURE: {what} with no fault active: {}.", locks.join(", "));
-        let _ = writeln!(text, "{}", paint.harm(&wrapped(&line, width, "", "  ")));
-    }
-    for line in inconclusive(scenario, results) {
-        let _ = writeln!(text, "{}", paint.doubt(&wrapped(&line, width, "", "  ")));
-    }
-    for line in left_out(scenario, results) {
-        let _ = writeln!(text, "{}", paint.doubt(&wrapped(&line, width, "", "  ")));
+    for (symptom, locks) in locks_by(results, symptom) {
+        let text = format!("LIVENESS FAILURE: {symptom} with no fault active: {}.", locks.join(", "));
+        blocks.push(Block::line(Label::new(text, Signal::Fail)));
     }
     let note =
         |row: &RowResult| row.small_fault_note().filter(|_| !row.has_outgrown_fault()).map(str::to_owned);
-    for (note, locks) in locks_by(results, |rows| rows.iter().find_map(|row| note(row))) {
-        let line = format!("NOTE: {note}: {}.", locks.join(", "));
-        let _ = writeln!(text, "{}", paint.doubt(&wrapped(&line, width, "", "  ")));
-    }
-    text
+    let notes = locks_by(results, |rows| rows.iter().find_map(|row| note(row)));
+    let notes = notes.iter().map(|(note, locks)| format!("NOTE: {note}: {}.", locks.join(", ")));
+    let doubts = inconclusive(scenario, results).into_iter().chain(left_out(scenario, results)).chain(notes);
+    blocks.extend(doubts.map(|text| Block::line(Label::new(text, Signal::Unknown))));
+    blocks
 }
 
-/// Returns the label of a check that could not be decided.
-pub(crate) fn undecided(failure: &Failure) -> &'static str {
-    let is_rate = failure.expected.ends_with('%');
-    if is_rate { "INCONCLUSIVE (too few seeds)" } else { "INCONCLUSIVE (a run ended during an outage)" }
+/// Returns a check that failed or is undecided, with its replay command. In a sweep, `values` are those of the point.
+pub(crate) fn failed_check(
+    scenario: &Scenario,
+    failure: &Failure,
+    values: Option<&str>,
+    program: &Program,
+) -> Block {
+    let Failure { key, expected, found, .. } = failure;
+    let outcome = match (failure.by, failure.is_broken) {
+        (ExpectationSource::File, true) => "NOT AS EXPECTED",
+        (ExpectationSource::Requirement, true) => "NOT AS REQUIRED",
+        _ if expected.ends_with('%') => "INCONCLUSIVE (too few seeds)",
+        _ => "INCONCLUSIVE (a run ended during an outage)",
+    };
+    let (point, seed) = match values {
+        Some(values) => (format!(" with {values}"), String::new()),
+        None => (String::new(), failure.seed_clause()),
+    };
+    let text = format!("{outcome}{point}: {}: {key} {expected}, found {found}{seed}", failure.row_name());
+    let replay = failure.example.map(|example| command_line::replay(program, scenario, failure.row, example));
+    Block::problem(Label::new(text, Signal::Fail), replay)
 }
 
 /// Yields the reasons why requirements that hold may not mean that the design is safe.

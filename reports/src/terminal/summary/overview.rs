@@ -1,29 +1,29 @@
 //! The parts of the one-screen summary.
 
+use fencepost_scenarios::command_line::{self, Program};
 use fencepost_scenarios::verdict::Verdicts;
-use fencepost_scenarios::{Results, Scenario, command_line};
+use fencepost_scenarios::{Results, Scenario};
 
 use super::grid::{Grid, legend};
-use super::setting::with_units;
-use super::{View, prediction, verdicts};
+use super::{View, note, prediction, verdicts};
 use crate::conclusion::{self, CleanNote};
+use crate::document::Block;
 use crate::grouping::{by_lock, locks_by, workloads};
 use crate::injected::injected;
 use crate::measured::adapter_errors;
-use crate::numbers::wrapped;
+use crate::numbers::with_units;
 use crate::terminal::paint::Paint;
-use crate::terminal::story::command_lines;
 
 /// If the tables of all workloads would have more lines for locks than this, only the first workload gets a table.
 const TABLE_LINES_MAX: usize = 10;
 
-fn paragraphs(lines: impl IntoIterator<Item = String>, width: usize) -> String {
-    lines.into_iter().map(|line| wrapped(&with_units(&line), width, "", "  ") + "\n").collect()
+fn lines(texts: impl IntoIterator<Item = String>) -> Vec<Block> {
+    Block::lines(texts.into_iter().map(|it| with_units(&it)))
 }
 
 /// Returns the sections that every form of the summary starts with: what was injected, the tables, the conclusions and
 /// the explanations of clean locks.
-pub(super) fn sections(scenario: &Scenario, results: &Results, view: View<'_>) -> Vec<String> {
+pub(super) fn sections(scenario: &Scenario, results: &Results, view: View<'_>) -> Vec<Vec<Block>> {
     let (width, paint) = (view.width, Paint::new(view.colour));
     let workloads = workloads(results);
     let all_fit = by_lock(results).len() * workloads.len() <= TABLE_LINES_MAX;
@@ -41,48 +41,38 @@ pub(super) fn sections(scenario: &Scenario, results: &Results, view: View<'_>) -
     let costs = locks_by(results, |rows| verdicts::scenario_metric(scenario, rows));
     findings.extend(costs.iter().map(|(cost, locks)| format!("{}: {cost}.", locks.join(", "))));
 
-    let note = |CleanNote { text, command }| {
-        paragraphs([text], width) + &command.map(|it| command_lines(&it, width)).unwrap_or_default()
-    };
     let measurement = scenario.measurement();
+    let title = Block::Title(with_units(&format!("{}: {}", scenario.name, scenario.title())));
+    let setup = measurement.iter().flat_map(|it| it.notes.clone()).chain(injected(scenario, results));
+    let clean_notes = conclusion::clean_notes(scenario, results, &verdicts, view.program);
     vec![
-        super::setting::title(scenario, width, paint)
-            + "\n"
-            + &paragraphs(measurement.iter().flat_map(|it| it.notes.clone()), width)
-            + &paragraphs(injected(scenario, results), width),
-        tables.join("\n") + &paint.faint(&wrapped(&legend(&grids), width, "", "")),
-        paragraphs(findings, width),
-        measurement
-            .into_iter()
-            .flat_map(adapter_errors)
-            .map(|it| wrapped(&it, width, "", "  ") + "\n")
-            .collect(),
-        conclusion::clean_notes(scenario, results, &verdicts, view.program).into_iter().map(note).collect(),
-        paragraphs(measurement.and_then(|it| it.advice.clone()), width),
-        measurement.map(|it| prediction::table(&it.comparisons, width, paint)).unwrap_or_default(),
+        [vec![title], lines(setup)].concat(),
+        vec![Block::code("text", tables.join("\n")), Block::Note(legend(&grids))],
+        lines(findings),
+        Block::lines(measurement.into_iter().flat_map(adapter_errors)),
+        clean_notes.into_iter().flat_map(CleanNote::blocks).collect(),
+        lines(measurement.and_then(|it| it.advice.clone())),
+        measurement.map(|it| prediction::table(&it.comparisons, paint)).unwrap_or_default(),
     ]
 }
 
 /// Returns the commands that replay a run and write the report.
-pub(super) fn next_steps(scenario: &Scenario, results: &Results, view: View<'_>) -> String {
+pub(super) fn next_steps(scenario: &Scenario, results: &Results, program: &Program) -> Vec<Block> {
     let any_run = results.rows.first().map(|row| (row, results.first_seed));
-    let Some((row, seed)) = super::examples(results).first().copied().or(any_run) else {
-        return String::new();
-    };
-    let note = command_line::note(scenario).map(|note| format!(" ({note})")).unwrap_or_default();
-    let replay = command_line::short_replay(view.program, scenario, row.row, seed);
-    if let Some(measurement) = scenario.measurement() {
-        let unsaved =
-            "A seed does not reproduce a real run. To keep the runs, add --save DIR or --report FILE.html.";
-        return match measurement.saved_in {
-            Some(_) => format!("Step through a recorded run:\n{}", command_lines(&replay, view.width)),
-            None => paragraphs([unsaved.to_owned()], view.width),
-        };
+    let Some((row, seed)) = super::examples(results).first().copied().or(any_run) else { return Vec::new() };
+    let replay = Block::Command(command_line::short_replay(program, scenario, row.row, seed));
+    match scenario.measurement() {
+        Some(it) if it.saved_in.is_some() => vec![Block::line("Step through a recorded run:"), replay],
+        Some(_) => Block::lines([
+            "A seed does not reproduce a real run. To keep the runs, add --save DIR or --report FILE.html.",
+        ]),
+        None => vec![
+            Block::line(format!(
+                "Add --verbose for details, step through a run, or write a report{}:",
+                note(scenario)
+            )),
+            replay,
+            Block::Command(command_line::report(program, scenario, results)),
+        ],
     }
-    let report = command_line::report(view.program, scenario, results);
-    paragraphs(
-        [format!("Add --verbose for details, step through a run, or write a report{note}:")],
-        view.width,
-    ) + &command_lines(&replay, view.width)
-        + &command_lines(&report, view.width)
 }

@@ -2,12 +2,12 @@
 
 use fencepost_scenarios::measurement::{Comparison, Rate};
 
-use crate::numbers::wrapped;
+use crate::document::Block;
 use crate::terminal::paint::Paint;
 
 /// Renders one line per row, or nothing if there is no model.
-pub(super) fn table(comparisons: &[Comparison], width: usize, paint: Paint) -> String {
-    let Some(first) = comparisons.first() else { return String::new() };
+pub(super) fn table(comparisons: &[Comparison], paint: Paint) -> Vec<Block> {
+    let Some(first) = comparisons.first() else { return Vec::new() };
     let percent = |rate: Rate| format!("{:.0}%", 100.0 * rate.hits as f64 / rate.runs as f64);
     let cells = |it: &Comparison| {
         let real = format!("{}/{} {:>4}", it.real.hits, it.real.runs, percent(it.real));
@@ -29,6 +29,5 @@ pub(super) fn table(comparisons: &[Comparison], width: usize, paint: Paint) -> S
         }
     };
     let legend = format!("The model ran {} seeds per row. {verdict}", first.model.runs);
-    lines.push(paint.faint(&wrapped(&legend, width, "", "")));
-    lines.join("\n")
+    vec![Block::code("text", lines.join("\n")), Block::Note(legend)]
 }

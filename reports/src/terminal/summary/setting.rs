@@ -1,63 +1,35 @@
 //! Renders a scenario's description, parameters and faults.
 
-use std::fmt::Write;
-
 use fencepost_scenarios::fault::strike::can_strike;
 use fencepost_scenarios::fault::telling::in_words;
 use fencepost_scenarios::fault::{Template, is_again};
 use fencepost_scenarios::parameters::{Origin, Parameter, Parameters};
 use fencepost_scenarios::{Results, RowResult, Scenario};
 
+use crate::document::Block;
 use crate::grouping::group;
-use crate::numbers::{grouped, wrapped};
-use crate::terminal::paint::Paint;
+use crate::numbers::{grouped, with_units};
 
-pub(super) fn title(scenario: &Scenario, width: usize, paint: Paint) -> String {
-    paint.strong(&wrapped(&with_units(&format!("{}: {}", scenario.name, scenario.title())), width, "", "  "))
-}
-
-pub(super) fn story(scenario: &Scenario, width: usize) -> String {
-    let mut text = String::new();
-    for paragraph in scenario.story().trim().split("\n\n") {
-        let _ = writeln!(text, "{}\n", wrapped(&with_units(paragraph), width, "  ", "  "));
-    }
-    text
-}
-
-/// Joins text into one line, with a no-break space between each number and its unit.
-pub(super) fn with_units(text: &str) -> String {
-    let mut line = String::new();
-    let mut after_number = false;
-    for word in text.split_ascii_whitespace() {
-        let unit = word.trim_end_matches(|c: char| c.is_ascii_punctuation() && c != '%');
-        let is_unit = ["ns", "us", "ms", "s", "min", "h", "%"].contains(&unit);
-        if !line.is_empty() {
-            line.push(if after_number && is_unit { '\u{a0}' } else { ' ' });
-        }
-        line += word;
-        after_number = word.ends_with(|c: char| c.is_ascii_digit());
-    }
-    line
+pub(super) fn story(scenario: &Scenario) -> Vec<Block> {
+    let paragraph = |text| [Block::Gap, Block::text(with_units(text))];
+    scenario.story().trim().split("\n\n").flat_map(paragraph).skip(1).collect()
 }
 
 /// Lists the parameters and faults of each group of locks that shares them.
-pub(super) fn setups(scenario: &Scenario, results: &Results, width: usize) -> String {
+pub(super) fn setups(scenario: &Scenario, results: &Results) -> Vec<Vec<Block>> {
     let setup_of = |lock| (scenario.parameters_of(lock), scenario.faults_of(lock));
     let setups = group(results.rows.iter().map(|row| (setup_of(row.row.lock), row)));
-    let mut text = String::new();
-    for ((parameters, templates), rows) in &setups {
-        if setups.len() > 1 {
-            let mut locks: Vec<&str> = rows.iter().map(|row| row.row.lock.name).collect();
-            locks.dedup();
-            let _ = writeln!(text, "{}", wrapped(&(locks.join(", ") + ":"), width, "", "  "));
-        }
-        let _ = writeln!(text, "{}\n{}", numbers(parameters, width), faults(templates, rows, width));
-    }
-    text
+    let describe = |((parameters, templates), rows): &((&Parameters, &[Template]), Vec<&RowResult>)| {
+        let mut locks: Vec<&str> = rows.iter().map(|row| row.row.lock.name).collect();
+        locks.dedup();
+        let heading = (setups.len() > 1).then(|| locks.join(", ") + ":");
+        Block::lines(heading.into_iter().chain([numbers(parameters)]).chain(faults(templates, rows)))
+    };
+    setups.iter().map(describe).collect()
 }
 
 /// Lists the parameters needed to interpret the table.
-fn numbers(parameters: &Parameters, width: usize) -> String {
+fn numbers(parameters: &Parameters) -> String {
     // The rarely used parameters are shown only if they are set.
     let is_given = |it: &&Parameter| it.origin != Origin::Default;
     let seldom = ["tick_every", "lock_at_least", "clock_offset"];
@@ -68,12 +40,12 @@ fn numbers(parameters: &Parameters, width: usize) -> String {
         shown.chain(given).chain(own).map(|it| format!("{} {}", it.name.replace('_', "\u{a0}"), it.written));
     // Keep each name on the same line as its value.
     let parts: Vec<String> = parts.map(|part| part.replace(' ', "\u{a0}")).collect();
-    wrapped(&parts.join(" · "), width, "", "  ")
+    parts.join(" · ")
 }
 
 /// Lists each fault with the number of runs in which it fired.
-fn faults(faults: &[Template], all: &[&RowResult], width: usize) -> String {
-    let mut text = String::new();
+fn faults(faults: &[Template], all: &[&RowResult]) -> Vec<String> {
+    let mut lines = Vec::new();
     for (index, fault) in faults.iter().enumerate() {
         if faults[..index].iter().any(|earlier| is_again(earlier, fault)) {
             continue;
@@ -97,8 +69,7 @@ fn faults(faults: &[Template], all: &[&RowResult], width: usize) -> String {
             0 => String::new(),
             times => format!(", repeated {times} more times"),
         };
-        let line = format!("fault: {}{again}: {how_often}{other}", in_words(fault));
-        let _ = writeln!(text, "{}", wrapped(&line, width, "", "  "));
+        lines.push(format!("fault: {}{again}: {how_often}{other}", in_words(fault)));
     }
-    text
+    lines
 }

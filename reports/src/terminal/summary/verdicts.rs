@@ -1,7 +1,6 @@
 //! The verbose verdict on each lock: ratings, violations and blame.
 
 use std::collections::BTreeSet;
-use std::fmt::Write;
 
 use fencepost_checker::analysis::Promise;
 use fencepost_checker::finding::Assumption;
@@ -14,49 +13,36 @@ use fencepost_scenarios::{Results, RowResult, Scenario, Verdict, fence_name};
 
 use crate::claim::label;
 use crate::conclusion::{availability, linearizability};
+use crate::document::Block;
 use crate::grouping::{blamed, by_lock, group};
-use crate::numbers::{grouped, interval, long_time, share, wrapped};
-use crate::signal::Label;
-use crate::terminal::paint::Paint;
+use crate::numbers::{grouped, interval, long_time, share};
+use crate::signal::{Label, Signal};
 use crate::terminal::progress;
 
-pub(super) fn verdicts(
-    scenario: &Scenario,
-    results: &Results,
-    verdicts: &Verdicts<'_>,
-    width: usize,
-    paint: Paint,
-) -> String {
-    let mut text =
-        paint.strong("Verdict") + ", for this scenario and these seeds (a clean result is not a proof)\n";
-    for (lock, rows) in by_lock(results) {
-        let _ = writeln!(text, "{}", paint.strong(lock));
-        for line in lock_verdict(scenario, &rows, verdicts, paint) {
-            let _ = writeln!(text, "{}", wrapped(&line, width, "  ", "    "));
-        }
-    }
-    text
+pub(super) fn verdicts(scenario: &Scenario, results: &Results, verdicts: &Verdicts<'_>) -> Vec<Block> {
+    let lead = Block::led("Verdict,", "for this scenario and these seeds (a clean result is not a proof)");
+    let locks = by_lock(results)
+        .into_iter()
+        .map(|(lock, rows)| Block::section(lock, lock_verdict(scenario, &rows, verdicts)));
+    [lead].into_iter().chain(locks).collect()
 }
 
-fn lock_verdict(
-    scenario: &Scenario,
-    rows: &[&RowResult],
-    verdicts: &Verdicts<'_>,
-    paint: Paint,
-) -> Vec<String> {
-    let mut lines = vec![exclusion_line(rows, paint)];
-    lines.extend(efficiency_line(rows, paint));
-    lines.extend(cost_line(rows));
-    lines.extend(attempts_line(scenario, rows));
-    lines.push(correctness_line(rows, verdicts, paint));
-    lines.push(format!("not linearizable: {}", linearizability(rows)));
-    lines.extend(contract_line(rows, paint));
-    lines.extend(availability::in_full(rows));
-    lines.extend(progress::liveness_line(rows, paint));
-    lines.extend(progress::ticks_line(rows));
-    lines.extend(progress::jobs_line(rows));
-    lines.extend(blame_line(rows));
-    lines
+fn lock_verdict(scenario: &Scenario, rows: &[&RowResult], verdicts: &Verdicts<'_>) -> Vec<Block> {
+    let lines = [
+        exclusion_line(rows),
+        efficiency_line(rows),
+        cost_line(rows).map(Block::line),
+        attempts_line(scenario, rows).map(Block::line),
+        Some(correctness_line(rows, verdicts)),
+        Some(Block::line(format!("not linearizable: {}", linearizability(rows)))),
+        contract_line(rows),
+        availability::in_full(rows).map(Block::line),
+        progress::liveness_line(rows),
+        progress::ticks_line(rows).map(Block::line),
+        progress::jobs_line(rows).map(Block::line),
+        blame_line(rows).map(Block::line),
+    ];
+    lines.into_iter().flatten().collect()
 }
 
 /// Returns the measure that a scenario about cost, contention or scheduling exists to show.
@@ -84,9 +70,10 @@ fn waiting_line(scenario: &Scenario, rows: &[&RowResult]) -> Option<String> {
 
 /// Reports double holders for the worst row. Rows share their seeds, so summing them would overstate the
 /// confidence.
-fn exclusion_line(rows: &[&RowResult], paint: Paint) -> String {
+fn exclusion_line(rows: &[&RowResult]) -> Option<Block> {
+    let line = |signal, text| Some(Block::result("double holders", signal, text, Vec::new()));
     let with = |row: &RowResult| row.tally(Count::DoubleHolders).seeds;
-    let Some(worst) = rows.iter().rev().max_by_key(|row| with(row)) else { return String::new() };
+    let worst = rows.iter().rev().max_by_key(|row| with(row))?;
     let (count, seeds) = (with(worst), worst.seeds);
     let rate = interval(count, seeds);
     if worst.exclusion() == Verdict::Unknown {
@@ -97,22 +84,21 @@ fn exclusion_line(rows: &[&RowResult], paint: Paint) -> String {
             _ if worst.has_outgrown_fault() => "the fault is too small for the lease",
             _ => "every waiter gave up",
         };
-        return format!("{}: unknown, since {why}", paint.doubt("double holders"));
+        return line(Signal::Unknown, format!(": unknown, since {why}"));
     }
     if count == 0 {
-        return format!("{}: none in {} seeds ({rate})", paint.good("double holders"), grouped(seeds));
+        return line(Signal::Pass, format!(": none in {} seeds ({rate})", grouped(seeds)));
     }
     let acted = match worst.tally(Count::DoubleHoldersActing).seeds {
         0 => "the old holder always rechecked its lease before acting".to_owned(),
         acting => format!("in {} of them the old holder acted without a recheck", grouped(acting)),
     };
-    let title = paint.harm("double holders");
-    format!("{title}: in {} of {} seeds ({rate}); {acted}", grouped(count), grouped(seeds))
+    line(Signal::Fail, format!(": in {} of {} seeds ({rate}); {acted}", grouped(count), grouped(seeds)))
 }
 
 /// Rates the lock for efficiency as the matrix does, on a row where duplicates are harmless. Every run is aimed at
 /// the fault, so duplicates are counted per fault.
-fn efficiency_line(rows: &[&RowResult], paint: Paint) -> Option<String> {
+fn efficiency_line(rows: &[&RowResult]) -> Option<Block> {
     let row = rows.iter().find(|row| row.row.fence.promise().keys && row.jobs > 0)?;
     let duplicates = row.tally(Count::DuplicateRuns).total;
     let again = match row.duplicates_per_fault() {
@@ -120,18 +106,22 @@ fn efficiency_line(rows: &[&RowResult], paint: Paint) -> Option<String> {
         Some(each) => format!("{each:.1} duplicate jobs per fault"),
         None => format!("{} of the jobs were duplicated", share(duplicates, row.jobs)),
     };
-    let (verdict, rest) = match efficiency(row, DUPLICATES) {
+    let (verdict, signal, rest) = match efficiency(row, DUPLICATES) {
         Verdict::Fail if row.tally(Count::JobsFinished).total == 0 => {
-            (paint.harm("failed here"), ", and no job finished".to_owned())
+            ("failed here", Signal::Fail, ", and no job finished".to_owned())
         }
-        Verdict::Fail => (paint.harm("failed here"), String::new()),
-        Verdict::Unknown => (paint.doubt("unknown"), String::new()),
+        Verdict::Fail => ("failed here", Signal::Fail, String::new()),
+        Verdict::Unknown => ("unknown", Signal::Unknown, String::new()),
         Verdict::Pass if is_stalled(row) => {
-            (paint.doubt("held here"), format!("; but {}", progress::liveness_label(row)))
+            ("held here", Signal::Unknown, format!("; but {}", progress::liveness_label(row)))
         }
-        Verdict::Pass => (paint.good("held here"), String::new()),
+        Verdict::Pass => ("held here", Signal::Pass, String::new()),
     };
-    Some(format!("as an efficiency lock: {verdict}: {again} (budget: {DUPLICATES} in 10,000 jobs){rest}"))
+    let reason = format!(": {again} (budget: {DUPLICATES} in 10,000 jobs){rest}");
+    Some(Block::Line(
+        vec!["as an efficiency lock: ".into(), Label::new(verdict, signal), reason.into()],
+        Vec::new(),
+    ))
 }
 
 /// Reports the lock's overhead for batch workloads. In other workloads, waiting for the lock is intended.
@@ -168,22 +158,24 @@ fn attempts_line(scenario: &Scenario, rows: &[&RowResult]) -> Option<String> {
 }
 
 /// Rates the lock for correctness under each fence, using the worst workload.
-fn correctness_line(rows: &[&RowResult], verdicts: &Verdicts<'_>, paint: Paint) -> String {
+fn correctness_line(rows: &[&RowResult], verdicts: &Verdicts<'_>) -> Block {
     let fences = group(rows.iter().map(|row| (row.row.fence, verdicts.basis(row.row))));
     let mut worst = Vec::from_iter(fences.into_iter().filter_map(|(fence, bases)| {
         Some((bases.into_iter().min_by_key(|it| (it.claim(), label(*it).signal))?, fence_name(fence)))
     }));
     worst.sort_by_key(|(basis, _)| basis.claim());
-    let painted = |basis| paint.label(&Label { text: label(basis).text.to_lowercase(), ..label(basis) });
-    let groups = group(worst.into_iter().map(|(basis, fence)| (painted(basis), fence)));
-    let parts = Vec::from_iter(
-        groups.iter().map(|(claim, fences)| format!("{claim} with fence {}", fences.join(", "))),
-    );
-    format!("as a correctness lock: {}", parts.join("; "))
+    let groups = group(worst.into_iter().map(|(basis, fence)| (label(basis), fence)));
+    let mut parts = Vec::new();
+    for (Label { text, signal }, fences) in groups {
+        let before = if parts.is_empty() { "as a correctness lock: " } else { "; " };
+        let after = format!(" with fence {}", fences.join(", "));
+        parts.extend([before.into(), Label::new(text.to_lowercase(), signal), after.into()]);
+    }
+    Block::Line(parts, Vec::new())
 }
 
 /// Lists the violated guarantees, even if no anomaly resulted, each with the count of its worst row.
-fn contract_line(rows: &[&RowResult], paint: Paint) -> Option<String> {
+fn contract_line(rows: &[&RowResult]) -> Option<Block> {
     let breach = |promise: Promise| {
         let worst = rows.iter().max_by_key(|row| row.breaches(promise))?;
         let count = worst.breaches(promise);
@@ -191,7 +183,9 @@ fn contract_line(rows: &[&RowResult], paint: Paint) -> Option<String> {
         (count > 0).then(|| format!("{} ({seeds})", promise.breach()))
     };
     let breaches: Vec<String> = Promise::ALL.into_iter().filter_map(breach).collect();
-    (!breaches.is_empty()).then(|| format!("{}: {}", paint.harm("contract violated"), breaches.join("; ")))
+    (!breaches.is_empty()).then(|| {
+        Block::result("contract violated", Signal::Fail, format!(": {}", breaches.join("; ")), Vec::new())
+    })
 }
 
 fn blame_line(rows: &[&RowResult]) -> Option<String> {

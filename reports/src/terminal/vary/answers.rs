@@ -9,20 +9,22 @@ use fencepost_scenarios::verdict::{Claim, LockVerdict, Verdicts};
 use fencepost_scenarios::{RowResult, Scenario, Verdict, command_line, fence_name};
 
 use super::Point;
+use crate::document::Block;
 use crate::grouping::{blamed, by_lock, workloads};
-use crate::numbers::{grouped, interval, wrapped};
+use crate::numbers::{grouped, interval};
+use crate::signal::{Label, Signal};
 use crate::terminal::columns::in_columns;
 use crate::terminal::paint::Paint;
-use crate::terminal::summary::View;
+use crate::terminal::summary::{View, note};
 
 const LEGEND: &str = "Percentages are shares of runs (95 % confidence intervals). Each fence is the weakest \
     that kept the workload's data correct in all runs. Every run is aimed at the fault, so these are not \
     production failure rates.";
 
 /// Renders a line for each lock and value, then a command that shows the curve of one row.
-pub(super) fn answers(scenario: &Scenario, vary: &Vary, points: &[Point<'_>], view: View<'_>) -> String {
+pub(super) fn answers(scenario: &Scenario, vary: &Vary, points: &[Point<'_>], view: View<'_>) -> Vec<Block> {
     let paint = Paint::new(view.colour);
-    let Some(first) = points.first().map(|point| point.results) else { return String::new() };
+    let Some(first) = points.first().map(|point| point.results) else { return Vec::new() };
     let (workloads, locks) = (workloads(first), by_lock(first));
     let mut lines = Vec::new();
     for index in 0..locks.len() {
@@ -39,15 +41,17 @@ pub(super) fn answers(scenario: &Scenario, vary: &Vary, points: &[Point<'_>], vi
             lines.push(line);
         }
     }
-    let mut lines =
-        table(&format!("  {}", vary.key), &workloads, &["blame", "stalled runs"], lines, paint).into_iter();
-    let mut text = paint.faint(&wrapped(LEGEND, view.width, "", "")) + "\n\n";
-    text.extend(lines.next());
+    let mut header = vec![format!("  {}", vary.key), "double holders".to_owned()];
+    header.extend(workloads.iter().map(|workload| format!("{} fence", workload.name)));
+    header.extend(["blame", "stalled runs"].map(str::to_owned));
+    let mut lines = in_columns(&header, lines, 2, paint).into_iter();
+    let mut text = lines.next().unwrap_or_default();
     for (lock, rows) in &locks {
         let seeds = rows.first().map_or(0, |row| row.seeds);
         let _ = writeln!(text, "{}, {} seeds each", paint.strong(lock), grouped(seeds));
         text.extend(lines.by_ref().take(points.len()));
     }
+    let mut blocks = vec![Block::Note(LEGEND.to_owned()), Block::Gap, Block::code("text", text), Block::Gap];
     let is_inconclusive = |point: &&Point<'_>| point.results.rows.iter().any(RowResult::is_inconclusive);
     let inconclusive: Vec<&str> = points.iter().filter(is_inconclusive).map(|point| point.value).collect();
     if !inconclusive.is_empty() {
@@ -56,16 +60,15 @@ pub(super) fn answers(scenario: &Scenario, vary: &Vary, points: &[Point<'_>], vi
             "INCONCLUSIVE with {}={values}: some rows have no verdict; sweep a single row to see why",
             vary.key
         );
-        let _ = writeln!(text, "\n{}", paint.doubt(&wrapped(&line, view.width, "", "  ")));
+        blocks.extend([Block::line(Label::new(line, Signal::Unknown)), Block::Gap]);
     }
-    let note = command_line::note(scenario).map(|note| format!(" ({note})")).unwrap_or_default();
+    let (rows, note) = (first.rows.len(), note(scenario));
     let hint = format!(
-        "This summarizes {} rows. To see the curve of one, select its lock, fence and workload{note}:",
-        first.rows.len()
+        "This summarizes {rows} rows. To see the curve of one, select its lock, fence and workload{note}:"
     );
-    let _ = writeln!(text, "\n{}", wrapped(&hint, view.width, "", ""));
-    let _ = writeln!(text, "  {}", command_line::vary(view.program, scenario, vary, first.rows[0].row));
-    text
+    let command = command_line::vary(view.program, scenario, vary, first.rows[0].row);
+    blocks.push(Block::outline(hint, [Block::code("sh", command)]));
+    blocks
 }
 
 /// Formats the rate of liveness failures in the worst row, or returns `None` if there are none.
@@ -89,20 +92,6 @@ fn line(
     }
     cells.push(blame(rows));
     cells
-}
-
-/// Lays out the table. `first` and `last` are the headers of the outer columns.
-fn table(
-    first: &str,
-    workloads: &[&WorkloadInfo],
-    last: &[&str],
-    lines: Vec<Vec<String>>,
-    paint: Paint,
-) -> Vec<String> {
-    let mut header = vec![first.to_owned(), "double holders".to_owned()];
-    header.extend(workloads.iter().map(|workload| format!("{} fence", workload.name)));
-    header.extend(last.iter().map(|title| (*title).to_owned()));
-    in_columns(&header, lines, 2, paint)
 }
 
 /// Formats the rate of double holders in the worst row. Rows share their seeds, so summing them would overstate the

@@ -4,9 +4,9 @@ use fencepost_scenarios::Results;
 use fencepost_scenarios::sweep::Sweep;
 use fencepost_scenarios::verdict::Phase;
 
-use crate::numbers::wrapped;
+use crate::document::Block;
 use crate::phase::{self, CAVEAT, Cell, Diagram};
-use crate::signal::Label;
+use crate::signal::{Label, Signal};
 use crate::terminal::columns::in_columns;
 use crate::terminal::paint::Paint;
 use crate::terminal::summary::View;
@@ -15,19 +15,19 @@ use crate::terminal::summary::View;
 const CELL_WIDTH: usize = 4;
 const GAP: u16 = 2;
 
-pub(super) fn diagrams(sweep: &Sweep, results: &[Results], view: View<'_>) -> String {
-    let (paint, diagrams) = (Paint::new(view.colour), Diagram::all(sweep, results));
-    let wrap = |text: &str| wrapped(text, view.width, "", "");
-    let mut text = paint.strong(&wrapped(&phase::heading(sweep), view.width, "", "  ")) + "\n";
+pub(super) fn diagrams(sweep: &Sweep, results: &[Results], view: View<'_>) -> Vec<Block> {
+    let (diagrams, mut blocks) = (Diagram::all(sweep, results), vec![Block::Title(phase::heading(sweep))]);
     for diagram in &diagrams {
-        text += &format!("\n{}\n{}", paint.strong(&diagram.title), grid(diagram, view.width, paint));
-        text.extend(diagram.warning().map(|it| paint.doubt(&wrap(&it)) + "\n"));
-        text.extend(diagram.replay(view.program).map(|it| format!("  {it}\n")));
+        let grid = Block::code("text", grid(diagram, view.width, Paint::new(view.colour)));
+        blocks.extend([Block::Gap, Block::Title(diagram.title.clone()), grid]);
+        blocks.extend(diagram.warning().map(|it| Block::line(Label::new(it, Signal::Unknown))));
+        blocks.extend(diagram.replay(view.program).map(|it| Block::code("sh", format!("  {it}"))));
     }
     let key =
         |phase: Phase| format!("{} {}", phase::symbol(phase), phase::name(phase)).replace(' ', "\u{a0}");
     let legend: Vec<String> = phase::legend(&diagrams).into_iter().map(key).collect();
-    text + &format!("\n{}\n{}\n", wrap(&legend.join("   ")), paint.faint(&wrap(CAVEAT)))
+    blocks.extend([Block::Gap, Block::text(legend.join("   ")), Block::Note(CAVEAT.to_owned())]);
+    blocks
 }
 
 /// Lays out the cells, in several tables if they exceed the width.

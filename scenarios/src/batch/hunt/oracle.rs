@@ -65,7 +65,7 @@ impl Property {
 }
 
 /// The outcome of one trial.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub(crate) struct Observation {
     /// The first violation of each group.
     pub violations: Vec<Violation>,
@@ -100,15 +100,7 @@ impl Observation {
 
     fn of_error(cause: String, detail: String) -> Observation {
         let violation = Violation { detail: Some(detail), ..Violation::new(INTERNAL_ERROR, cause) };
-        Observation {
-            violations: vec![violation],
-            overlaps: Vec::new(),
-            overtaken_after_ns: None,
-            has_victim: false,
-            is_judged: false,
-            has_omitted: false,
-            result: None,
-        }
+        Observation { violations: vec![violation], ..Observation::default() }
     }
 }
 

@@ -20,7 +20,7 @@ const STUCK_LOCK: &str = "stuck lock";
 const STALL: &str = "stall";
 
 /// An anomaly and its root cause, which together identify a group of findings.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Default)]
 pub(crate) struct Violation {
     pub anomaly: &'static str,
     pub cause: String,
@@ -42,17 +42,7 @@ pub(crate) struct Violation {
 
 impl Violation {
     pub(super) fn new(anomaly: &'static str, cause: impl Into<String>) -> Violation {
-        Violation {
-            anomaly,
-            cause: cause.into(),
-            nature: None,
-            blame: None,
-            is_shared: false,
-            check: None,
-            finding: None,
-            exceeds: None,
-            detail: None,
-        }
+        Violation { anomaly, cause: cause.into(), ..Violation::default() }
     }
 
     pub fn group(&self) -> Group<'_> {

@@ -66,13 +66,7 @@ fn acquire_ns(lock: &'static LockInfo, fsync: &str, options: &Options) -> Result
     if settings.iter().any(|setting| scenario.set(setting).is_err()) {
         return Ok(None);
     }
-    let wanted = RowFilter {
-        locks: vec![lock.name.to_owned()],
-        fences: vec!["off".to_owned()],
-        workloads: vec!["ledger".to_owned()],
-        seeds: Some(1),
-        seed: None,
-    };
+    let wanted = RowFilter { seeds: Some(1), ..RowFilter::one(lock.name, "off", "ledger") };
     let Ok(selection) = Selection::of(&scenario, &wanted) else { return Ok(None) };
     let results = run_scenario(&scenario, &selection, options, &|| {})?;
     Ok(results.rows.first().and_then(|row| row.acquire_quantile_ns(0.5)))

@@ -154,12 +154,8 @@ impl Design {
     ) -> Result<Design, ReviewError> {
         let mut scenario = self.scenario.clone();
         settings.iter().try_for_each(|it| scenario.set(it))?;
-        let filter = RowFilter {
-            locks: vec![self.row.lock.name.to_owned()],
-            fences: vec![fence.unwrap_or(fence_name(self.row.fence)).to_owned()],
-            workloads: vec![workload.unwrap_or(self.row.workload.name).to_owned()],
-            ..RowFilter::default()
-        };
+        let fence = fence.unwrap_or(fence_name(self.row.fence));
+        let filter = RowFilter::one(self.row.lock.name, fence, workload.unwrap_or(self.row.workload.name));
         let Design { row, scenario, .. } = Design::select(&scenario, &filter)?.remove(0);
         let design = Design { row, scenario, ..self.clone() };
         self.storage.into_iter().try_fold(design, Design::with_storage)

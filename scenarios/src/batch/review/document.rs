@@ -118,7 +118,7 @@ fn fault(of: &Assessment, test: &FaultTest) -> Value {
         Outcome::Inconclusive(reason) | Outcome::Inapplicable(reason) => ("not-tested", Some(reason)),
     };
     let name = &test.scenario.name;
-    let outage = of.outages().into_iter().find(|(it, _)| it.is_some_and(|it| it.scenario.name == *name));
+    let outage = of.outages().into_iter().find(|(it, _)| it.is_some_and(|it| it.test == test.test));
     let mut value = json!({
         "name": name,
         "outcome": outcome,

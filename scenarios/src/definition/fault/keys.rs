@@ -5,6 +5,7 @@
 use crate::definition::keys::Absent::{Default, Means, Refused};
 use crate::definition::keys::{Key, Names, Value, key, number};
 use crate::syntax::bound::Bound;
+use crate::syntax::distinct::distinct;
 use crate::syntax::quantity::{DURATION_MAX, INTEGER_MAX, Kind, Span};
 
 #[doc(alias = "KIND")]
@@ -66,13 +67,8 @@ pub const EVENT_KEYS: &[Key] = &[EVENT, OCCURRENCE, AFTER];
 
 /// Returns the names of the keys of all fault kinds.
 pub fn names_of_all() -> Vec<&'static str> {
-    let mut names = vec![WHAT.name, PRESET.name, TARGET.name, AT.name, LASTS.name];
-    for key in super::kinds::all().flat_map(|kind| kind.own_keys()) {
-        if !names.contains(&key.name) {
-            names.push(key.name);
-        }
-    }
-    names
+    let own = super::kinds::all().flat_map(|kind| kind.own_keys());
+    distinct([WHAT, PRESET, TARGET, AT, LASTS].into_iter().chain(own).map(|key| key.name))
 }
 
 /// Returns the bounds of a duration of at least `least_ns`.

@@ -84,13 +84,7 @@ impl Scene {
     ) -> Scene {
         let locks = locks.into_iter().map(|lock| lock.family.aims);
         let workloads = workloads.into_iter().map(|workload| workload.aims());
-        let mut groups: Vec<&'static FaultTargets> = Vec::new();
-        for group in IN_EVERY_RUN.into_iter().chain(locks).chain(workloads) {
-            if !groups.contains(&group) {
-                groups.push(group);
-            }
-        }
-        Scene { groups, clients }
+        Scene { groups: distinct(IN_EVERY_RUN.into_iter().chain(locks).chain(workloads)), clients }
     }
 
     /// Returns the topology of a row, with an unlimited number of clients.

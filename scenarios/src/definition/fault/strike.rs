@@ -66,18 +66,11 @@ fn targets<N>(fault: &Fault<N>) -> impl Iterator<Item = &Target> {
     [Some(&fault.target), fault.what.other()].into_iter().flatten()
 }
 
-/// Checks that the row's workload lets at least one fault fire. The lock is ignored, because the unlocked baseline
-/// has no server to target and is still a valid row.
-///
-/// # Errors
-/// Returns the index of the first fault and the reason why it cannot fire.
-pub(crate) fn workload_fits(faults: &[Template], row: Row) -> Result<(), (usize, String)> {
+/// Returns why the first fault cannot fire, if the row's workload lets none of them. The lock is ignored, because the
+/// unlocked baseline has no server to target and is still a valid row.
+pub(crate) fn why_none_fires(faults: &[Template], row: Row) -> Option<String> {
     let rejection = |fault: &Template| targets(fault).find_map(|target| check_called(target, row).err());
-    let rejections: Option<Vec<String>> = faults.iter().map(rejection).collect();
-    match rejections.and_then(|all| all.into_iter().next()) {
-        Some(why) => Err((0, why)),
-        None => Ok(()),
-    }
+    faults.iter().map(rejection).collect::<Option<Vec<_>>>()?.into_iter().next()
 }
 
 /// Rejects a target that only other workloads call.

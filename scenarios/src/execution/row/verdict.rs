@@ -63,10 +63,12 @@ impl RowResult {
     }
 
     /// Returns `true` if the row needs its faults for a verdict, and none applies, one that is meant for it cannot fire, or
-    /// one never fired.
+    /// one never fired. An event that a setting schedules counts as a fault.
     pub fn lacks_fault(&self) -> bool {
         let cannot_fire = self.impossible_fault.is_some() || !self.has_applicable_fault();
-        self.needs_fault && cannot_fire || self.missing_faults().next().is_some()
+        self.needs_fault && cannot_fire
+            || self.missing_faults().next().is_some()
+            || self.pending_event.is_some()
     }
 
     fn has_applicable_fault(&self) -> bool {
@@ -87,6 +89,8 @@ impl RowResult {
             format!("a fault does not apply ({}: {})", in_words(fault), can_strike(fault, self.row).err()?)
         } else if let Some(fault) = self.missing_faults().find_map(|index| faults.get(index)) {
             format!("the fault never fired ({}) {}", in_words(fault), precondition(&fault.what))
+        } else if let Some(event) = self.pending_event {
+            format!("every run ended before {} (lower {})", event.description, event.setting)
         } else if self.lacks_fault() {
             let why = faults.iter().find_map(|fault| can_strike(fault, self.row).err());
             format!("no fault applies ({})", why.as_deref().unwrap_or("the scenario has none for this lock"))

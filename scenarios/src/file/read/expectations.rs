@@ -16,6 +16,7 @@ use crate::definition::keys::{self, JUDGED, Key, SELECTING};
 use crate::definition::reproduction::{self, Fixed};
 use crate::definition::scenario::{Row, fence_name};
 use crate::file::diagnostic::{Problem, line_of};
+use crate::syntax::distinct::distinct;
 use crate::syntax::lock_names::{covered_by, locks_named};
 
 pub(super) fn read<'t>(
@@ -132,13 +133,9 @@ fn selected_locks<'t>(
         } else if here.is_empty() {
             not_run(reader, &piece, "locks", &head.locks.iter().map(|it| it.name).collect::<Vec<_>>());
         }
-        for lock in here {
-            if !selected.contains(&lock) {
-                selected.push(lock);
-            }
-        }
+        selected.extend(here);
     }
-    selected
+    distinct(selected)
 }
 
 fn selected_fences<'t>(reader: &mut Reader<'t>, rows: &[Row], section: &mut Section<'t>) -> Vec<FenceMode> {
@@ -211,12 +208,8 @@ fn not_run(reader: &mut Reader<'_>, piece: &Piece<'_>, key: &str, here: &[&str])
 /// Lists the fences available for the selected locks and workloads.
 fn possible_fences(rows: &[Row], selector: &Selector) -> Option<String> {
     let any_fence = Selector { fences: Vec::new(), ..selector.clone() };
-    let mut names: Vec<&str> = Vec::new();
-    for row in rows.iter().filter(|row| any_fence.matches(row.lock, row.fence, row.workload)) {
-        if !names.contains(&fence_name(row.fence)) {
-            names.push(fence_name(row.fence));
-        }
-    }
+    let selected = rows.iter().filter(|row| any_fence.matches(row.lock, row.fence, row.workload));
+    let names = distinct(selected.map(|row| fence_name(row.fence)));
     (!names.is_empty()).then(|| format!("fences for these locks and workloads: {}", names.join(", ")))
 }
 

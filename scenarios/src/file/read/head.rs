@@ -11,7 +11,7 @@ use toml::de::DeValue;
 use super::numbers::whole;
 use super::section::{Entry, Piece, Reader, Section, entries};
 use crate::definition::fault::Template;
-use crate::definition::fault::strike::workload_fits;
+use crate::definition::fault::strike::why_none_fires;
 use crate::definition::keys;
 use crate::definition::scenario::{FORMAT, SEEDS_DEFAULT, SEEDS_MAX, Seeds, applies, rows};
 use crate::file::diagnostic::{Problem, range_of_line};
@@ -302,11 +302,11 @@ pub(super) fn each_row_has_a_fault(reader: &mut Reader<'_>, head: &Head, faults:
     let templates: Vec<Template> = faults.iter().map(|fault| fault.template.clone()).collect();
     let mut reported: Vec<String> = Vec::new();
     for row in rows(&head.locks, &head.workloads, head.fences.as_deref()) {
-        let Err((fault, why)) = workload_fits(&templates, row) else { continue };
+        let Some(why) = why_none_fires(&templates, row) else { continue };
         if reported.contains(&why) {
             continue;
         }
-        let at = range_of_line(reader.text, faults[fault].line);
+        let at = range_of_line(reader.text, faults[0].line);
         let message = match faults.len() {
             1 => "the fault can never fire in some rows of the table",
             _ => "no fault can ever fire in some rows of the table",

@@ -3,7 +3,6 @@
 use std::borrow::Cow;
 
 use fencepost_checker::finding::Blame;
-use fencepost_models::catalogue::base_lock;
 use fencepost_models::catalogue::behaviour::has_lease;
 use fencepost_models::client::lock::LockInfo;
 use fencepost_models::internal::advice::Hazard;
@@ -13,7 +12,6 @@ use super::is_fenced;
 use super::server_loss::{Fate, ServerLoss, Victim, hides_servers};
 use crate::definition::design::{Design, Test};
 use crate::definition::expectation::{Count, Measure};
-use crate::definition::explanation::Explanation;
 use crate::definition::fault::scene::is_client;
 use crate::definition::scenario::Scenario;
 use crate::execution::obstacle::Obstacle;
@@ -157,9 +155,15 @@ impl FaultTest {
 
     /// Returns a known weakness that these runs missed, and the scenario that shows it.
     pub fn weak_spot(&self) -> Option<(&str, &str)> {
-        let (_, why) = explanation(&self.scenario, self.result.row.lock)
-            .filter(|_| self.outcome == Outcome::NoneSeen)?;
-        Some((&why.reason, why.counterexample.as_ref()?.scenario.as_ref()?))
+        let lock = self.result.row.lock;
+        // A weak spot lies in the servers' replication, so it also applies to other clients that use it in the same way.
+        let is_related = |it: &LockInfo| {
+            it.family == lock.family && it.profile().waits_for_replica == lock.profile().waits_for_replica
+        };
+        let related = self.scenario.explanations.iter().filter(|(it, _)| is_related(it));
+        related
+            .filter(|_| self.outcome == Outcome::NoneSeen)
+            .find_map(|(_, why)| Some((&*why.reason, &**why.counterexample.as_ref()?.scenario.as_ref()?)))
     }
 
     /// Returns `true` if this is a failover in which the server only restarts, because no replica is modelled.
@@ -225,15 +229,6 @@ impl FaultTest {
             self.outcome = Outcome::Held;
         }
     }
-}
-
-/// Finds the scenario's explanation for a lock, or else for the lock of which it is a variant.
-fn explanation<'s>(scenario: &'s Scenario, lock: &LockInfo) -> Option<&'s (&'static LockInfo, Explanation)> {
-    let related = scenario
-        .explanations
-        .iter()
-        .filter(|(it, _)| it.family == lock.family && base_lock(lock).name.starts_with(it.name));
-    related.max_by_key(|(it, _)| it.name.len())
 }
 
 fn needs_its_only_replica(design: &Design) -> bool {

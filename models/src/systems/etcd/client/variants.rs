@@ -60,16 +60,7 @@ const VARIANTS: &[Variant] = &[
 
 const fn client(name: &'static str, summary: &'static str) -> Variant {
     let (check, renews, slip) = (CheckDepth::BeforeWrite, true, None);
-    let info = LockInfo {
-        name,
-        family: &FAMILY,
-        summary,
-        tokens: true,
-        check,
-        renews,
-        slip,
-        data: DataPlacement::Elsewhere,
-    };
+    let info = LockInfo { check, renews, slip, ..LockInfo::new(&FAMILY, name, summary) };
     Variant { info, deviation: None }
 }
 

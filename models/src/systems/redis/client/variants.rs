@@ -4,7 +4,7 @@ use fencepost_checker::history::{CheckDepth, TokenOrigin};
 
 use super::departures::Departure;
 use crate::base::policy::{Backoff, OwnerScope, RequestPolicy, Resends, UnansweredAcquire};
-use crate::client::lock::{ClientMisuse, DataPlacement, LockInfo};
+use crate::client::lock::{ClientMisuse, LockInfo};
 use crate::systems::redis::FAMILY;
 
 #[derive(Clone, Copy, Debug)]
@@ -137,16 +137,7 @@ const fn departs(name: &'static str, summary: &'static str, departure: Departure
 const fn client(name: &'static str, summary: &'static str, algorithm: Algorithm) -> Variant {
     let (tokens, check, renews, slip) = (true, CheckDepth::BeforeWrite, true, None);
     Variant {
-        info: LockInfo {
-            name,
-            family: &FAMILY,
-            summary,
-            tokens,
-            check,
-            renews,
-            slip,
-            data: DataPlacement::Elsewhere,
-        },
+        info: LockInfo { tokens, check, renews, slip, ..LockInfo::new(&FAMILY, name, summary) },
         algorithm,
         requests: RequestPolicy::DOCUMENTED,
     }

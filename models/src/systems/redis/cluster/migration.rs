@@ -73,7 +73,7 @@ pub(in crate::systems::redis) const SETTINGS: &[Setting] = &[MIGRATION, MIGRATIO
 
 pub(in crate::systems::redis) const ADVICE: &[Advice] = &[
     Advice::on(&MIGRATION).safe(&[(Hazard::StrandedKey, &["completed", "none"])]),
-    Advice::on(&MIGRATION_AT).needs(&MIGRATION, MIGRATES.options),
+    Advice::on(&MIGRATION_AT).needs(&MIGRATION, MIGRATES.options).schedules("the slot's migration"),
     Advice::on(&MIGRATION_PAUSE).needs(&MIGRATION, MIGRATES.options).or_any_of(FAULTS),
 ];
 

@@ -17,7 +17,7 @@ use fencepost_sim::Node;
 use super::servers::{FAMILY, NODE_TIMEOUT};
 use crate::base::policy::Variation;
 use crate::base::setting::Settings;
-use crate::client::lock::{DataPlacement, LockInfo};
+use crate::client::lock::LockInfo;
 use crate::harness::config::RunConfig;
 
 /// The behaviour of one library.
@@ -109,17 +109,7 @@ const fn bare(name: &'static str, summary: &'static str) -> LockInfo {
 
 /// Builds a variant that renews its lease and checks its deadline before each write.
 const fn lock(name: &'static str, summary: &'static str) -> LockInfo {
-    let (family, check) = (&FAMILY, CheckDepth::BeforeWrite);
-    LockInfo {
-        name,
-        family,
-        summary,
-        tokens: false,
-        check,
-        renews: true,
-        slip: None,
-        data: DataPlacement::Elsewhere,
-    }
+    LockInfo { tokens: false, ..LockInfo::new(&FAMILY, name, summary) }
 }
 
 const fn ms(ms: u64) -> Duration {

@@ -282,6 +282,33 @@ fn a_leader_that_goes_on_after_a_failed_renewal_has_no_known_end() {
     assert!(passes(&log(&[lost, (21, "stopped leading"), (30, "Serving metrics")])));
     let restart = [lost, (30, "Starting up"), (35, "attempting to acquire leader lease ns/x...")];
     assert!(passes(&log(&restart)));
+
+    // Competing again does not explain a line that only leaders write.
+    let competes = [(10, "Reconciled a"), lost, (21, "attempting to acquire leader lease ns/x...")];
+    assert!(!passes(&log(&[&competes[..], &[(30, "Reconciled b")]].concat())));
+    assert!(passes(&log(&[&competes[..], &[(30, "Serving metrics")]].concat())));
+}
+
+#[test]
+fn the_work_of_a_former_leader_counts_in_a_second_logger_unless_candidates_log_it_too() {
+    let log = |standby: &str| {
+        let klog = |second: u32, text| (second, format!("I0304 09:00:{second:02}.000000 1 l.go:1] {text}"));
+        let zap = |second: u32, text| (second, format!("2025-03-04T09:00:{second:02}Z\tINFO\t{text}"));
+        let lines = [
+            ("a", klog(0, "successfully acquired lease ns/x")),
+            ("b", klog(1, "attempting to acquire leader lease ns/x...")),
+            ("b", zap(5, standby)),
+            ("a", zap(10, "Syncing widgets")),
+            ("a", klog(20, "failed to renew lease ns/x: timed out waiting for the condition")),
+            ("b", klog(25, "successfully acquired lease ns/x")),
+            ("a", zap(30, "Syncing widgets")),
+        ];
+        let line =
+            |(pod, (second, text))| format!("[pod/{pod}/m] 2025-03-04T09:00:{second:02}.000000000Z {text}\n");
+        report(lines.map(line).concat())
+    };
+    assert!(!passes(&log("Serving metrics")));
+    assert!(passes(&log("Syncing widgets")));
 }
 
 #[test]
@@ -298,6 +325,7 @@ fn a_pattern_must_not_make_one_lock_of_two() {
     };
     assert!(passes(&log("x-1.").unwrap()));
     let error = log("x-2").unwrap_err();
+    assert!(["x#2", "x[2]", "x(2)", "x:2"].iter().all(|name| log(name).is_err()));
     assert!(error.contains("line 2: the pattern reads both `x-1` and `x-2` as the lock `x`"), "{error}");
 }
 

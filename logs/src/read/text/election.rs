@@ -3,7 +3,11 @@
 //! A failed renewal is not yet the end. With `ReleaseOnCancel`, the elector first tries to release the lease, for up to
 //! its renew deadline, and only then tells the leader to stop. The end is therefore known only from later lines.
 
+mod work;
+
 use std::collections::{BTreeMap, BTreeSet};
+
+pub(super) use work::kind_of;
 
 /// What a message says about its writer.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -22,6 +26,8 @@ pub(super) enum Step {
     Stop,
     /// The program logs something else, which may be the work of a leader.
     Other,
+    /// A line from the writer's container or host that names no process, as when the program has a second logger.
+    Nearby,
     /// The process stops acting on every lease that it holds, because it has lost one.
     Lost,
     /// The process shuts down.
@@ -34,6 +40,8 @@ pub(super) struct Entry {
     pub(super) time: Option<f64>,
     pub(super) step: Step,
     pub(super) lock: Option<String>,
+    /// For a line that is not about the election, a number that it shares with the lines that say the same.
+    pub(super) kind: Option<u64>,
 }
 
 /// The ends of the holds in one file.
@@ -50,6 +58,11 @@ pub(super) struct Ends {
 
 /// The time for which a program may go on logging while it stops to lead, in seconds.
 const STOPPING_MAX: f64 = 1.0;
+
+/// Returns `true` if `now` is too long after `then` to belong to the same start or stop.
+fn is_well_after(now: Option<f64>, then: Option<f64>) -> bool {
+    now.zip(then).is_some_and(|(now, then)| now - then > STOPPING_MAX)
+}
 
 /// The latest line of an elector since its renewal failed, or the line on which it lost the election.
 #[derive(Clone, Copy)]
@@ -69,25 +82,35 @@ impl Failure {
 
     /// Notes that the program has logged something else.
     fn continue_at(&mut self, time: Option<f64>) {
-        let is_late = time.zip(self.time).is_some_and(|(now, then)| now - then > STOPPING_MAX);
-        self.goes_on |= is_late && !self.has_stopped;
+        self.goes_on |= is_well_after(time, self.time) && !self.has_stopped;
     }
 }
 
 impl Ends {
-    /// Adds the messages of one writer, in the order of the file.
-    pub(super) fn add(&mut self, mut entries: Vec<Entry>) {
-        let steps = |is_step: fn(&[Entry]) -> bool| entries.windows(2).filter(|it| is_step(it)).count();
-        // Log viewers export the newest line first.
-        if steps(|it| it[0].time > it[1].time) > steps(|it| it[0].time < it[1].time) {
-            entries.reverse();
+    /// Finds the ends from the messages of each writer, in the order of the file.
+    pub(super) fn of(mut writers: Vec<Vec<Entry>>) -> Ends {
+        let mut ends = Ends::default();
+        for entries in &mut writers {
+            let steps = |is_step: fn(&[Entry]) -> bool| entries.windows(2).filter(|it| is_step(it)).count();
+            // Log viewers export the newest line first.
+            if steps(|it| it[0].time > it[1].time) > steps(|it| it[0].time < it[1].time) {
+                entries.reverse();
+            }
+            ends.add(entries);
         }
+        for line in work::disproved_ends(&writers, &ends) {
+            ends.locks.remove(&line);
+        }
+        ends
+    }
+
+    fn add(&mut self, entries: &[Entry]) {
         // The leases that the writer holds.
         let (mut held, mut is_known) = (BTreeMap::<String, Option<Failure>>::new(), false);
         let mut is_running = None;
         // The leases that it has declared lost. The process then exits, so later lines must be those of its restart.
         let mut lost: Option<(Failure, Vec<String>)> = None;
-        for Entry { line, time, step, lock } in entries {
+        for &Entry { line, time, step, ref lock, .. } in entries.iter().filter(|it| it.step != Step::Nearby) {
             match (step, &mut lost) {
                 (Step::Other | Step::Aftermath, _) | (_, None) => {}
                 (Step::Stop, Some((failure, _))) if !failure.goes_on => failure.has_stopped = true,
@@ -100,7 +123,7 @@ impl Ends {
                 Step::Acquire if is_running == Some(false) => drop(self.impossible.insert(line)),
                 _ => {}
             }
-            match (step, lock) {
+            match (step, lock.clone()) {
                 (Step::Lost | Step::Exit, _) => {
                     self.unnamed.extend((step == Step::Lost && !is_known).then_some(line));
                     let locks = Vec::from_iter(std::mem::take(&mut held).into_keys());

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::fmt;
 
-use super::election::{Ends, Entry, Step};
+use super::election::{Ends, Entry, Step, kind_of};
 use super::frame::{Frame, unwrap};
 use super::line::Line;
 use super::{Fields, Reading, UNRELATED, monitor};
@@ -177,21 +177,48 @@ pub(super) fn ends(source: &Source<'_>, options: &Options) -> Result<Ends> {
             let name = it.0.plain();
             !is_reserved(&it.0) && (Part::of(&name).is_some() || is_requested(&name, options))
         });
-        let entries = writers.entry(names.map(|it| it.1.plain().into_owned()).collect()).or_default();
-        let (step, lock) = (message.step, message.lock.map(str::to_owned));
-        // At a high verbosity, nearly all messages repeat the one before. Of other lines, the first and the last suffice.
-        let repeats =
-            entries.iter().rev().take(2).take_while(|it| it.step == step && it.lock == lock).count();
-        entries.pop_if(|_| step == Step::Other && repeats == 2);
-        if !(repeats > 0 && matches!(step, Step::Renew | Step::Attempt)) {
+        let mut writer = Vec::from_iter(names.map(|it| it.1.plain().into_owned()));
+        let (mut step, lock) = (message.step, message.lock.map(str::to_owned));
+        let kind = (step == Step::Other).then(|| kind_of(&line.message));
+        if let Some(elector) = kind.and_then(|_| named_in_full(&writer, writers.keys())) {
+            (writer, step) = (elector.clone(), Step::Nearby);
+        }
+        let entries = writers.entry(writer).or_default();
+        if make_room(entries, step, lock.as_ref(), kind) {
             let time = line.time(options).and_then(|it| seconds(&it));
-            entries.push(Entry { line: number, time, step, lock });
+            entries.push(Entry { line: number, time, step, lock, kind });
         }
         CONTINUE
     })?;
-    let mut ends = Ends::default();
-    writers.into_values().for_each(|entries| ends.add(entries));
-    Ok(ends)
+    Ok(Ends::of(writers.into_values().collect()))
+}
+
+/// Returns the writer that has these names and more, such as a process ID, if there is exactly one.
+fn named_in_full<'w>(
+    names: &[String],
+    writers: impl Iterator<Item = &'w Vec<String>>,
+) -> Option<&'w Vec<String>> {
+    let mut fuller =
+        writers.filter(|it| it.len() > names.len() && names.iter().all(|name| it.contains(name)));
+    fuller.next().filter(|_| !names.is_empty() && fuller.next().is_none())
+}
+
+/// Keeps a writer's entries few. Returns `false` if the next one would add nothing.
+fn make_room(entries: &mut Vec<Entry>, step: Step, lock: Option<&String>, kind: Option<u64>) -> bool {
+    /// The number of entries that are searched for lines of the same kind.
+    const RECENT: usize = 64;
+    if kind.is_none() {
+        // At a high verbosity, nearly all messages repeat the one before.
+        let repeats = entries.last().is_some_and(|it| it.step == step && it.lock.as_ref() == lock);
+        return !(repeats && matches!(step, Step::Renew | Step::Attempt));
+    }
+    // Between two messages of the elector, the first and the last line of each kind suffice.
+    let recent = entries.iter().enumerate().rev().take(RECENT).take_while(|(_, it)| it.kind.is_some());
+    let mut alike = recent.filter(|(_, it)| it.kind == kind).map(|(index, _)| index);
+    if let (Some(last), Some(_)) = (alike.next(), alike.next()) {
+        entries.remove(last);
+    }
+    true
 }
 
 /// Returns a number that grows with a timestamp. It counts seconds, unless the timestamp is a number in another unit.

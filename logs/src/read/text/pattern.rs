@@ -36,7 +36,7 @@ pub(super) struct Seen {
     pub(super) locks: BTreeSet<String>,
     /// The writers that the headers of those lines name.
     writers: BTreeSet<String>,
-    /// The rest of the word in which each lock's name first ended, if the pattern ended there too.
+    /// The rest of the word or the quotation in which each lock's name first ended, if the pattern ended there too.
     endings: BTreeMap<String, String>,
 }
 
@@ -58,8 +58,12 @@ impl Seen {
         let Some(lock) = found.name("lock").filter(|it| it.end() == found.get_match().end()) else {
             return Ok(());
         };
-        let ending =
-            pattern!(r"^(?:[/.:-]?[A-Za-z0-9_])*").find(&text[lock.end()..]).map_or("", |it| it.as_str());
+        let (before, after) = (&text[..lock.start()], &text[lock.end()..]);
+        let in_quotes = ['"', '\''].into_iter().find(|quote| before.ends_with(*quote));
+        let in_word = || {
+            pattern!(r"^(?:[/.:#@-]?[A-Za-z0-9_]|[\[(][0-9]+[\])])*").find(after).map_or("", |it| it.as_str())
+        };
+        let ending = in_quotes.and_then(|quote| after.split_once(quote)).map_or_else(in_word, |it| it.0);
         let name = lock.as_str();
         match self.endings.get(name) {
             Some(first) if first != ending => Err(format!(

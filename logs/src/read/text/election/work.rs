@@ -1,0 +1,80 @@
+//! Finds the processes that go on with a leader's work after they have lost the election.
+//!
+//! A restart or a new candidacy explains some lines after the loss, but not those that only leaders write.
+
+use std::collections::BTreeSet;
+use std::hash::BuildHasher;
+
+use rustc_hash::FxBuildHasher;
+
+use super::super::unused::without_times;
+use super::{Ends, Entry, Step, is_well_after};
+use crate::pattern::pattern;
+use crate::read::meaning::is_level;
+
+/// The part that a writer plays in the election.
+#[derive(Clone, Copy)]
+enum Role {
+    /// It has not led yet.
+    Candidate,
+    /// It has led since this time, which is unknown if the log starts later.
+    Leader(Option<f64>),
+    /// Its last hold ended on this line, at this time.
+    Former(u64, Option<f64>),
+}
+
+/// Identifies what a line says by the place in the code that klog names, and by the first word after it.
+pub(in crate::read::text) fn kind_of(text: &str) -> u64 {
+    let place = pattern!(r"[A-Za-z_]+\.go:[0-9]+\]").find(text);
+    let message = without_times(&text[place.map_or(0, |it| it.end())..]);
+    let mut words = message.split(|it: char| it.is_whitespace() || it == '"');
+    let word = words.find(|it| !it.is_empty() && it.chars().all(char::is_alphabetic) && !is_level(it));
+    FxBuildHasher.hash_one((place.map(|it| it.as_str()), word))
+}
+
+/// Returns the lines of the ends after which a writer logged what otherwise only leaders do.
+pub(super) fn disproved_ends(writers: &[Vec<Entry>], ends: &Ends) -> Vec<u64> {
+    let lines = || writers.iter().flat_map(|entries| with_roles(entries, ends));
+    let (mut of_leaders, mut of_candidates) = (BTreeSet::new(), BTreeSet::new());
+    for (kind, time, role) in lines() {
+        let kinds = match role {
+            Role::Candidate => &mut of_candidates,
+            // The first candidate wins at once, while it is still starting up.
+            Role::Leader(since) if since.is_none() || is_well_after(time, since) => &mut of_leaders,
+            Role::Leader(_) | Role::Former(..) => continue,
+        };
+        kinds.insert(kind);
+    }
+    let work = lines().filter(|(kind, ..)| of_leaders.contains(kind) && !of_candidates.contains(kind));
+    work.filter_map(|(_, time, role)| match role {
+        Role::Former(line, until) if is_well_after(time, until) => Some(line),
+        _ => None,
+    })
+    .collect()
+}
+
+/// Yields the kind and the time of each of a writer's lines that is not about the election, with the writer's role then.
+fn with_roles<'e>(
+    entries: &'e [Entry],
+    ends: &'e Ends,
+) -> impl Iterator<Item = (u64, Option<f64>, Role)> + 'e {
+    let first = entries.iter().find(|it| it.kind.is_none());
+    let has_led = first.is_some_and(|it| matches!(it.step, Step::Renew | Step::Fail));
+    let mut role = if has_led { Role::Leader(None) } else { Role::Candidate };
+    let mut held = BTreeSet::new();
+    entries.iter().filter_map(move |entry| {
+        if let (Step::Acquire | Step::Renew | Step::Fail, Some(lock)) = (entry.step, &entry.lock) {
+            held.insert(lock);
+            if !matches!(role, Role::Leader(_)) {
+                role = Role::Leader(entry.time);
+            }
+        }
+        if let Some(ended) = ends.locks.get(&entry.line) {
+            held.retain(|lock| !ended.contains(lock));
+            if held.is_empty() {
+                role = Role::Former(entry.line, entry.time);
+            }
+        }
+        Some((entry.kind?, entry.time, role))
+    })
+}

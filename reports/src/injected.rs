@@ -32,7 +32,7 @@ pub(crate) fn injected(scenario: &Scenario, results: &Results) -> Vec<String> {
         lines.push(format!("Overridden{scaled}: {}.", overridden.join(", ")));
     }
     lines.extend(scenario.client_notes(&results.rows.iter().map(|it| it.row.lock).collect::<Vec<_>>()));
-    lines.extend(unused_in(scenario, results));
+    lines.extend(unused_in(scenario, results.rows.iter().map(|it| it.row)));
     if results.rows.iter().all(|row| scenario.parameters_of(row.row.lock).clients().high == 1) {
         lines.push("There is only one client, so the lock is never contended.".to_owned());
     }

@@ -7,7 +7,7 @@ use fencepost_models::internal::Notes;
 use crate::batch::hunt::Finding;
 use crate::batch::review::{Assessment, Design, FaultTest, Outage};
 use crate::verdict::Case;
-use crate::{Results, Scenario};
+use crate::{Row, Scenario};
 
 pub use crate::advice::remedy::cure::cure;
 pub use crate::batch::review::diagnosis::{DataHarm, LockDefect, data_harm, lock_defect};
@@ -67,7 +67,7 @@ pub fn unused_settings(scenario: &Scenario, locks: &[&'static LockInfo]) -> Vec<
     scenario.unused_settings(locks)
 }
 
-/// States each general parameter that none of the rows uses, and each fault that ends as it begins.
-pub fn unused_in(scenario: &Scenario, results: &Results) -> Vec<String> {
-    scenario.unused_in(&Vec::from_iter(results.rows.iter().map(|it| it.row)))
+/// States each general parameter that none of the rows uses, and each fault of no size.
+pub fn unused_in(scenario: &Scenario, rows: impl IntoIterator<Item = Row>) -> Vec<String> {
+    scenario.unused_in(&Vec::from_iter(rows))
 }

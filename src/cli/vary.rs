@@ -6,6 +6,7 @@ use fencepost_reports::page::sweep::page;
 use fencepost_reports::terminal::pace::Work;
 use fencepost_reports::terminal::summary::View;
 use fencepost_reports::terminal::vary as report;
+use fencepost_scenarios::internal::unused_in;
 use fencepost_scenarios::judge::{self, Requirement};
 use fencepost_scenarios::runner::{Options, run_scenario};
 use fencepost_scenarios::selection::{RowFilter, Selection};
@@ -100,7 +101,8 @@ fn client_notes(sweep: &Sweep, selection: &Selection) -> anyhow::Result<Vec<Stri
             );
         }
         point.scenario.check_client_settings(&locks).map_err(anyhow::Error::msg)?;
-        for note in point.scenario.setting_notes(&locks) {
+        let unused = unused_in(&point.scenario, selection.rows.iter().map(|(row, _)| *row));
+        for note in point.scenario.setting_notes(&locks).into_iter().chain(unused) {
             if !notes.contains(&note) {
                 notes.push(note);
             }

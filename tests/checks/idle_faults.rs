@@ -8,10 +8,15 @@ const PAUSE: &str = "{ kind = 'pause', target = 'holder', at = 'first-grant + 10
 
 /// Runs a command on a file with these locks and faults. Returns the exit code and the unwrapped output.
 fn run(test: &str, command: &str, locks: &str, faults: &str) -> (i32, String) {
+    run_with(test, command, locks, faults, "")
+}
+
+/// Like [`run`], with these entries in the file's `parameters`.
+fn run_with(test: &str, command: &str, locks: &str, faults: &str, parameters: &str) -> (i32, String) {
     let dir = scratch(test);
     let text = format!(
         "format = 1\ntitle = 't'\ndescription = 'd'\nlocks = [{locks}]\nworkloads = ['ledger']\nfences = ['off']\n\
-         seeds = 2\nfaults = [{faults}]\n[[expect]]\nlost_debits = 0"
+         seeds = 2\nparameters = {{ {parameters} }}\nfaults = [{faults}]\n[[expect]]\nlost_debits = 0"
     );
     fs::write(dir.join("own.toml"), text).unwrap();
     let ran = Ran::of(
@@ -127,22 +132,35 @@ fn the_same_faults_count_where_they_have_an_effect() {
 }
 
 #[test]
-fn a_pause_of_no_length_is_named() {
-    for command in ["suite", "scenario"] {
-        let (_, text) = run("idle-empty", command, "'redis'", &PAUSE.replace("'1s'", "'0s'"));
-        assert!(text.contains("A fault lasts 0 s, so it tests nothing"), "{text}");
-        assert!(!run("idle-empty", command, "'redis'", PAUSE).1.contains("lasts 0 s"));
+fn a_fault_of_no_length_or_size_is_named() {
+    for command in ["suite", "scenario", "scenario --vary lease=5s,10s"] {
+        let is_named =
+            |fault: &str| run("idle-empty", command, "'redis'", fault).1.contains("so it tests nothing");
+        assert!(is_named(&PAUSE.replace("'1s'", "'0s'")) && !is_named(PAUSE), "{command}");
+        assert!(is_named(&fault("'clock-step', by = '0s'", "server")), "{command}");
+        assert!(!is_named(&fault("'clock-step', by = '-1s..0s'", "server")), "{command}");
     }
+}
+
+#[test]
+fn a_backup_that_is_restored_after_the_last_job_is_inconclusive() {
+    let restore = fault("'restore-backup'", "ledger");
+    let (code, text) = run("idle-backup", "suite", "'redis'", &restore.replace("'1s'", "'1h'"));
+    assert!(code == 5 && text.contains("The backup is restored when the fault ends"), "{text}");
+    assert_eq!(run("idle-backup", "suite", "'redis'", &restore.replace("'1s'", "'8s'")).0, 1);
 }
 
 #[test]
 fn a_migration_after_the_last_job_is_inconclusive() {
     let run = |at| {
         let command = format!("scenario --set cluster_migration=completed --set cluster_migration_at={at}");
-        run("idle-migration", &command, "'redis-cluster'", PAUSE)
+        run_with("idle-migration", &command, "'redis-cluster'", PAUSE, "jobs = 1, work = '2s'")
     };
-    let (code, text) = run("1h");
-    assert!(code == 5 && text.contains("every run ended before the slot's migration"), "{text}");
+    // The servers of a run outlast its work by some seconds.
+    for at in ["10s", "1h"] {
+        let (code, text) = run(at);
+        assert!(code == 5 && text.contains("every run ended before the slot's migration"), "{text}");
+    }
     assert_eq!(run("1s").0, 0);
 }
 
@@ -158,5 +176,14 @@ fn a_parameter_that_no_row_uses_is_named() {
     ] {
         let (_, text) = run("idle-parameter", &format!("scenario {flags}"), lock, PAUSE);
         assert_eq!(text.contains("has no effect here"), is_named, "{text}");
+    }
+}
+
+#[test]
+fn a_file_is_warned_of_a_setting_that_none_of_its_locks_has() {
+    for (locks, is_named) in [("'redis'", true), ("'redis', 'redis-sentinel'", false)] {
+        let (_, text) =
+            run_with("idle-file", "scenario --lock redis", locks, PAUSE, "sentinel_down_after = '1s'");
+        assert_eq!(text.contains("sentinel_down_after has no effect here"), is_named, "{text}");
     }
 }

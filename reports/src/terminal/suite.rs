@@ -57,7 +57,7 @@ pub fn line(outcome: &Outcome, program: &Program, width: usize, colour: bool) ->
         Selection::omissions(scenario, &RowFilter::default()),
         left_out(scenario, results),
         unused_settings(scenario, &locks),
-        unused_in(scenario, results),
+        unused_in(scenario, results.rows.iter().map(|it| it.row)),
     ];
     let mut blocks = Block::lines(notes.concat());
     blocks.extend(problems(verdict, program).into_iter().map(|(text, replay)| Block::problem(text, replay)));

@@ -7,10 +7,11 @@ use fencepost_models::workload::Pace;
 use fencepost_sim::fault::FaultKind;
 
 use crate::definition::fault::telling::in_words;
-use crate::definition::fault::{Template, kinds};
+use crate::definition::fault::{Number, Template, kinds};
 use crate::definition::parameters::{Origin, known};
 use crate::definition::scenario::{Row, Scenario};
 use crate::syntax::distinct::distinct;
+use crate::syntax::quantity::Span;
 
 /// A parameter that only some rows use, the reason why the others do not, and the test for one that does.
 type PartialUse = (&'static str, &'static str, fn(&Row) -> bool);
@@ -39,18 +40,20 @@ impl Scenario {
             let reason =
                 match owners.map(|lock| self.why_ignored(lock, name)).collect::<Option<Vec<_>>>()?.pop() {
                     Some(reason) => reason,
-                    None if self.overridden.contains(name) => {
-                        format!("it applies to {}", known.belongs_to()?)
-                    }
                     // A file may serve other locks than those that were selected.
-                    None => return None,
+                    None if !self.overridden.contains(name)
+                        && self.locks.iter().any(|it| known.is_set_by(it.family)) =>
+                    {
+                        return None;
+                    }
+                    None => format!("it applies to {}", known.belongs_to()?),
                 };
             Some(format!("{name} has no effect here: {reason}."))
         };
         self.given().into_iter().filter_map(describe).collect()
     }
 
-    /// States each general parameter that none of `rows` uses, and each fault that ends as it begins.
+    /// States each general parameter that none of `rows` uses, and each fault of no size.
     pub(crate) fn unused_in(&self, rows: &[Row]) -> Vec<String> {
         let given = self.given();
         let unused = PARTIAL_USES
@@ -58,7 +61,9 @@ impl Scenario {
             .filter(|(name, _, is_used)| given.iter().any(|it| it == name) && !rows.iter().any(is_used));
         let parameters = unused.map(|(name, reason, _)| format!("{name} has no effect here: {reason}."));
         let empty = rows.iter().flat_map(|row| self.faults_of(row.lock)).filter(|it| is_empty(it));
-        let faults = empty.map(|it| format!("A fault lasts 0 s, so it tests nothing: {}.", in_words(it)));
+        let faults = empty.map(|it| {
+            format!("A fault has a length or size of zero, so it tests nothing: {}.", in_words(it))
+        });
         distinct(parameters.chain(faults))
     }
 
@@ -94,10 +99,24 @@ pub(crate) struct ScheduledEvent {
     pub(crate) earliest_ns: u64,
 }
 
-/// Returns `true` for a fault that acts only while it lasts, and never lasts. A kill acts even if the restart is immediate.
+/// Returns `true` for a fault that never has an effect, because its length or its size is always zero.
 fn is_empty(Template { what, lasts_ns, .. }: &Template) -> bool {
-    let is_state = matches!(what, FaultKind::Pause { .. })
+    let is_zero = |number: &Number| number.spans.iter().all(|span| *span == Span::exactly(0));
+    // Other faults act at their start or end, as a kill does even if the restart is immediate.
+    let acts_while_it_lasts = matches!(what, FaultKind::Pause { .. } | FaultKind::Busy)
         || kinds::is_in_network(what)
         || kinds::is_of_disk(what) && !matches!(what, FaultKind::RestoreBackup);
-    is_state && lasts_ns.as_ref().is_some_and(|it| it.most() == 0)
+    let has_no_size = match what {
+        FaultKind::ClockRate { wall_ppm, monotonic_ppm } => is_zero(wall_ppm) && is_zero(monotonic_ppm),
+        FaultKind::ClockStep { by_ns: size }
+        | FaultKind::ClockSlew { by_ns: size, .. }
+        | FaultKind::ClockStrobe { by_ns: size, .. }
+        | FaultKind::SlowLink { by_ns: size }
+        | FaultKind::SlowDisk { by_ns: size }
+        | FaultKind::LosePackets { percent: size }
+        | FaultKind::DuplicatePackets { percent: size }
+        | FaultKind::ReorderPackets { percent: size, .. } => is_zero(size),
+        _ => false,
+    };
+    has_no_size || acts_while_it_lasts && lasts_ns.as_ref().is_some_and(is_zero)
 }

@@ -4,7 +4,7 @@
 use fencepost_checker::history::{Entry, Event, F};
 use fencepost_models::harness::config::RunConfig;
 use fencepost_models::harness::run::RunOutput;
-use fencepost_sim::fault::{Fault, Trigger};
+use fencepost_sim::fault::{Fault, FaultKind, Trigger};
 
 use super::nodes;
 use crate::definition::fault::kinds;
@@ -22,18 +22,29 @@ pub(super) fn hit_only_idle_nodes(config: &RunConfig, output: &RunOutput) -> boo
 /// Returns, for each fault of a run in which all work finished, whether it fired before the last activity of a client or
 /// the resource. A late repetition of a timely fault counts, since a periodic schedule may outlast the work.
 pub(super) fn fired_in_time(faults: &[Fault], output: &RunOutput) -> Vec<bool> {
-    let is_activity = |entry: &&Entry| {
-        use Event::{Apply, Fail, Info, Ok, Recover, Refuse};
-        matches!(entry.event, Ok(_) | Fail(_) | Info(_) | Apply(_) | Refuse(_) | Recover(_))
-    };
-    let end_ns = output.entries.iter().rfind(is_activity).map_or(0, |entry| entry.time_ns);
-    let is_timely = |fault: &&Fault| start_ns(&fault.when, &output.entries).is_none_or(|ns| ns <= end_ns);
+    let end_ns = last_activity_ns(&output.entries);
+    let is_timely = |fault: &&Fault| effect_ns(fault, &output.entries).is_none_or(|ns| ns <= end_ns);
     let fired = || faults.iter().zip(output.struck.iter().copied());
     let timely: Vec<&Fault> =
         fired().filter(|(_, fired)| *fired).map(|(fault, _)| fault).filter(is_timely).collect();
     let is_alike =
         |a: &Fault, b: &Fault| kinds::of(&a.what).name == kinds::of(&b.what).name && a.target == b.target;
     fired().map(|(fault, fired)| fired && timely.iter().any(|other| is_alike(fault, other))).collect()
+}
+
+/// Returns the time of the last activity of a client or the resource.
+pub(super) fn last_activity_ns(entries: &[Entry]) -> u64 {
+    use Event::{Apply, Fail, Info, Ok, Recover, Refuse};
+    let is_activity =
+        |it: &&Entry| matches!(it.event, Ok(_) | Fail(_) | Info(_) | Apply(_) | Refuse(_) | Recover(_));
+    entries.iter().rfind(is_activity).map_or(0, |entry| entry.time_ns)
+}
+
+/// Returns when a fault was due to take effect, or `None` if the history does not show it.
+fn effect_ns(fault: &Fault, entries: &[Entry]) -> Option<u64> {
+    // A backup is only taken at the start, and restored at the end.
+    let delay_ns = fault.lasts_ns.filter(|_| fault.what == FaultKind::RestoreBackup).unwrap_or(0);
+    start_ns(&fault.when, entries)?.checked_add_signed(delay_ns)
 }
 
 /// Returns when a trigger was due, or `None` if the history does not show it.

@@ -47,7 +47,7 @@ pub struct RowResult {
     needs_fault: bool,
     /// The index of the first fault that is meant for this row, but cannot fire in it.
     impossible_fault: Option<usize>,
-    /// The event that a setting schedules, until a run has lasted long enough for it.
+    /// The event that a setting schedules, until the work of a run has lasted long enough for it.
     pending_event: Option<ScheduledEvent>,
     /// The verdicts of the linearizability checker.
     pub linearizability: LinearizabilityTally,
@@ -223,7 +223,8 @@ impl RowResult {
         for (strikes, struck) in self.faults.iter_mut().zip(&run.struck) {
             strikes.runs += u64::from(*struck);
         }
-        self.pending_event.take_if(|event| event.earliest_ns <= analysis.end_ns);
+        let work_end_ns = liveness.map_or(analysis.end_ns, |it| it.work_end_ns);
+        self.pending_event.take_if(|event| event.earliest_ns <= work_end_ns);
         self.grants += analysis.counts.grants;
         self.operations += analysis.counts.operations;
         for (tally, count) in self.tallies.iter_mut().zip(Count::ALL) {

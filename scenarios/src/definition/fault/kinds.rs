@@ -131,7 +131,7 @@ pub(crate) fn precondition<N>(what: &Effect<N>) -> &'static str {
         Effect::DuplicatePackets { .. } | Effect::ReorderPackets { .. } => {
             "on a node that uses datagrams while there was work to do. Connections deliver each message once and in order"
         }
-        Effect::RestoreBackup => "while there was work to do",
+        Effect::RestoreBackup => "while there was work to do. The backup is restored when the fault ends",
         _ if of_system(what).is_some() => "with something to act on while there was work to do",
         _ if is_of_disk(what) => "on a node that writes to its disk while there was work to do",
         _ => "while there was work to do",

@@ -44,12 +44,17 @@ const fn part(share: Share, prefix: &'static str, is_plural: bool, meaning: &'st
 /// The subsets that a target can name.
 pub const PARTS: &[Part] = &[
     part(Share::One, "one", false, "one, chosen at random"),
-    part(Share::Minority, "minority of", true, "the most that leaves more than half unaffected"),
+    part(
+        Share::Minority,
+        "minority of",
+        true,
+        "the most that leaves more than half unaffected, but at least one",
+    ),
     part(
         Share::MinorityThird,
         "minority-third of",
         true,
-        "the most that leaves more than two thirds unaffected",
+        "the most that leaves more than two thirds unaffected, but at least one",
     ),
     part(Share::Majority, "majority of", true, "the smallest majority"),
     part(Share::All, "all", true, "all of them"),

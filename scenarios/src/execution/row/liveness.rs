@@ -3,6 +3,7 @@
 //! A run fails if the lock does not serve its clients although no fault prevents it. An outage that a fault or the
 //! allowance accounts for is healthy, and so is a tick that a client skips because the lock is held.
 
+use crate::execution::fired::last_activity_ns;
 use std::collections::{BTreeMap, BTreeSet};
 
 use fencepost_checker::Analysis;
@@ -65,6 +66,8 @@ pub struct Liveness {
     pub is_unfinished: bool,
     /// Whether the longest outage is only a lower bound: the run ended during one, or its last waiter gave up after a fault.
     pub is_lower_bound: bool,
+    /// The time after which nothing could affect the clients: that of their last activity, if no work was left.
+    pub(super) work_end_ns: u64,
 }
 
 impl Liveness {
@@ -124,7 +127,8 @@ impl Liveness {
                 && last_ns(|it| matches!(it, Event::GiveUp(it) if it.reason == GiveUpReason::NoAnswer))
                     > last_ns(|it| matches!(it, Event::Ok(Op { f: F::Acquire, .. })))
                 && last_ns(|it| matches!(it, Event::Nemesis(_))).is_some();
-        Liveness { availability, recovery, allowance_ns, is_unfinished, is_lower_bound }
+        let work_end_ns = if has_work { analysis.end_ns } else { last_activity_ns(&output.entries) };
+        Liveness { availability, recovery, allowance_ns, is_unfinished, is_lower_bound, work_end_ns }
     }
 
     /// Returns the verdict on the run. It is unknown if work was left undone that a fault or the time limit may explain.

@@ -90,7 +90,7 @@ impl RowResult {
         } else if let Some(fault) = self.missing_faults().find_map(|index| faults.get(index)) {
             format!("the fault never fired ({}) {}", in_words(fault), precondition(&fault.what))
         } else if let Some(event) = self.pending_event {
-            format!("every run ended before {} (lower {})", event.description, event.setting)
+            format!("the work of every run ended before {} (lower {})", event.description, event.setting)
         } else if self.lacks_fault() {
             let why = faults.iter().find_map(|fault| can_strike(fault, self.row).err());
             format!("no fault applies ({})", why.as_deref().unwrap_or("the scenario has none for this lock"))

@@ -14,8 +14,7 @@ use fencepost_scenarios::{Explanation, LinearizabilityCounts, Results, RowResult
 
 use crate::document::Block;
 use crate::grouping::{group, locks_by};
-use crate::numbers::grouped;
-use crate::numbers::with_units;
+use crate::numbers::{grouped, with_units};
 
 /// Returns the number of lost, double and phantom debits in a row.
 pub(crate) fn wrong_debits(row: &RowResult) -> u64 {

@@ -43,10 +43,8 @@ pub use keyspace::{Change, Deletion, Keyspace};
 pub use replicated::{LOCKS as SENTINEL_LOCKS, RedisSentinel};
 
 use crate::base::aims::{AFTER_ACQUIRE, FaultTargets, NodeCount, NodeInfo, PRIMARY, Point, SERVERS};
-use crate::base::setting::Setting;
-use crate::base::setting::settings;
-use crate::client::lock::lease_declaration;
-use crate::client::lock::{Family, LockInfo, Service};
+use crate::base::setting::{Setting, settings};
+use crate::client::lock::{Family, LockInfo, Service, lease_declaration};
 use crate::harness::advice::Advice;
 use crate::harness::config::RunConfig;
 use crate::harness::requests;

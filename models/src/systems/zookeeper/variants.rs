@@ -3,7 +3,7 @@
 use fencepost_checker::history::CheckDepth;
 
 use super::FAMILY;
-use crate::client::lock::{ClientMisuse, DataPlacement, LockInfo};
+use crate::client::lock::{ClientMisuse, LockInfo};
 
 /// A Curator recipe.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -66,8 +66,7 @@ const fn latch(name: &'static str, summary: &'static str) -> LockInfo {
 /// Builds a variant. The check is a timer, because Curator's listener interrupts the work on SUSPENDED or
 /// LOST.
 const fn lock(name: &'static str, summary: &'static str) -> LockInfo {
-    let (tokens, check, renews, slip) = (true, CheckDepth::Timer, true, None);
-    LockInfo { name, family: &FAMILY, summary, tokens, check, renews, slip, data: DataPlacement::Elsewhere }
+    LockInfo { check: CheckDepth::Timer, ..LockInfo::new(&FAMILY, name, summary) }
 }
 
 pub(super) fn behaviour(lock: &LockInfo) -> (Recipe, Option<Deviation>) {

@@ -23,7 +23,8 @@ const MARGIN: usize = 4;
 
 /// Renders a report. With `view.is_short`, renders only the verdict and the notes that qualify it.
 pub fn recorded(name: &str, report: &Report, view: View) -> String {
-    let timeline = Scene::recorded(report).map(|(scene, caption)| {
+    let scene = if view.is_short { None } else { Scene::recorded(report) };
+    let timeline = scene.map(|(scene, caption)| {
         let picture = lanes::picture(&scene, view.width.saturating_sub(MARGIN), Paint::new(view.colour));
         let has_writes = scene.lanes.iter().any(|lane| !lane.writes.is_empty());
         let legend = has_writes.then(|| Block::line("+ write accepted   ! stale write accepted"));

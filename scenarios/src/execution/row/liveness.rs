@@ -3,7 +3,6 @@
 //! A run fails if the lock does not serve its clients although no fault prevents it. An outage that a fault or the
 //! allowance accounts for is healthy, and so is a tick that a client skips because the lock is held.
 
-use crate::execution::fired::last_activity_ns;
 use std::collections::{BTreeMap, BTreeSet};
 
 use fencepost_checker::Analysis;
@@ -16,6 +15,7 @@ use fencepost_sim::RunEnd;
 
 use super::Verdict;
 use super::allowance::{allowance_ns, backoff_ns, idle_allowed_ns, longest_hold_ns, nanos, startup};
+use crate::execution::fired::last_activity_ns;
 
 /// The state of a run after its faults healed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -59,9 +59,7 @@ const VARIANTS: &[Variant] = &[
 ];
 
 const fn client(name: &'static str, summary: &'static str) -> Variant {
-    let (check, renews, slip) = (CheckDepth::BeforeWrite, true, None);
-    let info = LockInfo { check, renews, slip, ..LockInfo::new(&FAMILY, name, summary) };
-    Variant { info, deviation: None }
+    Variant { info: LockInfo::new(&FAMILY, name, summary), deviation: None }
 }
 
 impl Variant {

@@ -135,12 +135,7 @@ const fn departs(name: &'static str, summary: &'static str, departure: Departure
 
 /// Builds a variant that renews its lease and checks its deadline before each write.
 const fn client(name: &'static str, summary: &'static str, algorithm: Algorithm) -> Variant {
-    let (tokens, check, renews, slip) = (true, CheckDepth::BeforeWrite, true, None);
-    Variant {
-        info: LockInfo { tokens, check, renews, slip, ..LockInfo::new(&FAMILY, name, summary) },
-        algorithm,
-        requests: RequestPolicy::DOCUMENTED,
-    }
+    Variant { info: LockInfo::new(&FAMILY, name, summary), algorithm, requests: RequestPolicy::DOCUMENTED }
 }
 
 impl Variant {

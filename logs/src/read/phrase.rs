@@ -128,6 +128,24 @@ pub(super) fn suggests_operation(text: &str, names_lock: impl Fn() -> bool) -> b
         "takeover",
     ];
     const VERBS: &[&str] = &["got", "took", "taken", "taking", "dropped", "holding", "became", "gave", "won"];
+    // These are common in other sentences, so the name of a lock alone does not make them suspect.
+    const FORCE: &[&str] = &[
+        "assumed",
+        "breaking",
+        "broke",
+        "claimed",
+        "forced",
+        "forcibly",
+        "forcing",
+        "hijacked",
+        "inherited",
+        "overriding",
+        "overrode",
+        "overwrote",
+        "preempted",
+        "reclaimed",
+        "seized",
+    ];
     const REFUSALS: &[&str] =
         &["attempt", "attempting", "trying", "waiting", "failed", "not", "unable", "cannot", "error"];
     let words = words(text);
@@ -135,9 +153,39 @@ pub(super) fn suggests_operation(text: &str, names_lock: impl Fn() -> bool) -> b
     let has_stem = |stems: &[&str]| words.iter().any(|word| stems.iter().any(|it| word.starts_with(it)));
     // A refused acquire changes nothing, but even a failed release ends a hold.
     let is_harmless = has(REFUSALS) && !has_stem(&["releas", "unlock", "lost", "acquired", "locked"]);
-    (has_stem(STEMS) || has(VERBS))
+    (has_stem(STEMS) || has(VERBS) || has(FORCE) && has(NOUNS))
         && !is_harmless
         && (has(NOUNS) || has(&["locks", "locked", "leader", "unlock", "unlocked"]) || names_lock())
+}
+
+/// Returns `true` if a sentence speaks of a lock, and has no word with which a waiter would report an attempt or a refusal.
+pub(super) fn may_claim_lock(text: &str) -> bool {
+    const CONTENTION: &[&str] = &[
+        "about",
+        "already",
+        "another",
+        "held",
+        "need",
+        "no",
+        "other",
+        "owned",
+        "skip",
+        "skipped",
+        "someone",
+        "still",
+        // The end of `couldn't`.
+        "t",
+        "timed",
+        "unavailable",
+        "use",
+        "waited",
+        "will",
+    ];
+    let words = words(text);
+    let has = |list: &[&str]| words.iter().any(|word| list.contains(&&**word));
+    let is_waiting = [ATTEMPTS, FAILURE, UNKNOWN, CONTENTION].into_iter().any(has)
+        || words.iter().any(|word| word.ends_with("ing"));
+    (has(NOUNS) || has(&["ownership"])) && (!is_waiting || has(&["now", "me", "mine", "myself", "us"]))
 }
 
 /// Returns `true` if a record may report that a lock changed hands, as a whole or in any one value. A field such as

@@ -26,7 +26,7 @@ pub(crate) use library::Library;
 pub(super) use line::MESSAGE_KEYS;
 use line::{Line, LocalClock};
 use pattern::{Patterns, Seen};
-pub(crate) use unused::{is_header_word, is_positional};
+pub(crate) use unused::{NEXT_WORD, is_header_word, is_positional};
 
 /// The fields of a record.
 type Fields<'t> = Vec<(Datum<'t>, Datum<'t>)>;

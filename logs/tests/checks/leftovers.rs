@@ -128,22 +128,6 @@ fn a_word_of_the_message_may_name_the_lock() {
 }
 
 #[test]
-fn leaders_that_share_a_name_do_not_pass() {
-    let messages = [
-        (8, "successfully acquired lease ns/x"),
-        (7, "attempting to acquire leader lease ns/x..."),
-        (7, "attempting to acquire leader lease ns/x..."),
-        (8, "Requested to terminate, exiting"),
-        (7, "successfully acquired lease ns/x"),
-        (7, "Requested to terminate, exiting"),
-        (7, "successfully acquired lease ns/x"),
-    ];
-    let line = |(n, (pid, message))| format!("I0304 09:00:0{n}.000000 {pid} l.go:1] {message}\n");
-    let report = report(messages.into_iter().enumerate().map(line).collect::<String>());
-    assert!(!passes(&report) && report.blind_spots.concat().contains("line 7"), "{:?}", report.blind_spots);
-}
-
-#[test]
 fn a_pattern_captures_only_a_word_that_is_marked_as_the_name() {
     for (message, name) in [
         ("Acquired lock orders", Some("orders")),
@@ -257,61 +241,6 @@ fn zones_that_are_named_at_start_up_prevent_a_pass() {
 }
 
 #[test]
-fn a_leader_that_goes_on_after_a_failed_renewal_has_no_known_end() {
-    let log = |later: &[(u32, &str)]| {
-        let start = [
-            (0, 7, "successfully acquired lease ns/x"),
-            (20, 7, "failed to renew lease ns/x: timed out waiting for the condition"),
-            (25, 8, "successfully acquired lease ns/x"),
-        ];
-        let mut lines = Vec::from_iter(start.into_iter().chain(later.iter().map(|it| (it.0, 7, it.1))));
-        lines.sort_by_key(|it| it.0);
-        let line =
-            |(second, pid, message)| format!("I0304 09:00:{second:02}.000000 {pid} l.go:1] {message}\n");
-        report(lines.into_iter().map(line).collect::<String>())
-    };
-    let working = log(&[(20, "Reconciled a"), (23, "Reconciled b"), (30, "Reconciled c")]);
-    assert!(!passes(&working) && working.double_holders() == 0);
-    assert!(working.blind_spots.concat().contains("--allow unreleased-holds"), "{:?}", working.blind_spots);
-    assert!(passes(&log(&[(20, "Flushing logs")])));
-    assert!(passes(&log(&[(21, "stopped leading"), (30, "Serving metrics")])));
-
-    let lost = (21, "leaderelection lost");
-    assert!(!passes(&log(&[lost, (23, "Reconciled b"), (30, "Reconciled c")])));
-    assert!(passes(&log(&[lost, (21, "Flushing logs")])));
-    assert!(passes(&log(&[lost, (21, "stopped leading"), (30, "Serving metrics")])));
-    let restart = [lost, (30, "Starting up"), (35, "attempting to acquire leader lease ns/x...")];
-    assert!(passes(&log(&restart)));
-
-    // Competing again does not explain a line that only leaders write.
-    let competes = [(10, "Reconciled a"), lost, (21, "attempting to acquire leader lease ns/x...")];
-    assert!(!passes(&log(&[&competes[..], &[(30, "Reconciled b")]].concat())));
-    assert!(passes(&log(&[&competes[..], &[(30, "Serving metrics")]].concat())));
-}
-
-#[test]
-fn the_work_of_a_former_leader_counts_in_a_second_logger_unless_candidates_log_it_too() {
-    let log = |standby: &str| {
-        let klog = |second: u32, text| (second, format!("I0304 09:00:{second:02}.000000 1 l.go:1] {text}"));
-        let zap = |second: u32, text| (second, format!("2025-03-04T09:00:{second:02}Z\tINFO\t{text}"));
-        let lines = [
-            ("a", klog(0, "successfully acquired lease ns/x")),
-            ("b", klog(1, "attempting to acquire leader lease ns/x...")),
-            ("b", zap(5, standby)),
-            ("a", zap(10, "Syncing widgets")),
-            ("a", klog(20, "failed to renew lease ns/x: timed out waiting for the condition")),
-            ("b", klog(25, "successfully acquired lease ns/x")),
-            ("a", zap(30, "Syncing widgets")),
-        ];
-        let line =
-            |(pod, (second, text))| format!("[pod/{pod}/m] 2025-03-04T09:00:{second:02}.000000000Z {text}\n");
-        report(lines.map(line).concat())
-    };
-    assert!(!passes(&log("Serving metrics")));
-    assert!(passes(&log("Syncing widgets")));
-}
-
-#[test]
 fn a_pattern_must_not_make_one_lock_of_two() {
     let log = |second: &str| {
         let events = [
@@ -398,9 +327,19 @@ fn a_line_without_a_pattern_may_show_a_second_holder() {
         "Stole lock x",
         "Lock x expired, taking over",
         "Obtained lock y and x",
+        "Seized lock x",
+        "Lock x is held by a dead worker, forcing it",
+        "Lock x is now held by b",
+        "Lock x passed to b",
+        "Ownership of x changed",
     ] {
         assert!(!during_hold_of_a("b", text), "{text}");
     }
+    for text in ["Lock x is held by a", "Checking lock x", "Lock x busy", "Couldn't lock x", "Claimed 3 of x"]
+    {
+        assert!(during_hold_of_a("b", text), "{text}");
+    }
+    assert!(during_hold_of_a("a", "Wrote 3 rows under lock x"));
     assert!(during_hold_of_a("a", "Renewed lock x") && during_hold_of_a("watchdog", "Renewed lock x"));
 }
 
@@ -452,6 +391,22 @@ fn a_field_that_clients_share_may_qualify_the_name_of_the_lock() {
     assert!(error.contains("--field lock=lock+tenant: ok"), "{error}");
     // A value that only one hold has is as likely the ID of a request.
     assert_eq!(report(log("3")).double_holders(), 1);
+}
+
+#[test]
+fn the_word_after_the_name_may_belong_to_it() {
+    let log = |[a, b]: [&str; 2]| {
+        let (obtained, dropped) = ("Obtained lock order ".to_owned(), "Dropped lock order ".to_owned());
+        let texts = [obtained.clone() + a, obtained + b, dropped.clone() + a, dropped + b];
+        lines(&[(0, "a", &texts[0]), (1, "b", &texts[1]), (2, "a", &texts[2]), (3, "b", &texts[3])])
+    };
+    for words in [["17", "18"], ["#17", "#18"], ["east", "west"]] {
+        let error = application(&log(words), |_| {}).unwrap_err();
+        assert!(error.contains("--field lock=lock+next: ok"), "{error}");
+    }
+    let apart = application(&log(["17", "18"]), |it| it.fields = vec![(Field::Lock, "lock+next".to_owned())]);
+    assert_eq!(apart.unwrap().double_holders(), 0);
+    assert_eq!(application(&log(["17", "17"]), |_| {}).unwrap().double_holders(), 1);
 }
 
 #[test]

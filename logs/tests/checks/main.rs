@@ -2,6 +2,7 @@
 
 #![allow(clippy::unwrap_used, reason = "tests may panic")]
 
+mod elections;
 mod formats;
 mod gaps;
 mod generated;

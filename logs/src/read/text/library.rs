@@ -100,7 +100,7 @@ impl<'l> Message<'l> {
             // Any goroutine may log the end.
             fields.retain(|it| Part::of(&it.0.plain()) != Some(Part::Thread));
         }
-        let mut others = line.others(self.header, self.tail, options);
+        let mut others = line.others(self.header, self.tail, None, options);
         others.retain(|other| fields.iter().all(|it| it.0 != other.0));
         if fields.is_empty() {
             fields.push(("process".into(), "process".into()));

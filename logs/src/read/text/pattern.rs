@@ -10,9 +10,9 @@ use crate::assumptions::quoted;
 use crate::error::{Error, Result};
 use crate::options::{Field, Options};
 use crate::pattern::pattern;
-use crate::read::datum::{Datum, summary};
+use crate::read::datum::{Datum, lookup, summary};
 use crate::read::meaning::{Meaning, Part, is_known, is_requested};
-use crate::read::phrase::{is_denied, suggests_operation};
+use crate::read::phrase::{is_denied, may_claim_lock, mentions, suggests_operation};
 
 /// Groups whose name, rather than their text, gives a field.
 const MARKERS: [(&str, &str, &str); 7] = [
@@ -36,6 +36,8 @@ pub(super) struct Seen {
     pub(super) locks: BTreeSet<String>,
     /// The writers that the headers of those lines name.
     writers: BTreeSet<String>,
+    /// The writer of the latest grant of each lock, until its release.
+    holders: BTreeMap<String, String>,
     /// The rest of the word or the quotation in which each lock's name first ended, if the pattern ended there too.
     endings: BTreeMap<String, String>,
 }
@@ -50,6 +52,35 @@ impl Seen {
         let found = regex.captures(&line.message).filter(|it| self.locks.contains(&it["lock"]))?;
         let writer = summary(&line.writer(&line.message[..found.get_match().start()]));
         self.writers.contains(&writer).then_some((regex, &line.message, found))
+    }
+
+    /// Returns `true` if a known client speaks of a lock that another holds, in other words than a waiter would use. No
+    /// list of verbs has every way to report a takeover.
+    fn may_take_over(&self, line: &Line<'_>) -> bool {
+        let message = &*line.message;
+        let is_held = |name: &str| self.holders.contains_key(name);
+        if self.holders.is_empty() || !mentions(message, is_held) {
+            return false;
+        }
+        // Without a match, the header is taken to end at the last bracket before the word for a lock.
+        let noun = pattern!(r"(?i)(?-u:\b)(?:lock|lease|mutex|leadership|ownership)(?-u:\b)").find(message);
+        let before = &message[..noun.map_or(0, |it| it.start())];
+        let (header, sentence) = message.split_at(before.rfind(']').map_or(0, |at| at + 1));
+        let writer = summary(&line.writer(header));
+        let is_held_by_rival = |name: &str| self.holders.get(name).is_some_and(|holder| *holder != writer);
+        self.writers.contains(&writer) && mentions(sentence, is_held_by_rival) && may_claim_lock(sentence)
+    }
+
+    /// Follows who holds a lock, from the fields of a matched line.
+    fn follow(&mut self, lock: &str, writer: String, fields: &Fields<'_>) {
+        let value = |name| lookup(fields, name).and_then(Datum::text);
+        match (value("f"), value("type")) {
+            (Some("acquire"), Some("ok")) if self.holders.len() < LOCKS_MAX => {
+                self.holders.insert(lock.to_owned(), writer);
+            }
+            (Some("release"), _) => drop(self.holders.remove(lock)),
+            _ => {}
+        }
     }
 
     /// Checks that a pattern does not make one lock of two by stopping within their names, as `\w+` does in `job-1` and
@@ -124,7 +155,7 @@ impl Patterns {
             .iter()
             .find_map(|regex| texts().find_map(|text| Some((regex, text, regex.captures(text)?))));
         let Some((regex, text, found)) = matched.or_else(|| seen.renewal(line)) else {
-            return Ok(line.unmatched(&seen.locks));
+            return Ok(if seen.may_take_over(line) { Reading::Unread } else { line.unmatched(&seen.locks) });
         };
         if found.name(IGNORE).is_some() {
             return Ok(Reading::Ignored("matching `ignore`"));
@@ -148,12 +179,12 @@ impl Patterns {
         } else {
             ("", "")
         };
-        let others = line.others(words.0, words.1.get(operation.len()..).unwrap_or_default(), options);
+        let tail = words.1.get(operation.len()..).unwrap_or_default();
+        let others = line.others(words.0, tail, word_after_name(text, &found), options);
         let own = line.json.iter().filter(|it| is_useful(&it.0)).cloned();
         let writer = line.writer(header);
-        if !is_identified && seen.writers.len() < LOCKS_MAX {
-            seen.writers.insert(summary(&writer));
-        }
+        let client = (!is_identified).then(|| summary(&writer));
+        seen.writers.extend(client.clone().filter(|_| seen.writers.len() < LOCKS_MAX));
         let extra: Fields<'_> = own.chain(writer).chain(others).collect();
         for field in extra {
             if !fields.iter().any(|it| it.0 == field.0) {
@@ -168,8 +199,11 @@ impl Patterns {
             let is_denied = is_denied(&text[..operation.start()], &text[operation.end()..]);
             fields.push(("type".into(), if is_denied { "fail" } else { "ok" }.into()));
         }
-        let lock = fields.iter().find(|it| meaning(&it.0) == Some(Field::Lock));
-        seen.locks.extend(lock.filter(|_| seen.locks.len() < LOCKS_MAX).map(|it| it.1.plain().into_owned()));
+        if let Some((_, lock)) = fields.iter().find(|it| meaning(&it.0) == Some(Field::Lock)) {
+            let lock = lock.plain();
+            client.into_iter().for_each(|client| seen.follow(&lock, client, &fields));
+            seen.locks.extend((seen.locks.len() < LOCKS_MAX).then(|| lock.into_owned()));
+        }
         let (before, after) = (&text[..found.get_match().start()], &text[found.get_match().end()..]);
         let is_operation = |rest| {
             let mut matches = self.0.iter().filter_map(|it| it.captures(rest));
@@ -182,6 +216,13 @@ impl Patterns {
         seen.check_name(text, &found)?;
         Ok(Reading::Records(vec![fields]))
     }
+}
+
+/// Returns the word that follows the name of the lock, if the pattern ends there. It may belong to the name, as in `order 17`.
+fn word_after_name<'l>(text: &'l str, found: &Captures<'_>) -> Option<&'l str> {
+    let lock = found.name("lock").filter(|it| it.end() == found.get_match().end())?;
+    let word = text[lock.end()..].strip_prefix(' ')?.split(' ').next()?.trim_end_matches([',', ';', '.']);
+    (word.starts_with(|it: char| it.is_alphanumeric() || it == '#') && !word.contains('=')).then_some(word)
 }
 
 fn groups<'l>(regex: &'l Regex, found: &Captures<'l>) -> Fields<'l> {

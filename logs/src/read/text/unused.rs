@@ -7,6 +7,9 @@ use crate::read::stamp::find::{Found, find, is_zone, may_be_date};
 /// Number of words on each side of a message that are named.
 const WORDS_MAX: usize = 32;
 
+/// The name of the word that follows the name of the lock.
+pub(crate) const NEXT_WORD: &str = "next";
+
 /// Returns `true` for the name of a word that stands before the message.
 pub(crate) fn is_header_word(name: &str) -> bool {
     name.strip_prefix("word").is_some_and(|it| it.parse::<u8>().is_ok())

@@ -4,6 +4,8 @@
 use std::time::Duration;
 
 use crate::signal::{Label, Signal};
+use crate::story::Step;
+use crate::story::wording::instant;
 
 /// A label and its sentences. One without a sentence is left out.
 pub(crate) type Term = (&'static str, Vec<String>);
@@ -34,10 +36,13 @@ pub(crate) enum Block {
     /// A list of definitions.
     Terms(Vec<Term>),
     Table(Table),
+    Grid(Grid),
     /// The results of named checks, in groups with a title.
     Checks(Vec<(&'static str, Vec<CheckRow>)>),
     /// A sequence of events, under [`STEP_HEADER`].
     Steps(Vec<[String; 4]>),
+    /// The steps of a story, whose notes stand out by their emphasis.
+    Narrative(Vec<Step>),
     Code {
         language: &'static str,
         text: String,
@@ -104,6 +109,50 @@ pub(crate) struct Table {
     pub(crate) label: String,
     pub(crate) header: Vec<String>,
     pub(crate) rows: Vec<Row>,
+    /// Whether a page tints each cell by its signal.
+    pub(crate) is_heat_map: bool,
+}
+
+/// A table of numbers whose columns form groups, and which gives up spacing to fit a terminal.
+#[derive(Clone, Debug)]
+pub(crate) struct Grid {
+    pub(crate) title: String,
+    pub(crate) names: Column,
+    /// The numbers, with the title of each group.
+    pub(crate) groups: Vec<(&'static str, Vec<Column>)>,
+    /// The last column, whose words may wrap.
+    pub(crate) remarks: Column,
+}
+
+/// A title, and one cell for each row of a [`Grid`].
+#[derive(Clone, Debug)]
+pub(crate) struct Column {
+    pub(crate) title: &'static str,
+    pub(crate) cells: Vec<Label>,
+}
+
+impl Column {
+    pub(crate) fn new(title: &'static str, cells: impl IntoIterator<Item: Into<Label>>) -> Column {
+        Column { title, cells: cells.into_iter().map(Into::into).collect() }
+    }
+}
+
+impl Grid {
+    /// Returns the columns of numbers.
+    pub(crate) fn columns(&self) -> impl Iterator<Item = &Column> {
+        self.groups.iter().flat_map(|(_, columns)| columns)
+    }
+
+    /// Returns an ordinary table, for a format that has no limit on its width.
+    pub(crate) fn flattened(&self) -> Block {
+        let numbers =
+            self.groups.iter().flat_map(|(group, columns)| columns.iter().map(move |it| (*group, it)));
+        let columns =
+            Vec::from_iter([("", &self.names)].into_iter().chain(numbers).chain([("", &self.remarks)]));
+        let header = columns.iter().map(|(group, it)| format!("{group} {}", it.title).trim().to_owned());
+        let row = |index: usize| Row::from_iter(columns.iter().map(|(_, it)| it.cells[index].clone()));
+        Block::table(&self.title, &Vec::from_iter(header), (0..self.names.cells.len()).map(row))
+    }
 }
 
 #[derive(Clone, Debug, Default)]
@@ -111,8 +160,10 @@ pub(crate) struct Row {
     pub(crate) cells: Vec<Label>,
     /// The [`Section::id`] to which the first cell links.
     pub(crate) link: Option<String>,
-    /// Whether the row stands out on a page.
+    /// Whether the row stands out.
     pub(crate) is_marked: bool,
+    /// The heading of the group of rows that starts with this one.
+    pub(crate) heading: Option<String>,
 }
 
 impl<T: Into<Label>> FromIterator<T> for Row {
@@ -175,11 +226,30 @@ impl Block {
 
     pub(crate) fn table(
         label: impl Into<String>,
-        header: &[&str],
+        header: &[impl AsRef<str>],
         rows: impl IntoIterator<Item = Row>,
     ) -> Block {
-        let header = header.iter().map(|it| (*it).to_owned()).collect();
-        Block::Table(Table { label: label.into(), header, rows: rows.into_iter().collect() })
+        let header = header.iter().map(|it| it.as_ref().to_owned()).collect();
+        Block::Table(Table {
+            label: label.into(),
+            header,
+            rows: rows.into_iter().collect(),
+            is_heat_map: false,
+        })
+    }
+
+    /// Makes a table a heat map.
+    pub(crate) fn tinted(self) -> Block {
+        let Block::Table(table) = self else { return self };
+        Block::Table(Table { is_heat_map: true, ..table })
+    }
+
+    /// Returns a narrative as plain steps, for a format that has no layout of its own for one.
+    pub(crate) fn plain_steps(steps: &[Step]) -> Block {
+        let cells = |it: &Step| {
+            [instant(it.time_ns), it.actor.clone(), it.text.clone(), it.note.clone().unwrap_or_default()]
+        };
+        Block::Steps(steps.iter().map(cells).collect())
     }
 
     pub(crate) fn code(language: &'static str, text: impl Into<String>) -> Block {

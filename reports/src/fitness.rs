@@ -18,7 +18,7 @@ pub(crate) const CELL_LEGEND: &str = "A * means that the service itself failed t
 
 /// The legend of the ratings and costs.
 const COLUMN_LEGEND: &str = "An efficiency lock only saves work, so one fault may cause up to {max} duplicates in \
-    10,000 jobs. A correctness lock protects data, so it is unsuitable after LOST, or after a * unless tokens always \
+    10,000 jobs. A correctness lock protects data, so it is unsuitable after {lost}, or after a * unless tokens always \
     held. Disk faults are not rated, and neither rating is a proof. One acquire waits for its round trips and fsyncs \
     in sequence. The dead-holder wait is the longest wait for the lock after the holder's host died.";
 
@@ -33,9 +33,9 @@ pub(crate) const FITNESS: [&str; 7] = [
     "dead-holder wait",
 ];
 
-/// Returns the legend of the ratings and costs for a budget of duplicate jobs.
-pub(crate) fn columns(duplicates_max: u64) -> String {
-    COLUMN_LEGEND.replace("{max}", &duplicates_max.to_string())
+/// Returns the legend of the ratings and costs for a budget of duplicate jobs. `lost` is the text of a cell without a remedy.
+pub(crate) fn columns(duplicates_max: u64, lost: &str) -> String {
+    COLUMN_LEGEND.replace("{max}", &duplicates_max.to_string()).replace("{lost}", lost)
 }
 
 /// Describes the size of a matrix.
@@ -193,7 +193,7 @@ pub(crate) fn ratings(matrix: &Matrix, duplicates_max: u64, columns: &[usize]) -
         Row::from_iter(columns.iter().map(|&index| cells[index].clone()))
     };
     let header = Vec::from_iter(columns.iter().map(|&index| FITNESS[index]));
-    Block::table("Ratings and costs", &header, matrix.fits().into_iter().zip(&matrix.costs).map(row))
+    Block::table("Ratings and costs", &header, matrix.fits().into_iter().zip(&matrix.costs).map(row)).tinted()
 }
 
 /// Lists the assumption that each family of faults violates.

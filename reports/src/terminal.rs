@@ -1,7 +1,6 @@
 //! Terminal output, wrapped to the terminal width and optionally coloured.
 
 pub mod audit;
-pub(crate) mod columns;
 pub mod hunt;
 mod lanes;
 pub mod lesson;

@@ -28,7 +28,7 @@ fn a_number_selects_a_lesson() {
 fn overrides_show_results_without_claims() {
     let ran = fencepost(&["teach", "pause", "--set", "lease=30s", "--set", "pause=12s"]);
     assert_eq!(ran.code, 0, "{}", ran.stderr);
-    assert!(ran.stdout.contains("blame             none"), "{}", ran.stdout);
+    assert!(ran.stdout.contains("blame            none"), "{}", ran.stdout);
 }
 
 #[test]

@@ -57,7 +57,7 @@ fn appendix(matrix: &Matrix, duplicates_max: u64) -> Block {
     let advice =
         fitness::advice(matrix, duplicates_max).into_iter().map(|(line, evidence)| line + &evidence.text);
     let ratings = fitness::ratings(matrix, duplicates_max, &Vec::from_iter(0..FITNESS.len()));
-    let legend = Block::Note(columns(duplicates_max).replace("LOST", "“loses data”"));
+    let legend = Block::Note(columns(duplicates_max, "“loses data”"));
     Section::appendix(vec![
         Block::details("Recommendations by use case", "", vec![Block::bullets(advice)]),
         Block::details("Ratings and costs", "", vec![ratings, legend]),

@@ -57,7 +57,7 @@ fn section(diagram: &Diagram<'_>, program: &Program) -> Block {
     let rows = diagram
         .lines()
         .map(|(name, cells)| Row::from_iter([name.into()].into_iter().chain(cells.iter().map(cell))));
-    let mut blocks = vec![Block::table(&diagram.title, &header, rows)];
+    let mut blocks = vec![Block::table(&diagram.title, &header, rows).tinted()];
     blocks.extend(
         diagram.warning().map(Block::Note).into_iter().chain(diagram.replay(program).map(Block::Command)),
     );

@@ -53,6 +53,8 @@ fn block(block: &Block, level: usize) -> String {
             format!("<dl>\n{terms}</dl>\n")
         }
         Block::Table(it) => table(it),
+        Block::Grid(grid) => self::block(&grid.flattened(), level),
+        Block::Narrative(steps) => self::block(&Block::plain_steps(steps), level),
         Block::Checks(groups) => {
             let groups = each(groups, |(title, rows)| {
                 let title = format!("<tr><th scope=\"rowgroup\" colspan=\"3\">{}</th></tr>", escaped(title));
@@ -141,26 +143,24 @@ fn check(row: &CheckRow) -> String {
     format!("<tr><td>{result}</td><th scope=\"row\">{name}</th><td>{}</td></tr>\n", escaped(&row.text))
 }
 
-/// Renders a table, as a heat map if results fill more than one of its columns.
 fn table(table: &Table) -> String {
-    let has_results = |column: &usize| {
-        table.rows.iter().any(|row| row.cells.get(*column).is_some_and(|it| it.signal.is_some()))
-    };
-    let is_heat = (0..table.header.len()).filter(has_results).count() > 1;
-    let row = |Row { cells, link, is_marked }: &Row| {
+    let row = |Row { cells, link, is_marked, heading }: &Row| {
+        let heading = each(heading, |it| {
+            format!("<tr><th scope=\"rowgroup\" colspan=\"{}\">{}</th></tr>\n", cells.len(), escaped(it))
+        });
         let name = each(cells.first(), |it| linked(&it.text, link.as_deref()));
         let cells = each(cells.iter().skip(1), |cell| match cell.signal {
             Some(signal) => format!("<td class=\"{}\">{}</td>", signal.class(), badge(cell)),
             None => format!("<td>{}</td>", badge(cell)),
         });
         format!(
-            "<tr{}><th scope=\"row\">{name}</th>{cells}</tr>\n",
+            "{heading}<tr{}><th scope=\"row\">{name}</th>{cells}</tr>\n",
             if *is_marked { " class=\"differs\"" } else { "" }
         )
     };
     scrolling(
         &table.label,
-        if is_heat { " class=\"heat\"" } else { " class=\"plain\"" },
+        if table.is_heat_map { " class=\"heat\"" } else { " class=\"plain\"" },
         &table.header,
         &each(&table.rows, row),
     )
@@ -179,6 +179,8 @@ fn scrolling(label: &str, attributes: &str, header: &[impl AsRef<str>], rows: &s
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::document::{Column, Grid};
+    use crate::story::{Emphasis, Step};
 
     #[test]
     fn text_stays_text_in_every_block() {
@@ -189,15 +191,25 @@ mod tests {
             badge: Some(TEXT.into()),
             ..Section::new(TEXT, vec![Block::Note(text())])
         };
-        let row = Row { link: Some(text()), ..Row::from_iter([TEXT; 2]) };
+        let row = Row { link: Some(text()), heading: Some(text()), ..Row::from_iter([TEXT; 2]) };
         let check =
             CheckRow { result: TEXT.into(), name: TEXT, text: text(), is_long: false, has_section: true };
+        let column = || Column::new(TEXT, [TEXT]);
+        let (note, emphasis) = (Some(text()), Emphasis::Plain);
+        let step = Step { time_ns: 0, index: 0, actor: text(), text: text(), note, emphasis };
         let html = render(&[
             Block::led(TEXT, TEXT),
             Block::bullets([text()]),
             Block::problem(TEXT, Some(text())),
             Block::Terms(vec![(TEXT, vec![text()])]),
             Block::table(TEXT, &[TEXT], [row]),
+            Block::Grid(Grid {
+                title: text(),
+                names: column(),
+                groups: vec![(TEXT, vec![column()])],
+                remarks: column(),
+            }),
+            Block::Narrative(vec![step]),
             Block::Checks(vec![(TEXT, vec![check])]),
             Block::Steps(vec![[TEXT; 4].map(str::to_owned)]),
             Block::Commands(vec![(TEXT, text())]),

@@ -30,8 +30,14 @@ fn block(block: &Block, level: usize) -> String {
         Block::List { is_numbered, items } => list(*is_numbered, items),
         Block::Terms(terms) => list(false, &Vec::from_iter(terms.iter().filter_map(term))),
         Block::Table(it) => {
-            table(&it.header, it.rows.iter().map(|row| row.cells.iter().map(|cell| &cell.text)))
+            let rows = it.rows.iter().flat_map(|row| {
+                let cells = Vec::from_iter(row.cells.iter().map(|cell| &cell.text));
+                row.heading.iter().map(|heading| vec![heading]).chain([cells])
+            });
+            table(&it.header, rows)
         }
+        Block::Grid(grid) => self::block(&grid.flattened(), level),
+        Block::Narrative(steps) => self::block(&Block::plain_steps(steps), level),
         Block::Checks(groups) => {
             let group = |(title, rows): &(&str, Vec<CheckRow>)| {
                 let rows = rows.iter().map(|it| [&it.result.text, it.name, &it.text]);

@@ -1,10 +1,13 @@
 //! Text for a terminal, wrapped to its width. Commands and code are never wrapped, so that they can be copied.
 
+mod grid;
+mod narrative;
+
+use comfy_table::presets;
 use textwrap::core::display_width;
 
 use crate::document::{Block, CheckRow, Section, Table, Term};
 use crate::numbers::wrapped;
-use crate::terminal::columns::in_columns;
 use crate::terminal::paint::Paint;
 
 /// The width of the labels in a list of definitions.
@@ -16,6 +19,11 @@ const CHECK_INDENT: usize = 6;
 
 /// Renders a document. Every line ends in a line break.
 pub(crate) fn render(blocks: &[Block], width: usize, colour: bool) -> String {
+    entries(blocks, width, colour).concat()
+}
+
+/// Renders a document in its smallest parts, such as the steps of a narrative.
+pub(crate) fn entries(blocks: &[Block], width: usize, colour: bool) -> Vec<String> {
     let mut screen = Screen { width, paint: Paint::new(colour), lines: Vec::new() };
     screen.blocks(blocks, "");
     screen.lines.iter().map(|line| line.replace('\u{a0}', " ") + "\n").collect()
@@ -66,6 +74,8 @@ impl Screen {
                 terms.iter().for_each(|term| self.term(term, margin, width));
             }
             Block::Table(table) => self.table(table, margin),
+            Block::Grid(it) => self.lines.extend(grid::lines(it, self.width, paint)),
+            Block::Narrative(steps) => self.lines.extend(narrative::entries(steps, self.width, paint)),
             Block::Checks(groups) => self.checks(groups),
             Block::Steps(rows) => self.lines.extend(steps(rows, self.width)),
             Block::Code { text, .. } => self.lines.extend(text.lines().map(|line| format!("{margin}{line}"))),
@@ -104,16 +114,18 @@ impl Screen {
         }
     }
 
+    /// Adds a table, whose cells are never wrapped.
     fn table(&mut self, table: &Table, margin: &str) {
-        let paint = self.paint;
-        let rows = || table.rows.iter().map(|row| Vec::from_iter(row.cells.iter().map(|it| paint.label(it))));
-        let laid_out = |gap| {
-            let lines = in_columns(&table.header, rows(), gap, paint);
-            Vec::from_iter(lines.iter().map(|line| format!("{margin}{}", line.trim_end())))
-        };
-        let spacious = laid_out(2);
-        let fits = spacious.iter().all(|line| display_width(line) <= self.width);
-        self.lines.extend(if fits { spacious } else { laid_out(1) });
+        let has_groups = table.rows.iter().any(|row| row.heading.is_some());
+        let indent = format!("{margin}{}", if has_groups { "  " } else { "" });
+        let spacious = in_columns(table, 2, self.paint);
+        let fits = spacious.iter().all(|line| indent.len() + display_width(line) <= self.width);
+        let lines = if fits { spacious } else { in_columns(table, 1, self.paint) };
+        let headings = [&None].into_iter().chain(table.rows.iter().map(|row| &row.heading));
+        for (heading, line) in headings.zip(lines) {
+            self.lines.extend(heading.as_ref().map(|it| format!("{margin}{}", self.paint.strong(it))));
+            self.lines.push(format!("{indent}{line}"));
+        }
     }
 
     fn checks(&mut self, groups: &[(&str, Vec<CheckRow>)]) {
@@ -132,6 +144,23 @@ impl Screen {
             }
         }
     }
+}
+
+/// Returns the header line and one line per row, with `gap` spaces between columns.
+fn in_columns(table: &Table, gap: u16, paint: Paint) -> Vec<String> {
+    let mut layout = comfy_table::Table::new();
+    layout.load_style(presets::NOTHING);
+    layout.set_header(table.header.iter().map(|title| paint.strong(title)));
+    for row in &table.rows {
+        layout.add_row(row.cells.iter().map(|cell| match cell.signal {
+            None if row.is_marked => paint.strong(&cell.text),
+            _ => paint.label(cell),
+        }));
+    }
+    for column in layout.column_iter_mut() {
+        column.set_padding((0, gap));
+    }
+    layout.lines().map(|line| line.trim_end().to_owned()).collect()
 }
 
 /// Wraps a command between its flags with shell continuations. Quoted text is never broken.

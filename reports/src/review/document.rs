@@ -50,7 +50,7 @@ impl Summary<'_> {
             }
         }
         [
-            Block::table("Results", &[&["design"], &self.header()[..]].concat(), rows),
+            Block::table("Results", &[&["design"], &self.header()[..]].concat(), rows).tinted(),
             Block::Note(self.legend()),
         ]
     }

@@ -1,15 +1,13 @@
 //! Renders a lesson as a sequence of screens: question, first run, answer, change and second run.
 
-use std::fmt::Write;
-
 use fencepost_scenarios::command_line::{self, Program};
 use fencepost_scenarios::{Example, fence_name};
 
 use super::lanes::{LEGEND, picture};
 use super::paint::Paint;
-use super::story::excerpt;
+use crate::document::{Block, Row};
 use crate::lesson::{COURSE, Lesson, Take};
-use crate::numbers::wrapped;
+use crate::render::terminal::render;
 use crate::story::blame;
 
 /// The height of a screen that can still be read when projected.
@@ -32,97 +30,91 @@ impl View<'_> {
         self.width.min(100)
     }
 
-    fn paragraph(&self, text: &str) -> String {
-        wrapped(text, self.width(), "", "") + "\n"
+    fn render(&self, blocks: &[Block]) -> String {
+        render(blocks, self.width(), self.colour)
     }
 }
 
 /// Lists the lessons, one per line.
 pub fn course(view: View<'_>) -> String {
-    let paint = Paint::new(view.colour);
-    let mut text = view.paragraph(
-        "Each lesson takes a few minutes. It asks a question, answers it with a run, and repeats the run \
-         with one change:",
-    );
-    text.push('\n');
-    let column = COURSE.iter().map(|lesson| lesson.name.len()).max().unwrap_or_default();
-    for (number, lesson) in (1..).zip(COURSE) {
-        let gap = " ".repeat(column - lesson.name.len());
-        let _ = writeln!(text, "  {number:2}  {}{gap}  {}", paint.strong(lesson.name), lesson.title);
-    }
-    let _ = writeln!(text, "\nBegin with `{} teach 1`, or choose a lesson by name.", view.program);
-    text
+    let about = "Each lesson takes a few minutes. It asks a question, answers it with a run, and repeats the run \
+                 with one change:";
+    let row = |(number, it): (usize, &Lesson)| Row::from_iter([&format!("{number:4}"), it.name, it.title]);
+    view.render(&[
+        Block::text(about),
+        Block::Gap,
+        Block::table("Lessons", &["", "name", "subject"], (1..).zip(COURSE).map(row)),
+        Block::Gap,
+        Block::text(format!("Begin with `{} teach 1`, or choose a lesson by name.", view.program)),
+    ])
 }
 
 /// Renders the screens of the lesson at `index` in [`COURSE`].
 pub fn screens(index: usize, lesson: &Lesson, before: &Take, after: &Take, view: View<'_>) -> Vec<String> {
-    let paint = Paint::new(view.colour);
-    let heading = format!("Lesson {} of {}: {}", index + 1, COURSE.len(), lesson.title);
-    let mut question = paint.strong(&heading) + "\n" + &view.paragraph(lesson.intro) + "\n";
-    question += &paint.strong(&view.paragraph(lesson.question));
-    for (letter, choice) in ('a'..).zip(lesson.choices) {
-        let _ = writeln!(question, "  {letter}) {choice}");
-    }
+    let choices =
+        ('a'..).zip(lesson.choices).map(|(letter, choice)| Block::line(format!("{letter}) {choice}")));
+    let question = vec![
+        Block::Title(format!("Lesson {} of {}: {}", index + 1, COURSE.len(), lesson.title)),
+        Block::text(lesson.intro),
+        Block::section(lesson.question, choices.collect()),
+    ];
+    let mut screens = vec![question, timeline(before, view)];
 
-    let answer = format!("{}) {}. ", lesson.letter(), lesson.choices[lesson.right]);
-    let answer =
-        view.paragraph(&(answer.clone() + lesson.because)).replacen(&answer, &paint.strong(&answer), 1);
-
-    let changed = format!("{} ({})", lesson.changed, lesson.change.flag());
-    let change = paint.strong("Same seed, one change") + "\n" + &view.paragraph(&changed);
-    let change = change + "What will be different?\n";
-
-    let mut end = outcome(&[("before", before), ("after", after)], paint) + "\n";
-    end += &paint.strong(&view.paragraph(lesson.takeaway));
-    let mut screens = vec![question, timeline(before, view), answer];
-    let steps = excerpt(&before.moments, view.width(), paint);
-    if screens[2].lines().count() + steps.lines().count() <= SCREEN_LINES {
-        screens[2] += &steps;
+    let choice = format!("{}) {}.", lesson.letter(), lesson.choices[lesson.right]);
+    let answer = vec![Block::led(choice, lesson.because), Block::Narrative(before.moments.clone())];
+    if view.render(&answer).lines().count() <= SCREEN_LINES {
+        screens.push(answer);
     } else {
-        screens.push(steps);
+        screens.extend(answer.into_iter().map(|block| vec![block]));
     }
-    screens.extend([change, timeline(after, view), end, next_steps(index, lesson, before, view)]);
-    screens
+    screens.extend([
+        vec![
+            Block::Title("Same seed, one change".to_owned()),
+            change(lesson),
+            Block::text("What will be different?"),
+        ],
+        timeline(after, view),
+        vec![outcome(&[("before", before), ("after", after)]), Block::Gap, Block::led(lesson.takeaway, "")],
+        vec![next_steps(index, lesson, before, view.program)],
+    ]);
+    screens.iter().map(|screen| view.render(screen)).collect()
 }
 
 /// Renders a lesson's runs with the user's overrides. Omits the question, whose answer may no longer hold.
 pub fn own_numbers(lesson: &Lesson, set: &[String], before: &Take, after: &Take, view: View<'_>) -> String {
-    let paint = Paint::new(view.colour);
-    let mut text = paint.strong(&format!("{}, with {}", lesson.title, set.join(", "))) + "\n";
-    text += &(timeline(before, view) + &excerpt(&before.moments, view.width(), paint) + "\n");
+    let mut blocks = vec![Block::Title(format!("{}, with {}", lesson.title, set.join(", ")))];
+    blocks.extend(timeline(before, view));
+    blocks.extend([Block::Narrative(before.moments.clone()), Block::Gap]);
     if lesson.change.is_about(set) {
-        return text + &outcome(&[("", before)], paint);
+        blocks.push(outcome(&[("this run", before)]));
+    } else {
+        blocks.push(change(lesson));
+        blocks.extend(timeline(after, view));
+        blocks.extend([Block::Gap, outcome(&[("before", before), ("after", after)])]);
     }
-    text += &view.paragraph(&format!("{} ({})", lesson.changed, lesson.change.flag()));
-    text += &(timeline(after, view) + "\n");
-    text + &outcome(&[("before", before), ("after", after)], paint)
+    view.render(&blocks)
 }
 
-fn timeline(take: &Take, view: View<'_>) -> String {
-    let paint = Paint::new(view.colour);
-    let legend = LEGEND.map(|line| paint.faint(line) + "\n").concat();
-    picture(&take.scene(), view.width(), paint) + &legend
+fn change(lesson: &Lesson) -> Block {
+    Block::text(format!("{} ({})", lesson.changed, lesson.change.flag()))
+}
+
+fn timeline(take: &Take, view: View<'_>) -> Vec<Block> {
+    let picture = Block::code("text", picture(&take.scene(), view.width(), Paint::new(view.colour)));
+    [picture].into_iter().chain(LEGEND.map(|line| Block::Note(line.to_owned()))).collect()
 }
 
 /// Tabulates the results of the runs side by side.
-fn outcome(takes: &[(&str, &Take)], paint: Paint) -> String {
-    let mut columns =
-        vec![vec!["", "lock", "fence", "double holders", "rejected writes", "lost debits", "blame"]];
-    let results: Vec<[String; 6]> = takes.iter().map(|(_, take)| result_cells(take)).collect();
-    for ((name, _), cells) in takes.iter().zip(&results) {
-        columns.push([*name].into_iter().chain(cells.iter().map(String::as_str)).collect());
-    }
-    let width = |column: &Vec<&str>| column.iter().map(|cell| cell.len()).max().unwrap_or_default();
-    let widths: Vec<usize> = columns.iter().map(width).collect();
-    let mut text = String::new();
-    for row in usize::from(takes.len() == 1)..columns[0].len() {
-        let cells = || columns.iter().map(|column| column[row]);
-        let line = cells().zip(&widths).map(|(cell, &width)| format!("{cell:width$}   ")).collect::<String>();
-        let differs = row > 0 && cells().skip(2).any(|cell| cell != columns[1][row]);
-        let line = line.trim_end();
-        let _ = writeln!(text, "{}", if differs { paint.strong(line) } else { line.to_owned() });
-    }
-    text
+fn outcome(takes: &[(&str, &Take)]) -> Block {
+    const LABELS: [&str; 6] = ["lock", "fence", "double holders", "rejected writes", "lost debits", "blame"];
+    let results = Vec::from_iter(takes.iter().map(|(_, take)| result_cells(take)));
+    let row = |(index, label): (usize, &str)| {
+        let cells = || results.iter().map(|it| it[index].as_str());
+        let is_marked = cells().any(|cell| cell != results[0][index]);
+        Row { is_marked, ..Row::from_iter([label].into_iter().chain(cells())) }
+    };
+    let header = Vec::from_iter([""].into_iter().chain(takes.iter().map(|(name, _)| *name)));
+    Block::table("Results", &header, LABELS.into_iter().enumerate().map(row))
 }
 
 fn result_cells(take: &Take) -> [String; 6] {
@@ -138,14 +130,16 @@ fn result_cells(take: &Take) -> [String; 6] {
 }
 
 /// Suggests commands to try next.
-fn next_steps(index: usize, lesson: &Lesson, before: &Take, view: View<'_>) -> String {
-    let program = view.program;
+fn next_steps(index: usize, lesson: &Lesson, before: &Take, program: &Program) -> Block {
     let example = Example { seed: lesson.seed, finding: before.finding };
-    let whole = command_line::replay(program, &before.scenario, before.row, example);
-    let mut text = format!("Replay the first run in full:\n  {whole}\n");
-    let _ = writeln!(text, "Try your own values:\n  {program} teach {} --set {}", lesson.name, lesson.own);
-    if let Some(next) = COURSE.get(index + 1) {
-        let _ = writeln!(text, "Next lesson:\n  {program} teach {}", next.name);
-    }
-    text
+    let mut commands = vec![
+        (
+            "Replay the first run in full",
+            command_line::replay(program, &before.scenario, before.row, example),
+        ),
+        ("Try your own values", format!("{program} teach {} --set {}", lesson.name, lesson.own)),
+    ];
+    commands
+        .extend(COURSE.get(index + 1).map(|next| ("Next lesson", format!("{program} teach {}", next.name))));
+    Block::Commands(commands)
 }

@@ -48,7 +48,7 @@ pub fn text(matrix: &Matrix, view: View<'_>) -> String {
         Block::text("Costs:"),
         ratings(&[0, 3, 4, 5, 6]),
         Block::Gap,
-        Block::Note(columns(view.duplicates_max)),
+        Block::Note(columns(view.duplicates_max, "LOST")),
         Block::section("Assumption that each fault violates", vec![fitness::assumptions()]),
         Block::section(
             "Recommendations",

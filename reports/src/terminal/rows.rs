@@ -1,66 +1,55 @@
 //! The verbose tables: one per workload, with a row for each lock and fence mode.
 
-use comfy_table::{Cell, CellAlignment};
 use fencepost_models::workload::WorkloadInfo;
 use fencepost_scenarios::expectation::Count;
 use fencepost_scenarios::verdict::{Basis, Verdicts};
 use fencepost_scenarios::{RowResult, fence_name};
 
 use crate::claim::label;
-use crate::numbers::{grouped, rate};
+use crate::document::{Block, Row};
+use crate::numbers::{counted, grouped, rate};
 use crate::signal::Label;
-use crate::terminal::columns::in_columns;
 use crate::terminal::notes::Notes;
-use crate::terminal::paint::Paint;
 
 /// Minimum terminal width for the stale-write columns.
 const WIDE: usize = 112;
 
-/// Renders the table of one workload, grouped by lock.
+/// Returns the table of one workload, grouped by lock.
 pub(crate) fn table(
     workload: &WorkloadInfo,
     rows: &[&RowResult],
     verdicts: &Verdicts<'_>,
     notes: &Notes,
     width: usize,
-    paint: Paint,
-) -> String {
+) -> Block {
     let wide = width >= WIDE;
     let harm = Count::harm_of(workload);
-    let mut header = vec!["  fence", "double holders", harm_title(harm), "verdict", "blame"];
+    let mut header = vec!["fence", "double holders", harm_title(harm), "verdict", "blame"];
     if wide {
         header.splice(3..3, ["stale accepted", "stale rejected"]);
     }
-    let cells = rows.iter().map(|row| cells(row, verdicts.basis(row.row), harm, notes, wide, paint));
-    // Cells are not wrapped, so each row is one line.
-    let mut lines = in_columns(&header, cells, if wide { 2 } else { 3 }, paint).into_iter();
-    let mut text = lines.next().unwrap_or_default();
-    let mut last_lock = "";
-    for (line, row) in lines.zip(rows) {
-        let lock = row.row.lock.name;
-        if lock != last_lock {
-            let seeds =
-                if row.seeds == 1 { "1 seed".to_owned() } else { format!("{} seeds", grouped(row.seeds)) };
-            text += &format!("{}, {seeds}\n", paint.strong(lock));
-        }
-        text += &line;
-        last_lock = lock;
-    }
-    text
+    let of_lock = |rows: &[&RowResult]| {
+        let mut heading = Some(format!("{}, {}", rows[0].row.lock.name, counted(rows[0].seeds, "seed")));
+        let cells = rows.iter().map(|row| cells(row, verdicts.basis(row.row), harm, notes, wide));
+        Vec::from_iter(cells.map(|cells| Row { cells, heading: heading.take(), ..Row::default() }))
+    };
+    Block::table(workload.name, &header, rows.chunk_by(|a, b| a.row.lock == b.row.lock).flat_map(of_lock))
 }
 
-fn cells(row: &RowResult, basis: Basis, harm: Count, notes: &Notes, wide: bool, paint: Paint) -> Vec<Cell> {
+fn cells(row: &RowResult, basis: Basis, harm: Count, notes: &Notes, wide: bool) -> Vec<Label> {
     let Label { text, signal } = label(basis);
     let mut cells = vec![
-        Cell::new(format!("  {}", fence_name(row.row.fence))),
-        Cell::new(seeds_with(row, Count::DoubleHolders)),
-        Cell::new(worst_cell(row, harm)),
-        Cell::new(paint.label(&Label::new(text + &notes.marks(row, basis), signal))),
-        Cell::new(blame(row)),
+        fence_name(row.row.fence).into(),
+        seeds_with(row, Count::DoubleHolders).into(),
+        worst_cell(row, harm).into(),
+        Label::new(text + &notes.marks(row, basis), signal),
+        blame(row).into(),
     ];
     if wide {
-        let number = |count| Cell::new(grouped(row.tally(count).total)).set_alignment(CellAlignment::Right);
-        cells.splice(3..3, [number(Count::StaleAccepted), number(Count::StaleRejected)]);
+        cells.splice(
+            3..3,
+            [Count::StaleAccepted, Count::StaleRejected].map(|it| grouped(row.tally(it).total).into()),
+        );
     }
     cells
 }
@@ -82,7 +71,7 @@ pub(crate) fn worst(row: &RowResult, harm: Count) -> (Count, &'static str) {
     all.into_iter().rev().max_by_key(|(count, _)| row.tally(*count).seeds).unwrap_or((harm, ""))
 }
 
-fn worst_cell(row: &RowResult, harm: Count) -> String {
+pub(crate) fn worst_cell(row: &RowResult, harm: Count) -> String {
     let (count, word) = worst(row, harm);
     seeds_with(row, count) + word
 }
@@ -102,7 +91,7 @@ pub(crate) fn written_back(row: &RowResult) -> Option<String> {
     })
 }
 
-fn seeds_with(row: &RowResult, count: Count) -> String {
+pub(crate) fn seeds_with(row: &RowResult, count: Count) -> String {
     rate(row.tally(count).seeds, row.seeds)
 }
 

@@ -21,7 +21,6 @@ use crate::grouping::workloads;
 use crate::numbers::{counted, grouped, long_time};
 use crate::render::terminal;
 use crate::terminal::notes::Notes;
-use crate::terminal::paint::Paint;
 use crate::terminal::rows;
 
 pub use judged::Judgement;
@@ -114,10 +113,7 @@ fn workload_part(
         Block::Title(format!("{}: {}", workload.name, workload.summary)),
         Block::Note("Runs with each anomaly (one run per seed), with 95 % confidence intervals:".to_owned()),
         Block::Gap,
-        Block::code(
-            "text",
-            rows::table(workload, &rows, verdicts, notes, view.width, Paint::new(view.colour)),
-        ),
+        rows::table(workload, &rows, verdicts, notes, view.width),
     ]
 }
 

@@ -4,8 +4,6 @@ mod answers;
 mod diagram;
 mod records;
 
-use std::fmt::Write;
-
 use fencepost_scenarios::expectation::{Count, Measure};
 use fencepost_scenarios::judge::Failure;
 use fencepost_scenarios::sweep::Sweep;
@@ -14,10 +12,9 @@ use fencepost_scenarios::verdict::{Basis, Verdicts, stuck_runs};
 use fencepost_scenarios::{Results, RowResult, Scenario, fence_name};
 
 use crate::conclusion::availability;
-use crate::document::Block;
+use crate::document::{Block, Row};
 use crate::numbers::{counted, grouped, rate};
 use crate::signal::{Label, Signal};
-use crate::terminal::paint::Paint;
 use crate::terminal::rows;
 use crate::terminal::summary::{View, failed_check};
 
@@ -35,6 +32,9 @@ const ROWS_MAX: usize = 8;
 
 /// Maximum bar width, in columns.
 const BAR_MAX: usize = 30;
+
+/// The room for the two rates beside a bar, with the margin and the gaps.
+const RATES_WIDTH: usize = 47;
 
 /// Maximum number of points of a phase diagram whose failed requirements are listed.
 const ALARMS_MAX: usize = 3;
@@ -104,61 +104,54 @@ fn curves(scenario: &Scenario, vary: &Vary, points: &[Point<'_>], view: View<'_>
     blocks.push(Block::Note(legend.to_owned()));
     for index in 0..rows {
         let of_row = Vec::from_iter(points.iter().map(|point| (point.value, &point.results.rows[index])));
-        blocks.extend([
-            Block::Gap,
-            Block::code("text", curve(key, &of_row, view.width, Paint::new(view.colour))),
-        ]);
+        blocks.push(curve(key, &of_row, view.width));
     }
     blocks
 }
 
-fn curve(key: &str, points: &[(&str, &RowResult)], width: usize, paint: Paint) -> String {
-    let Some((_, first)) = points.first() else { return String::new() };
-    let row = first.row;
-    let harm = Count::harm_of(row.workload);
-    let mut text = format!(
-        "{}, {} seeds each\n",
-        paint.strong(&format!("{}, fence {}, {}", row.lock.name, fence_name(row.fence), row.workload.name)),
-        grouped(first.seeds)
-    );
-    let value_width =
-        points.iter().map(|(value, _)| value.chars().count()).chain([key.len()]).max().unwrap_or(0);
-    let _ = writeln!(text, "  {key:value_width$}   {:14}   {}", "double holders", rows::harm_title(harm));
-    let bar_width = width.saturating_sub(2 + value_width + 3 + 14 + 3 + 24 + 1).clamp(8, BAR_MAX);
-    for (value, row) in points {
-        let holders = rate(row.tally(Count::DoubleHolders).seeds, row.seeds);
-        let (count, word) = rows::worst(row, harm);
-        let harmed = row.tally(count).seeds;
-        let shown = rate(harmed, row.seeds) + word;
-        let rest = if row.lacks_fault() {
-            paint.doubt("the fault never fired")
-        } else if row.has_outgrown_fault() {
-            paint.doubt("the fault is too small")
-        } else if row.is_unexpectedly_stuck() {
-            paint.harm(if stuck_runs(row) > 0 { "the lock stayed stuck" } else { "work stalled" })
-        } else if Basis::of(row) == Basis::Untested {
-            paint.doubt(match row.writes_applied {
-                _ if row.uncontended_runs() > 0 => "the waiters gave up",
-                0 => "no write accepted",
-                _ if row.is_cut_short() => "hit the time limit",
-                _ => "not tested",
-            })
-        } else {
-            bar(row, count, bar_width)
-        };
-        let line = format!("  {value:value_width$}   {holders:14}   {shown:24} {rest}");
-        let _ = writeln!(text, "{}", line.trim_end());
-    }
+/// Returns the section of one row, which has at least one point.
+fn curve(key: &str, points: &[(&str, &RowResult)], width: usize) -> Block {
+    let RowResult { row, seeds, .. } = points[0].1;
+    let (lock, fence, harm) = (row.lock.name, fence_name(row.fence), Count::harm_of(row.workload));
+    let title = format!("{lock}, fence {fence}, {}, {} seeds each", row.workload.name, grouped(*seeds));
+    let value_width = points.iter().map(|(value, _)| value.chars().count()).fold(key.len(), usize::max);
+    let bar_width = width.saturating_sub(value_width + RATES_WIDTH).clamp(8, BAR_MAX);
+    let anomalies = points.iter().map(|(value, row)| {
+        let rest = obstacle(row).unwrap_or_else(|| bar(row, rows::worst(row, harm).0, bar_width).into());
+        let cells =
+            [value.to_string(), rows::seeds_with(row, Count::DoubleHolders), rows::worst_cell(row, harm)];
+        Row::from_iter(cells.map(Label::from).into_iter().chain([rest]))
+    });
+    let mut tables =
+        vec![Block::table(&title, &[key, "double holders", rows::harm_title(harm), ""], anomalies)];
     if points.iter().any(|(_, row)| availability::has_notable_outage(row)) {
-        let _ =
-            writeln!(text, "  {key:value_width$}   {:14}   longest outage (median / max)", "lost the lock");
-        for (value, row) in points {
-            let lost = row.measure(Measure::LocksLost).map(|it| rate(it.runs, row.seeds)).unwrap_or_default();
-            let outage = availability::outage(&[row]).unwrap_or_default();
-            let _ = writeln!(text, "  {value:value_width$}   {lost:14}   {outage}");
-        }
+        let outages = points.iter().map(|(value, row)| {
+            let lost = row.measure(Measure::LocksLost).map(|it| rate(it.runs, row.seeds));
+            Row::from_iter(
+                [Some(value.to_string()), lost, availability::outage(&[row])].map(Option::unwrap_or_default),
+            )
+        });
+        tables.push(Block::table(&title, &[key, "lost the lock", "longest outage (median / max)"], outages));
     }
-    text
+    Block::section(title, tables)
+}
+
+/// Returns the reason why a row's rates say nothing about the data, if there is one.
+fn obstacle(row: &RowResult) -> Option<Label> {
+    let reason = match row.writes_applied {
+        _ if row.lacks_fault() => "the fault never fired",
+        _ if row.has_outgrown_fault() => "the fault is too small",
+        _ if row.is_unexpectedly_stuck() => {
+            let text = if stuck_runs(row) > 0 { "the lock stayed stuck" } else { "work stalled" };
+            return Some(Label::new(text, Signal::Fail));
+        }
+        _ if Basis::of(row) != Basis::Untested => return None,
+        _ if row.uncontended_runs() > 0 => "the waiters gave up",
+        0 => "no write accepted",
+        _ if row.is_cut_short() => "hit the time limit",
+        _ => "not tested",
+    };
+    Some(Label::new(reason, Signal::Unknown))
 }
 
 fn bar(row: &RowResult, count: Count, width: usize) -> String {

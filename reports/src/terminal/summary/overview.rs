@@ -4,7 +4,7 @@ use fencepost_scenarios::command_line::{self, Program};
 use fencepost_scenarios::verdict::Verdicts;
 use fencepost_scenarios::{Results, Scenario};
 
-use super::grid::{Grid, legend};
+use super::grid::{grid, legend};
 use super::{View, note, prediction, verdicts};
 use crate::conclusion::{self, CleanNote};
 use crate::document::Block;
@@ -12,7 +12,6 @@ use crate::grouping::{by_lock, locks_by, workloads};
 use crate::injected::injected;
 use crate::measured::adapter_errors;
 use crate::numbers::with_units;
-use crate::terminal::paint::Paint;
 
 /// If the tables of all workloads would have more lines for locks than this, only the first workload gets a table.
 const TABLE_LINES_MAX: usize = 10;
@@ -24,14 +23,13 @@ fn lines(texts: impl IntoIterator<Item = String>) -> Vec<Block> {
 /// Returns the sections that every form of the summary starts with: what was injected, the tables, the conclusions and
 /// the explanations of clean locks.
 pub(super) fn sections(scenario: &Scenario, results: &Results, view: View<'_>) -> Vec<Vec<Block>> {
-    let (width, paint) = (view.width, Paint::new(view.colour));
     let workloads = workloads(results);
     let all_fit = by_lock(results).len() * workloads.len() <= TABLE_LINES_MAX;
     let (tabled, others) = workloads.split_at(if all_fit { workloads.len() } else { 1 });
     let verdicts = Verdicts::of(scenario, results);
-    let grids: Vec<Grid<'_>> =
-        tabled.iter().map(|workload| Grid::new(results, &verdicts, workload)).collect();
-    let tables: Vec<String> = grids.iter().map(|grid| grid.render(width, paint)).collect();
+    let grids = Vec::from_iter(tabled.iter().map(|workload| grid(results, &verdicts, workload)));
+    let legend = Block::Note(legend(results, tabled, &grids));
+    let tables = Vec::from_iter(grids.into_iter().map(|it| [Block::Grid(it)])).join(&Block::Gap);
 
     let mut findings: Vec<String> =
         tabled.iter().flat_map(|it| conclusion::takeaways(&verdicts.of_workload(it))).collect();
@@ -47,12 +45,12 @@ pub(super) fn sections(scenario: &Scenario, results: &Results, view: View<'_>) -
     let clean_notes = conclusion::clean_notes(scenario, results, &verdicts, view.program);
     vec![
         [vec![title], lines(setup)].concat(),
-        vec![Block::code("text", tables.join("\n")), Block::Note(legend(&grids))],
+        [tables, vec![legend]].concat(),
         lines(findings),
         Block::lines(measurement.into_iter().flat_map(adapter_errors)),
         clean_notes.into_iter().flat_map(CleanNote::blocks).collect(),
         lines(measurement.and_then(|it| it.advice.clone())),
-        measurement.map(|it| prediction::table(&it.comparisons, paint)).unwrap_or_default(),
+        measurement.map(|it| prediction::table(&it.comparisons)).unwrap_or_default(),
     ]
 }
 

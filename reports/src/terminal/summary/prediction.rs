@@ -2,26 +2,33 @@
 
 use fencepost_scenarios::measurement::{Comparison, Rate};
 
-use crate::document::Block;
-use crate::terminal::paint::Paint;
+use crate::document::{Block, Column, Grid};
+use crate::signal::{Label, Signal};
 
 /// Renders one line per row, or nothing if there is no model.
-pub(super) fn table(comparisons: &[Comparison], paint: Paint) -> Vec<Block> {
+pub(super) fn table(comparisons: &[Comparison]) -> Vec<Block> {
     let Some(first) = comparisons.first() else { return Vec::new() };
     let percent = |rate: Rate| format!("{:.0}%", 100.0 * rate.hits as f64 / rate.runs as f64);
-    let cells = |it: &Comparison| {
-        let real = format!("{}/{} {:>4}", it.real.hits, it.real.runs, percent(it.real));
-        format!("{real:>14}{:>7}", percent(it.model))
+    // Each row has one comparison of its double holders, and then one of its data.
+    let rows = || comparisons.chunks_exact(2);
+    let columns = |index: usize| {
+        let real = |rate: Rate| format!("{}/{} {:>4}", rate.hits, rate.runs, percent(rate));
+        let real = Column::new("real", rows().map(|row| real(row[index].real)));
+        vec![real, Column::new("model", rows().map(|row| percent(row[index].model)))]
     };
-    let mut lines = vec![
-        paint.strong(&format!("{:<22}{:>21}{:>21}", "Runs with", "double holders", "wrong debits")),
-        format!("{:<22}{}", "workload, fence", format!("{:>14}{:>7}", "real", "model").repeat(2)),
-    ];
-    for row in comparisons.chunk_by(|a, b| (a.workload, a.fence) == (b.workload, b.fence)) {
-        let name = format!("{}, {}", row[0].workload, row[0].fence);
-        let flag = if row.iter().all(|it| it.agrees) { String::new() } else { paint.doubt("  DIFFERS") };
-        lines.push(format!("{name:<22}{}{flag}", row.iter().map(cells).collect::<String>()));
-    }
+    let flag = |row: &[Comparison]| match row.iter().all(|it| it.agrees) {
+        true => Label::default(),
+        false => Label::new("DIFFERS", Signal::Warn),
+    };
+    let grid = Grid {
+        title: "Runs with".to_owned(),
+        names: Column::new(
+            "workload, fence",
+            rows().map(|row| format!("{}, {}", row[0].workload, row[0].fence)),
+        ),
+        groups: vec![("double holders", columns(0)), ("wrong debits", columns(1))],
+        remarks: Column::new("", rows().map(flag)),
+    };
     let verdict = match comparisons.iter().all(|it| it.agrees) {
         true => "All 95\u{a0}% intervals overlap.",
         false => {
@@ -29,5 +36,5 @@ pub(super) fn table(comparisons: &[Comparison], paint: Paint) -> Vec<Block> {
         }
     };
     let legend = format!("The model ran {} seeds per row. {verdict}", first.model.runs);
-    vec![Block::code("text", lines.join("\n")), Block::Note(legend)]
+    vec![Block::Grid(grid), Block::Note(legend)]
 }

@@ -4,22 +4,20 @@ use fencepost_scenarios::Results;
 use fencepost_scenarios::sweep::Sweep;
 use fencepost_scenarios::verdict::Phase;
 
-use crate::document::Block;
+use crate::document::{Block, Row};
 use crate::phase::{self, CAVEAT, Cell, Diagram};
 use crate::signal::{Label, Signal};
-use crate::terminal::columns::in_columns;
-use crate::terminal::paint::Paint;
 use crate::terminal::summary::View;
 
 /// The width of a symbol and a percentage.
 const CELL_WIDTH: usize = 4;
-const GAP: u16 = 2;
+const GAP: usize = 2;
 
 pub(super) fn diagrams(sweep: &Sweep, results: &[Results], view: View<'_>) -> Vec<Block> {
     let (diagrams, mut blocks) = (Diagram::all(sweep, results), vec![Block::Title(phase::heading(sweep))]);
     for diagram in &diagrams {
-        let grid = Block::code("text", grid(diagram, view.width, Paint::new(view.colour)));
-        blocks.extend([Block::Gap, Block::Title(diagram.title.clone()), grid]);
+        blocks.extend([Block::Gap, Block::Title(diagram.title.clone())]);
+        blocks.extend(grid(diagram, view.width));
         blocks.extend(diagram.warning().map(|it| Block::line(Label::new(it, Signal::Unknown))));
         blocks.extend(diagram.replay(view.program).map(|it| Block::code("sh", format!("  {it}"))));
     }
@@ -31,25 +29,24 @@ pub(super) fn diagrams(sweep: &Sweep, results: &[Results], view: View<'_>) -> Ve
 }
 
 /// Lays out the cells, in several tables if they exceed the width.
-fn grid(diagram: &Diagram<'_>, width: usize, paint: Paint) -> String {
+fn grid(diagram: &Diagram<'_>, width: usize) -> Vec<Block> {
     let (corner, values) = (diagram.corner(), &diagram.sweep.axes[0].values);
     let label_width = diagram.lines().map(|(label, _)| label.len()).fold(corner.len(), usize::max);
     let cell_width = values.iter().map(String::len).fold(CELL_WIDTH, usize::max);
-    let columns = (width.saturating_sub(label_width) / (cell_width + usize::from(GAP))).max(1);
+    let columns = (width.saturating_sub(label_width) / (cell_width + GAP)).max(1);
     let table = |(index, values): (usize, &[String])| {
         let titles = values.iter().map(|it| format!("{it:cell_width$}"));
         let header: Vec<String> = [corner.clone()].into_iter().chain(titles).collect();
-        let lines = diagram.lines().map(|(label, cells)| {
-            let cells = cells.iter().skip(index * columns).take(columns).map(|it| cell(it, paint));
-            [label.to_owned()].into_iter().chain(cells).collect::<Vec<_>>()
+        let rows = diagram.lines().map(|(label, cells)| {
+            let cells = cells.iter().skip(index * columns).take(columns).map(cell);
+            Row::from_iter([label.into()].into_iter().chain(cells))
         });
-        in_columns(&header, lines, GAP, paint).concat()
+        [Block::table(&diagram.title, &header, rows)]
     };
-    values.chunks(columns).enumerate().map(table).collect::<Vec<_>>().join("\n")
+    Vec::from_iter(values.chunks(columns).enumerate().map(table)).join(&Block::Gap)
 }
 
-fn cell(cell: &Cell<'_>, paint: Paint) -> String {
-    let text =
-        phase::symbol(cell.phase).to_owned() + &cell.percent().map(|it| it.to_string()).unwrap_or_default();
-    paint.label(&Label::new(text, phase::signal(cell.phase)))
+fn cell(cell: &Cell<'_>) -> Label {
+    let percent = cell.percent().map(|it| it.to_string()).unwrap_or_default();
+    Label::new(phase::symbol(cell.phase).to_owned() + &percent, phase::signal(cell.phase))
 }

@@ -1,0 +1,80 @@
+//! Lays out a grid of numbers, as tightly as the terminal requires.
+
+use crate::document::{Column, Grid};
+use crate::signal::Label;
+use crate::terminal::paint::Paint;
+
+/// The numeric columns, as lines of equal visible width.
+struct Numbers {
+    width: usize,
+    header: Vec<String>,
+    body: Vec<String>,
+}
+
+/// Renders the roomiest layout that fits. If none does, long names get a line of their own.
+pub(super) fn lines(grid: &Grid, width: usize, paint: Paint) -> Vec<String> {
+    let Grid { title, names, remarks, .. } = grid;
+    let least = title.len().max(names.title.len());
+    let name_width = names.cells.iter().map(|it| it.text.len()).fold(least, usize::max);
+    let words = remarks.cells.iter().flat_map(|it| it.text.split(' '));
+    let remark_width = words.map(str::len).fold(remarks.title.len(), usize::max);
+    let layouts =
+        [(2, false), (1, false), (1, true)].map(|(gap, stacked)| numbers(grid, gap, stacked, paint));
+    let room = |numbers: &Numbers| width.saturating_sub(numbers.width + 2 + remark_width);
+    let numbers = layouts.iter().find(|it| room(it) >= name_width).unwrap_or(&layouts[2]);
+    let name_width = name_width.min(room(numbers)).max(least);
+
+    let mut lines = Vec::new();
+    for (index, titles) in numbers.header.iter().enumerate() {
+        let (left, right) = match index {
+            0 => (&**title, ""),
+            _ if index + 1 == numbers.header.len() => (names.title, remarks.title),
+            _ => ("", ""),
+        };
+        lines.push(paint.strong(format!("{left:name_width$}{titles}  {right}").trim_end()));
+    }
+    let indent = name_width + numbers.width + 2;
+    for ((Label { text: name, .. }, cells), remark) in
+        names.cells.iter().zip(&numbers.body).zip(&remarks.cells)
+    {
+        let name = if name.len() > name_width {
+            format!("{name}\n{:name_width$}", "")
+        } else {
+            format!("{name:name_width$}")
+        };
+        let separator =
+            if indent + remark.text.len() > width { format!("\n{:indent$}", "") } else { " ".into() };
+        let remark = paint.label(&Label::new(remark.text.replace(' ', &separator), remark.signal));
+        lines.push(format!("{name}{cells}  {remark}").trim_end().to_owned());
+    }
+    lines
+}
+
+/// Lays out the numeric columns. `stacked` breaks their titles at hyphens.
+fn numbers(grid: &Grid, gap: usize, stacked: bool, paint: Paint) -> Numbers {
+    let parts = |column: &Column| Vec::from_iter(column.title.split_inclusive(|it| stacked && it == '-'));
+    let height = grid.columns().map(|column| parts(column).len()).max().unwrap_or(1);
+    let (mut header, mut body) =
+        (vec![String::new(); height + 1], vec![String::new(); grid.names.cells.len()]);
+    for (title, columns) in &grid.groups {
+        let needed = |column: &Column| {
+            let texts = parts(column).into_iter().chain(column.cells.iter().map(|it| it.text.as_str()));
+            gap + texts.map(str::len).fold(0, usize::max)
+        };
+        let mut widths = Vec::from_iter(columns.iter().map(needed));
+        let used: usize = widths.iter().sum();
+        let span = if title.is_empty() { used } else { (used + 1).max(title.len() + 1) };
+        widths[0] += span - used;
+        header[0] += &format!("{title:>span$}");
+        for (column, width) in columns.iter().zip(widths) {
+            let mut parts = parts(column);
+            for line in header[1..].iter_mut().rev() {
+                *line += &format!("{:>width$}", parts.pop().unwrap_or_default());
+            }
+            for (line, cell) in body.iter_mut().zip(&column.cells) {
+                *line += &(" ".repeat(width - cell.text.len()) + &paint.label(cell));
+            }
+        }
+    }
+    Numbers { width: header[0].len(), header, body }
+}

@@ -1,10 +1,11 @@
 //! Items for the other crates of Fencepost. They are not offered to users, and change without notice.
 
+use crate::base::setting::Setting;
 use crate::catalogue::{Library, base_lock};
 use crate::client::lock::LockInfo;
 use crate::harness::config::RunConfig;
 
-pub use crate::catalogue::roles::{NodeRole, is_client_name};
+pub use crate::catalogue::roles::{NodeRole, client_number, is_client_name};
 pub use crate::harness::system_fault::SystemFault;
 pub use crate::recording::notes::{Note, Notes};
 
@@ -12,6 +13,37 @@ pub use crate::recording::notes::{Note, Notes};
 pub mod advice {
     pub use crate::catalogue::advice::{named, of, on, why_ignored};
     pub use crate::harness::advice::{Advice, Hazard};
+}
+
+/// The names by which a schedule refers to the nodes, roles, events and points that other crates treat specially.
+pub mod targets {
+    use crate::base::aims;
+
+    /// The node that stores the data, unless the lock's servers do.
+    pub const LEDGER: &str = crate::resources::ledger::AIMS.nodes[0].name;
+    /// The role of a client that is trying to acquire the lock.
+    pub const WAITER: &str = aims::WAITER.name;
+    /// The role of a server that copies a primary asynchronously.
+    pub const REPLICA: &str = crate::systems::redis::replication::REPLICA.name;
+    /// The event of a client learning that it holds the lock.
+    pub const GRANT: &str = aims::GRANT;
+    /// The event of a client releasing the lock.
+    pub const RELEASE: &str = aims::RELEASE;
+    /// The point at which a job's work begins.
+    pub const WORK: &str = aims::WORK.name;
+}
+
+/// The time after which Sentinel takes a primary for dead.
+pub const SENTINEL_DOWN_AFTER: &Setting = &crate::systems::redis::replicated::DOWN_AFTER;
+
+/// Returns the settings for the fsync latency of a lock's servers. Custom locks too name them `SYSTEM_fsync`.
+pub fn fsync_settings(lock: &LockInfo) -> impl Iterator<Item = &'static Setting> + use<> {
+    lock.family.settings.iter().filter(|it| it.name.ends_with("_fsync"))
+}
+
+/// Returns `true` if a holder releases the lock when it is told to stop.
+pub fn releases_on_sigterm(config: &RunConfig) -> bool {
+    config.releases_on_sigterm()
 }
 
 /// Returns the kinds of fault that belong to one system, in display order.

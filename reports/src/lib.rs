@@ -44,6 +44,13 @@ pub use compat::{listing, narration, paint, suite, summary};
 /// Items for the other crates of Fencepost. They are not offered to users, and change without notice.
 #[doc(hidden)]
 pub mod internal {
+    use fencepost_checker::{Analysis, Finding};
+
+    /// States the time, the kind and the blamed party of a finding.
+    pub fn describe_finding(analysis: &Analysis, finding: &Finding) -> String {
+        crate::story::describe_finding(analysis, finding)
+    }
+
     /// Returns the paragraph of a story's ending that applies only to the command line, if it has one.
     pub fn hint(story: &crate::story::Story) -> Option<&String> {
         story.hint.as_ref()

@@ -26,6 +26,7 @@ mod tests;
 use fencepost_checker::history::FenceMode;
 use fencepost_models::client::lock::{DataPlacement, LockInfo};
 use fencepost_models::client::profile::Lifetime;
+use fencepost_scenarios::internal::server_of;
 use fencepost_scenarios::storage::Storage;
 
 use crate::document::Block;
@@ -85,11 +86,11 @@ impl Recipe {
     /// Returns the recipe for a lock that ends with the transaction that writes the data, or `None` for any other.
     pub(crate) fn lock(lock: &LockInfo) -> Option<Recipe> {
         let profile = lock.profile();
-        match (profile.storage?, profile.is_row_lock) {
+        match (server_of(lock)?, profile.is_row_lock) {
             _ if (lock.data, profile.lifetime) != (DataPlacement::WithLock, Lifetime::Transaction) => None,
-            ("postgres", true) => Some(postgres::row_lock()),
-            ("postgres", false) => Some(postgres::transaction_lock()),
-            ("mysql", true) => Some(mysql::row_lock()),
+            (Storage::Postgres, true) => Some(postgres::row_lock()),
+            (Storage::Postgres, false) => Some(postgres::transaction_lock()),
+            (Storage::Mysql, true) => Some(mysql::row_lock()),
             _ => None,
         }
     }

@@ -122,19 +122,22 @@ pub struct Section {
 
 /// Returns one line per finding, with its number, time, kind and blamed party.
 pub fn listed(analysis: &Analysis) -> Vec<String> {
-    let line = |(number, finding): (usize, &Finding)| {
-        let (when, what) = (wording::instant(finding.time_ns), wording::harm(finding.kind));
-        let party = blame::name(finding.blame.party());
-        // Without the service's records, these rules rest on deadlines that may be estimates.
-        let is_inferred = analysis.contract.tenure == Line::Unknown && matches!(finding.rule, 2 | 7 | 8);
-        let party = match finding.blame.party() {
-            Party::Service if is_inferred => format!("{party} or a client"),
-            _ if is_inferred => format!("probably {party}"),
-            _ => party.to_owned(),
-        };
-        format!("  {number}  at {when}: {what} (blame: {party})").replace('\u{a0}', " ")
+    let line = |(number, finding)| format!("  {number}  {}", describe_finding(analysis, finding));
+    (1_usize..).zip(&analysis.findings).map(line).collect()
+}
+
+/// States the time, the kind and the blamed party of a finding.
+pub(crate) fn describe_finding(analysis: &Analysis, finding: &Finding) -> String {
+    let (when, what) = (wording::instant(finding.time_ns), wording::harm(finding.kind));
+    let party = blame::name(finding.blame.party());
+    // Without the service's records, these rules rest on deadlines that may be estimates.
+    let is_inferred = analysis.contract.tenure == Line::Unknown && matches!(finding.rule, 2 | 7 | 8);
+    let party = match finding.blame.party() {
+        Party::Service if is_inferred => format!("{party} or a client"),
+        _ if is_inferred => format!("probably {party}"),
+        _ => party.to_owned(),
     };
-    (1..).zip(&analysis.findings).map(line).collect()
+    format!("at {when}: {what} (blame: {party})").replace('\u{a0}', " ")
 }
 
 impl Story {

@@ -73,8 +73,7 @@ impl Design {
 
     /// Builds a scenario that is saved as `name`, and applies the design's settings to it.
     pub(crate) fn build(&self, name: &str, builder: &Builder) -> Result<Scenario> {
-        let built = builder.build(name, &format!("{name}.toml"));
-        let mut scenario = built.map_err(|error| ExperimentError::Invalid(error.to_string()))?;
+        let mut scenario = builder.build(name, &format!("{name}.toml")).map_err(ExperimentError::Invalid)?;
         self.settings().iter().try_for_each(|it| scenario.set(it))?;
         Ok(scenario)
     }
@@ -87,9 +86,7 @@ impl Design {
     /// Overrides a parameter, unless the team has set it or it already has the value.
     fn adjust(&self, scenario: &mut Scenario, name: &str, value: Span) -> Result<()> {
         match scenario.parameters_of(self.row.lock).get(name) {
-            Some(old) if old.span != value && !self.sets(name) => {
-                Ok(scenario.set(&format!("{name}={}", value.written(old.kind)))?)
-            }
+            Some(old) if old.span != value && !self.sets(name) => Ok(scenario.set_to(name, value)?),
             _ => Ok(()),
         }
     }

@@ -1,11 +1,12 @@
 //! Items for the other crates of Fencepost. They are not offered to users, and change without notice.
 
-use fencepost_checker::history::{Nemesis, NodeId};
-use fencepost_models::client::lock::LockInfo;
+use fencepost_checker::history::{CheckDepth, Nemesis, NodeId};
+use fencepost_models::client::lock::{ClientMisuse, LockInfo};
 use fencepost_models::internal::Notes;
 
 use crate::batch::hunt::Finding;
 use crate::batch::review::{Assessment, Design, FaultTest, Outage};
+use crate::definition::storage::Storage;
 use crate::verdict::Case;
 use crate::{Row, Scenario};
 
@@ -25,6 +26,17 @@ pub fn notes(case: &Case<'_>) -> Notes {
 /// Returns `true` if the design's lock ignores this setting.
 pub fn ignores(design: &Design, name: &str) -> bool {
     design.scenario.why_ignored(design.row.lock, name).is_some()
+}
+
+/// Returns `true` if the design's client works on, whatever happens to its lease.
+pub fn lacks_check(design: &Design) -> bool {
+    let config = design.scenario.run_config(design.row, 0);
+    config.check() == CheckDepth::None || config.misuse() == Some(ClientMisuse::FinishesFirst)
+}
+
+/// Returns the storage system on which a lock runs, if it is one.
+pub fn server_of(lock: &LockInfo) -> Option<Storage> {
+    crate::definition::design::server_of(lock)
 }
 
 /// Returns the node that a fault hits, if that node takes no part in the run.
@@ -67,7 +79,7 @@ pub fn unused_settings(scenario: &Scenario, locks: &[&'static LockInfo]) -> Vec<
     scenario.unused_settings(locks)
 }
 
-/// States each general parameter that none of the rows uses, and each fault of no size.
+/// States each general parameter that none of the rows uses, and each fault that a sweep has reduced to nothing.
 pub fn unused_in(scenario: &Scenario, rows: impl IntoIterator<Item = Row>) -> Vec<String> {
     scenario.unused_in(&Vec::from_iter(rows))
 }

@@ -132,13 +132,22 @@ fn the_same_faults_count_where_they_have_an_effect() {
 }
 
 #[test]
-fn a_fault_of_no_length_or_size_is_named() {
+fn a_fault_of_no_length_or_size_is_inconclusive() {
     for command in ["suite", "scenario", "scenario --vary lease=5s,10s"] {
-        let is_named =
-            |fault: &str| run("idle-empty", command, "'redis'", fault).1.contains("so it tests nothing");
-        assert!(is_named(&PAUSE.replace("'1s'", "'0s'")) && !is_named(PAUSE), "{command}");
-        assert!(is_named(&fault("'clock-step', by = '0s'", "server")), "{command}");
-        assert!(!is_named(&fault("'clock-step', by = '-1s..0s'", "server")), "{command}");
+        let code = |fault: &str| run("idle-empty", command, "'redis'", fault).0;
+        assert_eq!([code(&PAUSE.replace("'1s'", "'0s'")), code(PAUSE)], [5, 0], "{command}");
+        assert_eq!(code(&fault("'clock-step', by = '0s'", "server")), 5, "{command}");
+        assert_eq!(code(&fault("'clock-step', by = '-1s..0s'", "server")), 0, "{command}");
+    }
+}
+
+#[test]
+fn a_sweep_may_start_from_a_fault_of_no_length() {
+    let faults = PAUSE.replace("'1s'", "'$pause'");
+    for (flags, expected) in [("--vary pause=0s,1s", 0), ("--set pause=0s", 5)] {
+        let (code, text) =
+            run_with("idle-sweep", &format!("scenario {flags}"), "'redis'", &faults, "pause = '1s'");
+        assert!(code == expected && text.contains("so it tests nothing"), "{text}");
     }
 }
 
@@ -151,17 +160,18 @@ fn a_backup_that_is_restored_after_the_last_job_is_inconclusive() {
 }
 
 #[test]
-fn a_migration_after_the_last_job_is_inconclusive() {
-    let run = |at| {
-        let command = format!("scenario --set cluster_migration=completed --set cluster_migration_at={at}");
+fn a_migration_that_moves_nothing_during_the_work_is_inconclusive() {
+    let run = |ending, at| {
+        let command = format!("scenario --set cluster_migration={ending} --set cluster_migration_at={at}");
         run_with("idle-migration", &command, "'redis-cluster'", PAUSE, "jobs = 1, work = '2s'")
     };
-    // The servers of a run outlast its work by some seconds.
-    for at in ["10s", "1h"] {
-        let (code, text) = run(at);
-        assert!(code == 5 && text.contains("every run ended before the slot's migration"), "{text}");
+    // The servers of a run outlast its work by some seconds, and have no key at its start.
+    for (ending, at) in [("completed", "10s"), ("completed", "1h"), ("abandoned", "0s")] {
+        let (code, text) = run(ending, at);
+        assert!(code == 5 && text.contains("the slot's migration had nothing to act on"), "{text}");
     }
-    assert_eq!(run("1s").0, 0);
+    assert_eq!(run("completed", "1s").0, 0);
+    assert!(!run("abandoned", "1s").1.contains("nothing to act on"));
 }
 
 #[test]

@@ -2,6 +2,7 @@
 
 use fencepost_checker::analysis::Counts;
 use fencepost_models::internal::is_client_name;
+use fencepost_models::internal::targets::LEDGER;
 use fencepost_reports::numbers::counted;
 use serde::Serialize;
 
@@ -123,7 +124,7 @@ impl Challenge {
         let Challenge { lock, fence, goal: (goal, is_met), .. } = self;
         let setup = &run.setup;
         let is_allowed = |fault: &Fault| match fault.nodes() {
-            ("ledger", None) => false,
+            (LEDGER, None) => false,
             (node, to) => self.has_client_faults || ![node].iter().chain(&to).any(|it| is_client_name(it)),
         };
         let spared =

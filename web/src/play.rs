@@ -1,6 +1,7 @@
 //! Runs a setup, and gathers everything that the page shows of it.
 
 use fencepost_checker::history::{Entry, Event, F};
+use fencepost_models::catalogue::Library;
 use fencepost_models::harness::config::RunConfig;
 use fencepost_models::harness::run::RunOutput;
 use fencepost_reports::cluster::{self, Cluster};
@@ -136,5 +137,13 @@ impl Run {
 }
 
 fn label(fix: &Change) -> String {
-    fix.to_string().replace("--set ", "").replace("--", "")
+    match fix {
+        Change::Set(name, value) => format!("{name}={value}"),
+        Change::Fence(fence) => format!("fence {}", fence_name(*fence)),
+        Change::Lock(lock) => {
+            format!("{} {}", if Library::of(lock).is_some() { "library" } else { "lock" }, lock.name)
+        }
+        Change::All(all) => Vec::from_iter(all.iter().map(label)).join(" "),
+        other => other.to_string(),
+    }
 }

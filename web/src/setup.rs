@@ -1,9 +1,11 @@
-//! The state of the playground, its limits, and its translation into a scenario file.
+//! The state of the playground, its limits, and its translation into a scenario.
 
 use std::ops::RangeInclusive;
 
 use fencepost_models::catalogue::{self, FENCES};
 use fencepost_models::client::lock::{DataPlacement, LockInfo};
+use fencepost_models::internal::SENTINEL_DOWN_AFTER;
+use fencepost_models::internal::targets::LEDGER;
 use fencepost_scenarios::fault::scene::Scene;
 use fencepost_scenarios::internal::Builder;
 use fencepost_scenarios::nearest::did_you_mean;
@@ -109,7 +111,7 @@ impl Fault {
     /// Returns `true` if the fault is of the ledger's node, and the lock keeps the ledger in its own servers instead.
     pub fn misses_ledger(&self, lock: &LockInfo) -> bool {
         let (node, to) = self.nodes();
-        lock.data != DataPlacement::Elsewhere && [Some(node), to].contains(&Some("ledger"))
+        lock.data != DataPlacement::Elsewhere && [Some(node), to].contains(&Some(LEDGER))
     }
 
     /// Returns the fault as the simulator schedules it, if `scene` has its nodes and its times are within the limits.
@@ -191,11 +193,7 @@ impl Setup {
     /// Returns the setup as a scenario. Accepts only what the command line accepts.
     pub fn scenario(&self) -> Result<(Scenario, Row), String> {
         let row = self.row()?;
-        let scenario = self.builder(row)?.build("playground", "playground.toml").map_err(|error| {
-            let problem = &error.problems()[0];
-            let parts = [Some(&problem.message), problem.label.as_ref(), problem.help.as_ref()];
-            Vec::from_iter(parts.into_iter().flatten().cloned()).join("; ")
-        })?;
+        let scenario = self.builder(row)?.build("playground", "playground.toml")?;
         let filter = RowFilter { fences: vec![self.fence.clone()], ..RowFilter::default() };
         Selection::of(&scenario, &filter).map_err(|error| error.to_string())?;
         Ok((scenario, row))
@@ -228,8 +226,8 @@ impl Setup {
             builder = builder.duration("lease", within("lease", lease, LEASE_MS)?);
         }
         // With the default of 30 s, every job and lease would be over before a failover.
-        if row.lock.family.settings.iter().any(|it| it.name == "sentinel_down_after") {
-            builder = builder.duration("sentinel_down_after", 1_000 * MS);
+        if row.lock.family.settings.contains(SENTINEL_DOWN_AFTER) {
+            builder = builder.duration(SENTINEL_DOWN_AFTER.name, 1_000 * MS);
         }
         let scene = scene(row);
         let faults: Result<Vec<_>, _> = self.faults.iter().map(|it| it.scheduled(&scene)).collect();

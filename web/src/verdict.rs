@@ -1,7 +1,8 @@
 //! Words the result of one run. It is never a pass: one history does not show that a design is safe.
 
+use fencepost_reports::internal::describe_finding;
 use fencepost_reports::numbers::counted;
-use fencepost_reports::story::{Story, listed};
+use fencepost_reports::story::Story;
 use fencepost_scenarios::Liveness;
 use fencepost_scenarios::internal::{RunVerdict, has_data};
 use fencepost_scenarios::verdict::Phase;
@@ -68,8 +69,7 @@ pub(crate) fn of(run: &Run, story: &Story) -> Summary {
 
     let blame = match story.subject() {
         Some(worst) => {
-            let line = &listed(analysis)[worst.number - 1];
-            let finding = line.trim_start_matches(|it: char| it == ' ' || it.is_ascii_digit());
+            let finding = describe_finding(analysis, &analysis.findings[worst.number - 1]);
             format!("Finding {} of {}, {finding}.", worst.number, worst.of)
         }
         None => Vec::from_iter(analysis.contract.broken().into_iter().map(|it| it.breach())).join("; "),

@@ -90,6 +90,13 @@ pub const SERVERS: Role = Role { name: "server", plural: "servers", meaning: "a 
 pub const PRIMARY: Role =
     Role { name: "primary", plural: "primaries", meaning: "a lock server that accepts writes" };
 
+pub(crate) const WAITER: Role =
+    Role { name: "waiter", plural: "waiters", meaning: "a client that is trying to acquire the lock" };
+pub(crate) const WORK: Point =
+    Point { name: "work", meaning: "in the critical section, after the read", by: "holder" };
+pub(crate) const GRANT: &str = "grant";
+pub(crate) const RELEASE: &str = "release";
+
 /// The fault targets of the clients, common to all locks.
 pub const CLIENTS: FaultTargets = FaultTargets {
     nodes: &[NodeInfo {
@@ -101,10 +108,10 @@ pub const CLIENTS: FaultTargets = FaultTargets {
     all: Some(Role { name: "client", plural: "clients", meaning: "any client" }),
     roles: &[
         Role { name: "holder", plural: "holders", meaning: "a client that believes it holds the lock" },
-        Role { name: "waiter", plural: "waiters", meaning: "a client that is trying to acquire the lock" },
+        WAITER,
     ],
     points: &[
-        Point { name: "work", meaning: "in the critical section, after the read", by: "holder" },
+        WORK,
         Point {
             name: "before-check",
             meaning: "after the work, before the client checks that it still holds the lock",
@@ -117,8 +124,8 @@ pub const CLIENTS: FaultTargets = FaultTargets {
         },
     ],
     events: &[
-        ("grant", "a client learns that it holds the lock"),
-        ("release", "a client releases the lock"),
+        (GRANT, "a client learns that it holds the lock"),
+        (RELEASE, "a client releases the lock"),
         ("acquire-request", "a client sends a request to acquire the lock"),
         ("acquire-response", "a server responds to such a request"),
         ("renew-request", "a client sends a request to renew the lock"),

@@ -53,5 +53,10 @@ impl NodeRole {
 
 /// Returns `true` for the name of a client's node, such as `client-2`.
 pub fn is_client_name(name: &str) -> bool {
-    name.strip_prefix(CLIENTS.nodes[0].name).is_some_and(|number| number.starts_with('-'))
+    client_number(name).is_some()
+}
+
+/// Returns the 1-based number of the client whose node has this name.
+pub fn client_number(name: &str) -> Option<i64> {
+    name.strip_prefix(CLIENTS.nodes[0].name)?.strip_prefix('-')?.parse().ok()
 }

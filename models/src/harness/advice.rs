@@ -11,6 +11,7 @@ use crate::client::lock::LockInfo;
 use crate::client::profile::{HasProfile, Lifetime};
 use crate::harness::config::RunConfig;
 use crate::harness::system_fault::SystemFault;
+use crate::recording::notes::Note;
 
 /// A way to fail that a setting can prevent.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -64,8 +65,8 @@ pub struct Advice {
     users: Option<Locks>,
     /// The locks that always ignore it.
     exemption: Option<Locks>,
-    /// If the setting is the time of an event that the system injects, a noun phrase for that event.
-    pub event: Option<&'static str>,
+    /// If the setting is the time of an event that the system injects, a noun phrase for that event, and its note.
+    pub event: Option<(&'static str, Note)>,
 }
 
 /// Some of the locks: a plural noun phrase, and the test for one. For a library, it is given the lock that models it.
@@ -102,9 +103,9 @@ impl Advice {
         Advice { users: Some((locks, test)), ..self }
     }
 
-    /// Declares that the setting is the time of an event. Runs that end before it have not tested the event.
-    pub(crate) const fn schedules(self, event: &'static str) -> Advice {
-        Advice { event: Some(event), ..self }
+    /// Declares that the setting is the time of an event. A run has tested it only if it makes this note in time.
+    pub(crate) const fn schedules(self, event: &'static str, note: Note) -> Advice {
+        Advice { event: Some((event, note)), ..self }
     }
 
     /// Declares the locks that ignore the setting.

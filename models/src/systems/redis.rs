@@ -26,8 +26,8 @@ mod records;
 pub mod redlock;
 mod reentrance;
 mod replica;
-mod replicated;
-mod replication;
+pub(crate) mod replicated;
+pub(crate) mod replication;
 mod sentinel;
 mod server;
 

@@ -193,15 +193,17 @@ impl Drawing<'_> {
         );
         let name = &lane.name;
         for (span, token) in &lane.owned {
-            let token = token.map_or(String::new(), |token| format!(", token {token}"));
+            let with_token = token.map_or(String::new(), |token| format!(", token {token}"));
             let label = format!(
-                "{name} owns the lock from {} to {}{token}",
+                "{name} owns the lock from {} to {}{with_token}",
                 seconds(span.from_ns),
                 seconds(span.to_ns)
             );
             self.bar("owned", *span, (top + 23, 12), &label);
-            if !token.is_empty() && self.x(span.to_ns) - self.x(span.from_ns) > 18.0 {
-                self.text("token", span.from_ns, top + 33, token.trim_start_matches(", token "));
+            if let Some(token) = token
+                && self.x(span.to_ns) - self.x(span.from_ns) > 18.0
+            {
+                self.text("token", span.from_ns, top + 33, &token.to_string());
             }
         }
         for span in &lane.believed {

@@ -2,7 +2,7 @@
 
 use fencepost_checker::history::FenceMode;
 use fencepost_models::resources::fence;
-use fencepost_scenarios::internal::{self, Fate, ServerLoss, Test, Victim, ignores, test_of};
+use fencepost_scenarios::internal::{self, Fate, ServerLoss, Test, Victim, ignores, lacks_check, test_of};
 use fencepost_scenarios::quantity::Kind;
 use fencepost_scenarios::review::{Assessment, Condition, FaultTest, Outage, Outcome, Review, StallSource};
 use fencepost_scenarios::verdict::Claim;
@@ -258,7 +258,7 @@ pub(crate) fn description(assessment: &Assessment) -> String {
         _ if granted_ns == lease.high => format!("Lease of {requested}, {renewal}"),
         _ => format!("Lease of {requested} (granted as {}), {renewal}", exact(granted_ns)),
     };
-    let check = check.replace("no deadline check", "no check that the lock is still held");
+    let check = if lacks_check(design) { "no check that the lock is still held".to_owned() } else { check };
     let settings = design.settings().into_iter().filter_map(|flag| match flag.split_once('=') {
         Some(("lease", _)) => None,
         Some((name, _)) if ignores(design, name) => Some(format!("{flag} (no effect)")),

@@ -7,7 +7,6 @@ use fencepost_models::internal::Note;
 use fencepost_scenarios::verdict::Cause;
 
 use super::Section;
-use super::cast::SERVICE;
 use super::focus::Focus;
 use super::narrator::Narrator;
 use super::plot::Plot;
@@ -182,7 +181,7 @@ fn verdict(plot: &Plot<'_>, finding: &Finding) -> String {
         Blame::ClientBug { of, .. } => {
             format!("The code of {}: {}.", plot.cast.worker(of), clause(finding.blame))
         }
-        Blame::Service(_) if service != SERVICE => {
+        Blame::Service(_) if plot.cast.only_server(finding.lock).is_some() => {
             format!("The lock service, {service}: {}.", clause(finding.blame))
         }
         Blame::Service(_) => format!("The lock service: {}.", clause(finding.blame)),
@@ -196,8 +195,13 @@ fn verdict(plot: &Plot<'_>, finding: &Finding) -> String {
 
 /// Returns the blame's phrase, prefixed with "it" if it lacks a subject.
 fn clause(blame: Blame) -> String {
-    let phrase = blame.phrase();
-    if phrase.starts_with("its ") { phrase.to_owned() } else { format!("it {phrase}") }
+    match blame {
+        Blame::ClientBug { bug: ClientBug::NoLock, .. } => "it took no lock".to_owned(),
+        Blame::ClientBug { bug: ClientBug::OverstatedLease | ClientBug::WrongCheck, .. }
+        | Blame::Service(ServiceFault::EarlyEnd(EndCause::Clock))
+        | Blame::Holder => blame.phrase().to_owned(),
+        _ => format!("it {}", blame.phrase()),
+    }
 }
 
 /// Names the assumption that failed when all code is correct.

@@ -12,9 +12,6 @@ use super::wording::enumeration;
 /// Longer names are truncated to fit the actor column.
 const NAME_LENGTH_MAX: usize = 24;
 
-/// The name of a service that has several servers.
-pub(super) const SERVICE: &str = "the lock service";
-
 /// The participants of a run. IDs that are missing from the header get fallback names.
 pub(super) struct Cast<'a> {
     header: &'a Header,
@@ -112,9 +109,14 @@ impl<'a> Cast<'a> {
 
     /// Returns the server's name if there is exactly one, otherwise `the lock service`.
     pub(super) fn service(&self, lock: Option<LockId>) -> String {
+        self.only_server(lock).unwrap_or_else(|| "the lock service".to_owned())
+    }
+
+    /// Returns the name of the lock's server, unless the service has several.
+    pub(super) fn only_server(&self, lock: Option<LockId>) -> Option<String> {
         match self.servers(lock).as_slice() {
-            [server] if !self.is_cluster => server.clone(),
-            _ => SERVICE.to_owned(),
+            [server] if !self.is_cluster => Some(server.clone()),
+            _ => None,
         }
     }
 

@@ -11,6 +11,7 @@ use fencepost_models::client::profile::Lifetime;
 use fencepost_models::internal::advice::Hazard;
 use fencepost_models::workload::Words;
 use fencepost_scenarios::internal;
+use fencepost_scenarios::storage::Storage;
 use fencepost_scenarios::trial::Change;
 use fencepost_scenarios::verdict::{Cause, Lapse, Remedy};
 
@@ -131,7 +132,10 @@ fn cure(plot: &Plot<'_>, cause: Cause, item: &str) -> String {
         Cause::Misuse(misuse) => avoid(plot, misuse),
         Cause::EvictedCounter => super::blame::EVICTED_COUNTER,
         Cause::OtherConnection
-            if plot.case.run.is_some_and(|run| run.config.lock.profile().storage != Some("postgres")) =>
+            if plot
+                .case
+                .run
+                .is_some_and(|run| internal::server_of(run.config.lock) != Some(Storage::Postgres)) =>
         {
             "Keep one connection from the lock to the unlock, or take a row lock, which the commit releases."
         }

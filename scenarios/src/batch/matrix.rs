@@ -13,7 +13,10 @@ mod search;
 use fencepost_checker::history::FenceMode;
 use fencepost_models::catalogue;
 use fencepost_models::client::lock::{DataPlacement, LockInfo};
+use fencepost_models::consensus::LEADER;
 use fencepost_models::harness::config::RunConfig;
+use fencepost_models::internal::targets::REPLICA;
+use fencepost_sim::fault::FaultKind;
 use thiserror::Error;
 
 use crate::batch::hunt::search::in_order;
@@ -230,7 +233,7 @@ fn representative(
     let distance = |it: &&LockInfo| {
         let replicas = it.profile().has_async_replicas != lock.profile().has_async_replicas;
         let placement = is_elsewhere(it) != is_elsewhere(lock);
-        if faults.is_some_and(|it| it.name == "crash") {
+        if faults.is_some_and(|it| it.kinds.contains(&kinds::of::<i64>(&FaultKind::Kill).name)) {
             (replicas, placement)
         } else {
             (placement, replicas)
@@ -240,12 +243,11 @@ fn representative(
         || typical.iter().copied().filter(|it| is_database(it) && is_database(lock)).min_by_key(distance);
     // Any other family without a typical lock gets the faults of a consensus cluster, a primary with replicas or
     // a single server.
-    let same_shape = || {
-        catalogue::lock(match lock.family.aims {
-            targets if targets.roles.iter().any(|role| role.name == "leader") => "etcd",
-            targets if targets.points.iter().any(|point| point.name == "stream") => "redis-sentinel",
-            _ => "redis",
-        })
+    let has_role = |name| lock.family.aims.roles.iter().any(|role| role.name == name);
+    let same_shape = || match (has_role(LEADER.name), has_role(REPLICA)) {
+        (true, _) => catalogue::lock("etcd"),
+        (_, true) => catalogue::lock("redis-sentinel"),
+        _ => catalogue::lock("redis"),
     };
     itself.or_else(same_placement).or_else(|| of_family().next()).or_else(same_kind).or_else(same_shape)
 }
@@ -253,9 +255,10 @@ fn representative(
 /// Returns `true` for the rows that the matrix needs: the ledger without a fence, with tokens (if the lock has
 /// them) and with `cas`, and idempotent invoices, where a duplicate run only wastes work.
 fn is_cell(Row { lock, fence, workload }: Row, has_fault: bool) -> bool {
-    match (workload.name, fence) {
-        ("ledger", FenceMode::Off) => true,
-        ("ledger", fence) => has_fault && (fence == best_fence(lock) || fence == FenceMode::Cas),
+    let is_ledger = workload == plan::unfenced(lock).workload;
+    match (is_ledger, fence) {
+        (true, FenceMode::Off) => true,
+        (true, fence) => has_fault && (fence == best_fence(lock) || fence == FenceMode::Cas),
         (_, fence) => has_fault && fence == FenceMode::Idempotency,
     }
 }

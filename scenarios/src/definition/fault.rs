@@ -11,6 +11,7 @@ pub mod presets;
 pub mod scene;
 pub mod strike;
 pub mod telling;
+pub(crate) mod valid;
 
 use fencepost_sim::fault::{Fault, FaultKind, PauseCause, Trigger};
 
@@ -56,6 +57,11 @@ impl Number {
             few => few.iter().map(|span| span.written(kind)).collect::<Vec<_>>().join(" or "),
         }
     }
+}
+
+/// Returns the template that always yields this fault.
+pub(crate) fn exactly(fault: &Fault) -> Template {
+    fault.map(|value| Number::within(Span::exactly(*value)))
 }
 
 /// Returns `true` if two time-triggered faults differ only in their time.

@@ -17,6 +17,7 @@ use crate::definition::reproduction::Fixed;
 use crate::definition::setup::Setup;
 use crate::definition::template;
 use crate::syntax::distinct::distinct;
+use crate::syntax::escape;
 use crate::syntax::quantity::Kind;
 
 /// The supported version of the file format.
@@ -82,6 +83,8 @@ pub struct Scenario {
     /// The distinct names of the overridden parameters.
     pub(crate) overridden: Vec<String>,
     pub(crate) measurement: Option<Arc<Measurement>>,
+    /// Whether this is the point of a sweep at which a fault has shrunk to nothing, for comparison with the other points.
+    pub(crate) is_baseline: bool,
 }
 
 /// The number of seeds per row. Locks that are slow to simulate can get fewer.
@@ -130,6 +133,40 @@ pub struct Row {
 }
 
 impl Scenario {
+    /// Creates a scenario that has only its names, its text and its parameters.
+    pub(crate) fn bare(name: &str, label: &str, text: &str, parameters: Parameters) -> Scenario {
+        Scenario {
+            name: escape::name(name),
+            argument: label.to_owned(),
+            title: String::new(),
+            description: String::new(),
+            published: None,
+            variants: Vec::new(),
+            locks: Vec::new(),
+            workloads: Vec::new(),
+            fences: None,
+            seeds: Seeds::all(SEEDS_DEFAULT),
+            original: parameters.clone(),
+            parameters,
+            faults: Vec::new(),
+            injects: None,
+            setups: Vec::new(),
+            original_setups: Vec::new(),
+            library_parameters: OnceLock::new(),
+            explanations: Vec::new(),
+            controls: Vec::new(),
+            expectations: Vec::new(),
+            bounds: Vec::new(),
+            fixed: Vec::new(),
+            source: text.to_owned(),
+            label: label.to_owned(),
+            text: text.to_owned(),
+            overridden: Vec::new(),
+            measurement: None,
+            is_baseline: false,
+        }
+    }
+
     /// Returns the title, with the current parameter values filled in.
     pub fn title(&self) -> String {
         template::filled(&self.title, &self.parameters)

@@ -2,7 +2,7 @@
 
 use fencepost_models::base::setting::{Setting, SettingKind};
 use fencepost_models::client::lock::{DataPlacement, LockInfo};
-use fencepost_models::internal::advice;
+use fencepost_models::internal::{Note, advice};
 use fencepost_models::workload::Pace;
 use fencepost_sim::fault::FaultKind;
 
@@ -53,18 +53,27 @@ impl Scenario {
         self.given().into_iter().filter_map(describe).collect()
     }
 
-    /// States each general parameter that none of `rows` uses, and each fault of no size.
+    /// States each general parameter that none of `rows` uses, and each fault that a sweep has reduced to nothing.
     pub(crate) fn unused_in(&self, rows: &[Row]) -> Vec<String> {
         let given = self.given();
         let unused = PARTIAL_USES
             .iter()
             .filter(|(name, _, is_used)| given.iter().any(|it| it == name) && !rows.iter().any(is_used));
         let parameters = unused.map(|(name, reason, _)| format!("{name} has no effect here: {reason}."));
-        let empty = rows.iter().flat_map(|row| self.faults_of(row.lock)).filter(|it| is_empty(it));
-        let faults = empty.map(|it| {
+        let faults = rows.iter().flat_map(|row| self.faults_of(row.lock));
+        let faults = faults.filter(|it| self.is_baseline && is_empty(it)).map(|it| {
             format!("A fault has a length or size of zero, so it tests nothing: {}.", in_words(it))
         });
         distinct(parameters.chain(faults))
+    }
+
+    /// Returns the number of faults that have a length or a size of zero.
+    pub(crate) fn empty_faults(&self) -> usize {
+        self.faults
+            .iter()
+            .chain(self.setups.iter().flat_map(|it| &it.faults))
+            .filter(|it| is_empty(it))
+            .count()
     }
 
     /// Returns why a lock ignores one of its family's settings. If the setting depends on a range, some runs may use it.
@@ -77,16 +86,11 @@ impl Scenario {
             .filter(|_| lock.family.settings.iter().all(is_fixed))
     }
 
-    /// Returns the event that a setting schedules for a lock, with the name of that setting and its earliest time.
+    /// Returns the event that a setting schedules for a lock.
     pub(crate) fn scheduled_event(&self, lock: &'static LockInfo) -> Option<ScheduledEvent> {
         advice::of(lock).find_map(|advice| {
-            let (description, setting) = (advice.event?, advice.setting.name);
-            let earliest_ns = u64::try_from(self.parameters_of(lock).get(setting)?.span.low).ok()?;
-            self.why_ignored(lock, setting).is_none().then_some(ScheduledEvent {
-                description,
-                setting,
-                earliest_ns,
-            })
+            let ((description, note), setting) = (advice.event?, advice.setting.name);
+            self.why_ignored(lock, setting).is_none().then_some(ScheduledEvent { description, setting, note })
         })
     }
 }
@@ -96,11 +100,12 @@ impl Scenario {
 pub(crate) struct ScheduledEvent {
     pub(crate) description: &'static str,
     pub(crate) setting: &'static str,
-    pub(crate) earliest_ns: u64,
+    /// The evidence that it had something to act on.
+    pub(crate) note: Note,
 }
 
 /// Returns `true` for a fault that never has an effect, because its length or its size is always zero.
-fn is_empty(Template { what, lasts_ns, .. }: &Template) -> bool {
+pub(crate) fn is_empty(Template { what, lasts_ns, .. }: &Template) -> bool {
     let is_zero = |number: &Number| number.spans.iter().all(|span| *span == Span::exactly(0));
     // Other faults act at their start or end, as a kill does even if the restart is immediate.
     let acts_while_it_lasts = matches!(what, FaultKind::Pause { .. } | FaultKind::Busy)

@@ -4,6 +4,7 @@
 use fencepost_checker::history::{Entry, Event, F};
 use fencepost_models::harness::config::RunConfig;
 use fencepost_models::harness::run::RunOutput;
+use fencepost_models::internal::targets::{GRANT, RELEASE};
 use fencepost_sim::fault::{Fault, FaultKind, Trigger};
 
 use super::nodes;
@@ -53,8 +54,8 @@ fn start_ns(trigger: &Trigger, entries: &[Entry]) -> Option<u64> {
         Trigger::Time { ns } => u64::try_from(*ns).ok(),
         Trigger::Event { name, occurrence, after_ns } => {
             let mut events = entries.iter().filter(|entry| match &entry.event {
-                Event::Ok(op) => name == "grant" && op.f == F::Acquire,
-                Event::Invoke(op) => name == "release" && op.f == F::Release,
+                Event::Ok(op) => name == GRANT && op.f == F::Acquire,
+                Event::Invoke(op) => name == RELEASE && op.f == F::Release,
                 _ => false,
             });
             events.nth(usize::try_from(occurrence - 1).ok()?)?.time_ns.checked_add_signed(*after_ns)

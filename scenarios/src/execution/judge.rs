@@ -187,6 +187,11 @@ impl Failure {
         self.example.map(|it| format!("{lead} in seed {}", it.seed)).unwrap_or_default()
     }
 
+    /// Returns `true` if the file expects a count above zero, and the runs fell short of it.
+    pub(crate) fn is_absence(&self) -> bool {
+        Comparison::parse(&self.expected).is_ok_and(|it| !it.holds(0))
+    }
+
     /// Formats the row: `redis, fence off, ledger`.
     pub fn row_name(&self) -> String {
         let Row { lock, fence, workload } = self.row;

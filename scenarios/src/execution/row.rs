@@ -15,13 +15,14 @@ use fencepost_checker::analysis::{Contract, Promise};
 use fencepost_checker::finding::{Assumption, Assumptions, Blame, Finding, Party as Blamed};
 use fencepost_checker::linearizability::Linearizability;
 use fencepost_checker::{Analysis, Digest};
+use fencepost_models::internal::notes;
 use hdrhistogram::Histogram;
 
 use crate::definition::expectation::{Count, Party};
 use crate::definition::fault::Template;
 use crate::definition::fault::strike::{Strikes, can_strike, is_for_another_row};
 use crate::definition::scenario::{Row, Scenario};
-use crate::definition::unused::ScheduledEvent;
+use crate::definition::unused::{ScheduledEvent, is_empty};
 use crate::execution::accepted::Accepted;
 use crate::execution::interval::Interval;
 use crate::execution::obstacle::Obstacle;
@@ -47,7 +48,9 @@ pub struct RowResult {
     needs_fault: bool,
     /// The index of the first fault that is meant for this row, but cannot fire in it.
     impossible_fault: Option<usize>,
-    /// The event that a setting schedules, until the work of a run has lasted long enough for it.
+    /// The index of the first fault that fires with a length or a size of zero.
+    empty_fault: Option<usize>,
+    /// The event that a setting schedules, until a run has shown it while there was work to do.
     pending_event: Option<ScheduledEvent>,
     /// The verdicts of the linearizability checker.
     pub linearizability: LinearizabilityTally,
@@ -148,7 +151,10 @@ impl RowResult {
     pub(crate) fn empty(scenario: &Scenario, row: Row) -> Self {
         let is_impossible =
             |fault: &Template| can_strike(fault, row).is_err() && !is_for_another_row(fault, row, scenario);
+        let tests_nothing =
+            |fault| !scenario.is_baseline && is_empty(fault) && can_strike(fault, row).is_ok();
         RowResult {
+            empty_fault: scenario.faults_of(row.lock).iter().position(tests_nothing),
             impossible_fault: scenario.faults_of(row.lock).iter().position(is_impossible),
             pending_event: scenario.scheduled_event(row.lock),
             expected: Accepted::by_file(scenario, row),
@@ -165,6 +171,7 @@ impl RowResult {
             faults: faults.iter().map(strikes).collect(),
             needs_fault: !faults.is_empty(),
             impossible_fault: None,
+            empty_fault: None,
             pending_event: None,
             linearizability: LinearizabilityTally::default(),
             seeds: 0,
@@ -223,8 +230,6 @@ impl RowResult {
         for (strikes, struck) in self.faults.iter_mut().zip(&run.struck) {
             strikes.runs += u64::from(*struck);
         }
-        let work_end_ns = liveness.map_or(analysis.end_ns, |it| it.work_end_ns);
-        self.pending_event.take_if(|event| event.earliest_ns <= work_end_ns);
         self.grants += analysis.counts.grants;
         self.operations += analysis.counts.operations;
         for (tally, count) in self.tallies.iter_mut().zip(Count::ALL) {
@@ -261,6 +266,12 @@ impl RowResult {
             self.violating_seeds += 1;
             self.first_violating_seed.get_or_insert(run.seed);
         }
+    }
+
+    /// Looks for the event that a setting schedules. A history cannot show it, so this simulates the seed again.
+    pub(crate) fn look_for_event(&mut self, scenario: &Scenario, seed: u64, liveness: &Liveness) {
+        let config = || scenario.run_config(self.row, seed);
+        self.pending_event.take_if(|event| notes(&config()).has(event.note, ..=liveness.work_end_ns));
     }
 
     /// Records stalls, and whether the run hit the time limit. Returns `true` if the run failed or left work undone.

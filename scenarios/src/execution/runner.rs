@@ -163,6 +163,7 @@ pub fn run_scenario(
                 RunError::Contradiction { row, seed, contradiction }
             })?;
             rows[row].add(&result, linearizability, Some(&liveness));
+            rows[row].look_for_event(scenario, seed, &liveness);
         }
         if complete < batch.len() {
             interrupted = true;

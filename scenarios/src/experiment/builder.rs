@@ -1,16 +1,18 @@
 //! Builds a scenario with one row from typed parts.
 //!
-//! Whatever Fencepost runs, a user must be able to save and replay, and `--set` edits a scenario's text. The builder
-//! therefore writes the file once, and the parser checks it by the same rules as a user's.
+//! Whatever Fencepost runs, a user must be able to save and replay, so the scenario also gets the text of an equivalent file.
 
 use std::fmt::Write;
 
+use fencepost_models::catalogue::WORKLOADS;
+use fencepost_models::internal::targets::GRANT;
 use fencepost_sim::fault::{Fault, FaultKind, Target, Trigger};
 
-use crate::definition::fault::{Number, Template};
-use crate::definition::parameters::{Parameter, literal};
-use crate::definition::scenario::{FORMAT, Row, Scenario, fence_name};
-use crate::file::diagnostic::ScenarioError;
+use crate::definition::fault::scene::Scene;
+use crate::definition::fault::strike::why_none_fires;
+use crate::definition::fault::{Number, Template, exactly, valid};
+use crate::definition::parameters::{Origin, Parameter, Parameters, known};
+use crate::definition::scenario::{FORMAT, Row, SEEDS_DEFAULT, Scenario, Seeds, fence_name};
 use crate::file::written::{quoted, template_lines};
 use crate::syntax::quantity::{Kind, Span};
 
@@ -23,8 +25,7 @@ pub struct Builder {
     description: String,
     seeds: Option<u64>,
     is_control: bool,
-    /// Names, and their values as TOML.
-    parameters: Vec<(String, String)>,
+    parameters: Vec<Parameter>,
     faults: Vec<Template>,
 }
 
@@ -56,7 +57,8 @@ impl Builder {
 
     /// Sets a parameter.
     pub fn set(mut self, name: &str, kind: Kind, value: Span) -> Builder {
-        self.parameters.push((name.to_owned(), literal(kind, value, &value.written(kind))));
+        let (name, written) = (name.to_owned(), value.written(kind));
+        self.parameters.push(Parameter { name, kind, written, span: value, origin: Origin::File });
         self
     }
 
@@ -72,19 +74,25 @@ impl Builder {
 
     /// Copies parameters of another scenario, as they are written there.
     pub fn inherit<'p>(mut self, parameters: impl IntoIterator<Item = &'p Parameter>) -> Builder {
-        self.parameters.extend(parameters.into_iter().map(|it| (it.name.clone(), it.literal())));
+        self.parameters
+            .extend(parameters.into_iter().map(|it| Parameter { origin: Origin::File, ..it.clone() }));
         self
     }
 
     /// Adds a fault whose numbers are drawn for each run.
-    pub fn fault(mut self, fault: &Fault<Span>) -> Builder {
-        self.faults.push(fault.map(|span| Number::within(*span)));
-        self
+    pub fn fault(self, fault: &Fault<Span>) -> Builder {
+        self.faults([fault.map(|span| Number::within(*span))])
     }
 
     /// Adds faults that are the same in every run.
     pub fn schedule(self, faults: &[Fault]) -> Builder {
-        faults.iter().fold(self, |builder, fault| builder.fault(&fault.map(|it| Span::exactly(*it))))
+        self.faults(faults.iter().map(exactly))
+    }
+
+    /// Adds faults. The parameters to which they refer must be set too.
+    pub(crate) fn faults(mut self, faults: impl IntoIterator<Item = Template>) -> Builder {
+        self.faults.extend(faults);
+        self
     }
 
     /// Returns the scenario file.
@@ -101,8 +109,8 @@ impl Builder {
         if !self.parameters.is_empty() {
             text += "\n[parameters]\n";
         }
-        for (name, value) in &self.parameters {
-            writeln!(text, "{name} = {value}").expect("writing to a string cannot fail");
+        for it in &self.parameters {
+            writeln!(text, "{} = {}", it.name, it.literal()).expect("writing to a string cannot fail");
         }
         text.extend(self.faults.iter().map(|fault| format!("\n[[faults]]\n{}", template_lines(fault))));
         text
@@ -112,8 +120,31 @@ impl Builder {
     ///
     /// # Errors
     /// Fails if a scenario file could not say the same, as when a fault names a node that the lock lacks.
-    pub fn build(&self, name: &str, label: &str) -> Result<Scenario, ScenarioError> {
-        Scenario::parse(name, label, &self.text())
+    pub fn build(&self, name: &str, label: &str) -> Result<Scenario, String> {
+        let Row { lock, fence, workload } = self.row;
+        self.parameters
+            .iter()
+            .try_for_each(|it| known(&it.name).map_or(Ok(()), |known| known.check(it.span)))?;
+        let parameters = Parameters::completed(self.parameters.clone(), &[lock]);
+        let scene = Scene::of([lock], WORKLOADS, parameters.clients());
+        self.faults.iter().try_for_each(|fault| valid::check(fault, &scene))?;
+        why_none_fires(&self.faults, self.row).map_or(Ok(()), Err)?;
+        let scenario = Scenario {
+            title: self.title.clone(),
+            description: self.description.clone(),
+            locks: vec![lock],
+            workloads: vec![workload],
+            fences: Some(vec![fence]),
+            seeds: Seeds::all(self.seeds.unwrap_or(SEEDS_DEFAULT)),
+            controls: Vec::from_iter(self.is_control.then_some(lock)),
+            faults: self.faults.clone(),
+            ..Scenario::bare(name, label, &self.text(), parameters)
+        };
+        if scenario.rows().is_empty() {
+            let fence = fence_name(fence);
+            return Err(format!("the fence `{fence}` cannot be used with this lock, workload and settings"));
+        }
+        Ok(scenario)
     }
 }
 
@@ -125,7 +156,7 @@ pub(crate) fn permanent<N>(what: &FaultKind, target: Target, when: Trigger<N>) -
 
 /// Returns a trigger that fires some time after the first grant.
 pub(crate) fn after_first_grant(after_ns: Span) -> Trigger<Span> {
-    Trigger::Event { name: "grant".to_owned(), occurrence: Span::exactly(1), after_ns }
+    Trigger::Event { name: GRANT.to_owned(), occurrence: Span::exactly(1), after_ns }
 }
 
 /// Returns a trigger that fires at one occurrence of an event.

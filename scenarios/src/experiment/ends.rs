@@ -9,7 +9,7 @@ use super::{Experiment, Result};
 use crate::definition::design::{Design, Test, overrides};
 use crate::definition::parameters::{Drawn, Parameter};
 use crate::syntax::distinct::distinct;
-use crate::syntax::quantity::{Kind, Span};
+use crate::syntax::quantity::Span;
 
 /// The runs of each test at each end.
 pub(crate) const SEEDS: u64 = 3;
@@ -80,8 +80,8 @@ pub(crate) fn with_skewed_clocks(design: &Design, probe: &Probe) -> Result<Vec<E
         let scenario = &mut experiment.scenario;
         let parameters = calm.parameters_of(design.row().lock);
         overrides(&calm).try_for_each(|it| scenario.set(&parameters.flag(&it.name)))?;
-        scenario.set(&format!("clock_offset={}", Span::exactly(offset).written(Kind::Duration)))?;
-        scenario.set(&format!("drift_ppm={drift}"))?;
+        scenario.set_to("clock_offset", Span::exactly(offset))?;
+        scenario.set_to("drift_ppm", Span::exactly(drift))?;
         Result::Ok(experiment)
     };
     Ok(vec![skewed(|it| [it.low, it.high])?, skewed(|it| [it.high, it.low])?])

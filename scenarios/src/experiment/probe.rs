@@ -22,7 +22,7 @@ use crate::definition::fault::scene::Scene;
 use crate::definition::scenario::{Row, Scenario};
 use crate::execution::row::{Liveness, SeedResult};
 use crate::execution::runner::{self, RunError};
-use crate::syntax::quantity::{nanos, written_duration};
+use crate::syntax::quantity::{Span, nanos};
 use crate::verdict::design::Outage;
 
 /// The number of instants at which a holder is stopped. It is prime, so that they do not align with renewals.
@@ -57,7 +57,7 @@ impl Probe {
     pub fn new(design: &Design, stop: Option<&'static AtomicBool>) -> Result<Probe> {
         let mut scenario = design.configure(Test::Pause)?.scenario;
         for setting in outwaited_settings(design) {
-            scenario.set(&format!("{}={}", setting.name, written_duration(setting.default.1)))?;
+            scenario.set_to(setting.name, Span::exactly(setting.default.1))?;
         }
         let row = Row { fence: FenceMode::Off, workload: &WORKLOADS[0], ..design.row() };
         let lease = Duration::from_nanos(design.parameters().lease().high.unsigned_abs());

@@ -8,22 +8,23 @@ use std::time::Duration;
 use fencepost_models::base::aims::PRIMARY;
 use fencepost_models::base::policy::Timeout;
 use fencepost_models::catalogue;
+use fencepost_models::internal::targets::REPLICA;
 use fencepost_sim::fault::{Fault, FaultKind, Target, Trigger};
 
 use super::builder::{after_first_grant, at_event, permanent};
 use super::fitting::scaled;
 use super::probe::Probe;
 use super::{Experiment, Result, SEEDS};
-use crate::definition::design::{Design, Test, overrides};
+use crate::definition::design::{Design, Test};
 use crate::definition::fault::scene::Scene;
+use crate::definition::fault::strike::can_strike;
+use crate::definition::parameters::{Origin, Parameter};
 use crate::definition::scenario::Scenario;
-use crate::syntax::quantity::{DURATION_MAX, Kind, MS, SECOND, Span, nanos};
+use crate::syntax::quantity::{DURATION_MAX, MS, SECOND, Span, nanos};
 use crate::verdict::design::server_loss::{Fate, ServerLoss, Victim, hides_servers};
 
 /// A wait that outlasts TCP's retransmissions, so that it does not act as a request timeout.
 const PATIENCE: Duration = Duration::from_secs(20 * 60);
-/// The targets by which the families name a server that is not the primary.
-const REPLICAS: [&str; 3] = ["replica", "postgres-2", "mysql-2"];
 /// The runs of each form at a request. They are shared among its occurrences, so there are more than usual.
 const REQUEST_SEEDS: u64 = 3 * SEEDS;
 /// The factor by which a design without an outage limit has fewer runs. No verdict rests on its longest outage.
@@ -73,25 +74,39 @@ pub(crate) fn forms(design: &Design, probe: &Probe) -> Result<Vec<Form>> {
     }
     // A client may notice a server whose process dies, but not one that loses power.
     let fitted = scaled(Test::Failover, design, probe, None)?;
-    let killed = Experiment { scenario: with_kills(&fitted.scenario, design)?, ..fitted.clone() };
-    forms.extend([fitted, killed].map(plain));
+    let killed = with_kills(&fitted, design)?;
+    forms.extend([fitted].into_iter().chain(killed).map(plain));
     forms.extend(forms_at_requests(design, probe)?);
     Ok(forms)
 }
 
-/// Returns a scenario in which each server is killed instead of losing power. The file is edited, and not built anew,
-/// because its faults share the values that they draw for its parameters.
-fn with_kills(fitted: &Scenario, design: &Design) -> Result<Scenario> {
-    let text = fitted.source.replace("\"power-off\"", "\"kill\"");
-    let mut killed = Scenario::parse(&fitted.name, &fitted.name, &text).expect("any server can be killed");
-    let parameters = fitted.parameters_of(design.row.lock);
-    overrides(fitted).try_for_each(|it| killed.set(&parameters.flag(&it.name)))?;
-    Ok(killed)
+/// Returns an experiment in which each server is killed instead of losing power, or `None` if none loses power.
+fn with_kills(fitted: &Experiment, design: &Design) -> Result<Option<Experiment>> {
+    let (scenario, row) = (&fitted.scenario, design.row());
+    let mut faults = scenario.faults_of(row.lock).to_vec();
+    faults.retain(|fault| can_strike(fault, row).is_ok());
+    if faults.iter().all(|fault| fault.what != FaultKind::PowerOff) {
+        return Ok(None);
+    }
+    let mut referenced = Vec::new();
+    for fault in &mut faults {
+        fault.map(|number| referenced.extend(number.parameter.clone()));
+        if fault.what == FaultKind::PowerOff {
+            fault.what = FaultKind::Kill;
+        }
+    }
+    let is_needed = |it: &&Parameter| match it.known() {
+        Some(_) => it.origin != Origin::Default,
+        None => referenced.contains(&it.name),
+    };
+    let parameters = scenario.parameters_of(row.lock).iter().filter(is_needed);
+    let builder = design.builder("A lock server is killed").inherit(parameters).faults(faults);
+    Ok(Some(Experiment { lacks_replica: fitted.lacks_replica, ..design.form_of(Test::Failover, &builder)? }))
 }
 
 /// Resolves the name of one of the lock's roles or nodes.
 fn target(design: &Design, name: &str) -> Target {
-    // The parser names the mistake if a custom lock lacks it.
+    // The builder names the mistake if a custom lock lacks it.
     Scene::of_row(design.row).target(name).unwrap_or_else(|_| Target::Role(name.to_owned()))
 }
 
@@ -101,11 +116,9 @@ fn victims<'p>(design: &Design, probe: &'p Probe) -> Vec<(Victim, &'p str, u64)>
     let roles = design.row().lock.family.aims.roles.iter();
     match &probe.lock_servers[..] {
         [only] => vec![(Victim::Only, only.as_str(), SEEDS)],
-        _ if detection_ns(design).is_some() => {
+        [_, second, ..] if detection_ns(design).is_some() => {
             // A grant may need the confirmation of a replica, until the primary gives up on it.
-            let scene = Scene::of_row(design.row());
-            let replica =
-                REPLICAS.into_iter().find(|it| scene.target(it).is_ok()).expect("a failover needs a replica");
+            let replica = if roles.clone().any(|it| it.name == REPLICA) { REPLICA } else { second };
             let others = roles.filter(|it| **it != PRIMARY && it.name != replica);
             [(Victim::Primary, PRIMARY.name, SEEDS), (Victim::Replica, replica, SEEDS)]
                 .into_iter()
@@ -179,7 +192,7 @@ fn shorten_jobs(scenario: &mut Scenario, design: &Design) -> Result<()> {
     // The default of `give_up_after` depends on the work, and is how long a client stays blocked.
     let patience = Span::exactly(nanos(scenario.run_config(design.row(), 0).give_up_after));
     let work = Span { low: design.parameters().work().low.min(SECOND), high: BRIEF_NS };
-    scenario.set(&format!("work={}", work.written(Kind::Duration)))?;
+    scenario.set_to("work", work)?;
     design.adjust(scenario, "give_up_after", patience)
 }
 

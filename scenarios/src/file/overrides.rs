@@ -10,7 +10,7 @@ use crate::definition::parameters::{Parameter, has_own_default, scales};
 use crate::definition::scenario::Scenario;
 use crate::file::diagnostic::ScenarioError;
 use crate::syntax::nearest::did_you_mean;
-use crate::syntax::quantity;
+use crate::syntax::quantity::{self, Kind, Span};
 
 /// An error from overriding a parameter.
 #[expect(missing_docs, reason = "the error messages document the fields")]
@@ -108,6 +108,12 @@ impl Scenario {
         Ok(())
     }
 
+    /// Overrides a parameter as `--set` would, so that the command which replays a run can repeat it.
+    pub(crate) fn set_to(&mut self, name: &str, value: Span) -> Result<(), SetError> {
+        let kind = self.parameters.get(name).map_or(Kind::Integer, |it| it.kind);
+        self.set(&format!("{name}={}", value.written(kind)))
+    }
+
     /// Returns `true` if any parameter differs from its value in the file.
     pub fn is_modified(&self) -> bool {
         let replaces_own_default = |name: &String| {
@@ -128,7 +134,7 @@ impl Scenario {
 /// Validates a value and formats it as TOML.
 fn literal_of(parameter: &Parameter, value: &str) -> Result<String, (String, Option<String>)> {
     let span = quantity::parse(parameter.kind, value).map_err(|error| {
-        let bare = error.message.starts_with("expected ");
+        let bare = error.is_expectation();
         let message = if bare { format!("cannot parse `{value}`: {}", error.message) } else { error.message };
         (message, error.help)
     })?;

@@ -21,7 +21,6 @@ use crate::definition::parameters::Parameters;
 use crate::definition::scenario::{self, Scenario};
 use crate::file::diagnostic::{Problem, ScenarioError};
 use crate::file::read::fault::read as read_faults;
-use crate::syntax::escape;
 use per_lock::Inherited;
 use section::{Reader, Section};
 
@@ -120,8 +119,6 @@ fn document<'t>(
     head::each_row_has_a_fault(reader, &head, &faults);
     let (expectations, bounds, fixed) = expectations?.into_iter().collect();
     let scenario = Scenario {
-        name: escape::name(name),
-        argument: label.to_owned(),
         title: head.title,
         description: head.description,
         published: head.published,
@@ -130,23 +127,16 @@ fn document<'t>(
         workloads: head.workloads,
         fences: head.fences,
         seeds: head.seeds,
-        original: parameters.clone(),
-        parameters,
         faults: faults.into_iter().map(|fault| fault.template).collect(),
         injects,
         original_setups: setups.clone(),
         setups,
-        library_parameters: Default::default(),
         explanations: explanations?,
         controls,
         expectations,
         bounds,
         fixed,
-        source: reader.text.to_owned(),
-        label: label.to_owned(),
-        text: reader.text.to_owned(),
-        overridden: Vec::new(),
-        measurement: None,
+        ..Scenario::bare(name, label, reader.text, parameters)
     };
     if scenario.rows().is_empty() {
         let at = table.get(keys::FENCES.name).map_or(0..0, |it| it.span());

@@ -59,6 +59,10 @@ impl Sweep {
                 points.push(Combination { values, scenario: axis.applied(&point.scenario, value)? });
             }
         }
+        let fewest = points.iter().map(|it| it.scenario.empty_faults()).min();
+        for Combination { scenario, .. } in &mut points {
+            scenario.is_baseline = fewest == Some(0) && scenario.empty_faults() > 0;
+        }
         self.axes.push(axis);
         Ok(Sweep { points, ..self })
     }

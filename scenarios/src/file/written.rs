@@ -1,28 +1,19 @@
 //! Formats a scheduled fault in scenario file syntax.
-//!
-//! Users can edit saved schedules. Each fault is validated by formatting it and passing it to the scenario parser,
-//! so the same rules apply to both.
 
 use std::fmt::Write;
 
-use fencepost_models::harness::config::RunConfig;
 use fencepost_sim::fault::{Fault, FaultKind, Trigger};
-use fencepost_sim::internal::system_fault::name_of;
 
 use crate::definition::fault::keys::{AFTER, AT, EVENT, LASTS, OCCURRENCE, PASSING, POINT, TARGET, WHAT};
 use crate::definition::fault::kinds::{self, CAUSES, SHAPES};
-use crate::definition::fault::scene::{self, Scene};
-use crate::definition::fault::{Number, Template, drawn};
+use crate::definition::fault::{Number, Template, exactly, scene};
 use crate::definition::keys::{Key, Value};
-use crate::definition::parameters::{Parameters, literal};
-use crate::file::read::fault as read;
-use crate::file::read::numbers::Scope;
-use crate::file::read::section::Reader;
-use crate::syntax::quantity::{Kind, Span};
+use crate::definition::parameters::literal;
+use crate::syntax::quantity::Kind;
 
 /// Formats a fault as the body of a `[[faults]]` table.
 pub fn lines(fault: &Fault) -> String {
-    template_lines(&fault.map(|value| Number::within(Span::exactly(*value))))
+    template_lines(&exactly(fault))
 }
 
 pub(crate) fn template_lines(fault: &Template) -> String {
@@ -81,6 +72,9 @@ fn number(key: &Key, value: &Number) -> String {
 }
 
 fn spans(kind: Kind, value: &Number) -> String {
+    if let Some(name) = &value.parameter {
+        return quoted(&format!("${name}"));
+    }
     match Vec::from_iter(value.spans.iter().map(|span| literal(kind, *span, &span.written(kind)))).as_slice()
     {
         [only] => only.clone(),
@@ -97,49 +91,28 @@ pub(crate) fn quoted(text: &str) -> String {
     toml::Value::String(text.to_owned()).to_string()
 }
 
-/// Checks that a fault is valid for a run.
-///
-/// # Errors
-/// Returns the first error.
-pub(crate) fn check(fault: &Fault, config: &RunConfig) -> Result<(), String> {
-    if let Some(name) = name_of(&fault.what).filter(|_| kinds::of_system(&fault.what).is_none()) {
-        return Err(format!("there is no system fault `{name}`\n`fencepost list faults` shows all kinds"));
-    }
-    let text = format!("[[faults]]\n{}", lines(fault));
-    let table = toml::de::DeTable::parse(&text).expect("the generated text is valid TOML").into_inner();
-    let mut reader = Reader::new(&text);
-    let parameters = Parameters::completed(Vec::new(), &[]);
-    let clients = Span::exactly(i64::from(config.clients));
-    let scene = Scene::of([config.lock], [config.workload], clients);
-    let faults = crate::file::read::section::entries(&table);
-    let read = read::read(&mut reader, &mut Scope::new(&parameters), &scene, faults.first());
-    if let Some(problem) = reader.problems.first() {
-        let label = problem.label.as_ref().map(|label| format!(": {label}"));
-        let help = problem.help.as_ref().map(|help| format!("\n{help}"));
-        let more: String = [label, help].into_iter().flatten().collect();
-        return Err(problem.message.clone() + &more);
-    }
-    let read = read.and_then(|faults| faults.into_iter().next()).expect("one fault was parsed");
-    match drawn(&read.template, &mut Number::most) == *fault {
-        true => Ok(()),
-        // For example `{"node": "holder"}`, which parses as a role.
-        false => Err(format!("`{}` has the wrong target type (node or role)", scene::written(&fault.target))),
-    }
-}
-
 #[cfg(test)]
 mod tests {
-    use fencepost_checker::history::FenceMode;
     use fencepost_models::catalogue;
     use fencepost_sim::fault::{Share, Target};
 
     use super::*;
+    use crate::Scenario;
     use crate::definition::fault::kinds::Needs;
-    use crate::syntax::quantity;
+    use crate::definition::fault::valid;
+    use crate::syntax::quantity::{self, Span};
 
-    fn config() -> RunConfig {
-        let (lock, workload) = (catalogue::lock("redis").unwrap(), catalogue::workload("invoice").unwrap());
-        RunConfig::new(0, lock, workload, FenceMode::Off)
+    /// Validates a fault, and asserts that the parser accepts the same ones.
+    fn check(fault: &Fault, lock: &str) -> Result<(), String> {
+        let scene = scene::Scene::of(catalogue::lock(lock), catalogue::WORKLOADS, Span::exactly(3));
+        let checked = valid::check(&exactly(fault), &scene);
+        let text = format!(
+            "format = 1\ntitle = 't'\ndescription = 'd'\nlocks = '{lock}'\n[[faults]]\n{}",
+            lines(fault)
+        );
+        let is_read_back = Scenario::parse("t", "t", &text).is_ok_and(|it| it.faults == [exactly(fault)]);
+        assert_eq!(checked.is_ok(), is_read_back, "{checked:?}\n{text}");
+        checked
     }
 
     fn example(key: &Key) -> i64 {
@@ -164,7 +137,18 @@ mod tests {
             let when = Trigger::Event { name: "grant".to_owned(), occurrence: 2, after_ns: 123_456_789 };
             let lasts_ns = kind.end.lasts().map(|_| 9_876_543_210);
             let fault = Fault { what, target, when, lasts_ns };
-            assert_eq!(check(&fault, &config()), Ok(()), "{}", lines(&fault));
+            assert_eq!(check(&fault, "redis"), Ok(()));
+
+            let toggled = Fault { lasts_ns: lasts_ns.xor(Some(1)), ..fault.clone() };
+            assert_eq!(check(&toggled, "redis").is_ok(), matches!(kind.end, kinds::End::IfWanted(_)));
+            for invalid in [
+                fault.map(|_| -1),
+                fault.map(|_| i64::MAX),
+                Fault { target: Target::Node("client-4".to_owned()), ..fault.clone() },
+                Fault { when: Trigger::Point { name: "wrok".to_owned(), passing: 1 }, ..fault },
+            ] {
+                check(&invalid, "redis").unwrap_err();
+            }
         }
     }
 
@@ -174,13 +158,11 @@ mod tests {
         let stored = r#"{"what":{"kind":"system","name":"slot-migration"},"target":{"role":"primary"},"when":{"at":"time","ns":1}}"#;
         let fault: Fault = serde_json::from_str(stored).unwrap();
         assert_eq!(serde_json::to_string(&fault).unwrap(), stored);
-        let on = |lock| RunConfig { lock: catalogue::lock(lock).unwrap(), ..config() };
-        assert_eq!(check(&fault, &on("redis-cluster")), Ok(()));
-        assert!(
-            check(&fault, &on("redis-sentinel")).unwrap_err().contains("locks that have it: redis-cluster")
-        );
-        let misspelt = Fault { what: kind("slot-migrtion"), ..fault };
-        assert!(check(&misspelt, &on("redis-cluster")).unwrap_err().starts_with("there is no system fault"));
+        assert_eq!(check(&fault, "redis-cluster"), Ok(()));
+        assert!(check(&fault, "redis-sentinel").unwrap_err().contains("locks that have it: redis-cluster"));
+        let misspelt = exactly(&Fault { what: kind("slot-migrtion"), ..fault });
+        let error = valid::check(&misspelt, &scene::Scene::everything()).unwrap_err();
+        assert!(error.starts_with("there is no system fault"));
     }
 
     #[test]
@@ -191,9 +173,6 @@ mod tests {
             when: Trigger::Time { ns: 0 },
             lasts_ns: None,
         };
-        assert_eq!(
-            check(&fault, &config()).unwrap_err(),
-            "`holder` has the wrong target type (node or role)"
-        );
+        assert_eq!(check(&fault, "redis").unwrap_err(), "`holder` has the wrong target type (node or role)");
     }
 }

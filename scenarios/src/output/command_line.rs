@@ -154,13 +154,10 @@ fn from_stdin(scenario: &Scenario) -> &'static str {
 /// Returns the flags that select a row and apply the overrides.
 fn one_row(scenario: &Scenario, row: Row) -> String {
     let Row { lock, fence, workload } = row;
-    let (fence, mut overrides) = (fence_name(fence), overrides(scenario));
-    // Advice can name a lock on other servers, which this flag would contradict.
-    if let Some(chosen) =
-        scenario.deployment().filter(|it| lock.profile().deployment.is_none_or(|own| own.name != *it))
-    {
-        overrides = overrides.replace(&format!(" --set {DEPLOYMENT}={chosen}"), "");
-    }
+    // Advice can name a lock on other servers, which the chosen deployment would contradict.
+    let is_elsewhere = scenario.deployment() != lock.profile().deployment.map(|own| own.name);
+    let is_omitted = |name: &str| name == DEPLOYMENT && is_elsewhere && scenario.deployment().is_some();
+    let (fence, overrides) = (fence_name(fence), overrides_except(scenario, is_omitted));
     format!(" {} --fence {fence} --workload {}{overrides}", lock_flag(lock.name), workload.name)
 }
 
@@ -188,7 +185,12 @@ pub fn smaller(scenario: &Scenario, selection: &Selection) -> Vec<String> {
 
 /// Returns ` --set key=value` for each override.
 fn overrides(scenario: &Scenario) -> String {
-    let changed = scenario.parameters.iter().filter(|it| it.origin == Origin::Override);
+    overrides_except(scenario, |_| false)
+}
+
+fn overrides_except(scenario: &Scenario, is_omitted: impl Fn(&str) -> bool) -> String {
+    let changed =
+        scenario.parameters.iter().filter(|it| it.origin == Origin::Override && !is_omitted(&it.name));
     changed.map(|it| format!(" --set {}", quoted(&format!("{}={}", it.name, it.written)))).collect()
 }
 

@@ -20,10 +20,12 @@ use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use thiserror::Error;
 
+use crate::definition::fault::scene::Scene;
+use crate::definition::fault::{exactly, valid};
 use crate::definition::scenario::{Row, SEEDS_MAX, Scenario, applies, fence_name};
 use crate::file::diagnostic::ScenarioError;
-use crate::file::written::check;
 use crate::output::whole_file;
+use crate::syntax::quantity::Span;
 
 pub use history::{HistoryMismatch, history_of, is_history_of};
 pub use stored::{StoredHistory, StoredHistoryError};
@@ -357,7 +359,8 @@ impl SavedRun {
         let mut config = scenario.run_config(row, self.seed);
         for (index, fault) in self.faults.iter().enumerate() {
             let wrong = |message| SavedError::Fault { path: path.clone(), number: index + 1, message };
-            check(fault, &config).map_err(wrong)?;
+            let scene = Scene::of([config.lock], [config.workload], Span::exactly(config.clients.into()));
+            valid::check(&exactly(fault), &scene).map_err(wrong)?;
         }
         config.faults.clone_from(&self.faults);
         Ok((scenario, row, config))

@@ -197,6 +197,11 @@ impl QuantityError {
         QuantityError { at, message: message.into(), help: None }
     }
 
+    /// Returns `true` if the message says only what was expected, and does not quote the value.
+    pub(crate) fn is_expectation(&self) -> bool {
+        self.message.starts_with("expected ")
+    }
+
     fn help(mut self, help: impl Into<String>) -> QuantityError {
         self.help = Some(help.into());
         self

@@ -8,7 +8,7 @@ use fencepost_reports::numbers::wrapped;
 use fencepost_reports::terminal::check::View;
 use fencepost_reports::terminal::paint::Paint;
 use fencepost_scenarios::Exit;
-use fencepost_scenarios::expectation::Comparison;
+use fencepost_scenarios::expectation::{Comparison, Count};
 use serde_json::json;
 
 use super::Checked;
@@ -36,7 +36,7 @@ impl Requirement {
 
 /// Returns a line that says how to fail on double holders, if the report has some and nothing limits them.
 pub(super) fn hint(requirements: &[Requirement], report: &Report, view: View) -> String {
-    let is_required = requirements.iter().any(|requirement| requirement.count == "double_holders");
+    let is_required = requirements.iter().any(|requirement| requirement.count == Count::DoubleHolders.name());
     if is_required || view.is_short || report.status() != Status::Ok || report.double_holders() == 0 {
         return String::new();
     }
@@ -46,6 +46,11 @@ pub(super) fn hint(requirements: &[Requirement], report: &Report, view: View) ->
         "  ",
         "    ",
     ) + "\n"
+}
+
+/// Returns `true` for a count that even a single client can raise.
+fn is_of_data(count: &str) -> bool {
+    matches!(Count::named(count), Some(Count::LostDebits | Count::DoubleDebits | Count::PhantomDebits))
 }
 
 /// Evaluates the requirements and adds their outcomes to every output. Unless some lock `is_shared` between clients,
@@ -65,7 +70,7 @@ pub(super) fn apply(
         let is_open = may_exceed(count);
         let beyond = [found.end() + 1, u64::from(u32::MAX)].into_iter().filter(|_| is_open);
         let may = |expected| found.clone().chain(beyond.clone()).any(|it| comparison.holds(it) == expected);
-        let is_untested = !is_shared && *found.end() == 0 && !count.ends_with("_debits");
+        let is_untested = !is_shared && *found.end() == 0 && !is_of_data(count);
         let (outcome, word, exit) = match (may(true), may(false)) {
             (_, false) if !is_untested => ("held", paint.good("ok"), Exit::AsExpected),
             (false, _) => ("failed", paint.harm("FAILED"), Exit::Safety),

@@ -29,7 +29,7 @@ use followers::Followers;
 use following::Following;
 use lineage::Lineage;
 
-pub(super) const REPLICA: Role =
+pub(crate) const REPLICA: Role =
     Role { name: "replica", plural: "replicas", meaning: "a lock server that replicates the primary" };
 /// The service name that replicas connect to. Real Redis uses the client port.
 const REPLICATION: &str = "replication";

@@ -20,6 +20,8 @@ pub(super) struct Model {
     required: usize,
     /// Whether its driver resends requests. It then stands only for a client that does.
     pub(super) resends: bool,
+    /// The parameter that limits its wait for a response.
+    pub(super) timeout: &'static str,
     /// A further condition on the client.
     applies: fn(&Audit) -> bool,
 }
@@ -29,7 +31,8 @@ const fn plain(lock: &'static str) -> Model {
 }
 
 const fn failing(lock: &'static str, covers: &'static [Check]) -> Model {
-    Model { lock, setting: None, covers, required: covers.len(), resends: false, applies: |_| true }
+    let (required, timeout) = (covers.len(), "request_timeout");
+    Model { lock, setting: None, covers, required, resends: false, timeout, applies: |_| true }
 }
 
 const fn leaseless(model: Model) -> Model {
@@ -62,7 +65,7 @@ const REDIS: &[Model] = &[
 const REDLOCK: &[Model] = &[
     failing("redlock-node", &[LateGrant]),
     Model { applies: |audit| !audit.behaviour.renews, ..failing("redlock-py", &[MinorityDown]) },
-    plain("redlock"),
+    Model { timeout: "redlock_timeout", ..plain("redlock") },
 ];
 
 const ETCD: &[Model] = &[plain("etcd")];

@@ -38,7 +38,7 @@ pub(super) fn apply(design: Design, model: &Model, audit: &Audit) -> Draft {
     // The model of a session lock blocks in the server, so it has no retry delay or request timeout.
     if lock.profile().lifetime != Lifetime::Connection {
         draft.retry(behaviour);
-        draft.timeout(behaviour);
+        draft.timeout(model.timeout, behaviour);
     }
     if behaviour.resends == Some(true) && !model.resends {
         draft.differ("The client resends a request after a connection fails, and this model does not.");
@@ -129,11 +129,9 @@ impl Draft {
         }
     }
 
-    fn timeout(&mut self, behaviour: &Behaviour) {
+    fn timeout(&mut self, name: &str, behaviour: &Behaviour) {
         let lease = behaviour.lease.unwrap_or(behaviour.requested_lease);
         let timeout = behaviour.request_timeout.unwrap_or(2 * rounded(lease, behaviour.requested_lease));
-        let name =
-            if self.design.row().lock.name == "redlock" { "redlock_timeout" } else { "request_timeout" };
         match (self.try_set(name, &written(timeout)), behaviour.request_timeout) {
             (true, Some(_)) => {}
             (true, None) => self.instructions.push(format!(

@@ -8,6 +8,7 @@ use fencepost_checker::analysis::Outage;
 use fencepost_checker::chronicle::GrantFate;
 use fencepost_checker::history::{CeaseReason, Event, F, FenceMode, Nemesis};
 use fencepost_models::base::policy::Timeout;
+use fencepost_models::catalogue::behaviour::RENEW_EVERY;
 use fencepost_models::internal::Note;
 use fencepost_models::internal::advice::Hazard;
 use fencepost_sim::fault::FaultKind;
@@ -234,7 +235,7 @@ fn shorter_lease(case: &Case<'_>) -> Option<Change> {
     let set_time = |name, time: Duration| Change::Set(name, written_duration(time.as_nanos() as i64));
     let renewal = match config.renew_every() {
         None => Some(set("renew", "on")),
-        Some(every) if case.parameter("renew_every") != Some("0s") && every > lease / 3 => {
+        Some(every) if !config.settings.duration(&RENEW_EVERY).is_zero() && every > lease / 3 => {
             Some(set_time("renew_every", Duration::from_secs(lease.as_secs() / 3)))
         }
         Some(_) => None,

@@ -59,8 +59,7 @@ impl Counterexample {
         results.is_ok_and(|results| {
             let has_finding = results.rows.iter().any(|row| row.findings >= self.finding.unwrap_or(0) as u64);
             // An earlier release did not write down the liveness failures of a counterexample to safety.
-            let is_implied =
-                |it: &judge::Failure| it.property == Property::Liveness && !it.expected.starts_with('>');
+            let is_implied = |it: &judge::Failure| it.property == Property::Liveness && !it.is_absence();
             has_finding && judge::expectations(&scenario, &results).iter().all(is_implied)
         })
     }
@@ -73,10 +72,10 @@ impl Counterexample {
 }
 
 impl Hunt {
-    /// Writes a trial that has a violation in `group`. The expectations come from reading and running that text.
+    /// Writes a trial that has a violation in `group`. The expectations come from running that scenario.
     ///
     /// # Panics
-    /// Panics if the text is not a valid scenario, which is a bug in the generator.
+    /// Panics if the trial is not a valid scenario, which is a bug in the generator.
     pub(crate) fn counterexample(&self, trial: &Trial, group: Group<'_>, shrunk: bool) -> Counterexample {
         let (row, (anomaly, cause, _)) = (self.row(), group);
         let title = format!("{} with fence {}: {anomaly}", row.lock.name, fence_name(row.fence));
@@ -195,8 +194,10 @@ mod tests {
             let request = Request { allow: Allowance::ALL.to_vec(), ..Request::new(lock.name) };
             let hunt = Hunt::new(scenario, &request).unwrap();
             for trial in (0..96).map(|run| hunt.trial(run)) {
-                let text = hunt.builder(&trial, "Test", "Test").text();
-                let read = Scenario::parse("test", "test", &text).unwrap_or_else(|error| panic!("{error}"));
+                let built = hunt.builder(&trial, "Test", "Test").build("test", "test").unwrap();
+                let text = &built.source;
+                let read = Scenario::parse("test", "test", text).unwrap_or_else(|error| panic!("{error}"));
+                assert!(read.says_the_same_as(&built), "{text}");
                 let read = read.run_config(hunt.row(), trial.seed);
                 assert_eq!(format!("{read:?}"), format!("{:?}", hunt.space.config(&trial)), "{text}");
             }

@@ -67,7 +67,7 @@ impl Space {
         // Each trial replaces the limit. It is explicit, as in a saved counterexample, so that it does not scale.
         let base = Builder::new(row, "Hunt", "Hunt").duration(LIMIT, 600 * SECOND);
         let base = base.inherit(timeout).inherit(&shared).build("hunt", "hunt");
-        let base = base.map_err(|error| HuntError::Invalid(error.in_short()))?;
+        let base = base.map_err(HuntError::Invalid)?;
         let baseline = |seed| {
             let mut trial = Trial { faults: Vec::new(), ..Trial::of(&scenario.run_config(row, seed)) };
             // A stall shows only while a client waits.

@@ -2,6 +2,7 @@
 //! [messages](super::messages).
 
 use fencepost_models::base::aims::EVERYBODY;
+use fencepost_models::internal::targets::{WAITER, WORK};
 use fencepost_sim::fault::{Fault, FaultKind, Share, Target, Trigger};
 use fencepost_sim::{RngDomain, RngStream};
 
@@ -96,7 +97,7 @@ impl Placement<'_> {
             space.set(&mut trial, Knob::Work, Span::exactly(*size_ns.max(&(lease * 3 / 4)) + recovery));
             space.set(&mut trial, Knob::Jobs, Span::exactly(1));
             // A third client would only repeat the rival's job after the fault, unless it queues behind the victim.
-            let is_queued = matches!(&form.target, Target::Role(role) if role == "waiter");
+            let is_queued = matches!(&form.target, Target::Role(role) if role == WAITER);
             let clients = trial[Knob::Clients].low.min(2 + i64::from(is_queued));
             space.set(&mut trial, Knob::Clients, Span::exactly(clients));
         }
@@ -239,13 +240,11 @@ fn details(form: &Fault, is_client: bool) -> [Detail; 2] {
 fn is_placed(victim: &Victim, trigger: &Trigger) -> bool {
     match trigger {
         Trigger::Point { .. } => !matches!(victim.target, Target::Some { .. }),
-        Trigger::Event { name, .. } => name == "grant",
-        Trigger::Time { .. } => false,
+        _ => super::trial::is_at_grant(trigger),
     }
 }
 
 /// Returns `true` if the work of a job lies ahead, so that its duration decides what the fault meets.
 fn starts_job(trigger: &Trigger) -> bool {
-    matches!(trigger, Trigger::Event { .. })
-        || matches!(trigger, Trigger::Point { name, .. } if name == "work")
+    matches!(trigger, Trigger::Event { .. }) || matches!(trigger, Trigger::Point { name, .. } if name == WORK)
 }

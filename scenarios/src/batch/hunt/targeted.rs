@@ -1,10 +1,10 @@
 //! Trials for a search that is aimed at particular faults.
 
 use fencepost_models::harness::config::RunConfig;
-use fencepost_sim::fault::{Fault, Trigger};
+use fencepost_sim::fault::Fault;
 
 use super::Hunt;
-use super::trial::{Knob, Trial};
+use super::trial::{Knob, Trial, is_at_grant};
 use crate::definition::scale::with_durations;
 use crate::syntax::quantity::{DURATION_MAX, Span};
 
@@ -18,9 +18,7 @@ impl Hunt {
     pub(crate) fn single_faults(&self, is_wanted: impl Fn(&[Fault]) -> bool) -> Vec<Trial> {
         let is_wanted = |trial: &&Trial| !trial.faults.is_empty() && is_wanted(&trial.faults);
         let mut wanted = Vec::from_iter(self.placements().iter().filter(is_wanted).cloned());
-        let is_at_grant =
-            |trial: &Trial| matches!(&trial.faults[0].when, Trigger::Event { name, .. } if name == "grant");
-        wanted.sort_by_key(|trial| (!is_at_grant(trial), trial[Knob::Jobs].low > 1));
+        wanted.sort_by_key(|trial| (!is_at_grant(&trial.faults[0].when), trial[Knob::Jobs].low > 1));
         wanted
     }
 

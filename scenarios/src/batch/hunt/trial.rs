@@ -5,6 +5,8 @@ use std::time::Duration;
 
 use fencepost_models::base::aims::is_message_event;
 use fencepost_models::harness::config::RunConfig;
+use fencepost_models::internal::client_number;
+use fencepost_models::internal::targets::GRANT;
 use fencepost_sim::fault::{Fault, Target, Trigger};
 
 use crate::syntax::quantity::{Kind, Span};
@@ -100,7 +102,7 @@ impl Trial {
     /// Returns the highest client number that a fault names, or 1.
     pub(super) fn clients_needed(&self) -> i64 {
         let number = |target: &Target| match target {
-            Target::Node(name) => name.strip_prefix("client-")?.parse().ok(),
+            Target::Node(name) => client_number(name),
             _ => None,
         };
         let targets = self.faults.iter().flat_map(|fault| [Some(&fault.target), fault.what.other()]);
@@ -111,6 +113,11 @@ impl Trial {
 /// Returns `true` if a request or a response triggers the fault.
 pub(super) fn is_at_message(fault: &Fault) -> bool {
     matches!(&fault.when, Trigger::Event { name, .. } if is_message_event(name))
+}
+
+/// Returns `true` if a grant is the trigger.
+pub(super) fn is_at_grant(trigger: &Trigger) -> bool {
+    matches!(trigger, Trigger::Event { name, .. } if name == GRANT)
 }
 
 /// Returns the time between a trigger's event, or the start of the run, and its fault.

@@ -62,6 +62,11 @@ impl super::Finding {
         self.anomaly == STUCK_LOCK
     }
 
+    /// Returns `true` if the finding is the breach of this guarantee.
+    pub(crate) fn breaks(&self, promise: Promise) -> bool {
+        self.cause == breach(promise).cause
+    }
+
     /// Returns `true` if the cause lies with the clients.
     pub(super) fn blames_client(&self) -> bool {
         party_name(Party::Client).is_some_and(|client| self.cause.starts_with(client))

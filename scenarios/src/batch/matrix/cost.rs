@@ -1,6 +1,7 @@
 //! The cost of a lock: uncontended acquire latency, and recovery time after its holder crashes.
 
 use fencepost_models::client::lock::LockInfo;
+use fencepost_models::internal::fsync_settings;
 
 use super::{CALM, DEATH, Matrix};
 use crate::definition::selection::{RowFilter, Selection};
@@ -59,10 +60,8 @@ impl Matrix {
 /// excludes the first acquire, which opens connections and sessions.
 fn acquire_ns(lock: &'static LockInfo, fsync: &str, options: &Options) -> Result<Option<u64>, RunError> {
     let mut scenario = super::scenario(CALM);
-    let disk =
-        lock.family.settings.iter().map(|setting| setting.name).filter(|name| name.ends_with("_fsync"));
     let mut settings = vec!["latency=1ms".to_owned()];
-    settings.extend(disk.map(|name| format!("{name}={fsync}")));
+    settings.extend(fsync_settings(lock).map(|it| format!("{}={fsync}", it.name)));
     if settings.iter().any(|setting| scenario.set(setting).is_err()) {
         return Ok(None);
     }

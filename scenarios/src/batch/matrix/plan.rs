@@ -4,6 +4,7 @@
 use fencepost_checker::history::{CheckDepth, FenceMode};
 use fencepost_models::catalogue::{self, behaviour};
 use fencepost_models::client::lock::LockInfo;
+use fencepost_models::internal::targets::LEDGER;
 use fencepost_sim::fault::Target;
 
 use super::search::Task;
@@ -13,7 +14,7 @@ use crate::definition::fault::{Template, kinds};
 use crate::definition::parameters::{Origin, Parameter};
 use crate::definition::scenario::{Row, Scenario};
 use crate::syntax::distinct::distinct;
-use crate::syntax::quantity::Kind;
+use crate::syntax::quantity::{Kind, parse};
 
 const UNCHECKED: &str = "deadline_check=off";
 
@@ -27,7 +28,7 @@ impl Family {
     pub fn covers(&self, scenario: &Scenario, lock: &'static LockInfo) -> bool {
         let is_within = |fault: &Template| {
             self.kinds.contains(&kinds::of(&fault.what).name)
-                && !matches!(&fault.target, Target::Node(name) if name == "ledger")
+                && !matches!(&fault.target, Target::Node(name) if name == LEDGER)
                 && can_strike(fault, unfenced(lock)).is_ok()
         };
         let is_neutral = |parameter: &Parameter| {
@@ -36,7 +37,8 @@ impl Family {
             };
             let is_foreign = !known.is_set_by(lock.family);
             // A duration that is zero by default turns a feature on.
-            let is_timing = known.kind == Kind::Duration && known.default != "0s";
+            let is_timing =
+                known.kind == Kind::Duration && parse(known.kind, known.default).is_ok_and(|it| it.high > 0);
             let is_load = ["clients", "jobs", "renewals"].contains(&known.name);
             is_foreign || is_timing || is_load || parameter.written == known.default
         };

@@ -8,7 +8,6 @@ use super::failover::run_forms;
 use super::runs::{finished, run_seeds};
 use super::stopped_holder::mid_operation;
 use super::{Condition, Defect, Design, FaultTest, Outage, Outcome, ReviewError, StallSource, Witness};
-use crate::batch::hunt::violation::breach;
 use crate::batch::hunt::{Budget, Counterexample, Hunt, Property, Report};
 use crate::batch::shard::Shard;
 use crate::definition::design::Test;
@@ -295,8 +294,7 @@ impl Assessment {
         if self.design.relies_on_tokens() && !self.needs_fix() {
             let hunt = self.design.hunt(Property::Contract)?;
             let report = finished(&hunt, start(&hunt), options)?;
-            self.hunt_broke_tokens =
-                report.findings.iter().any(|it| it.cause == breach(Promise::Tokens).cause);
+            self.hunt_broke_tokens = report.findings.iter().any(|it| it.breaks(Promise::Tokens));
         }
         Ok(())
     }

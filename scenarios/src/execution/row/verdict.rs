@@ -63,9 +63,10 @@ impl RowResult {
     }
 
     /// Returns `true` if the row needs its faults for a verdict, and none applies, one that is meant for it cannot fire, or
-    /// one never fired. An event that a setting schedules counts as a fault.
+    /// one is empty or never fired. An event that a setting schedules counts as a fault.
     pub fn lacks_fault(&self) -> bool {
-        let cannot_fire = self.impossible_fault.is_some() || !self.has_applicable_fault();
+        let cannot_fire =
+            self.impossible_fault.or(self.empty_fault).is_some() || !self.has_applicable_fault();
         self.needs_fault && cannot_fire
             || self.missing_faults().next().is_some()
             || self.pending_event.is_some()
@@ -87,10 +88,17 @@ impl RowResult {
         let impossible = self.impossible_fault.filter(|_| self.needs_fault && self.has_applicable_fault());
         Some(if let Some(fault) = impossible.and_then(|index| faults.get(index)) {
             format!("a fault does not apply ({}: {})", in_words(fault), can_strike(fault, self.row).err()?)
+        } else if let Some(fault) =
+            self.empty_fault.filter(|_| self.needs_fault).and_then(|it| faults.get(it))
+        {
+            format!("a fault has a length or size of zero, so it tests nothing ({})", in_words(fault))
         } else if let Some(fault) = self.missing_faults().find_map(|index| faults.get(index)) {
             format!("the fault never fired ({}) {}", in_words(fault), precondition(&fault.what))
         } else if let Some(event) = self.pending_event {
-            format!("the work of every run ended before {} (lower {})", event.description, event.setting)
+            format!(
+                "{} had nothing to act on while there was work to do (change {})",
+                event.description, event.setting
+            )
         } else if self.lacks_fault() {
             let why = faults.iter().find_map(|fault| can_strike(fault, self.row).err());
             format!("no fault applies ({})", why.as_deref().unwrap_or("the scenario has none for this lock"))

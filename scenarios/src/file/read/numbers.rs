@@ -273,10 +273,10 @@ pub(crate) fn quantity<'t>(
 
 fn problem_of(error: QuantityError, piece: &Piece<'_>) -> Problem {
     // An empty range refers to the whole string.
-    let at = if error.at.is_empty() { piece.at.clone() } else { piece.span(error.at) };
-    match error.message.strip_prefix("expected ") {
-        Some(_) => Problem::new(at, format!("cannot parse `{}`", piece.text)).label(error.message),
-        None => Problem::new(at, error.message),
+    let at = if error.at.is_empty() { piece.at.clone() } else { piece.span(error.at.clone()) };
+    match error.is_expectation() {
+        true => Problem::new(at, format!("cannot parse `{}`", piece.text)).label(error.message),
+        false => Problem::new(at, error.message),
     }
     .maybe_help(error.help)
 }

@@ -23,6 +23,7 @@ use crate::client::advice::Prerequisite;
 use crate::harness::advice::{Advice, Hazard};
 use crate::harness::config::RunConfig;
 use crate::harness::system_fault::SystemFault;
+use crate::recording::notes::Note;
 use crate::systems::redis::command::Text;
 use crate::systems::redis::keyspace::{Change, Deletion};
 
@@ -73,7 +74,9 @@ pub(in crate::systems::redis) const SETTINGS: &[Setting] = &[MIGRATION, MIGRATIO
 
 pub(in crate::systems::redis) const ADVICE: &[Advice] = &[
     Advice::on(&MIGRATION).safe(&[(Hazard::StrandedKey, &["completed", "none"])]),
-    Advice::on(&MIGRATION_AT).needs(&MIGRATION, MIGRATES.options).schedules("the slot's migration"),
+    Advice::on(&MIGRATION_AT)
+        .needs(&MIGRATION, MIGRATES.options)
+        .schedules("the slot's migration", Note::SlotMove),
     Advice::on(&MIGRATION_PAUSE).needs(&MIGRATION, MIGRATES.options).or_any_of(FAULTS),
 ];
 

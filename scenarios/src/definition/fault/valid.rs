@@ -1,0 +1,87 @@
+//! Validates a fault that did not come from a scenario file, such as a built one or that of a saved run.
+//!
+//! It reads the same tables as the parser, so a valid fault can be written to a file and read back.
+
+use fencepost_sim::fault::{Target, Trigger};
+use fencepost_sim::internal::system_fault::name_of;
+
+use super::fit::fits;
+use super::keys::{AFTER, LASTS, OCCURRENCE, PASSING, TIME};
+use super::kinds::{self, End};
+use super::scene::{Scene, written};
+use super::{Number, Template};
+use crate::definition::keys::{Key, Value};
+use crate::syntax::bound::Bound;
+use crate::syntax::nearest::did_you_mean;
+
+/// Returns the first reason why a fault cannot be scheduled in `scene`.
+pub(crate) fn check(fault: &Template, scene: &Scene) -> Result<(), String> {
+    if let Some(name) = name_of(&fault.what).filter(|_| kinds::of_system(&fault.what).is_none()) {
+        return Err(format!("there is no system fault `{name}`\n`fencepost list faults` shows all kinds"));
+    }
+    let kind = kinds::of(&fault.what);
+    [&fault.target]
+        .into_iter()
+        .chain(fault.what.other())
+        .try_for_each(|target| check_target(target, scene))?;
+
+    let mut numbers = Vec::new();
+    fault.what.map(&mut |number| numbers.push(number.clone()));
+    kind.numbers().iter().zip(&numbers).try_for_each(|(key, number)| within(bound(key), number))?;
+    check_trigger(&fault.when, scene)?;
+    match (kind.end, &fault.lasts_ns) {
+        (End::Always(_), None) => return Err(format!("{} needs a duration", kind.with_article())),
+        (End::ByItself(how), Some(_)) => {
+            return Err(format!("{} takes no duration: it ends {how}", kind.with_article()));
+        }
+        (_, lasts_ns) => lasts_ns.iter().try_for_each(|it| within(bound(&LASTS), it))?,
+    }
+    fits(fault, scene).map_err(|misfit| message(misfit.message, Some(misfit.why), misfit.help))
+}
+
+fn check_target(target: &Target, scene: &Scene) -> Result<(), String> {
+    let name = written(target);
+    let resolved = scene.target(&name).map_err(|it| message(it.message, it.label, it.help))?;
+    // For example `{"node": "holder"}`, which a file would read as a role.
+    if resolved == *target {
+        Ok(())
+    } else {
+        Err(format!("`{name}` has the wrong target type (node or role)"))
+    }
+}
+
+fn check_trigger(when: &Trigger<Number>, scene: &Scene) -> Result<(), String> {
+    match when {
+        Trigger::Time { ns } => within(TIME, ns),
+        Trigger::Point { name, passing } => {
+            among("point", name, &Vec::from_iter(scene.points().iter().map(|it| it.name)))?;
+            within(bound(&PASSING), passing)
+        }
+        Trigger::Event { name, occurrence, after_ns } => {
+            among("event", name, &Vec::from_iter(scene.events().iter().map(|it| it.0)))?;
+            within(bound(&OCCURRENCE), occurrence).and(within(bound(&AFTER), after_ns))
+        }
+    }
+}
+
+fn among(noun: &str, name: &str, known: &[&str]) -> Result<(), String> {
+    if known.contains(&name) {
+        return Ok(());
+    }
+    let (nearest, all) = (did_you_mean(name, known.iter().copied()), known.join(", "));
+    Err(message(format!("unknown {noun} `{name}`"), nearest, Some(format!("known names: {all}"))))
+}
+
+fn bound(key: &Key) -> Bound {
+    let Value::Number(bound) = key.value else { unreachable!("`{}` is a number", key.name) };
+    bound
+}
+
+fn within(bound: Bound, number: &Number) -> Result<(), String> {
+    number.spans.iter().try_for_each(|span| bound.check(*span))
+}
+
+fn message(problem: String, reason: Option<String>, help: Option<String>) -> String {
+    let (reason, help) = (reason.map(|it| format!(": {it}")), help.map(|it| format!("\n{it}")));
+    [Some(problem), reason, help].into_iter().flatten().collect()
+}

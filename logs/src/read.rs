@@ -39,7 +39,7 @@ use source::Source;
 use stamp::Scale;
 use survey::Survey;
 pub(crate) use table::HEADER_ROWS;
-pub(crate) use text::{Library, NEXT_WORD, is_header_word, is_positional};
+pub(crate) use text::{Library, REST_OF_NAME, is_header_word, is_positional};
 use zones::Zones;
 
 /// The result of passing an item to a consumer, which may stop the reader.

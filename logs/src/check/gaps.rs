@@ -12,7 +12,7 @@ use super::{reentry, service};
 use crate::assumptions::{Assumptions, BlindSpot, Reach, others, quoted};
 use crate::names::skeleton;
 use crate::options::{Gap, Options};
-use crate::read::{Context, Library, NEXT_WORD, is_header_word, is_positional};
+use crate::read::{Context, Library, REST_OF_NAME, is_header_word, is_positional};
 
 /// Number of lock names that the assumptions list.
 const NAMES_MAX: usize = 6;
@@ -194,7 +194,7 @@ fn report_fields(tracks: &Tracks, options: &Options, context: &mut Context) {
     if !context.lock_columns.is_empty() && context.library.is_none() {
         let is_named = |name: &&String| !is_positional(name);
         let qualifier = tracks.second_readings.shared_fields(context).find(is_named);
-        let qualifier = qualifier.or(steady.iter().find(|it| *it == NEXT_WORD));
+        let qualifier = qualifier.or(steady.iter().find(|it| *it == REST_OF_NAME));
         context.possible_lock =
             qualifier.map(|it| format!("{}+{}", context.lock_columns, it.replace('+', " ")));
     } else if !options.patterns.is_empty()

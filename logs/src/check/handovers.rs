@@ -13,7 +13,7 @@ use super::holders::Hold;
 use crate::assumptions::Reach;
 use crate::names::{argument, columns_argument};
 use crate::options::Gap;
-use crate::read::{Context, Marks};
+use crate::read::{Context, Marks, REST_OF_NAME};
 
 /// Number of clients that one reading remembers. A field with more values is a counter or an ID of the line.
 const CLIENTS_MAX: usize = 1_024;
@@ -203,7 +203,8 @@ impl Handovers {
         let owner = format!("owner={}", columns_argument(process));
         let by_thread = self.threads.doubt(true).map(|lines| (lines, "thread".to_owned(), owner));
         let by_field = || {
-            let mut doubts = self.fields.iter().zip(&context.marks.names);
+            // Those words are also compared one by one, without the quantities among them.
+            let mut doubts = self.fields.iter().zip(&context.marks.names).filter(|it| it.1 != REST_OF_NAME);
             let (lines, name) = doubts.find_map(|(reading, name)| Some((reading.doubt(false)?, name)))?;
             Some((lines, argument(name), format!("process={}", with_column(process, name))))
         };

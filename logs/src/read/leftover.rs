@@ -14,7 +14,7 @@ use super::meaning::{is_level, simplified, split_unit};
 use super::phrase::words;
 use super::stamp::find::{find, is_zone, may_be_date};
 use super::stamp::{Scale, stamp};
-use super::text::is_header_word;
+use super::text::{REST_OF_NAME, is_header_word};
 use crate::assumptions::quoted;
 
 /// The column in which a reader of text passes on what it has not used.
@@ -192,7 +192,8 @@ impl ClientMarks {
     pub(super) fn add(&mut self, line: u64, rest: &Leftovers<'_>) {
         let marks = rest.list().iter().filter_map(|(name, value)| {
             let index = self.index(name)?;
-            may_name_client(value).then(|| (index, FxBuildHasher.hash_one(value.plain())))
+            (name == REST_OF_NAME || may_name_client(value))
+                .then(|| (index, FxBuildHasher.hash_one(value.plain())))
         });
         let marks: Marks = marks.collect();
         if !marks.is_empty() {

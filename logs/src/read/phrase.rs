@@ -8,10 +8,10 @@ use crate::pattern::pattern;
 /// A longer text is a sentence, which only a pattern can read.
 const PHRASE_BYTES_MAX: usize = 64;
 
-const NOUNS: &[&str] = &["lock", "lease", "mutex", "leadership"];
+pub(super) const NOUNS: &[&str] = &["lock", "lease", "mutex", "leadership"];
 const FILLERS: &[&str] = &["the", "a", "to", "was", "is", "be", "could", "try", "distributed", "for"];
 const SUCCESS: &[&str] = &["ok", "success", "successful", "successfully", "succeeded"];
-const FAILURE: &[&str] = &[
+pub(super) const FAILURE: &[&str] = &[
     "fail",
     "failed",
     "failure",
@@ -24,8 +24,8 @@ const FAILURE: &[&str] = &[
     "busy",
     "contended",
 ];
-const UNKNOWN: &[&str] = &["timeout", "error"];
-const ATTEMPTS: &[&str] = &[
+pub(super) const UNKNOWN: &[&str] = &["timeout", "error"];
+pub(super) const ATTEMPTS: &[&str] = &[
     "acquiring",
     "locking",
     "obtaining",
@@ -127,7 +127,13 @@ pub(super) fn suggests_operation(text: &str, names_lock: impl Fn() -> bool) -> b
         "steal",
         "takeover",
     ];
-    const VERBS: &[&str] = &["got", "took", "taken", "taking", "dropped", "holding", "became", "gave", "won"];
+    const VERBS: &[&str] = &[
+        "got", "took", "taken", "taking", "dropped", "holding", "became", "gave", "won", "belongs", "mine",
+        "ours",
+    ];
+    // `got` and `gave` are missing, because a client may get an error or give up.
+    const SUCCESSES: &[&str] =
+        &["took", "stole", "obtained", "won", "became", "seized", "claimed", "broke", "forced"];
     // These are common in other sentences, so the name of a lock alone does not make them suspect.
     const FORCE: &[&str] = &[
         "assumed",
@@ -152,40 +158,14 @@ pub(super) fn suggests_operation(text: &str, names_lock: impl Fn() -> bool) -> b
     let has = |list: &[&str]| words.iter().any(|word| list.contains(&&**word));
     let has_stem = |stems: &[&str]| words.iter().any(|word| stems.iter().any(|it| word.starts_with(it)));
     // A refused acquire changes nothing, but even a failed release ends a hold.
-    let is_harmless = has(REFUSALS) && !has_stem(&["releas", "unlock", "lost", "acquired", "locked"]);
+    let first = |list: &[&str]| words.iter().position(|word| list.contains(&&**word));
+    // In `took the lock after waiting`, the refusal is over.
+    let is_refusal =
+        first(REFUSALS).is_some_and(|refusal| first(SUCCESSES).is_none_or(|success| refusal < success));
+    let is_harmless = is_refusal && !has_stem(&["releas", "unlock", "lost", "acquired", "locked"]);
     (has_stem(STEMS) || has(VERBS) || has(FORCE) && has(NOUNS))
         && !is_harmless
         && (has(NOUNS) || has(&["locks", "locked", "leader", "unlock", "unlocked"]) || names_lock())
-}
-
-/// Returns `true` if a sentence speaks of a lock, and has no word with which a waiter would report an attempt or a refusal.
-pub(super) fn may_claim_lock(text: &str) -> bool {
-    const CONTENTION: &[&str] = &[
-        "about",
-        "already",
-        "another",
-        "held",
-        "need",
-        "no",
-        "other",
-        "owned",
-        "skip",
-        "skipped",
-        "someone",
-        "still",
-        // The end of `couldn't`.
-        "t",
-        "timed",
-        "unavailable",
-        "use",
-        "waited",
-        "will",
-    ];
-    let words = words(text);
-    let has = |list: &[&str]| words.iter().any(|word| list.contains(&&**word));
-    let is_waiting = [ATTEMPTS, FAILURE, UNKNOWN, CONTENTION].into_iter().any(has)
-        || words.iter().any(|word| word.ends_with("ing"));
-    (has(NOUNS) || has(&["ownership"])) && (!is_waiting || has(&["now", "me", "mine", "myself", "us"]))
 }
 
 /// Returns `true` if a record may report that a lock changed hands, as a whole or in any one value. A field such as

@@ -7,6 +7,7 @@ mod library;
 mod line;
 mod monitor;
 mod pattern;
+mod rival;
 mod suggest;
 mod unused;
 
@@ -26,7 +27,7 @@ pub(crate) use library::Library;
 pub(super) use line::MESSAGE_KEYS;
 use line::{Line, LocalClock};
 use pattern::{Patterns, Seen};
-pub(crate) use unused::{NEXT_WORD, is_header_word, is_positional};
+pub(crate) use unused::{REST_OF_NAME, is_header_word, is_positional};
 
 /// The fields of a record.
 type Fields<'t> = Vec<(Datum<'t>, Datum<'t>)>;

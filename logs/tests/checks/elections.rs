@@ -48,7 +48,11 @@ fn a_leader_that_goes_on_after_a_failed_renewal_has_no_known_end() {
     // Competing again does not explain a line that only leaders write.
     let competes = [(10, "Reconciled a"), lost, (21, "attempting to acquire leader lease ns/x...")];
     assert!(!passes(&log(&[&competes[..], &[(30, "Reconciled b")]].concat())));
-    assert!(passes(&log(&[&competes[..], &[(30, "Serving metrics")]].concat())));
+    // Without a restart, neither does it explain a line that no candidate writes.
+    assert!(!passes(&log(&[&competes[..], &[(30, "Applied migration")]].concat())));
+    let stops = [lost, (21, "stopped leading"), competes[2], (30, "Serving metrics")];
+    assert!(passes(&log(&stops)));
+    assert!(passes(&log(&[&restart[..], &[(40, "Serving metrics")]].concat())));
 }
 
 #[test]

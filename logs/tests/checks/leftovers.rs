@@ -124,7 +124,7 @@ fn a_word_of_the_message_may_name_the_lock() {
     let log = "09:00:00 [a] Took mail\n09:00:01 [b] Took export\n09:00:02 [a] Freed mail\n09:00:03 [b] Freed export";
     let error =
         try_check(log, |it| it.patterns = vec!["(?<acquire>Took)|(?<release>Freed)".to_owned()]).unwrap_err();
-    assert!(error.contains("--field lock=after1: ok"), "{error}");
+    assert!(error.contains("--field lock=rest: ok"), "{error}");
 }
 
 #[test]
@@ -294,7 +294,12 @@ fn lines(events: &[(u32, &str, &str)]) -> String {
 
 #[test]
 fn a_pattern_does_not_take_a_refusal_for_a_grant() {
-    for refusal in ["lock x not acquired", "lock x acquired=false", "lock x couldn't be acquired"] {
+    for refusal in [
+        "lock x not acquired",
+        "lock x acquired=false",
+        "lock x acquired: false",
+        "lock x couldn't be acquired",
+    ] {
         let log = lines(&[
             (0, "a", "lock x acquired"),
             (1, "b", refusal),
@@ -332,11 +337,24 @@ fn a_line_without_a_pattern_may_show_a_second_holder() {
         "Lock x is now held by b",
         "Lock x passed to b",
         "Ownership of x changed",
+        "Took over lock x after waiting 31s",
+        "Lock x busy for 31s, evicted a and continuing as owner",
+        "Tired of waiting for x, going ahead",
+        "Timed out waiting for lock x, proceeding",
+        "x is mine now",
     ] {
         assert!(!during_hold_of_a("b", text), "{text}");
     }
-    for text in ["Lock x is held by a", "Checking lock x", "Lock x busy", "Couldn't lock x", "Claimed 3 of x"]
-    {
+    for text in [
+        "Lock x is held by a",
+        "Checking lock x",
+        "Lock x busy",
+        "Lock x is held by a, retrying in 5s",
+        "Failed to get lock x, ttl=20s, backing off",
+        "Skipping x: already running",
+        "Couldn't lock x",
+        "Claimed 3 of x",
+    ] {
         assert!(during_hold_of_a("b", text), "{text}");
     }
     assert!(during_hold_of_a("a", "Wrote 3 rows under lock x"));
@@ -394,19 +412,26 @@ fn a_field_that_clients_share_may_qualify_the_name_of_the_lock() {
 }
 
 #[test]
-fn the_word_after_the_name_may_belong_to_it() {
+fn the_words_after_the_name_may_belong_to_it() {
     let log = |[a, b]: [&str; 2]| {
         let (obtained, dropped) = ("Obtained lock order ".to_owned(), "Dropped lock order ".to_owned());
         let texts = [obtained.clone() + a, obtained + b, dropped.clone() + a, dropped + b];
         lines(&[(0, "a", &texts[0]), (1, "b", &texts[1]), (2, "a", &texts[2]), (3, "b", &texts[3])])
     };
-    for words in [["17", "18"], ["#17", "#18"], ["east", "west"]] {
+    for words in
+        [["17", "18"], ["#17", "#18"], ["east", "west"], ["5m", "1h"], ["of 2026-03-01", "of 2026-03-02"]]
+    {
         let error = application(&log(words), |_| {}).unwrap_err();
-        assert!(error.contains("--field lock=lock+next: ok"), "{error}");
+        assert!(error.contains("--field lock=lock+rest: ok"), "{error}");
     }
-    let apart = application(&log(["17", "18"]), |it| it.fields = vec![(Field::Lock, "lock+next".to_owned())]);
+    let apart = application(&log(["17", "18"]), |it| it.fields = vec![(Field::Lock, "lock+rest".to_owned())]);
     assert_eq!(apart.unwrap().double_holders(), 0);
-    assert_eq!(application(&log(["17", "17"]), |_| {}).unwrap().double_holders(), 1);
+    for words in [["17", "17"], ["by a", "by b"], ["(req-1)", "(req-2)"], ["request=1", "request=2"]] {
+        assert_eq!(application(&log(words), |_| {}).unwrap().double_holders(), 1, "{words:?}");
+    }
+    let nameless = vec!["(?:(?<acquire>Obtained)|(?<release>Dropped)) lock".to_owned()];
+    let error = try_check(log(["17", "18"]), |it| it.patterns = nameless.clone()).unwrap_err();
+    assert!(error.contains("--field lock=rest: ok"), "{error}");
 }
 
 #[test]

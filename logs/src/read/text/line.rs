@@ -155,12 +155,12 @@ impl<'t> Line<'t> {
     }
 
     /// Returns everything else in the line, whose operation stands between `header` and `tail`: as a field what `--field`
-    /// names, and the rest for the reader to weigh. `next` is the word that may continue the name of the lock.
+    /// names, and the rest for the reader to weigh. `more` are the words that may continue the name of the lock.
     pub(super) fn others(
         &self,
         header: &str,
         tail: &str,
-        next: Option<&str>,
+        more: Option<&str>,
         options: &Options,
     ) -> Fields<'_> {
         let header = header.strip_prefix(&self.frame.text[..self.frame.stamp_bytes]).unwrap_or(header);
@@ -176,7 +176,7 @@ impl<'t> Line<'t> {
         let words = beside
             .into_iter()
             .chain(unused::words(header, tail))
-            .chain(next.map(|word| (unused::NEXT_WORD.to_owned(), word.to_owned())))
+            .chain(more.map(|words| (unused::REST_OF_NAME.to_owned(), words.to_owned())))
             .map(|(name, word)| (name, Datum::Text(word.into())));
         let all = self.named_values().chain(words).map(|(name, value)| (Datum::Text(name.into()), value));
         let (mut fields, rest): (Fields<'_>, Fields<'_>) =

@@ -5,14 +5,14 @@ use std::collections::{BTreeMap, BTreeSet};
 use regex::{Captures, Regex};
 
 use super::line::Line;
-use super::{Fields, Reading};
+use super::{Fields, Reading, rival};
 use crate::assumptions::quoted;
 use crate::error::{Error, Result};
 use crate::options::{Field, Options};
 use crate::pattern::pattern;
 use crate::read::datum::{Datum, lookup, summary};
 use crate::read::meaning::{Meaning, Part, is_known, is_requested};
-use crate::read::phrase::{is_denied, may_claim_lock, mentions, suggests_operation};
+use crate::read::phrase::{is_denied, mentions, suggests_operation};
 
 /// Groups whose name, rather than their text, gives a field.
 const MARKERS: [(&str, &str, &str); 7] = [
@@ -54,21 +54,22 @@ impl Seen {
         self.writers.contains(&writer).then_some((regex, &line.message, found))
     }
 
-    /// Returns `true` if a known client speaks of a lock that another holds, in other words than a waiter would use. No
-    /// list of verbs has every way to report a takeover.
+    /// Returns `true` if a known client speaks of a lock that another holds, in other words than a waiter would use.
     fn may_take_over(&self, line: &Line<'_>) -> bool {
         let message = &*line.message;
         let is_held = |name: &str| self.holders.contains_key(name);
         if self.holders.is_empty() || !mentions(message, is_held) {
             return false;
         }
-        // Without a match, the header is taken to end at the last bracket before the word for a lock.
-        let noun = pattern!(r"(?i)(?-u:\b)(?:lock|lease|mutex|leadership|ownership)(?-u:\b)").find(message);
-        let before = &message[..noun.map_or(0, |it| it.start())];
-        let (header, sentence) = message.split_at(before.rfind(']').map_or(0, |at| at + 1));
+        // Without a match, the header is taken to end at the last bracket that comes before any name of a held lock.
+        let mut brackets = message.match_indices(']').map(|(at, _)| at + 1);
+        let end = brackets.rfind(|&end| !mentions(&message[..end], is_held));
+        let (header, sentence) = message.split_at(end.unwrap_or(0));
         let writer = summary(&line.writer(header));
         let is_held_by_rival = |name: &str| self.holders.get(name).is_some_and(|holder| *holder != writer);
-        self.writers.contains(&writer) && mentions(sentence, is_held_by_rival) && may_claim_lock(sentence)
+        self.writers.contains(&writer)
+            && mentions(sentence, is_held_by_rival)
+            && rival::may_take_over(sentence)
     }
 
     /// Follows who holds a lock, from the fields of a matched line.
@@ -180,7 +181,7 @@ impl Patterns {
             ("", "")
         };
         let tail = words.1.get(operation.len()..).unwrap_or_default();
-        let others = line.others(words.0, tail, word_after_name(text, &found), options);
+        let others = line.others(words.0, tail, rest_of_name(text, &found), options);
         let own = line.json.iter().filter(|it| is_useful(&it.0)).cloned();
         let writer = line.writer(header);
         let client = (!is_identified).then(|| summary(&writer));
@@ -196,7 +197,8 @@ impl Patterns {
             fields.extend(line.time(options).map(|time| ("time".into(), time)));
         }
         if !has(&fields, Field::Type) && !options.maps(Field::Type) {
-            let is_denied = is_denied(&text[..operation.start()], &text[operation.end()..]);
+            let is_denied = is_denied(&text[..operation.start()], &text[operation.end()..])
+                || rest_of_name(text, &found) == Some("false");
             fields.push(("type".into(), if is_denied { "fail" } else { "ok" }.into()));
         }
         if let Some((_, lock)) = fields.iter().find(|it| meaning(&it.0) == Some(Field::Lock)) {
@@ -218,11 +220,17 @@ impl Patterns {
     }
 }
 
-/// Returns the word that follows the name of the lock, if the pattern ends there. It may belong to the name, as in `order 17`.
-fn word_after_name<'l>(text: &'l str, found: &Captures<'_>) -> Option<&'l str> {
-    let lock = found.name("lock").filter(|it| it.end() == found.get_match().end())?;
-    let word = text[lock.end()..].strip_prefix(' ')?.split(' ').next()?.trim_end_matches([',', ';', '.']);
-    (word.starts_with(|it: char| it.is_alphanumeric() || it == '#') && !word.contains('=')).then_some(word)
+/// Returns the words after a match that may belong to the name of the lock, as `17` does in `order 17 after 3 ms`.
+fn rest_of_name<'l>(text: &'l str, found: &Captures<'_>) -> Option<&'l str> {
+    let end = found.get_match().end();
+    let rest = &text[end..];
+    let detail = pattern!(
+        r"[,;]| [(\[{-]| [^ =]*=| (?:after|as|at|by|from|held|in|on|to|token|ttl|until|with|within) "
+    )
+    .find(rest);
+    let rest = rest[..detail.map_or(rest.len(), |it| it.start())].trim_matches([' ', '.', ':']);
+    let ends_with_name = found.name("lock").is_none_or(|it| it.end() == end);
+    (ends_with_name && !rest.is_empty()).then_some(rest)
 }
 
 fn groups<'l>(regex: &'l Regex, found: &Captures<'l>) -> Fields<'l> {

@@ -7,8 +7,8 @@ use crate::read::stamp::find::{Found, find, is_zone, may_be_date};
 /// Number of words on each side of a message that are named.
 const WORDS_MAX: usize = 32;
 
-/// The name of the word that follows the name of the lock.
-pub(crate) const NEXT_WORD: &str = "next";
+/// The name of the words that may continue the name of the lock.
+pub(crate) const REST_OF_NAME: &str = "rest";
 
 /// Returns `true` for the name of a word that stands before the message.
 pub(crate) fn is_header_word(name: &str) -> bool {

@@ -1,6 +1,7 @@
 //! Finds the processes that go on with a leader's work after they have lost the election.
 //!
-//! A restart or a new candidacy explains some lines after the loss, but not those that only leaders write.
+//! A restart or a new candidacy explains some lines after the loss, but not those that only leaders write. A process
+//! that competes again at once has not restarted, so it must also keep to what candidates write.
 
 use std::collections::BTreeSet;
 use std::hash::BuildHasher;
@@ -21,6 +22,8 @@ enum Role {
     Leader(Option<f64>),
     /// Its last hold ended on this line, at this time.
     Former(u64, Option<f64>),
+    /// Likewise, and it then competed again without a restart, and without saying that it had stopped.
+    Looping(u64, Option<f64>),
 }
 
 /// Identifies what a line says by the place in the code that klog names, and by the first word after it.
@@ -41,16 +44,19 @@ pub(super) fn disproved_ends(writers: &[Vec<Entry>], ends: &Ends) -> Vec<u64> {
             Role::Candidate => &mut of_candidates,
             // The first candidate wins at once, while it is still starting up.
             Role::Leader(since) if since.is_none() || is_well_after(time, since) => &mut of_leaders,
-            Role::Leader(_) | Role::Former(..) => continue,
+            Role::Leader(_) | Role::Former(..) | Role::Looping(..) => continue,
         };
         kinds.insert(kind);
     }
-    let work = lines().filter(|(kind, ..)| of_leaders.contains(kind) && !of_candidates.contains(kind));
-    work.filter_map(|(_, time, role)| match role {
-        Role::Former(line, until) if is_well_after(time, until) => Some(line),
-        _ => None,
-    })
-    .collect()
+    let disproves = |(kind, time, role)| {
+        let (line, until) = match role {
+            Role::Former(line, until) if of_leaders.contains(&kind) => (line, until),
+            Role::Looping(line, until) => (line, until),
+            _ => return None,
+        };
+        (is_well_after(time, until) && !of_candidates.contains(&kind)).then_some(line)
+    };
+    lines().filter_map(disproves).collect()
 }
 
 /// Yields the kind and the time of each of a writer's lines that is not about the election, with the writer's role then.
@@ -61,10 +67,11 @@ fn with_roles<'e>(
     let first = entries.iter().find(|it| it.kind.is_none());
     let has_led = first.is_some_and(|it| matches!(it.step, Step::Renew | Step::Fail));
     let mut role = if has_led { Role::Leader(None) } else { Role::Candidate };
-    let mut held = BTreeSet::new();
+    let (mut held, mut has_stopped) = (BTreeSet::new(), false);
     entries.iter().filter_map(move |entry| {
         if let (Step::Acquire | Step::Renew | Step::Fail, Some(lock)) = (entry.step, &entry.lock) {
             held.insert(lock);
+            has_stopped = false;
             if !matches!(role, Role::Leader(_)) {
                 role = Role::Leader(entry.time);
             }
@@ -74,6 +81,13 @@ fn with_roles<'e>(
             if held.is_empty() {
                 role = Role::Former(entry.line, entry.time);
             }
+        }
+        has_stopped |= matches!(entry.step, Step::Stop | Step::Exit);
+        if let (Role::Former(line, until), Step::Start | Step::Attempt) = (role, entry.step)
+            && !has_stopped
+            && !is_well_after(entry.time, until)
+        {
+            role = Role::Looping(line, until);
         }
         Some((entry.kind?, entry.time, role))
     })

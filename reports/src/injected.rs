@@ -3,7 +3,7 @@
 use fencepost_scenarios::fault::is_again;
 use fencepost_scenarios::fault::strike::can_strike;
 use fencepost_scenarios::fault::telling::{in_full, in_words};
-use fencepost_scenarios::internal::unused_in;
+use fencepost_scenarios::internal::{scheduled_event, unused_in};
 use fencepost_scenarios::parameters::Origin;
 use fencepost_scenarios::{Results, RowResult, Scenario};
 
@@ -62,6 +62,9 @@ fn describe(scenario: &Scenario, rows: &[&RowResult]) -> String {
     // A setting, such as `cluster_migration`, can be the fault.
     if let Some(text) = sentence.as_ref().filter(|_| applied.is_empty() && !scenario.is_control(lock)) {
         return format!("no fault is scheduled. The file says: \"{text}\"");
+    }
+    if let Some(event) = scheduled_event(scenario, lock).filter(|_| applied.is_empty()) {
+        return format!("no fault, but a setting schedules {event}");
     }
     if applied.is_empty() {
         return if scenario.is_control(lock) { "no fault (control)" } else { "no fault" }.to_owned();

@@ -74,6 +74,11 @@ pub fn is_stuck_lock(finding: &Finding) -> bool {
     finding.is_stuck_lock()
 }
 
+/// Names the event that a setting, and not a fault, schedules for a lock.
+pub fn scheduled_event(scenario: &Scenario, lock: &'static LockInfo) -> Option<&'static str> {
+    scenario.scheduled_event(lock).map(|it| it.description)
+}
+
 /// States each server setting that changes none of `locks`.
 pub fn unused_settings(scenario: &Scenario, locks: &[&'static LockInfo]) -> Vec<String> {
     scenario.unused_settings(locks)

@@ -142,6 +142,20 @@ fn a_fault_of_no_length_or_size_is_inconclusive() {
 }
 
 #[test]
+fn every_kind_of_empty_fault_is_inconclusive() {
+    let mostly_zero = format!("[{}'1s']", "'0s', ".repeat(99));
+    for faults in [
+        fault("'clock-ramp', to_ppm = 0, over = '1s'", "server"),
+        fault("'reorder-packets', percent = 50, by = '0s'", "server"),
+        fault("'clock-step', by = '1s'", "server").replace("duration = '1s'", "duration = '0s'"),
+        PAUSE.replace("'1s'", &mostly_zero),
+    ] {
+        let (code, text) = run("idle-kinds", "suite", "'etcd'", &faults);
+        assert_eq!(code, 5, "{text}");
+    }
+}
+
+#[test]
 fn a_sweep_may_start_from_a_fault_of_no_length() {
     let faults = PAUSE.replace("'1s'", "'$pause'");
     for (flags, expected) in [("--vary pause=0s,1s", 0), ("--set pause=0s", 5)] {
@@ -172,6 +186,10 @@ fn a_migration_that_moves_nothing_during_the_work_is_inconclusive() {
     }
     assert_eq!(run("completed", "1s").0, 0);
     assert!(!run("abandoned", "1s").1.contains("nothing to act on"));
+
+    let fault = "{ kind = 'slot-migration', target = 'primary', at = '1s' }";
+    let late = "cluster_migration = 'abandoned', cluster_migration_at = '1h'";
+    assert_eq!(run_with("idle-migration", "suite", "'redis-cluster'", fault, late).0, 5);
 }
 
 #[test]

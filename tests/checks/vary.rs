@@ -91,7 +91,7 @@ fn a_value_for_which_the_fault_never_fires_is_inconclusive() {
     let vary = ["scenario", "gc-pause", "--lock", "redis", "--seeds", "3", "--vary", "limit=1s,10min"];
     let output = fencepost(&[&vary[..], &["--fence", "off"]].concat());
     assert_eq!(output.code, 5);
-    assert!(output.stdout.contains("the fault never fired"));
+    assert!(output.stdout.contains("the fault tested nothing"));
     let output = fencepost(&vary);
     assert_eq!(output.code, 5);
     assert!(output.stdout.contains("\nINCONCLUSIVE with limit=1s: "), "{}", output.stdout);

@@ -70,7 +70,7 @@ pub fn screens(index: usize, lesson: &Lesson, before: &Take, after: &Take, view:
     screens.extend([
         vec![
             Block::Title("Same seed, one change".to_owned()),
-            change(lesson),
+            Block::text(format!("{} ({})", lesson.changed, lesson.change.flag())),
             Block::text("What will be different?"),
         ],
         timeline(after, view),
@@ -88,15 +88,12 @@ pub fn own_numbers(lesson: &Lesson, set: &[String], before: &Take, after: &Take,
     if lesson.change.is_about(set) {
         blocks.push(outcome(&[("this run", before)]));
     } else {
-        blocks.push(change(lesson));
+        // The lesson's own sentence quotes its own numbers.
+        blocks.push(Block::text(format!("The same seed, with {}:", lesson.change.flag())));
         blocks.extend(timeline(after, view));
         blocks.extend([Block::Gap, outcome(&[("before", before), ("after", after)])]);
     }
     view.render(&blocks)
-}
-
-fn change(lesson: &Lesson) -> Block {
-    Block::text(format!("{} ({})", lesson.changed, lesson.change.flag()))
 }
 
 fn timeline(take: &Take, view: View<'_>) -> Vec<Block> {

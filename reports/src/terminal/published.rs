@@ -51,7 +51,8 @@ fn shares(results: &Results) -> String {
     for row in &results.rows {
         let share = share_between(row.harmed.part, row.harmed.whole, row.harmed.interval());
         let (part, whole) = (grouped(row.harmed.part), grouped(row.harmed.whole));
-        let _ = writeln!(text, "  {:name_width$}   {share:18} {part} of {whole}", name(row));
+        let caveat = if row.is_inconclusive() { " (inconclusive)" } else { "" };
+        let _ = writeln!(text, "  {:name_width$}   {share:18} {part} of {whole}{caveat}", name(row));
     }
     text
 }

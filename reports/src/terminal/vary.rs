@@ -139,7 +139,7 @@ fn curve(key: &str, points: &[(&str, &RowResult)], width: usize) -> Block {
 /// Returns the reason why a row's rates say nothing about the data, if there is one.
 fn obstacle(row: &RowResult) -> Option<Label> {
     let reason = match row.writes_applied {
-        _ if row.lacks_fault() => "the fault never fired",
+        _ if row.lacks_fault() => "the fault tested nothing",
         _ if row.has_outgrown_fault() => "the fault is too small",
         _ if row.is_unexpectedly_stuck() => {
             let text = if stuck_runs(row) > 0 { "the lock stayed stuck" } else { "work stalled" };

@@ -7,7 +7,7 @@ use fencepost_models::workload::Pace;
 use fencepost_sim::fault::FaultKind;
 
 use crate::definition::fault::telling::in_words;
-use crate::definition::fault::{Number, Template, kinds};
+use crate::definition::fault::{Number, Template};
 use crate::definition::parameters::{Origin, known};
 use crate::definition::scenario::{Row, Scenario};
 use crate::syntax::distinct::distinct;
@@ -90,7 +90,15 @@ impl Scenario {
     pub(crate) fn scheduled_event(&self, lock: &'static LockInfo) -> Option<ScheduledEvent> {
         advice::of(lock).find_map(|advice| {
             let ((description, note), setting) = (advice.event?, advice.setting.name);
-            self.why_ignored(lock, setting).is_none().then_some(ScheduledEvent { description, setting, note })
+            let due_ns = self.parameters_of(lock).get(setting)?.span.low.unsigned_abs();
+            // The clock that times it may be fast.
+            let earliest_ns = due_ns - due_ns / 100;
+            self.why_ignored(lock, setting).is_none().then_some(ScheduledEvent {
+                description,
+                setting,
+                note,
+                earliest_ns,
+            })
         })
     }
 }
@@ -102,26 +110,30 @@ pub(crate) struct ScheduledEvent {
     pub(crate) setting: &'static str,
     /// The evidence that it had something to act on.
     pub(crate) note: Note,
+    /// The time before which such a note is that of a fault instead.
+    pub(crate) earliest_ns: u64,
 }
 
 /// Returns `true` for a fault that never has an effect, because its length or its size is always zero.
 pub(crate) fn is_empty(Template { what, lasts_ns, .. }: &Template) -> bool {
     let is_zero = |number: &Number| number.spans.iter().all(|span| *span == Span::exactly(0));
-    // Other faults act at their start or end, as a kill does even if the restart is immediate.
-    let acts_while_it_lasts = matches!(what, FaultKind::Pause { .. } | FaultKind::Busy)
-        || kinds::is_in_network(what)
-        || kinds::is_of_disk(what) && !matches!(what, FaultKind::RestoreBackup);
     let has_no_size = match what {
         FaultKind::ClockRate { wall_ppm, monotonic_ppm } => is_zero(wall_ppm) && is_zero(monotonic_ppm),
+        FaultKind::ReorderPackets { percent, by_ns } => is_zero(percent) || is_zero(by_ns),
         FaultKind::ClockStep { by_ns: size }
+        | FaultKind::ClockRamp { to_ppm: size, .. }
         | FaultKind::ClockSlew { by_ns: size, .. }
         | FaultKind::ClockStrobe { by_ns: size, .. }
         | FaultKind::SlowLink { by_ns: size }
         | FaultKind::SlowDisk { by_ns: size }
         | FaultKind::LosePackets { percent: size }
-        | FaultKind::DuplicatePackets { percent: size }
-        | FaultKind::ReorderPackets { percent: size, .. } => is_zero(size),
+        | FaultKind::DuplicatePackets { percent: size } => is_zero(size),
         _ => false,
     };
-    has_no_size || acts_while_it_lasts && lasts_ns.as_ref().is_some_and(is_zero)
+    // A process loses its state even if its restart is immediate.
+    let restarts = matches!(
+        what,
+        FaultKind::Terminate | FaultKind::Kill | FaultKind::PowerOff | FaultKind::RestoreBackup
+    );
+    has_no_size || !restarts && lasts_ns.as_ref().is_some_and(is_zero)
 }

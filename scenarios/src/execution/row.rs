@@ -44,7 +44,8 @@ pub struct RowResult {
     pub row: Row,
     /// The firing statistics of each fault, in the order of [`Scenario::faults_of`].
     pub faults: Vec<Strikes>,
-    /// Whether a verdict requires a fault to fire: `false` for a control and in a scenario without faults.
+    /// Whether a verdict requires a fault to fire: `false` for a control, the baseline of a sweep and a scenario
+    /// without faults.
     needs_fault: bool,
     /// The index of the first fault that is meant for this row, but cannot fire in it.
     impossible_fault: Option<usize>,
@@ -151,15 +152,14 @@ impl RowResult {
     pub(crate) fn empty(scenario: &Scenario, row: Row) -> Self {
         let is_impossible =
             |fault: &Template| can_strike(fault, row).is_err() && !is_for_another_row(fault, row, scenario);
-        let tests_nothing =
-            |fault| !scenario.is_baseline && is_empty(fault) && can_strike(fault, row).is_ok();
+        let tests_nothing = |fault| is_empty(fault) && can_strike(fault, row).is_ok();
         RowResult {
             empty_fault: scenario.faults_of(row.lock).iter().position(tests_nothing),
             impossible_fault: scenario.faults_of(row.lock).iter().position(is_impossible),
             pending_event: scenario.scheduled_event(row.lock),
             expected: Accepted::by_file(scenario, row),
             has_bounds: scenario.bounds_of(row).next().is_some(),
-            needs_fault: scenario.has_faults() && !scenario.is_control(row.lock),
+            needs_fault: scenario.has_faults() && !scenario.is_control(row.lock) && !scenario.is_baseline,
             ..RowResult::new(row, scenario.faults_of(row.lock))
         }
     }
@@ -271,7 +271,8 @@ impl RowResult {
     /// Looks for the event that a setting schedules. A history cannot show it, so this simulates the seed again.
     pub(crate) fn look_for_event(&mut self, scenario: &Scenario, seed: u64, liveness: &Liveness) {
         let config = || scenario.run_config(self.row, seed);
-        self.pending_event.take_if(|event| notes(&config()).has(event.note, ..=liveness.work_end_ns));
+        self.pending_event
+            .take_if(|event| notes(&config()).has(event.note, event.earliest_ns..=liveness.work_end_ns));
     }
 
     /// Records stalls, and whether the run hit the time limit. Returns `true` if the run failed or left work undone.

@@ -14,8 +14,10 @@ use fencepost_models::harness::run::{self, RunOutput};
 use fencepost_models::resources::fence::{self, Fence};
 use fencepost_sim::{EngineKind, RngDomain, RngStream};
 
+use crate::definition::fault::exactly;
 use crate::definition::scenario::{Row, Scenario, fence_name};
 use crate::definition::selection::Selection;
+use crate::definition::unused::is_empty;
 use crate::execution::exit::Exit;
 use crate::execution::fired::{fired_in_time, hit_only_idle_nodes};
 use crate::execution::obstacle::{Obstacle, holds_back_client};
@@ -287,13 +289,15 @@ fn summarise(config: &RunConfig, output: &RunOutput, mut analysis: Analysis, dig
     let is_finished = counts.jobs_unfinished == 0 && analysis.waiting_at_end == 0;
     let (is_held_back, mut obstacles) = (holds_back_client(config, output), Obstacle::all(config, output));
     obstacles.retain(|it| !it.is_limit() || !is_finished || is_held_back);
-    let struck = if hit_only_idle_nodes(config, output) {
+    let mut struck = if hit_only_idle_nodes(config, output) {
         vec![false; output.struck.len()]
     } else if is_finished {
         fired_in_time(&config.faults, output)
     } else {
         output.struck.clone()
     };
+    // A range or a list can draw a length or size of zero.
+    struck.iter_mut().zip(&config.faults).for_each(|(fired, fault)| *fired &= !is_empty(&exactly(fault)));
     SeedResult {
         seed: config.seed,
         digest,

@@ -165,7 +165,7 @@ pub(super) fn suggests_operation(text: &str, names_lock: impl Fn() -> bool) -> b
     let is_harmless = is_refusal && !has_stem(&["releas", "unlock", "lost", "acquired", "locked"]);
     (has_stem(STEMS) || has(VERBS) || has(FORCE) && has(NOUNS))
         && !is_harmless
-        && (has(NOUNS) || has(&["locks", "locked", "leader", "unlock", "unlocked"]) || names_lock())
+        && (has(NOUNS) || has(&["locks", "locked", "leader", "holder", "unlock", "unlocked"]) || names_lock())
 }
 
 /// Returns `true` if a record may report that a lock changed hands, as a whole or in any one value. A field such as
@@ -175,11 +175,12 @@ pub(super) fn record_suggests_operation(record: &Record<'_>, is_known: impl Fn(&
     suggests(&flattened(record)) || record.iter().any(|it| it.1.has_text(&suggests))
 }
 
-/// Returns `true` if the words directly around a verb deny it, as in `not acquired` or `acquired=false`.
+/// Returns `true` if the words directly around a verb deny it, as in `not acquired`, `acquired=false` or `acquired by another process`.
 pub(super) fn is_denied(before: &str, after: &str) -> bool {
     pattern!(r"(?i)(?:(?-u:\b)(?:not|never|cannot)|n't|(?:failed|unable) to)(?: be| been)?[ _]$")
         .is_match(before)
         || pattern!(r#"(?i)^"?[=:?] ?"?false"#).is_match(after)
+        || pattern!(r"(?i)^ by (?:another|other|someone|a different) ").is_match(after)
 }
 
 /// Returns `true` if a sentence contains a known name.

@@ -298,6 +298,7 @@ fn a_pattern_does_not_take_a_refusal_for_a_grant() {
         "lock x not acquired",
         "lock x acquired=false",
         "lock x acquired: false",
+        "lock x acquired by another process",
         "lock x couldn't be acquired",
     ] {
         let log = lines(&[
@@ -342,6 +343,10 @@ fn a_line_without_a_pattern_may_show_a_second_holder() {
         "Tired of waiting for x, going ahead",
         "Timed out waiting for lock x, proceeding",
         "x is mine now",
+        "ERROR Lock x passed to b",
+        "Lock x is held by b",
+        "Finished waiting for lock x",
+        "Previous holder timed out, taking over",
     ] {
         assert!(!during_hold_of_a("b", text), "{text}");
     }
@@ -349,6 +354,8 @@ fn a_line_without_a_pattern_may_show_a_second_holder() {
         "Lock x is held by a",
         "Checking lock x",
         "Lock x busy",
+        "INFO c.e.LockService - Waiting for lock x",
+        "c.e.Locks : Lock x is busy - will retry",
         "Lock x is held by a, retrying in 5s",
         "Failed to get lock x, ttl=20s, backing off",
         "Skipping x: already running",

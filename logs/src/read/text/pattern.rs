@@ -61,15 +61,18 @@ impl Seen {
         if self.holders.is_empty() || !mentions(message, is_held) {
             return false;
         }
-        // Without a match, the header is taken to end at the last bracket that comes before any name of a held lock.
-        let mut brackets = message.match_indices(']').map(|(at, _)| at + 1);
-        let end = brackets.rfind(|&end| !mentions(&message[..end], is_held));
+        // Without a match, the header is taken to end at the last separator or level before any name of a held lock.
+        let separators =
+            pattern!(r"\]| [-:|] |(?-u:\b)(?:DEBUG|INFO|WARN|WARNING|ERROR)(?-u:\b)").find_iter(message);
+        let end = separators.map(|it| it.end()).take_while(|&end| !mentions(&message[..end], is_held)).last();
         let (header, sentence) = message.split_at(end.unwrap_or(0));
-        let writer = summary(&line.writer(header));
+        let parts = line.writer(header);
+        let (writer, named_holder) = (summary(&parts), sentence.rsplit_once(" by ").map_or("", |it| it.1));
+        let names_itself = mentions(named_holder, |word| parts.iter().any(|it| it.1.text() == Some(word)));
         let is_held_by_rival = |name: &str| self.holders.get(name).is_some_and(|holder| *holder != writer);
         self.writers.contains(&writer)
             && mentions(sentence, is_held_by_rival)
-            && rival::may_take_over(sentence)
+            && (names_itself || rival::may_take_over(sentence))
     }
 
     /// Follows who holds a lock, from the fields of a matched line.

@@ -22,7 +22,7 @@ pub(super) fn may_take_over(sentence: &str) -> bool {
         |clause: &str| clause.split(' ').all(|it| it.contains('=') || it.contains(char::is_numeric));
     let is_waiter = starts_as_waiter && clauses.all(|it| is_waiting(it) || is_only_fields(it));
     !is_waiter
-        || has(&["anyway", "regardless", "without", "me", "myself"])
+        || has(&["anyway", "regardless", "without", "finished", "longer", "me", "myself"])
         || pattern!("(?i)now (?:held|owned)").is_match(sentence)
 }
 

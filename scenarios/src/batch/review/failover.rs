@@ -62,6 +62,7 @@ mod tests {
     use fencepost_models::catalogue;
 
     use super::*;
+    use crate::Scenario;
     use crate::batch::hunt::Property;
     use crate::definition::expectation::Measure;
     use crate::experiment::server_loss::{Form, forms_at_requests, losses};
@@ -89,6 +90,26 @@ mod tests {
             let has = |fate| forms.iter().any(|it| it.loss.unwrap().fate == fate);
             let expected = [design.has_lock() && lock.family.name != "dynamodb", design.has_lock()];
             assert_eq!([Fate::Dies, Fate::Restarts].map(has), expected, "{}", lock.name);
+        }
+    }
+
+    #[test]
+    fn the_failover_is_repeated_with_kills_and_every_form_can_be_saved() {
+        for lock in ["redis", "redis-sentinel", "etcd", "postgres-patroni-advisory"] {
+            let design = limited(lock, "clients=4");
+            let forms =
+                crate::experiment::server_loss::forms(&design, &Probe::new(&design, None).unwrap()).unwrap();
+            let run = |scenario: &Scenario| format!("{:?}", scenario.run_config(design.row(), 7));
+            for Form { experiment, .. } in &forms {
+                let saved = Scenario::parse("t", "t", experiment.scenario.source_with_overrides()).unwrap();
+                assert_eq!(run(&saved), run(&experiment.scenario), "{lock}");
+            }
+            let fitted = forms.iter().position(|it| it.experiment.scenario.is_builtin()).unwrap();
+            let [fitted, killed] = [fitted, fitted + 1].map(|index| run(&forms[index].experiment.scenario));
+            assert!(
+                fitted.contains("PowerOff") && killed == fitted.replace("PowerOff", "Kill"),
+                "{fitted}\n{killed}"
+            );
         }
     }
 

@@ -1,7 +1,7 @@
 //! Items for the other crates of Fencepost. They are not offered to users, and change without notice.
 
-use fencepost_checker::history::{CheckDepth, Nemesis, NodeId};
-use fencepost_models::client::lock::{ClientMisuse, LockInfo};
+use fencepost_checker::history::{Nemesis, NodeId};
+use fencepost_models::client::lock::LockInfo;
 use fencepost_models::internal::Notes;
 
 use crate::batch::hunt::Finding;
@@ -30,8 +30,7 @@ pub fn ignores(design: &Design, name: &str) -> bool {
 
 /// Returns `true` if the design's client works on, whatever happens to its lease.
 pub fn lacks_check(design: &Design) -> bool {
-    let config = design.scenario.run_config(design.row, 0);
-    config.check() == CheckDepth::None || config.misuse() == Some(ClientMisuse::FinishesFirst)
+    crate::definition::client::lacks_check(&design.scenario.run_config(design.row, 0))
 }
 
 /// Returns the storage system on which a lock runs, if it is one.

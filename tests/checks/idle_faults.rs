@@ -142,6 +142,20 @@ fn a_fault_of_no_length_or_size_is_inconclusive() {
 }
 
 #[test]
+fn a_fault_of_no_length_or_size_is_named() {
+    for (command, words) in [
+        ("suite", "so it tests nothing"),
+        ("scenario", "so it tests nothing"),
+        ("scenario --vary lease=5s,10s", "the fault tested nothing"),
+    ] {
+        let is_named = |fault: &str| run("idle-named", command, "'redis'", fault).1.contains(words);
+        assert!(is_named(&PAUSE.replace("'1s'", "'0s'")) && !is_named(PAUSE), "{command}");
+        assert!(is_named(&fault("'clock-step', by = '0s'", "server")), "{command}");
+        assert!(!is_named(&fault("'clock-step', by = '-1s..0s'", "server")), "{command}");
+    }
+}
+
+#[test]
 fn every_kind_of_empty_fault_is_inconclusive() {
     let mostly_zero = format!("[{}'1s']", "'0s', ".repeat(99));
     for faults in [

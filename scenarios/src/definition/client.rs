@@ -36,6 +36,11 @@ pub fn out_of_the_box(library: &'static Library) -> Vec<String> {
     describe(&config, has_lease).into_iter().chain(defaults).collect()
 }
 
+/// Returns `true` if the client works on, whatever happens to its lease.
+pub(crate) fn lacks_check(config: &RunConfig) -> bool {
+    config.check() == CheckDepth::None || config.misuse() == Some(ClientMisuse::FinishesFirst)
+}
+
 fn describe(config: &RunConfig, is_interval_known: bool) -> [String; 3] {
     let renewal = match config.renew_every().map(|every| every.as_nanos() as i64) {
         None => "no renewal".to_owned(),
@@ -46,10 +51,10 @@ fn describe(config: &RunConfig, is_interval_known: bool) -> [String; 3] {
         Some(_) => "renews".to_owned(),
     };
     let check = match (config.check(), config.misuse()) {
-        (CheckDepth::None, _) | (_, Some(ClientMisuse::FinishesFirst)) => "no deadline check",
+        _ if lacks_check(config) => "no deadline check",
         (_, Some(ClientMisuse::OnlyListens)) => "stops only if notified",
         (CheckDepth::Timer, _) => "a timer stops the job",
-        (CheckDepth::BeforeWrite, _) => "checks before each write",
+        _ => "checks before each write",
     };
     let token = if config.has_tokens() { "fencing token" } else { "no token" };
     [renewal, check.to_owned(), token.to_owned()]

@@ -47,6 +47,12 @@ pub struct Key {
 }
 
 impl Key {
+    /// Returns the type and range of a numeric key.
+    pub(crate) fn bound(&self) -> Bound {
+        let Value::Number(bound) = self.value else { unreachable!("`{}` is a number", self.name) };
+        bound
+    }
+
     /// Returns the older spelling that files may use instead of the name, if there is one.
     pub fn alias(&self) -> Option<&'static str> {
         // The name alone does not identify a key: points and events both have an `occurrence`.

@@ -7,7 +7,7 @@ use fencepost_sim::fault::{Fault, FaultKind, Trigger};
 use crate::definition::fault::keys::{AFTER, AT, EVENT, LASTS, OCCURRENCE, PASSING, POINT, TARGET, WHAT};
 use crate::definition::fault::kinds::{self, CAUSES, SHAPES};
 use crate::definition::fault::{Number, Template, exactly, scene};
-use crate::definition::keys::{Key, Value};
+use crate::definition::keys::Key;
 use crate::definition::parameters::literal;
 use crate::syntax::quantity::Kind;
 
@@ -67,7 +67,7 @@ fn when(when: &Trigger<Number>) -> String {
 }
 
 fn number(key: &Key, value: &Number) -> String {
-    let Value::Number(bound) = key.value else { unreachable!("`{}` is a number", key.name) };
+    let bound = key.bound();
     spans(bound.kind, value)
 }
 
@@ -116,7 +116,7 @@ mod tests {
     }
 
     fn example(key: &Key) -> i64 {
-        let Value::Number(bound) = key.value else { panic!("{key:?}") };
+        let bound = key.bound();
         quantity::parse(bound.kind, key.example.trim_matches('"')).unwrap().high
     }
 

@@ -184,7 +184,8 @@ impl Patterns {
             ("", "")
         };
         let tail = words.1.get(operation.len()..).unwrap_or_default();
-        let others = line.others(words.0, tail, rest_of_name(text, &found), options);
+        let more = rest_of_name(text, &found);
+        let others = line.others(words.0, tail, more, options);
         let own = line.json.iter().filter(|it| is_useful(&it.0)).cloned();
         let writer = line.writer(header);
         let client = (!is_identified).then(|| summary(&writer));
@@ -200,8 +201,8 @@ impl Patterns {
             fields.extend(line.time(options).map(|time| ("time".into(), time)));
         }
         if !has(&fields, Field::Type) && !options.maps(Field::Type) {
-            let is_denied = is_denied(&text[..operation.start()], &text[operation.end()..])
-                || rest_of_name(text, &found) == Some("false");
+            let is_denied =
+                is_denied(&text[..operation.start()], &text[operation.end()..]) || more == Some("false");
             fields.push(("type".into(), if is_denied { "fail" } else { "ok" }.into()));
         }
         if let Some((_, lock)) = fields.iter().find(|it| meaning(&it.0) == Some(Field::Lock)) {

@@ -6,7 +6,6 @@ use fencepost_sim::fault::{Fault, FaultKind, Share, Target, Trigger};
 use super::kinds::{self, FaultKindInfo};
 use super::scene::Scene;
 use super::{Number, keys};
-use crate::definition::keys::Value;
 use crate::syntax::quantity::{Kind, written_duration};
 
 /// A number that can appear in a description.
@@ -96,7 +95,7 @@ fn values<N: Figure>(kind: &FaultKindInfo, what: &FaultKind<N>) -> Vec<(&'static
     let mut values = Vec::new();
     what.map(&mut |number| {
         let key = keys.next().expect("the table has a key for each number");
-        let Value::Number(bound) = key.value else { unreachable!("`{}` is a number", key.name) };
+        let bound = key.bound();
         values.push((key.name, number.said(bound.kind)));
     });
     values

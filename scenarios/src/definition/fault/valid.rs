@@ -10,7 +10,6 @@ use super::keys::{AFTER, LASTS, OCCURRENCE, PASSING, TIME};
 use super::kinds::{self, End};
 use super::scene::{Scene, written};
 use super::{Number, Template};
-use crate::definition::keys::{Key, Value};
 use crate::syntax::bound::Bound;
 use crate::syntax::nearest::did_you_mean;
 
@@ -27,14 +26,14 @@ pub(crate) fn check(fault: &Template, scene: &Scene) -> Result<(), String> {
 
     let mut numbers = Vec::new();
     fault.what.map(&mut |number| numbers.push(number.clone()));
-    kind.numbers().iter().zip(&numbers).try_for_each(|(key, number)| within(bound(key), number))?;
+    kind.numbers().iter().zip(&numbers).try_for_each(|(key, number)| within(key.bound(), number))?;
     check_trigger(&fault.when, scene)?;
     match (kind.end, &fault.lasts_ns) {
         (End::Always(_), None) => return Err(format!("{} needs a duration", kind.with_article())),
         (End::ByItself(how), Some(_)) => {
             return Err(format!("{} takes no duration: it ends {how}", kind.with_article()));
         }
-        (_, lasts_ns) => lasts_ns.iter().try_for_each(|it| within(bound(&LASTS), it))?,
+        (_, lasts_ns) => lasts_ns.iter().try_for_each(|it| within(LASTS.bound(), it))?,
     }
     fits(fault, scene).map_err(|misfit| message(misfit.message, Some(misfit.why), misfit.help))
 }
@@ -55,11 +54,11 @@ fn check_trigger(when: &Trigger<Number>, scene: &Scene) -> Result<(), String> {
         Trigger::Time { ns } => within(TIME, ns),
         Trigger::Point { name, passing } => {
             among("point", name, &Vec::from_iter(scene.points().iter().map(|it| it.name)))?;
-            within(bound(&PASSING), passing)
+            within(PASSING.bound(), passing)
         }
         Trigger::Event { name, occurrence, after_ns } => {
             among("event", name, &Vec::from_iter(scene.events().iter().map(|it| it.0)))?;
-            within(bound(&OCCURRENCE), occurrence).and(within(bound(&AFTER), after_ns))
+            within(OCCURRENCE.bound(), occurrence).and(within(AFTER.bound(), after_ns))
         }
     }
 }
@@ -70,11 +69,6 @@ fn among(noun: &str, name: &str, known: &[&str]) -> Result<(), String> {
     }
     let (nearest, all) = (did_you_mean(name, known.iter().copied()), known.join(", "));
     Err(message(format!("unknown {noun} `{name}`"), nearest, Some(format!("known names: {all}"))))
-}
-
-fn bound(key: &Key) -> Bound {
-    let Value::Number(bound) = key.value else { unreachable!("`{}` is a number", key.name) };
-    bound
 }
 
 fn within(bound: Bound, number: &Number) -> Result<(), String> {

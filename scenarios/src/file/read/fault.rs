@@ -12,7 +12,7 @@ use crate::definition::fault::keys::{self, LASTS, PRESET, WHAT, names_of_all};
 use crate::definition::fault::kinds::{self, End, FaultKindInfo};
 use crate::definition::fault::scene::Scene;
 use crate::definition::fault::{Number, Template, presets};
-use crate::definition::keys::{Key, Value};
+use crate::definition::keys::Key;
 use crate::file::diagnostic::{Problem, line_of};
 use crate::file::read::numbers::Scope;
 use crate::file::read::section::{Entry, Reader, Section, tables};
@@ -153,7 +153,7 @@ impl<'t> FaultParser<'_, 't, '_> {
     }
 
     fn number_of(&mut self, entry: &Entry<'t>, key: &Key) -> Option<Number> {
-        let Value::Number(bound) = key.value else { unreachable!("`{}` is a number", key.name) };
+        let bound = key.bound();
         self.scope.number(self.reader, entry, bound)
     }
 
@@ -177,6 +177,6 @@ impl<'t> FaultParser<'_, 't, '_> {
 
 /// Parses the default of a numeric key.
 fn default_of(key: &Key, text: &str) -> Span {
-    let Value::Number(bound) = key.value else { unreachable!("`{}` is a number", key.name) };
+    let bound = key.bound();
     quantity::parse(bound.kind, text.trim_matches('"')).expect("the default is valid")
 }

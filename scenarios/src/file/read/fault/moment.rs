@@ -6,7 +6,7 @@ use toml::de::DeValue;
 use super::FaultParser;
 use crate::definition::fault::Number;
 use crate::definition::fault::keys::{self, EVENT_KEYS, POINT_KEYS};
-use crate::definition::keys::{Value, names};
+use crate::definition::keys::names;
 use crate::file::diagnostic::Problem;
 use crate::file::read::section::{Entry, Piece, Section};
 use crate::syntax::distinct::distinct;
@@ -92,7 +92,7 @@ impl<'t> FaultParser<'_, 't, '_> {
             );
             return None;
         };
-        let Value::Number(bound) = keys::AFTER.value else { unreachable!("it is a number") };
+        let bound = keys::AFTER.bound();
         let after_ns = match plus {
             Some(plus) => {
                 self.scope.number_in(self.reader, &piece.part(plus + 1..piece.text.len()), bound)?

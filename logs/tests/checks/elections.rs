@@ -50,6 +50,9 @@ fn a_leader_that_goes_on_after_a_failed_renewal_has_no_known_end() {
     assert!(!passes(&log(&[&competes[..], &[(30, "Reconciled b")]].concat())));
     // Without a restart, neither does it explain a line that no candidate writes.
     assert!(!passes(&log(&[&competes[..], &[(30, "Applied migration")]].concat())));
+    for incidental in ["Watch ended with an error", "New leader elected: b", "Failed to list widgets"] {
+        assert!(passes(&log(&[&competes[..], &[(30, incidental)]].concat())), "{incidental}");
+    }
     let stops = [lost, (21, "stopped leading"), competes[2], (30, "Serving metrics")];
     assert!(passes(&log(&stops)));
     assert!(passes(&log(&[&restart[..], &[(40, "Serving metrics")]].concat())));

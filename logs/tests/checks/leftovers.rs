@@ -2,7 +2,7 @@
 
 use fencepost_logs::{Field, Gap, LockNames, Options, Source, TimeSource, check};
 
-use crate::{application, overlaps, passes, report, try_check};
+use crate::{application, lines, overlaps, passes, report, try_check};
 
 /// Writes a hold of `a` from the first time to the last, and one of `b` between the other two.
 fn nested(times: [&str; 4]) -> String {
@@ -287,11 +287,6 @@ fn one_lost_line_does_not_rule_out_a_second_client() {
     assert!(report.blind_spots.concat().contains("--allow handovers"), "{:?}", report.blind_spots);
 }
 
-/// Writes a line for each second, thread and message.
-fn lines(events: &[(u32, &str, &str)]) -> String {
-    events.iter().map(|(at, thread, text)| format!("2025-03-04T09:00:{at:02}Z [{thread}] {text}\n")).collect()
-}
-
 #[test]
 fn a_pattern_does_not_take_a_refusal_for_a_grant() {
     for refusal in [
@@ -311,61 +306,6 @@ fn a_pattern_does_not_take_a_refusal_for_a_grant() {
         let pattern = r"lock (?<lock>\w+) .*?(?:(?<acquire>acquired)|(?<release>released))";
         assert!(passes(&try_check(log, |it| it.patterns = vec![pattern.to_owned()]).unwrap()), "{refusal}");
     }
-}
-
-#[test]
-fn a_line_without_a_pattern_may_show_a_second_holder() {
-    let during_hold_of_a = |thread, text| {
-        let log = lines(&[
-            (0, "b", "Obtained lock x"),
-            (1, "b", "Dropped lock x"),
-            (2, "b", "Obtained lock y"),
-            (3, "b", "Dropped lock y"),
-            (4, "a", "Obtained lock x"),
-            (5, thread, text),
-            (6, "a", "Dropped lock x"),
-        ]);
-        passes(&application(&log, |_| {}).unwrap())
-    };
-    for text in [
-        "Renewed lock x",
-        "Reacquired lock x",
-        "Stole lock x",
-        "Lock x expired, taking over",
-        "Obtained lock y and x",
-        "Seized lock x",
-        "Lock x is held by a dead worker, forcing it",
-        "Lock x is now held by b",
-        "Lock x passed to b",
-        "Ownership of x changed",
-        "Took over lock x after waiting 31s",
-        "Lock x busy for 31s, evicted a and continuing as owner",
-        "Tired of waiting for x, going ahead",
-        "Timed out waiting for lock x, proceeding",
-        "x is mine now",
-        "ERROR Lock x passed to b",
-        "Lock x is held by b",
-        "Finished waiting for lock x",
-        "Previous holder timed out, taking over",
-    ] {
-        assert!(!during_hold_of_a("b", text), "{text}");
-    }
-    for text in [
-        "Lock x is held by a",
-        "Checking lock x",
-        "Lock x busy",
-        "INFO c.e.LockService - Waiting for lock x",
-        "c.e.Locks : Lock x is busy - will retry",
-        "Lock x is held by a, retrying in 5s",
-        "Failed to get lock x, ttl=20s, backing off",
-        "Skipping x: already running",
-        "Couldn't lock x",
-        "Claimed 3 of x",
-    ] {
-        assert!(during_hold_of_a("b", text), "{text}");
-    }
-    assert!(during_hold_of_a("a", "Wrote 3 rows under lock x"));
-    assert!(during_hold_of_a("a", "Renewed lock x") && during_hold_of_a("watchdog", "Renewed lock x"));
 }
 
 /// Writes a CSV file of one lock with a record each second. An event is its host and its phrase.

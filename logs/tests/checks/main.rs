@@ -10,6 +10,7 @@ mod holders;
 mod leftovers;
 mod limits;
 mod readings;
+mod rivals;
 mod service;
 mod text;
 
@@ -61,4 +62,9 @@ fn overlaps(report: &Report) -> Vec<String> {
             format!("{} {} {}", client(it.older), client(it.newer), it.duration_ns.unwrap() / 1_000_000)
         })
         .collect()
+}
+
+/// Writes a line for each second, thread and message.
+fn lines(events: &[(u32, &str, &str)]) -> String {
+    events.iter().map(|(at, thread, text)| format!("2025-03-04T09:00:{at:02}Z [{thread}] {text}\n")).collect()
 }

@@ -7,7 +7,7 @@ mod work;
 
 use std::collections::{BTreeMap, BTreeSet};
 
-pub(super) use work::kind_of;
+pub(super) use work::{Kind, kind_of};
 
 /// What a message says about its writer.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -41,7 +41,7 @@ pub(super) struct Entry {
     pub(super) step: Step,
     pub(super) lock: Option<String>,
     /// For a line that is not about the election, a number that it shares with the lines that say the same.
-    pub(super) kind: Option<u64>,
+    pub(super) kind: Option<Kind>,
 }
 
 /// The ends of the holds in one file.

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::fmt;
 
-use super::election::{Ends, Entry, Step, kind_of};
+use super::election::{Ends, Entry, Kind, Step, kind_of};
 use super::frame::{Frame, unwrap};
 use super::line::Line;
 use super::{Fields, Reading, UNRELATED, monitor};
@@ -204,7 +204,7 @@ fn named_in_full<'w>(
 }
 
 /// Keeps a writer's entries few. Returns `false` if the next one would add nothing.
-fn make_room(entries: &mut Vec<Entry>, step: Step, lock: Option<&String>, kind: Option<u64>) -> bool {
+fn make_room(entries: &mut Vec<Entry>, step: Step, lock: Option<&String>, kind: Option<Kind>) -> bool {
     /// The number of entries that are searched for lines of the same kind.
     const RECENT: usize = 64;
     if kind.is_none() {

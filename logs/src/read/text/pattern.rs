@@ -11,7 +11,7 @@ use crate::error::{Error, Result};
 use crate::options::{Field, Options};
 use crate::pattern::pattern;
 use crate::read::datum::{Datum, lookup, summary};
-use crate::read::meaning::{Meaning, Part, is_known, is_requested};
+use crate::read::meaning::{Meaning, Part, is_known, is_level, is_requested};
 use crate::read::phrase::{is_denied, mentions, suggests_operation};
 
 /// Groups whose name, rather than their text, gives a field.
@@ -62,8 +62,9 @@ impl Seen {
             return false;
         }
         // Without a match, the header is taken to end at the last separator or level before any name of a held lock.
+        let words = pattern!(r"\]| [-:|] |(?-u:\b)[A-Z]{3,}(?-u:\b)").find_iter(message);
         let separators =
-            pattern!(r"\]| [-:|] |(?-u:\b)(?:DEBUG|INFO|WARN|WARNING|ERROR)(?-u:\b)").find_iter(message);
+            words.filter(|it| !it.as_str().starts_with(char::is_uppercase) || is_level(it.as_str()));
         let end = separators.map(|it| it.end()).take_while(|&end| !mentions(&message[..end], is_held)).last();
         let (header, sentence) = message.split_at(end.unwrap_or(0));
         let parts = line.writer(header);

@@ -1,40 +1,55 @@
 //! Judges what a client says about a lock that another client holds.
 //!
-//! No list of verbs has every way to report a takeover. So the line counts as understood only if each of its clauses is
-//! one that a waiter would write.
+//! No list of verbs has every way to report a takeover, so a line is suspect unless it shows that the client is waiting.
+//! What a refused client does next is just as open-ended, so after a refusal only a clause that goes ahead is suspect.
 
 use crate::pattern::pattern;
 use crate::read::phrase::{ATTEMPTS, FAILURE, NOUNS, UNKNOWN, words};
 
-/// Returns `true` unless a sentence that names the lock is about something else, or about waiting and nothing else.
+/// Returns `true` unless a sentence that names the lock is about something else, or about waiting for it.
 pub(super) fn may_take_over(sentence: &str) -> bool {
     let all = words(sentence);
     let has = |list: &[&str]| all.iter().any(|word| list.contains(&&**word));
     // A lock is often named after the data that it protects.
-    if !(has(NOUNS) || has(&["ownership", "owner"]) || is_waiting(sentence)) {
+    if !(has(NOUNS) || has(&["ownership", "owner", "critical", "exclusive"]) || is_waiting(sentence)) {
         return false;
     }
-    let mut clauses = pattern!(r"[,;.!] | (?:and|but|so|then|-) ").split(sentence);
-    // `Checking the lock` only announces an attempt, unlike `proceeding` after a refusal.
-    let is_attempt = |clause: &str| words(clause).iter().any(|word| word.ends_with("ing"));
-    let starts_as_waiter = clauses.next().is_some_and(|it| is_waiting(it) || is_attempt(it));
-    let is_only_fields =
-        |clause: &str| clause.split(' ').all(|it| it.contains('=') || it.contains(char::is_numeric));
-    let is_waiter = starts_as_waiter && clauses.all(|it| is_waiting(it) || is_only_fields(it));
+    let clauses = Vec::from_iter(pattern!(r"[,;.!:] | \(| (?:and|but|so|then|-) ").split(sentence));
+    // `Checking the lock` only announces an attempt.
+    let is_attempt = words(clauses[0]).iter().any(|word| word.ends_with("ing"));
+    let is_waiter = is_attempt || is_waiting(sentence);
+    // These contain a waiter's word, and yet say the opposite.
+    let ends_wait = pattern!(
+        "(?i)now (?:held|owned)|(?:finished|done|stopped|no longer) wait|failing open|force.acquir|\
+         (?:ignor|bypass|break|remov|overr)[a-z]+ (?:(?:the|stale|old|existing|expired) )*(?:lock|lease)"
+    );
     !is_waiter
-        || has(&["anyway", "regardless", "without", "finished", "longer", "me", "myself"])
-        || pattern!("(?i)now (?:held|owned)").is_match(sentence)
+        || clauses.iter().any(|clause| goes_ahead(clause) && !is_waiting(clause))
+        || has(&["anyway", "regardless", "despite", "without", "me", "myself"])
+        || ends_wait.is_match(sentence)
 }
 
-/// Returns `true` if a clause reports an attempt, a refusal, the state of the holder, or what a refused client does next.
-fn is_waiting(clause: &str) -> bool {
+/// Returns `true` if a text reports an attempt, a refusal, the state of the holder, or that the client backs off.
+fn is_waiting(text: &str) -> bool {
     let is_known = pattern!(
-        "^(?:abort|already|another|attempt|back|defer|exit|expires|giv|held|holder|later|left|need|next|noth|owned|\
-         paus|poll|postpon|queue|remain|requeu|resched|retr|return|skip|sleep|someone|stand|still|timed|unavailable|until|wait)\
+        "^(?:abort|already|another|attempt|back|block|cancel|conflict|conten[dt]|defer|exist|exit|expires|giv|held|holder|\
+         later|left|need|next|noth|occupied|owned|paus|pending|poll|postpon|queue|remain|request|requeu|resched|retr|return|\
+         skip|sleep|someone|stand|status|still|timed|unavailable|until|wait)\
          |^(?:about|no|other|t|try|use|will)$"
     );
     let lists = [ATTEMPTS, FAILURE, UNKNOWN];
-    words(clause)
-        .iter()
-        .any(|word| is_known.is_match(word) || lists.iter().any(|list| list.contains(&&**word)))
+    let is_listed =
+        |word: &String| is_known.is_match(word) || lists.iter().any(|list| list.contains(&&**word));
+    words(text).iter().any(is_listed) || pattern!("(?i)ttl (?:is|of) ").is_match(text)
+}
+
+/// Returns `true` if a clause says that the client removes the lock, disregards it, or starts the work.
+fn goes_ahead(clause: &str) -> bool {
+    let is_known = pattern!(
+        "^(?:break|broke|clean|clear|delet|destroy|evict|expir(?:ed|ing)|forc|kick|kill|preempt|purg|remov|replac|reset|revok|\
+         assum|claim|grab|hijack|overr|overw|promot|reclaim|recover|seiz|steal|tak(?:ing|eover)|\
+         bypass|carry|ignor|\
+         begin|continu|doing|enter|execut|go$|going|proceed|processing|resum|run(?:s|ning)?$|start|working|writing)"
+    );
+    words(clause).iter().any(|word| is_known.is_match(word))
 }

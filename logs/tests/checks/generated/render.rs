@@ -7,6 +7,7 @@ use proptest::sample::select;
 use serde_json::json;
 
 use super::{History, Hold, LEASE_MS, Log};
+use crate::rivals::WAITS;
 
 /// 2026-03-11T09:00:00Z. The longest history crosses the twelfth day of the month, after which no day could be a month.
 const START_MS: i64 = 1_773_219_600_000;
@@ -144,7 +145,7 @@ impl Layout {
             })
     }
 
-    fn lines(&self, hold: &Hold) -> Vec<Line> {
+    fn lines(&self, hold: &Hold, history: &History) -> Vec<Line> {
         let (lock, worker) = (LOCKS[hold.lock], format!("worker-{}", hold.thread));
         let line = |time, message: String| Line { time, host: hold.host, thread: worker.clone(), message };
         let mut lines = match self.program {
@@ -183,6 +184,12 @@ impl Layout {
             self.has_noise
                 .then(|| line(hold.from + 60, format!("Sent 12 invoices, next run at {}", utc(hold.until)))),
         );
+        // Another client asks for the lock in vain. The libraries have messages of their own for that.
+        if self.has_noise && matches!(self.program, Program::Own | Program::Async) {
+            let message = WAITS[hold.until as usize % WAITS.len()].replace("{}", lock);
+            let rival = history.holds.iter().find(|it| it.host != hold.host).expect("hosts take turns");
+            lines.push(Line { host: rival.host, ..line(hold.from + 90, message) });
+        }
         lines
     }
 
@@ -234,8 +241,12 @@ impl Layout {
         if self.time.1 == Shows::Clock && is_long {
             return Layout { time: TIMES[0], ..self.clone() }.render(history);
         }
-        let mut lines: Vec<Line> =
-            history.holds.iter().flat_map(|it| self.lines(it)).filter(|it| history.shows(it.time)).collect();
+        let mut lines: Vec<Line> = history
+            .holds
+            .iter()
+            .flat_map(|it| self.lines(it, history))
+            .filter(|it| history.shows(it.time))
+            .collect();
         match self.order {
             Order::Time => lines.sort_by_key(|it| it.time),
             Order::Host => lines.sort_by_key(|it| (it.host, it.time)),

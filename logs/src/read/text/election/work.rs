@@ -1,7 +1,8 @@
 //! Finds the processes that go on with a leader's work after they have lost the election.
 //!
 //! A restart or a new candidacy explains some lines after the loss, but not those that only leaders write. A process
-//! that competes again at once has not restarted, so it must also keep to what candidates write.
+//! that competes again at once has not restarted, so it must also keep to what candidates write, apart from the
+//! complaints that follow any outage.
 
 use std::collections::BTreeSet;
 use std::hash::BuildHasher;
@@ -26,13 +27,27 @@ enum Role {
     Looping(u64, Option<f64>),
 }
 
+/// The statement in the program that has written a line.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(in crate::read::text) struct Kind {
+    id: u64,
+    /// Whether it is a warning, or about the election or the connection to the API server.
+    is_incidental: bool,
+}
+
 /// Identifies what a line says by the place in the code that klog names, and by the first word after it.
-pub(in crate::read::text) fn kind_of(text: &str) -> u64 {
+pub(in crate::read::text) fn kind_of(text: &str) -> Kind {
     let place = pattern!(r"[A-Za-z_]+\.go:[0-9]+\]").find(text);
     let message = without_times(&text[place.map_or(0, |it| it.end())..]);
     let mut words = message.split(|it: char| it.is_whitespace() || it == '"');
     let word = words.find(|it| !it.is_empty() && it.chars().all(char::is_alphabetic) && !is_level(it));
-    FxBuildHasher.hash_one((place.map(|it| it.as_str()), word))
+    let incidental = pattern!(
+        r"(?:^| )[WE][0-9]{4} |(?:reflector|request|streamwatcher|trace)\.go:|(?i:warn|error|failed|new leader|current leader)"
+    );
+    Kind {
+        id: FxBuildHasher.hash_one((place.map(|it| it.as_str()), word)),
+        is_incidental: incidental.is_match(text),
+    }
 }
 
 /// Returns the lines of the ends after which a writer logged what otherwise only leaders do.
@@ -48,10 +63,12 @@ pub(super) fn disproved_ends(writers: &[Vec<Entry>], ends: &Ends) -> Vec<u64> {
         };
         kinds.insert(kind);
     }
-    let disproves = |(kind, time, role)| {
+    let disproves = |(kind, time, role): (Kind, _, _)| {
         let (line, until) = match role {
-            Role::Former(line, until) if of_leaders.contains(&kind) => (line, until),
-            Role::Looping(line, until) => (line, until),
+            Role::Former(line, until) | Role::Looping(line, until) if of_leaders.contains(&kind) => {
+                (line, until)
+            }
+            Role::Looping(line, until) if !kind.is_incidental => (line, until),
             _ => return None,
         };
         (is_well_after(time, until) && !of_candidates.contains(&kind)).then_some(line)
@@ -63,7 +80,7 @@ pub(super) fn disproved_ends(writers: &[Vec<Entry>], ends: &Ends) -> Vec<u64> {
 fn with_roles<'e>(
     entries: &'e [Entry],
     ends: &'e Ends,
-) -> impl Iterator<Item = (u64, Option<f64>, Role)> + 'e {
+) -> impl Iterator<Item = (Kind, Option<f64>, Role)> + 'e {
     let first = entries.iter().find(|it| it.kind.is_none());
     let has_led = first.is_some_and(|it| matches!(it.step, Step::Renew | Step::Fail));
     let mut role = if has_led { Role::Leader(None) } else { Role::Candidate };

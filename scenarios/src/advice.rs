@@ -5,3 +5,5 @@
 
 mod design;
 pub(crate) mod remedy;
+pub(crate) mod safeguards;
+mod trial;

@@ -74,7 +74,7 @@ pub(crate) mod kinds {
 pub(crate) mod judge {
     #[doc(hidden)]
     #[deprecated = "renamed to `ExpectationSource`"]
-    pub use crate::execution::judge::ExpectationSource as Expecter;
+    pub use crate::verdict::judge::ExpectationSource as Expecter;
 }
 
 pub(crate) mod second {

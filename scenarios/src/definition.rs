@@ -17,5 +17,6 @@ pub(crate) mod scenario;
 pub mod selection;
 pub(crate) mod setup;
 pub mod storage;
+pub(crate) mod subject;
 pub(crate) mod template;
 pub(crate) mod unused;

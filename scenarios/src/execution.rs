@@ -1,17 +1,13 @@
-//! Runs a scenario over its seeds, sums the results and judges them.
+//! Runs a scenario over its seeds, checks each run for safety and liveness, and sums the results.
 
 pub(crate) mod accepted;
 pub(crate) mod exit;
 mod fired;
 pub(crate) mod interval;
-pub mod judge;
+pub(crate) mod liveness;
 pub(crate) mod nodes;
 pub mod obstacle;
 mod recorded;
-pub(crate) mod recurrence;
-pub(crate) mod requirement;
 pub(crate) mod row;
 pub mod runner;
 pub mod second;
-pub mod trial;
-mod undersized;

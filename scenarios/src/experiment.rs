@@ -4,7 +4,9 @@ pub(crate) mod builder;
 pub(crate) mod ends;
 pub(crate) mod fitting;
 pub(crate) mod probe;
+pub(crate) mod recurrence;
 pub(crate) mod server_loss;
+pub(crate) mod undersized;
 
 use fencepost_models::catalogue::behaviour::has_lease;
 

@@ -1,6 +1,7 @@
 //! Finds, parses and edits scenario files.
 
 pub mod builtin;
+pub(crate) mod change;
 pub(crate) mod diagnostic;
 pub mod folder;
 mod migrate;

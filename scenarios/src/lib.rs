@@ -58,7 +58,7 @@ pub mod verdict;
 
 pub use batch::{hunt, matrix, review, shard, suite};
 pub use definition::{client, expectation, keys, measurement, parameters, selection, storage};
-pub use execution::{judge, obstacle, runner, second, trial};
+pub use execution::{obstacle, runner, second};
 pub use file::{builtin, folder, settings, sweep, vary};
 pub use output::{command_line, json, saved, whole_file};
 pub use syntax::{bound, escape, nearest, quantity};
@@ -93,4 +93,18 @@ pub mod internal;
 pub mod fault {
     pub use crate::definition::fault::*;
     pub use crate::file::written;
+}
+
+/// Evaluates expectations and requirements against results.
+pub mod judge {
+    pub use crate::compat::judge::*;
+    pub use crate::experiment::undersized::check_fault_sizes;
+    pub use crate::verdict::judge::{ExpectationSource, Failure, defer_to, exit, expectations, requirements};
+    pub use crate::verdict::requirement::{Requirement, RequirementError};
+}
+
+/// Tests a proposed fix by running a failing seed again with one change. A fix for one seed is evidence, not proof.
+pub mod trial {
+    pub use crate::file::change::Change;
+    pub use crate::verdict::trial::{Baseline, Goal, Outcome};
 }

@@ -11,7 +11,7 @@ use fencepost_models::client::lock::DataPlacement;
 
 use crate::definition::design::{Design, Test};
 use crate::execution::row::Verdict;
-use crate::execution::trial::Change;
+use crate::file::change::Change;
 use crate::syntax::quantity::written_duration;
 use crate::verdict::design::outcome::{FaultTest, Outcome};
 use crate::verdict::design::{Defect, Evidence};

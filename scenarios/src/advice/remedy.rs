@@ -17,8 +17,10 @@ use fencepost_models::internal::advice::Hazard;
 use fencepost_models::resources::fence;
 use fencepost_models::workload::Harm;
 
-use crate::execution::trial::{Change, Goal, Outcome};
+use crate::advice::safeguards::no_mistake;
+use crate::file::change::Change;
 use crate::syntax::distinct::distinct;
+use crate::verdict::trial::{Goal, Outcome};
 use crate::verdict::{Case, Stall, sound_fences};
 
 pub use cause::Cause;
@@ -54,6 +56,13 @@ pub fn goal(finding: Option<&Finding>) -> Goal {
 }
 
 impl Remedy {
+    /// Returns the changes that a review puts through its tests. A correct client is among them even if it failed this
+    /// seed, because it may have done so through an overlap that the design's fence makes harmless.
+    pub(crate) fn worth_reviewing(&self) -> Vec<Change> {
+        let clients = self.candidates.iter().filter(|it| matches!(it, Change::Lock(_)));
+        distinct(self.fixes.iter().chain(clients).cloned())
+    }
+
     /// Diagnoses `finding`, or the stall if there is none, and runs the seed again with each candidate. Returns
     /// `None` if nothing went wrong or the cause is unknown.
     pub fn of(case: &Case<'_>, finding: Option<&Finding>) -> Option<Remedy> {
@@ -62,7 +71,7 @@ impl Remedy {
             None => stall::diagnose(case)?,
         };
         // An application's mistake is the cause if the same seed is sound without it.
-        let mistake = case.mistake().map(|it| Diagnosis::new(Cause::Mistake(it)).set("mistake", "none"));
+        let mistake = case.mistake().map(|it| Diagnosis::new(Cause::Mistake(it)).with([no_mistake()]));
         let corrected = mistake.map(|it| Remedy::tested(case, it, goal(finding), stall.clone()));
         let corrected = corrected.filter(|it| !it.fixes.is_empty());
         Some(corrected.unwrap_or_else(|| Remedy::tested(case, diagnosis, goal(finding), stall)))

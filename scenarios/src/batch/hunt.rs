@@ -22,12 +22,10 @@ mod control;
 mod counterexample;
 mod effect;
 mod follow;
-mod late_renewal;
 mod merge;
 pub(super) mod messages;
 mod model;
 mod naming;
-mod nature;
 pub(super) mod oracle;
 mod panic;
 pub(super) mod paths;
@@ -58,10 +56,10 @@ use swarm::Swarm;
 use topology::Topology;
 use trial::Trial;
 
+pub use crate::verdict::nature::Nature;
 pub use counterexample::Counterexample;
 pub use merge::merge;
 pub use model::Allowance;
-pub use nature::Nature;
 pub use oracle::Property;
 pub use report::{Budget, Coverage, Finding, Report, SCHEMA, Settings};
 

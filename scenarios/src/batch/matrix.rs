@@ -6,8 +6,8 @@
 pub mod advice;
 mod cost;
 mod document;
-mod fit;
 mod plan;
+mod rating;
 mod search;
 
 use fencepost_checker::history::FenceMode;
@@ -31,9 +31,10 @@ use crate::syntax::distinct::distinct;
 use crate::syntax::lock_names;
 use crate::syntax::unknown_lock::Advice;
 
+pub use crate::definition::fault::families::{FAMILIES, Family};
+pub use crate::verdict::fit::{Cell, Fit};
 pub use cost::Cost;
 pub use document::{Document, SCHEMA};
-pub use fit::{Cell, Fit};
 pub use search::{Evidence, Search};
 
 /// The default number of seeds per cell.
@@ -44,72 +45,6 @@ pub const SEARCH_RUNS_PER_SEED: u64 = 4;
 
 /// The default budget of an efficiency lock: duplicate runs per fault in 10,000 jobs.
 pub const DUPLICATES: u64 = 10;
-
-/// A family of faults that violate one assumption.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Family {
-    /// The column heading.
-    pub name: &'static str,
-    /// The violated assumption.
-    pub assumption: &'static str,
-    /// The kinds of fault that violate it, on clients and on servers.
-    pub kinds: &'static [&'static str],
-    /// The scripted scenarios. Each covers some of the locks.
-    scenarios: &'static [&'static str],
-    /// Whether the family affects a lock's ratings.
-    pub counts: bool,
-}
-
-/// The fault families, in column order.
-pub const FAMILIES: &[Family] = &[
-    Family {
-        name: "pause",
-        kinds: &["pause"],
-        assumption: "no process is paused for longer than a lease",
-        scenarios: &["matrix-pause", "matrix-long-pause"],
-        counts: true,
-    },
-    Family {
-        name: "delay",
-        kinds: &["hold-message", "slow-link", "lose-packets"],
-        assumption: "no message is delayed for longer than a lease",
-        scenarios: &["matrix-delay", "matrix-long-delay", "matrix-delay-in-database"],
-        counts: true,
-    },
-    Family {
-        name: "clock",
-        kinds: &["clock-step", "clock-slew", "clock-strobe"],
-        assumption: "no clock jumps",
-        scenarios: &["matrix-clock"],
-        counts: true,
-    },
-    Family {
-        name: "crash",
-        kinds: &["terminate", "kill", "power-off"],
-        assumption: "no server loses a grant",
-        scenarios: &[
-            "matrix-crash",
-            "matrix-crash-of-the-leader",
-            "matrix-crash-of-the-primary",
-            "matrix-failover",
-        ],
-        counts: true,
-    },
-    Family {
-        name: "cut",
-        kinds: &["cut", "isolate", "flap", "partition"],
-        assumption: "clients, lock servers and the data can reach each other",
-        scenarios: &["matrix-cut"],
-        counts: true,
-    },
-    Family {
-        name: "disk",
-        kinds: &["lying-fsync", "power-off"],
-        assumption: "a disk keeps the writes that it has acknowledged",
-        scenarios: &["matrix-disk"],
-        counts: false,
-    },
-];
 
 const CONTENTION: &str = "matrix-contention";
 const DEATH: &str = "matrix-death";

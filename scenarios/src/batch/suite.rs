@@ -14,13 +14,13 @@ use crate::batch::shard::Shard;
 use crate::definition::scenario::{Row, Scenario};
 use crate::definition::selection::Selection;
 use crate::execution::exit::Exit;
-use crate::execution::judge::{self, Failure};
-use crate::execution::recurrence::{expectations_with_search, nearby_runs};
 use crate::execution::row::{Example, RowResult};
 use crate::execution::runner::{Options, Results, RunError, run_scenario};
+use crate::experiment::recurrence::{expectations_with_search, nearby_runs};
 use crate::file::builtin::{self, LoadError};
 use crate::file::folder::{Unreadable, files_below, is_path};
 use crate::output::command_line::{Program, STDIN};
+use crate::verdict::judge::{self, Failure};
 
 pub use designs::{DesignEntry, DesignOutcome, Whole, take_designs};
 pub use document::{Document, SCHEMA};

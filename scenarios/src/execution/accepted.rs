@@ -3,7 +3,7 @@
 use crate::definition::expectation::{Check, Count, Measure, Property};
 use crate::definition::reproduction::counts_failures;
 use crate::definition::scenario::{Row, Scenario};
-use crate::execution::requirement::{Limit, Requirement, Subject};
+use crate::definition::subject::Subject;
 
 /// The kinds of liveness failure that are accepted, ordered from fewest to most.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -33,17 +33,8 @@ impl Accepted {
         Accepted::by(expected.into_iter()).max(if is_unsafe { Accepted::Delays } else { Accepted::Nothing })
     }
 
-    /// Returns the failures for which the requirements set limits of their own.
-    pub fn by_requirements(required: &[Requirement]) -> Accepted {
-        // A lock can leak although every job finishes, so `jobs_unfinished=0` must not excuse that.
-        let forbids = |it: &Requirement| match (it.subject, it.limit) {
-            (Subject::Count(_), Limit::Total(total)) => total.holds(0) && !total.holds(1),
-            _ => false,
-        };
-        Accepted::by(required.iter().filter(|it| !forbids(it)).map(|it| it.subject))
-    }
-
-    fn by(subjects: impl Iterator<Item = Subject>) -> Accepted {
+    /// Returns the failures that a limit above zero on any of these provides for.
+    pub fn by(subjects: impl Iterator<Item = Subject>) -> Accepted {
         let accepted = subjects.map(|subject| match subject {
             Subject::Measure(Measure::StuckRuns)
             | Subject::Count(Count::Unfinished | Count::JobsUnfinished) => Accepted::Everything,
@@ -58,18 +49,6 @@ impl Accepted {
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    #[test]
-    fn forbidding_unfinished_work_excuses_no_stall() {
-        for (text, expected) in [
-            ("jobs_unfinished=0", Accepted::Nothing),
-            ("jobs_given_up<1", Accepted::Nothing),
-            ("jobs_unfinished<5", Accepted::Everything),
-            ("outage_max_ms<60000", Accepted::Delays),
-        ] {
-            assert_eq!(Accepted::by_requirements(&[Requirement::parse(text).unwrap()]), expected, "{text}");
-        }
-    }
 
     #[test]
     fn expecting_a_fence_to_work_excuses_no_stall() {

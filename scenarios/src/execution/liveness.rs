@@ -3,6 +3,8 @@
 //! A run fails if the lock does not serve its clients although no fault prevents it. An outage that a fault or the
 //! allowance accounts for is healthy, and so is a tick that a client skips because the lock is held.
 
+pub(crate) mod allowance;
+
 use std::collections::{BTreeMap, BTreeSet};
 
 use fencepost_checker::Analysis;
@@ -13,9 +15,9 @@ use fencepost_models::harness::run::RunOutput;
 use fencepost_models::workload::Pace;
 use fencepost_sim::RunEnd;
 
-use super::Verdict;
-use super::allowance::{allowance_ns, backoff_ns, idle_allowed_ns, longest_hold_ns, nanos, startup};
+use super::row::Verdict;
 use crate::execution::fired::last_activity_ns;
+use allowance::{allowance_ns, backoff_ns, idle_allowed_ns, longest_hold_ns, nanos, startup};
 
 /// The state of a run after its faults healed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

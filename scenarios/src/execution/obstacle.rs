@@ -13,8 +13,8 @@ use fencepost_sim::RunEnd;
 use fencepost_sim::fault::FaultKind;
 
 use crate::definition::fault::kinds::is_in_network;
-use crate::execution::row::allowance::longest_hold_ns;
-use crate::execution::row::liveness::end_of_work;
+use crate::execution::liveness::allowance::longest_hold_ns;
+use crate::execution::liveness::end_of_work;
 use crate::syntax::quantity::Kind;
 
 /// A possible cause of unfinished jobs.

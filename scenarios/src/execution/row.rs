@@ -1,9 +1,7 @@
 //! Aggregates the runs of one row.
 
-pub(crate) mod allowance;
 mod availability;
 mod linearizability;
-pub(crate) mod liveness;
 mod seed;
 mod share;
 mod tally;
@@ -27,14 +25,13 @@ use crate::execution::accepted::Accepted;
 use crate::execution::interval::Interval;
 use crate::execution::obstacle::Obstacle;
 
+pub use super::liveness::{Liveness, Recovery};
 use availability::AvailabilityTally;
 pub use availability::Reading;
 pub use linearizability::{LinearizabilityCounts, LinearizabilityTally};
-pub use liveness::{Liveness, Recovery};
 pub use seed::SeedResult;
 pub use share::Share;
 pub use tally::{Example, Tally};
-pub(crate) use verdict::Undersized;
 pub use verdict::Verdict;
 
 /// The results of one row, aggregated in seed order.
@@ -46,13 +43,13 @@ pub struct RowResult {
     pub faults: Vec<Strikes>,
     /// Whether a verdict requires a fault to fire: `false` for a control, the baseline of a sweep and a scenario
     /// without faults.
-    needs_fault: bool,
+    pub(crate) needs_fault: bool,
     /// The index of the first fault that is meant for this row, but cannot fire in it.
-    impossible_fault: Option<usize>,
+    pub(crate) impossible_fault: Option<usize>,
     /// The index of the first fault that fires with a length or a size of zero.
-    empty_fault: Option<usize>,
+    pub(crate) empty_fault: Option<usize>,
     /// The event that a setting schedules, until a run has shown it while there was work to do.
-    pending_event: Option<ScheduledEvent>,
+    pub(crate) pending_event: Option<ScheduledEvent>,
     /// The verdicts of the linearizability checker.
     pub linearizability: LinearizabilityTally,
     /// The number of seeds run.
@@ -84,24 +81,24 @@ pub struct RowResult {
     /// The number of seeds that violated each guarantee.
     breaches: [u64; Promise::ALL.len()],
     /// Runs in which a fault fired, or all runs if the row needs no fault.
-    relevant_runs: u64,
+    pub(crate) relevant_runs: u64,
     /// Relevant runs that did not hit the time limit.
-    complete_runs: u64,
+    pub(crate) complete_runs: u64,
     /// Runs whose [`Liveness::verdict`] is a failure.
     pub liveness_failures: u64,
     /// Runs that left work undone without being a liveness failure.
     pub(crate) unfinished_runs: u64,
     /// The liveness failures that the file expects.
-    expected: Accepted,
+    pub(crate) expected: Accepted,
     /// The liveness failures that the requirements judge by limits of their own.
     pub(crate) required: Accepted,
     /// Whether the file has an expectation on availability.
     has_bounds: bool,
     /// Whether a real holder was paused beyond its lease.
-    has_expired_lease: bool,
+    pub(crate) has_expired_lease: bool,
     /// The finding that the fault is too small for the lease, if that was checked.
     pub(crate) undersized: Option<Undersized>,
-    availability: AvailabilityTally,
+    pub(crate) availability: AvailabilityTally,
     /// Runs that hit the time limit.
     #[doc(alias = "timed_out")]
     pub cut_off: u64,
@@ -135,6 +132,15 @@ pub struct RowResult {
     /// Simulated time over all seeds, in nanoseconds.
     pub simulated_ns: u64,
     digests: Vec<u8>,
+}
+
+/// A fault that is too small for the lease.
+#[derive(Clone, Debug)]
+pub(crate) struct Undersized {
+    /// Whether the row keeps its verdicts, because the size is the one that the user or the scenario meant to test.
+    pub is_judged: bool,
+    /// A clause that states the sizes and the remedy.
+    pub reason: String,
 }
 
 impl RowResult {
@@ -383,7 +389,7 @@ fn is_blamed(party: Party, analysis: &Analysis) -> bool {
 }
 
 /// Converts a party to the checker's type.
-pub(super) fn party_of(party: Party) -> Blamed {
+pub(crate) fn party_of(party: Party) -> Blamed {
     match party {
         Party::Service => Blamed::Service,
         Party::Token => Blamed::Token,

@@ -20,9 +20,9 @@ use crate::definition::selection::Selection;
 use crate::definition::unused::is_empty;
 use crate::execution::exit::Exit;
 use crate::execution::fired::{fired_in_time, hit_only_idle_nodes};
+use crate::execution::liveness::allowance::allowance_ns;
+use crate::execution::liveness::end_of_work;
 use crate::execution::obstacle::{Obstacle, holds_back_client};
-use crate::execution::row::allowance::allowance_ns;
-use crate::execution::row::liveness::end_of_work;
 use crate::execution::row::{Liveness, RowResult, SeedResult};
 
 /// Execution options for [`run_scenario`].
@@ -222,7 +222,7 @@ pub fn run_with_liveness(config: &RunConfig) -> Result<(SeedResult, Liveness), C
 }
 
 /// Runs once with both checkers. Returns `None` if `stop` is set before the result is complete.
-pub(super) fn run_and_cross_check(
+pub(crate) fn run_and_cross_check(
     config: &RunConfig,
     stop: Option<&'static AtomicBool>,
 ) -> Result<Option<(Liveness, SeedResult, linearizability::Linearizability)>, Contradiction> {
@@ -266,7 +266,7 @@ fn entries_until<'a>(output: &'a RunOutput, stop: Option<&AtomicBool>) -> impl I
     output.entries.iter().take_while(move |_| !is_set(stop))
 }
 
-pub(super) fn is_set(stop: Option<&AtomicBool>) -> bool {
+pub(crate) fn is_set(stop: Option<&AtomicBool>) -> bool {
     stop.is_some_and(|stop| stop.load(Ordering::Relaxed))
 }
 

@@ -9,10 +9,10 @@ use crate::definition::expectation::{Check, Measure, Property};
 use crate::definition::neighbourhood::{SEEDS, SHIFTED, STRETCHED};
 use crate::definition::reproduction::Fixed;
 use crate::definition::scenario::{Row, Scenario};
-use crate::execution::judge::{self, ExpectationSource, Failure};
-use crate::execution::requirement::Requirement;
 use crate::execution::row::{Example, RowResult, party_of};
 use crate::execution::runner::{Options, Results, RunError, is_set, run_and_cross_check};
+use crate::verdict::judge::{self, ExpectationSource, Failure};
+use crate::verdict::requirement::Requirement;
 
 /// Returns the seeds to search after a row's own.
 fn seeds(scenario: &Scenario, row: Row, own: u64) -> Vec<Range<u64>> {

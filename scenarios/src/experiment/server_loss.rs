@@ -182,7 +182,7 @@ pub(crate) fn losses(design: &Design, probe: &Probe) -> Result<Vec<Form>> {
 /// Returns the scenario with two jobs for each client, whatever load the team has set. Waiters that are blocked on a dead
 /// connection show as an outage only once the holder has no more jobs. Their second job ends that outage.
 fn near_the_end(mut experiment: Experiment) -> Result<Experiment> {
-    experiment.scenario.set("jobs=2")?;
+    experiment.scenario.set_to("jobs", Span::exactly(2))?;
     Ok(experiment)
 }
 

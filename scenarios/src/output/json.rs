@@ -23,10 +23,10 @@ use crate::definition::parameters::{Parameter, Parameters};
 use crate::definition::scenario::{Scenario, fence_name};
 use crate::execution::exit::Exit;
 use crate::execution::interval::Interval;
-use crate::execution::judge::{ExpectationSource, Failure};
 use crate::execution::row::{Example, LinearizabilityTally, RowResult, Verdict};
 use crate::execution::runner::Results;
 use crate::output::command_line::{self, Program};
+use crate::verdict::judge::{ExpectationSource, Failure};
 use crate::verdict::{Basis, Claim, Verdicts};
 
 /// Name and version of the format.

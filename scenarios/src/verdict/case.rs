@@ -16,11 +16,11 @@ use fencepost_sim::fault::FaultKind;
 use crate::definition::fault::kinds;
 use crate::definition::fault::scene::Scene;
 use crate::definition::scenario::Row;
+use crate::execution::liveness::allowance::startup;
 use crate::execution::nodes;
-use crate::execution::row::allowance::startup;
 use crate::execution::row::{Liveness, Recovery, Verdict};
-use crate::execution::trial::{Baseline, Change};
 use crate::verdict::safeguards::Safeguards;
+use crate::verdict::trial::Baseline;
 
 /// A checked history and, if it is known, the simulation that produced it.
 #[derive(Clone, Copy, Debug)]
@@ -250,13 +250,8 @@ impl<'a> Case<'a> {
         })
     }
 
-    /// Returns a change for each setting that could prevent a hazard, and does not.
-    pub(crate) fn against(&self, hazard: Hazard) -> Vec<Change> {
-        self.safeguards().map(|it| it.against(hazard)).unwrap_or_default()
-    }
-
     pub(crate) fn is_exposed_to(&self, hazard: Hazard) -> bool {
-        !self.against(hazard).is_empty()
+        self.safeguards().is_some_and(|it| it.is_exposed_to(hazard))
     }
 
     /// Returns `true` if a grant counts only once a replica has it.

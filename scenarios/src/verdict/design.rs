@@ -7,6 +7,7 @@ pub(crate) mod server_loss;
 use fencepost_models::client::lock::DataPlacement;
 
 use super::progress::LONG_OUTAGE_NS;
+use super::safeguards::WriteLoss;
 use super::{Claim, has_failed, sound_fences, stuck_runs};
 use crate::definition::design::Test;
 use crate::definition::design::{Design, server_of};
@@ -175,8 +176,8 @@ impl<'a> Evidence<'a> {
                 && design.max_outage_ns().is_some_and(|ns| it.ns <= ns)
         };
         let has_long_outage = self.outages().any(|(_, it)| design.is_exceeded_by(it));
-        let durability = design.durability_fixes();
-        let is_untested = durability.as_ref().is_some_and(Vec::is_empty)
+        let write_loss = design.write_loss();
+        let is_untested = write_loss == Some(WriteLoss::Unavoidable)
             || self.any(|it| matches!(it, Outcome::Inconclusive(_)))
             || self.has_unmeasured_outage() && !has_long_outage
             || matches!(searched.hunt, None | Some(Exit::Inconclusive | Exit::Interrupted))
@@ -188,9 +189,9 @@ impl<'a> Evidence<'a> {
             (Defect::Stalls, searched.has_stall && !self.is_broken_at_rest()),
             (Defect::LongOutage, has_long_outage),
             (Defect::BadTokens, self.has_bad_tokens()),
-            (Defect::BlindRetries, !design.retry_fixes().is_empty()),
+            (Defect::BlindRetries, !design.blind_retries().is_empty()),
             (Defect::Unfenced, self.has_overlaps() && !is_fenced(design.row())),
-            (Defect::LossyStorage, durability.is_some_and(|it| !it.is_empty())),
+            (Defect::LossyStorage, write_loss.is_some_and(|it| it != WriteLoss::Unavoidable)),
             (Defect::MarginalOutage, self.outages().any(is_marginal)),
             (Defect::Untested, is_untested),
             (Defect::InternalError, searched.hunt == Some(Exit::OurFault)),
@@ -325,7 +326,7 @@ impl<'a> Evidence<'a> {
                 (is_colocated || design.relies_on_tokens())
                     && self.faults.iter().any(FaultTest::lacks_replica),
             ),
-            (Condition::DurableStorage, is_exposed && design.durability_fixes().is_none()),
+            (Condition::DurableStorage, is_exposed && design.write_loss().is_none()),
             (Condition::SeparateStorage, design.storage().is_none() && server_of(lock).is_some()),
             (Condition::OutageAccepted, design.max_outage_ns().is_none() && self.outage.is_some_and(is_long)),
             (Condition::NoServerLoss, needs_every_server),

@@ -3,9 +3,9 @@
 use fencepost_checker::history::FenceMode;
 use fencepost_models::client::lock::{DataPlacement, LockInfo};
 
-use super::{CONTENTION, FAMILIES, Family, Matrix};
+use super::{Basis, is_broken};
+use crate::definition::fault::families::FAMILIES;
 use crate::execution::row::{RowResult, Verdict};
-use crate::verdict::{Basis, is_broken};
 
 /// The result of one lock under one fault family.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -28,7 +28,7 @@ pub enum Cell {
 
 impl Cell {
     /// Derives the cell from the last fence that its search tried.
-    pub(super) fn of(basis: Basis, fence: FenceMode, has_service_failed: bool) -> Cell {
+    pub(crate) fn of(basis: Basis, fence: FenceMode, has_service_failed: bool) -> Cell {
         match basis {
             Basis::Corrupted => Cell::Failed,
             Basis::NoAnomaly | Basis::SharedStore => Cell::Held,
@@ -59,6 +59,17 @@ pub struct Fit {
 }
 
 impl Fit {
+    /// Rates a lock. `contention` is its row without any fault.
+    pub(crate) fn new(
+        lock: &'static LockInfo,
+        cells: Vec<Cell>,
+        duplicates: Option<f64>,
+        contention: Option<&RowResult>,
+    ) -> Fit {
+        let duplicates = if contention.is_some_and(is_broken) { Some(f64::INFINITY) } else { duplicates };
+        Fit { lock, cells, duplicates }
+    }
+
     /// Returns `true` if the lock failed, or let no job finish, although no fault was injected.
     pub fn fails_without_fault(&self) -> bool {
         self.duplicates == Some(f64::INFINITY)
@@ -125,37 +136,5 @@ impl Fit {
     /// Returns `true` if one fault causes at most `duplicates_max` duplicate runs.
     pub fn is_for_efficiency(&self, duplicates_max: u64) -> bool {
         self.duplicates.is_some_and(|duplicates| duplicates <= duplicates_max as f64)
-    }
-}
-
-impl Matrix {
-    /// Rates every lock, in row order.
-    pub fn fits(&self) -> Vec<Fit> {
-        self.locks.iter().map(|lock| self.fit(lock)).collect()
-    }
-
-    fn fit(&self, lock: &'static LockInfo) -> Fit {
-        let counted = FAMILIES.iter().filter(|family| family.counts);
-        let duplicates = counted.filter_map(|family| self.duplicates(lock, family)).reduce(f64::max);
-        let cells = FAMILIES.iter().map(|family| self.cell(lock, family)).collect();
-        let is_broken = self.row_in(CONTENTION, lock).is_some_and(is_broken);
-        Fit { lock, cells, duplicates: if is_broken { Some(f64::INFINITY) } else { duplicates } }
-    }
-
-    /// Returns the scripted rows of a lock under a fault family.
-    pub fn rows(&self, lock: &'static LockInfo, family: &Family) -> impl Iterator<Item = &RowResult> {
-        let of_family =
-            self.parts.iter().filter(|it| it.part.family.is_some_and(|its| its.name == family.name));
-        of_family.flat_map(|it| &it.results.rows).filter(move |row| row.row.lock == lock)
-    }
-
-    fn cell(&self, lock: &'static LockInfo, family: &Family) -> Cell {
-        let unsearched = if self.interrupted { Cell::Unknown } else { Cell::NotThere };
-        self.search(lock, family, false).map_or(unsearched, |search| search.cell)
-    }
-
-    /// Returns the duplicate runs per fault under the `idempotency` fence, where they only waste work.
-    fn duplicates(&self, lock: &'static LockInfo, family: &Family) -> Option<f64> {
-        self.rows(lock, family).find(|row| row.row.fence == FenceMode::Idempotency)?.duplicates_per_fault()
     }
 }

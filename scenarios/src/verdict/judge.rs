@@ -5,14 +5,9 @@ use crate::definition::scenario::{Row, Scenario, fence_name};
 use crate::execution::accepted::Accepted;
 use crate::execution::exit::Exit;
 use crate::execution::interval::Interval;
-use crate::execution::requirement::{Compliance, Limit};
 use crate::execution::row::{Example, Reading, RowResult};
 use crate::execution::runner::Results;
-
-pub use crate::execution::requirement::{Requirement, RequirementError};
-pub use crate::execution::undersized::check_fault_sizes;
-
-pub use crate::compat::judge::*;
+use crate::verdict::requirement::{Compliance, Limit, Requirement};
 
 /// An expectation or requirement that failed or is undecided.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -98,7 +93,7 @@ fn stalled(row: &RowResult, by: ExpectationSource) -> Failure {
     })
 }
 
-pub(super) fn unmet(row: &RowResult, requirement: &Requirement, by: ExpectationSource) -> Option<Failure> {
+pub(crate) fn unmet(row: &RowResult, requirement: &Requirement, by: ExpectationSource) -> Option<Failure> {
     let reading = requirement.subject.read(row);
     let outcome = reading.map_or(Compliance::Undecided, |reading| requirement.outcome(reading, row.seeds));
     let found = match (reading, requirement.limit) {
@@ -142,7 +137,7 @@ pub fn exit(results: &Results, failures: &[Failure]) -> Exit {
     }
 }
 
-pub(super) fn failure(row: &RowResult, check: &Check, by: ExpectationSource) -> Option<Failure> {
+pub(crate) fn failure(row: &RowResult, check: &Check, by: ExpectationSource) -> Option<Failure> {
     let (holds, found, example) = match check {
         Check::Count(count, comparison) => {
             let tally = row.tally(*count);

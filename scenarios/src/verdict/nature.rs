@@ -1,19 +1,19 @@
 //! Separates the defects of a lock from the limits that every correct lock of its kind has.
 //!
-//! The blame and the faults of a run decide. A [control](super::control) can then overturn the result.
+//! The blame and the faults of a run decide. A hunt can then overturn the result with a control run.
+
+mod late_renewal;
 
 use fencepost_checker::Finding;
 use fencepost_checker::analysis::Promise;
 use fencepost_checker::finding::{Assumption, Blame, ClientBug, ServiceFault};
-use fencepost_checker::history::EndCause;
+use fencepost_checker::history::{EndCause, Entry};
 use fencepost_models::catalogue::behaviour::has_lease;
 use fencepost_models::client::lock::ClientMisuse;
 use fencepost_models::harness::config::RunConfig;
 use fencepost_sim::fault::{Fault, FaultKind};
 use serde::{Deserialize, Serialize};
 
-use super::late_renewal;
-use super::violation::Run;
 use crate::definition::fault::scene::is_client;
 
 /// The answer to whether a correct lock would avoid a finding.
@@ -28,8 +28,8 @@ pub enum Nature {
 }
 
 /// Returns the nature that a finding has in this run.
-pub(super) fn of_finding(run: Run<'_>, finding: &Finding) -> Nature {
-    let (config, &Finding { blame, assumption, older, newer, .. }) = (run.config, finding);
+pub(crate) fn of_finding(config: &RunConfig, entries: &[Entry], finding: &Finding) -> Nature {
+    let Finding { blame, assumption, older, newer, .. } = *finding;
     match blame {
         Blame::ClientBug { bug: ClientBug::Token(_), .. } if !config.trusts_disks() => Nature::Inherent,
         Blame::ClientBug { .. } | Blame::Unexplained => Nature::Defect,
@@ -41,7 +41,7 @@ pub(super) fn of_finding(run: Run<'_>, finding: &Finding) -> Nature {
         // A service ends the session of a client that it cannot tell from a dead one.
         Blame::Holder | Blame::Service(ServiceFault::EarlyEnd(EndCause::Evicted)) => Nature::Inherent,
         Blame::Service(ServiceFault::EarlyEnd(EndCause::Expired) | ServiceFault::FalseOk)
-            if late_renewal::explains(config, run.entries, |hold| [older, newer].contains(&Some(hold))) =>
+            if late_renewal::explains(config, entries, |hold| [older, newer].contains(&Some(hold))) =>
         {
             Nature::Inherent
         }
@@ -50,15 +50,15 @@ pub(super) fn of_finding(run: Run<'_>, finding: &Finding) -> Nature {
 }
 
 /// Returns the nature that a particular broken guarantee has in this run.
-pub(super) fn of_promise(run: Run<'_>, promise: Promise) -> Nature {
+pub(crate) fn of_promise(config: &RunConfig, entries: &[Entry], promise: Promise) -> Nature {
     let is_excused = matches!(promise, Promise::Tenure | Promise::Truth)
-        && late_renewal::explains(run.config, run.entries, |_| true);
-    if is_excused { Nature::Inherent } else { of_breach(run.config) }
+        && late_renewal::explains(config, entries, |_| true);
+    if is_excused { Nature::Inherent } else { of_breach(config) }
 }
 
 /// Returns the nature of a broken guarantee. A service must keep its guarantees whatever happens to its clients, except
 /// that a client which times a lease needs a monotonic clock that runs true.
-pub(super) fn of_breach(config: &RunConfig) -> Nature {
+pub(crate) fn of_breach(config: &RunConfig) -> Nature {
     if config.faults.iter().any(|it| is_in_service(it) || changes_rate(it)) {
         Nature::Inherent
     } else {
@@ -67,12 +67,12 @@ pub(super) fn of_breach(config: &RunConfig) -> Nature {
 }
 
 /// Returns the nature of a livelock. No job can finish if it outlasts a lease that is not renewed.
-pub(super) fn of_livelock(config: &RunConfig) -> Nature {
+pub(crate) fn of_livelock(config: &RunConfig) -> Nature {
     let is_outlasted = config.renew_every().is_none() && *config.work.end() + config.timeout >= config.lease;
     if is_outlasted && has_lease(config.lock) { Nature::Inherent } else { Nature::Defect }
 }
 
-pub(super) fn is_in_service(fault: &Fault) -> bool {
+pub(crate) fn is_in_service(fault: &Fault) -> bool {
     !is_client(&fault.target) && !fault.what.other().is_some_and(is_client)
 }
 

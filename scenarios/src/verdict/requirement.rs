@@ -4,7 +4,9 @@ use std::fmt;
 
 use thiserror::Error;
 
-use crate::definition::expectation::{Comparison, Count, Measure, Property, Relation};
+use crate::definition::expectation::{Comparison, Measure, Relation};
+use crate::definition::subject::Subject;
+use crate::execution::accepted::Accepted;
 use crate::execution::interval::Interval;
 use crate::execution::row::{Reading, RowResult};
 use crate::syntax::nearest::did_you_mean;
@@ -16,33 +18,7 @@ pub struct Requirement {
     pub(crate) limit: Limit,
 }
 
-/// The quantity that a requirement limits.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Subject {
-    Count(Count),
-    Measure(Measure),
-}
-
 impl Subject {
-    fn all() -> impl Iterator<Item = Subject> + Clone {
-        let counts = Count::ALL.iter().copied().map(Subject::Count);
-        counts.chain(Measure::ALL.iter().copied().map(Subject::Measure))
-    }
-
-    pub(crate) fn name(self) -> &'static str {
-        match self {
-            Subject::Count(count) => count.name(),
-            Subject::Measure(measure) => measure.name(),
-        }
-    }
-
-    pub(crate) fn property(self) -> Property {
-        match self {
-            Subject::Count(count) => count.property(),
-            Subject::Measure(_) => Property::Liveness,
-        }
-    }
-
     /// Returns the value in a row, or `None` if it was not measured.
     pub(crate) fn read(self, row: &RowResult) -> Option<Reading> {
         match self {
@@ -177,6 +153,18 @@ impl Requirement {
     }
 }
 
+impl Accepted {
+    /// Returns the failures for which the requirements set limits of their own.
+    pub fn by_requirements(required: &[Requirement]) -> Accepted {
+        // A lock can leak although every job finishes, so `jobs_unfinished=0` must not excuse that.
+        let forbids = |it: &Requirement| match (it.subject, it.limit) {
+            (Subject::Count(_), Limit::Total(total)) => total.holds(0) && !total.holds(1),
+            _ => false,
+        };
+        Accepted::by(required.iter().filter(|it| !forbids(it)).map(|it| it.subject))
+    }
+}
+
 impl fmt::Display for Requirement {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let equals = matches!(self.limit, Limit::Total(Comparison { relation: Relation::Equal, .. }));
@@ -234,6 +222,18 @@ impl RateLimit {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn forbidding_unfinished_work_excuses_no_stall() {
+        for (text, expected) in [
+            ("jobs_unfinished=0", Accepted::Nothing),
+            ("jobs_given_up<1", Accepted::Nothing),
+            ("jobs_unfinished<5", Accepted::Everything),
+            ("outage_max_ms<60000", Accepted::Delays),
+        ] {
+            assert_eq!(Accepted::by_requirements(&[Requirement::parse(text).unwrap()]), expected, "{text}");
+        }
+    }
 
     #[test]
     fn parses_and_formats() {

@@ -1,6 +1,5 @@
 //! The verdicts of a row on mutual exclusion, data and liveness.
 
-use super::RowResult;
 use crate::definition::expectation::Count;
 use crate::definition::fault::kinds::precondition;
 use crate::definition::fault::strike::{Strikes, can_strike};
@@ -8,41 +7,10 @@ use crate::definition::fault::telling::in_words;
 use crate::definition::parameters::Origin;
 use crate::definition::scenario::Scenario;
 use crate::execution::accepted::Accepted;
+use crate::execution::row::{RowResult, Verdict};
 
 /// The anomalies that corrupt the final ledger.
 const DATA_ANOMALIES: [Count; 3] = [Count::LostDebits, Count::DoubleDebits, Count::PhantomDebits];
-
-/// The verdict on one property.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, serde::Serialize)]
-#[serde(rename_all = "kebab-case")]
-pub enum Verdict {
-    /// The property held.
-    Pass,
-    /// The property was violated.
-    Fail,
-    /// The runs did not test the property.
-    Unknown,
-}
-
-impl Verdict {
-    /// Returns the serialized name.
-    pub const fn name(self) -> &'static str {
-        match self {
-            Verdict::Pass => "pass",
-            Verdict::Fail => "fail",
-            Verdict::Unknown => "unknown",
-        }
-    }
-}
-
-/// A fault that is too small for the lease.
-#[derive(Clone, Debug)]
-pub(crate) struct Undersized {
-    /// Whether the row keeps its verdicts, because the size is the one that the user or the scenario meant to test.
-    pub is_judged: bool,
-    /// A clause that states the sizes and the remedy.
-    pub reason: String,
-}
 
 impl RowResult {
     /// Returns `true` if a longer lease has made the built-in fault too small to matter, which is inconclusive.
@@ -182,7 +150,7 @@ impl RowResult {
         self.verdict(&DATA_ANOMALIES, self.data_known && self.writes_applied > 0)
     }
 
-    /// Returns the worst [verdict on the liveness](super::Liveness::verdict) of a run.
+    /// Returns the worst [verdict on the liveness](crate::Liveness::verdict) of a run.
     pub fn liveness(&self) -> Verdict {
         match self.liveness_failures {
             0 if self.operations == 0 || self.lacks_fault() => Verdict::Unknown,

@@ -7,9 +7,6 @@ use fencepost_models::internal::advice::{self, Hazard};
 
 use crate::definition::design::Design;
 use crate::definition::parameters::{Parameter, Parameters};
-use crate::execution::trial::Change;
-use crate::syntax::distinct::distinct;
-use crate::syntax::quantity::written_duration;
 
 /// The settings of one lock, as a defence against hazards.
 #[derive(Clone, Copy, Debug)]
@@ -29,16 +26,19 @@ impl<'a> Safeguards<'a> {
         })
     }
 
-    /// Returns a change for each setting that does not prevent the hazard, but could.
-    pub(crate) fn against(self, hazard: Hazard) -> Vec<Change> {
+    /// Returns each setting that does not prevent the hazard but could, with the value that would.
+    pub(crate) fn unsafe_settings(
+        self,
+        hazard: Hazard,
+    ) -> impl Iterator<Item = (&'static str, &'static str)> {
         let is_safe = |given: &Parameter, safe: &[&str]| safe.contains(&&*given.span.written(given.kind));
-        let unsafe_ones = self.guards(hazard).filter(|(_, given, safe)| !is_safe(given, safe));
-        unsafe_ones.map(|(name, _, safe)| Change::Set(name, safe[0].to_owned())).collect()
+        let unsafe_ones = self.guards(hazard).filter(move |(_, given, safe)| !is_safe(given, safe));
+        unsafe_ones.map(|(name, _, safe)| (name, safe[0]))
     }
 
     /// Returns `true` if a setting could prevent the hazard, and does not.
     pub(crate) fn is_exposed_to(self, hazard: Hazard) -> bool {
-        !self.against(hazard).is_empty()
+        self.unsafe_settings(hazard).next().is_some()
     }
 
     /// Returns `true` if the lock has settings against the hazard, and all of them are safe.
@@ -52,14 +52,33 @@ impl<'a> Safeguards<'a> {
     }
 }
 
+/// The reason why a design's storage can lose acknowledged writes.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) enum WriteLoss {
+    /// Its settings leave it exposed to these hazards.
+    Settings(Vec<Hazard>),
+    /// Its replication is asynchronous, unlike that of this variant of the service.
+    Deployment(&'static LockInfo),
+    /// Its replication is always asynchronous, as that of Sentinel and Redis Cluster is.
+    Unavoidable,
+}
+
+/// A retry that can apply a write twice. That takes two faults at once, which a short hunt rarely finds.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum BlindRetry {
+    /// A restarted client does its job again.
+    Job,
+    /// A client computes a write again after a timeout.
+    Write,
+}
+
 impl Design {
     pub(crate) fn safeguards(&self) -> Safeguards<'_> {
         Safeguards { lock: self.row.lock, parameters: self.parameters() }
     }
 
-    /// Returns `None` unless the data may be on servers that can lose acknowledged writes. Otherwise returns the
-    /// settings that stop them, which are none for Sentinel and Redis Cluster: their replication is always asynchronous.
-    pub fn durability_fixes(&self) -> Option<Vec<Change>> {
+    /// Returns `None` unless the data may be on servers that can lose acknowledged writes.
+    pub(crate) fn write_loss(&self) -> Option<WriteLoss> {
         if !self.holds_data() {
             return None;
         }
@@ -68,40 +87,34 @@ impl Design {
         if lock.profile().has_async_replicas {
             let can_wait_for_replica = safeguards.guards(Hazard::AsyncReplication).next().is_some();
             if !can_wait_for_replica {
-                return Some(Vec::from_iter(durable_deployment(lock)));
+                return Some(durable_variant(lock).map_or(WriteLoss::Unavoidable, WriteLoss::Deployment));
             }
             hazards.extend([Hazard::UnsyncedReplica, Hazard::AsyncReplication]);
         }
-        let fixes = distinct(hazards.into_iter().flat_map(|hazard| safeguards.against(hazard)));
-        (!fixes.is_empty()).then_some(fixes)
+        hazards.retain(|hazard| safeguards.is_exposed_to(*hazard));
+        (!hazards.is_empty()).then_some(WriteLoss::Settings(hazards))
     }
 
-    /// Returns a correction for each retry policy that can apply a write twice under this fence. That takes two
-    /// faults at once, which a short hunt rarely finds.
-    pub fn retry_fixes(&self) -> Vec<Change> {
+    /// Returns the retries that this fence does not make harmless.
+    pub(crate) fn blind_retries(&self) -> Vec<BlindRetry> {
         let (config, fence) = (self.scenario.run_config(self.row, 0), self.row.fence);
-        let mut fixes = Vec::new();
+        let mut retries = Vec::new();
         // An idempotency key makes every repetition harmless.
         if fence == FenceMode::Idempotency {
-            return fixes;
+            return retries;
         }
         if config.restart == RestartPolicy::Redo {
-            fixes.push(Change::Set("restart", "ask".to_owned()));
+            retries.push(BlindRetry::Job);
         }
         // With tokens on reads, the read for the second write makes the resource reject the first.
         if config.retry_writes == RetryPolicy::Recompute && fence != FenceMode::ReadWrite {
-            fixes.push(Change::Set("retry_writes", "never".to_owned()));
+            retries.push(BlindRetry::Write);
         }
-        fixes
+        retries
     }
 }
 
-/// Proposes the variant of a lock's service that loses no acknowledged write, if there is one.
-pub(crate) fn durable_deployment(lock: &'static LockInfo) -> Option<Change> {
-    catalogue::place(lock, lock.profile().deployment?.durable?).map(Change::Lock)
-}
-
-/// Returns the change that lets an idle session last, which a server's default does.
-pub(crate) fn no_idle_limit(lock: &LockInfo) -> Option<Change> {
-    lock.profile().idle_setting.map(|it| Change::Set(it.name, written_duration(it.default.1)))
+/// Returns the lock on the variant of its service that loses no acknowledged write, if there is one.
+pub(crate) fn durable_variant(lock: &'static LockInfo) -> Option<&'static LockInfo> {
+    catalogue::place(lock, lock.profile().deployment?.durable?)
 }

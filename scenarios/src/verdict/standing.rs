@@ -13,7 +13,7 @@ use crate::definition::expectation::{Count, Party};
 use crate::definition::scenario::{Row, Scenario};
 use crate::execution::row::{RowResult, Verdict};
 use crate::execution::runner::Results;
-use crate::execution::trial::Change;
+use crate::file::change::Change;
 use crate::syntax::distinct::distinct;
 
 /// What the runs of one lock and workload show.

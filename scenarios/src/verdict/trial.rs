@@ -1,38 +1,15 @@
-//! Tests a proposed fix by running a failing seed again with one change.
+//! Decides whether a change has fixed a failing run.
 //!
 //! A run can come out clean for the wrong reason: the fault may miss, or no work may get done. Neither counts as
 //! a fix. A fix for one seed is evidence, not proof.
 
-use std::fmt;
-
 use fencepost_checker::analysis::{Counts, Outage};
-use fencepost_checker::history::FenceMode;
-use fencepost_models::client::lock::LockInfo;
 use fencepost_models::harness::config::RunConfig;
-use fencepost_models::harness::run::run_compact;
 use fencepost_models::workload::Pace;
 
-use crate::definition::scenario::{Row, Scenario, fence_name};
-use crate::definition::selection::{RowFilter, Selection};
-use crate::execution::obstacle::holds_back_client;
+use crate::definition::scenario::Scenario;
 use crate::execution::row::{Liveness, Recovery, SeedResult, Verdict};
-use crate::execution::runner::{judge, run_with_liveness};
-use crate::syntax::lock_names::lock_flag;
-use crate::syntax::shell::quoted;
-
-/// A change to a run. It is displayed as the flag that makes it.
-#[derive(Clone, Debug, PartialEq, Eq)]
-#[non_exhaustive]
-pub enum Change {
-    /// A parameter and its new value.
-    Set(&'static str, String),
-    /// Another fence at the resource.
-    Fence(FenceMode),
-    /// Another lock.
-    Lock(&'static LockInfo),
-    /// Several changes that work only together, such as a shorter lease and its renewal.
-    All(Vec<Change>),
-}
+use crate::file::change::parameter;
 
 /// The property that a change should restore.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -62,68 +39,6 @@ pub enum Outcome {
     NotApplicable,
 }
 
-impl Change {
-    /// Returns the changed scenario and row, or `None` if the change is invalid or already in effect.
-    pub fn apply(&self, scenario: &Scenario, row: Row) -> Option<(Scenario, Row)> {
-        let (mut changed, mut new) = (scenario.clone(), row);
-        match self {
-            Change::Set(name, value) => {
-                parameter(scenario, row.lock, name)?;
-                changed.set(&format!("{name}={value}")).ok()?;
-            }
-            Change::Fence(fence) => new.fence = *fence,
-            Change::Lock(lock) => new.lock = lock,
-            Change::All(all) => {
-                return all.iter().try_fold((changed, new), |(scenario, row), it| it.apply(&scenario, row));
-            }
-        }
-        // Accept exactly what the command line accepts.
-        let filter = RowFilter::one(new.lock.name, fence_name(new.fence), new.workload.name);
-        Selection::of(&changed, &filter).ok()?;
-        let is_same =
-            new == row && changed.parameters_of(row.lock).same_values(scenario.parameters_of(row.lock));
-        (!is_same).then_some((changed, new))
-    }
-
-    /// Returns a sort key by effort: a setting is smaller than a fence, and a fence than another lock.
-    pub fn size(&self) -> impl Ord + use<> {
-        self.effort()
-    }
-
-    fn effort(&self) -> u8 {
-        match self {
-            Change::Set(..) => 0,
-            Change::Fence(_) => 1,
-            Change::Lock(_) => 2,
-            Change::All(all) => all.iter().map(Change::effort).max().unwrap_or(0),
-        }
-    }
-
-    /// Returns the single changes of which this one consists.
-    pub fn parts(&self) -> &[Change] {
-        match self {
-            Change::All(all) => all,
-            single => std::slice::from_ref(single),
-        }
-    }
-}
-
-fn parameter<'a>(scenario: &'a Scenario, lock: &LockInfo, name: &str) -> Option<&'a str> {
-    let parameter = scenario.parameters_of(lock).get(name)?;
-    parameter.known().is_none_or(|known| known.is_set_by(lock.family)).then_some(&parameter.written)
-}
-
-impl fmt::Display for Change {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Change::Set(name, value) => write!(f, "--set {}", quoted(&format!("{name}={value}"))),
-            Change::Fence(fence) => write!(f, "--fence {}", fence_name(*fence)),
-            Change::Lock(lock) => f.write_str(&lock_flag(lock.name)),
-            Change::All(all) => f.write_str(&Vec::from_iter(all.iter().map(Change::to_string)).join(" ")),
-        }
-    }
-}
-
 fn data_anomalies(counts: &Counts) -> [u64; 4] {
     [counts.lost_debits, counts.destroyed_updates, counts.double_debits, counts.phantom_debits]
 }
@@ -148,6 +63,14 @@ pub struct Baseline<'a> {
     pub result: &'a SeedResult,
 }
 
+/// The run of a [`Baseline`]'s seed and faults with one change.
+pub(crate) struct ChangedRun {
+    pub result: SeedResult,
+    pub liveness: Liveness,
+    /// Whether a fault kept a client from its work until the run ended.
+    pub holds_back_client: bool,
+}
+
 impl<'a> Baseline<'a> {
     /// Creates a baseline from a run of `scenario`.
     pub fn new(scenario: &'a Scenario, config: &'a RunConfig, result: &'a SeedResult) -> Self {
@@ -164,37 +87,16 @@ impl<'a> Baseline<'a> {
         self.config.workload.pace == Pace::AtEachTick && *self.config.work.end() > self.config.tick_every
     }
 
-    /// Runs the same seed and faults with `change`.
-    pub fn test(&self, change: &Change, goal: Goal) -> Outcome {
-        let before = (goal == Goal::Progress).then(|| run_with_liveness(self.config).ok()).flatten();
-        self.trial(change, goal, before.map(|(_, it)| it).as_ref()).err().unwrap_or(Outcome::Fixed)
-    }
-
-    /// Returns the liveness with `change` if that is a fix. [`Goal::Progress`] is judged against `before`.
-    pub(crate) fn trial(
-        &self,
-        change: &Change,
-        goal: Goal,
-        before: Option<&Liveness>,
-    ) -> Result<Liveness, Outcome> {
-        let RunConfig { lock, fence, workload, seed, .. } = *self.config;
-        let changed = change.apply(self.scenario, Row { lock, fence, workload });
-        let config = changed.map(|(scenario, row)| scenario.run_config(row, seed));
-        let is_comparable = |config: &RunConfig| {
-            config.faults == self.config.faults
-                && config.unsupported().len() <= self.config.unsupported().len()
-        };
-        let config = config.filter(is_comparable).ok_or(Outcome::NotApplicable)?;
-        let output = run_compact(&config);
-        let result = judge(&config, &output).map_err(|_| Outcome::Persists)?;
-        let after = Liveness::of(&config, &output, &result.analysis);
+    /// Judges the run with a change. [`Goal::Progress`] is judged against `before`, the liveness without it.
+    pub(crate) fn judge(&self, changed: &ChangedRun, goal: Goal, before: Option<&Liveness>) -> Outcome {
+        let ChangedRun { result, liveness: after, holds_back_client } = changed;
         let (new, old) = (&result.analysis.counts, &self.result.analysis.counts);
         let is_met = match goal {
             Goal::Data => data_anomalies(new) == [0; 4],
             Goal::Exclusion => data_anomalies(new) == [0; 4] && new.double_holders == 0,
             Goal::Progress => {
                 is_as_safe(new, old)
-                    && before.is_some_and(|before| is_better((&after, &result), (before, self.result)))
+                    && before.is_some_and(|before| is_better((after, result), (before, self.result)))
             }
         };
         // A client that a fault holds up for good cannot finish its own jobs, however soon the others take over.
@@ -204,17 +106,17 @@ impl<'a> Baseline<'a> {
         // A temporary stall is an acceptable price for safety.
         let is_stuck = after.recovery.is_stuck() || after.recovery == Recovery::Livelock;
         if !is_met {
-            Err(Outcome::Persists)
+            Outcome::Persists
         } else if self.result.struck.iter().zip(&result.struck).any(|(&before, &after)| before && !after) {
-            Err(Outcome::FaultMissed)
+            Outcome::FaultMissed
         } else if is_stuck
             || after.is_unfinished && !is_excused
             || new.jobs_finished == 0
-            || holds_back_client(&config, &output)
+            || *holds_back_client
         {
-            Err(Outcome::Unfinished)
+            Outcome::Unfinished
         } else {
-            Ok(after)
+            Outcome::Fixed
         }
     }
 }
@@ -242,30 +144,4 @@ fn is_better((after, new): (&Liveness, &SeedResult), (before, old): (&Liveness, 
         || before.recovery == Recovery::Stalled
             && is_shorter(new.analysis.times.stuck_ns, old.analysis.times.stuck_ns);
     is_improved && after.verdict() != Verdict::Fail && after.availability.open.is_none()
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn outlasting_the_same_outage_is_no_fix() {
-        let text = "format = 1\ntitle = 't'\ndescription = 'd'\nlocks = ['redis']\nworkloads = ['ledger']\n\
-                    fences = ['cas']\nseeds = 1\nparameters = { jobs = 1, give_up_after = '30s' }\n\
-                    faults = [{ kind = 'kill', target = 'redis', at = '1ms', duration = '2min' }]";
-        let scenario = Scenario::parse("t", "t.toml", text).unwrap();
-        let config = scenario.run_config(scenario.rows()[0], 0);
-        let (result, before) = run_with_liveness(&config).unwrap();
-        let patient = Change::Set("give_up_after", "24h".to_owned());
-        let (changed, row) = patient.apply(&scenario, scenario.rows()[0]).unwrap();
-        let (_, after) = run_with_liveness(&changed.run_config(row, 0)).unwrap();
-        assert!(
-            before.availability.open.is_some() && after.verdict() == Verdict::Pass,
-            "{before:?}, {after:?}"
-        );
-        assert_eq!(
-            Baseline::new(&scenario, &config, &result).test(&patient, Goal::Progress),
-            Outcome::Persists
-        );
-    }
 }

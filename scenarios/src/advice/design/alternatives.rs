@@ -9,7 +9,7 @@ use fencepost_models::workload::Harm;
 use super::{IDLE_NS, SECOND, duration};
 use crate::definition::design::Test;
 use crate::definition::design::server_of;
-use crate::execution::trial::Change;
+use crate::file::change::Change;
 use crate::verdict::design::{Evidence, Outage};
 
 impl Evidence<'_> {

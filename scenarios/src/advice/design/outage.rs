@@ -9,7 +9,7 @@ use fencepost_models::client::lock::LockInfo;
 
 use super::{IDLE_NS, SECOND, duration, set};
 use crate::definition::design::{Design, Test};
-use crate::execution::trial::Change;
+use crate::file::change::Change;
 use crate::syntax::quantity::Span;
 use crate::verdict::design::outcome::FaultTest;
 use crate::verdict::design::server_loss::{ServerLoss, replicated};

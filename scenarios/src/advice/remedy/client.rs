@@ -16,9 +16,10 @@ use fencepost_models::prelude::{Lifetime, Profile};
 use fencepost_models::workload::Pace;
 
 use super::{Cause, Diagnosis, corrected, fences, repaired_fence};
-use crate::execution::row::allowance::timer;
-use crate::execution::trial::Change;
-use crate::verdict::{Case, safeguards};
+use crate::advice::safeguards::no_idle_limit;
+use crate::execution::liveness::allowance::timer;
+use crate::file::change::Change;
+use crate::verdict::Case;
 
 const SOUND: [FenceMode; 2] = [FenceMode::ReadWrite, FenceMode::Cas];
 
@@ -157,7 +158,7 @@ fn needs_renewal(case: &Case<'_>, finding: &Finding) -> bool {
 }
 
 fn keep_session(case: &Case<'_>) -> Diagnosis {
-    let no_limit = case.run.and_then(|run| safeguards::no_idle_limit(run.config.lock));
+    let no_limit = case.run.and_then(|run| no_idle_limit(run.config.lock));
     // A team that has set a timeout wants one, so the first choice is one that a job does not reach.
     let is_too_short = |name: &&str| {
         case.run.is_some_and(|run| {

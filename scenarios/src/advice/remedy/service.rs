@@ -9,9 +9,9 @@ use fencepost_models::internal::advice::Hazard;
 use fencepost_models::internal::{NodeRole, Note};
 
 use super::{Cause, Diagnosis, corrected, fences, repaired_fence};
-use crate::execution::trial::Change;
+use crate::file::change::Change;
 use crate::verdict::Case;
-use crate::verdict::safeguards::durable_deployment;
+use crate::verdict::safeguards::durable_variant;
 
 pub(super) fn service(case: &Case<'_>, finding: &Finding, fault: ServiceFault) -> Diagnosis {
     let blamed = Diagnosis::new(Cause::Blamed(finding.blame));
@@ -76,7 +76,7 @@ fn lost_state(case: &Case<'_>, finding: &Finding) -> Diagnosis {
     };
     let diagnosis = if is_failover { lost_in_failover(case) } else { None };
     let diagnosis = diagnosis.unwrap_or_else(|| lost_in_crash(case));
-    diagnosis.with(case.run.and_then(|run| durable_deployment(run.config.lock)))
+    diagnosis.with(case.run.and_then(|run| durable_variant(run.config.lock)).map(Change::Lock))
 }
 
 /// Diagnoses a promotion of a replica that lacked acknowledged state. Returns `None` if the service's replicas cannot lack any.

@@ -14,10 +14,10 @@ use fencepost_models::internal::advice::Hazard;
 use fencepost_sim::fault::FaultKind;
 
 use super::{Cause, Diagnosis, client, corrected};
-use crate::execution::row::allowance::{startup, timer};
+use crate::execution::liveness::allowance::{startup, timer};
 use crate::execution::row::{Recovery, Verdict};
 use crate::execution::runner::run_with_liveness;
-use crate::execution::trial::Change;
+use crate::file::change::Change;
 use crate::syntax::quantity::written_duration;
 use crate::verdict::{Blocker, Case, Keeper, Lapse, Stall};
 

@@ -7,13 +7,13 @@ use fencepost_models::catalogue;
 use fencepost_models::catalogue::behaviour::{DEADLINE_CHECK, has_lease};
 use fencepost_models::harness::config::RunConfig;
 
-use super::nature::is_in_service;
 use super::oracle::{Observation, Stop};
 use super::trial::{Knob, Trial, is_at_message, nanos};
 use super::violation::Violation;
 use super::{Hunt, Nature, effect};
-use crate::execution::row::allowance::is_silencing;
+use crate::execution::liveness::allowance::is_silencing;
 use crate::syntax::quantity::Span;
+use crate::verdict::nature::is_in_service;
 
 /// A failure of the service becomes a defect if it recurs in `RECURRENCES` of the next `OWN_SEEDS` seeds, and in none of
 /// `CONTROL_SEEDS` seeds of the control. If both locks fail equally often, that happens in at most one run in a thousand.

@@ -13,12 +13,12 @@ use crate::definition::expectation::Property;
 use crate::definition::fault::telling::in_full;
 use crate::definition::scenario::{Scenario, fence_name};
 use crate::definition::selection::Selection;
-use crate::execution::judge;
 use crate::execution::runner::{Options, run_scenario, run_with_liveness};
 use crate::experiment::builder::Builder;
 use crate::file::diagnostic::ScenarioError;
 use crate::output::command_line::Program;
 use crate::syntax::shell::quoted;
+use crate::verdict::judge;
 
 /// A scenario that reproduces a finding.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

@@ -14,9 +14,10 @@ use super::violation::{
     Group, INTERNAL_ERROR, Run, Violation, breach, corruptions, liveness, misordered_token, overlaps,
     overtaken_after_ns,
 };
-use super::{Hunt, Nature, nature, panic};
+use super::{Hunt, Nature, panic};
 use crate::execution::row::SeedResult;
 use crate::execution::runner;
+use crate::verdict::nature;
 
 /// A flag that cancels the runs in progress.
 pub(crate) type Stop = Option<&'static AtomicBool>;
@@ -171,8 +172,10 @@ impl Hunt {
         let (analysis, counts) = (&result.analysis, &result.analysis.counts);
         let is_kept = |promise: &Promise| analysis.contract.line(*promise) == Line::Kept;
         let run = Run { config, entries: &output.entries, analysis };
-        let breach =
-            |promise| Violation { nature: Some(nature::of_promise(run, promise)), ..breach(promise) };
+        let breach = |promise| Violation {
+            nature: Some(nature::of_promise(run.config, run.entries, promise)),
+            ..breach(promise)
+        };
         let (mut violations, mut is_tested, overlaps) = (Vec::new(), false, overlaps(run));
         for property in Property::ALL.iter().filter(|it| self.property.includes(**it)) {
             let (found, could_find) = match property {

@@ -11,6 +11,7 @@ use crate::batch::shard::Shard;
 use crate::execution::exit::Exit;
 use crate::output::saved::MODEL_REVISION;
 use crate::verdict::Claim;
+use crate::verdict::search::SearchResult;
 
 /// Name and version of the format.
 pub const SCHEMA: &str = "fencepost.hunt/1";
@@ -188,16 +189,16 @@ impl Report {
 
     /// Returns the exit status.
     pub fn exit(&self) -> Exit {
-        if !self.complete {
-            Exit::Interrupted
-        } else if self.findings.iter().any(|it| it.counterexample.error.is_some()) {
-            Exit::OurFault
-        } else if !self.findings.is_empty() {
-            Exit::Safety
-        } else if self.coverage.runs_judged == 0 {
-            Exit::Inconclusive
-        } else {
-            Exit::AsExpected
+        self.result().exit()
+    }
+
+    fn result(&self) -> SearchResult {
+        let internal_errors = self.findings.iter().filter(|it| it.counterexample.error.is_some()).count();
+        SearchResult {
+            is_complete: self.complete,
+            violations: self.findings.len() - internal_errors,
+            internal_errors,
+            runs_judged: self.coverage.runs_judged,
         }
     }
 
@@ -208,8 +209,7 @@ impl Report {
 
     /// Returns the claim that the search supports. A search alone never shows that a design withstands a fault.
     pub fn claim(&self) -> Claim {
-        let errors = self.findings.iter().filter(|it| it.counterexample.error.is_some()).count();
-        Claim::of_search(self.findings.len() - errors, errors == 0 && self.coverage.runs_judged > 0)
+        self.result().claim()
     }
 
     /// Returns the name under which a finding is saved. It stays the same in a longer search.

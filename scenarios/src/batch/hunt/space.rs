@@ -12,7 +12,7 @@ use super::trial::{Knob, SECOND, Trial, delay_ns, duration, nanos};
 use super::{HuntError, Property, panic};
 use crate::definition::parameters::{Origin, Parameter};
 use crate::definition::scenario::{Row, Scenario};
-use crate::execution::row::allowance::{extent_ns, planned_allowance_ns};
+use crate::execution::liveness::allowance::{extent_ns, planned_allowance_ns};
 use crate::experiment::builder::Builder;
 use crate::syntax::quantity::{DURATION_MAX, Span, written_duration};
 
@@ -122,7 +122,7 @@ impl Space {
     fn is_running(&self, timer: &str) -> bool {
         let history = |it: &Scenario| panic::caught(|| run_compact(&it.run_config(self.row, 0)).entries).ok();
         let mut shortened = self.base.clone();
-        shortened.set(&format!("{timer}=1s")).is_ok() && history(&shortened) != history(&self.base)
+        shortened.set_to(timer, Span::exactly(SECOND)).is_ok() && history(&shortened) != history(&self.base)
     }
 
     /// Returns the fault-free trial with the starting parameters.

@@ -15,7 +15,7 @@ use super::topology::{Applicable, START_NS, Topology, Victim};
 use super::trial::{Knob, MS, Trial};
 use super::{Hunt, effect};
 use crate::definition::scenario::Row;
-use crate::execution::row::allowance::extent_ns;
+use crate::execution::liveness::allowance::extent_ns;
 use crate::syntax::quantity::Span;
 
 pub(super) struct Swarm<'a> {

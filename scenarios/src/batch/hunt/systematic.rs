@@ -13,7 +13,7 @@ use super::space::Space;
 use super::topology::{Applicable, START_NS, Topology, Victim};
 use super::trial::{Knob, MS, PAUSE, Trial};
 use crate::definition::fault::{kinds, scene};
-use crate::execution::row::allowance::extent_ns;
+use crate::execution::liveness::allowance::extent_ns;
 use crate::syntax::quantity::Span;
 
 /// The shares of the faults at messages in any prefix of the pass, on the scale of [`effect::weight`].

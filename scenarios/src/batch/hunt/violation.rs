@@ -7,12 +7,12 @@ use fencepost_checker::{Analysis, Finding};
 use fencepost_models::harness::config::RunConfig;
 use fencepost_models::harness::run::RunOutput;
 
-use super::{Nature, naming, nature};
+use super::{Nature, naming};
 use crate::audit::Check;
 use crate::definition::expectation::{Count, Measure};
-use crate::execution::row::allowance::idle_allowed_ns;
+use crate::execution::liveness::allowance::idle_allowed_ns;
 use crate::execution::row::{Liveness, Recovery, SeedResult};
-use crate::verdict::{application_cause, is_late_grant, is_retaken};
+use crate::verdict::{application_cause, is_late_grant, is_retaken, nature};
 
 /// The anomaly of a model that panics or records an impossible history.
 pub(super) const INTERNAL_ERROR: &str = "internal error";
@@ -198,7 +198,7 @@ fn explain(run @ Run { config, entries, .. }: Run<'_>, finding: &Finding) -> (St
         }
         None => cause(blame),
     };
-    (cause, nature::of_finding(run, finding))
+    (cause, nature::of_finding(run.config, run.entries, finding))
 }
 
 pub(super) fn overlaps(run: Run<'_>) -> Vec<Violation> {

@@ -8,6 +8,7 @@ use super::failover::run_forms;
 use super::runs::{finished, run_seeds};
 use super::stopped_holder::mid_operation;
 use super::{Condition, Defect, Design, FaultTest, Outage, Outcome, ReviewError, StallSource, Witness};
+use crate::advice::safeguards::no_mistake;
 use crate::batch::hunt::{Budget, Counterexample, Hunt, Property, Report};
 use crate::batch::shard::Shard;
 use crate::definition::design::Test;
@@ -16,12 +17,13 @@ use crate::definition::scenario::{Row, Scenario};
 use crate::execution::exit::Exit;
 use crate::execution::row::{Example, Verdict};
 use crate::execution::runner::{Options, judge};
-use crate::execution::trial::{Baseline, Change};
 use crate::experiment::SEEDS;
 use crate::experiment::ends::{self, ends, with_skewed_clocks};
 use crate::experiment::fitting::{outlasting, scaled};
 use crate::experiment::probe::Probe;
+use crate::file::change::Change;
 use crate::verdict::design::{Evidence, Searched};
+use crate::verdict::trial::Baseline;
 use crate::verdict::{Case, Cause, Claim, Remedy};
 
 const TRIALS_MIN: u64 = 64;
@@ -168,7 +170,7 @@ impl Assessment {
             let failure = assessment.failures().next();
             assessment.cause_at_rest = failure.and_then(|it| Some(it.remedy()?.cause));
             // A fence can leave a mistake without a finding to diagnose, so run the design without it.
-            let corrected = design.with(&Change::Set("mistake", "none".to_owned()));
+            let corrected = design.with(&no_mistake());
             if let Some((mistake, corrected)) = design.mistake().zip(corrected) {
                 let scenario = scaled(Test::Calm, &corrected, &probe, None)?;
                 let baseline = &run_seeds(&corrected, scenario, SEEDS, &assessment.prepared, options)?;

@@ -13,9 +13,10 @@ use crate::definition::parameters::{DEPLOYMENT, Parameters};
 use crate::definition::scenario::{Row, Scenario, fence_name};
 use crate::definition::selection::{RowFilter, Selection};
 use crate::definition::storage::Storage;
-use crate::execution::trial::Change;
+use crate::file::change::Change;
 use crate::output::command_line::lock_flag;
 use crate::syntax::distinct::distinct;
+use crate::syntax::quantity::Span;
 use crate::syntax::quantity::written_duration;
 use crate::syntax::shell::quoted;
 
@@ -187,7 +188,7 @@ impl Design {
 
     pub(super) fn with_lease(&self, ns: i64) -> Result<Design, ReviewError> {
         let mut design = self.clone();
-        design.scenario.set(&format!("lease={}", written_duration(ns)))?;
+        design.scenario.set_to("lease", Span::exactly(ns))?;
         check_testable(design.parameters()).map_err(|(_, why)| ReviewError::Invalid(why))?;
         Ok(design)
     }

@@ -13,6 +13,7 @@ use crate::experiment::SEEDS;
 use crate::experiment::fitting::outlasting;
 use crate::experiment::probe::Probe;
 use crate::experiment::server_loss::forms;
+use crate::syntax::quantity::Span;
 
 /// The number of times that clients get more jobs, if they abandon all of them during an outage.
 pub(super) const EXTENSIONS_MAX: usize = 3;
@@ -30,7 +31,7 @@ pub(super) fn run_forms(
     let mut design = design.clone();
     if design.row().workload.pace == Pace::AtEachTick {
         design.row = Row { fence: FenceMode::Off, workload: &WORKLOADS[0], ..design.row };
-        design.scenario.set("lock_at_least=0s")?;
+        design.scenario.set_to("lock_at_least", Span::exactly(0))?;
     }
     let mut tests: Vec<FaultTest> = Vec::new();
     for form in forms(&design, probe)? {

@@ -7,8 +7,7 @@ use super::{Assessment, Design, Failure, Review, ReviewError};
 use crate::definition::expectation::Count;
 use crate::execution::exit::Exit;
 use crate::execution::runner::Options;
-use crate::execution::trial::Change;
-use crate::syntax::distinct::distinct;
+use crate::file::change::Change;
 use crate::verdict::Remedy;
 
 const CANDIDATES_MAX: usize = 12;
@@ -125,11 +124,6 @@ fn extensions(changes: &[Change], failed: &Assessment, advisor: Advisor) -> Vec<
     // A failure without a fault is fixed first, so the advice for any other would only distract.
     let relevant = if failed.evidence().is_broken_at_rest() { 1 } else { usize::MAX };
     let advised = failed.failures().take(relevant).map(|it| advisor(&it)).find(|it| !it.is_empty());
-    // A correct client can fail one seed through an overlap that the design's fence makes harmless.
-    let worth_testing = |it: &Remedy| {
-        let clients = it.candidates.iter().filter(|it| matches!(it, Change::Lock(_)));
-        distinct(it.fixes.iter().chain(clients).cloned())
-    };
-    let shortening = failed.outage_remedy.iter().flat_map(worth_testing).collect();
+    let shortening = failed.outage_remedy.iter().flat_map(Remedy::worth_reviewing).collect();
     failed.evidence().extensions(changes, advised.unwrap_or_default(), shortening)
 }

@@ -175,7 +175,7 @@ mod tests {
     use super::*;
     use crate::batch::review::Design;
     use crate::definition::selection::RowFilter;
-    use crate::execution::trial::Change;
+    use crate::file::change::Change;
 
     #[test]
     fn a_fix_must_survive_the_stall_that_the_search_found() {

@@ -10,7 +10,7 @@ use crate::definition::expectation::{Count, Measure};
 use crate::execution::row::Liveness;
 use crate::experiment::fitting::MORE_JOBS;
 use crate::experiment::probe::{GRACE, Probe};
-use crate::syntax::quantity::{DURATION_MAX, nanos, written_duration};
+use crate::syntax::quantity::{DURATION_MAX, Span, nanos};
 use crate::verdict::design::server_loss::ServerLoss;
 
 /// The most jobs that a scenario accepts.
@@ -37,9 +37,9 @@ pub(super) fn record_standstill(
     };
     let horizon_ns = horizon_ns(design, probe);
     let limit_ns = nanos(test.scenario.run_config(design.row(), example.seed).limit);
-    let limit = written_duration(limit_ns.saturating_add(2 * horizon_ns).min(DURATION_MAX));
+    let longer_limit_ns = limit_ns.saturating_add(2 * horizon_ns).min(DURATION_MAX);
     let mut scenario = test.scenario.clone();
-    scenario.set(&format!("limit={limit}"))?;
+    scenario.set_to("limit", Span::exactly(longer_limit_ns))?;
     for _ in 0..=EXTENSIONS_MAX {
         let config = scenario.run_config(design.row(), example.seed);
         let (result, output) = probe.run(&config)?;
@@ -61,7 +61,7 @@ pub(super) fn record_standstill(
         if idle_ns == 0 || is_cut_off {
             break;
         }
-        scenario.set(&format!("jobs={}", (i64::from(config.jobs) * MORE_JOBS).min(JOBS_MAX)))?;
+        scenario.set_to("jobs", Span::exactly((i64::from(config.jobs) * MORE_JOBS).min(JOBS_MAX)))?;
     }
     Ok(())
 }

@@ -16,7 +16,7 @@ use crate::definition::scenario::Row;
 use crate::execution::row::Example;
 use crate::experiment::builder::{Builder, after_first_grant, at_event, permanent};
 use crate::experiment::probe::Probe;
-use crate::syntax::quantity::{DURATION_MAX, SECOND, Span, nanos, written_duration};
+use crate::syntax::quantity::{DURATION_MAX, SECOND, Span, nanos};
 
 /// The responses that are tried at the end of an operation. Earlier ones belong to attempts that failed.
 const RESPONSES_MAX: usize = 8;
@@ -52,13 +52,12 @@ pub(super) fn mid_operation(
     let Some(at_work) = at_work.filter(|it| applies && is_within_limit(it)) else {
         return Ok(MidOperation::default());
     };
-    let [work, limit] = probe.work_and_limit().map(|it| written_duration(nanos(it).min(DURATION_MAX)));
+    let [work, limit] = probe.work_and_limit().map(|it| nanos(it).min(DURATION_MAX));
     let stopped_at = |event: &str, occurrence: i64| {
         let mut run = stopped(design, kind, "client", at_event(event, Span::exactly(occurrence)))?;
         // The team's own values could end the wait, or the run, before the outage ends.
-        let load =
-            [("clients", "2"), ("jobs", "1"), ("work", &work), ("limit", &limit), ("give_up_after", &limit)];
-        load.iter().try_for_each(|(name, value)| run.scenario.set(&format!("{name}={value}")))?;
+        let load = [("clients", 2), ("jobs", 1), ("work", work), ("limit", limit), ("give_up_after", limit)];
+        load.into_iter().try_for_each(|(name, value)| run.scenario.set_to(name, Span::exactly(value)))?;
         Ok::<_, ReviewError>((run.scenario.run_config(run.row, run.example.seed), run))
     };
     let calm = RunConfig { faults: Vec::new(), ..stopped_at("grant", 1)?.0 };

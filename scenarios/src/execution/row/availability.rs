@@ -46,17 +46,17 @@ struct Bucket {
 }
 
 #[derive(Clone, Debug, Default)]
-pub(super) struct AvailabilityTally {
+pub(crate) struct AvailabilityTally {
     runs: u64,
     longest_ms: BTreeMap<u64, Bucket>,
     locks_lost: Reading,
-    pub(super) stuck: Reading,
+    pub(crate) stuck: Reading,
     /// All liveness failures, including the stuck runs.
     pub(super) failed: Reading,
     /// The runs without a verdict on liveness.
-    pub(super) undecided: u64,
+    pub(crate) undecided: u64,
     /// The runs in which every waiter gave up during a grant.
-    pub(super) uncontended: u64,
+    pub(crate) uncontended: u64,
 }
 
 impl AvailabilityTally {

@@ -1,0 +1,73 @@
+//! Tests a proposed fix by running a failing seed again with one change.
+
+use fencepost_models::harness::config::RunConfig;
+use fencepost_models::harness::run::run_compact;
+
+use crate::definition::scenario::Row;
+use crate::execution::obstacle::holds_back_client;
+use crate::execution::row::Liveness;
+use crate::execution::runner::{judge, run_with_liveness};
+use crate::file::change::Change;
+use crate::verdict::trial::{Baseline, ChangedRun, Goal, Outcome};
+
+impl Baseline<'_> {
+    /// Runs the same seed and faults with `change`.
+    pub fn test(&self, change: &Change, goal: Goal) -> Outcome {
+        let before = (goal == Goal::Progress).then(|| run_with_liveness(self.config).ok()).flatten();
+        self.trial(change, goal, before.map(|(_, it)| it).as_ref()).err().unwrap_or(Outcome::Fixed)
+    }
+
+    /// Returns the liveness with `change` if that is a fix. [`Goal::Progress`] is judged against `before`.
+    pub(crate) fn trial(
+        &self,
+        change: &Change,
+        goal: Goal,
+        before: Option<&Liveness>,
+    ) -> Result<Liveness, Outcome> {
+        let RunConfig { lock, fence, workload, seed, .. } = *self.config;
+        let changed = change.apply(self.scenario, Row { lock, fence, workload });
+        let config = changed.map(|(scenario, row)| scenario.run_config(row, seed));
+        let is_comparable = |config: &RunConfig| {
+            config.faults == self.config.faults
+                && config.unsupported().len() <= self.config.unsupported().len()
+        };
+        let config = config.filter(is_comparable).ok_or(Outcome::NotApplicable)?;
+
+        let output = run_compact(&config);
+        let result = judge(&config, &output).map_err(|_| Outcome::Persists)?;
+        let liveness = Liveness::of(&config, &output, &result.analysis);
+        let run = ChangedRun { result, liveness, holds_back_client: holds_back_client(&config, &output) };
+        match self.judge(&run, goal, before) {
+            Outcome::Fixed => Ok(liveness),
+            failure => Err(failure),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::definition::scenario::Scenario;
+    use crate::execution::row::Verdict;
+
+    #[test]
+    fn outlasting_the_same_outage_is_no_fix() {
+        let text = "format = 1\ntitle = 't'\ndescription = 'd'\nlocks = ['redis']\nworkloads = ['ledger']\n\
+                    fences = ['cas']\nseeds = 1\nparameters = { jobs = 1, give_up_after = '30s' }\n\
+                    faults = [{ kind = 'kill', target = 'redis', at = '1ms', duration = '2min' }]";
+        let scenario = Scenario::parse("t", "t.toml", text).unwrap();
+        let config = scenario.run_config(scenario.rows()[0], 0);
+        let (result, before) = run_with_liveness(&config).unwrap();
+        let patient = Change::Set("give_up_after", "24h".to_owned());
+        let (changed, row) = patient.apply(&scenario, scenario.rows()[0]).unwrap();
+        let (_, after) = run_with_liveness(&changed.run_config(row, 0)).unwrap();
+        assert!(
+            before.availability.open.is_some() && after.verdict() == Verdict::Pass,
+            "{before:?}, {after:?}"
+        );
+        assert_eq!(
+            Baseline::new(&scenario, &config, &result).test(&patient, Goal::Progress),
+            Outcome::Persists
+        );
+    }
+}

@@ -1,0 +1,38 @@
+//! Collects the results from which each lock is rated.
+
+use fencepost_checker::history::FenceMode;
+use fencepost_models::client::lock::LockInfo;
+
+use super::{CONTENTION, Cell, FAMILIES, Family, Fit, Matrix};
+use crate::execution::row::RowResult;
+
+impl Matrix {
+    /// Rates every lock, in row order.
+    pub fn fits(&self) -> Vec<Fit> {
+        self.locks.iter().map(|lock| self.fit(lock)).collect()
+    }
+
+    fn fit(&self, lock: &'static LockInfo) -> Fit {
+        let counted = FAMILIES.iter().filter(|family| family.counts);
+        let duplicates = counted.filter_map(|family| self.duplicates(lock, family)).reduce(f64::max);
+        let cells = FAMILIES.iter().map(|family| self.cell(lock, family)).collect();
+        Fit::new(lock, cells, duplicates, self.row_in(CONTENTION, lock))
+    }
+
+    /// Returns the scripted rows of a lock under a fault family.
+    pub fn rows(&self, lock: &'static LockInfo, family: &Family) -> impl Iterator<Item = &RowResult> {
+        let of_family =
+            self.parts.iter().filter(|it| it.part.family.is_some_and(|its| its.name == family.name));
+        of_family.flat_map(|it| &it.results.rows).filter(move |row| row.row.lock == lock)
+    }
+
+    fn cell(&self, lock: &'static LockInfo, family: &Family) -> Cell {
+        let unsearched = if self.interrupted { Cell::Unknown } else { Cell::NotThere };
+        self.search(lock, family, false).map_or(unsearched, |search| search.cell)
+    }
+
+    /// Returns the duplicate runs per fault under the `idempotency` fence, where they only waste work.
+    fn duplicates(&self, lock: &'static LockInfo, family: &Family) -> Option<f64> {
+        self.rows(lock, family).find(|row| row.row.fence == FenceMode::Idempotency)?.duplicates_per_fault()
+    }
+}

@@ -1,0 +1,67 @@
+//! The families of faults under which the decision matrix rates each lock.
+
+/// A family of faults that violate one assumption.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Family {
+    /// The column heading.
+    pub name: &'static str,
+    /// The violated assumption.
+    pub assumption: &'static str,
+    /// The kinds of fault that violate it, on clients and on servers.
+    pub kinds: &'static [&'static str],
+    /// The scripted scenarios. Each covers some of the locks.
+    pub(crate) scenarios: &'static [&'static str],
+    /// Whether the family affects a lock's ratings.
+    pub counts: bool,
+}
+
+/// The fault families, in column order.
+pub const FAMILIES: &[Family] = &[
+    Family {
+        name: "pause",
+        kinds: &["pause"],
+        assumption: "no process is paused for longer than a lease",
+        scenarios: &["matrix-pause", "matrix-long-pause"],
+        counts: true,
+    },
+    Family {
+        name: "delay",
+        kinds: &["hold-message", "slow-link", "lose-packets"],
+        assumption: "no message is delayed for longer than a lease",
+        scenarios: &["matrix-delay", "matrix-long-delay", "matrix-delay-in-database"],
+        counts: true,
+    },
+    Family {
+        name: "clock",
+        kinds: &["clock-step", "clock-slew", "clock-strobe"],
+        assumption: "no clock jumps",
+        scenarios: &["matrix-clock"],
+        counts: true,
+    },
+    Family {
+        name: "crash",
+        kinds: &["terminate", "kill", "power-off"],
+        assumption: "no server loses a grant",
+        scenarios: &[
+            "matrix-crash",
+            "matrix-crash-of-the-leader",
+            "matrix-crash-of-the-primary",
+            "matrix-failover",
+        ],
+        counts: true,
+    },
+    Family {
+        name: "cut",
+        kinds: &["cut", "isolate", "flap", "partition"],
+        assumption: "clients, lock servers and the data can reach each other",
+        scenarios: &["matrix-cut"],
+        counts: true,
+    },
+    Family {
+        name: "disk",
+        kinds: &["lying-fsync", "power-off"],
+        assumption: "a disk keeps the writes that it has acknowledged",
+        scenarios: &["matrix-disk"],
+        counts: false,
+    },
+];

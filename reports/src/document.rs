@@ -35,6 +35,8 @@ pub(crate) enum Block {
     },
     /// A list of definitions.
     Terms(Vec<Term>),
+    /// Names with their descriptions, in groups with a title.
+    Catalogue(Vec<(String, Vec<CatalogueEntry>)>),
     Table(Table),
     Grid(Grid),
     /// The results of named checks, in groups with a title.
@@ -111,6 +113,14 @@ pub(crate) struct Table {
     pub(crate) rows: Vec<Row>,
     /// Whether a page tints each cell by its signal.
     pub(crate) is_heat_map: bool,
+}
+
+/// A name in a [`Block::Catalogue`].
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct CatalogueEntry {
+    pub(crate) name: String,
+    /// Its description, each part of which starts a line.
+    pub(crate) paragraphs: Vec<String>,
 }
 
 /// A table of numbers whose columns form groups, and which gives up spacing to fit a terminal.
@@ -250,6 +260,12 @@ impl Block {
             [instant(it.time_ns), it.actor.clone(), it.text.clone(), it.note.clone().unwrap_or_default()]
         };
         Block::Steps(steps.iter().map(cells).collect())
+    }
+
+    /// Returns one group of a catalogue as a table, for a format that has no layout of its own for one.
+    pub(crate) fn plain_catalogue((title, entries): &(String, Vec<CatalogueEntry>)) -> Block {
+        let row = |it: &CatalogueEntry| Row::from_iter([it.name.clone(), it.paragraphs.join(" ")]);
+        Block::table(title, &[title, "Description"], entries.iter().map(row))
     }
 
     pub(crate) fn code(language: &'static str, text: impl Into<String>) -> Block {

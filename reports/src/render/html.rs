@@ -53,6 +53,7 @@ fn block(block: &Block, level: usize) -> String {
             format!("<dl>\n{terms}</dl>\n")
         }
         Block::Table(it) => table(it),
+        Block::Catalogue(groups) => each(groups, |it| self::block(&Block::plain_catalogue(it), level)),
         Block::Grid(grid) => self::block(&grid.flattened(), level),
         Block::Narrative(steps) => self::block(&Block::plain_steps(steps), level),
         Block::Checks(groups) => {

@@ -36,6 +36,7 @@ fn block(block: &Block, level: usize) -> String {
             });
             table(&it.header, rows)
         }
+        Block::Catalogue(groups) => render(&Vec::from_iter(groups.iter().map(Block::plain_catalogue)), level),
         Block::Grid(grid) => self::block(&grid.flattened(), level),
         Block::Narrative(steps) => self::block(&Block::plain_steps(steps), level),
         Block::Checks(groups) => {
@@ -135,6 +136,8 @@ fn escaped(text: &str) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::document::{CatalogueEntry, Column, Grid};
+    use crate::story::{Emphasis, Step};
 
     #[test]
     fn text_stays_text() {
@@ -143,6 +146,35 @@ mod tests {
             render(&[Block::text(text)], 1),
             "a\\|b &lt;img src=x&gt; &#64;you \\[x\\](y) redisson@cluster\n"
         );
+    }
+
+    #[test]
+    fn a_terminal_layout_becomes_a_table() {
+        let entry = CatalogueEntry { name: "redis".into(), paragraphs: vec!["One.".into(), "Two.".into()] };
+        let grid = Grid {
+            title: "Runs".into(),
+            names: Column::new("fence", ["off"]),
+            groups: vec![("lost", vec![Column::new("real", ["3"])])],
+            remarks: Column::new("data", ["wrong"]),
+        };
+        let (actor, text, note) = ("ledger".into(), "accepts".into(), Some("stale".into()));
+        let step = Step { time_ns: 0, index: 0, actor, text, note, emphasis: Emphasis::Plain };
+        for (block, header, row) in [
+            (
+                Block::Catalogue(vec![("Locks".into(), vec![entry])]),
+                "| Locks | Description |",
+                "| redis | One. Two. |",
+            ),
+            (Block::Grid(grid), "| fence | lost real | data |", "| off | 3 | wrong |"),
+            (
+                Block::Narrative(vec![step]),
+                "| time | actor | action | result |",
+                "| ledger | accepts | stale |",
+            ),
+        ] {
+            let text = render(&[block], 1);
+            assert!(text.starts_with(header) && text.trim_end().ends_with(row), "{text}");
+        }
     }
 
     #[test]

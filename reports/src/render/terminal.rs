@@ -6,7 +6,7 @@ mod narrative;
 use comfy_table::presets;
 use textwrap::core::display_width;
 
-use crate::document::{Block, CheckRow, Section, Table, Term};
+use crate::document::{Block, CatalogueEntry, CheckRow, Section, Table, Term};
 use crate::numbers::wrapped;
 use crate::terminal::paint::Paint;
 
@@ -14,6 +14,8 @@ use crate::terminal::paint::Paint;
 const TERM_WIDTH: usize = 12;
 /// That width in a deeply indented list, which has less room.
 const NESTED_TERM_WIDTH: usize = 9;
+/// The room that the descriptions of a catalogue keep, however narrow the terminal.
+const DESCRIPTION_WIDTH_MIN: usize = 20;
 /// The indent of a check's text where it does not fit a column.
 const CHECK_INDENT: usize = 6;
 
@@ -73,6 +75,7 @@ impl Screen {
                 let width = if margin.len() > 2 { NESTED_TERM_WIDTH } else { TERM_WIDTH };
                 terms.iter().for_each(|term| self.term(term, margin, width));
             }
+            Block::Catalogue(groups) => self.catalogue(groups),
             Block::Table(table) => self.table(table, margin),
             Block::Grid(it) => self.lines.extend(grid::lines(it, self.width, paint)),
             Block::Narrative(steps) => self.lines.extend(narrative::entries(steps, self.width, paint)),
@@ -111,6 +114,25 @@ impl Screen {
         let label = format!("{margin}{}", self.paint.strong(&format!("{label:width$}")));
         for (index, sentence) in sentences.iter().enumerate() {
             self.lines.push(self.wrap(sentence, if index == 0 { &label } else { &indent }, &indent));
+        }
+    }
+
+    fn catalogue(&mut self, groups: &[(String, Vec<CatalogueEntry>)]) {
+        let names = groups.iter().flat_map(|(_, entries)| entries).map(|it| it.name.chars().count());
+        let column = names.max().unwrap_or(0) + 2;
+        let indent = " ".repeat(column + 2);
+        let options = textwrap::Options::new(self.width.max(indent.len() + DESCRIPTION_WIDTH_MIN));
+        for (index, (title, entries)) in groups.iter().enumerate() {
+            self.lines.extend((index > 0).then(String::new));
+            self.lines.push(self.paint.strong(title));
+            for CatalogueEntry { name, paragraphs } in entries {
+                let label = format!("  {name:column$}");
+                for (index, paragraph) in paragraphs.iter().enumerate() {
+                    let first = if index == 0 { &label } else { &indent };
+                    let options = options.clone().initial_indent(first).subsequent_indent(&indent);
+                    self.lines.push(textwrap::fill(paragraph, options));
+                }
+            }
         }
     }
 

@@ -1,13 +1,13 @@
 //! Compares the published result of an experiment with the simulated one.
 
-use std::fmt::Write;
-
 use fencepost_scenarios::expectation::Count;
 use fencepost_scenarios::parameters::Origin;
 use fencepost_scenarios::{Results, RowResult, Scenario, fence_name};
 
+use crate::document::{Block, Row};
 use crate::grouping::workloads;
-use crate::numbers::{grouped, share_between, wrapped};
+use crate::numbers::{grouped, share_between};
+use crate::render::terminal::render;
 use crate::terminal::rows;
 
 /// Renders the published figure, the scenario's parameters and the simulated figure for each row. `others` pairs
@@ -30,29 +30,26 @@ pub fn published(
         harms.join(" or "),
         given.join(" · ")
     );
-    let paragraphs = [format!("Published: {published}"), ours];
-    let mut text: String =
-        paragraphs.iter().map(|it| format!("\n{}\n", wrapped(it, width, "", "  "))).collect();
-    text += &shares(results);
-    for (settings, results) in others {
-        let _ = write!(text, "variant with {settings}:\n{}", shares(results));
-    }
-    text
+    let mut blocks = vec![Block::Gap, Block::line(format!("Published: {published}")), Block::Gap];
+    blocks.push(Block::outline(ours, [shares(results)]));
+    let variant = |(settings, results): &(String, Results)| {
+        Block::outline(format!("Variant with {settings}:"), [shares(results)])
+    };
+    blocks.extend(others.iter().map(variant));
+    render(&blocks, width, false)
 }
 
-fn shares(results: &Results) -> String {
+fn shares(results: &Results) -> Block {
     let is_only_workload = workloads(results).len() == 1;
     let name = |row: &RowResult| {
         let workload = if is_only_workload { String::new() } else { format!(", {}", row.row.workload.name) };
         format!("{}, fence {}{workload}", row.row.lock.name, fence_name(row.row.fence))
     };
-    let name_width = results.rows.iter().map(|row| name(row).len()).max().unwrap_or(0);
-    let mut text = String::new();
-    for row in &results.rows {
+    let cells = |row: &RowResult| {
         let share = share_between(row.harmed.part, row.harmed.whole, row.harmed.interval());
         let (part, whole) = (grouped(row.harmed.part), grouped(row.harmed.whole));
         let caveat = if row.is_inconclusive() { " (inconclusive)" } else { "" };
-        let _ = writeln!(text, "  {:name_width$}   {share:18} {part} of {whole}{caveat}", name(row));
-    }
-    text
+        Row::from_iter([name(row), share, format!("{part} of {whole}{caveat}")])
+    };
+    Block::table("Simulated shares", &["design", "share", "jobs"], results.rows.iter().map(cells))
 }

@@ -38,3 +38,33 @@ pub(super) fn table(comparisons: &[Comparison]) -> Vec<Block> {
     let legend = format!("The model ran {} seeds per row. {verdict}", first.model.runs);
     vec![Block::Grid(grid), Block::Note(legend)]
 }
+
+#[cfg(test)]
+mod tests {
+    use fencepost_scenarios::selection::Selection;
+    use fencepost_scenarios::{builtin, runner};
+
+    use super::*;
+    use crate::render::terminal::render;
+
+    #[test]
+    fn each_rate_stands_in_its_own_column() {
+        let scenario = builtin::load("gc-pause").unwrap();
+        let mut selection = Selection::all(&scenario).at_most(1);
+        selection.rows.truncate(1);
+        let results = runner::run_scenario(&scenario, &selection, &Default::default(), &|| {}).unwrap();
+        let mut comparisons = results.rows[0].compared_with(&results.rows[0]);
+        for (comparison, hits) in comparisons.iter_mut().zip([[9, 80], [2, 30]]) {
+            (comparison.real.hits, comparison.real.runs) = (hits[0], 10);
+            (comparison.model.hits, comparison.model.runs) = (hits[1], 100);
+        }
+        let row = |comparisons: &[Comparison]| {
+            let text = render(&table(comparisons), 80, false);
+            let row = text.lines().find(|it| it.contains("ledger, off")).unwrap();
+            Vec::from_iter(row.split_whitespace()).join(" ")
+        };
+        assert_eq!(row(&comparisons), "ledger, off 9/10 90% 80% 2/10 20% 30%");
+        comparisons[1].agrees = false;
+        assert!(row(&comparisons).ends_with("30% DIFFERS"));
+    }
+}

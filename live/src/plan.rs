@@ -11,7 +11,7 @@ use fencepost_checker::history::FenceMode;
 use fencepost_models::catalogue::WORKLOADS;
 use fencepost_models::client::lock::LockInfo;
 use fencepost_models::harness::config::RunConfig;
-use fencepost_models::workload::WorkloadInfo;
+use fencepost_models::workload::{Pace, WorkloadInfo};
 use fencepost_scenarios::fault::scene::is_client;
 use fencepost_scenarios::selection::{RowFilter, Selection};
 use fencepost_scenarios::{Row, Scenario};
@@ -60,7 +60,7 @@ impl Plan {
         let values = parameters::adapt(&own, &subject, &mut omitted)?;
         let unscaled = own.rescaled(model, &values, &faults, |span| span);
         let scale = Scale::choose(&unscaled, &subject, lease)?;
-        let mut scenario = scale.apply(&unscaled);
+        let mut scenario = scale.apply(&unscaled, subject.server);
         if filter.workloads.is_empty() && scenario.workloads.iter().any(|it| is_supported(it)) {
             let others = scenario.workloads.extract_if(.., |it| !is_supported(it));
             omitted.extend(others.map(|it| format!("workload {} (simulated only)", it.name)));
@@ -150,7 +150,7 @@ impl Plan {
 }
 
 fn is_supported(workload: &WorkloadInfo) -> bool {
-    matches!(workload.name, "ledger" | "invoice")
+    workload.pace == Pace::OneAfterTheOther && !workload.elects_leader()
 }
 
 /// Returns the unfenced ledger row of a lock.

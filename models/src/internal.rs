@@ -67,6 +67,11 @@ pub fn reports_suspension(lock: &'static LockInfo) -> bool {
     base_lock(lock).profile().reports_suspension
 }
 
+/// Returns `true` if one client has the first primary's address, while the others discover the current one.
+pub fn has_stale_address(lock: &LockInfo) -> bool {
+    lock.profile().has_stale_address
+}
+
 /// Returns `true` for the built-in baseline whose clients take no lock.
 pub fn is_unlocked(lock: &LockInfo) -> bool {
     crate::systems::none::LOCKS.contains(lock)

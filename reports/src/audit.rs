@@ -9,6 +9,7 @@ mod outcome;
 
 use fencepost_scenarios::audit::{Audit, Check, CheckResult, Severity, Step};
 use fencepost_scenarios::escape;
+use fencepost_scenarios::internal::AuditServer;
 
 use crate::numbers::{counted, grouped};
 pub(crate) use conclusion::Conclusion;
@@ -135,9 +136,9 @@ impl Line {
 fn subject(audit: &Audit) -> String {
     let library = [&audit.library].into_iter().chain(&audit.adapter).find(|it| !it.trim().is_empty());
     let server = audit.server.as_deref().unwrap_or("its own service");
-    let count = match audit.server_kind.as_str() {
-        "redlock" => ", five servers",
-        "redis-cluster" => ", three shards",
+    let count = match AuditServer::named(&audit.server_kind) {
+        Some(AuditServer::Redlock) => ", five servers",
+        Some(AuditServer::RedisCluster) => ", three shards",
         _ => "",
     };
     one_line(&format!("{} on {server}{count}", library.map_or("your client", String::as_str)))

@@ -172,10 +172,13 @@ pub(crate) fn clean_notes(
     let key = |rows: &[&RowResult]| {
         let (standing, explanation) = (clean(verdicts, rows)?, scenario.explanation_of(rows[0].row.lock));
         let lost_lock = |row: &&RowResult| row.measure(Measure::LocksLost).is_some_and(|it| it.value > 0);
+        // The note attributes the claim of a file that is not built in.
+        let is_credible =
+            standing == Standing::Withstands || standing == Standing::Unexplained && !scenario.is_builtin();
+        let explanation = explanation.filter(|it| !it.withstands || is_credible);
         let text = match (&explanation, standing) {
             (Some(it), _) if !it.withstands => format!("weak spot not reached: {}. To reach it:", it.reason),
-            // The note attributes the claim of a file that is not built in.
-            (Some(it), _) if standing == Standing::Withstands || standing == Standing::Unexplained && !scenario.is_builtin() => {
+            (Some(it), _) => {
                 let elsewhere = if it.counterexample.is_some() { " Fails elsewhere:" } else { "" };
                 format!("withstands this fault: {}.{elsewhere}", it.reason)
             }
@@ -197,7 +200,7 @@ pub(crate) fn clean_notes(
                   these parameters miss its weak spot."
                 .to_owned(),
         };
-        Some((explanation.filter(|it| text.contains(&it.reason)), text))
+        Some((explanation, text))
     };
     let note = |((explanation, text), locks): ((Option<Explanation>, String), Vec<&str>)| {
         let source =

@@ -7,12 +7,14 @@ mod course;
 mod quiz;
 
 use fencepost_checker::Analysis;
+use fencepost_checker::history::Entry;
 use fencepost_models::harness::run::RunOutput;
 use fencepost_scenarios::selection::{RowFilter, Selection};
 use fencepost_scenarios::verdict::Case;
 use fencepost_scenarios::{Row, Scenario, builtin, runner};
 
 pub use course::COURSE;
+use quiz::Cue;
 
 use crate::cluster::{self, Cluster};
 use crate::scene::Scene;
@@ -142,6 +144,11 @@ impl Take {
         self.story.steps().iter().filter(|step| (self.from_ns..=self.to_ns).contains(&step.time_ns))
     }
 
+    /// Returns the position on the timeline of the first step that a cue selects.
+    pub(crate) fn position_of(&self, cue: Cue) -> Option<usize> {
+        self.steps().position(|step| cue.selects(step, &self.story, &self.output.entries))
+    }
+
     /// Builds the timeline of ownership and belief.
     pub(crate) fn scene(&self) -> Scene {
         let RunOutput { header, entries, .. } = &self.output;
@@ -218,7 +225,7 @@ impl Lesson {
             let scene = Scene::of(&output.header, &output.entries, &analysis, finding, step_times);
             (scene.from_ns, scene.to_ns)
         });
-        let moments = self.moments(&story);
+        let moments = self.moments(&story, &output.entries);
         Ok(Take {
             scenario,
             row,
@@ -252,13 +259,15 @@ impl Lesson {
     }
 
     /// Returns the key event, the steps that the answer refers to, and the last step that causes or prevents an anomaly.
-    fn moments(&self, story: &Story) -> Vec<Step> {
+    fn moments(&self, story: &Story, entries: &[Entry]) -> Vec<Step> {
         let is_match = |step: &&Step| !self.moment.is_empty() && step.text.contains(self.moment);
         let is_end = |step: &&Step| matches!(step.emphasis, Emphasis::Harm | Emphasis::Averted);
         let (first, last) = (story.steps().iter().find(is_match), story.steps().iter().rfind(is_end));
-        let cited = self.quiz().map_or(&[][..], |quiz| quiz.shown).iter().filter_map(|cue| {
-            story.steps().iter().find(|step| format!("{} {}", step.actor, step.text).contains(cue))
-        });
+        let cited = self
+            .quiz()
+            .map_or(&[][..], |quiz| quiz.shown)
+            .iter()
+            .filter_map(|cue| story.steps().iter().find(|step| cue.selects(step, story, entries)));
         let mut moments: Vec<Step> = first.into_iter().chain(cited).chain(last).cloned().collect();
         moments.sort_by_key(|step| (step.time_ns, step.index));
         moments.dedup();

@@ -53,6 +53,8 @@ pub struct Story {
     setting: Section,
     subject: Option<Subject>,
     steps: Vec<Step>,
+    /// The steps that report an election or a promotion.
+    takeovers: Vec<Step>,
     ending: Vec<Section>,
     /// The paragraphs on who is to blame, without the hint for the command line.
     pub(crate) blame: Vec<String>,
@@ -202,7 +204,18 @@ impl Story {
             kind: finding.kind,
         });
         let steps = focus.steps(plot, &narrator);
-        Story { setting: setting::section(plot), subject, steps, ending, blame, hint, advice, fixes }
+        let takeovers = narrator.lines.iter().filter(|it| it.is_takeover).map(|it| it.step.clone()).collect();
+        Story {
+            setting: setting::section(plot),
+            subject,
+            steps,
+            takeovers,
+            ending,
+            blame,
+            hint,
+            advice,
+            fixes,
+        }
     }
 
     /// Returns the opening section, which introduces the clients, the lock and the fence.
@@ -223,6 +236,10 @@ impl Story {
     /// Returns the steps in chronological order.
     pub fn steps(&self) -> &[Step] {
         &self.steps
+    }
+
+    pub(crate) fn is_takeover(&self, step: &Step) -> bool {
+        self.takeovers.contains(step)
     }
 
     /// Returns the closing sections: outcome, blame and, if there is any, advice.

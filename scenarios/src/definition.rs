@@ -15,6 +15,7 @@ pub(crate) mod reproduction;
 pub(crate) mod scale;
 pub(crate) mod scenario;
 pub mod selection;
+pub(crate) mod server;
 pub(crate) mod setup;
 pub mod storage;
 pub(crate) mod subject;

@@ -13,6 +13,7 @@ use crate::{Row, Scenario};
 pub use crate::advice::remedy::cure::cure;
 pub use crate::batch::review::diagnosis::{DataHarm, LockDefect, data_harm, lock_defect};
 pub use crate::definition::design::Test;
+pub use crate::definition::server::AuditServer;
 pub use crate::experiment::builder::Builder;
 pub use crate::experiment::recurrence::{expectations_with_search, nearby_runs};
 pub use crate::verdict::design::server_loss::{Fate, ServerLoss, Victim, replicated};

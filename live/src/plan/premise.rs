@@ -4,7 +4,7 @@
 //! is then about its faults. A scenario of one system can also rest on its servers, or on the way a lock is used.
 
 use fencepost_models::client::lock::{ClientMisuse, DataPlacement, LockInfo};
-use fencepost_models::internal::is_unlocked;
+use fencepost_models::internal::{has_stale_address, is_unlocked};
 use fencepost_scenarios::Scenario;
 use fencepost_scenarios::parameters::{Origin, Parameter};
 
@@ -91,7 +91,7 @@ fn usage(lock: &LockInfo) -> Option<&'static str> {
             "a client reads before it acquires the lock, but a live run reads under it"
         }
         _ if lock.profile().has_pooler => "clients connect through a pooler, which a live run does not start",
-        _ if lock.name == "redis-sentinel-stale" => {
+        _ if has_stale_address(lock) => {
             "one client has the primary's address, but a live run gives all those of the Sentinels"
         }
         _ => return None,

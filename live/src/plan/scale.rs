@@ -73,9 +73,9 @@ impl Scale {
         nanos(self.to_ns)
     }
 
-    pub(super) fn apply(self, scenario: &Scenario) -> Scenario {
+    pub(super) fn apply(self, scenario: &Scenario, server: Option<Kind>) -> Scenario {
         // A Redlock client needs long random delays to avoid split votes.
-        let is_fixed = |it: &Parameter| it.name == "retry" && scenario.locks[0].family.name == "redlock";
+        let is_fixed = |it: &Parameter| it.name == "retry" && server == Some(Kind::Redlock);
         let values: Vec<_> = scenario
             .parameters
             .iter()

@@ -1,5 +1,6 @@
 //! The kinds of cluster and their settings.
 
+use fencepost_scenarios::internal::AuditServer;
 use std::time::Duration;
 
 use super::{clock, system};
@@ -59,14 +60,14 @@ impl Kind {
     /// Returns the name used on the command line and in the adapter protocol.
     pub(crate) fn name(self) -> &'static str {
         match self {
-            Self::Redis => "redis",
-            Self::Valkey => "valkey",
+            Self::Redis => AuditServer::Redis.name(),
+            Self::Valkey => AuditServer::Valkey.name(),
             Self::Sentinel => "sentinel",
-            Self::RedisCluster | Self::RedisShards => "redis-cluster",
-            Self::Mysql => "mysql",
-            Self::Redlock => "redlock",
-            Self::Etcd => "etcd",
-            Self::Postgres => "postgres",
+            Self::RedisCluster | Self::RedisShards => AuditServer::RedisCluster.name(),
+            Self::Mysql => AuditServer::Mysql.name(),
+            Self::Redlock => AuditServer::Redlock.name(),
+            Self::Etcd => AuditServer::Etcd.name(),
+            Self::Postgres => AuditServer::Postgres.name(),
             Self::PostgresStandby => "postgres-standby",
         }
     }

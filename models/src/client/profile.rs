@@ -152,6 +152,8 @@ pub struct Profile {
     pub(crate) releases_before_stopping: bool,
     /// Whether the library reports a suspended connection at the holder's deadline, before it reports a lost one.
     pub(crate) reports_suspension: bool,
+    /// Whether one client has the first primary's address, while the others discover the current one.
+    pub(crate) has_stale_address: bool,
     /// The lock that models a library.
     pub(crate) base: Option<&'static LockInfo>,
 }
@@ -194,6 +196,7 @@ impl Profile {
             variation: None,
             releases_before_stopping: false,
             reports_suspension: false,
+            has_stale_address: false,
             base: None,
         }
     }

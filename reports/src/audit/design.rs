@@ -4,6 +4,7 @@ mod model;
 mod settings;
 
 use fencepost_scenarios::audit::{Audit, Check, Status};
+use fencepost_scenarios::internal::AuditServer;
 use fencepost_scenarios::review::Design;
 use fencepost_scenarios::selection::RowFilter;
 
@@ -23,19 +24,22 @@ pub struct DesignFile {
     pub warnings: Vec<String>,
 }
 
+fn modelled_server(kind: &str) -> Result<AuditServer, String> {
+    AuditServer::named(kind).ok_or_else(|| {
+        format!(
+            "--print-design needs a model of the lock service, and there is none for --server {kind}\n\
+             start from the nearest one in `fencepost list locks`, with `fencepost review --lock NAME --print`"
+        )
+    })
+}
+
 impl DesignFile {
     /// Checks that the models cover a value of `--server`.
     ///
     /// # Errors
     /// A message with the cause and a suggestion.
     pub fn check_server(kind: &str) -> Result<(), String> {
-        if model::covers(kind) {
-            return Ok(());
-        }
-        Err(format!(
-            "--print-design needs a model of the lock service, and there is none for --server {kind}\n\
-             start from the nearest one in `fencepost list locks`, with `fencepost review --lock NAME --print`"
-        ))
+        modelled_server(kind).map(drop)
     }
 
     /// Selects the nearest model, and gives it the measured settings.
@@ -43,13 +47,13 @@ impl DesignFile {
     /// # Errors
     /// Fails if no model covers the server, or if the audit ended before it had measured the client.
     pub fn new(audit: &Audit) -> Result<DesignFile, String> {
-        DesignFile::check_server(&audit.server_kind)?;
+        let server = modelled_server(&audit.server_kind)?;
         if !measured::is_measured(audit) {
             return Err(
                 "no design was printed, because the audit ended before it had measured the client".into()
             );
         }
-        let model = Model::nearest(audit);
+        let model = Model::nearest(audit, server);
         let filter =
             RowFilter { locks: vec![model.lock.into()], fences: vec!["off".into()], ..RowFilter::default() };
         let mut design = Design::select(&Design::defaults(), &filter).map_err(|it| it.to_string())?.remove(0);

@@ -1,14 +1,53 @@
 //! The cues and feedback of the built-in lessons.
 
+use fencepost_checker::history::{End, EndCause, Entry, Event, F, Nemesis, Op, WorkerId};
+
 use super::Lesson;
+use crate::story::{Emphasis, Step, Story};
+
+/// Selects the steps of a story by what happened in them, whatever their wording.
+#[derive(Clone, Copy, Debug)]
+pub(crate) enum Cue {
+    /// An event of the history.
+    Event(fn(&Event) -> bool),
+    /// An election or a promotion, which a history does not record.
+    Takeover,
+    /// A request that corrupts the data.
+    Anomaly,
+}
+
+macro_rules! on {
+    ($event:pat) => {
+        Cue::Event(|event| matches!(event, $event))
+    };
+}
+
+const ACQUIRE: Cue = on!(Event::Ok(Op { f: F::Acquire, .. }));
+const ACQUIRE_BY_FIRST: Cue = on!(Event::Ok(Op { f: F::Acquire, worker: WorkerId(0), .. }));
+const ACQUIRE_BY_SECOND: Cue = on!(Event::Ok(Op { f: F::Acquire, worker: WorkerId(1), .. }));
+const RESUME: Cue = on!(Event::Nemesis(Nemesis::Resume { .. }));
+const RESTART: Cue = on!(Event::Nemesis(Nemesis::Restart { .. }));
+
+impl Cue {
+    /// Returns `true` if it selects this step of the story of `entries`.
+    pub(crate) fn selects(self, step: &Step, story: &Story, entries: &[Entry]) -> bool {
+        match self {
+            Cue::Takeover => story.is_takeover(step),
+            Cue::Anomaly => step.emphasis == Emphasis::Harm,
+            // These borrow the index of an entry that they do not describe.
+            Cue::Event(_) if step.emphasis == Emphasis::Summary || story.is_takeover(step) => false,
+            Cue::Event(is_wanted) => entries.iter().any(|it| it.index == step.index && is_wanted(&it.event)),
+        }
+    }
+}
 
 /// The interactive form of a lesson's question.
 pub(crate) struct Quiz {
     lesson: &'static str,
-    /// A substring of the step at which the timeline waits for an answer.
-    pub(crate) asked_at: &'static str,
-    /// Substrings of the steps, including their actor, that the answer shows besides the key event and its consequence.
-    pub(super) shown: &'static [&'static str],
+    /// The step at which the timeline waits for an answer.
+    pub(crate) asked_at: Cue,
+    /// The steps that the answer shows besides the key event and its consequence.
+    pub(super) shown: &'static [Cue],
     /// The feedback on each wrong choice, in order.
     rebuttals: [&'static str; 2],
 }
@@ -31,7 +70,7 @@ impl Lesson {
 const QUIZZES: &[Quiz] = &[
     Quiz {
         lesson: "calm",
-        asked_at: "after waiting",
+        asked_at: ACQUIRE_BY_FIRST,
         shown: &[],
         rebuttals: [
             "They do, but can a client read it while another is still working on it?",
@@ -40,7 +79,7 @@ const QUIZZES: &[Quiz] = &[
     },
     Quiz {
         lesson: "pause",
-        asked_at: "RESUMES",
+        asked_at: RESUME,
         shown: &[],
         rebuttals: [
             "The write goes to the ledger, not to Redis.",
@@ -49,7 +88,7 @@ const QUIZZES: &[Quiz] = &[
     },
     Quiz {
         lesson: "fence",
-        asked_at: "ACCEPTS",
+        asked_at: Cue::Anomaly,
         shown: &[],
         rebuttals: [
             "The lease can expire between the response and the write.",
@@ -58,8 +97,8 @@ const QUIZZES: &[Quiz] = &[
     },
     Quiz {
         lesson: "late-write",
-        asked_at: "RESUMES",
-        shown: &["client-2 reads"],
+        asked_at: RESUME,
+        shown: &[on!(Event::Ok(Op { f: F::Read, worker: WorkerId(1), .. }))],
         rebuttals: [
             "Redis granted it. The ledger knows only the tokens that writes have brought.",
             "The ledger only responds to requests, and does not know who holds the lock.",
@@ -67,7 +106,7 @@ const QUIZZES: &[Quiz] = &[
     },
     Quiz {
         lesson: "plain-del",
-        asked_at: "ACCEPTS",
+        asked_at: on!(Event::Apply(_)),
         shown: &[],
         rebuttals: [
             "The second client believes so, but DEL does not check whose key it is.",
@@ -76,8 +115,8 @@ const QUIZZES: &[Quiz] = &[
     },
     Quiz {
         lesson: "lost-fsync",
-        asked_at: "RESTARTS",
-        shown: &["client-2 acquires"],
+        asked_at: RESTART,
+        shown: &[ACQUIRE_BY_SECOND],
         rebuttals: [
             "Redis can refuse only if it finds the grant on its disk.",
             "The token counter is in the same file as the grant.",
@@ -85,8 +124,8 @@ const QUIZZES: &[Quiz] = &[
     },
     Quiz {
         lesson: "redlock",
-        asked_at: "IS KILLED",
-        shown: &["client-2 concludes", "RESTARTS", "client-1 concludes"],
+        asked_at: on!(Event::Nemesis(Nemesis::Kill { .. })),
+        shown: &[ACQUIRE_BY_SECOND, RESTART, ACQUIRE_BY_FIRST],
         rebuttals: [
             "They accept its key, but it needs three of the five.",
             "A release frees servers 4 and 5, which client-1 cannot reach.",
@@ -94,7 +133,7 @@ const QUIZZES: &[Quiz] = &[
     },
     Quiz {
         lesson: "clock-jump",
-        asked_at: "reads the ledger",
+        asked_at: on!(Event::Ok(Op { f: F::Read, .. })),
         shown: &[],
         rebuttals: [
             "The holder's key is on only three servers, and server 3 is one of them.",
@@ -103,8 +142,8 @@ const QUIZZES: &[Quiz] = &[
     },
     Quiz {
         lesson: "failover",
-        asked_at: "is replaced by",
-        shown: &["IS PROMOTED"],
+        asked_at: on!(Event::End(End { cause: EndCause::Forgotten, .. })),
+        shown: &[Cue::Takeover],
         rebuttals: [
             "The token counter is replicated no sooner than the grant.",
             "The new primary has no record of that lease.",
@@ -112,8 +151,8 @@ const QUIZZES: &[Quiz] = &[
     },
     Quiz {
         lesson: "token-reuse",
-        asked_at: "checks its lease",
-        shown: &["IS PROMOTED"],
+        asked_at: on!(Event::Check(_)),
+        shown: &[Cue::Takeover],
         rebuttals: [
             "That takes a single counter. Compare the tokens of the two holders.",
             "It cannot learn of the failover while it is partitioned.",
@@ -121,8 +160,8 @@ const QUIZZES: &[Quiz] = &[
     },
     Quiz {
         lesson: "raft",
-        asked_at: "LOSES POWER",
-        shown: &["concludes", "IS ELECTED"],
+        asked_at: on!(Event::Nemesis(Nemesis::PowerOff { .. })),
+        shown: &[ACQUIRE, Cue::Takeover],
         rebuttals: [
             "The old leader responded only after a majority had the grant.",
             "The lock is in the replicated log, which outlives a leader.",
@@ -130,8 +169,8 @@ const QUIZZES: &[Quiz] = &[
     },
     Quiz {
         lesson: "raft-pause",
-        asked_at: "RESUMES",
-        shown: &["lease expires"],
+        asked_at: RESUME,
+        shown: &[on!(Event::End(End { cause: EndCause::Expired, .. }))],
         rebuttals: [
             "They cannot distinguish a pause from a crash, so the lease expires.",
             "The write goes to the ledger, not to etcd.",
@@ -139,8 +178,11 @@ const QUIZZES: &[Quiz] = &[
     },
     Quiz {
         lesson: "row-lock",
-        asked_at: "RESUMES",
-        shown: &["ends client-2", "definitely failed"],
+        asked_at: RESUME,
+        shown: &[
+            on!(Event::End(End { cause: EndCause::Expired, .. })),
+            on!(Event::Fail(Op { f: F::Write, .. })),
+        ],
         rebuttals: [
             "It would have to go through a session that no longer exists.",
             "That would take a new transaction, which begins with a new read.",
@@ -156,13 +198,13 @@ mod tests {
     fn every_lesson_waits_at_one_of_its_steps() {
         for lesson in COURSE {
             let take = lesson.take(&[], Some(lesson.knob[lesson.begins]), None).unwrap();
-            let cue = lesson.quiz().unwrap().asked_at;
-            for shown in lesson.quiz().unwrap().shown {
+            let quiz = lesson.quiz().unwrap();
+            for (index, cue) in quiz.shown.iter().enumerate() {
                 let is_shown =
-                    take.moments.iter().any(|it| format!("{} {}", it.actor, it.text).contains(shown));
-                assert!(is_shown, "{}: {shown}", lesson.name);
+                    take.moments.iter().any(|it| cue.selects(it, &take.story, &take.output.entries));
+                assert!(is_shown, "{}: cue {index}", lesson.name);
             }
-            assert!(take.steps().any(|step| step.text.contains(cue)), "{}", lesson.name);
+            assert!(take.position_of(quiz.asked_at).is_some(), "{}", lesson.name);
         }
     }
 }

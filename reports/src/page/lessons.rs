@@ -44,7 +44,7 @@ pub fn lessons(
             let id = format!("{}-{position}", lesson.name);
             let quiz = lesson.quiz().filter(|_| position == lesson.begins);
             let mut stage = stage(take, &id);
-            stage.opening = quiz.and_then(|quiz| take.steps().position(|it| it.text.contains(quiz.asked_at)));
+            stage.opening = quiz.and_then(|quiz| take.position_of(quiz.asked_at));
             (name_and_value(*change).1, stage)
         });
         parts.push(Part {

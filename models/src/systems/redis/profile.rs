@@ -59,6 +59,7 @@ pub(crate) fn sentinel(lock: &LockInfo) -> Profile {
         waits_for_replica,
         waits_for_fsync,
         corrected,
+        has_stale_address: lock.name == "redis-sentinel-stale",
         has_async_replicas: true,
         // As in the Sentinel tutorial.
         failover_setting: Some((DOWN_AFTER.name, Duration::from_secs(5))),

@@ -6,6 +6,7 @@ use fencepost_scenarios::audit::Check::{
     self, AcquireOwner, Expiry, LateGrant, MinorityDown, OwnKey, ReleaseOwner, RenewLost, RenewOwner,
     RenewalRetry, RenewalStops, ScriptFlush, TokenOrder,
 };
+use fencepost_scenarios::internal::AuditServer;
 
 use super::has_failed;
 
@@ -92,34 +93,26 @@ fn is_session_lock(audit: &Audit) -> bool {
     audit.behaviour.lease.is_none() || calls("advisory") || calls("get_lock")
 }
 
-fn table(server_kind: &str) -> &'static [Model] {
-    match server_kind {
-        "redis" | "valkey" | "redis-cluster" => REDIS,
-        "redlock" => REDLOCK,
-        "etcd" => ETCD,
-        "postgres" => POSTGRES,
-        "mysql" => MYSQL,
-        _ => &[],
+fn table(server: AuditServer) -> &'static [Model] {
+    match server {
+        AuditServer::Redis | AuditServer::Valkey | AuditServer::RedisCluster => REDIS,
+        AuditServer::Redlock => REDLOCK,
+        AuditServer::Etcd => ETCD,
+        AuditServer::Postgres => POSTGRES,
+        AuditServer::Mysql => MYSQL,
     }
 }
 
-pub(super) fn covers(server_kind: &str) -> bool {
-    !table(server_kind).is_empty()
-}
-
 impl Model {
-    /// Returns the first model that stands for the client. The models must cover its server.
-    pub(super) fn nearest(audit: &Audit) -> Model {
+    /// Returns the first model that stands for the client.
+    pub(super) fn nearest(audit: &Audit, server: AuditServer) -> Model {
         let fits = |model: &&Model| {
             model.covers[..model.required].iter().all(|check| has_failed(audit, *check))
                 && (!model.resends || audit.behaviour.resends == Some(true))
                 && (model.applies)(audit)
         };
-        let model = *table(&audit.server_kind)
-            .iter()
-            .find(fits)
-            .expect("the last model of a table fits every client");
-        let lock = catalogue::lock(model.lock).filter(|_| audit.server_kind == "redis-cluster");
+        let model = *table(server).iter().find(fits).expect("the last model of a table fits every client");
+        let lock = catalogue::lock(model.lock).filter(|_| server == AuditServer::RedisCluster);
         let placed = lock.and_then(|lock| catalogue::place(lock, "cluster"));
         Model { lock: placed.map_or(model.lock, |it| it.name), ..model }
     }

@@ -131,9 +131,10 @@ pub(super) fn suggests_operation(text: &str, names_lock: impl Fn() -> bool) -> b
         "got", "took", "taken", "taking", "dropped", "holding", "became", "gave", "won", "belongs", "mine",
         "ours",
     ];
-    // `got` and `gave` are missing, because a client may get an error or give up.
-    const SUCCESSES: &[&str] =
-        &["took", "stole", "obtained", "won", "became", "seized", "claimed", "broke", "forced"];
+    // `got` and `gave` are missing, because a client may get an error or give up. Only `got the lock` is clear.
+    const SUCCESSES: &[&str] = &[
+        "took", "stole", "obtained", "won", "became", "seized", "claimed", "broke", "forced", "ours", "mine",
+    ];
     // These are common in other sentences, so the name of a lock alone does not make them suspect.
     const FORCE: &[&str] = &[
         "assumed",
@@ -160,8 +161,9 @@ pub(super) fn suggests_operation(text: &str, names_lock: impl Fn() -> bool) -> b
     // A refused acquire changes nothing, but even a failed release ends a hold.
     let first = |list: &[&str]| words.iter().position(|word| list.contains(&&**word));
     // In `took the lock after waiting`, the refusal is over.
-    let is_refusal =
-        first(REFUSALS).is_some_and(|refusal| first(SUCCESSES).is_none_or(|success| refusal < success));
+    let is_refusal = first(REFUSALS)
+        .is_some_and(|refusal| first(SUCCESSES).is_none_or(|success| refusal < success))
+        && !pattern!("(?i)got (?:the )?(?:lock|lease) [^ ]+ after ").is_match(text);
     let is_harmless = is_refusal && !has_stem(&["releas", "unlock", "lost", "acquired", "locked"]);
     (has_stem(STEMS) || has(VERBS) || has(FORCE) && has(NOUNS))
         && !is_harmless
@@ -185,8 +187,24 @@ pub(super) fn is_denied(before: &str, after: &str) -> bool {
 
 /// Returns `true` if a sentence contains a known name.
 pub(super) fn mentions(text: &str, is_known: impl Fn(&str) -> bool) -> bool {
-    let mut words = text.split([' ', '"', '\'', '\\', '=', ',', '[', ']', '(', ')', '{', '}']);
-    words.any(|word| is_known(word.trim_end_matches(['.', ':', '!'])))
+    possible_names(text).any(is_known)
+}
+
+/// Replaces each known name, whose own words say nothing about what happened.
+pub(super) fn without_names(text: &str, is_known: impl Fn(&str) -> bool) -> String {
+    let mut rest = text;
+    let mut kept = String::new();
+    for name in possible_names(text).filter(|it| !it.is_empty()) {
+        let (before, after) = rest.split_once(name).expect("the names are parts of the text, in order");
+        kept.extend([before, if is_known(name) { "_" } else { name }]);
+        rest = after;
+    }
+    kept + rest
+}
+
+fn possible_names(text: &str) -> impl Iterator<Item = &str> {
+    let words = text.split([' ', '"', '\'', '\\', '=', ',', '[', ']', '(', ')', '{', '}']);
+    words.map(|word| word.trim_end_matches(['.', ':', '!']))
 }
 
 /// Splits `lock_acquired`, `Lock acquired!` or `LockAcquired` into words in lower case.

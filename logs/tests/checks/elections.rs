@@ -53,6 +53,7 @@ fn a_leader_that_goes_on_after_a_failed_renewal_has_no_known_end() {
     for incidental in ["Watch ended with an error", "New leader elected: b", "Failed to list widgets"] {
         assert!(passes(&log(&[&competes[..], &[(30, incidental)]].concat())), "{incidental}");
     }
+    assert!(!passes(&log(&[&competes[..], &[(30, "Warning: deleted an unhealthy pod")]].concat())));
     let stops = [lost, (21, "stopped leading"), competes[2], (30, "Serving metrics")];
     assert!(passes(&log(&stops)));
     assert!(passes(&log(&[&restart[..], &[(40, "Serving metrics")]].concat())));

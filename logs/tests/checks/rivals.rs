@@ -50,6 +50,9 @@ fn a_line_without_a_pattern_may_show_a_second_holder() {
         "Lock x is held by b",
         "Finished waiting for lock x",
         "Previous holder timed out, taking over",
+        "Got lock x after waiting 31s",
+        "Lock x is ours after waiting 31s",
+        "Timed out waiting for lock x, assuming the holder is dead",
         "Bypassing lock x for a manual run",
         "Ignoring stale lock x held by a",
         "Overwriting stale lock x",
@@ -72,6 +75,7 @@ fn a_line_without_a_pattern_may_show_a_second_holder() {
         "Skipping x: already running",
         "Couldn't lock x",
         "Claimed 3 of x",
+        "Gave up on lock x after waiting 31s",
         "Lock x is busy, continuing to wait",
         "Lock request queued for x, 1 ahead",
         "Acquiring lock x. This may take a moment",
@@ -81,6 +85,26 @@ fn a_line_without_a_pattern_may_show_a_second_holder() {
     for text in WAITS {
         assert!(during_hold_of_a("b", &text.replace("{}", "x")), "{text}");
     }
+    for text in ["Got lock x after waiting 31s", "Lock x is ours after waiting 31s"] {
+        assert!(!during_hold_of_a("stranger", text), "{text}");
+    }
     assert!(during_hold_of_a("a", "Wrote 3 rows under lock x"));
     assert!(during_hold_of_a("a", "Renewed lock x") && during_hold_of_a("watchdog", "Renewed lock x"));
+}
+
+#[test]
+fn the_name_of_a_lock_says_nothing_about_a_rival() {
+    for (lock, text, is_harmless) in
+        [("queue", "Lock queue passed to b", false), ("cleanup", "Lock busy, cleanup", true)]
+    {
+        let (obtained, dropped) = (format!("Obtained lock {lock}"), format!("Dropped lock {lock}"));
+        let log = lines(&[
+            (0, "b", &obtained),
+            (1, "b", &dropped),
+            (2, "a", &obtained),
+            (3, "b", text),
+            (4, "a", &dropped),
+        ]);
+        assert_eq!(passes(&application(&log, |_| {}).unwrap()), is_harmless, "{text}");
+    }
 }

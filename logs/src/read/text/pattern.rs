@@ -5,14 +5,15 @@ use std::collections::{BTreeMap, BTreeSet};
 use regex::{Captures, Regex};
 
 use super::line::Line;
-use super::{Fields, Reading, rival};
+use super::rival::Rival;
+use super::{Fields, Reading};
 use crate::assumptions::quoted;
 use crate::error::{Error, Result};
 use crate::options::{Field, Options};
 use crate::pattern::pattern;
 use crate::read::datum::{Datum, lookup, summary};
 use crate::read::meaning::{Meaning, Part, is_known, is_level, is_requested};
-use crate::read::phrase::{is_denied, mentions, suggests_operation};
+use crate::read::phrase::{is_denied, mentions, suggests_operation, without_names};
 
 /// Groups whose name, rather than their text, gives a field.
 const MARKERS: [(&str, &str, &str); 7] = [
@@ -54,12 +55,12 @@ impl Seen {
         self.writers.contains(&writer).then_some((regex, &line.message, found))
     }
 
-    /// Returns `true` if a known client speaks of a lock that another holds, in other words than a waiter would use.
-    fn may_take_over(&self, line: &Line<'_>) -> bool {
+    /// Classifies a line in which a known client speaks of a lock that another holds. Returns `None` for any other line.
+    fn of_rival(&self, line: &Line<'_>) -> Option<Rival> {
         let message = &*line.message;
         let is_held = |name: &str| self.holders.contains_key(name);
         if self.holders.is_empty() || !mentions(message, is_held) {
-            return false;
+            return None;
         }
         // Without a match, the header is taken to end at the last separator or level before any name of a held lock.
         let words = pattern!(r"\]| [-:|] |(?-u:\b)[A-Z]{3,}(?-u:\b)").find_iter(message);
@@ -71,9 +72,10 @@ impl Seen {
         let (writer, named_holder) = (summary(&parts), sentence.rsplit_once(" by ").map_or("", |it| it.1));
         let names_itself = mentions(named_holder, |word| parts.iter().any(|it| it.1.text() == Some(word)));
         let is_held_by_rival = |name: &str| self.holders.get(name).is_some_and(|holder| *holder != writer);
-        self.writers.contains(&writer)
-            && mentions(sentence, is_held_by_rival)
-            && (names_itself || rival::may_take_over(sentence))
+        let is_rival = self.writers.contains(&writer) && mentions(sentence, is_held_by_rival);
+        is_rival.then(|| {
+            if names_itself { Some(Rival::MayTakeOver) } else { Rival::of(&without_names(sentence, is_held)) }
+        })?
     }
 
     /// Follows who holds a lock, from the fields of a matched line.
@@ -160,7 +162,11 @@ impl Patterns {
             .iter()
             .find_map(|regex| texts().find_map(|text| Some((regex, text, regex.captures(text)?))));
         let Some((regex, text, found)) = matched.or_else(|| seen.renewal(line)) else {
-            return Ok(if seen.may_take_over(line) { Reading::Unread } else { line.unmatched(&seen.locks) });
+            return Ok(match (seen.of_rival(line), line.unmatched(&seen.locks)) {
+                (Some(Rival::MayTakeOver), _) => Reading::Unread,
+                (Some(Rival::Waits), Reading::Ignored(_)) => Reading::Ignored("taken for waiting"),
+                (_, reading) => reading,
+            });
         };
         if found.name(IGNORE).is_some() {
             return Ok(Reading::Ignored("matching `ignore`"));

@@ -6,33 +6,51 @@
 use crate::pattern::pattern;
 use crate::read::phrase::{ATTEMPTS, FAILURE, NOUNS, UNKNOWN, words};
 
-/// Returns `true` unless a sentence that names the lock is about something else, or about waiting for it.
-pub(super) fn may_take_over(sentence: &str) -> bool {
-    let all = words(sentence);
-    let has = |list: &[&str]| all.iter().any(|word| list.contains(&&**word));
-    // A lock is often named after the data that it protects.
-    if !(has(NOUNS) || has(&["ownership", "owner", "critical", "exclusive"]) || is_waiting(sentence)) {
-        return false;
+/// What a client says about a lock that it does not hold.
+#[derive(Clone, Copy)]
+pub(super) enum Rival {
+    Waits,
+    MayTakeOver,
+}
+
+impl Rival {
+    /// Judges a sentence that named the lock, without that name. Returns `None` if it is about something else.
+    pub(super) fn of(sentence: &str) -> Option<Rival> {
+        // In `Got the lock after waiting`, the wait is over, and only the other words can show a refusal.
+        let sentence = &*pattern!("(?i)after (?:waiting|retrying|[0-9]+ (?:attempts|retries|tries))")
+            .replace(sentence, "");
+        let all = words(sentence);
+        let has = |list: &[&str]| all.iter().any(|word| list.contains(&&**word));
+        // A lock is often named after the data that it protects.
+        if !(has(NOUNS) || has(&["ownership", "owner", "critical", "exclusive"]) || is_waiting(sentence)) {
+            return None;
+        }
+        let clauses = Vec::from_iter(pattern!(r"[,;.!:] | \(| (?:and|but|so|then|-) ").split(sentence));
+        // `Checking the lock` only announces an attempt.
+        let is_attempt = words(clauses[0]).iter().any(|word| word.ends_with("ing"));
+        let is_waiter = is_attempt || is_waiting(sentence);
+        let is_suspect = !is_waiter
+            || clauses.iter().any(|clause| goes_ahead(clause) && !is_waiting(clause))
+            || has(&["anyway", "regardless", "despite", "without", "me", "myself"])
+            || ends_wait(sentence);
+        Some(if is_suspect { Rival::MayTakeOver } else { Rival::Waits })
     }
-    let clauses = Vec::from_iter(pattern!(r"[,;.!:] | \(| (?:and|but|so|then|-) ").split(sentence));
-    // `Checking the lock` only announces an attempt.
-    let is_attempt = words(clauses[0]).iter().any(|word| word.ends_with("ing"));
-    let is_waiter = is_attempt || is_waiting(sentence);
-    // These contain a waiter's word, and yet say the opposite.
-    let ends_wait = pattern!(
+}
+
+/// Returns `true` for a phrase that has a waiter's word, and yet says the opposite.
+fn ends_wait(sentence: &str) -> bool {
+    let is_known = pattern!(
         "(?i)now (?:held|owned)|(?:finished|done|stopped|no longer) wait|failing open|force.acquir|\
+         assum.*(?:dead|stale|crash|abandon)|\
          (?:ignor|bypass|break|remov|overr)[a-z]+ (?:(?:the|stale|old|existing|expired) )*(?:lock|lease)"
     );
-    !is_waiter
-        || clauses.iter().any(|clause| goes_ahead(clause) && !is_waiting(clause))
-        || has(&["anyway", "regardless", "despite", "without", "me", "myself"])
-        || ends_wait.is_match(sentence)
+    is_known.is_match(sentence)
 }
 
 /// Returns `true` if a text reports an attempt, a refusal, the state of the holder, or that the client backs off.
 fn is_waiting(text: &str) -> bool {
     let is_known = pattern!(
-        "^(?:abort|already|another|attempt|back|block|cancel|conflict|conten[dt]|defer|exist|exit|expires|giv|held|holder|\
+        "^(?:abort|already|another|attempt|back|block|cancel|conflict|conten[dt]|defer|exist|exit|expires|gave|giv|held|holder|\
          later|left|need|next|noth|occupied|owned|paus|pending|poll|postpon|queue|remain|request|requeu|resched|retr|return|\
          skip|sleep|someone|stand|status|still|timed|unavailable|until|wait)\
          |^(?:about|no|other|t|try|use|will)$"

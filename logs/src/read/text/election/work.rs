@@ -31,7 +31,7 @@ enum Role {
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(in crate::read::text) struct Kind {
     id: u64,
-    /// Whether it is a warning, or about the election or the connection to the API server.
+    /// Whether it reports an error, or is about the election or the connection to the API server.
     is_incidental: bool,
 }
 
@@ -42,7 +42,7 @@ pub(in crate::read::text) fn kind_of(text: &str) -> Kind {
     let mut words = message.split(|it: char| it.is_whitespace() || it == '"');
     let word = words.find(|it| !it.is_empty() && it.chars().all(char::is_alphabetic) && !is_level(it));
     let incidental = pattern!(
-        r"(?:^| )[WE][0-9]{4} |(?:reflector|request|streamwatcher|trace)\.go:|(?i:warn|error|failed|new leader|current leader)"
+        r"(?:reflector|request|streamwatcher|trace)\.go:|(?i:error|failed|new leader|current leader)"
     );
     Kind {
         id: FxBuildHasher.hash_one((place.map(|it| it.as_str()), word)),

@@ -261,6 +261,13 @@ fn an_interrupted_run_is_reported_and_not_judged() {
 }
 
 #[test]
+fn a_variant_without_the_fault_is_judged() {
+    let scenario = builtin::find("etcd-jepsen-343").unwrap().scenario().unwrap();
+    let (_, calm) = scenario.variations().unwrap().into_iter().find(|it| it.0 == "pause=0s").unwrap();
+    assert!(!results(&calm, 1, |_| {}).rows.iter().any(|row| row.is_inconclusive()));
+}
+
+#[test]
 fn published_and_simulated_figures_are_shown_together() {
     let scenario = builtin::find("etcd-jepsen-343").unwrap().scenario().unwrap();
     let ours = results(&scenario, 2, |_| {});

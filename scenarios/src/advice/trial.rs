@@ -51,6 +51,23 @@ mod tests {
     use crate::execution::row::Verdict;
 
     #[test]
+    fn trading_an_outage_for_a_double_holder_is_no_fix() {
+        let scenario = crate::builtin::load("failover").unwrap();
+        let row = scenario.rows().into_iter().find(|it| it.lock.name == "redis-cluster").unwrap();
+        let config = scenario.run_config(row, 0);
+        let (result, before) = run_with_liveness(&config).unwrap();
+        let replicas = Change::Set("redis_replicas", "2".to_owned());
+        let (changed, row) = replicas.apply(&scenario, row).unwrap();
+        let (other, after) = run_with_liveness(&changed.run_config(row, 0)).unwrap();
+        assert_eq!([&result, &other].map(|it| it.analysis.counts.double_holders), [0, 1]);
+        assert!(after.longest_outage_ns() < before.longest_outage_ns() / 2);
+        assert_eq!(
+            Baseline::new(&scenario, &config, &result).test(&replicas, Goal::Progress),
+            Outcome::Persists
+        );
+    }
+
+    #[test]
     fn outlasting_the_same_outage_is_no_fix() {
         let text = "format = 1\ntitle = 't'\ndescription = 'd'\nlocks = ['redis']\nworkloads = ['ledger']\n\
                     fences = ['cas']\nseeds = 1\nparameters = { jobs = 1, give_up_after = '30s' }\n\

@@ -66,6 +66,8 @@ impl Scenario {
         let with = |settings: &String| {
             let mut scenario = self.clone();
             settings.split_whitespace().try_for_each(|flag| scenario.set(flag))?;
+            // A variant without the fault is there for comparison, like the start of a sweep.
+            scenario.is_baseline |= self.empty_faults() == 0 && scenario.empty_faults() > 0;
             Ok((settings.clone(), scenario))
         };
         self.variants.iter().map(with).collect()

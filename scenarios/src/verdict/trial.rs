@@ -6,7 +6,9 @@
 use fencepost_checker::analysis::{Counts, Outage};
 use fencepost_models::harness::config::RunConfig;
 use fencepost_models::workload::Pace;
+use fencepost_sim::fault::Fault;
 
+use super::nature::is_in_service;
 use crate::definition::scenario::Scenario;
 use crate::execution::row::{Liveness, Recovery, SeedResult, Verdict};
 use crate::file::change::parameter;
@@ -43,11 +45,12 @@ fn data_anomalies(counts: &Counts) -> [u64; 4] {
     [counts.lost_debits, counts.destroyed_updates, counts.double_debits, counts.phantom_debits]
 }
 
-/// Returns `true` if no anomaly has become more frequent. Any way to get past a paused holder leaves that holder
-/// believing in its grant, so an overlap counts only if the old holder acts.
-fn is_as_safe(after: &Counts, before: &Counts) -> bool {
-    let acting = |it: &Counts| it.double_holders - it.double_holders_dormant;
-    acting(after) <= acting(before)
+/// Returns `true` if no anomaly has become more frequent under these faults. Any way to get past a holder that a fault has
+/// hit leaves that holder believing in its grant, so the overlap then counts only if the old holder acts.
+fn is_as_safe(after: &Counts, before: &Counts, faults: &[Fault]) -> bool {
+    let hits_client = !faults.iter().all(is_in_service);
+    let overlaps = |it: &Counts| it.double_holders - if hits_client { it.double_holders_dormant } else { 0 };
+    overlaps(after) <= overlaps(before)
         && data_anomalies(after).into_iter().zip(data_anomalies(before)).all(|(new, old)| new <= old)
 }
 
@@ -95,7 +98,7 @@ impl<'a> Baseline<'a> {
             Goal::Data => data_anomalies(new) == [0; 4],
             Goal::Exclusion => data_anomalies(new) == [0; 4] && new.double_holders == 0,
             Goal::Progress => {
-                is_as_safe(new, old)
+                is_as_safe(new, old, &self.config.faults)
                     && before.is_some_and(|before| is_better((after, result), (before, self.result)))
             }
         };

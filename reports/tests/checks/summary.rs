@@ -264,7 +264,10 @@ fn an_interrupted_run_is_reported_and_not_judged() {
 fn a_variant_without_the_fault_is_judged() {
     let scenario = builtin::find("etcd-jepsen-343").unwrap().scenario().unwrap();
     let (_, calm) = scenario.variations().unwrap().into_iter().find(|it| it.0 == "pause=0s").unwrap();
-    assert!(!results(&calm, 1, |_| {}).rows.iter().any(|row| row.is_inconclusive()));
+    let selection = fencepost_scenarios::selection::Selection::all(&calm).at_most(1);
+    let results =
+        fencepost_scenarios::runner::run_scenario(&calm, &selection, &Default::default(), &|| {}).unwrap();
+    assert!(!results.rows.is_empty() && !results.rows.iter().any(RowResult::is_inconclusive));
 }
 
 #[test]

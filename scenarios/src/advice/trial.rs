@@ -53,7 +53,8 @@ mod tests {
     #[test]
     fn trading_an_outage_for_a_double_holder_is_no_fix() {
         let scenario = crate::builtin::load("failover").unwrap();
-        let row = scenario.rows().into_iter().find(|it| it.lock.name == "redis-cluster").unwrap();
+        let row =
+            Row { lock: fencepost_models::catalogue::lock("redis-cluster").unwrap(), ..scenario.rows()[0] };
         let config = scenario.run_config(row, 0);
         let (result, before) = run_with_liveness(&config).unwrap();
         let replicas = Change::Set("redis_replicas", "2".to_owned());

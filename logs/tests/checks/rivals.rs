@@ -53,6 +53,7 @@ fn a_line_without_a_pattern_may_show_a_second_holder() {
         "Got lock x after waiting 31s",
         "Lock x is ours after waiting 31s",
         "Timed out waiting for lock x, assuming the holder is dead",
+        "Retry 4 for lock x succeeded",
         "Bypassing lock x for a manual run",
         "Ignoring stale lock x held by a",
         "Overwriting stale lock x",

@@ -31,7 +31,7 @@ impl Rival {
         let is_waiter = is_attempt || is_waiting(sentence);
         let is_suspect = !is_waiter
             || clauses.iter().any(|clause| goes_ahead(clause) && !is_waiting(clause))
-            || has(&["anyway", "regardless", "despite", "without", "me", "myself"])
+            || has(&["anyway", "regardless", "despite", "without", "succeeded", "me", "myself"])
             || ends_wait(sentence);
         Some(if is_suspect { Rival::MayTakeOver } else { Rival::Waits })
     }

@@ -265,7 +265,7 @@ impl Block {
     /// Returns one group of a catalogue as a table, for a format that has no layout of its own for one.
     pub(crate) fn plain_catalogue((title, entries): &(String, Vec<CatalogueEntry>)) -> Block {
         let row = |it: &CatalogueEntry| Row::from_iter([it.name.clone(), it.paragraphs.join(" ")]);
-        Block::table(title, &[title, "Description"], entries.iter().map(row))
+        Block::table(title, &[title.as_str(), "Description"], entries.iter().map(row))
     }
 
     pub(crate) fn code(language: &'static str, text: impl Into<String>) -> Block {

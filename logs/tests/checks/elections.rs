@@ -44,6 +44,10 @@ fn a_leader_that_goes_on_after_a_failed_renewal_has_no_known_end() {
     assert!(passes(&log(&[lost, (21, "stopped leading"), (30, "Serving metrics")])));
     let restart = [lost, (30, "Starting up"), (35, "attempting to acquire leader lease ns/x...")];
     assert!(passes(&log(&restart)));
+    // A word such as `errors` does not make another statement of a leader's line.
+    assert!(!passes(&log(
+        &[&[(10, "Reconciled a")], &restart[..], &[(40, "Reconciled b, 0 errors")]].concat()
+    )));
 
     // Competing again does not explain a line that only leaders write.
     let competes = [(10, "Reconciled a"), lost, (21, "attempting to acquire leader lease ns/x...")];

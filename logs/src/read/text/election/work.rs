@@ -28,7 +28,7 @@ enum Role {
 }
 
 /// The statement in the program that has written a line.
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Copy, PartialEq, Eq)]
 pub(in crate::read::text) struct Kind {
     id: u64,
     /// Whether it reports an error, or is about the election or the connection to the API server.
@@ -61,17 +61,17 @@ pub(super) fn disproved_ends(writers: &[Vec<Entry>], ends: &Ends) -> Vec<u64> {
             Role::Leader(since) if since.is_none() || is_well_after(time, since) => &mut of_leaders,
             Role::Leader(_) | Role::Former(..) | Role::Looping(..) => continue,
         };
-        kinds.insert(kind);
+        kinds.insert(kind.id);
     }
     let disproves = |(kind, time, role): (Kind, _, _)| {
         let (line, until) = match role {
-            Role::Former(line, until) | Role::Looping(line, until) if of_leaders.contains(&kind) => {
+            Role::Former(line, until) | Role::Looping(line, until) if of_leaders.contains(&kind.id) => {
                 (line, until)
             }
             Role::Looping(line, until) if !kind.is_incidental => (line, until),
             _ => return None,
         };
-        (is_well_after(time, until) && !of_candidates.contains(&kind)).then_some(line)
+        (is_well_after(time, until) && !of_candidates.contains(&kind.id)).then_some(line)
     };
     lines().filter_map(disproves).collect()
 }

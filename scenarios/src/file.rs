@@ -3,6 +3,7 @@
 pub mod builtin;
 pub(crate) mod change;
 pub(crate) mod diagnostic;
+mod edit;
 pub mod folder;
 mod migrate;
 pub(crate) mod narrow;

@@ -122,7 +122,7 @@ impl Scenario {
     /// A message that names the setting and the reason.
     pub fn check_client_settings(&self, locks: &[&'static LockInfo]) -> Result<(), String> {
         let locks = distinct(locks.iter().copied());
-        for name in &self.overridden {
+        for name in self.overridden() {
             let refusal = |lock: &&'static LockInfo| {
                 let (_, reason) =
                     self.unsupported(&self.client_config(lock)).into_iter().find(|(it, _)| it == name)?;
@@ -216,9 +216,8 @@ impl Scenario {
                 "the client polls at its own pace, so only jobs are delayed",
             ),
         ];
-        let overrides = overrides
-            .into_iter()
-            .filter(|(name, holds, _)| *holds && self.overridden.iter().any(|it| it == name));
+        let overrides =
+            overrides.into_iter().filter(|(name, holds, _)| *holds && self.overridden().any(|it| it == name));
         let all =
             self.unsupported(&config).into_iter().chain(overrides.map(|(name, _, reason)| (name, reason)));
         all.map(|(name, reason)| (self.parameters_of(lock).flag(name), reason)).collect()

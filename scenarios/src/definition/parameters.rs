@@ -40,8 +40,12 @@ impl Parameter {
 
 /// Formats a value as TOML. Everything but a single integer is quoted.
 pub(crate) fn literal(kind: Kind, span: Span, written: &str) -> String {
-    let is_plain = span.is_single() && matches!(kind, Kind::Count | Kind::Integer);
-    if is_plain { span.low.to_string() } else { format!("\"{written}\"") }
+    if is_plain(kind, span) { span.low.to_string() } else { format!("\"{written}\"") }
+}
+
+/// Returns `true` for a single integer.
+pub(crate) fn is_plain(kind: Kind, span: Span) -> bool {
+    span.is_single() && matches!(kind, Kind::Count | Kind::Integer)
 }
 
 /// Returns a library's own defaults, all of which are durations.
@@ -154,13 +158,13 @@ impl Parameters {
         self.names().chain(self.unlisted.iter().map(|parameter| parameter.name.as_str()))
     }
 
-    /// Marks the named parameters as set on the command line.
-    pub(crate) fn mark_overridden(&mut self, names: &[String]) {
-        for entry in &mut self.entries {
-            if names.contains(&entry.name) {
-                entry.origin = Origin::Override;
-            }
-        }
+    /// Replaces a parameter as the command line does. One that had its default now follows the other given ones.
+    pub(crate) fn override_with(&mut self, parameter: &Parameter) {
+        let given = self.entries.iter().take_while(|it| it.origin != Origin::Default);
+        let position = given.take_while(|it| it.name != parameter.name).count();
+        self.entries.retain(|it| it.name != parameter.name);
+        self.unlisted.retain(|it| it.name != parameter.name);
+        self.entries.insert(position, Parameter { origin: Origin::Override, ..parameter.clone() });
     }
 
     /// Returns `true` if all values are equal, ignoring notation and order.

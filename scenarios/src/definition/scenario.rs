@@ -74,14 +74,16 @@ pub struct Scenario {
     pub source: String,
     /// The file name shown in messages.
     pub(crate) label: String,
-    /// The text with all overrides applied. Parsing it yields this scenario.
+    /// The text to which overrides are applied. Unlike `source`, programs cannot change it.
     pub(crate) text: String,
+    /// That text with all overrides, computed on first use.
+    pub(crate) edited_text: OnceLock<String>,
     /// The parameters before overrides.
     pub(crate) original: Parameters,
     /// The setups before overrides.
     pub(crate) original_setups: Vec<Setup>,
-    /// The distinct names of the overridden parameters.
-    pub(crate) overridden: Vec<String>,
+    /// The last value of each overridden parameter, in the order of their first overrides.
+    pub(crate) overrides: Vec<Parameter>,
     pub(crate) measurement: Option<Arc<Measurement>>,
     /// Whether this is the point of a sweep at which a fault has shrunk to nothing, for comparison with the other points.
     pub(crate) is_baseline: bool,
@@ -161,7 +163,8 @@ impl Scenario {
             source: text.to_owned(),
             label: label.to_owned(),
             text: text.to_owned(),
-            overridden: Vec::new(),
+            edited_text: OnceLock::new(),
+            overrides: Vec::new(),
             measurement: None,
             is_baseline: false,
         }
@@ -323,7 +326,7 @@ impl Scenario {
         let config = self.run_config(row, 0);
         // A scenario's own timings are scaled to its faults, so they only get a note.
         let is_timed =
-            self.overridden.iter().any(|it| ["lease", "renew_every", "renewals"].contains(&it.as_str()));
+            self.overridden().any(|it| ["lease", "renew_every", "renewals"].contains(&it.as_str()));
         config
             .conflict()
             .or_else(|| fencepost_models::internal::library_refusal(&config).filter(|_| is_timed))

@@ -27,7 +27,7 @@ impl Scenario {
     fn given(&self) -> Vec<&String> {
         // A built-in scenario has settings for several locks, of which the user may select one.
         let in_file = self.parameters.iter().filter(|it| it.origin == Origin::File && !self.is_builtin());
-        let given = self.overridden.iter().chain(in_file.map(|it| &it.name));
+        let given = self.overridden().chain(in_file.map(|it| &it.name));
         // A fault can take its size from any parameter.
         distinct(given.filter(|name| !self.source.contains(&format!("${name}"))))
     }
@@ -41,7 +41,7 @@ impl Scenario {
                 match owners.map(|lock| self.why_ignored(lock, name)).collect::<Option<Vec<_>>>()?.pop() {
                     Some(reason) => reason,
                     // A file may serve other locks than those that were selected.
-                    None if !self.overridden.contains(name)
+                    None if !self.overridden().any(|it| it == name)
                         && self.locks.iter().any(|it| known.is_set_by(it.family)) =>
                     {
                         return None;
@@ -67,13 +67,14 @@ impl Scenario {
         distinct(parameters.chain(faults))
     }
 
-    /// Returns the number of faults that have a length or a size of zero.
-    pub(crate) fn empty_faults(&self) -> usize {
-        self.faults
-            .iter()
-            .chain(self.setups.iter().flat_map(|it| &it.faults))
-            .filter(|it| is_empty(it))
-            .count()
+    /// Returns `true` if this scenario shows what happens without a fault of `other`.
+    pub(crate) fn is_baseline_for(&self, other: &Scenario) -> bool {
+        self.has_empty_fault() && !other.has_empty_fault()
+    }
+
+    /// Returns `true` if a fault has a length or a size of zero.
+    pub(crate) fn has_empty_fault(&self) -> bool {
+        self.faults.iter().chain(self.setups.iter().flat_map(|it| &it.faults)).any(is_empty)
     }
 
     /// Returns why a lock ignores one of its family's settings. If the setting depends on a range, some runs may use it.

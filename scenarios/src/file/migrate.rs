@@ -50,6 +50,11 @@ pub(super) fn current_name<'a>(parameters: &Parameters, name: &'a str) -> Cow<'a
     renamed.filter(|it| parameters.get(it).is_some()).map_or(name.into(), Cow::Owned)
 }
 
+/// Returns `true` if a value for the predefined parameter `name` could turn it into a custom one.
+pub(super) fn may_rename(text: &str, name: &str) -> bool {
+    was_free(name) && builtin().any(|it| it.name == name) && !references(text, '$', name).is_empty()
+}
+
 fn was_free(name: &str) -> bool {
     RELEASED.split(' ').all(|it| it != name)
 }

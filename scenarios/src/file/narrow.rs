@@ -42,10 +42,11 @@ impl Scenario {
             return Err(NarrowError::OneSeed(seed));
         }
         if *wanted == RowFilter::default() {
-            return Ok(self.text.clone());
+            return Ok(self.source_with_overrides().to_owned());
         }
         let selection = Selection::of(self, wanted)?;
-        let mut file: DocumentMut = self.text.parse().expect("the text has already been parsed");
+        let mut file: DocumentMut =
+            self.source_with_overrides().parse().expect("the text has already been parsed");
         let rows: Vec<Row> = selection.rows.iter().map(|(row, _)| *row).collect();
         set_rows(self, &mut file, wanted, &rows);
         set_seeds(self, &mut file, &selection);

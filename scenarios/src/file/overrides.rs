@@ -1,12 +1,11 @@
 //! Parameter overrides such as `--set pause=6.3s`.
 //!
-//! An override edits the text of the file, which is then parsed again. Overrides are therefore validated as
-//! strictly as files, and the printed text is exactly what ran.
+//! An override changes the parsed scenario. The text of the file follows only when it is printed or saved.
 
 use thiserror::Error;
-use toml::de::{DeTable, DeValue};
 
-use crate::definition::parameters::{Parameter, has_own_default, scales};
+use super::{edit, migrate};
+use crate::definition::parameters::{Parameter, has_own_default, is_plain, scales};
 use crate::definition::scenario::Scenario;
 use crate::file::diagnostic::ScenarioError;
 use crate::syntax::nearest::did_you_mean;
@@ -67,7 +66,7 @@ impl Scenario {
             let mut scenario = self.clone();
             settings.split_whitespace().try_for_each(|flag| scenario.set(flag))?;
             // A variant without the fault is there for comparison, like the start of a sweep.
-            scenario.is_baseline |= self.empty_faults() == 0 && scenario.empty_faults() > 0;
+            scenario.is_baseline |= scenario.is_baseline_for(self);
             Ok((settings.clone(), scenario))
         };
         self.variants.iter().map(with).collect()
@@ -77,7 +76,7 @@ impl Scenario {
     /// unchanged.
     pub fn set(&mut self, flag: &str) -> Result<(), SetError> {
         let (key, value) = flag.split_once('=').ok_or_else(|| SetError::NoValue { flag: flag.to_owned() })?;
-        let (key, value) = (&*super::migrate::current_name(&self.parameters, key.trim()), value.trim());
+        let (key, value) = (&*migrate::current_name(&self.parameters, key.trim()), value.trim());
         let parameter = self.parameters.get(key).ok_or_else(|| SetError::UnknownKey {
             flag: flag.to_owned(),
             key: key.to_owned(),
@@ -85,29 +84,31 @@ impl Scenario {
             help: did_you_mean(key, self.parameters.settable_names()),
             keys: self.parameters.names().collect::<Vec<_>>().join(", "),
         })?;
-        let literal = literal_of(parameter, value).map_err(|(message, help)| SetError::BadValue {
+        let parameter = with_value(parameter, value).map_err(|(message, help)| SetError::BadValue {
             flag: flag.to_owned(),
             message,
             help,
         })?;
 
-        let text = with_parameter(&with_setup_parameters(&self.text, key, &literal), key, &literal);
-        let read = Scenario::parse(&self.name, &self.label, &text)
-            .map_err(|error| SetError::Unfit { flag: flag.to_owned(), error: Box::new(error) })?;
-
-        if !self.overridden.iter().any(|name| name == key) {
-            self.overridden.push(key.to_owned());
+        let mut changed = self.with_override(&parameter);
+        if !changed.fits_parameters() || migrate::may_rename(&self.text, key) {
+            // Only the parser can point at a line, or decide that a predefined name declares a custom parameter.
+            let read = Scenario::parse(&self.name, &self.label, changed.source_with_overrides())
+                .map_err(|error| SetError::Unfit { flag: flag.to_owned(), error: Box::new(error) })?;
+            changed = self.with_renamed(read, parameter);
         }
-        self.text = text;
-        self.parameters = read.parameters;
-        self.parameters.mark_overridden(&self.overridden);
-        self.faults = read.faults;
-        self.library_parameters = Default::default();
-        self.setups = read.setups;
-        for setup in &mut self.setups {
-            setup.parameters.mark_overridden(&self.overridden);
-        }
+        *self = changed;
         Ok(())
+    }
+
+    /// Returns the scenario with an override whose parameter `read`, the same scenario as parsed, may have renamed.
+    fn with_renamed(&self, read: Scenario, parameter: Parameter) -> Scenario {
+        let Scenario { text, parameters, faults, setups, .. } = read;
+        let name = migrate::current_name(&parameters, &parameter.name).into_owned();
+        let renamed = Scenario { text, parameters, faults, setups, ..self.clone() };
+        // The parser takes every value for the file's own, so the earlier overrides are applied again.
+        let overrides = self.overrides.iter().cloned().chain([Parameter { name, ..parameter }]);
+        overrides.fold(renamed, |scenario, it| scenario.with_override(&it))
     }
 
     /// Overrides a parameter as `--set` would, so that the command which replays a run can repeat it.
@@ -122,19 +123,20 @@ impl Scenario {
             !self.original.is_given(name)
                 && self.locks.iter().any(|lock| scales(name) || has_own_default(lock, name))
         };
-        self.overridden.iter().any(replaces_own_default)
+        self.overridden().any(replaces_own_default)
             || !self.parameters.same_values(&self.original)
             || self.setups != self.original_setups
     }
 
     /// Returns the text of the file with overrides applied. Parsing it yields this scenario.
     pub fn source_with_overrides(&self) -> &str {
-        &self.text
+        let edited = || self.overrides.iter().fold(self.text.clone(), |text, it| edit::with(&text, it));
+        self.edited_text.get_or_init(edited)
     }
 }
 
-/// Validates a value and formats it as TOML.
-fn literal_of(parameter: &Parameter, value: &str) -> Result<String, (String, Option<String>)> {
+/// Returns a parameter with another value, or a message and a suggestion if the value is invalid.
+fn with_value(parameter: &Parameter, value: &str) -> Result<Parameter, (String, Option<String>)> {
     let span = quantity::parse(parameter.kind, value).map_err(|error| {
         let bare = error.is_expectation();
         let message = if bare { format!("cannot parse `{value}`: {}", error.message) } else { error.message };
@@ -145,57 +147,7 @@ fn literal_of(parameter: &Parameter, value: &str) -> Result<String, (String, Opt
     {
         return Err((message, None));
     }
-    Ok(crate::definition::parameters::literal(parameter.kind, span, value))
-}
-
-/// Replaces the value of a parameter in every setup that sets it.
-fn with_setup_parameters(text: &str, key: &str, literal: &str) -> String {
-    let document = DeTable::parse(text).expect("the text has already been parsed");
-    let setups = document.get_ref().get("setups").and_then(|it| it.get_ref().as_array());
-    let mut edited = text.to_owned();
-    // Back to front, so that earlier spans stay valid.
-    for setup in setups.iter().flat_map(|setups| setups.iter().rev()) {
-        if let Some(value) = setup.get_ref().get("parameters").and_then(|it| it.get_ref().get(key)) {
-            edited.replace_range(value.span(), literal);
-        }
-    }
-    edited
-}
-
-/// Returns `text`, which must be a valid scenario, with one parameter set.
-fn with_parameter(text: &str, key: &str, literal: &str) -> String {
-    let document = DeTable::parse(text).expect("the text has already been parsed");
-    let Some(section) = document.get_ref().get("parameters") else {
-        let separator = if text.is_empty() || text.ends_with('\n') { "\n" } else { "\n\n" };
-        return format!("{text}{separator}[parameters]\n{key} = {literal}\n");
-    };
-    let DeValue::Table(table) = section.get_ref() else {
-        unreachable!("the text has already been parsed, with its parameters in a table");
-    };
-    if let Some(value) = table.get(key) {
-        let at = value.span();
-        return format!("{}{literal}{}", &text[..at.start], &text[at.end..]);
-    }
-    let (offset, line) = match text[section.span().start..].chars().next() {
-        // parameters = { clients = 3 }
-        Some('{') => {
-            let comma = if table.is_empty() { "" } else { "," };
-            (section.span().start + 1, format!(" {key} = {literal}{comma}"))
-        }
-        // [parameters]: append a line after the last entry.
-        Some('[') => {
-            let last = table.values().map(|value| value.span().end).max().unwrap_or(section.span().end);
-            match text[last..].find('\n') {
-                Some(rest) => (last + rest + 1, format!("{key} = {literal}\n")),
-                None => (text.len(), format!("\n{key} = {literal}\n")),
-            }
-        }
-        // parameters.clients = 3: insert a line before the first entry.
-        _ => {
-            let first = table.keys().map(|key| key.span().start).min().unwrap_or(0);
-            let start = text[..first].rfind('\n').map_or(0, |newline| newline + 1);
-            (start, format!("parameters.{key} = {literal}\n"))
-        }
-    };
-    format!("{}{line}{}", &text[..offset], &text[offset..])
+    // A file holds a single integer as a number, so `03` is shown as `3`.
+    let written = if is_plain(parameter.kind, span) { span.low.to_string() } else { value.to_owned() };
+    Ok(Parameter { written, span, ..parameter.clone() })
 }

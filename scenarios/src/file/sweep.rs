@@ -59,9 +59,10 @@ impl Sweep {
                 points.push(Combination { values, scenario: axis.applied(&point.scenario, value)? });
             }
         }
-        let fewest = points.iter().map(|it| it.scenario.empty_faults()).min();
+        let fullest =
+            points.iter().min_by_key(|it| it.scenario.has_empty_fault()).map(|it| it.scenario.clone());
         for Combination { scenario, .. } in &mut points {
-            scenario.is_baseline = fewest == Some(0) && scenario.empty_faults() > 0;
+            scenario.is_baseline = fullest.as_ref().is_some_and(|it| scenario.is_baseline_for(it));
         }
         self.axes.push(axis);
         Ok(Sweep { points, ..self })

@@ -127,6 +127,71 @@ fn the_rest_of_the_scenario_is_checked_again() {
     scenario.set("clients=2").unwrap();
 }
 
+/// Sets a parameter, and asserts that the saved text is read as the same scenario, down to the order of its parameters.
+fn assert_saved_as_set(scenario: &mut Scenario, flag: &str) -> Result<(), SetError> {
+    scenario.set(flag)?;
+    let (saved, context) = (reread(scenario), format!("{} with {flag}", scenario.name));
+    assert!(saved.says_the_same_as(scenario), "{context}");
+    for lock in scenario.placed_locks() {
+        let values = |it: &Scenario| {
+            let parameters = it.parameters_of(lock).iter();
+            Vec::from_iter(
+                parameters
+                    .map(|it| (it.name.clone(), it.kind, it.written.clone(), it.origin == Origin::Default)),
+            )
+        };
+        assert_eq!(values(&saved), values(scenario), "{context}");
+    }
+    Ok(())
+}
+
+#[test]
+fn every_override_of_a_built_in_scenario_is_saved_as_it_ran() {
+    let (mut accepted, mut unfit) = (0, 0);
+    for builtin in builtin::all() {
+        let mut scenario = builtin.scenario().unwrap();
+        let given = scenario.parameters.iter().filter(|it| it.origin != Origin::Default);
+        let names = Vec::from_iter(given.map(|it| it.name.clone()));
+        let values = ["0", "01", "2..3", "-1", "0s", "-1s", "1s..2s"];
+        let flags = names.iter().flat_map(|name| values.map(|value| format!("{name}={value}")));
+        for flag in flags.chain(["tokens=off", "etcd_servers=5", "clients=1", "limit=1h"].map(String::from)) {
+            match assert_saved_as_set(&mut scenario, &flag) {
+                Ok(()) => accepted += 1,
+                Err(error) => unfit += usize::from(matches!(error, SetError::Unfit { .. })),
+            }
+        }
+    }
+    assert!(accepted > 100 && unfit > 10, "{accepted} accepted, {unfit} unfit");
+}
+
+#[test]
+fn an_override_is_checked_against_the_faults_of_a_setup_and_the_rows() {
+    let text = "format = 1\ntitle = 't'\ndescription = 'd'\nlocks = ['etcd']\nfences = ['write']\n\
+                [parameters]\nn = 1\n[[setups]]\nlock = 'etcd'\n[[setups.faults]]\nkind = 'cut'\n\
+                target = 'leader'\nto = 'client-3'\nat = { event = 'grant', occurrence = '$n' }\n";
+    let mut scenario = Scenario::parse("t", "t.toml", text).unwrap_or_else(|error| panic!("{error}"));
+    for flag in ["n=0", "clients=2..5", "tokens=off"] {
+        assert!(matches!(scenario.set(flag), Err(SetError::Unfit { .. })), "{flag}");
+    }
+    assert_saved_as_set(&mut scenario, "n=2").unwrap();
+}
+
+#[test]
+fn a_value_turns_a_default_that_a_fault_refers_to_into_a_custom_parameter() {
+    let text = "format = 1\ntitle = 't'\ndescription = 'd'\nlocks = ['redis']\n\
+                [[faults]]\nkind = 'pause'\ntarget = 'holder'\nat = '1s'\nduration = '$renew_every'\n";
+    let mut scenario = Scenario::parse("t", "t.toml", text).unwrap_or_else(|error| panic!("{error}"));
+    for flag in ["jobs=2", "renew_every=2s", "renew_every=3s"] {
+        assert_saved_as_set(&mut scenario, flag).unwrap();
+    }
+    let origin = |name| scenario.parameters.get(name).unwrap().origin;
+    assert_eq!(
+        ["jobs", "custom-renew_every", "renew_every"].map(origin),
+        [Origin::Override, Origin::Override, Origin::Default]
+    );
+    assert_eq!(scenario.faults[0].lasts_ns.as_ref().unwrap().spans, [Span::exactly(3_000_000_000)]);
+}
+
 #[test]
 fn messages() {
     // Messages quote the file, so fix the spelling of the quoted key.

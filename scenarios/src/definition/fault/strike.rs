@@ -62,7 +62,8 @@ pub(crate) fn is_for_another_row(fault: &Template, row: Row, scenario: &Scenario
     !misses_ledger(fault, row.lock) && scenario.rows().into_iter().any(fires_in)
 }
 
-fn targets<N>(fault: &Fault<N>) -> impl Iterator<Item = &Target> {
+/// Returns the target of a fault, and the other end of its connection if it has one.
+pub(crate) fn targets<N>(fault: &Fault<N>) -> impl Iterator<Item = &Target> {
     [Some(&fault.target), fault.what.other()].into_iter().flatten()
 }
 

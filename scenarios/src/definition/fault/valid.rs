@@ -9,6 +9,7 @@ use super::fit::fits;
 use super::keys::{AFTER, LASTS, OCCURRENCE, PASSING, TIME};
 use super::kinds::{self, End};
 use super::scene::{Scene, written};
+use super::strike::targets;
 use super::{Number, Template};
 use crate::syntax::bound::Bound;
 use crate::syntax::nearest::did_you_mean;
@@ -19,23 +20,32 @@ pub(crate) fn check(fault: &Template, scene: &Scene) -> Result<(), String> {
         return Err(format!("there is no system fault `{name}`\n`fencepost list faults` shows all kinds"));
     }
     let kind = kinds::of(&fault.what);
-    [&fault.target]
-        .into_iter()
-        .chain(fault.what.other())
-        .try_for_each(|target| check_target(target, scene))?;
-
-    let mut numbers = Vec::new();
-    fault.what.map(&mut |number| numbers.push(number.clone()));
-    kind.numbers().iter().zip(&numbers).try_for_each(|(key, number)| within(key.bound(), number))?;
+    targets(fault).try_for_each(|target| check_target(target, scene))?;
     check_trigger(&fault.when, scene)?;
     match (kind.end, &fault.lasts_ns) {
         (End::Always(_), None) => return Err(format!("{} needs a duration", kind.with_article())),
         (End::ByItself(how), Some(_)) => {
             return Err(format!("{} takes no duration: it ends {how}", kind.with_article()));
         }
-        (_, lasts_ns) => lasts_ns.iter().try_for_each(|it| within(LASTS.bound(), it))?,
+        _ => check_numbers(fault)?,
     }
     fits(fault, scene).map_err(|misfit| message(misfit.message, Some(misfit.why), misfit.help))
+}
+
+/// Checks every number of a fault against the bounds of its key.
+pub(crate) fn check_numbers(fault: &Template) -> Result<(), String> {
+    let mut numbers = Vec::new();
+    fault.what.map(&mut |number| numbers.push(number.clone()));
+    let keys = kinds::of(&fault.what).numbers();
+    keys.iter().zip(&numbers).try_for_each(|(key, number)| within(key.bound(), number))?;
+    match &fault.when {
+        Trigger::Time { ns } => within(TIME, ns),
+        Trigger::Point { passing, .. } => within(PASSING.bound(), passing),
+        Trigger::Event { occurrence, after_ns, .. } => {
+            within(OCCURRENCE.bound(), occurrence).and(within(AFTER.bound(), after_ns))
+        }
+    }?;
+    fault.lasts_ns.iter().try_for_each(|it| within(LASTS.bound(), it))
 }
 
 fn check_target(target: &Target, scene: &Scene) -> Result<(), String> {
@@ -51,14 +61,12 @@ fn check_target(target: &Target, scene: &Scene) -> Result<(), String> {
 
 fn check_trigger(when: &Trigger<Number>, scene: &Scene) -> Result<(), String> {
     match when {
-        Trigger::Time { ns } => within(TIME, ns),
-        Trigger::Point { name, passing } => {
-            among("point", name, &Vec::from_iter(scene.points().iter().map(|it| it.name)))?;
-            within(PASSING.bound(), passing)
+        Trigger::Time { .. } => Ok(()),
+        Trigger::Point { name, .. } => {
+            among("point", name, &Vec::from_iter(scene.points().iter().map(|it| it.name)))
         }
-        Trigger::Event { name, occurrence, after_ns } => {
-            among("event", name, &Vec::from_iter(scene.events().iter().map(|it| it.0)))?;
-            within(OCCURRENCE.bound(), occurrence).and(within(AFTER.bound(), after_ns))
+        Trigger::Event { name, .. } => {
+            among("event", name, &Vec::from_iter(scene.events().iter().map(|it| it.0)))
         }
     }
 }

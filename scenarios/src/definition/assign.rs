@@ -1,0 +1,53 @@
+//! Gives a parameter of a scenario another value.
+
+use std::sync::OnceLock;
+
+use crate::definition::fault::scene::Scene;
+use crate::definition::fault::strike::targets;
+use crate::definition::fault::{Number, Template, valid};
+use crate::definition::parameters::{Parameter, Parameters};
+use crate::definition::scenario::Scenario;
+
+impl Scenario {
+    /// Returns a copy in which every lock, and every fault that refers to `parameter`, has its value.
+    pub(crate) fn with_override(&self, parameter: &Parameter) -> Scenario {
+        let mut changed =
+            Scenario { library_parameters: OnceLock::new(), edited_text: OnceLock::new(), ..self.clone() };
+        assign(parameter, &mut changed.parameters, &mut changed.faults);
+        for setup in &mut changed.setups {
+            assign(parameter, &mut setup.parameters, &mut setup.faults);
+        }
+        match changed.overrides.iter_mut().find(|it| it.name == parameter.name) {
+            Some(earlier) => earlier.clone_from(parameter),
+            None => changed.overrides.push(parameter.clone()),
+        }
+        changed
+    }
+
+    /// Iterates over the names of the overridden parameters.
+    pub(crate) fn overridden(&self) -> impl Iterator<Item = &String> {
+        self.overrides.iter().map(|it| &it.name)
+    }
+
+    /// Returns `false` if the parameters make a fault invalid, or leave no row.
+    pub(crate) fn fits_parameters(&self) -> bool {
+        let fit = |parameters: &Parameters, faults: &[Template]| {
+            // Of all that a fault can name, only the clients depend on a parameter.
+            let scene = Scene { clients: parameters.clients(), ..Scene::everything() };
+            faults.iter().all(|it| valid::check_numbers(it).is_ok() && targets(it).all(|it| scene.has(it)))
+        };
+        fit(&self.parameters, &self.faults)
+            && self.setups.iter().all(|setup| fit(&setup.parameters, &setup.faults))
+            && !self.rows().is_empty()
+    }
+}
+
+fn assign(parameter: &Parameter, parameters: &mut Parameters, faults: &mut [Template]) {
+    parameters.override_with(parameter);
+    for fault in faults {
+        *fault = fault.map(|number| match &number.parameter {
+            Some(name) if *name == parameter.name => Number { spans: vec![parameter.span], ..number.clone() },
+            _ => number.clone(),
+        });
+    }
+}

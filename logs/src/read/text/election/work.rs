@@ -2,7 +2,7 @@
 //!
 //! A restart or a new candidacy explains some lines after the loss, but not those that only leaders write. A process
 //! that competes again at once has not restarted, so it must also keep to what candidates write, apart from the
-//! complaints that follow any outage.
+//! complaints that follow any outage. One that never competes again has nothing to start up.
 
 use std::collections::BTreeSet;
 use std::hash::BuildHasher;
@@ -25,6 +25,8 @@ enum Role {
     Former(u64, Option<f64>),
     /// Likewise, and it then competed again without a restart, and without saying that it had stopped.
     Looping(u64, Option<f64>),
+    /// Likewise, and it neither restarted nor competed again.
+    Retired(u64, Option<f64>),
 }
 
 /// The statement in the program that has written a line.
@@ -53,22 +55,26 @@ pub(in crate::read::text) fn kind_of(text: &str) -> Kind {
 /// Returns the lines of the ends after which a writer logged what otherwise only leaders do.
 pub(super) fn disproved_ends(writers: &[Vec<Entry>], ends: &Ends) -> Vec<u64> {
     let lines = || writers.iter().flat_map(|entries| with_roles(entries, ends));
-    let (mut of_leaders, mut of_candidates) = (BTreeSet::new(), BTreeSet::new());
+    let [mut of_leaders, mut of_new_leaders, mut of_candidates] = [(); 3].map(|()| BTreeSet::new());
     for (kind, time, role) in lines() {
         let kinds = match role {
             Role::Candidate => &mut of_candidates,
-            // The first candidate wins at once, while it is still starting up.
             Role::Leader(since) if since.is_none() || is_well_after(time, since) => &mut of_leaders,
-            Role::Leader(_) | Role::Former(..) | Role::Looping(..) => continue,
+            // The first candidate wins at once, so these may be the lines of any start-up.
+            Role::Leader(_) => &mut of_new_leaders,
+            Role::Former(..) | Role::Looping(..) | Role::Retired(..) => continue,
         };
         kinds.insert(kind.id);
     }
     let disproves = |(kind, time, role): (Kind, _, _)| {
         let (line, until) = match role {
-            Role::Former(line, until) | Role::Looping(line, until) if of_leaders.contains(&kind.id) => {
+            Role::Former(line, until) | Role::Looping(line, until) | Role::Retired(line, until)
+                if of_leaders.contains(&kind.id) =>
+            {
                 (line, until)
             }
             Role::Looping(line, until) if !kind.is_incidental => (line, until),
+            Role::Retired(line, until) if of_new_leaders.contains(&kind.id) => (line, until),
             _ => return None,
         };
         (is_well_after(time, until) && !of_candidates.contains(&kind.id)).then_some(line)
@@ -85,7 +91,9 @@ fn with_roles<'e>(
     let has_led = first.is_some_and(|it| matches!(it.step, Step::Renew | Step::Fail));
     let mut role = if has_led { Role::Leader(None) } else { Role::Candidate };
     let (mut held, mut has_stopped) = (BTreeSet::new(), false);
-    entries.iter().filter_map(move |entry| {
+    let last_candidacy =
+        entries.iter().rposition(|it| matches!(it.step, Step::Start | Step::Attempt | Step::Acquire));
+    entries.iter().enumerate().filter_map(move |(index, entry)| {
         if let (Step::Acquire | Step::Renew | Step::Fail, Some(lock)) = (entry.step, &entry.lock) {
             held.insert(lock);
             has_stopped = false;
@@ -96,7 +104,8 @@ fn with_roles<'e>(
         if let Some(ended) = ends.locks.get(&entry.line) {
             held.retain(|lock| !ended.contains(lock));
             if held.is_empty() {
-                role = Role::Former(entry.line, entry.time);
+                let former = if last_candidacy > Some(index) { Role::Former } else { Role::Retired };
+                role = former(entry.line, entry.time);
             }
         }
         has_stopped |= matches!(entry.step, Step::Stop | Step::Exit);

@@ -137,13 +137,14 @@ fn report_origins(tracks: &Tracks, context: &mut Context) {
     let missing = || tracks.holds.iter().filter(|it| it.origin == Origin::Missing);
     let Some(hold) = missing().min_by_key(|it| it.from) else { return };
     let naming = if context.library.is_some() { "," } else { ", name the holder with --field owner=NAME," };
-    let verb = if hold.is_released && hold.from == hold.until { "released" } else { "renewed" };
+    // The operation may have failed.
+    let operation = if hold.is_released && hold.from == hold.until { "release" } else { "renewal" };
     let (line, more) = (hold.from.line, others(missing().count() as u64));
     context.assumptions.blind_spot(
         Gap::UnmatchedReleases,
         if context.has_instants { Reach::Verdict } else { Reach::Holders },
         format!(
-            "{} {verb} {} on line {line}{more}, but the log has no grant for that",
+            "{} logged a {operation} of {} on line {line}{more}, but the log has no grant for that",
             client(hold),
             lock_name(hold)
         ),

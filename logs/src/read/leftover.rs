@@ -6,16 +6,18 @@ use std::cell::OnceCell;
 use std::hash::BuildHasher;
 use std::sync::Arc;
 
+use fencepost_linear::event::Kind;
 use rustc_hash::{FxBuildHasher, FxHashMap};
 
 use super::columns::Columns;
 use super::datum::{Datum, Record, is_reserved, leaves, lookup};
 use super::meaning::{is_level, simplified, split_unit};
-use super::phrase::words;
+use super::phrase::{outcome, words};
 use super::stamp::find::{find, is_zone, may_be_date};
 use super::stamp::{Scale, stamp};
 use super::text::{REST_OF_NAME, is_header_word};
 use crate::assumptions::quoted;
+use crate::pattern::pattern;
 
 /// The column in which a reader of text passes on what it has not used.
 pub(super) const UNUSED: &str = "\0unused";
@@ -102,6 +104,18 @@ impl<'r> Leftovers<'r> {
             .find_map(|(name, value)| absolute_ns(value).or_else(|| epoch_deadline_ns(name, value)))
     }
 
+    /// Returns the name of a field which may say that an attempt did not succeed, as `acquired=false` and `status=409` do.
+    pub(super) fn denial(&self) -> Option<&str> {
+        let is_negative = |value: &Datum<'_>| {
+            let word = value.plain().to_lowercase();
+            // A grant can follow contention, and `info` is also a level.
+            let is_failure = !["contended", "info"].contains(&&*word)
+                && matches!(outcome(&word), Some(Kind::Fail | Kind::Info));
+            is_failure || value.integer().is_some_and(|http_status| (400..600).contains(&http_status))
+        };
+        self.list().iter().find(|(name, value)| names_outcome(name) && is_negative(value)).map(|it| &*it.0)
+    }
+
     pub(super) fn zone(&self) -> Option<&str> {
         self.list().iter().filter(|it| names_zone(&it.0)).find_map(|it| it.1.text().filter(|it| is_zone(it)))
     }
@@ -119,6 +133,14 @@ fn epoch_deadline_ns(name: &str, value: &Datum<'_>) -> Option<i64> {
         _ => return None,
     };
     ["expir", "until", "deadline"].iter().any(|word| simplified(name).contains(word)).then_some(ns)
+}
+
+/// Returns `true` for a name such as `result` or `lockAcquired`, but not for `job.result` or `already_acquired`.
+fn names_outcome(name: &str) -> bool {
+    pattern!(
+        "(?i)^(?:(?:is|was|lock|lease)[_.-]?)*(?:acquired|granted|obtained|status|outcome|result|success)$"
+    )
+    .is_match(name)
 }
 
 fn names_date(name: &str) -> bool {

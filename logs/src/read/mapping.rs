@@ -12,10 +12,11 @@ use super::text::UNRELATED;
 use super::time::{Clock, held};
 use super::zones::{delay_ns, least_ahead_ns};
 use super::{Context, Library, ReleaseStage};
+use crate::assumptions::Reach;
 use crate::error::Result;
 use crate::history::{is_data, is_lock};
 use crate::labels::LINES_PER_FILE;
-use crate::options::{Field, Options, TimeSource, Unit};
+use crate::options::{Field, Gap, Options, TimeSource, Unit};
 
 /// The interpreter of one file's records.
 pub(super) struct Mapper<'o> {
@@ -78,6 +79,14 @@ impl<'o> Mapper<'o> {
                 None => None,
             };
         let (stated, stage) = stated.map(|(f, kind, stage)| ((f, kind), stage)).unzip();
+        let line = line + context.labels.files.len() as u64 * LINES_PER_FILE;
+        if stated == Some((F::Acquire, Kind::Ok))
+            && row.has_leftovers
+            && !self.options.maps(Field::Type)
+            && let Some(name) = rest.denial()
+        {
+            return Ok(doubt_grant(name, line, context));
+        }
         let process = self.identities.process(row, context)?;
         let (f, mut kind) = match stated {
             Some(operation) => operation,
@@ -106,7 +115,6 @@ impl<'o> Mapper<'o> {
             Some(Datum::Text(key)) if is_lock(&f) => Some(Value::Text(self.identities.lock(key, context))),
             key => key.map(Datum::to_value),
         };
-        let line = line + context.labels.files.len() as u64 * LINES_PER_FILE;
         let time_ns = row.get(Field::Time).map(|it| self.time(it, (rest, row), context)).transpose()?;
         let error = row.get(Field::Error).map(|it| Box::new(it.to_value()));
         let event = Event { process, kind, f, key: key.map(Box::new), value, error, time_ns, line };
@@ -410,6 +418,17 @@ impl<'o> Mapper<'o> {
             Err(format!("`{field}` has two values; --field {field}= ignores the one beside `value`"))
         }
     }
+}
+
+/// Leaves out a grant whose field `name` may be its real outcome. The first such grant makes the verdict unknown.
+fn doubt_grant(name: &str, line: u64, context: &mut Context) -> Fate {
+    const ADVICE: &str =
+        "Pass --allow unread-lines if such attempts failed, or --field type= if they succeeded.";
+    if context.assumptions.blind_spots.iter().all(|it| it.advice != ADVICE) {
+        let cause = format!("The grant on line {line} may have been refused, judging by its field `{name}`");
+        context.assumptions.blind_spot(Gap::UnreadLines, Reach::Verdict, cause, ADVICE);
+    }
+    Fate::Ignored("possibly refused")
 }
 
 fn is_error(value: &Datum<'_>) -> bool {

@@ -93,7 +93,11 @@ fn a_word_that_may_tell_clients_apart_prevents_a_pass() {
     assert!(!passes(&doubted) && doubted.blind_spots.concat().contains(advice), "{:?}", doubted.blind_spots);
     let apart =
         application(&log, |it| it.fields = vec![(Field::Process, "word1+thread".to_owned())]).unwrap();
-    assert!(apart.blind_spots.concat().contains("blue/t2 released x on line 4"), "{:?}", apart.blind_spots);
+    assert!(
+        apart.blind_spots.concat().contains("blue/t2 logged a release of x on line 4"),
+        "{:?}",
+        apart.blind_spots
+    );
     assert!(passes(&application(&log, |it| it.allowed = vec![Gap::Handovers]).unwrap()));
 }
 
@@ -306,6 +310,40 @@ fn a_pattern_does_not_take_a_refusal_for_a_grant() {
         let pattern = r"lock (?<lock>\w+) .*?(?:(?<acquire>acquired)|(?<release>released))";
         assert!(passes(&try_check(log, |it| it.patterns = vec![pattern.to_owned()]).unwrap()), "{refusal}");
     }
+}
+
+#[test]
+fn a_grant_that_another_field_may_deny_is_neither_a_second_holder_nor_a_pass() {
+    let text = |field: &str| {
+        let attempt = format!("Obtained lock x {field}");
+        let events = [(0, "a", "Obtained lock x"), (1, "b", &attempt), (2, "a", "Dropped lock x")];
+        application(&lines(&events), |_| {}).unwrap()
+    };
+    for denial in ["result=BUSY", "outcome=timeout", "status=409", "granted=false", "lockAcquired=false"] {
+        assert!(!passes(&text(denial)) && text(denial).double_holders() == 0, "{denial}");
+    }
+    for detail in
+        ["result=ok", "status=200", "status=contended", "already_acquired=false", "job.result=failed"]
+    {
+        assert_eq!(text(detail).double_holders(), 1, "{detail}");
+    }
+
+    let json = r#"{"ts":"2025-03-04T09:00:01Z","pod":"a","event":"lock_acquired","lock":"x","acquired":true}
+                  {"ts":"2025-03-04T09:00:02Z","pod":"b","event":"lock_acquired","lock":"x","acquired":false}
+                  {"ts":"2025-03-04T09:00:03Z","pod":"a","event":"lock_released","lock":"x"}
+                  {"ts":"2025-03-04T09:00:04Z","pod":"c","event":"lock_acquired","lock":"x","acquired":true}"#;
+    assert!(!passes(&report(json)) && report(json).double_holders() == 0);
+    assert!(
+        report(json)
+            .blind_spots
+            .concat()
+            .contains("line 2 may have been refused, judging by its field `acquired`")
+    );
+    assert!(passes(&try_check(json, |it| it.allowed = vec![Gap::UnreadLines]).unwrap()));
+    assert_eq!(
+        try_check(json, |it| it.fields = vec![(Field::Type, String::new())]).unwrap().double_holders(),
+        1
+    );
 }
 
 /// Writes a CSV file of one lock with a record each second. An event is its host and its phrase.

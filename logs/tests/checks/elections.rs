@@ -86,22 +86,29 @@ fn the_work_of_a_former_leader_counts_in_a_second_logger_unless_candidates_log_i
 }
 
 #[test]
-fn a_leader_that_has_stopped_for_good_must_not_repeat_the_first_lines_of_its_successor() {
+fn a_leader_that_has_stopped_for_good_may_only_shut_down_or_idle() {
     let log = |later: &[(u32, &str)]| {
         let start = [
             (0, 7, "successfully acquired lease ns/x"),
             (20, 7, "failed to renew lease ns/x: timed out waiting for the condition"),
             (20, 7, "stopped leading"),
             (25, 8, "successfully acquired lease ns/x"),
-            (25, 8, "Scaled web to 3"),
         ];
         let lines = start.into_iter().chain(later.iter().map(|it| (it.0, 7, it.1)));
         let line =
             |(second, pid, message)| format!("I0304 09:00:{second:02}.000000 {pid} l.go:1] {message}\n");
         report(lines.map(line).collect::<String>())
     };
-    assert!(!passes(&log(&[(30, "Scaled web to 5")])));
-    assert!(passes(&log(&[(30, "Closed the listener")])));
-    // The successor may have been starting up, as this process now is.
-    assert!(passes(&log(&[(30, "Scaled web to 5"), (31, "attempting to acquire leader lease ns/x...")])));
+    for work in ["Scaled web to 5", "Reconcile succeeded", "still the leader, writing checkpoint"] {
+        assert!(!passes(&log(&[(30, work)])), "{work}");
+    }
+    for passive in
+        ["Closed the listener", "All workers finished", "new leader elected: b", "GET /healthz 200"]
+    {
+        assert!(passes(&log(&[(30, passive)])), "{passive}");
+    }
+    assert!(passes(&log(&[
+        (30, "Loaded the configuration"),
+        (31, "attempting to acquire leader lease ns/x...")
+    ])));
 }

@@ -2,7 +2,8 @@
 //!
 //! A restart or a new candidacy explains some lines after the loss, but not those that only leaders write. A process
 //! that competes again at once has not restarted, so it must also keep to what candidates write, apart from the
-//! complaints that follow any outage. One that never competes again has nothing to start up.
+//! complaints that follow any outage. So must one that says that it has stopped and never competes again, although it may also
+//! shut down or idle.
 
 use std::collections::BTreeSet;
 use std::hash::BuildHasher;
@@ -25,7 +26,7 @@ enum Role {
     Former(u64, Option<f64>),
     /// Likewise, and it then competed again without a restart, and without saying that it had stopped.
     Looping(u64, Option<f64>),
-    /// Likewise, and it neither restarted nor competed again.
+    /// Likewise, and it then said that it had stopped, but neither restarted nor competed again.
     Retired(u64, Option<f64>),
 }
 
@@ -35,6 +36,8 @@ pub(in crate::read::text) struct Kind {
     id: u64,
     /// Whether it reports an error, or is about the election or the connection to the API server.
     is_incidental: bool,
+    /// Whether it reports a shutdown, or what an idle process does.
+    is_passive: bool,
 }
 
 /// Identifies what a line says by the place in the code that klog names, and by the first word after it.
@@ -46,23 +49,27 @@ pub(in crate::read::text) fn kind_of(text: &str) -> Kind {
     let incidental = pattern!(
         r"(?:reflector|request|streamwatcher|trace)\.go:|(?i:error|failed|new leader|current leader)"
     );
+    let passive = pattern!(
+        "(?i)stop|shut|clos|exit|terminat|cancel|drain|flush|clean|wait|bye|workers finished|\
+         idle|standby|follower|health|readyz|readiness|probe|metrics|serving|watch"
+    );
     Kind {
         id: FxBuildHasher.hash_one((place.map(|it| it.as_str()), word)),
         is_incidental: incidental.is_match(text),
+        is_passive: passive.is_match(&message),
     }
 }
 
 /// Returns the lines of the ends after which a writer logged what otherwise only leaders do.
 pub(super) fn disproved_ends(writers: &[Vec<Entry>], ends: &Ends) -> Vec<u64> {
     let lines = || writers.iter().flat_map(|entries| with_roles(entries, ends));
-    let [mut of_leaders, mut of_new_leaders, mut of_candidates] = [(); 3].map(|()| BTreeSet::new());
+    let (mut of_leaders, mut of_candidates) = (BTreeSet::new(), BTreeSet::new());
     for (kind, time, role) in lines() {
         let kinds = match role {
             Role::Candidate => &mut of_candidates,
+            // The first candidate wins at once, while it is still starting up.
             Role::Leader(since) if since.is_none() || is_well_after(time, since) => &mut of_leaders,
-            // The first candidate wins at once, so these may be the lines of any start-up.
-            Role::Leader(_) => &mut of_new_leaders,
-            Role::Former(..) | Role::Looping(..) | Role::Retired(..) => continue,
+            Role::Leader(_) | Role::Former(..) | Role::Looping(..) | Role::Retired(..) => continue,
         };
         kinds.insert(kind.id);
     }
@@ -74,7 +81,7 @@ pub(super) fn disproved_ends(writers: &[Vec<Entry>], ends: &Ends) -> Vec<u64> {
                 (line, until)
             }
             Role::Looping(line, until) if !kind.is_incidental => (line, until),
-            Role::Retired(line, until) if of_new_leaders.contains(&kind.id) => (line, until),
+            Role::Retired(line, until) if !kind.is_incidental && !kind.is_passive => (line, until),
             _ => return None,
         };
         (is_well_after(time, until) && !of_candidates.contains(&kind.id)).then_some(line)
@@ -104,8 +111,7 @@ fn with_roles<'e>(
         if let Some(ended) = ends.locks.get(&entry.line) {
             held.retain(|lock| !ended.contains(lock));
             if held.is_empty() {
-                let former = if last_candidacy > Some(index) { Role::Former } else { Role::Retired };
-                role = former(entry.line, entry.time);
+                role = Role::Former(entry.line, entry.time);
             }
         }
         has_stopped |= matches!(entry.step, Step::Stop | Step::Exit);
@@ -115,6 +121,16 @@ fn with_roles<'e>(
         {
             role = Role::Looping(line, until);
         }
+        if let (Role::Former(line, until), Step::Stop) = (role, entry.step)
+            && last_candidacy < Some(index)
+        {
+            role = Role::Retired(line, until);
+        }
+        let role = match (role, entry.step) {
+            // Another program may have written it.
+            (Role::Retired(line, until), Step::Nearby) => Role::Former(line, until),
+            _ => role,
+        };
         Some((entry.kind?, entry.time, role))
     })
 }

@@ -466,6 +466,17 @@ fn a_server_fault_does_not_apply_to_the_unlocked_baseline() {
 }
 
 #[test]
+fn a_variant_runs_on_its_own_deployment() {
+    let file = scratch("variant-deployment").join("kill.toml");
+    let text = "format = 1\ntitle = 't'\ndescription = 'd'\nlocks = 'redis'\nworkloads = 'ledger'\nfences = 'off'\n\
+                seeds = 2\npublished = 'p'\nvariants = 'deployment=sentinel'\n";
+    fs::write(&file, text).unwrap();
+    let ran = fencepost(&["scenario", file.to_str().unwrap(), "--verbose"]);
+    let (_, variant) = ran.stdout.split_once("Variant with deployment=sentinel:").expect(&ran.stderr);
+    assert!(variant.contains("redis-sentinel, fence off"), "{variant}");
+}
+
+#[test]
 fn color_flag_controls_escape_sequences() {
     let always = fencepost(&one_row(&["--color", "always", "scenario", "gc-pause", "--seeds", "3"]));
     assert!(always.stdout.contains("\u{1b}["));

@@ -48,9 +48,10 @@ impl Scenario {
         let mut file: DocumentMut =
             self.source_with_overrides().parse().expect("the text has already been parsed");
         let rows: Vec<Row> = selection.rows.iter().map(|(row, _)| *row).collect();
-        set_rows(self, &mut file, wanted, &rows);
+        let written = Vec::from_iter(rows.iter().flat_map(|row| as_written(self, *row)));
+        set_rows(self, &mut file, wanted, &written);
         set_seeds(self, &mut file, &selection);
-        keep_expectations(self, &mut file, &rows);
+        keep_expectations(self, &mut file, &rows, &written);
 
         let text = file.to_string();
         let read = Scenario::parse(&self.name, &self.label, &text);
@@ -63,6 +64,13 @@ impl Scenario {
         );
         Ok(text)
     }
+}
+
+/// Returns a row with each of the file's locks that `deployment` turns into its own. Setups and expectations name those.
+fn as_written(scenario: &Scenario, row: Row) -> Vec<Row> {
+    let listed = scenario.locks.iter().filter(|lock| scenario.placed(lock) == row.lock);
+    let rows = Vec::from_iter(listed.map(|lock| Row { lock, ..row }));
+    if rows.is_empty() { vec![row] } else { rows }
 }
 
 fn set_rows(scenario: &Scenario, file: &mut DocumentMut, wanted: &RowFilter, rows: &[Row]) {
@@ -119,7 +127,7 @@ fn set_seeds(scenario: &Scenario, file: &mut DocumentMut, selection: &Selection)
 
 /// Removes the expectations that select none of the remaining original rows, and removes unselected names from the
 /// others.
-fn keep_expectations(scenario: &Scenario, file: &mut DocumentMut, rows: &[Row]) {
+fn keep_expectations(scenario: &Scenario, file: &mut DocumentMut, rows: &[Row], written: &[Row]) {
     let own = scenario.rows();
     let left: Vec<Row> = rows.iter().copied().filter(|row| own.contains(row)).collect();
     let selects_any = |it: &Expectation| left.iter().any(|row| scenario.selects(it, *row));
@@ -128,13 +136,13 @@ fn keep_expectations(scenario: &Scenario, file: &mut DocumentMut, rows: &[Row]) 
     let is_empty = match file.get_mut("expect") {
         Some(Item::ArrayOfTables(sections)) => {
             sections.retain(|_| is_kept());
-            sections.iter_mut().for_each(|section| keep_names(section, rows));
+            sections.iter_mut().for_each(|section| keep_names(section, written));
             sections.is_empty()
         }
         Some(Item::Value(Value::Array(sections))) => {
             sections.retain(|_| is_kept());
             let tables = sections.iter_mut().filter_map(Value::as_inline_table_mut);
-            tables.for_each(|section| keep_names(section, rows));
+            tables.for_each(|section| keep_names(section, written));
             sections.is_empty()
         }
         _ => false,

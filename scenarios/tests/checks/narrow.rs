@@ -109,3 +109,24 @@ fn a_single_seed_cannot_be_printed() {
     let error = scenario.narrowed(&RowFilter { seed: Some(3), ..RowFilter::default() }).unwrap_err();
     assert!(error.to_string().contains("--seed 3 cannot be printed"));
 }
+
+#[test]
+fn a_lock_on_another_deployment_keeps_its_setup_and_its_expectations() {
+    let mut printed = 0;
+    for builtin in builtin::all() {
+        let mut scenario = builtin.scenario().unwrap();
+        scenario.set("deployment=sentinel").unwrap();
+        for lock in scenario.locks.iter().filter(|lock| scenario.placed(lock) != **lock) {
+            for seeds in [None, Some(3)] {
+                let read = narrowed(&scenario, &wanted(&[lock.name], &[], &[], seeds));
+                for row in read.rows() {
+                    assert_eq!(read.faults_of(row.lock), scenario.faults_of(row.lock), "{}", builtin.name);
+                    assert!(read.parameters_of(row.lock).same_values(scenario.parameters_of(row.lock)));
+                    assert_eq!(read.expectations_of(row).count(), scenario.expectations_of(row).count());
+                }
+                printed += 1;
+            }
+        }
+    }
+    assert!(printed > 20, "{printed}");
+}

@@ -123,7 +123,8 @@ fn a_hunt_schedules_a_migration_and_its_counterexample_replays() {
 #[test]
 fn a_setting_that_the_lock_ignores_gets_a_warning() {
     for (lock, setting, reason) in [
-        ("postgres-for-update", "owner_scope=shared", "does not apply to row, advisory and named locks"),
+        ("postgres-for-update", "owner_scope=shared", "it does not apply to locks without an owner value"),
+        ("redis-getset", "owner_scope=shared", "it does not apply to locks without an owner value"),
         ("postgres-lease", "pgbouncer_pool_mode=session", "locks that connect without PgBouncer"),
         ("redis", "redis_loading=40s", "it needs redis_persistence=rdb, no, everysec or always"),
     ] {

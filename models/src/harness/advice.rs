@@ -184,8 +184,6 @@ fn is_held_by_session(lock: &LockInfo) -> bool {
     matches!(lock.declared_profile().lifetime, Lifetime::Connection | Lifetime::Transaction)
 }
 
-const SESSION_LOCKS: &str = "row, advisory and named locks";
-
 /// The settings of clients and their drivers.
 pub(crate) const CLIENTS: &[Advice] = &[
     Advice::on(&RENEW).apply(&[("on", "renew the lease while the job runs")]),
@@ -201,8 +199,14 @@ pub(crate) const CLIENTS: &[Advice] = &[
     Advice::on(&MISTAKE).apply(&[("none", "correct the way in which the application uses the lock")]),
     Advice::on(&REQUEST_TIMEOUT)
         .apply(&[(ANY, "have the client give up a request after {}")])
-        .except(SESSION_LOCKS, is_held_by_session),
+        .except("row, advisory and named locks", is_held_by_session),
     Advice::on(&USER_TIMEOUT)
         .apply(&[(ANY, "set TCP_USER_TIMEOUT to {} in the driver, so that it leaves a dead connection")]),
-    Advice::on(&OWNER_SCOPE).except(SESSION_LOCKS, is_held_by_session),
+    Advice::on(&OWNER_SCOPE).except(
+        "locks without an owner value, such as row, advisory and named locks",
+        |lock| {
+            is_held_by_session(lock)
+                || ["redis-getset", "redis-getset-mine", "redis-reentrant"].contains(&lock.name)
+        },
+    ),
 ];

@@ -50,7 +50,7 @@ impl Scenario {
         let rows: Vec<Row> = selection.rows.iter().map(|(row, _)| *row).collect();
         let written = Vec::from_iter(rows.iter().flat_map(|row| as_written(self, *row)));
         set_rows(self, &mut file, wanted, &written);
-        set_seeds(self, &mut file, &selection);
+        set_seeds(self, &mut file, &selection, &written);
         keep_expectations(self, &mut file, &rows, &written);
 
         let text = file.to_string();
@@ -101,9 +101,9 @@ fn set(file: &mut DocumentMut, key: &str, mut value: Value) {
     file[key] = Item::Value(value);
 }
 
-fn set_seeds(scenario: &Scenario, file: &mut DocumentMut, selection: &Selection) {
+fn set_seeds(scenario: &Scenario, file: &mut DocumentMut, selection: &Selection, written: &[Row]) {
     if selection.rows.iter().all(|(row, seeds)| *seeds == scenario.seeds.of(row.lock)) {
-        let runs = |name: &str| selection.rows.iter().any(|(row, _)| row.lock.name == name);
+        let runs = |name: &str| written.iter().any(|row| row.lock.name == name);
         if scenario.seeds.per_lock.iter().all(|(lock, _)| runs(lock.name)) {
             return;
         }
@@ -114,14 +114,25 @@ fn set_seeds(scenario: &Scenario, file: &mut DocumentMut, selection: &Selection)
         return set(file, "seeds", Value::from(seeds));
     }
     let Some(table) = file.get_mut("seeds").and_then(Item::as_table_like_mut) else { return };
-    let is_dropped = |lock| selection.rows.iter().all(|(row, _)| row.lock != lock);
+    let is_dropped = |lock| written.iter().all(|row| row.lock != lock);
     let names: Vec<String> = table.iter().map(|(name, _)| name.to_owned()).collect();
     for name in names.iter().filter(|name| catalogue::lock(name).is_some_and(is_dropped)) {
         table.remove(name);
     }
-    // A library may have inherited its count from a lock that is now gone.
-    for (row, seeds) in selection.rows.iter().filter(|(row, _)| catalogue::base_lock(row.lock) != row.lock) {
-        table.insert(row.lock.name, toml_edit::value(i64::try_from(*seeds).expect("seeds are below 2^53")));
+    // A library or a client on another deployment may have inherited its count from a lock that is now gone.
+    let mut locks = distinct(written.iter().map(|row| row.lock));
+    let listed = locks.len();
+    for &(Row { lock, .. }, seeds) in &selection.rows {
+        let is_library = locks.contains(&lock) && catalogue::base_lock(lock) != lock;
+        let is_placed = !locks.contains(&lock) || catalogue::standard_lock(lock) != lock;
+        if is_library || is_placed && seeds != scenario.seeds.default {
+            table.insert(lock.name, toml_edit::value(i64::try_from(seeds).expect("seeds are below 2^53")));
+            // The table may name only listed locks. Beside the lock that was moved there, this one adds no row.
+            locks = distinct(locks.into_iter().chain([lock]));
+        }
+    }
+    if locks.len() > listed {
+        set_names(file, "locks", locks.iter().map(|lock| lock.name));
     }
 }
 

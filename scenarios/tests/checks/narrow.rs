@@ -130,3 +130,26 @@ fn a_lock_on_another_deployment_keeps_its_setup_and_its_expectations() {
     }
     assert!(printed > 20, "{printed}");
 }
+
+#[test]
+fn a_lock_on_another_deployment_keeps_its_number_of_seeds() {
+    let locks = ["redis", "redisson", "redis-no-renewal", "redis-sentinel", "redisson-sentinel", "etcd"];
+    for (listed, seeds) in [
+        (4, "redis = 7"),
+        (4, "redisson = 7"),
+        (4, "redis-sentinel = 7"),
+        (6, "redisson-sentinel = 7, redis = 3"),
+    ] {
+        let text = format!(
+            "format = 1\ntitle = 't'\ndescription = 'd'\nlocks = {:?}\nseeds = {{ default = 5, {seeds} }}\n",
+            &locks[..listed]
+        );
+        for deployment in ["deployment=sentinel", "deployment=cluster"] {
+            let mut scenario = Scenario::parse("t", "t.toml", &text).unwrap();
+            scenario.set(deployment).unwrap();
+            for (first, second) in locks.iter().flat_map(|first| locks.map(|second| (*first, second))) {
+                narrowed(&scenario, &wanted(&[first, second], &[], &[], None));
+            }
+        }
+    }
+}

@@ -141,6 +141,7 @@ named! {
         Reentry "reentry",
         Handovers "handovers",
         Zones "zones",
+        RefusedGrants "refused-grants",
     }
 }
 

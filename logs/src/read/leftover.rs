@@ -11,12 +11,13 @@ use rustc_hash::{FxBuildHasher, FxHashMap};
 
 use super::columns::Columns;
 use super::datum::{Datum, Record, is_reserved, leaves, lookup};
-use super::meaning::{is_level, simplified, split_unit};
+use super::meaning::{Meaning, is_level, simplified, split_unit};
 use super::phrase::{outcome, words};
 use super::stamp::find::{find, is_zone, may_be_date};
 use super::stamp::{Scale, stamp};
 use super::text::{REST_OF_NAME, is_header_word};
 use crate::assumptions::quoted;
+use crate::options::Field;
 use crate::pattern::pattern;
 
 /// The column in which a reader of text passes on what it has not used.
@@ -137,10 +138,10 @@ fn epoch_deadline_ns(name: &str, value: &Datum<'_>) -> Option<i64> {
 
 /// Returns `true` for a name such as `result` or `lockAcquired`, but not for `job.result` or `already_acquired`.
 fn names_outcome(name: &str) -> bool {
-    pattern!(
-        "(?i)^(?:(?:is|was|lock|lease)[_.-]?)*(?:acquired|granted|obtained|status|outcome|result|success)$"
-    )
-    .is_match(name)
+    let stem = pattern!("(?i)^(?:(?:is|was|lock|lease)[_.-]?)+").replace(name, "");
+    // A field that is called `type` usually says what kind of line it is.
+    let is_status = Meaning::of(&stem).is_some_and(|it| it.field == Field::Type && it.is_synonym);
+    is_status || ["acquired", "granted", "obtained"].contains(&&*simplified(&stem))
 }
 
 fn names_date(name: &str) -> bool {

@@ -422,11 +422,11 @@ impl<'o> Mapper<'o> {
 
 /// Leaves out a grant whose field `name` may be its real outcome. The first such grant makes the verdict unknown.
 fn doubt_grant(name: &str, line: u64, context: &mut Context) -> Fate {
-    const ADVICE: &str =
-        "Pass --allow unread-lines if such attempts failed, or --field type= if they succeeded.";
-    if context.assumptions.blind_spots.iter().all(|it| it.advice != ADVICE) {
+    if context.assumptions.blind_spots.iter().all(|it| it.gap != Some(Gap::RefusedGrants)) {
         let cause = format!("The grant on line {line} may have been refused, judging by its field `{name}`");
-        context.assumptions.blind_spot(Gap::UnreadLines, Reach::Verdict, cause, ADVICE);
+        let advice =
+            "Pass --allow refused-grants if such attempts failed, or --field type= if they succeeded.";
+        context.assumptions.blind_spot(Gap::RefusedGrants, Reach::Verdict, cause, advice);
     }
     Fate::Ignored("possibly refused")
 }

@@ -314,18 +314,36 @@ fn a_pattern_does_not_take_a_refusal_for_a_grant() {
 
 #[test]
 fn a_grant_that_another_field_may_deny_is_neither_a_second_holder_nor_a_pass() {
-    let text = |field: &str| {
+    let text = |field: &str, allowed: &[Gap]| {
         let attempt = format!("Obtained lock x {field}");
-        let events = [(0, "a", "Obtained lock x"), (1, "b", &attempt), (2, "a", "Dropped lock x")];
-        application(&lines(&events), |_| {}).unwrap()
+        let events = [
+            (0, "a", "Obtained lock x"),
+            (1, "b", &attempt),
+            (2, "a", "Dropped lock x"),
+            (3, "c", "Obtained lock x"),
+            (4, "c", "Dropped lock x"),
+        ];
+        application(&lines(&events), |it| it.allowed = allowed.to_vec()).unwrap()
     };
-    for denial in ["result=BUSY", "outcome=timeout", "status=409", "granted=false", "lockAcquired=false"] {
-        assert!(!passes(&text(denial)) && text(denial).double_holders() == 0, "{denial}");
+    let other_gaps = [
+        Gap::EmptyFiles,
+        Gap::UnreadLines,
+        Gap::UnmatchedReleases,
+        Gap::UnreleasedHolds,
+        Gap::Reentry,
+        Gap::Handovers,
+        Gap::Zones,
+    ];
+    for denial in ["result=BUSY", "outcome=timeout", "status=409", "ok=false", "lockAcquired=false"] {
+        assert_eq!(text(denial, &[]).double_holders(), 0, "{denial}");
+        // Each of these may have been allowed for a reason that has nothing to do with this line.
+        assert!(!passes(&text(denial, &other_gaps)), "{denial}");
+        assert!(passes(&text(denial, &[Gap::RefusedGrants])), "{denial}");
     }
     for detail in
         ["result=ok", "status=200", "status=contended", "already_acquired=false", "job.result=failed"]
     {
-        assert_eq!(text(detail).double_holders(), 1, "{detail}");
+        assert_eq!(text(detail, &[]).double_holders(), 1, "{detail}");
     }
 
     let json = r#"{"ts":"2025-03-04T09:00:01Z","pod":"a","event":"lock_acquired","lock":"x","acquired":true}
@@ -339,7 +357,7 @@ fn a_grant_that_another_field_may_deny_is_neither_a_second_holder_nor_a_pass() {
             .concat()
             .contains("line 2 may have been refused, judging by its field `acquired`")
     );
-    assert!(passes(&try_check(json, |it| it.allowed = vec![Gap::UnreadLines]).unwrap()));
+    assert!(passes(&try_check(json, |it| it.allowed = vec![Gap::RefusedGrants]).unwrap()));
     assert_eq!(
         try_check(json, |it| it.fields = vec![(Field::Type, String::new())]).unwrap().double_holders(),
         1

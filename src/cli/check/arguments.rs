@@ -60,7 +60,7 @@ struct InputFlags {
     /// Read fields from other columns: `time=ts,process=host+pid,lock=ctx.name`; `token=` reads none
     #[arg(long, value_name = "FIELD=NAME", value_parser = field, value_delimiter = ',')]
     field: Vec<(Field, String)>,
-    /// Declare a gap in the log harmless: empty-files, unread-lines, unmatched-releases, unreleased-holds, reentry, handovers or zones
+    /// Declare a gap in the log harmless: empty-files, unread-lines, unmatched-releases, unreleased-holds, reentry, handovers, zones or refused-grants
     #[arg(long, value_name = "GAP", value_delimiter = ',')]
     allow: Vec<Gap>,
     /// Whether lock names that differ only in letter case or punctuation are separate locks (exact) or one (loose)

@@ -1,6 +1,21 @@
 //! The end of a term in the log of a leader election.
 
+use fencepost_logs::Report;
+
 use crate::{passes, report};
+
+/// Checks a log in which process 7 fails to renew at second 20, process 8 takes over at 25, and 7 also writes `others`.
+fn after_failed_renewal(others: &[(u32, &str)]) -> Report {
+    let election = [
+        (0, 7, "successfully acquired lease ns/x"),
+        (20, 7, "failed to renew lease ns/x: timed out waiting for the condition"),
+        (25, 8, "successfully acquired lease ns/x"),
+    ];
+    let mut lines = Vec::from_iter(election.into_iter().chain(others.iter().map(|it| (it.0, 7, it.1))));
+    lines.sort_by_key(|it| it.0);
+    let line = |(second, pid, message)| format!("I0304 09:00:{second:02}.000000 {pid} l.go:1] {message}\n");
+    report(lines.into_iter().map(line).collect::<String>())
+}
 
 #[test]
 fn leaders_that_share_a_name_do_not_pass() {
@@ -20,18 +35,7 @@ fn leaders_that_share_a_name_do_not_pass() {
 
 #[test]
 fn a_leader_that_goes_on_after_a_failed_renewal_has_no_known_end() {
-    let log = |later: &[(u32, &str)]| {
-        let start = [
-            (0, 7, "successfully acquired lease ns/x"),
-            (20, 7, "failed to renew lease ns/x: timed out waiting for the condition"),
-            (25, 8, "successfully acquired lease ns/x"),
-        ];
-        let mut lines = Vec::from_iter(start.into_iter().chain(later.iter().map(|it| (it.0, 7, it.1))));
-        lines.sort_by_key(|it| it.0);
-        let line =
-            |(second, pid, message)| format!("I0304 09:00:{second:02}.000000 {pid} l.go:1] {message}\n");
-        report(lines.into_iter().map(line).collect::<String>())
-    };
+    let log = after_failed_renewal;
     let working = log(&[(20, "Reconciled a"), (23, "Reconciled b"), (30, "Reconciled c")]);
     assert!(!passes(&working) && working.double_holders() == 0);
     assert!(working.blind_spots.concat().contains("--allow unreleased-holds"), "{:?}", working.blind_spots);
@@ -87,18 +91,7 @@ fn the_work_of_a_former_leader_counts_in_a_second_logger_unless_candidates_log_i
 
 #[test]
 fn a_leader_that_has_stopped_for_good_may_only_shut_down_or_idle() {
-    let log = |later: &[(u32, &str)]| {
-        let start = [
-            (0, 7, "successfully acquired lease ns/x"),
-            (20, 7, "failed to renew lease ns/x: timed out waiting for the condition"),
-            (20, 7, "stopped leading"),
-            (25, 8, "successfully acquired lease ns/x"),
-        ];
-        let lines = start.into_iter().chain(later.iter().map(|it| (it.0, 7, it.1)));
-        let line =
-            |(second, pid, message)| format!("I0304 09:00:{second:02}.000000 {pid} l.go:1] {message}\n");
-        report(lines.map(line).collect::<String>())
-    };
+    let log = |later: &[(u32, &str)]| after_failed_renewal(&[&[(20, "stopped leading")], later].concat());
     for work in ["Scaled web to 5", "Reconcile succeeded", "still the leader, writing checkpoint"] {
         assert!(!passes(&log(&[(30, work)])), "{work}");
     }

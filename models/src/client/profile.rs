@@ -154,6 +154,8 @@ pub struct Profile {
     pub(crate) reports_suspension: bool,
     /// Whether one client has the first primary's address, while the others discover the current one.
     pub(crate) has_stale_address: bool,
+    /// Whether the client writes no owner value, although the service could store one.
+    pub(crate) omits_owner: bool,
     /// The lock that models a library.
     pub(crate) base: Option<&'static LockInfo>,
 }
@@ -197,6 +199,7 @@ impl Profile {
             releases_before_stopping: false,
             reports_suspension: false,
             has_stale_address: false,
+            omits_owner: false,
             base: None,
         }
     }
@@ -232,6 +235,7 @@ impl Profile {
             expiry_setting: servers.expiry_setting.filter(|_| self.expiry_setting.is_some()),
             requests: self.requests,
             variation: self.variation,
+            omits_owner: self.omits_owner,
             base: self.base,
             ..servers
         }

@@ -202,11 +202,8 @@ pub(crate) const CLIENTS: &[Advice] = &[
         .except("row, advisory and named locks", is_held_by_session),
     Advice::on(&USER_TIMEOUT)
         .apply(&[(ANY, "set TCP_USER_TIMEOUT to {} in the driver, so that it leaves a dead connection")]),
-    Advice::on(&OWNER_SCOPE).except(
-        "locks without an owner value, such as row, advisory and named locks",
-        |lock| {
-            is_held_by_session(lock)
-                || ["redis-getset", "redis-getset-mine", "redis-reentrant"].contains(&lock.name)
-        },
-    ),
+    Advice::on(&OWNER_SCOPE)
+        .except("locks without an owner value, such as row, advisory and named locks", |lock| {
+            is_held_by_session(lock) || lock.declared_profile().omits_owner
+        }),
 ];

@@ -43,6 +43,7 @@ pub(crate) fn single(lock: &LockInfo) -> Profile {
         replicated: Some("redis-sentinel"),
         deployment: Some(&SINGLE),
         requests: super::variants::requests(lock),
+        omits_owner: super::variants::omits_owner(lock),
         ..LEASE
     }
 }

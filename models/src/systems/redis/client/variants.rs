@@ -185,6 +185,10 @@ pub(in crate::systems::redis) fn requests(lock: &LockInfo) -> RequestPolicy {
     variant.map_or(RequestPolicy::DOCUMENTED, |variant| variant.requests)
 }
 
+pub(in crate::systems::redis) fn omits_owner(lock: &LockInfo) -> bool {
+    matches!(algorithm(lock), Getset { .. } | Reentrant)
+}
+
 pub(in crate::systems::redis) fn token_origin(lock: &LockInfo) -> TokenOrigin {
     match algorithm(lock) {
         _ if !lock.tokens => TokenOrigin::None,

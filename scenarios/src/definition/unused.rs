@@ -67,11 +67,6 @@ impl Scenario {
         distinct(parameters.chain(faults))
     }
 
-    /// Returns `true` if this scenario shows what happens without a fault of `other`.
-    pub(crate) fn is_baseline_for(&self, other: &Scenario) -> bool {
-        self.has_empty_fault() && !other.has_empty_fault()
-    }
-
     /// Returns `true` if a fault has a length or a size of zero.
     pub(crate) fn has_empty_fault(&self) -> bool {
         self.faults.iter().chain(self.setups.iter().flat_map(|it| &it.faults)).any(is_empty)

@@ -66,7 +66,7 @@ impl Scenario {
             let mut scenario = self.clone();
             settings.split_whitespace().try_for_each(|flag| scenario.set(flag))?;
             // A variant without the fault is there for comparison, like the start of a sweep.
-            scenario.is_baseline |= scenario.is_baseline_for(self);
+            scenario.is_baseline |= !self.has_empty_fault() && scenario.has_empty_fault();
             Ok((settings.clone(), scenario))
         };
         self.variants.iter().map(with).collect()

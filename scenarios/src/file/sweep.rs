@@ -59,10 +59,9 @@ impl Sweep {
                 points.push(Combination { values, scenario: axis.applied(&point.scenario, value)? });
             }
         }
-        let fullest =
-            points.iter().min_by_key(|it| it.scenario.has_empty_fault()).map(|it| it.scenario.clone());
+        let has_full_point = points.iter().any(|it| !it.scenario.has_empty_fault());
         for Combination { scenario, .. } in &mut points {
-            scenario.is_baseline = fullest.as_ref().is_some_and(|it| scenario.is_baseline_for(it));
+            scenario.is_baseline = has_full_point && scenario.has_empty_fault();
         }
         self.axes.push(axis);
         Ok(Sweep { points, ..self })

@@ -156,7 +156,7 @@ pub(super) fn run(arguments: &Arguments, threads: usize, screen: &mut Screen) ->
     let is_text = outputs.has_text();
     let is_compared = is_text && !screen.is_quiet() && !results.interrupted;
     let (others, is_complete) = if is_compared && arguments.verbose {
-        run_variants(&scenario, (&wanted(arguments), &selection), &options, screen)?
+        run_variants(&scenario, &wanted(arguments), &options, screen)?
     } else {
         (Vec::new(), true)
     };
@@ -252,15 +252,22 @@ fn cross_check(
 /// Runs the scenario's variants. Returns the completed results, and `false` if interrupted.
 fn run_variants(
     scenario: &Scenario,
-    (wanted, selection): (&RowFilter, &Selection),
+    wanted: &RowFilter,
     options: &Options,
     screen: &Screen,
 ) -> anyhow::Result<(Vec<(String, Results)>, bool)> {
     let mut all = Vec::new();
     for (settings, scenario) in scenario.variations()? {
-        // A setting such as `deployment` changes the rows. If it leaves none, the scenario's rows are compared.
-        let own = Selection::of(&scenario, wanted).ok();
-        let results = run_with_progress(&scenario, own.as_ref().unwrap_or(selection), options, screen)?;
+        // A setting such as `deployment` changes the rows, and may leave none.
+        let selection = match Selection::of(&scenario, wanted) {
+            Ok(selection) => selection,
+            Err(error) => {
+                let warning = format!("warning: the variant with {settings} is left out: {error}");
+                screen.note(&wrapped(&warning, screen.width, "", "  "));
+                continue;
+            }
+        };
+        let results = run_with_progress(&scenario, &selection, options, screen)?;
         if results.interrupted {
             return Ok((all, false));
         }

@@ -477,6 +477,17 @@ fn a_variant_runs_on_its_own_deployment() {
 }
 
 #[test]
+fn a_variant_that_leaves_no_row_is_named_and_not_run() {
+    let file = scratch("variant-without-rows").join("kill.toml");
+    let text = "format = 1\ntitle = 't'\ndescription = 'd'\nlocks = 'redis'\nworkloads = 'leader'\nfences = 'off'\n\
+                seeds = 2\npublished = 'p'\nvariants = ['restart=redo', 'lease=5s']\n";
+    fs::write(&file, text).unwrap();
+    let ran = fencepost(&["scenario", file.to_str().unwrap(), "--verbose"]);
+    assert!(ran.stderr.contains("the variant with restart=redo is left out"), "{}", ran.stderr);
+    assert!(ran.stdout.contains("Variant with lease=5s:") && !ran.stdout.contains("Variant with restart"));
+}
+
+#[test]
 fn color_flag_controls_escape_sequences() {
     let always = fencepost(&one_row(&["--color", "always", "scenario", "gc-pause", "--seeds", "3"]));
     assert!(always.stdout.contains("\u{1b}["));

@@ -69,6 +69,8 @@ pub(crate) struct Assumptions {
     /// The lines, in order, at which a local time goes back as when daylight saving time ends.
     pub(crate) steps_back: Vec<u64>,
     unread: Option<(u64, String, u64)>,
+    /// The fields that have put a grant in doubt.
+    denials: Vec<String>,
 }
 
 impl Assumptions {
@@ -87,6 +89,19 @@ impl Assumptions {
     pub(crate) fn leave_unread(&mut self, line: u64, text: &str) {
         self.records.ignore("not understood", 1);
         self.unread.get_or_insert_with(|| (line, quoted(text), 0)).2 += 1;
+    }
+
+    /// Notes a grant that may have been refused. Each field is named once, because one flag dismisses them all.
+    pub(crate) fn doubt_grant(&mut self, line: u64, field: &str) {
+        if self.denials.iter().any(|it| it == field) {
+            return;
+        }
+        self.denials.push(field.to_owned());
+        let cause =
+            format!("The grant on line {line} may have been refused, judging by its field {}", quoted(field));
+        let advice =
+            "Pass --allow refused-grants if such attempts failed, or --field type= if they succeeded.";
+        self.blind_spot(Gap::RefusedGrants, Reach::Verdict, cause, advice);
     }
 
     /// Notes the time zone that an ignored line names.

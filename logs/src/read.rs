@@ -3,6 +3,7 @@
 
 mod columns;
 mod datum;
+mod denial;
 mod format;
 mod identity;
 mod json;
@@ -109,6 +110,8 @@ pub(crate) struct Context {
     pub(crate) zones: Zones,
     /// For each line on which ShedLock ends a task before `lockAtLeastFor`, how much longer it keeps the lock.
     pub(crate) kept_ns: FxHashMap<u64, i64>,
+    /// For each line on which a leader exits after it has said that it stopped, how much earlier its hold may have ended.
+    pub(crate) idle_ns: FxHashMap<u64, i64>,
     /// The first spelling of each lock name, by its skeleton, if names are compared loosely.
     spellings: FxHashMap<String, Arc<str>>,
     /// Why the first file without operations has none. It is an error if no file has any.

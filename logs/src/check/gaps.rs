@@ -49,6 +49,7 @@ pub(super) fn conclude(
     let lag_ns = context
         .library
         .map_or_else(|| service::lag_ns(context).filter(|_| is_late).unwrap_or(0), Library::lag_ns);
+    let lag_ns = |hold: &Hold| context.idle_ns.get(&hold.until.line).copied().unwrap_or(lag_ns);
     let (mut first, mut takeovers) = (0, Vec::new());
     for lock in holds.chunk_by(|a, b| a.lock == b.lock) {
         takeovers.extend(holders.sweep(lock, first, rules, lag_ns));

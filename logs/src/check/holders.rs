@@ -76,8 +76,8 @@ pub struct Holders {
 }
 
 impl Holders {
-    /// Finds the overlaps among the holds of one lock, the first of which has the index `first`. An overlap of up to
-    /// `lag_ns` may be due to a release that was logged late.
+    /// Finds the overlaps among the holds of one lock, the first of which has the index `first`. `lag_ns` returns how
+    /// late the end of a hold may have been logged, which can explain an overlap of that length.
     ///
     /// Returns each unreleased hold that, had it lasted, would have made a later grant a double holder, with that grant.
     pub(super) fn sweep(
@@ -85,7 +85,7 @@ impl Holders {
         holds: &[Hold],
         first: usize,
         rules: Locks,
-        lag_ns: i64,
+        lag_ns: impl Fn(&Hold) -> i64,
     ) -> Vec<[usize; 2]> {
         let skew_ns = self.skew_ns.unwrap_or(0);
         let between = |from: Moment, to: Moment| Some(to.time_ns?.saturating_sub(from.time_ns?));
@@ -111,7 +111,7 @@ impl Holders {
                     older: first + older,
                     newer: first + newer,
                     duration_ns: between(hold.from, until.min(hold.until)),
-                    is_definite: margin_ns.is_none_or(|ns| ns > skew_ns.max(lag_ns))
+                    is_definite: margin_ns.is_none_or(|ns| ns > skew_ns.max(lag_ns(&holds[older])))
                         && [hold, &holds[older]].iter().all(|it| it.origin != Origin::Missing),
                 });
             } else if hold.origin != Origin::Missing

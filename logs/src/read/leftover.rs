@@ -6,19 +6,17 @@ use std::cell::OnceCell;
 use std::hash::BuildHasher;
 use std::sync::Arc;
 
-use fencepost_linear::event::Kind;
 use rustc_hash::{FxBuildHasher, FxHashMap};
 
 use super::columns::Columns;
 use super::datum::{Datum, Record, is_reserved, leaves, lookup};
-use super::meaning::{Meaning, is_level, simplified, split_unit};
-use super::phrase::{outcome, words};
+use super::denial::denials;
+use super::meaning::{is_level, simplified, split_unit};
+use super::phrase::words;
 use super::stamp::find::{find, is_zone, may_be_date};
 use super::stamp::{Scale, stamp};
-use super::text::{REST_OF_NAME, is_header_word};
+use super::text::{REST_OF_NAME, is_header_word, is_positional};
 use crate::assumptions::quoted;
-use crate::options::Field;
-use crate::pattern::pattern;
 
 /// The column in which a reader of text passes on what it has not used.
 pub(super) const UNUSED: &str = "\0unused";
@@ -26,6 +24,8 @@ pub(super) const UNUSED: &str = "\0unused";
 pub(super) const DEADLINE: &str = "\0deadline";
 /// The column of a program's own timestamp, if the record's time is that of a collector.
 pub(super) const OWN_TIME: &str = "\0own time";
+/// The column of the time for which a leader may already have been idle when it logs its end.
+pub(super) const IDLE_NS: &str = "\0idle";
 /// The limit on the distinct names of leftovers that are compared.
 const NAMES_MAX: usize = 1_024;
 
@@ -63,6 +63,11 @@ impl<'r> Leftovers<'r> {
     /// Returns a time with a zone that the message names, in nanoseconds.
     pub(super) fn deadline_ns(&self) -> Option<i64> {
         absolute_ns(lookup(self.record, DEADLINE)?)
+    }
+
+    /// Returns how long before this end of a hold its leader may have stopped.
+    pub(super) fn idle_ns(&self) -> Option<i64> {
+        lookup(self.record, IDLE_NS)?.integer()
     }
 
     /// Returns the program's own timestamp, if the record's time is that of a collector.
@@ -105,16 +110,15 @@ impl<'r> Leftovers<'r> {
             .find_map(|(name, value)| absolute_ns(value).or_else(|| epoch_deadline_ns(name, value)))
     }
 
-    /// Returns the name of a field which may say that an attempt did not succeed, as `acquired=false` and `status=409` do.
-    pub(super) fn denial(&self) -> Option<&str> {
-        let is_negative = |value: &Datum<'_>| {
-            let word = value.plain().to_lowercase();
-            // A grant can follow contention, and `info` is also a level.
-            let is_failure = !["contended", "info"].contains(&&*word)
-                && matches!(outcome(&word), Some(Kind::Fail | Kind::Info));
-            is_failure || value.integer().is_some_and(|http_status| (400..600).contains(&http_status))
-        };
-        self.list().iter().find(|(name, value)| names_outcome(name) && is_negative(value)).map(|it| &*it.0)
+    /// Returns the fields which may say that an attempt did not succeed, as `acquired=false` and `status=409` do.
+    pub(super) fn denials(&self) -> Vec<&str> {
+        let keyed = self.list().iter().map(|(name, value)| (&**name, *value));
+        // A text such as `acquired: false` has been split into two words.
+        let spaced = self.list().windows(2).filter_map(|pair| {
+            let are_in_message = pair.iter().all(|it| is_positional(&it.0) && !is_header_word(&it.0));
+            Some((pair[0].1.text().filter(|_| are_in_message)?, pair[1].1))
+        });
+        denials(keyed.chain(spaced))
     }
 
     pub(super) fn zone(&self) -> Option<&str> {
@@ -134,14 +138,6 @@ fn epoch_deadline_ns(name: &str, value: &Datum<'_>) -> Option<i64> {
         _ => return None,
     };
     ["expir", "until", "deadline"].iter().any(|word| simplified(name).contains(word)).then_some(ns)
-}
-
-/// Returns `true` for a name such as `result` or `lockAcquired`, but not for `job.result` or `already_acquired`.
-fn names_outcome(name: &str) -> bool {
-    let stem = pattern!("(?i)^(?:(?:is|was|lock|lease)[_.-]?)+").replace(name, "");
-    // A field that is called `type` usually says what kind of line it is.
-    let is_status = Meaning::of(&stem).is_some_and(|it| it.field == Field::Type && it.is_synonym);
-    is_status || ["acquired", "granted", "obtained"].contains(&&*simplified(&stem))
 }
 
 fn names_date(name: &str) -> bool {

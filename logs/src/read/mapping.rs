@@ -12,11 +12,10 @@ use super::text::UNRELATED;
 use super::time::{Clock, held};
 use super::zones::{delay_ns, least_ahead_ns};
 use super::{Context, Library, ReleaseStage};
-use crate::assumptions::Reach;
 use crate::error::Result;
 use crate::history::{is_data, is_lock};
 use crate::labels::LINES_PER_FILE;
-use crate::options::{Field, Gap, Options, TimeSource, Unit};
+use crate::options::{Field, Options, TimeSource, Unit};
 
 /// The interpreter of one file's records.
 pub(super) struct Mapper<'o> {
@@ -80,12 +79,12 @@ impl<'o> Mapper<'o> {
             };
         let (stated, stage) = stated.map(|(f, kind, stage)| ((f, kind), stage)).unzip();
         let line = line + context.labels.files.len() as u64 * LINES_PER_FILE;
-        if stated == Some((F::Acquire, Kind::Ok))
-            && row.has_leftovers
-            && !self.options.maps(Field::Type)
-            && let Some(name) = rest.denial()
-        {
-            return Ok(doubt_grant(name, line, context));
+        if stated == Some((F::Acquire, Kind::Ok)) && row.has_leftovers && !self.options.maps(Field::Type) {
+            let denials = rest.denials();
+            if !denials.is_empty() {
+                denials.into_iter().for_each(|name| context.assumptions.doubt_grant(line, name));
+                return Ok(Fate::Ignored("possibly refused"));
+            }
         }
         let process = self.identities.process(row, context)?;
         let (f, mut kind) = match stated {
@@ -182,6 +181,12 @@ impl<'o> Mapper<'o> {
         (rest, row): (&Leftovers<'_>, &Row<'_>),
         context: &mut Context,
     ) -> Result<(), String> {
+        if context.library == Some(Library::ClientGo)
+            && let Some(ns) = rest.idle_ns()
+        {
+            context.idle_ns.insert(event.line, ns);
+            context.assumptions.add("leaders", "one that says that it has stopped may lead until it exits");
+        }
         let is_complete = context.is_sequenced && self.shape == Shape::Event;
         if !row.has_leftovers || is_complete || !matches!(event.f, F::Acquire | F::Release) {
             return Ok(());
@@ -418,17 +423,6 @@ impl<'o> Mapper<'o> {
             Err(format!("`{field}` has two values; --field {field}= ignores the one beside `value`"))
         }
     }
-}
-
-/// Leaves out a grant whose field `name` may be its real outcome. The first such grant makes the verdict unknown.
-fn doubt_grant(name: &str, line: u64, context: &mut Context) -> Fate {
-    if context.assumptions.blind_spots.iter().all(|it| it.gap != Some(Gap::RefusedGrants)) {
-        let cause = format!("The grant on line {line} may have been refused, judging by its field `{name}`");
-        let advice =
-            "Pass --allow refused-grants if such attempts failed, or --field type= if they succeeded.";
-        context.assumptions.blind_spot(Gap::RefusedGrants, Reach::Verdict, cause, advice);
-    }
-    Fate::Ignored("possibly refused")
 }
 
 fn is_error(value: &Datum<'_>) -> bool {

@@ -105,3 +105,88 @@ fn a_leader_that_has_stopped_for_good_may_only_shut_down_or_idle() {
         (31, "attempting to acquire leader lease ns/x...")
     ])));
 }
+
+#[test]
+fn a_second_logger_of_a_leader_that_never_competes_again_may_only_shut_down() {
+    // The two loggers write different zones, and only one writes the year.
+    let log = |prefix: &str, later: &[(u32, &str)]| {
+        let klog = |second: u32, pid: u32, text: &str| {
+            format!("I0304 09:00:{second:02}.000000 {pid} l.go:1] {text}")
+        };
+        let zap = |(second, text): &(u32, &str)| match text.starts_with("attempting") {
+            true => klog(*second, 7, text),
+            false => format!("2025-03-04T09:00:{second:02}+05:30\tINFO\t{text}"),
+        };
+        let mut lines = vec![
+            klog(0, 7, "successfully acquired lease ns/x"),
+            zap(&(10, "Starting backup")),
+            klog(20, 7, "failed to renew lease ns/x: context deadline exceeded"),
+        ];
+        lines.extend(later.iter().map(zap));
+        lines.push(klog(40, 8, "successfully acquired lease ns/x"));
+        report(lines.iter().map(|line| format!("{prefix}{line}\n")).collect::<String>())
+    };
+    for prefix in ["", "[pod/a/manager] "] {
+        assert!(!passes(&log(prefix, &[(30, "Uploaded a snapshot")])), "{prefix}");
+        assert!(passes(&log(prefix, &[(20, "Uploaded a snapshot")])), "{prefix}");
+        assert!(passes(&log(prefix, &[(30, "Shutting down")])), "{prefix}");
+        let restart = [(30, "Loaded the configuration"), (31, "attempting to acquire leader lease ns/x...")];
+        assert!(passes(&log(prefix, &restart)), "{prefix}");
+    }
+}
+
+#[test]
+fn a_grant_between_a_stop_and_an_exit_is_a_possible_overlap_unless_work_follows_it() {
+    let stop = (20, "stopped leading");
+    for exit in ["leaderelection lost", "Wait completed, proceeding to shutdown the manager"] {
+        let overlaps = |others: &[(u32, &str)]| after_failed_renewal(others).count("double_holders");
+        assert_eq!(overlaps(&[stop, (26, "Stopping workers"), (30, exit)]), Some(0..=1), "{exit}");
+        assert_eq!(overlaps(&[stop, (22, "Reconciled a"), (30, exit)]), Some(0..=1), "{exit}");
+        assert_eq!(overlaps(&[stop, (26, "Reconciled a"), (30, exit)]), Some(1..=1), "{exit}");
+        assert_eq!(overlaps(&[(30, exit)]), Some(1..=1), "{exit}");
+        assert!(passes(&after_failed_renewal(&[stop, (24, exit)])), "{exit}");
+    }
+}
+
+#[test]
+fn competing_again_does_not_excuse_work_after_a_stop() {
+    let (stop, attempt) = ((20, "stopped leading"), "attempting to acquire leader lease ns/x...");
+    for work in [
+        "Wrote a record",
+        "Scaled metrics-server",
+        "Deleted an unhealthy node",
+        "Deleted a node after a failed health check",
+        "Backed up, errors=0",
+    ] {
+        assert!(!passes(&after_failed_renewal(&[stop, (20, attempt), (30, work)])), "{work}");
+        assert!(!passes(&after_failed_renewal(&[stop, (30, work), (50, attempt)])), "{work}");
+        assert!(!passes(&after_failed_renewal(&[stop, (24, attempt), (30, work)])), "{work}");
+    }
+    assert!(passes(&after_failed_renewal(&[
+        stop,
+        (24, attempt),
+        (30, "lock is held by b and has not yet expired")
+    ])));
+    let restart = [stop, (30, "Starting the operator"), (32, "Connected to the database"), (50, attempt)];
+    assert!(passes(&after_failed_renewal(&restart)));
+}
+
+#[test]
+fn a_second_logger_ends_a_hold_at_the_time_of_the_collector() {
+    let log = |lost: u32| {
+        let klog = |second: u32, text| (second, format!("I0304 09:00:{second:02}.000000 1 l.go:1] {text}"));
+        let zap = format!("2025-03-04T09:00:{lost}Z\tERROR\tsetup\t{{\"error\": \"leader election lost\"}}");
+        let mut lines = [
+            ("a", klog(0, "successfully acquired lease ns/x")),
+            ("a", klog(20, "failed to renew lease ns/x: context deadline exceeded")),
+            ("a", (lost, zap)),
+            ("b", klog(25, "successfully acquired lease ns/x")),
+        ];
+        lines.sort_by_key(|it| it.1.0);
+        let line =
+            |(pod, (second, text))| format!("[pod/{pod}/m] 2025-03-04T09:00:{second:02}.000000000Z {text}\n");
+        report(lines.map(line).concat())
+    };
+    assert!(passes(&log(21)));
+    assert_eq!(log(30).double_holders(), 1);
+}

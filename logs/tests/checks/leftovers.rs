@@ -334,17 +334,40 @@ fn a_grant_that_another_field_may_deny_is_neither_a_second_holder_nor_a_pass() {
         Gap::Handovers,
         Gap::Zones,
     ];
-    for denial in ["result=BUSY", "outcome=timeout", "status=409", "ok=false", "lockAcquired=false"] {
+    for denial in [
+        "result=BUSY",
+        "outcome=timeout",
+        "status=409",
+        "ok=false",
+        "lockAcquired=false",
+        "locked=no",
+        "acquired: false",
+        "result: busy",
+        "isLocked=false",
+        "result=LOCK_BUSY",
+        "result=timed_out",
+        "status_code=423",
+    ] {
         assert_eq!(text(denial, &[]).double_holders(), 0, "{denial}");
         // Each of these may have been allowed for a reason that has nothing to do with this line.
         assert!(!passes(&text(denial, &other_gaps)), "{denial}");
         assert!(passes(&text(denial, &[Gap::RefusedGrants])), "{denial}");
     }
-    for detail in
-        ["result=ok", "status=200", "status=contended", "already_acquired=false", "job.result=failed"]
-    {
+    for detail in [
+        "result=ok",
+        "status=200",
+        "status=contended",
+        "status=0",
+        "already_acquired=false",
+        "job.result=failed",
+        "acquired=true status=failed",
+    ] {
         assert_eq!(text(detail, &[]).double_holders(), 1, "{detail}");
     }
+
+    // One flag dismisses them all, so the user must see each field first.
+    let notes = text("ok=false status=404", &[]).blind_spots.concat();
+    assert!(notes.contains("field `ok`") && notes.contains("field `status`"), "{notes}");
 
     let json = r#"{"ts":"2025-03-04T09:00:01Z","pod":"a","event":"lock_acquired","lock":"x","acquired":true}
                   {"ts":"2025-03-04T09:00:02Z","pod":"b","event":"lock_acquired","lock":"x","acquired":false}

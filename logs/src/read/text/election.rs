@@ -26,7 +26,7 @@ pub(super) enum Step {
     Stop,
     /// The program logs something else, which may be the work of a leader.
     Other,
-    /// A line from the writer's container or host that names no process, as when the program has a second logger.
+    /// A line from the writer's file, container or host that names no process, as when the program has a second logger.
     Nearby,
     /// The process stops acting on every lease that it holds, because it has lost one.
     Lost,
@@ -49,6 +49,10 @@ pub(super) struct Entry {
 pub(super) struct Ends {
     /// The leases whose holds end at each line.
     pub(super) locks: BTreeMap<u64, Vec<String>>,
+    /// For each line on which a second logger reports an end, the fields that name its elector.
+    pub(super) electors: BTreeMap<u64, Vec<(String, String)>>,
+    /// For an end that follows the program's word that it has stopped, the time since that or since its last work.
+    pub(super) idle_ns: BTreeMap<u64, i64>,
     /// The lines at which a writer loses a lease that no line names, because it has led since before the log.
     pub(super) unnamed: BTreeSet<u64>,
     /// The lines at which a writer acquires after its shutdown and without a new start. It is really several processes,
@@ -59,9 +63,19 @@ pub(super) struct Ends {
 /// The time for which a program may go on logging while it stops to lead, in seconds.
 const STOPPING_MAX: f64 = 1.0;
 
-/// Returns `true` if `now` is too long after `then` to belong to the same start or stop.
+/// Returns `true` if `now`, the time of a later line, is too long after `then` to belong to the same start or stop.
 fn is_well_after(now: Option<f64>, then: Option<f64>) -> bool {
-    now.zip(then).is_some_and(|(now, then)| now - then > STOPPING_MAX)
+    const HALF_A_YEAR: f64 = 182.0 * 86_400.0;
+    const QUARTER_HOUR: f64 = 900.0;
+    let Some((now, then)) = now.zip(then) else { return false };
+    let elapsed = now - then;
+    // A time without a year is placed long before 1970.
+    if now.min(then) >= 0.0 || elapsed.abs() < HALF_A_YEAR {
+        return elapsed > STOPPING_MAX;
+    }
+    // klog writes neither the year nor the zone, and a second logger may write both. Zones differ by whole quarter hours.
+    let remainder = elapsed.rem_euclid(QUARTER_HOUR);
+    remainder.min(QUARTER_HOUR - remainder) > STOPPING_MAX
 }
 
 /// The latest line of an elector since its renewal failed, or the line on which it lost the election.
@@ -91,12 +105,15 @@ impl Ends {
     pub(super) fn of(mut writers: Vec<Vec<Entry>>) -> Ends {
         let mut ends = Ends::default();
         for entries in &mut writers {
-            let steps = |is_step: fn(&[Entry]) -> bool| entries.windows(2).filter(|it| is_step(it)).count();
+            // The times of a second logger may be on another scale.
+            let own = Vec::from_iter(entries.iter().filter(|it| it.step != Step::Nearby));
+            let steps = |is_step: fn(&[&Entry]) -> bool| own.windows(2).filter(|it| is_step(it)).count();
             // Log viewers export the newest line first.
             if steps(|it| it[0].time > it[1].time) > steps(|it| it[0].time < it[1].time) {
                 entries.reverse();
             }
             ends.add(entries);
+            ends.idle_ns.extend(work::idle_times(entries));
         }
         for line in work::disproved_ends(&writers, &ends) {
             ends.locks.remove(&line);

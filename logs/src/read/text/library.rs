@@ -9,8 +9,9 @@ use super::line::Line;
 use super::{Fields, Reading, UNRELATED, monitor};
 use crate::assumptions::Assumptions;
 use crate::error::Result;
-use crate::options::Options;
+use crate::options::{Options, TimeSource};
 use crate::read::datum::{Datum, is_reserved, lookup};
+use crate::read::leftover::IDLE_NS;
 use crate::read::meaning::{Part, is_requested};
 use crate::read::source::Source;
 use crate::read::stamp::stamp;
@@ -60,6 +61,9 @@ const STOPS: &[&str] = &[
     "no longer leader",
 ];
 
+/// The field and the name that stand for the writer of a line that names none.
+const ONLY_PROCESS: &str = "process";
+
 /// A message that was found in a line.
 struct Message<'l> {
     library: Library,
@@ -103,7 +107,7 @@ impl<'l> Message<'l> {
         let mut others = line.others(self.header, self.tail, None, options);
         others.retain(|other| fields.iter().all(|it| it.0 != other.0));
         if fields.is_empty() {
-            fields.push(("process".into(), "process".into()));
+            fields.push((ONLY_PROCESS.into(), ONLY_PROCESS.into()));
         }
         fields.extend(others);
         fields
@@ -159,6 +163,7 @@ pub(super) fn ends(source: &Source<'_>, options: &Options) -> Result<Ends> {
     };
     let has_failure = unwrap(source.open()?, &mut Assumptions::default(), is_failure)?.is_break();
     let mut writers = BTreeMap::<Vec<String>, Vec<Entry>>::new();
+    let (mut leaders, mut electors) = (BTreeMap::new(), BTreeMap::new());
     let _ = unwrap(source.open()?, &mut Assumptions::default(), &mut |number, frame| {
         let line = Line::of(frame);
         let other = || Message {
@@ -177,11 +182,26 @@ pub(super) fn ends(source: &Source<'_>, options: &Options) -> Result<Ends> {
             let name = it.0.plain();
             !is_reserved(&it.0) && (Part::of(&name).is_some() || is_requested(&name, options))
         });
-        let mut writer = Vec::from_iter(names.map(|it| it.1.plain().into_owned()));
+        let names = names.map(|it| (it.0.plain().into_owned(), it.1.plain().into_owned()));
+        let names = Vec::from_iter(names.filter(|it| it.1 != ONLY_PROCESS));
+        let mut writer = Vec::from_iter(names.iter().map(|it| it.1.clone()));
         let (mut step, lock) = (message.step, message.lock.map(str::to_owned));
         let kind = (step == Step::Other).then(|| kind_of(&line.message));
-        if let Some(elector) = kind.and_then(|_| named_in_full(&writer, writers.keys())) {
-            (writer, step) = (elector.clone(), Step::Nearby);
+        if matches!(step, Step::Acquire | Step::Renew | Step::Fail) {
+            leaders.insert(writer.clone(), names);
+        } else if !leaders.contains_key(&writer)
+            && let Some(elector) = named_in_full(&writer, writers.keys())
+        {
+            // Only a collector's clock is common to both loggers.
+            let is_collected = frame.time.is_some() && options.time_source != Some(TimeSource::Program);
+            match (step, leaders.get(elector)) {
+                (Step::Other, _) => (writer, step) = (elector.clone(), Step::Nearby),
+                (Step::Lost | Step::Exit, Some(names)) if is_collected => {
+                    electors.insert(number, names.clone());
+                    writer = elector.clone();
+                }
+                _ => {}
+            }
         }
         let entries = writers.entry(writer).or_default();
         if make_room(entries, step, lock.as_ref(), kind) {
@@ -190,7 +210,7 @@ pub(super) fn ends(source: &Source<'_>, options: &Options) -> Result<Ends> {
         }
         CONTINUE
     })?;
-    Ok(Ends::of(writers.into_values().collect()))
+    Ok(Ends { electors, ..Ends::of(writers.into_values().collect()) })
 }
 
 /// Returns the writer that has these names and more, such as a process ID, if there is exactly one.
@@ -200,7 +220,7 @@ fn named_in_full<'w>(
 ) -> Option<&'w Vec<String>> {
     let mut fuller =
         writers.filter(|it| it.len() > names.len() && names.iter().all(|name| it.contains(name)));
-    fuller.next().filter(|_| !names.is_empty() && fuller.next().is_none())
+    fuller.next().filter(|_| fuller.next().is_none())
 }
 
 /// Keeps a writer's entries few. Returns `false` if the next one would add nothing.
@@ -252,9 +272,16 @@ pub(super) fn read<'l>(
         (_, Step::Release, Some(lock)) => ("released", vec![lock.to_owned()]),
         _ => return Reading::Ignored("not a grant or a release"),
     };
-    let mut fields = message.fields(line, options);
-    fields.extend(line.time(options).map(|time| ("time".into(), time)));
+    let (mut fields, time) = match ends.electors.get(&number) {
+        Some(names) => {
+            let text = |it: &String| Datum::Text(it.clone().into());
+            (names.iter().map(|it| (text(&it.0), text(&it.1))).collect(), line.frame.time.as_ref().map(text))
+        }
+        None => (message.fields(line, options), line.time(options)),
+    };
+    fields.extend(time.map(|time| ("time".into(), time)));
     fields.push(("f".into(), f.into()));
+    fields.extend(ends.idle_ns.get(&number).map(|ns| (IDLE_NS.into(), Datum::Int(*ns))));
     let record =
         |lock: String| fields.iter().cloned().chain([("lock".into(), Datum::Text(lock.into()))]).collect();
     let mut records: Vec<Fields<'_>> = locks.into_iter().map(record).collect();

@@ -1,9 +1,7 @@
 //! Finds the processes that go on with a leader's work after they have lost the election.
 //!
-//! A restart or a new candidacy explains some lines after the loss, but not those that only leaders write. A process
-//! that competes again at once has not restarted, so it must also keep to what candidates write, apart from the
-//! complaints that follow any outage. So must one that says that it has stopped and never competes again, although it may also
-//! shut down or idle.
+//! Nothing explains a line that only leaders write, and a line that candidates also write needs no explanation. Any
+//! other line depends on what the process has said since its loss: see [`Excuse`].
 
 use std::collections::BTreeSet;
 use std::hash::BuildHasher;
@@ -23,11 +21,28 @@ enum Role {
     /// It has led since this time, which is unknown if the log starts later.
     Leader(Option<f64>),
     /// Its last hold ended on this line, at this time.
-    Former(u64, Option<f64>),
-    /// Likewise, and it then competed again without a restart, and without saying that it had stopped.
-    Looping(u64, Option<f64>),
-    /// Likewise, and it then said that it had stopped, but neither restarted nor competed again.
-    Retired(u64, Option<f64>),
+    Former(u64, Option<f64>, Excuse),
+}
+
+/// What may explain a former leader's line, if neither leaders nor candidates are known to write it.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Excuse {
+    /// The process may have restarted, and then it can write anything.
+    Restart,
+    /// It has stopped leading but runs on, so it may shut down, idle or complain.
+    Stop,
+    /// It has competed again at once without stopping, so it may only complain about the outage.
+    Outage,
+}
+
+impl Excuse {
+    fn covers(self, kind: Kind) -> bool {
+        match self {
+            Excuse::Restart => true,
+            Excuse::Stop => kind.is_incidental || kind.is_passive,
+            Excuse::Outage => kind.is_incidental,
+        }
+    }
 }
 
 /// The statement in the program that has written a line.
@@ -38,25 +53,33 @@ pub(in crate::read::text) struct Kind {
     is_incidental: bool,
     /// Whether it reports a shutdown, or what an idle process does.
     is_passive: bool,
+    /// Whether a program may write it when it starts.
+    is_startup: bool,
 }
 
 /// Identifies what a line says by the place in the code that klog names, and by the first word after it.
 pub(in crate::read::text) fn kind_of(text: &str) -> Kind {
     let place = pattern!(r"[A-Za-z_]+\.go:[0-9]+\]").find(text);
     let message = without_times(&text[place.map_or(0, |it| it.end())..]);
-    let mut words = message.split(|it: char| it.is_whitespace() || it == '"');
-    let word = words.find(|it| !it.is_empty() && it.chars().all(char::is_alphabetic) && !is_level(it));
+    let words = message.split(|it: char| it.is_whitespace() || it == '"').filter(|it| !is_level(it));
+    let word = words.clone().find(|it| !it.is_empty() && it.chars().all(char::is_alphabetic));
+    // Later words describe the object of the line, as in `Deleted a machine after a failed health check`.
+    let opening = words.filter(|it| it.contains(char::is_alphabetic) && !it.contains('=')).take(3);
+    let opening = Vec::from_iter(opening).join(" ");
+    // A count such as `errors=0` reports none.
     let incidental = pattern!(
-        r"(?:reflector|request|streamwatcher|trace)\.go:|(?i:error|failed|new leader|current leader)"
+        r#"(?:leaderelection|reflector|request|streamwatcher|trace)\.go:|(?i:error(?:[^a-z=-]|="|$)|(?:new|current|not|not the) leader|lock is held by)"#
     );
+    // A name such as `metrics-server` says nothing about the line.
     let passive = pattern!(
-        "(?i)stop|shut|clos|exit|terminat|cancel|drain|flush|clean|wait|bye|workers finished|\
-         idle|standby|follower|health|readyz|readiness|probe|metrics|serving|watch"
+        "(?i)(?:^|[^a-z-])(?:stop|shut|clos|exit|terminat|cancel|drain|flush|clean|wait|(?:good)?bye|workers finished|\
+         idle|standby|follower|health|readyz|readiness|probe|metrics|serving|watch)[a-z]*(?:[^a-z-]|$)"
     );
     Kind {
         id: FxBuildHasher.hash_one((place.map(|it| it.as_str()), word)),
-        is_incidental: incidental.is_match(text),
-        is_passive: passive.is_match(&message),
+        is_incidental: incidental.is_match(text) || pattern!(r"(?i)\bfailed\b").is_match(&opening),
+        is_passive: passive.is_match(&opening),
+        is_startup: pattern!("(?i)^(?:start|boot|init|load|version|flag|setup)").is_match(&opening),
     }
 }
 
@@ -69,24 +92,38 @@ pub(super) fn disproved_ends(writers: &[Vec<Entry>], ends: &Ends) -> Vec<u64> {
             Role::Candidate => &mut of_candidates,
             // The first candidate wins at once, while it is still starting up.
             Role::Leader(since) if since.is_none() || is_well_after(time, since) => &mut of_leaders,
-            Role::Leader(_) | Role::Former(..) | Role::Looping(..) | Role::Retired(..) => continue,
+            Role::Leader(_) | Role::Former(..) => continue,
         };
         kinds.insert(kind.id);
     }
     let disproves = |(kind, time, role): (Kind, _, _)| {
-        let (line, until) = match role {
-            Role::Former(line, until) | Role::Looping(line, until) | Role::Retired(line, until)
-                if of_leaders.contains(&kind.id) =>
-            {
-                (line, until)
-            }
-            Role::Looping(line, until) if !kind.is_incidental => (line, until),
-            Role::Retired(line, until) if !kind.is_incidental && !kind.is_passive => (line, until),
-            _ => return None,
-        };
-        (is_well_after(time, until) && !of_candidates.contains(&kind.id)).then_some(line)
+        let Role::Former(line, until, excuse) = role else { return None };
+        let is_explained =
+            of_candidates.contains(&kind.id) || (excuse.covers(kind) && !of_leaders.contains(&kind.id));
+        (is_well_after(time, until) && !is_explained).then_some(line)
     };
     lines().filter_map(disproves).collect()
+}
+
+/// Yields each line on which a writer exits after it has said that it stopped, with the nanoseconds since its last work.
+///
+/// The elector logs `stopped leading` before the program's workers have stopped, so the hold may end at either line.
+pub(super) fn idle_times(entries: &[Entry]) -> impl Iterator<Item = (u64, i64)> {
+    let mut idle_since = None;
+    entries.iter().filter_map(move |entry| {
+        let is_work = entry.kind.is_some_and(|it| !Excuse::Stop.covers(it));
+        match entry.step {
+            Step::Stop => idle_since = entry.time,
+            Step::Acquire | Step::Renew | Step::Fail => idle_since = None,
+            Step::Lost | Step::Exit => {
+                let seconds = entry.time? - idle_since.take()?;
+                return (seconds > 0.0).then_some((entry.line, (seconds * 1e9) as i64));
+            }
+            _ if is_work => idle_since = idle_since.and(entry.time),
+            _ => {}
+        }
+        None
+    })
 }
 
 /// Yields the kind and the time of each of a writer's lines that is not about the election, with the writer's role then.
@@ -97,13 +134,13 @@ fn with_roles<'e>(
     let first = entries.iter().find(|it| it.kind.is_none());
     let has_led = first.is_some_and(|it| matches!(it.step, Step::Renew | Step::Fail));
     let mut role = if has_led { Role::Leader(None) } else { Role::Candidate };
-    let (mut held, mut has_stopped) = (BTreeSet::new(), false);
-    let last_candidacy =
-        entries.iter().rposition(|it| matches!(it.step, Step::Start | Step::Attempt | Step::Acquire));
-    entries.iter().enumerate().filter_map(move |(index, entry)| {
+    let (mut held, mut signs) = (BTreeSet::new(), Signs::default());
+    let mut candidacies = entries.iter().filter(|it| is_candidacy(it)).peekable();
+    entries.iter().filter_map(move |entry| {
+        candidacies.next_if(|it| it.line == entry.line);
         if let (Step::Acquire | Step::Renew | Step::Fail, Some(lock)) = (entry.step, &entry.lock) {
             held.insert(lock);
-            has_stopped = false;
+            signs = Signs::default();
             if !matches!(role, Role::Leader(_)) {
                 role = Role::Leader(entry.time);
             }
@@ -111,26 +148,58 @@ fn with_roles<'e>(
         if let Some(ended) = ends.locks.get(&entry.line) {
             held.retain(|lock| !ended.contains(lock));
             if held.is_empty() {
-                role = Role::Former(entry.line, entry.time);
+                role = Role::Former(entry.line, entry.time, Excuse::Restart);
             }
         }
-        has_stopped |= matches!(entry.step, Step::Stop | Step::Exit);
-        if let (Role::Former(line, until), Step::Start | Step::Attempt) = (role, entry.step)
-            && !has_stopped
-            && !is_well_after(entry.time, until)
-        {
-            role = Role::Looping(line, until);
+        signs.has_stopped |= matches!(entry.step, Step::Stop | Step::Exit);
+        signs.has_exited |= matches!(entry.step, Step::Lost | Step::Exit);
+        if let Role::Former(_, until, excuse) = &mut role {
+            *excuse = signs.revise(*excuse, *until, entry, candidacies.peek().copied());
         }
-        if let (Role::Former(line, until), Step::Stop) = (role, entry.step)
-            && last_candidacy < Some(index)
-        {
-            role = Role::Retired(line, until);
-        }
-        let role = match (role, entry.step) {
-            // Another program may have written it.
-            (Role::Retired(line, until), Step::Nearby) => Role::Former(line, until),
-            _ => role,
-        };
         Some((entry.kind?, entry.time, role))
     })
+}
+
+fn is_candidacy(entry: &Entry) -> bool {
+    matches!(entry.step, Step::Start | Step::Attempt | Step::Acquire)
+}
+
+/// What a writer has shown of its state since it last led.
+#[derive(Default)]
+struct Signs {
+    has_stopped: bool,
+    /// Whether it has logged its exit or a start-up.
+    has_exited: bool,
+    competes: bool,
+}
+
+impl Signs {
+    /// Returns the excuse that holds from this entry on, for a hold that ended at `until`.
+    fn revise(
+        &mut self,
+        excuse: Excuse,
+        until: Option<f64>,
+        entry: &Entry,
+        next_candidacy: Option<&Entry>,
+    ) -> Excuse {
+        let is_late = is_well_after(entry.time, until);
+        if self.competes {
+            // One process announces only one candidacy for each term.
+            let has_restarted = entry.step == Step::Start && excuse == Excuse::Stop && is_late;
+            return if has_restarted { Excuse::Restart } else { excuse };
+        }
+        if is_candidacy(entry) {
+            self.competes = true;
+            if !is_late {
+                return if self.has_stopped { Excuse::Stop } else { Excuse::Outage };
+            }
+        } else if let Some(next) = next_candidacy {
+            let is_starting = |kind: Kind| kind.is_startup || !is_well_after(next.time, entry.time);
+            self.has_exited |= is_late && entry.kind.is_some_and(is_starting);
+        } else {
+            // A process that never competes again has not restarted, unless the log ends too soon to show it.
+            return if matches!(entry.step, Step::Stop | Step::Nearby) { Excuse::Stop } else { excuse };
+        }
+        if self.has_exited { Excuse::Restart } else { Excuse::Stop }
+    }
 }

@@ -61,6 +61,27 @@ fn with_faults(lock: &str, parameters: &str, faults: &str) -> String {
 }
 
 #[test]
+fn a_failover_during_a_migration_is_told_as_that_only_if_the_migration_was_unfinished() {
+    let faults = "{ kind = 'slot-migration', target = 'primary', at = 'first-grant + 500ms' }, \
+        { kind = 'power-off', target = 'primary', at = 'first-grant + 1s' }";
+    let replay = |flags: &str| {
+        let file = with_faults("redis-cluster", "cluster_node_timeout = '2s'", faults);
+        let command = format!("replay own.toml --seed 0 --set lease=60s --set work=25s {flags}");
+        run("cause-interrupted", &file, &command).1
+    };
+    let text = replay("--set cluster_migration_pause=10s");
+    assert!(text.contains("The primary failed while the slot was migrating"), "{text}");
+    assert!(text.contains("knows nothing of the migration") && !text.contains("is replaced by"), "{text}");
+
+    // Here the holder renews its grant on the other shard, so it did know of it.
+    let text = replay("--set cluster_migration_pause=10s --set redis_min_replicas=1");
+    assert!(text.contains("lease expires") && !text.contains("never learnt"), "{text}");
+
+    let text = replay("--set cluster_migration_pause=10ms");
+    assert!(text.contains("LOSES POWER") && !text.contains("of the migration"), "{text}");
+}
+
+#[test]
 fn a_fault_with_nothing_to_act_on_is_inconclusive() {
     let no_target_shard = "{ kind = 'kill', target = 'shard-1', at = '0s' }, { kind = 'kill', target = 'shard-replica-1', at = '0s' }, \
         { kind = 'slot-migration', target = 'primary', at = '1s' }";

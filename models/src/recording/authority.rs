@@ -48,6 +48,8 @@ struct Server {
     is_dead: bool,
     /// Whether clients can learn its address.
     is_announced: bool,
+    /// Whether it serves the lock only for the clients that the current primary redirects to it.
+    is_importing: bool,
 }
 
 impl Server {
@@ -74,6 +76,7 @@ impl Authority {
             refuses_writes: false,
             is_dead,
             is_announced: true,
+            is_importing: false,
         };
         self.servers.borrow_mut().insert(id, server);
     }
@@ -89,6 +92,8 @@ impl Authority {
         let latest = servers.iter().filter(|it| it.1.promotion > 0).max_by_key(|it| it.1.promotion);
         if !servers[&id].is_primary && latest.is_some_and(|it| *it.0 != id) {
             self.note(id, Note::Promotion);
+            let importers = servers.iter().filter(|it| it.1.is_importing && !it.1.is_dead);
+            importers.for_each(|(importer, _)| self.note(*importer, Note::InterruptedSlotMove));
         }
         drop(servers);
         self.begins(id);
@@ -122,6 +127,11 @@ impl Authority {
         self.change(id, |server| server.refuses_writes = true);
         self.forget_superseded();
         self.record_availability(false);
+    }
+
+    /// Records whether a server is importing the lock's slot. This changes only the notes.
+    pub(crate) fn set_importing(&self, id: NodeId, is_importing: bool) {
+        self.servers.borrow_mut().entry(id).and_modify(|server| server.is_importing = is_importing);
     }
 
     /// Records whether clients can learn a server's address.

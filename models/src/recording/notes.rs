@@ -16,6 +16,8 @@ pub enum Note {
     SlotMove,
     /// A shard stopped importing the lock's slot without becoming its owner.
     AbandonedSlotMove,
+    /// While a shard imported the lock's slot, the source's primary was replaced by one that knows nothing of that.
+    InterruptedSlotMove,
     /// The server evicted a token counter.
     EvictedCounter,
     /// The server rejected a command because its memory was full.

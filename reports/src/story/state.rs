@@ -203,7 +203,7 @@ impl<'a> RunState<'a> {
         let belief = grant.believed_before(self.now).last();
         // A belief that ended before the service issued the grant again says nothing about the new tenure.
         let is_known = belief.is_some_and(|belief| {
-            belief.to.is_none() || tenure.is_none_or(|tenure| belief.from >= tenure.from)
+            belief.to.is_none_or(|(end, _)| tenure.is_none_or(|tenure| end >= tenure.from))
         });
         // A release also ends a belief, but teaches the worker nothing about a loss.
         let stopped = belief.and_then(|belief| match belief.to? {

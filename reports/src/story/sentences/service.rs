@@ -153,6 +153,13 @@ impl Narrator<'_> {
             EndCause::Forgotten if status.ended.is_none() && is_noted(Note::SlotMove) => {
                 format!("moves {whose}'s lock to the shard to which its slot migrates")
             }
+            EndCause::Forgotten if is_noted(Note::SlotMove) => {
+                format!("loses {whose}'s lock in the migration of its slot")
+            }
+            EndCause::Forgotten if is_noted(Note::InterruptedSlotMove) => format!(
+                "has received {whose}'s lock, but the new primary knows nothing of the migration, and redirects no \
+                 request here"
+            ),
             EndCause::Forgotten if is_noted(Note::AbandonedSlotMove) => format!(
                 "keeps {whose}'s lock, but the migration is abandoned: requests go to the slot's old owner, \
                  which no longer has that key"

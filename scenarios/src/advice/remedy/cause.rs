@@ -60,6 +60,8 @@ pub enum Cause {
     EvictedCounter,
     /// An abandoned slot migration left keys on a node that no longer serves them.
     AbandonedMigration,
+    /// A failover during a slot migration promoted a replica that did not know where the moved keys were.
+    InterruptedMigration,
     /// The server acknowledges state before it has synced it.
     Unsynced,
     /// Replication is synchronous, but a commit does not wait until the replica has synced it.

@@ -61,6 +61,10 @@ pub fn cure(cause: Cause) -> Option<&'static str> {
             "The slot was closed after some of its keys had moved, which strands them on the other node. Finish an \
              interrupted migration, for example with redis-cli's cluster fix command, instead of setting the slot to STABLE."
         }
+        Cause::InterruptedMigration => {
+            "The primary failed while the slot was migrating. Its replica knew nothing of the migration, so it did not \
+             redirect clients to the key that had moved. Move a slot only while none of its locks is held."
+        }
         Cause::Unsynced => "Sync each {item} to disk before acknowledging it.",
         Cause::UnsyncedReplica => {
             "With this synchronous_commit, a commit does not wait until the standby has the {item} on disk. Set it to on."

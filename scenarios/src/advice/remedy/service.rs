@@ -23,6 +23,11 @@ pub(super) fn service(case: &Case<'_>, finding: &Finding, fault: ServiceFault) -
         ServiceFault::EarlyEnd(EndCause::Forgotten) if is_session => {
             Diagnosis::new(Cause::SessionForgotten).with(corrected(case))
         }
+        ServiceFault::EarlyEnd(EndCause::Forgotten) | ServiceFault::DoubleGrant
+            if is_lost_in_migration(case, finding) =>
+        {
+            Diagnosis::new(Cause::InterruptedMigration).with(case.against(Hazard::SplitBrain))
+        }
         ServiceFault::EarlyEnd(EndCause::Forgotten) => lost_state(case, finding),
         ServiceFault::DoubleGrant => blamed.with(case.against(Hazard::SplitBrain)).with(waiting_lock(case)),
         ServiceFault::EarlyEnd(EndCause::Evicted)
@@ -52,6 +57,17 @@ pub(super) fn resource(case: &Case<'_>, finding: &Finding, fault: ResourceFault)
         ResourceFault::LostWrite => storage(),
         ResourceFault::ShowedThePast | ResourceFault::MadeUp => Diagnosis::new(blamed),
     }
+}
+
+/// Returns `true` if a failover cut the finding's older grant off on the shard to which it had moved.
+fn is_lost_in_migration(case: &Case<'_>, finding: &Finding) -> bool {
+    let notes = case.notes();
+    case.until(finding.time_ns).iter().any(|entry| match &entry.event {
+        Event::End(end) if Some(end.hold) == finding.older => {
+            notes.at(entry.time_ns, end.server) == Some(Note::InterruptedSlotMove)
+        }
+        _ => false,
+    })
 }
 
 /// Diagnoses the way in which the lock service lost acknowledged state.

@@ -177,6 +177,7 @@ impl Process {
         };
         let (id, before) =
             (self.node.id(), self.recorded.replace(Some(Recorded { standing, owns_slot, serves_slot })));
+        self.authority.set_importing(id, serves_slot && !owns_slot);
         let moved_from = before.filter(|it| !has_new_role && it.serves_slot != serves_slot);
         if let Some(before) = moved_from {
             let is_abandoned = !serves_slot && !before.owns_slot;

@@ -6,6 +6,7 @@ use std::time::Instant;
 use anyhow::bail;
 use clap::Args;
 use fencepost_checker::digest;
+use fencepost_models::client::lock::LockInfo;
 use fencepost_models::harness::run;
 use fencepost_reports::numbers::{grouped, wrapped};
 use fencepost_reports::page::page;
@@ -14,6 +15,7 @@ use fencepost_reports::terminal::published::published;
 use fencepost_reports::terminal::settings;
 use fencepost_reports::terminal::summary::{self, Judgement, View};
 use fencepost_scenarios::builtin::{self, LoadError};
+use fencepost_scenarios::internal::unused_settings;
 use fencepost_scenarios::internal::{expectations_with_search, nearby_runs};
 use fencepost_scenarios::judge::{self, Requirement};
 use fencepost_scenarios::runner::{Options, run_scenario};
@@ -118,8 +120,7 @@ pub(super) fn run(arguments: &Arguments, threads: usize, screen: &mut Screen) ->
         let request = vary::Request { flags: &arguments.vary, rows: wanted(arguments), required: &required };
         return vary::run(&scenario, &request, &open()?, threads, screen);
     }
-    let locks: Vec<_> = selection.rows.iter().map(|(row, _)| row.lock).collect();
-    scenario.check_client_settings(&locks).map_err(anyhow::Error::msg)?;
+    scenario.check_client_settings(&locks_of(&selection)).map_err(anyhow::Error::msg)?;
     let outputs = open()?;
 
     interrupt::listen()?;
@@ -257,23 +258,40 @@ fn run_variants(
     screen: &Screen,
 ) -> anyhow::Result<(Vec<(String, Results)>, bool)> {
     let mut all = Vec::new();
-    for (settings, scenario) in scenario.variations()? {
+    for (settings, variant) in scenario.variations()? {
         // A setting such as `deployment` changes the rows, and may leave none.
-        let selection = match Selection::of(&scenario, wanted) {
+        let selection = match runnable(&variant, wanted) {
             Ok(selection) => selection,
             Err(error) => {
-                let warning = format!("warning: the variant with {settings} is left out: {error}");
-                screen.note(&wrapped(&warning, screen.width, "", "  "));
+                print_notes(&[format!("warning: the variant with {settings} is left out: {error}")], screen);
                 continue;
             }
         };
-        let results = run_with_progress(&scenario, &selection, options, screen)?;
+        let locks = locks_of(&selection);
+        let known = unused_settings(scenario, &locks);
+        let ignored = unused_settings(&variant, &locks).into_iter().filter(|it| !known.contains(it));
+        print_notes(
+            &Vec::from_iter(ignored.map(|it| format!("warning: in the variant with {settings}, {it}"))),
+            screen,
+        );
+        let results = run_with_progress(&variant, &selection, options, screen)?;
         if results.interrupted {
             return Ok((all, false));
         }
         all.push((settings, results));
     }
     Ok((all, true))
+}
+
+/// Selects a variant's rows, unless `--set` would refuse its settings for them.
+fn runnable(variant: &Scenario, wanted: &RowFilter) -> anyhow::Result<Selection> {
+    let selection = Selection::of(variant, wanted)?;
+    variant.check_client_settings(&locks_of(&selection)).map_err(anyhow::Error::msg)?;
+    Ok(selection)
+}
+
+fn locks_of(selection: &Selection) -> Vec<&'static LockInfo> {
+    selection.rows.iter().map(|(row, _)| row.lock).collect()
 }
 
 fn run_with_progress(

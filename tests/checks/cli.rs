@@ -477,14 +477,22 @@ fn a_variant_runs_on_its_own_deployment() {
 }
 
 #[test]
-fn a_variant_that_leaves_no_row_is_named_and_not_run() {
+fn a_variant_that_cannot_run_or_changes_nothing_is_named() {
     let file = scratch("variant-without-rows").join("kill.toml");
     let text = "format = 1\ntitle = 't'\ndescription = 'd'\nlocks = 'redis'\nworkloads = 'leader'\nfences = 'off'\n\
-                seeds = 2\npublished = 'p'\nvariants = ['restart=redo', 'lease=5s']\n";
+                seeds = 2\npublished = 'p'\nvariants = ['restart=redo', 'deployment=mysql', 'etcd_servers=5', 'lease=5s']\n";
     fs::write(&file, text).unwrap();
     let ran = fencepost(&["scenario", file.to_str().unwrap(), "--verbose"]);
-    assert!(ran.stderr.contains("the variant with restart=redo is left out"), "{}", ran.stderr);
-    assert!(ran.stdout.contains("Variant with lease=5s:") && !ran.stdout.contains("Variant with restart"));
+    let warnings = Vec::from_iter(ran.stderr.split_whitespace()).join(" ");
+    for refused in ["restart=redo", "deployment=mysql"] {
+        assert!(warnings.contains(&format!("the variant with {refused} is left out")), "{warnings}");
+        assert!(!ran.stdout.contains(&format!("Variant with {refused}")), "{}", ran.stdout);
+    }
+    assert!(
+        warnings.contains("etcd_servers has no effect here") && !warnings.contains("lease=5s"),
+        "{warnings}"
+    );
+    assert!(ran.stdout.contains("Variant with lease=5s:"), "{}", ran.stdout);
 }
 
 #[test]

@@ -155,6 +155,7 @@ fn competing_again_does_not_excuse_work_after_a_stop() {
         "Wrote a record",
         "Scaled metrics-server",
         "Deleted an unhealthy node",
+        "Deleted 3 failed pods",
         "Deleted a node after a failed health check",
         "Backed up, errors=0",
     ] {
@@ -189,4 +190,28 @@ fn a_second_logger_ends_a_hold_at_the_time_of_the_collector() {
     };
     assert!(passes(&log(21)));
     assert_eq!(log(30).double_holders(), 1);
+}
+
+#[test]
+fn work_after_a_shutdown_or_without_a_time_leaves_the_end_unknown() {
+    let log = |later: &str| {
+        report(format!(
+            "I0304 09:00:00.000000 7 l.go:1] successfully acquired lease ns/x\n\
+             I0304 09:00:05.000000 7 l.go:2] Reconciled a\n\
+             INFO[0010] Applied changes\n\
+             I0304 09:00:20.000000 7 l.go:3] Wait completed, proceeding to shutdown the manager\n\
+             {later}\n\
+             I0304 09:00:25.000000 8 l.go:1] successfully acquired lease ns/x\n"
+        ))
+    };
+    for work in [
+        "I0304 09:00:24.000000 7 l.go:2] Reconciled b",
+        "I0304 09:00:24.000000 7 l.go:4] Wrote a record",
+        "INFO[0030] Applied changes",
+    ] {
+        assert!(!passes(&log(work)), "{work}");
+    }
+    for harmless in ["I0304 09:00:24.000000 7 l.go:4] Flushing logs", "goroutine 1 [running]:"] {
+        assert!(passes(&log(harmless)), "{harmless}");
+    }
 }

@@ -156,12 +156,12 @@ impl fmt::Display for Library {
 
 /// Reads a whole file to find the lines at which its leaders stop.
 pub(super) fn ends(source: &Source<'_>, options: &Options) -> Result<Ends> {
-    // Most logs have no failed renewal, and then their other lines need not be taken apart.
-    let is_failure = &mut |_, frame: &Frame| {
+    // If no leader reports an end, no other line can disprove one, and those lines need not be taken apart.
+    let is_end = &mut |_, frame: &Frame| {
         let step = Message::find(&frame.text).map(|it| it.step);
-        if matches!(step, Some(Step::Fail | Step::Lost)) { STOP } else { CONTINUE }
+        if matches!(step, Some(Step::Fail | Step::Lost | Step::Exit)) { STOP } else { CONTINUE }
     };
-    let has_failure = unwrap(source.open()?, &mut Assumptions::default(), is_failure)?.is_break();
+    let has_end = unwrap(source.open()?, &mut Assumptions::default(), is_end)?.is_break();
     let mut writers = BTreeMap::<Vec<String>, Vec<Entry>>::new();
     let (mut leaders, mut electors) = (BTreeMap::new(), BTreeMap::new());
     let _ = unwrap(source.open()?, &mut Assumptions::default(), &mut |number, frame| {
@@ -174,7 +174,7 @@ pub(super) fn ends(source: &Source<'_>, options: &Options) -> Result<Ends> {
             lock: None,
         };
         let message = Message::of(&line).filter(|it| it.library == Library::ClientGo).unwrap_or_else(other);
-        if message.step == Step::Other && !has_failure {
+        if message.step == Step::Other && !has_end {
             return CONTINUE;
         }
         let fields = message.fields(&line, options);

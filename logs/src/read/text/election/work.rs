@@ -77,7 +77,8 @@ pub(in crate::read::text) fn kind_of(text: &str) -> Kind {
     );
     Kind {
         id: FxBuildHasher.hash_one((place.map(|it| it.as_str()), word)),
-        is_incidental: incidental.is_match(text) || pattern!(r"(?i)\bfailed\b").is_match(&opening),
+        is_incidental: incidental.is_match(text)
+            || pattern!("(?i)^failed|failed(?:$|:| to| with)").is_match(&opening),
         is_passive: passive.is_match(&opening),
         is_startup: pattern!("(?i)^(?:start|boot|init|load|version|flag|setup)").is_match(&opening),
     }
@@ -91,16 +92,22 @@ pub(super) fn disproved_ends(writers: &[Vec<Entry>], ends: &Ends) -> Vec<u64> {
         let kinds = match role {
             Role::Candidate => &mut of_candidates,
             // The first candidate wins at once, while it is still starting up.
-            Role::Leader(since) if since.is_none() || is_well_after(time, since) => &mut of_leaders,
+            Role::Leader(since) if since.is_none() || time.is_none() || is_well_after(time, since) => {
+                &mut of_leaders
+            }
             Role::Leader(_) | Role::Former(..) => continue,
         };
         kinds.insert(kind.id);
     }
     let disproves = |(kind, time, role): (Kind, _, _)| {
         let Role::Former(line, until, excuse) = role else { return None };
-        let is_explained =
-            of_candidates.contains(&kind.id) || (excuse.covers(kind) && !of_leaders.contains(&kind.id));
-        (is_well_after(time, until) && !is_explained).then_some(line)
+        let is_of_leaders = of_leaders.contains(&kind.id);
+        let is_suspect = match time {
+            Some(_) => is_well_after(time, until) && (is_of_leaders || !excuse.covers(kind)),
+            // Any other line without a time may be part of a stack trace.
+            None => is_of_leaders && !Excuse::Stop.covers(kind),
+        };
+        (is_suspect && !of_candidates.contains(&kind.id)).then_some(line)
     };
     lines().filter_map(disproves).collect()
 }
@@ -198,7 +205,11 @@ impl Signs {
             self.has_exited |= is_late && entry.kind.is_some_and(is_starting);
         } else {
             // A process that never competes again has not restarted, unless the log ends too soon to show it.
-            return if matches!(entry.step, Step::Stop | Step::Nearby) { Excuse::Stop } else { excuse };
+            return if matches!(entry.step, Step::Stop | Step::Exit | Step::Nearby) {
+                Excuse::Stop
+            } else {
+                excuse
+            };
         }
         if self.has_exited { Excuse::Restart } else { Excuse::Stop }
     }

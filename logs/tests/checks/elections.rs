@@ -215,3 +215,19 @@ fn work_after_a_shutdown_or_without_a_time_leaves_the_end_unknown() {
         assert!(passes(&log(harmless)), "{harmless}");
     }
 }
+
+#[test]
+fn a_second_logger_does_not_end_a_hold_that_began_before_the_log() {
+    let klog = |second: u32, text| (second, format!("I0304 09:00:{second:02}.000000 1 l.go:1] {text}"));
+    let zap = |second: u32, text| (second, format!("2025-03-04T09:00:{second:02}Z\tINFO\t{text}"));
+    let lines = [
+        ("a", zap(5, "Syncing widgets")),
+        ("a", klog(20, "failed to renew lease ns/x: context deadline exceeded")),
+        ("a", zap(21, "leader election lost")),
+        ("b", klog(25, "successfully acquired lease ns/x")),
+        ("a", zap(35, "Syncing widgets")),
+    ];
+    let line =
+        |(pod, (second, text))| format!("[pod/{pod}/m] 2025-03-04T09:00:{second:02}.000000000Z {text}\n");
+    assert!(!passes(&report(lines.map(line).concat())));
+}

@@ -339,6 +339,7 @@ fn a_grant_that_another_field_may_deny_is_neither_a_second_holder_nor_a_pass() {
         "outcome=timeout",
         "status=409",
         "ok=false",
+        "granted=false",
         "lockAcquired=false",
         "locked=no",
         "acquired: false",

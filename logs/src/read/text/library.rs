@@ -194,9 +194,12 @@ pub(super) fn ends(source: &Source<'_>, options: &Options) -> Result<Ends> {
         {
             // Only a collector's clock is common to both loggers.
             let is_collected = frame.time.is_some() && options.time_source != Some(TimeSource::Program);
+            // If the log starts during a hold, the second logger's earlier work would pass for that of a candidate.
+            let first = writers[elector].first().map(|it| it.step);
+            let began_as_candidate = matches!(first, Some(Step::Start | Step::Attempt | Step::Acquire));
             match (step, leaders.get(elector)) {
                 (Step::Other, _) => (writer, step) = (elector.clone(), Step::Nearby),
-                (Step::Lost | Step::Exit, Some(names)) if is_collected => {
+                (Step::Lost | Step::Exit, Some(names)) if is_collected && began_as_candidate => {
                     electors.insert(number, names.clone());
                     writer = elector.clone();
                 }

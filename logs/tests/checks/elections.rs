@@ -217,17 +217,37 @@ fn work_after_a_shutdown_or_without_a_time_leaves_the_end_unknown() {
 }
 
 #[test]
-fn a_second_logger_does_not_end_a_hold_that_began_before_the_log() {
+fn work_from_before_the_first_election_message_is_not_that_of_a_candidate() {
     let klog = |second: u32, text| (second, format!("I0304 09:00:{second:02}.000000 1 l.go:1] {text}"));
     let zap = |second: u32, text| (second, format!("2025-03-04T09:00:{second:02}Z\tINFO\t{text}"));
-    let lines = [
-        ("a", zap(5, "Syncing widgets")),
-        ("a", klog(20, "failed to renew lease ns/x: context deadline exceeded")),
-        ("a", zap(21, "leader election lost")),
-        ("b", klog(25, "successfully acquired lease ns/x")),
-        ("a", zap(35, "Syncing widgets")),
+    let (work, fail) = ("Syncing widgets", "failed to renew lease ns/x: context deadline exceeded");
+    let beginnings = [
+        vec![("a", zap(5, work)), ("a", klog(20, fail))],
+        vec![("a", zap(5, work)), ("a", klog(20, fail)), ("a", zap(21, "leader election lost"))],
+        vec![
+            ("a", klog(5, work)),
+            ("a", klog(15, "error retrieving resource lock ns/x: timeout")),
+            ("a", klog(20, fail)),
+            ("a", klog(20, "stopped leading")),
+        ],
+        // The first process of `a` led until it was killed.
+        vec![
+            ("a", klog(1, work)),
+            ("a", klog(5, "attempting to acquire leader lease ns/x...")),
+            ("a", klog(6, "successfully acquired lease ns/x")),
+            ("a", klog(20, fail)),
+            ("a", klog(20, "stopped leading")),
+        ],
     ];
-    let line =
-        |(pod, (second, text))| format!("[pod/{pod}/m] 2025-03-04T09:00:{second:02}.000000000Z {text}\n");
-    assert!(!passes(&report(lines.map(line).concat())));
+    for beginning in beginnings {
+        let write = if beginning[0].1 == zap(5, work) { &zap as &dyn Fn(_, _) -> _ } else { &klog };
+        let line = |(pod, (second, text)): &(&str, (u32, String))| {
+            format!("[pod/{pod}/m] 2025-03-04T09:00:{second:02}.000000000Z {text}\n")
+        };
+        let clean = String::from_iter(beginning.iter().map(line))
+            + &line(&("b", klog(25, "successfully acquired lease ns/x")));
+        assert!(passes(&report(&clean)), "{clean}");
+        let late = clean + &line(&("a", write(35, work)));
+        assert!(!passes(&report(&late)), "{late}");
+    }
 }

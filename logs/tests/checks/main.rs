@@ -10,6 +10,7 @@ mod holders;
 mod leftovers;
 mod limits;
 mod readings;
+mod refusals;
 mod rivals;
 mod service;
 mod text;

@@ -98,18 +98,26 @@ impl<'l> Message<'l> {
     }
 
     /// Returns the fields of the line other than its time, operation and lock.
+    fn named_fields<'f>(&self, line: &'f Line<'_>, options: &Options) -> Fields<'f> {
+        let mut fields = self.writer(line);
+        let mut others = line.others(self.header, self.tail, None, options);
+        others.retain(|other| fields.iter().all(|it| it.0 != other.0));
+        fields.extend(others);
+        fields
+    }
+
+    /// Returns those fields, after a name for the writer if the line has none.
     fn fields<'f>(&self, line: &'f Line<'_>, options: &Options) -> Fields<'f> {
+        let unnamed = self.writer(line).is_empty().then(|| (ONLY_PROCESS.into(), ONLY_PROCESS.into()));
+        unnamed.into_iter().chain(self.named_fields(line, options)).collect()
+    }
+
+    fn writer<'f>(&self, line: &'f Line<'_>) -> Fields<'f> {
         let mut fields = line.writer(self.header);
         if self.library == Library::ClientGo {
             // Any goroutine may log the end.
             fields.retain(|it| Part::of(&it.0.plain()) != Some(Part::Thread));
         }
-        let mut others = line.others(self.header, self.tail, None, options);
-        others.retain(|other| fields.iter().all(|it| it.0 != other.0));
-        if fields.is_empty() {
-            fields.push((ONLY_PROCESS.into(), ONLY_PROCESS.into()));
-        }
-        fields.extend(others);
         fields
     }
 }
@@ -162,8 +170,7 @@ pub(super) fn ends(source: &Source<'_>, options: &Options) -> Result<Ends> {
         if matches!(step, Some(Step::Fail | Step::Lost | Step::Exit)) { STOP } else { CONTINUE }
     };
     let has_end = unwrap(source.open()?, &mut Assumptions::default(), is_end)?.is_break();
-    let mut writers = BTreeMap::<Vec<String>, Vec<Entry>>::new();
-    let (mut leaders, mut electors) = (BTreeMap::new(), BTreeMap::new());
+    let mut writers = Writers::default();
     let _ = unwrap(source.open()?, &mut Assumptions::default(), &mut |number, frame| {
         let line = Line::of(frame);
         let other = || Message {
@@ -174,46 +181,66 @@ pub(super) fn ends(source: &Source<'_>, options: &Options) -> Result<Ends> {
             lock: None,
         };
         let message = Message::of(&line).filter(|it| it.library == Library::ClientGo).unwrap_or_else(other);
-        if message.step == Step::Other && !has_end {
-            return CONTINUE;
+        if message.step != Step::Other || has_end {
+            writers.add(number, &line, &message, options);
         }
-        let fields = message.fields(&line, options);
-        let names = fields.iter().filter(|it| {
-            let name = it.0.plain();
-            !is_reserved(&it.0) && (Part::of(&name).is_some() || is_requested(&name, options))
-        });
-        let names = names.map(|it| (it.0.plain().into_owned(), it.1.plain().into_owned()));
-        let names = Vec::from_iter(names.filter(|it| it.1 != ONLY_PROCESS));
-        let mut writer = Vec::from_iter(names.iter().map(|it| it.1.clone()));
+        CONTINUE
+    })?;
+    let entries = writers.all.into_values().map(|it| it.entries);
+    Ok(Ends { electors: writers.electors, ..Ends::of(entries.collect()) })
+}
+
+/// The lines of a file, by the names of their writer.
+#[derive(Default)]
+struct Writers {
+    all: BTreeMap<Vec<String>, Writer>,
+    /// See [`Ends::electors`].
+    electors: BTreeMap<u64, Vec<(String, String)>>,
+}
+
+#[derive(Default)]
+struct Writer {
+    entries: Vec<Entry>,
+    /// The fields that name it, once it has led.
+    as_leader: Option<Vec<(String, String)>>,
+}
+
+impl Writers {
+    fn add(&mut self, number: u64, line: &Line<'_>, message: &Message<'_>, options: &Options) {
+        let fields = message.named_fields(line, options);
+        let names = fields.iter().map(|it| (it.0.plain().into_owned(), it.1.plain().into_owned()));
+        let is_name = |field: &str| Part::of(field).is_some() || is_requested(field, options);
+        let names = Vec::from_iter(
+            names
+                .zip(&fields)
+                .filter_map(|(name, field)| (!is_reserved(&field.0) && is_name(&name.0)).then_some(name)),
+        );
+        let mut key = Vec::from_iter(names.iter().map(|it| it.1.clone()));
         let (mut step, lock) = (message.step, message.lock.map(str::to_owned));
         let kind = (step == Step::Other).then(|| kind_of(&line.message));
-        if matches!(step, Step::Acquire | Step::Renew | Step::Fail) {
-            leaders.insert(writer.clone(), names);
-        } else if !leaders.contains_key(&writer)
-            && let Some(elector) = named_in_full(&writer, writers.keys())
-        {
+        let leads = matches!(step, Step::Acquire | Step::Renew | Step::Fail);
+        let has_led = leads || self.all.get(&key).is_some_and(|it| it.as_leader.is_some());
+        if !has_led && let Some(elector) = named_in_full(&key, self.all.keys()) {
             // Only a collector's clock is common to both loggers.
-            let is_collected = frame.time.is_some() && options.time_source != Some(TimeSource::Program);
-            // If the log starts during a hold, the second logger's earlier work would pass for that of a candidate.
-            let first = writers[elector].first().map(|it| it.step);
-            let began_as_candidate = matches!(first, Some(Step::Start | Step::Attempt | Step::Acquire));
-            match (step, leaders.get(elector)) {
-                (Step::Other, _) => (writer, step) = (elector.clone(), Step::Nearby),
-                (Step::Lost | Step::Exit, Some(names)) if is_collected && began_as_candidate => {
-                    electors.insert(number, names.clone());
-                    writer = elector.clone();
+            let is_collected = line.frame.time.is_some() && options.time_source != Some(TimeSource::Program);
+            match (step, &self.all[elector].as_leader) {
+                (Step::Other, _) => (key, step) = (elector.clone(), Step::Nearby),
+                (Step::Lost | Step::Exit, Some(names)) if is_collected => {
+                    self.electors.insert(number, names.clone());
+                    key = elector.clone();
                 }
                 _ => {}
             }
         }
-        let entries = writers.entry(writer).or_default();
-        if make_room(entries, step, lock.as_ref(), kind) {
-            let time = line.time(options).and_then(|it| seconds(&it));
-            entries.push(Entry { line: number, time, step, lock, kind });
+        let writer = self.all.entry(key).or_default();
+        if leads {
+            writer.as_leader = Some(names);
         }
-        CONTINUE
-    })?;
-    Ok(Ends { electors, ..Ends::of(writers.into_values().collect()) })
+        if make_room(&mut writer.entries, step, lock.as_ref(), kind) {
+            let time = line.time(options).and_then(|it| seconds(&it));
+            writer.entries.push(Entry { line: number, time, step, lock, kind });
+        }
+    }
 }
 
 /// Returns the writer that has these names and more, such as a process ID, if there is exactly one.

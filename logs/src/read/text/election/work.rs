@@ -16,7 +16,9 @@ use crate::read::meaning::is_level;
 /// The part that a writer plays in the election.
 #[derive(Clone, Copy)]
 enum Role {
-    /// It has not led yet.
+    /// The log does not show whether it has led.
+    Unknown,
+    /// It is known not to have led yet.
     Candidate,
     /// It has led since this time, which is unknown if the log starts later.
     Leader(Option<f64>),
@@ -95,7 +97,7 @@ pub(super) fn disproved_ends(writers: &[Vec<Entry>], ends: &Ends) -> Vec<u64> {
             Role::Leader(since) if since.is_none() || time.is_none() || is_well_after(time, since) => {
                 &mut of_leaders
             }
-            Role::Leader(_) | Role::Former(..) => continue,
+            Role::Unknown | Role::Leader(_) | Role::Former(..) => continue,
         };
         kinds.insert(kind.id);
     }
@@ -138,13 +140,21 @@ fn with_roles<'e>(
     entries: &'e [Entry],
     ends: &'e Ends,
 ) -> impl Iterator<Item = (Kind, Option<f64>, Role)> + 'e {
-    let first = entries.iter().find(|it| it.kind.is_none());
-    let has_led = first.is_some_and(|it| matches!(it.step, Step::Renew | Step::Fail));
-    let mut role = if has_led { Role::Leader(None) } else { Role::Candidate };
+    // Leaders and candidates alike report errors of the API server.
+    let first = entries.iter().find(|it| it.kind.is_none() && it.step != Step::Aftermath);
+    let mut role = match first.map(|it| it.step) {
+        Some(Step::Renew | Step::Fail) => Role::Leader(None),
+        Some(Step::Attempt | Step::Acquire) => Role::Candidate,
+        _ => Role::Unknown,
+    };
+    let start = first.filter(|it| it.step == Step::Start);
     let (mut held, mut signs) = (BTreeSet::new(), Signs::default());
     let mut candidacies = entries.iter().filter(|it| is_candidacy(it)).peekable();
     entries.iter().filter_map(move |entry| {
         candidacies.next_if(|it| it.line == entry.line);
+        if matches!(role, Role::Unknown) && is_candidacy(entry) {
+            role = Role::Candidate;
+        }
         if let (Step::Acquire | Step::Renew | Step::Fail, Some(lock)) = (entry.step, &entry.lock) {
             held.insert(lock);
             signs = Signs::default();
@@ -163,12 +173,19 @@ fn with_roles<'e>(
         if let Role::Former(_, until, excuse) = &mut role {
             *excuse = signs.revise(*excuse, *until, entry, candidacies.peek().copied());
         }
-        Some((entry.kind?, entry.time, role))
+        // Any other line before the first candidacy may be that of an earlier process, which led until it was killed.
+        let starts = matches!(role, Role::Unknown) && start.is_some_and(|start| is_starting(entry, start));
+        Some((entry.kind?, entry.time, if starts { Role::Candidate } else { role }))
     })
 }
 
 fn is_candidacy(entry: &Entry) -> bool {
     matches!(entry.step, Step::Start | Step::Attempt | Step::Acquire)
+}
+
+/// Returns `true` if an entry may be part of the start-up that leads to a candidacy.
+fn is_starting(entry: &Entry, candidacy: &Entry) -> bool {
+    entry.kind.is_some_and(|it| it.is_startup) || !is_well_after(candidacy.time, entry.time)
 }
 
 /// What a writer has shown of its state since it last led.
@@ -201,8 +218,7 @@ impl Signs {
                 return if self.has_stopped { Excuse::Stop } else { Excuse::Outage };
             }
         } else if let Some(next) = next_candidacy {
-            let is_starting = |kind: Kind| kind.is_startup || !is_well_after(next.time, entry.time);
-            self.has_exited |= is_late && entry.kind.is_some_and(is_starting);
+            self.has_exited |= is_late && entry.kind.is_some() && is_starting(entry, next);
         } else {
             // A process that never competes again has not restarted, unless the log ends too soon to show it.
             return if matches!(entry.step, Step::Stop | Step::Exit | Step::Nearby) {

@@ -47,7 +47,8 @@ pub(crate) const OWNER_SCOPE: Setting = Setting::choice(
 )
 .with_detail(
     "`shared` stands for instances with one host name or client ID. redis-getset, redis-getset-mine and \
-     redis-reentrant write no owner value, although `process` changes their timing in a given seed. `default`: as the lock or library does.",
+     redis-reentrant write no owner value, although `process` changes their timing in a given seed. \
+     `default`: as the lock or library does.",
 );
 
 /// The settings of a driver that can resend its requests.

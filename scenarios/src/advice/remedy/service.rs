@@ -1,12 +1,14 @@
 //! Causes in a lock service or a resource, and the changes that address them.
 
+use std::cell::LazyCell;
+
 use fencepost_checker::Finding;
 use fencepost_checker::finding::{Assumption, ResourceFault, ServiceFault};
 use fencepost_checker::history::{EndCause, Event, FenceMode, Nemesis, NodeId};
 use fencepost_models::catalogue::{self, Library};
 use fencepost_models::client::lock::{DataPlacement, LockInfo};
 use fencepost_models::internal::advice::Hazard;
-use fencepost_models::internal::{NodeRole, Note};
+use fencepost_models::internal::{NodeRole, Note, Notes};
 
 use super::{Cause, Diagnosis, corrected, fences, repaired_fence};
 use crate::file::change::Change;
@@ -16,6 +18,8 @@ use crate::verdict::safeguards::durable_variant;
 pub(super) fn service(case: &Case<'_>, finding: &Finding, fault: ServiceFault) -> Diagnosis {
     let blamed = Diagnosis::new(Cause::Blamed(finding.blame));
     let is_session = case.lock(finding.lock).is_some_and(|lock| lock.by_session);
+    // Collecting them runs the simulation again.
+    let notes = LazyCell::new(|| case.notes());
     let diagnosis = match fault {
         ServiceFault::EarlyEnd(_) if finding.assumption == Some(Assumption::ClockDoesNotJump) => {
             Diagnosis::new(Cause::ServerClock)
@@ -24,14 +28,14 @@ pub(super) fn service(case: &Case<'_>, finding: &Finding, fault: ServiceFault) -
             Diagnosis::new(Cause::SessionForgotten).with(corrected(case))
         }
         ServiceFault::EarlyEnd(EndCause::Forgotten) | ServiceFault::DoubleGrant
-            if is_lost_in_migration(case, finding) =>
+            if is_lost_in_migration(case, finding, &notes) =>
         {
             Diagnosis::new(Cause::InterruptedMigration).with(case.against(Hazard::SplitBrain))
         }
-        ServiceFault::EarlyEnd(EndCause::Forgotten) => lost_state(case, finding),
+        ServiceFault::EarlyEnd(EndCause::Forgotten) => lost_state(case, finding, &notes),
         ServiceFault::DoubleGrant => blamed.with(case.against(Hazard::SplitBrain)).with(waiting_lock(case)),
         ServiceFault::EarlyEnd(EndCause::Evicted)
-            if case.notes().has(Note::FailedHealthCheck, ..=finding.time_ns) =>
+            if notes.has(Note::FailedHealthCheck, ..=finding.time_ns) =>
         {
             let lease = case.parameter("lease").unwrap_or_default();
             let delay = case.model().and_then(|it| it.profile().expiry_setting);
@@ -53,15 +57,14 @@ pub(super) fn resource(case: &Case<'_>, finding: &Finding, fault: ResourceFault)
     let storage = || Diagnosis::new(broken_storage(case, finding, is_in_service).unwrap_or(blamed));
     match fault {
         ResourceFault::BrokenFence => storage().with(repaired_fence(case, finding)),
-        ResourceFault::LostWrite if is_in_service => lost_state(case, finding),
+        ResourceFault::LostWrite if is_in_service => lost_state(case, finding, &case.notes()),
         ResourceFault::LostWrite => storage(),
         ResourceFault::ShowedThePast | ResourceFault::MadeUp => Diagnosis::new(blamed),
     }
 }
 
 /// Returns `true` if a failover cut the finding's older grant off on the shard to which it had moved.
-fn is_lost_in_migration(case: &Case<'_>, finding: &Finding) -> bool {
-    let notes = case.notes();
+fn is_lost_in_migration(case: &Case<'_>, finding: &Finding, notes: &Notes) -> bool {
     case.until(finding.time_ns).iter().any(|entry| match &entry.event {
         Event::End(end) if Some(end.hold) == finding.older => {
             notes.at(entry.time_ns, end.server) == Some(Note::InterruptedSlotMove)
@@ -71,11 +74,10 @@ fn is_lost_in_migration(case: &Case<'_>, finding: &Finding) -> bool {
 }
 
 /// Diagnoses the way in which the lock service lost acknowledged state.
-fn lost_state(case: &Case<'_>, finding: &Finding) -> Diagnosis {
+fn lost_state(case: &Case<'_>, finding: &Finding, notes: &Notes) -> Diagnosis {
     if let Some(cause) = broken_storage(case, finding, true) {
         return Diagnosis::new(cause);
     }
-    let notes = case.notes();
     let last_end = case.until(finding.time_ns).iter().rev().find_map(|entry| match &entry.event {
         Event::End(end) if Some(end.hold) == finding.older => Some((entry.time_ns, end.server)),
         _ => None,

@@ -251,3 +251,15 @@ fn work_from_before_the_first_election_message_is_not_that_of_a_candidate() {
         assert!(!passes(&report(&late)), "{late}");
     }
 }
+
+#[test]
+fn a_failed_release_shows_a_leader_from_before_the_log() {
+    let log = |text: &str| {
+        format!(
+            "[pod/a/m] I0302 09:00:30.000000 1 l.go:1] successfully acquired lease ops/x\n\
+             [pod/b/m] E0302 09:00:40.000000 1 l.go:2] {text}\n"
+        )
+    };
+    assert!(passes(&report(log("error retrieving resource lock ops/x: timeout"))));
+    assert!(!passes(&report(log("Failed to release lock: the object has been modified"))));
+}

@@ -22,6 +22,8 @@ pub(super) enum Step {
     Fail,
     /// After a failed renewal, the elector tries to release the lease, so the process has not yet stopped leading.
     Aftermath,
+    /// That release has failed. Only a leader attempts one.
+    FailedRelease,
     /// After a failed renewal, the program says in its own words that it has stopped leading.
     Stop,
     /// The program logs something else, which may be the work of a leader.
@@ -129,7 +131,7 @@ impl Ends {
         let mut lost: Option<(Failure, Vec<String>)> = None;
         for &Entry { line, time, step, ref lock, .. } in entries.iter().filter(|it| it.step != Step::Nearby) {
             match (step, &mut lost) {
-                (Step::Other | Step::Aftermath, _) | (_, None) => {}
+                (Step::Other | Step::Aftermath | Step::FailedRelease, _) | (_, None) => {}
                 (Step::Stop, Some((failure, _))) if !failure.goes_on => failure.has_stopped = true,
                 (Step::Stop, _) => self.locks.extend(lost.take().map(|(_, locks)| (line, locks))),
                 _ => self.locks.extend(lost.take().map(|(failure, locks)| (failure.line, locks))),
@@ -146,7 +148,8 @@ impl Ends {
                     let locks = Vec::from_iter(std::mem::take(&mut held).into_keys());
                     lost = (!locks.is_empty()).then(|| (Failure::at(line, time, step == Step::Exit), locks));
                 }
-                (Step::Aftermath | Step::Stop, lock) => {
+                (Step::Aftermath | Step::FailedRelease | Step::Stop, lock) => {
+                    self.unnamed.extend((step == Step::FailedRelease && !is_known).then_some(line));
                     let named = held.iter_mut().filter(|it| lock.as_ref().is_none_or(|lock| lock == it.0));
                     named
                         .flat_map(|it| it.1)

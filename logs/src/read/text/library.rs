@@ -33,6 +33,7 @@ const MESSAGES: &[(Library, &str, &str, Step)] = &[
     (Library::ClientGo, "successfully renewed lease", "", Step::Renew),
     // A release on shutdown is not logged, unless it fails.
     (Library::ClientGo, "failed to renew lease", "", Step::Fail),
+    (Library::ClientGo, "failed to release l", "", Step::FailedRelease),
     (Library::ClientGo, "failed to acquire lease", "", Step::Attempt),
     (Library::ClientGo, "leaderelection lost", "", Step::Lost),
     (Library::ClientGo, "leader election lost", "", Step::Lost),
@@ -46,8 +47,7 @@ const MESSAGES: &[(Library, &str, &str, Step)] = &[
 ];
 
 /// The messages of an elector that tries to release.
-const AFTERMATHS: &[&str] =
-    &["failed to release l", "error retrieving resource lock", "error retrieving lease lock"];
+const AFTERMATHS: &[&str] = &["error retrieving resource lock", "error retrieving lease lock"];
 
 /// The words with which programs report that they have stopped leading.
 const STOPS: &[&str] = &[
@@ -139,7 +139,7 @@ impl Library {
         let is_certain = |it: &Message<'_>| {
             let is_bare =
                 || it.header.is_empty() && text.len() <= "attempting to acquire leader lease...".len();
-            !matches!(it.step, Step::Lost | Step::Exit | Step::Aftermath | Step::Stop)
+            !matches!(it.step, Step::Lost | Step::Exit | Step::Aftermath | Step::FailedRelease | Step::Stop)
                 && (it.lock.is_some() || is_bare())
         };
         let library = Message::find(text).filter(is_certain).map(|it| it.library);
@@ -285,9 +285,9 @@ pub(super) fn read<'l>(
     options: &Options,
 ) -> Reading<'l> {
     let ended = ends.locks.get(&number);
-    let Some(message) =
-        Message::of(line).filter(|it| !matches!(it.step, Step::Aftermath | Step::Stop) || ended.is_some())
-    else {
+    let is_end = ended.is_some() || ends.unnamed.contains(&number);
+    let is_aside = |it: &Message<'_>| matches!(it.step, Step::Aftermath | Step::FailedRelease | Step::Stop);
+    let Some(message) = Message::of(line).filter(|it| is_end || !is_aside(it)) else {
         let is_unread = is_garbled(&line.message) || is_other_lock(library, line);
         return if is_unread { Reading::Unread } else { Reading::Ignored(UNRELATED) };
     };

@@ -92,7 +92,7 @@ enum Command {
     Hunt(hunt::Arguments),
     /// Run a scenario on real servers, with a real lock library
     Live(live::Arguments),
-    /// Find the defects in a real lock library, by faulting each of its requests
+    /// Test your own job or a real lock library, by faulting each of its requests
     Audit(audit::Arguments),
     /// List scenarios, locks, fences, faults and parameters
     List(list::Arguments),

@@ -4,12 +4,13 @@
 //! a [`Batch`] records the runs and checks their histories like those of a simulation.
 
 // The layers, from the bottom: process, wire, tap, proxy, server and adapter; subject and plan; testbed; control and
-// run; measure and audit.
+// run; measure, audit and job.
 pub mod adapter;
 mod audit;
 mod control;
 mod error;
 mod expiry;
+mod job;
 mod measure;
 mod notes;
 mod plan;
@@ -30,3 +31,9 @@ pub use measure::{Batch, UNOBSERVED};
 pub use plan::Plan;
 pub use process::Error as ProcessError;
 pub use subject::Subject;
+
+/// Items for the other crates of Fencepost. They are not offered to users, and change without notice.
+#[doc(hidden)]
+pub mod internal {
+    pub use crate::job::audit_job;
+}

@@ -20,6 +20,7 @@ use std::{env, io, thread};
 pub use error::Error;
 pub(crate) use error::{Context, Result};
 use groups::Signal;
+pub(crate) use groups::kill_marked;
 pub(crate) use tail::{Tail, printable};
 pub(crate) use watchdog::Directory;
 use watchdog::Watchdog;
@@ -76,6 +77,11 @@ impl Process {
 
     pub(crate) fn is_paused(&self) -> bool {
         !lock(&self.state).stopped_groups.is_empty()
+    }
+
+    /// Returns `true` if a thread of the child or of a descendant is running, or waiting for a processor or a disk.
+    pub(crate) fn is_busy(&self) -> bool {
+        groups::is_any_runnable(lock(&self.state).child.id())
     }
 
     /// Kills the child and its descendants, and waits until they have exited.

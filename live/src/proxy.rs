@@ -12,7 +12,7 @@ use std::sync::{Arc, Condvar, Mutex, Weak};
 use std::time::{Duration, Instant};
 
 use crate::process::{background, lock};
-use crate::tap::Tap;
+use crate::tap::Observer;
 use connection::Connection;
 
 /// One end of a link.
@@ -69,7 +69,7 @@ struct State {
     /// The nodes that have bound their ports. The port of any other could belong to an unrelated program.
     attached: BTreeSet<usize>,
     connections: Vec<Weak<Connection>>,
-    taps: BTreeMap<Peer, Arc<Tap>>,
+    taps: BTreeMap<Peer, Arc<dyn Observer>>,
     is_closed: bool,
     /// A failure of a proxy, which the peers would mistake for a fault.
     error: Option<io::Error>,
@@ -114,7 +114,7 @@ impl Network {
     }
 
     /// Passes the connections that `peer` opens from now on through a tap.
-    pub(crate) fn tap(&self, peer: Peer, tap: Arc<Tap>) {
+    pub(crate) fn tap(&self, peer: Peer, tap: Arc<dyn Observer>) {
         lock(&self.shared.state).taps.insert(peer, tap);
     }
 

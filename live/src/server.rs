@@ -25,7 +25,10 @@ use crate::proxy::{Listener, Network, Route, Source};
 use crate::tap::Tap;
 pub(crate) use config::{Config, Fault, Kind, Persistence};
 use node::Node;
+pub(crate) use node::Port;
+pub(crate) use postgres::psql;
 use system::System;
+pub(crate) use system::secret;
 
 /// Running servers, with a proxy on every link. Dropping it kills them and removes their data.
 ///
@@ -138,11 +141,16 @@ impl Cluster {
         self.endpoints[client].clone()
     }
 
+    /// Returns the port on which a node listens, behind the proxies.
+    pub(crate) fn port(&self, node: usize) -> u16 {
+        self.nodes[node].port()
+    }
+
     /// Passes the future connections of `clients` through a new tap, if the server's protocol is known. If other
     /// runs share the servers, give the `lock`, so that the tap ignores their records.
     pub(crate) fn tap(&self, clients: Range<usize>, lock: Option<&str>) -> Option<Arc<Tap>> {
         let tap = Arc::new(Tap::new(self.system.wire(self, lock)?, self.config.kind.servers()));
-        clients.for_each(|client| self.network.tap(Peer::Client(client), Arc::clone(&tap)));
+        clients.for_each(|client| self.network.tap(Peer::Client(client), tap.clone()));
         Some(tap)
     }
 

@@ -10,7 +10,7 @@ use std::sync::{Condvar, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
 use crate::process::lock;
-use crate::wire::{Request, Response, Role, Snapshot, Wire};
+use crate::wire::{Decoder, Request, Response, Role, Snapshot, Wire};
 use view::View;
 pub(crate) use view::{Change, Effect};
 
@@ -51,6 +51,28 @@ pub(crate) enum Interference {
     HoldRequest,
     /// The link is cut after the request arrives.
     HoldResponse,
+}
+
+/// The part of a proxy that sees each request and response, and can delay or fault them. A connection is identified
+/// by its node and by the peer port that the node sees.
+pub(crate) trait Observer: Send + Sync {
+    /// Returns a decoder for a new connection, or `None` if the node is not observed.
+    fn decoder(&self, node: usize) -> Option<Box<dyn Decoder>>;
+
+    /// Records requests as they reach the proxy. Returns the index of their exchange, and its fault.
+    fn arrive(&self, origin: (usize, usize, u16), requests: Vec<Request>) -> (usize, Option<Interference>);
+
+    /// Waits for the turn of an exchange. The proxy must then forward it.
+    fn begin(&self, index: usize);
+
+    /// Records a response before the proxy forwards it. Returns the fault of the exchange that it completes, if any.
+    fn respond(&self, connection: (usize, u16), response: Response) -> Option<Interference>;
+
+    /// Records that a client has closed a connection. The proxy still delivers what it has sent.
+    fn hang_up(&self, connection: (usize, u16));
+
+    /// Ends the exchanges of a connection that has closed.
+    fn disconnect(&self, connection: (usize, u16));
 }
 
 /// Everything that a tap has seen.
@@ -117,77 +139,6 @@ impl Tap {
         }
     }
 
-    /// Records requests as they reach the proxy. Returns the index of their exchange, and its fault.
-    pub(crate) fn arrive(
-        &self,
-        (client, node, session): (usize, usize, u16),
-        requests: Vec<Request>,
-    ) -> (usize, Option<Interference>) {
-        let state = &mut *lock(&self.state);
-        let (responses, sent) = (Vec::new(), Instant::now());
-        let mut exchange = Exchange {
-            client,
-            node,
-            store: self.store(node),
-            session,
-            requests,
-            responses,
-            sent,
-            delivered: None,
-            ended: None,
-            abandoned: None,
-            fault: None,
-        };
-        let fault = state.trigger.as_mut().and_then(|trigger| trigger(&exchange));
-        exchange.fault = fault;
-        state.traffic.exchanges.push(exchange);
-        (state.traffic.exchanges.len() - 1, fault)
-    }
-
-    /// Waits for the turn of an exchange. The proxy must then forward it.
-    pub(crate) fn begin(&self, index: usize) {
-        let exchange = self.with_traffic(|traffic| traffic.exchanges[index].clone());
-        let store = exchange.store;
-        if exchange.is_significant() && exchange.ended.is_none() {
-            let may_block = exchange.requests.iter().any(|it| it.role == Role::MayBlock);
-            let turn = |length| (index, Instant::now() + length);
-            self.wait_for_turn(store).turns.insert(store, turn(TURN * 2));
-            self.observe(&mut lock(&self.views[store]), store, None);
-            lock(&self.state).turns.insert(store, turn(if may_block { BLOCKING_TURN } else { TURN }));
-            self.turn_ended.notify_all();
-        }
-        lock(&self.state).traffic.exchanges[index].delivered = Some(Instant::now());
-    }
-
-    /// Records a response before the proxy forwards it. Returns the fault of the exchange that it completes, if any.
-    pub(crate) fn respond(&self, connection: (usize, u16), response: Response) -> Option<Interference> {
-        let mut state = lock(&self.state);
-        let exchanges = &mut state.traffic.exchanges;
-        let awaits = |it: &Exchange| it.requests.iter().any(|request| request.id == response.id);
-        let index = exchanges.iter().rposition(|it| (it.node, it.session) == connection && awaits(it))?;
-        let exchange = &mut exchanges[index];
-        exchange.responses.push(response);
-        let (is_complete, fault) = (exchange.responses.len() == exchange.requests.len(), exchange.fault);
-        drop(state);
-        is_complete.then(|| self.end(index)).and(fault)
-    }
-
-    /// Records that a client has closed a connection. The proxy still delivers what it has sent.
-    pub(crate) fn hang_up(&self, connection: (usize, u16)) {
-        let exchanges = &mut lock(&self.state).traffic.exchanges;
-        for exchange in exchanges.iter_mut().filter(|it| (it.node, it.session) == connection) {
-            exchange.abandoned = exchange.ended.is_none().then(Instant::now);
-        }
-    }
-
-    /// Ends the exchanges of a connection that has closed.
-    pub(crate) fn disconnect(&self, connection: (usize, u16)) {
-        let is_open = |it: &Exchange| (it.node, it.session) == connection && it.ended.is_none();
-        while let Some(index) = self.with_traffic(|traffic| traffic.exchanges.iter().position(is_open)) {
-            self.end(index);
-        }
-    }
-
     fn end(&self, index: usize) {
         let exchange = self.with_traffic(|traffic| traffic.exchanges[index].clone());
         let store = exchange.store;
@@ -230,6 +181,78 @@ impl Tap {
         let changes = view.update(store, &snapshot, started, by, &traffic.exchanges);
         traffic.changes.extend(changes);
         Some(snapshot)
+    }
+}
+
+impl Observer for Tap {
+    fn decoder(&self, node: usize) -> Option<Box<dyn Decoder>> {
+        (node < self.nodes()).then(|| self.wire.decoder(node))
+    }
+
+    fn arrive(
+        &self,
+        (client, node, session): (usize, usize, u16),
+        requests: Vec<Request>,
+    ) -> (usize, Option<Interference>) {
+        let state = &mut *lock(&self.state);
+        let (responses, sent) = (Vec::new(), Instant::now());
+        let mut exchange = Exchange {
+            client,
+            node,
+            store: self.store(node),
+            session,
+            requests,
+            responses,
+            sent,
+            delivered: None,
+            ended: None,
+            abandoned: None,
+            fault: None,
+        };
+        let fault = state.trigger.as_mut().and_then(|trigger| trigger(&exchange));
+        exchange.fault = fault;
+        state.traffic.exchanges.push(exchange);
+        (state.traffic.exchanges.len() - 1, fault)
+    }
+
+    fn begin(&self, index: usize) {
+        let exchange = self.with_traffic(|traffic| traffic.exchanges[index].clone());
+        let store = exchange.store;
+        if exchange.is_significant() && exchange.ended.is_none() {
+            let may_block = exchange.requests.iter().any(|it| it.role == Role::MayBlock);
+            let turn = |length| (index, Instant::now() + length);
+            self.wait_for_turn(store).turns.insert(store, turn(TURN * 2));
+            self.observe(&mut lock(&self.views[store]), store, None);
+            lock(&self.state).turns.insert(store, turn(if may_block { BLOCKING_TURN } else { TURN }));
+            self.turn_ended.notify_all();
+        }
+        lock(&self.state).traffic.exchanges[index].delivered = Some(Instant::now());
+    }
+
+    fn respond(&self, connection: (usize, u16), response: Response) -> Option<Interference> {
+        let mut state = lock(&self.state);
+        let exchanges = &mut state.traffic.exchanges;
+        let awaits = |it: &Exchange| it.requests.iter().any(|request| request.id == response.id);
+        let index = exchanges.iter().rposition(|it| (it.node, it.session) == connection && awaits(it))?;
+        let exchange = &mut exchanges[index];
+        exchange.responses.push(response);
+        let (is_complete, fault) = (exchange.responses.len() == exchange.requests.len(), exchange.fault);
+        drop(state);
+        is_complete.then(|| self.end(index)).and(fault)
+    }
+
+    fn hang_up(&self, connection: (usize, u16)) {
+        let exchanges = &mut lock(&self.state).traffic.exchanges;
+        for exchange in exchanges.iter_mut().filter(|it| (it.node, it.session) == connection) {
+            exchange.abandoned = exchange.ended.is_none().then(Instant::now);
+        }
+    }
+
+    fn disconnect(&self, connection: (usize, u16)) {
+        let is_open = |it: &Exchange| (it.node, it.session) == connection && it.ended.is_none();
+        while let Some(index) = self.with_traffic(|traffic| traffic.exchanges.iter().position(is_open)) {
+            self.end(index);
+        }
     }
 }
 

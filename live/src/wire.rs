@@ -3,10 +3,11 @@
 #[cfg(test)]
 mod capture;
 mod etcd;
+pub(crate) mod http;
 pub(crate) mod mysql;
-mod postgres;
-mod redis;
-mod sql;
+pub(crate) mod postgres;
+pub(crate) mod redis;
+pub(crate) mod sql;
 
 use std::collections::BTreeMap;
 use std::net::{Ipv4Addr, TcpStream};
@@ -85,6 +86,51 @@ pub(crate) struct Response {
     pub(crate) text: String,
     /// Whether the server ran nothing and expects the request in another form, as after `NOSCRIPT` or `MOVED`.
     pub(crate) is_preliminary: bool,
+    pub(crate) summary: Summary,
+}
+
+/// The meaning of a response, as far as the protocol shows it.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(crate) struct Summary {
+    pub(crate) answer: Answer,
+    /// Whether the answer is the row count of a write, and so shows for certain whether that took effect.
+    pub(crate) is_row_count: bool,
+    /// Whether an SQL transaction is open afterwards.
+    pub(crate) is_in_transaction: bool,
+}
+
+/// The class of a response. Of several results, the greatest stands for all.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Answer {
+    /// An acknowledgement without a value, as for `COMMIT`.
+    #[default]
+    Done,
+    /// No row, or a null.
+    Nothing,
+    /// Zero or false.
+    No,
+    /// Any other value, or at least one row written.
+    Yes,
+    Error,
+}
+
+impl Summary {
+    /// Adds the result of one SQL statement: the rows that it wrote, or else the first value that it returned.
+    fn add(&mut self, written: Option<u64>, first_value: Option<&str>) {
+        let answer = match (written, first_value) {
+            (Some(0), _) | (None, None | Some("NULL")) => Answer::Nothing,
+            (None, Some("0" | "f")) => Answer::No,
+            _ => Answer::Yes,
+        };
+        self.merge(Summary { answer, is_row_count: written.is_some(), ..*self });
+    }
+
+    /// Adds a later response. A write's row count outweighs what a read returns.
+    pub(crate) fn merge(&mut self, next: Summary) {
+        let rank = |it: &Summary| (it.answer == Answer::Error, it.is_row_count, it.answer);
+        let decisive = if rank(&next) > rank(self) { next } else { *self };
+        *self = Summary { is_in_transaction: next.is_in_transaction, ..decisive };
+    }
 }
 
 /// The records of a server, by a name that people can read.
@@ -117,9 +163,15 @@ fn connect(port: u16) -> Option<TcpStream> {
 }
 
 /// Returns at most `width` characters, of which the last is an ellipsis if any are missing.
-fn shorten(text: &str, width: usize) -> String {
+pub(crate) fn shorten(text: &str, width: usize) -> String {
     match text.chars().count() > width {
         true => text.chars().take(width - 1).chain(['…']).collect(),
         false => text.to_owned(),
     }
+}
+
+/// Writes 128 bits in the form of a UUID.
+pub(crate) fn uuid(bits: u128) -> String {
+    let hex = format!("{bits:032x}");
+    [&hex[..8], &hex[8..12], &hex[12..16], &hex[16..20], &hex[20..]].join("-")
 }

@@ -150,6 +150,6 @@ fn cells(step: &Step) -> [String; 4] {
 }
 
 /// Joins the lines of user text, and escapes its control characters.
-fn one_line(text: &str) -> String {
+pub(crate) fn one_line(text: &str) -> String {
     escape::name(&Vec::from_iter(text.split_whitespace()).join(" "))
 }

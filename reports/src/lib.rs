@@ -20,6 +20,7 @@ pub mod github;
 mod grouping;
 mod hunt;
 mod injected;
+mod job;
 pub mod junit;
 pub mod lesson;
 mod measured;
@@ -45,6 +46,8 @@ pub use compat::{listing, narration, paint, suite, summary};
 #[doc(hidden)]
 pub mod internal {
     use fencepost_checker::{Analysis, Finding};
+
+    pub use crate::job::JobCard;
 
     /// States the time, the kind and the blamed party of a finding.
     pub fn describe_finding(analysis: &Analysis, finding: &Finding) -> String {

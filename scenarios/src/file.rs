@@ -5,6 +5,7 @@ pub(crate) mod change;
 pub(crate) mod diagnostic;
 mod edit;
 pub mod folder;
+pub(crate) mod job;
 mod migrate;
 pub(crate) mod narrow;
 pub(crate) mod overrides;

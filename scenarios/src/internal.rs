@@ -19,6 +19,15 @@ pub use crate::experiment::recurrence::{expectations_with_search, nearby_runs};
 pub use crate::verdict::design::server_loss::{Fate, ServerLoss, Victim, replicated};
 pub use crate::verdict::run::{RunVerdict, exit_of_history, has_data};
 
+/// The settings and results of `audit --job`.
+pub mod job {
+    pub use crate::definition::job::{Condition, Job, Schedule, Setting, Trigger};
+    pub use crate::file::job::arguments;
+    pub use crate::verdict::job::{
+        ConditionResult, Difference, Event, EventKind, Finding, Harm, JobAudit, Mistake, Obstacle,
+    };
+}
+
 /// Returns the notes of a case's models. This runs the simulation again.
 pub fn notes(case: &Case<'_>) -> Notes {
     case.notes()

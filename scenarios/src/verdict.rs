@@ -10,6 +10,7 @@ mod choice;
 mod claim;
 pub(crate) mod design;
 pub(crate) mod fit;
+pub(crate) mod job;
 pub(crate) mod judge;
 pub(crate) mod nature;
 mod phase;

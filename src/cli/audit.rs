@@ -1,5 +1,6 @@
 //! `fencepost audit`: faults each request of a real lock library, and prints its report card.
 
+mod job;
 mod progress;
 
 use std::path::PathBuf;
@@ -20,6 +21,7 @@ use super::output::{Flag, NO_INPUTS, Outputs};
 use super::screen::Screen;
 use super::subject::SubjectArguments;
 use super::values;
+use job::JobArguments;
 use progress::Progress;
 
 #[derive(Debug, Args)]
@@ -33,8 +35,8 @@ pub(super) struct Arguments {
     #[arg(long, value_name = "N", value_parser = value_parser!(u8).range(1..=64))]
     parallel: Option<u8>,
     /// Accept a failure of this check, so that it does not affect the exit code; repeatable or comma-separated
-    #[arg(long, value_name = "CHECK", value_delimiter = ',', value_parser = check)]
-    allow: Vec<Check>,
+    #[arg(long, value_name = "CHECK", value_delimiter = ',')]
+    allow: Vec<String>,
     /// Also print the requests without a fault, the evidence for cautions and every adapter error
     #[arg(long, short, conflicts_with = "quiet")]
     verbose: bool,
@@ -53,24 +55,38 @@ pub(super) struct Arguments {
     /// Print the measured client as a design file for `fencepost review`, instead of the report card
     #[arg(long, conflicts_with = "verbose")]
     print_design: bool,
+    #[command(flatten)]
+    job: JobArguments,
 }
 
-fn check(name: &str) -> Result<Check, String> {
+impl Arguments {
+    fn outputs(&self) -> [(Flag, &Option<PathBuf>); 4] {
+        let Arguments { json, junit, markdown, report, .. } = self;
+        [(Flag::Json, json), (Flag::Junit, junit), (Flag::Markdown, markdown), (Flag::Report, report)]
+    }
+}
+
+fn check(name: &str) -> anyhow::Result<Check> {
     Check::named(name.trim()).ok_or_else(|| {
         let names = Vec::from_iter(Check::ALL.iter().map(|it| it.name()));
         let nearest = did_you_mean(name, names.iter().copied()).map(|it| format!(": {it}"));
-        format!("there is no such check{}\navailable: {}", nearest.unwrap_or_default(), names.join(", "))
+        anyhow!(
+            "--allow {name}: there is no such check{}\navailable: {}",
+            nearest.unwrap_or_default(),
+            names.join(", ")
+        )
     })
 }
 
 pub(super) fn run(arguments: &Arguments, threads: usize, screen: &mut Screen) -> anyhow::Result<u8> {
+    if arguments.job.is_used() {
+        return job::run(arguments, screen).map(Exit::code);
+    }
+    let allowed: Vec<_> = arguments.allow.iter().map(|it| check(it)).collect::<Result<_, _>>()?;
     let lease = arguments.lease.map(|ns| Duration::from_nanos(ns.unsigned_abs()));
     let auditor =
         Auditor::new(arguments.subject.subject()?, lease, arguments.parallel.map(usize::from), threads)?;
-    let Arguments { json, junit, markdown, report, .. } = arguments;
-    let flags =
-        [(Flag::Json, json), (Flag::Junit, junit), (Flag::Markdown, markdown), (Flag::Report, report)];
-    let outputs = Outputs::open(&flags, NO_INPUTS)?;
+    let outputs = Outputs::open(&arguments.outputs(), NO_INPUTS)?;
     if arguments.print_design {
         ensure!(
             outputs.has_text(),
@@ -84,7 +100,7 @@ pub(super) fn run(arguments: &Arguments, threads: usize, screen: &mut Screen) ->
             .map_err(|it| anyhow!(it))?;
     }
     interrupt::listen()?;
-    let exit = match measure(&auditor, &arguments.allow, screen) {
+    let exit = match measure(&auditor, &allowed, screen) {
         Ok(audit) => publish(&audit, &outputs, arguments, screen),
         Err(error) => {
             screen.error(&error.to_string());
@@ -95,7 +111,7 @@ pub(super) fn run(arguments: &Arguments, threads: usize, screen: &mut Screen) ->
 }
 
 fn measure(auditor: &Auditor, allowed: &[Check], screen: &Screen) -> Result<Audit, Error> {
-    let progress = Progress::new(screen);
+    let progress = Progress::new(screen, "tracing the client without a fault");
     let mut audit = auditor.run(&INTERRUPTED, &|finished, planned| progress.show(finished, planned))?;
     audit.allow(allowed);
     Ok(audit)

@@ -15,11 +15,15 @@ struct Entry {
     id: u32,
     parent: u32,
     group: u32,
+    is_runnable: bool,
 }
 
 /// Returns `group`, followed by the groups that descendants of its members lead.
 pub(super) fn descending_from(group: u32) -> Vec<u32> {
-    let table = process_table();
+    descendants_in(&process_table(), group)
+}
+
+fn descendants_in(table: &[Entry], group: u32) -> Vec<u32> {
     let mut groups = vec![group];
     let mut next = 0;
     while let Some(&group) = groups.get(next) {
@@ -35,6 +39,28 @@ pub(super) fn descending_from(group: u32) -> Vec<u32> {
     groups
 }
 
+pub(super) fn is_any_runnable(group: u32) -> bool {
+    let table = process_table();
+    let groups = descendants_in(&table, group);
+    table.iter().filter(|it| groups.contains(&it.group)).any(|process| {
+        // On Linux, the state of a process is that of its first thread.
+        let mut threads = super::entries(Path::new(&format!("/proc/{}/task", process.id)));
+        process.is_runnable || threads.any(|thread| read_stat(&thread).is_some_and(|it| it.is_runnable))
+    })
+}
+
+/// Kills the group of each process whose environment has this entry. A daemon has no other tie to its ancestors.
+///
+/// Only Linux shows the environments.
+pub(crate) fn kill_marked(entry: &str) {
+    for process in read_proc() {
+        let environment = fs::read(format!("/proc/{}/environ", process.id)).unwrap_or_default();
+        if String::from_utf8_lossy(&environment).split('\0').any(|it| it == entry) {
+            super::os::signal_group(process.group, Signal::Kill);
+        }
+    }
+}
+
 pub(super) fn have_exited(groups: &[u32]) -> bool {
     process_table().iter().all(|entry| !groups.contains(&entry.group))
 }
@@ -45,12 +71,13 @@ fn process_table() -> Vec<Entry> {
 }
 
 fn read_proc() -> Vec<Entry> {
-    let read = |directory: &Path| {
-        let id = directory.file_name()?.to_str()?.parse().ok()?;
-        let stat = fs::read(directory.join("stat")).ok()?;
-        parse(id, String::from_utf8_lossy(&stat).rsplit_once(')')?.1)
-    };
-    super::entries(Path::new("/proc")).filter_map(|directory| read(&directory)).collect()
+    super::entries(Path::new("/proc")).filter_map(|directory| read_stat(&directory)).collect()
+}
+
+fn read_stat(directory: &Path) -> Option<Entry> {
+    let id = directory.file_name()?.to_str()?.parse().ok()?;
+    let stat = fs::read(directory.join("stat")).ok()?;
+    parse(id, String::from_utf8_lossy(&stat).rsplit_once(')')?.1)
 }
 
 fn run_ps() -> Vec<Entry> {
@@ -64,6 +91,6 @@ fn run_ps() -> Vec<Entry> {
 /// Parses the state, the parent and the group.
 fn parse(id: u32, fields: &str) -> Option<Entry> {
     let mut fields = fields.split_whitespace();
-    fields.next().filter(|state| !state.starts_with('Z'))?;
-    Some(Entry { id, parent: fields.next()?.parse().ok()?, group: fields.next()?.parse().ok()? })
+    let is_runnable = fields.next().filter(|state| !state.starts_with('Z'))?.starts_with(['R', 'D']);
+    Some(Entry { id, parent: fields.next()?.parse().ok()?, group: fields.next()?.parse().ok()?, is_runnable })
 }

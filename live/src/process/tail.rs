@@ -42,11 +42,11 @@ impl Tail {
     }
 
     /// Waits briefly for the last output of a process that has exited.
-    pub(super) fn wait_for_end(&self) {
+    pub(crate) fn wait_for_end(&self) {
         poll(Duration::from_secs(2), || lock(&self.0).has_ended);
     }
 
-    pub(super) fn last_lines(&self) -> Vec<String> {
+    pub(crate) fn last_lines(&self) -> Vec<String> {
         let text = self.text();
         let lines: Vec<_> = text.lines().filter(|line| !line.trim().is_empty()).collect();
         lines[lines.len().saturating_sub(SHOWN_LINES)..].iter().copied().map(printable).collect()

@@ -5,11 +5,11 @@ use std::sync::{Arc, Mutex};
 
 use super::{Peer, Route, Shared, Source};
 use crate::process::lock;
-use crate::tap::{Interference, Tap};
+use crate::tap::{Interference, Observer};
 use crate::wire::Decoder;
 
 pub(super) struct Tapped {
-    pub(super) tap: Arc<Tap>,
+    pub(super) tap: Arc<dyn Observer>,
     decoder: Mutex<Box<dyn Decoder>>,
     client: usize,
     node: usize,
@@ -22,8 +22,8 @@ impl Tapped {
     /// Returns `None` unless a tap covers the route's client and node.
     pub(super) fn new(route: &Route, shared: &Shared, session: u16) -> Option<Self> {
         let Source::Known(peer @ Peer::Client(client)) = route.source else { return None };
-        let tap = lock(&shared.state).taps.get(&peer).filter(|tap| route.node < tap.nodes())?.clone();
-        let (decoder, is_disconnected) = (Mutex::new(tap.wire.decoder(route.node)), AtomicBool::new(false));
+        let tap = lock(&shared.state).taps.get(&peer)?.clone();
+        let (decoder, is_disconnected) = (Mutex::new(tap.decoder(route.node)?), AtomicBool::new(false));
         Some(Self { decoder, tap, client, node: route.node, session, is_disconnected })
     }
 

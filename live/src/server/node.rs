@@ -105,8 +105,8 @@ impl Node {
 }
 
 /// A TCP port that stays reserved while its server is down.
-struct Port {
-    number: u16,
+pub(crate) struct Port {
+    pub(crate) number: u16,
     /// The UDP port with the same number, which acts as a lock among all Fencepost processes.
     _lock: UdpSocket,
 }
@@ -115,7 +115,7 @@ impl Port {
     /// Below the ephemeral ports, which any outgoing connection can take.
     const RANGE: Range<u16> = 20_000..26_000;
 
-    fn reserve() -> io::Result<Self> {
+    pub(crate) fn reserve() -> io::Result<Self> {
         // A random start avoids ports whose previous connections are still closing.
         let offset = getrandom::u32().unwrap_or(0) as usize % Self::RANGE.len();
         for number in Self::RANGE.skip(offset).chain(Self::RANGE.take(offset)) {

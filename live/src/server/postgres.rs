@@ -149,6 +149,13 @@ fn versions(root: &Path, prefix: &str) -> Vec<PathBuf> {
     found.into_iter().map(|(_, path)| path.join("bin")).collect()
 }
 
+/// Returns a command that runs `psql` on the first node of a cluster.
+pub(crate) fn psql(cluster: &Cluster) -> Result<Command> {
+    let mut psql = Postgres::find()?.tool("psql", &cluster.nodes[0]);
+    psql.env("PGCLIENTENCODING", "UTF8").args(["-Xqw", "-p", &cluster.port(0).to_string()]);
+    Ok(psql)
+}
+
 /// Promotes a standby and waits until it accepts writes.
 pub(super) fn promote(node: &Node) -> Result<()> {
     let mut pg_ctl = Postgres::find()?.tool("pg_ctl", node);

@@ -65,7 +65,7 @@ pub(super) fn find(kind: Kind) -> Result<Box<dyn System>> {
 
 /// Returns a random word that keeps other local users out of a database, whose superuser can write files. All clusters
 /// of this process share it, because it is part of their template.
-pub(super) fn secret() -> Result<&'static str> {
+pub(crate) fn secret() -> Result<&'static str> {
     static SECRET: OnceLock<String> = OnceLock::new();
     let random = getrandom::u64().map_err(|error| io::Error::other(error.to_string()));
     let secret = format!("{:016x}", random.context("generate a password")?);

@@ -2,7 +2,6 @@
 
 mod gateway;
 mod grpc;
-mod http;
 mod message;
 mod method;
 mod state;

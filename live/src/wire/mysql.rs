@@ -12,9 +12,8 @@ use std::sync::Mutex;
 
 use super::{Decoder, Snapshot, Wire};
 use crate::process::lock;
-pub(crate) use client::Client;
-#[cfg(test)]
-pub(crate) use client::Failure;
+pub(crate) use client::{Client, Failure};
+pub(crate) use decoder::Connection;
 use state::Reader;
 
 /// The database that clients use.

@@ -11,6 +11,8 @@ use std::sync::Mutex;
 
 use super::{Decoder, Snapshot, Wire};
 use crate::process::lock;
+pub(crate) use client::{Client, Failure};
+pub(crate) use decoder::Connection;
 use state::Reader;
 
 /// The servers of one PostgreSQL cluster.

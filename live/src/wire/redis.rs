@@ -11,7 +11,8 @@ use std::time::Duration;
 
 use super::{Decoder, Record, Snapshot, Wire, connect};
 use crate::process::lock;
-use frame::Frame;
+pub(crate) use decoder::Resp;
+pub(crate) use frame::Frame;
 
 /// Returns the name, value, time to live and deadline of each record, in every database. One script sees one instant.
 /// A member of a collection is a record, because several clients may share the key.
@@ -79,7 +80,7 @@ impl Redis {
         records.iter().map(record).collect()
     }
 
-    fn call(&self, node: usize, arguments: &[&str]) -> Option<Frame> {
+    pub(crate) fn call(&self, node: usize, arguments: &[&str]) -> Option<Frame> {
         let (port, connection) = &self.nodes[node];
         let mut connection = lock(connection);
         // The open connection is useless after a restart.

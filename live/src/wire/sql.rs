@@ -159,6 +159,29 @@ pub(super) fn statements(dialect: Dialect, sql: &str, parameters: &[Option<Strin
     statements
 }
 
+/// Splits a MySQL script as the `mysql` program does, and returns each statement after the number of its first line.
+pub(crate) fn script(text: &str) -> Vec<(usize, &str)> {
+    let (mut statements, mut delimiter) = (Vec::new(), ";");
+    let (mut start, mut at, mut line) = (None, 0, 1);
+    while at < text.len() {
+        let rest = &text[at..];
+        let (token, mut length) = next_token(rest, Dialect::Mysql);
+        if start.is_none() && rest[..length].eq_ignore_ascii_case("delimiter") {
+            length = rest.find('\n').unwrap_or(rest.len());
+            delimiter = rest[..length].split_whitespace().nth(1).unwrap_or(";");
+        } else if rest.starts_with(delimiter) {
+            statements.extend(start.take().map(|(line, from)| (line, &text[from..at])));
+            length = delimiter.len();
+        } else if token != Token::Space || rest.starts_with("/*!") {
+            start.get_or_insert((line, at));
+        }
+        line += rest[..length].matches('\n').count();
+        at += length;
+    }
+    statements.extend(start.map(|(line, from)| (line, &text[from..])));
+    statements
+}
+
 fn summarise(dialect: Dialect, tokens: &[(Token, &str)], parameters: &[Option<String>]) -> Statement {
     let (mut text, mut signature, mut words) = (String::new(), String::new(), Vec::new());
     let mut positions = 1..;

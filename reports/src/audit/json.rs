@@ -41,12 +41,7 @@ fn check(result: &CheckResult, audit: &Audit) -> Value {
             _ => "caution",
         },
         "claim": result.check.claim(),
-        "status": match CheckOutcome::of(result, audit) {
-            CheckOutcome::Passed => "passed",
-            CheckOutcome::Defect | CheckOutcome::Allowed | CheckOutcome::Caution => "failed",
-            CheckOutcome::NotTested => "not-tested",
-            CheckOutcome::Inconclusive => "inconclusive",
-        },
+        "status": CheckOutcome::of(result, audit).status_name(),
         "allowed": result.is_allowed,
         "explanation": outcome::explanation(result, audit),
         "evidence": steps(&result.evidence),

@@ -34,6 +34,16 @@ impl CheckOutcome {
         matches!(self, CheckOutcome::Defect | CheckOutcome::Allowed | CheckOutcome::Caution)
     }
 
+    /// Returns the value of `status` in JSON.
+    pub(crate) fn status_name(self) -> &'static str {
+        match self {
+            CheckOutcome::Passed => "passed",
+            CheckOutcome::Defect | CheckOutcome::Allowed | CheckOutcome::Caution => "failed",
+            CheckOutcome::NotTested => "not-tested",
+            CheckOutcome::Inconclusive => "inconclusive",
+        }
+    }
+
     pub(crate) fn label(self) -> Label {
         match self {
             CheckOutcome::Passed => Label::new("passed", Signal::Pass),

@@ -42,7 +42,7 @@ impl Frame {
 }
 
 /// Renders a page that consists of a headline and a document.
-pub(super) fn document(title: String, headline: Headline, blocks: &[Block]) -> String {
+pub(crate) fn document(title: String, headline: Headline, blocks: &[Block]) -> String {
     with_footer(title, headline, blocks, None)
 }
 
@@ -69,16 +69,16 @@ pub(super) fn with_footer(
 /// The top of a page: a question and its answer.
 #[derive(Template)]
 #[template(path = "headline.html")]
-pub(super) struct Headline {
+pub(crate) struct Headline {
     /// The kind of page, such as `Scenario gc-pause`.
-    pub(super) kind: String,
-    pub(super) title: String,
-    pub(super) question: String,
-    pub(super) signal: Signal,
-    pub(super) answer: String,
-    pub(super) reason: String,
+    pub(crate) kind: String,
+    pub(crate) title: String,
+    pub(crate) question: String,
+    pub(crate) signal: Signal,
+    pub(crate) answer: String,
+    pub(crate) reason: String,
     /// The limits of the answer.
-    pub(super) notes: Vec<String>,
+    pub(crate) notes: Vec<String>,
 }
 
 /// A result in a colour, a sign and words. It is displayed as HTML.

@@ -48,7 +48,7 @@ pub(super) fn responsive(scene: &Scene, id: &str) -> String {
 }
 
 /// Escapes text for XML content and attribute values.
-pub(super) fn escaped(text: &str) -> String {
+pub(crate) fn escaped(text: &str) -> String {
     let mut safe = String::with_capacity(text.len());
     for letter in text.chars() {
         match letter {

@@ -4,6 +4,7 @@ use fencepost_scenarios::audit::Audit;
 
 use crate::audit::{Card, Cautions, ERRORS_TITLE};
 use crate::document::Block;
+use crate::numbers::shortened;
 use crate::render::terminal::render;
 
 const ERRORS_SHOWN: usize = 3;
@@ -30,11 +31,4 @@ pub fn verbose(audit: &Audit, width: usize, colour: bool) -> String {
         width,
         colour,
     )
-}
-
-fn shortened(text: &str, width: usize) -> String {
-    match text.chars().count() > width {
-        true => text.chars().take(width.saturating_sub(1)).chain(['…']).collect(),
-        false => text.to_owned(),
-    }
 }

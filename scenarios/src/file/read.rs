@@ -63,6 +63,11 @@ fn document<'t>(
     name: &str,
     label: &str,
 ) -> Option<Scenario> {
+    if table.get(keys::FORMAT_KEY.name).and_then(|it| it.get_ref().as_str()) == Some(super::job::FORMAT) {
+        let problem = Problem::new(0..0, "this is a job file, not a scenario");
+        reader.report(problem.help("run it with `fencepost audit`"));
+        return None;
+    }
     if !table.contains_key(keys::LOCKS.name) && is_design(reader.text) {
         let problem = Problem::new(0..0, "this is a design file, not a scenario");
         reader.report(problem.help("run it with `fencepost review` or `fencepost suite`"));

@@ -12,8 +12,6 @@ use crate::cli::screen::Screen;
 /// The interval between progress lines when there is no bar.
 const HEARTBEAT: Duration = Duration::from_secs(10);
 
-const START: &str = "tracing the client without a fault";
-
 pub(super) struct Progress<'a> {
     bar: ProgressBar,
     /// The number of the latest heartbeat.
@@ -22,7 +20,8 @@ pub(super) struct Progress<'a> {
 }
 
 impl Progress<'_> {
-    pub(super) fn new(screen: &Screen) -> Progress<'_> {
+    /// `start` says what happens before the first experiment.
+    pub(super) fn new<'s>(screen: &'s Screen, start: &'static str) -> Progress<'s> {
         let bar = if screen.is_quiet() { ProgressBar::hidden() } else { ProgressBar::no_length() };
         let stopping = |_: &ProgressState, text: &mut dyn Write| {
             if INTERRUPTED.load(Ordering::Relaxed) {
@@ -31,9 +30,9 @@ impl Progress<'_> {
         };
         let style = ProgressStyle::with_template("audit {wide_bar} {msg}  {elapsed}{stopping}");
         let style = style.expect("the template is valid").with_key("stopping", stopping);
-        let bar = bar.with_style(style).with_finish(ProgressFinish::AndClear).with_message(START);
+        let bar = bar.with_style(style).with_finish(ProgressFinish::AndClear).with_message(start);
         if bar.is_hidden() {
-            screen.note(&format!("audit: {START}"));
+            screen.note(&format!("audit: {start}"));
         } else {
             bar.enable_steady_tick(Duration::from_millis(200));
         }

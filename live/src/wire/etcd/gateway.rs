@@ -2,9 +2,9 @@
 
 use std::collections::VecDeque;
 
-use super::http::{Parsed, Parser};
 use super::message::Message;
 use super::method::{Method, failure};
+use crate::wire::http::{Parsed, Parser};
 use crate::wire::{Decoder, Request, Response};
 
 #[derive(Default)]
@@ -20,7 +20,7 @@ impl Decoder for Connection {
     fn requests(&mut self, chunk: &[u8]) -> Vec<Request> {
         let mut messages = Vec::new();
         self.is_broken = self.is_broken || self.sent.parse(chunk, &mut messages).is_none();
-        let request = |Parsed { start, body }| {
+        let request = |Parsed { start, body, .. }| {
             let method = Method::at(&start);
             self.last_id += 1;
             self.pending.push_back((self.last_id, method.clone()));
@@ -32,7 +32,7 @@ impl Decoder for Connection {
     fn responses(&mut self, chunk: &[u8]) -> Vec<Response> {
         let mut messages = Vec::new();
         self.is_broken = self.is_broken || self.received.parse(chunk, &mut messages).is_none();
-        let response = |Parsed { start, body }| {
+        let response = |Parsed { start, body, .. }| {
             let (id, method) = self.pending.pop_front()?;
             // A stream wraps each message in `result` or `error`.
             Some(match body["message"].as_str().or(body["error"]["message"].as_str()) {

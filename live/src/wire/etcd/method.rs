@@ -1,7 +1,7 @@
 //! The methods of etcd's API, and short forms of their messages.
 
 use super::message::{Field, Message};
-use crate::wire::{Request, Response, Role, shorten};
+use crate::wire::{Request, Response, Role, Summary, shorten};
 
 /// The characters shown of a key, and of an error.
 const KEY_WIDTH: usize = 96;
@@ -93,11 +93,16 @@ impl Method {
             "Lock" => shorten(&message.text((2, "key")), KEY_WIDTH),
             _ => "OK".to_owned(),
         };
-        Response { id, text, is_preliminary: false }
+        Response { id, text, is_preliminary: false, summary: Summary::default() }
     }
 }
 
 /// Returns the response to a request that ended without a message.
 pub(super) fn failure(id: u64, reason: &str) -> Response {
-    Response { id, text: shorten(&format!("error: {reason}"), ERROR_WIDTH), is_preliminary: false }
+    Response {
+        id,
+        text: shorten(&format!("error: {reason}"), ERROR_WIDTH),
+        is_preliminary: false,
+        summary: Summary::default(),
+    }
 }

@@ -7,8 +7,8 @@ use std::time::{Duration, Instant};
 
 use serde_json::{Value, json};
 
-use super::http::Parser;
 use super::message::Message;
+use crate::wire::http::Parser;
 use crate::wire::{Record, Snapshot, connect};
 
 /// Each query of a lease costs a round trip to the leader.

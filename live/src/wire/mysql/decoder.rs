@@ -6,7 +6,7 @@ use super::packet::capability::{DEPRECATE_EOF, OPAQUE, PROTOCOL_41, QUERY_ATTRIB
 use super::packet::{Fields, Value, take};
 use super::reply::{Expected, Reply, Table};
 use crate::wire::sql::{Activity, Dialect, Kind, Statement, WIDTH, statements};
-use crate::wire::{Decoder, Request, Response, shorten};
+use crate::wire::{Answer, Decoder, Request, Response, Summary, shorten};
 
 const QUIT: u64 = 0x01;
 const QUERY: u64 = 0x03;
@@ -22,7 +22,7 @@ const FETCH: u64 = 0x1c;
 const RESET_CONNECTION: u64 = 0x1f;
 
 #[derive(Default)]
-pub(super) struct Connection {
+pub(crate) struct Connection {
     is_broken: bool,
     sent: Vec<u8>,
     received: Vec<u8>,
@@ -150,7 +150,13 @@ impl Connection {
             if let Some((statement, parameters)) = reply.prepared {
                 self.prepared.insert(statement, Prepared { sql, parameters, types: Vec::new() });
             }
-            responses.extend(id.map(|id| Response { id, text: describe(&reply), is_preliminary: false }));
+            let summary = Summary { is_in_transaction: self.is_in_transaction, ..summarise(&reply) };
+            responses.extend(id.map(|id| Response {
+                id,
+                text: describe(&reply),
+                is_preliminary: false,
+                summary,
+            }));
         }
         Some(())
     }
@@ -178,9 +184,21 @@ fn parameters(
     types.iter().enumerate().map(value).collect()
 }
 
+fn summarise(reply: &Reply) -> Summary {
+    let mut summary = Summary::default();
+    for table in &reply.tables {
+        let first_value = table.rows.first().and_then(|row| row.first());
+        summary.add(table.matched.or(table.affected), first_value.map(String::as_str));
+    }
+    if reply.error.is_some() { Summary { answer: Answer::Error, ..summary } } else { summary }
+}
+
 fn describe(reply: &Reply) -> String {
     let rows = |count: u64| format!("{count} row{}", if count == 1 { "" } else { "s" });
-    let result = |table: &Table| match (table.affected, table.rows.first().and_then(|row| row.first())) {
+    let result = |table: &Table| match (
+        table.matched.or(table.affected),
+        table.rows.first().and_then(|row| row.first()),
+    ) {
         (Some(count), _) => format!("OK, {}", rows(count)),
         (None, Some(value)) if !value.is_empty() => format!("{value} ({})", rows(table.rows.len() as u64)),
         (None, _) => rows(table.rows.len() as u64),

@@ -34,6 +34,8 @@ pub(crate) struct Table {
     pub(crate) rows: Vec<Vec<String>>,
     /// The row count of a statement that returns no rows.
     pub(crate) affected: Option<u64>,
+    /// The rows that an `UPDATE` matched. Most clients' row counts leave out those that already had the new values.
+    pub(super) matched: Option<u64>,
 }
 
 #[derive(Debug)]
@@ -117,6 +119,9 @@ impl Reply {
             }
             (Result, 0) => {
                 self.current.affected = Some(Fields(rest.0).count()?);
+                let information = Fields(rest.0).rest();
+                let matched = information.split_once("Rows matched: ").and_then(|it| it.1.split(' ').next());
+                self.current.matched = matched.and_then(|it| it.parse().ok());
                 self.finish(status(rest, false)?)
             }
             // The server asks for a local file, and responds once it has it.

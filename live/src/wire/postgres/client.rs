@@ -10,29 +10,34 @@ const PROTOCOL_3: i32 = 3 << 16;
 const CLEARTEXT_PASSWORD: i32 = 3;
 
 /// The columns of a row, as text. `NULL` is empty.
-pub(super) type Row = Vec<String>;
+pub(crate) type Row = Vec<String>;
 
-pub(super) enum Failure {
+pub(crate) enum Failure {
     /// The connection is unusable.
     Broken,
-    /// The server reported an error with this SQLSTATE.
-    Refused(String),
+    /// The server reported an error with this SQLSTATE and message.
+    Refused(String, String),
 }
 
-pub(super) struct Client {
-    stream: TcpStream,
+pub(crate) struct Client {
+    pub(crate) stream: TcpStream,
     received: Vec<u8>,
 }
 
 impl Client {
-    pub(super) fn connect(port: u16, password: &str) -> Option<Self> {
+    pub(crate) fn connect(port: u16, password: &str) -> Option<Self> {
+        Self::connect_to(port, password, "postgres")
+    }
+
+    pub(crate) fn connect_to(port: u16, password: &str, database: &str) -> Option<Self> {
         let stream = connect(port)?;
         let mut client = Self { stream, received: Vec::new() };
         // These settings override any default that a client stores for the database or the role.
         let settings =
             b"user\0postgres\0application_name\0fencepost\0search_path\0pg_catalog\0TimeZone\0UTC\0\
-            default_transaction_isolation\0read committed\0log_min_messages\0fatal\0\0";
-        client.send(None, &[&PROTOCOL_3.to_be_bytes()[..], settings].concat())?;
+            default_transaction_isolation\0read committed\0log_min_messages\0fatal\0database\0";
+        client
+            .send(None, &[&PROTOCOL_3.to_be_bytes()[..], settings, database.as_bytes(), b"\0\0"].concat())?;
         let (b'R', challenge) = client.receive()? else { return None };
         if Fields(&challenge).i32()? == CLEARTEXT_PASSWORD {
             client.send(Some(b'p'), format!("{password}\0").as_bytes())?;
@@ -41,7 +46,7 @@ impl Client {
     }
 
     /// Runs the statements in one transaction, and returns the rows of all of them.
-    pub(super) fn query(&mut self, sql: &str) -> Result<Vec<Row>, Failure> {
+    pub(crate) fn query(&mut self, sql: &str) -> Result<Vec<Row>, Failure> {
         self.send(Some(b'Q'), format!("{sql}\0").as_bytes()).ok_or(Failure::Broken)?;
         self.results()
     }
@@ -54,7 +59,9 @@ impl Client {
                 (b'D', body) => {
                     rows.push(Fields(&body).values().ok_or(Failure::Broken)?.into_iter().map(text).collect());
                 }
-                (b'E', body) => error = Some(Failure::Refused(error_field(&body, b'C'))),
+                (b'E', body) => {
+                    error = Some(Failure::Refused(error_field(&body, b'C'), error_field(&body, b'M')))
+                }
                 (b'Z', _) => return error.map_or(Ok(rows), Err),
                 _ => {}
             }

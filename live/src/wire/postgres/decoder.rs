@@ -5,21 +5,21 @@ use std::mem;
 
 use super::message::{Fields, Malformed, error_field, take};
 use crate::wire::sql::{self, Activity, Dialect, Kind, Statement, WIDTH};
-use crate::wire::{Decoder, Request, Response, shorten};
+use crate::wire::{Answer, Decoder, Request, Response, Summary, shorten, uuid};
 
 /// The codes of `SSLRequest` and `GSSENCRequest`, to which the server responds with a single byte.
 const NEGOTIATIONS: [i32; 2] = [80_877_103, 80_877_104];
 
 #[derive(Default)]
-pub(super) struct Connection {
+pub(crate) struct Connection {
     is_broken: bool,
     has_started: bool,
     sent: Vec<u8>,
     received: Vec<u8>,
     /// The number of negotiations to which the server has not responded.
     negotiations: usize,
-    /// The SQL of each prepared statement.
-    prepared: HashMap<String, String>,
+    /// The SQL of each prepared statement, and the types that the client has given its parameters.
+    prepared: HashMap<String, (String, Vec<i32>)>,
     /// The SQL and the parameters of each portal.
     portals: HashMap<String, (String, Vec<Option<String>>)>,
     /// The statements that were executed since the last request.
@@ -32,6 +32,7 @@ pub(super) struct Connection {
     repeats_sync: bool,
     first_value: Option<String>,
     results: Vec<String>,
+    summary: Summary,
 }
 
 impl Decoder for Connection {
@@ -69,13 +70,21 @@ impl Connection {
             }
             b'Q' => self.batch.extend(statements(&fields.string()?, &[])),
             b'F' => self.batch.extend(statements(&format!("CALL function_{}", fields.i32()?), &[])),
-            b'P' => _ = self.prepared.insert(fields.string()?, fields.string()?),
+            b'P' => {
+                let (name, sql, count) = (fields.string()?, fields.string()?, fields.count()?);
+                self.prepared.insert(name, (sql, (0..count).map(|_| fields.i32()).collect::<Option<_>>()?));
+            }
             b'B' => {
-                let (portal, name) = (fields.string()?, fields.string()?);
-                let formats = fields.count()?;
-                fields.bytes(2 * formats)?;
-                let parameters = fields.values()?.into_iter().map(parameter).collect();
-                let sql = self.prepared.get(&name).cloned().unwrap_or_else(|| format!("EXECUTE {name}"));
+                let (portal, name, count) = (fields.string()?, fields.string()?, fields.count()?);
+                let formats: Vec<_> = (0..count).map(|_| fields.count()).collect::<Option<_>>()?;
+                let unknown = || (format!("EXECUTE {name}"), Vec::new());
+                let (sql, types) = self.prepared.get(&name).cloned().unwrap_or_else(unknown);
+                // A single format applies to all parameters.
+                let binary_type =
+                    |index| types.get(index).filter(|_| formats.get(index).or(formats.first()) == Some(&1));
+                let values = fields.values()?.into_iter().enumerate();
+                let parameters =
+                    values.map(|(index, value)| parameter(value, binary_type(index).copied())).collect();
                 self.portals.insert(portal, (sql, parameters));
             }
             b'E' => self.batch.extend(match self.portals.get(&fields.string()?) {
@@ -110,8 +119,17 @@ impl Connection {
             if self.note_received(kind, &body).ok_or(Malformed)? {
                 let results = mem::take(&mut self.results);
                 let text = if results.is_empty() { "ready".to_owned() } else { results.join("; ") };
+                let summary = Summary {
+                    is_in_transaction: matches!(body[..], [b'T' | b'E']),
+                    ..mem::take(&mut self.summary)
+                };
                 if let Some((Some(id), _)) = self.pending.pop_front() {
-                    responses.push(Response { id, text: shorten(&text, WIDTH), is_preliminary: false });
+                    responses.push(Response {
+                        id,
+                        text: shorten(&text, WIDTH),
+                        is_preliminary: false,
+                        summary,
+                    });
                 }
             }
         }
@@ -127,12 +145,22 @@ impl Connection {
             // A portal that has reached the client's row limit has no command tag.
             b'C' | b's' => {
                 let tag = if kind == b'C' { Fields(body).string()? } else { "first rows".to_owned() };
+                let count = tag.rsplit(' ').next().and_then(|it| it.parse().ok());
+                match tag.split(' ').next() {
+                    Some("INSERT" | "UPDATE" | "DELETE" | "MERGE" | "COPY") => self.summary.add(count, None),
+                    // This is also the response to the `COMMIT` of a failed transaction.
+                    Some("ROLLBACK") => self.summary.answer = Answer::Error,
+                    _ if count.is_some() || kind == b's' => {
+                        self.summary.add(None, self.first_value.as_deref())
+                    }
+                    _ => {}
+                }
                 let value = self.first_value.take().filter(|value| !value.is_empty());
                 self.results.push(value.map_or(tag.clone(), |value| format!("{value} ({tag})")));
             }
             b'E' => {
                 let severity = error_field(body, b'S');
-                self.first_value = None;
+                (self.first_value, self.summary.answer) = (None, Answer::Error);
                 self.results.push(format!("{severity}: {}", error_field(body, b'M')));
                 // The server closes the connection instead of becoming ready.
                 return Some(matches!(severity.as_str(), "FATAL" | "PANIC"));
@@ -152,9 +180,19 @@ fn as_text(value: &[u8]) -> Option<&str> {
     str::from_utf8(value).ok().filter(|text| !text.contains(char::is_control))
 }
 
-/// Returns a parameter as a literal, or `None` if it is binary.
-fn parameter(value: Option<&[u8]>) -> Option<String> {
-    value.map_or(Some("NULL".to_owned()), |value| Some(format!("'{}'", as_text(value)?)))
+/// Returns a parameter as a literal, or `None` if it is in a binary form that is not known.
+fn parameter(value: Option<&[u8]>, binary_type: Option<i32>) -> Option<String> {
+    let Some(value) = value else { return Some("NULL".to_owned()) };
+    // The identifiers are those in `pg_type`.
+    Some(match binary_type {
+        Some(16) => (value != [0]).to_string(),
+        Some(20) => i64::from_be_bytes(value.try_into().ok()?).to_string(),
+        Some(21) => i16::from_be_bytes(value.try_into().ok()?).to_string(),
+        Some(23) => i32::from_be_bytes(value.try_into().ok()?).to_string(),
+        Some(701) => f64::from_be_bytes(value.try_into().ok()?).to_string(),
+        Some(2950) => format!("'{}'", uuid(u128::from_be_bytes(value.try_into().ok()?))),
+        _ => format!("'{}'", as_text(value)?),
+    })
 }
 
 /// Returns the text of a column. Of the binary forms, only a Boolean is recognisable without its type.

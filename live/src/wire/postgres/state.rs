@@ -101,7 +101,7 @@ impl Reader {
         );
         let rows = match client.query(&sql) {
             Ok(rows) => rows,
-            Err(Failure::Refused(code)) if UNAVAILABLE.contains(&code.as_str()) => return Some(()),
+            Err(Failure::Refused(code, _)) if UNAVAILABLE.contains(&code.as_str()) => return Some(()),
             Err(_) => return None,
         };
         let stored =

@@ -7,7 +7,7 @@ use std::ops::Range;
 use redis_protocol::redis_keyslot;
 
 use super::frame::Frame;
-use crate::wire::{Decoder, Request, Response, Role};
+use crate::wire::{Decoder, Request, Response, Role, Summary};
 
 const CHATTER: &[&str] = &[
     "ASKING",
@@ -56,7 +56,7 @@ const KEY_FIRST: &[&str] = &[
 const PRELIMINARY: [&str; 3] = ["NOSCRIPT", "MOVED", "ASK"];
 
 #[derive(Default)]
-pub(super) struct Resp {
+pub(crate) struct Resp {
     /// The hash slots that the node serves, if it is a primary of a cluster.
     slots: Option<Range<u16>>,
     sent: Vec<u8>,
@@ -172,7 +172,8 @@ impl Decoder for Resp {
                     |code: &&str| matches!(&frame, Frame::Error(it) if it.split(' ').next() == Some(code));
                 let code = PRELIMINARY.into_iter().find(is_error);
                 let text = code.map_or_else(|| frame.to_string(), str::to_owned);
-                responses.push(Response { id, text, is_preliminary: code.is_some() });
+                let summary = Summary { answer: frame.answer(), ..Summary::default() };
+                responses.push(Response { id, text, is_preliminary: code.is_some(), summary });
             }
         }
         responses

@@ -7,8 +7,10 @@ use redis_protocol::resp2::types::OwnedFrame as Resp2;
 use redis_protocol::resp3::types::OwnedFrame as Resp3;
 use redis_protocol::{resp2, resp3};
 
+use crate::wire::Answer;
+
 #[derive(Debug, PartialEq, Eq)]
-pub(super) enum Frame {
+pub(crate) enum Frame {
     Null,
     Number(i64),
     Text(String),
@@ -32,6 +34,16 @@ impl Frame {
             bytes.drain(..length);
             frame
         }))
+    }
+
+    pub(super) fn answer(&self) -> Answer {
+        match self {
+            Self::Null | Self::Push => Answer::Nothing,
+            Self::Number(0) => Answer::No,
+            Self::Error(_) => Answer::Error,
+            Self::List(items) if items.is_empty() => Answer::Nothing,
+            Self::Number(_) | Self::Text(_) | Self::List(_) | Self::Other(_) => Answer::Yes,
+        }
     }
 }
 

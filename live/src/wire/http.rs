@@ -1,4 +1,4 @@
-//! Finds the JSON bodies in one direction of an HTTP/1.1 connection.
+//! Finds the messages in one direction of an HTTP/1.1 connection.
 
 use httparse::{EMPTY_HEADER, Header, Status};
 use serde_json::Value;
@@ -6,19 +6,25 @@ use serde_json::Value;
 const MAX_HEADERS: usize = 64;
 
 /// A request or response. It is complete with its first JSON value, because a watch's body never ends.
-pub(super) struct Parsed {
+#[derive(Default)]
+pub(crate) struct Parsed {
+    /// The method of a request.
+    pub(crate) method: String,
     /// The path of a request, or the status of a response.
-    pub(super) start: String,
+    pub(crate) start: String,
     /// The first value, or `Null` if the body is not JSON.
-    pub(super) body: Value,
+    pub(crate) body: Value,
+    /// The body as text.
+    pub(crate) text: String,
+    pub(crate) idempotency_key: Option<String>,
 }
 
 #[derive(Default)]
-pub(super) struct Parser {
+pub(crate) struct Parser {
     buffer: Vec<u8>,
     part: Part,
-    /// The path or status of the current message, until the message is returned.
-    start: Option<String>,
+    /// The current message without its body, until it is returned.
+    head: Option<Parsed>,
     body: Vec<u8>,
 }
 
@@ -36,7 +42,7 @@ enum Part {
 
 impl Parser {
     /// Appends the messages that this chunk completes. Returns `None` for bytes that are not HTTP.
-    pub(super) fn parse(&mut self, chunk: &[u8], messages: &mut Vec<Parsed>) -> Option<()> {
+    pub(crate) fn parse(&mut self, chunk: &[u8], messages: &mut Vec<Parsed>) -> Option<()> {
         self.buffer.extend(chunk);
         while let Status::Complete((length, next)) = self.step()? {
             self.buffer.drain(..length);
@@ -44,9 +50,12 @@ impl Parser {
             let value =
                 serde_json::Deserializer::from_slice(&self.body).into_iter().next().and_then(Result::ok);
             if value.as_ref().is_some_and(Value::is_object) || matches!(next, Part::Head) {
-                self.body.clear();
-                messages
-                    .extend(self.start.take().map(|start| Parsed { start, body: value.unwrap_or_default() }));
+                let text = String::from_utf8_lossy(&std::mem::take(&mut self.body)).into_owned();
+                messages.extend(self.head.take().map(|head| Parsed {
+                    body: value.unwrap_or_default(),
+                    text,
+                    ..head
+                }));
             }
         }
         Some(())
@@ -88,7 +97,8 @@ impl Parser {
             };
             let code = response.code?;
             // `100 Continue` precedes the real response.
-            self.start = (code >= 200).then(|| format!("{code} {}", response.reason.unwrap_or_default()));
+            let start = format!("{code} {}", response.reason.unwrap_or_default());
+            self.head = (code >= 200).then(|| Parsed { start, ..Parsed::default() });
             let until_closed = if matches!(code, ..200 | 204 | 304) { 0 } else { usize::MAX };
             (length, framing(response.headers, until_closed)?)
         } else {
@@ -96,7 +106,14 @@ impl Parser {
             let Some(length) = complete(request.parse(&self.buffer).ok()?) else {
                 return Some(Status::Partial);
             };
-            self.start = request.path.map(str::to_owned);
+            let key =
+                request.headers.iter().find(|it| it.name.to_ascii_lowercase().ends_with("idempotency-key"));
+            self.head = Some(Parsed {
+                method: request.method?.to_owned(),
+                start: request.path?.to_owned(),
+                idempotency_key: key.map(|it| String::from_utf8_lossy(it.value).into_owned()),
+                ..Parsed::default()
+            });
             (length, framing(request.headers, 0)?)
         };
         Some(Status::Complete((length, part)))

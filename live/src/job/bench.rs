@@ -1,0 +1,136 @@
+//! The servers and services of an audit, which it returns to their prepared state before each run.
+
+use std::process::Command;
+use std::rc::Rc;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::Duration;
+
+use fencepost_scenarios::internal::job::{Job, Trigger};
+
+use super::gate::CLIENTS;
+use super::instance::Host;
+use super::mask::Mask;
+use super::servers::{Servers, read_schema};
+use crate::Error;
+use crate::adapter::shell;
+use crate::process::poll;
+
+/// The least time limit for `--setup`, which may run many migrations.
+const SETUP_TIMEOUT: Duration = Duration::from_secs(300);
+
+/// The job, or its rival.
+pub(super) type Program = usize;
+
+pub(super) struct Bench<'a> {
+    pub(super) job: &'a Job,
+    /// The running service of each client that has one. Declared before the servers, so that it ends first.
+    services: [Option<Rc<Host>>; CLIENTS],
+    pub(super) servers: Servers,
+    pub(super) mask: Mask,
+    pub(super) stop: &'a AtomicBool,
+}
+
+impl<'a> Bench<'a> {
+    pub(super) fn start(job: &'a Job, stop: &'a AtomicBool) -> Result<Bench<'a>, Error> {
+        job.schema_paths().iter().try_for_each(|path| read_schema(path).map(drop))?;
+        let mut bench = Bench {
+            job,
+            services: Default::default(),
+            servers: Servers::start(job)?,
+            mask: Mask::new(),
+            stop,
+        };
+        bench.prepare()?;
+        Ok(bench)
+    }
+
+    /// Returns a program's command, and its request if it is a service.
+    pub(super) fn program(&self, program: Program) -> (&'a str, Option<&'a Trigger>) {
+        let job = self.job;
+        match program {
+            0 => (&job.command, job.request.as_ref()),
+            _ => (job.rival.as_ref().unwrap_or(&job.command), job.rival_request.as_ref()),
+        }
+    }
+
+    /// Returns the program that the second of two instances runs.
+    pub(super) fn rival(&self) -> Program {
+        usize::from(self.job.has_rival())
+    }
+
+    pub(super) fn command(&self, line: &str, client: usize) -> Result<Command, Error> {
+        let mut command = shell(line);
+        self.servers.connect(command.current_dir(self.job.directory()), client)?;
+        Ok(command)
+    }
+
+    pub(super) fn service(&self, client: usize) -> Option<Rc<Host>> {
+        self.services[client].clone()
+    }
+
+    /// Makes the next run start a client's service again, so that no effect of a fault outlasts this run.
+    pub(super) fn discard_service(&mut self, client: usize) {
+        self.services[client] = None;
+    }
+
+    fn prepare(&mut self) -> Result<(), Error> {
+        self.services = Default::default();
+        self.servers.end_sessions(None);
+        self.servers.load(self.job)?;
+        if let Some(line) = &self.job.setup {
+            let setup = Host::spawn("the --setup command", self.command(line, 0)?)?;
+            self.wait_for(&setup, self.job.timeout.max(SETUP_TIMEOUT), "finish", || false)?;
+        }
+        // A service may create its tables when it starts.
+        self.start_services()?;
+        Ok(self.servers.save()?)
+    }
+
+    /// Returns to the prepared data, with every service running.
+    pub(super) fn reset(&mut self) -> Result<(), Error> {
+        if !self.servers.session_locks()?.is_empty() {
+            self.services = Default::default();
+        }
+        if self.services.iter().all(Option::is_none) {
+            self.servers.end_sessions(None);
+        }
+        self.start_services()?;
+        if self.servers.restore()? { Ok(()) } else { self.prepare() }
+    }
+
+    fn start_services(&mut self) -> Result<(), Error> {
+        for (client, program) in [0, self.rival()].into_iter().enumerate() {
+            let (line, request) = self.program(program);
+            let is_running = self.services[client].as_ref().is_some_and(|it| it.process.reap().is_none());
+            if request.is_some() && !is_running {
+                let service = Host::spawn("the service", self.command(line, client)?)?;
+                let goal = "listen on 127.0.0.1 at the port in $PORT";
+                self.wait_for(&service, self.job.timeout, goal, || service.is_listening())?;
+                if service.process.reap().is_some() {
+                    return Err(service.process.fail(&format!("has exited, but should {goal}")).into());
+                }
+                self.services[client] = Some(Rc::new(service));
+            }
+        }
+        Ok(())
+    }
+
+    /// Waits until a process reaches its goal or exits with 0.
+    fn wait_for(
+        &mut self,
+        host: &Host,
+        limit: Duration,
+        goal: &str,
+        is_reached: impl Fn() -> bool,
+    ) -> Result<(), Error> {
+        let is_stopped = || self.stop.load(Ordering::Relaxed);
+        let is_in_time = poll(limit, || is_stopped() || host.process.reap().is_some() || is_reached());
+        self.servers.verify()?;
+        match host.process.reap() {
+            _ if is_stopped() => Err(Error::Interrupted),
+            Some(status) if !status.success() => Err(host.process.fail(&format!("failed ({status})")).into()),
+            _ if is_in_time => Ok(()),
+            _ => Err(host.process.fail(&format!("did not {goal} within {} s", limit.as_secs())).into()),
+        }
+    }
+}

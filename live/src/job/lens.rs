@@ -1,0 +1,131 @@
+//! Reduces a state to the data that two correct runs have in common.
+
+use std::cell::RefCell;
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use regex::Regex;
+use serde_json::Value;
+
+use super::exchange::Server;
+use super::mask::{Mask, pattern};
+use super::state::{Cell, Place, Row, Rows, State};
+use super::trace::{Trace, general};
+
+/// The lifetime up to which a key may or may not have expired at the end of a run.
+const TRANSIENT: Duration = Duration::from_secs(30);
+
+pub(super) struct Lens {
+    pub(super) mask: Mask,
+    /// The values of `--ignore`, each with its pattern.
+    ignored: Vec<(String, Regex)>,
+    /// The records that exist only while the job runs, as [`identity`] describes them.
+    lock_records: BTreeSet<(Place, Vec<String>)>,
+    /// The names of the columns that belong to a lock.
+    pub(super) lock_columns: BTreeSet<String>,
+    /// The longest lifetime of the keys of each pattern.
+    lifetimes: BTreeMap<String, Duration>,
+    /// The names of what has been left out, and the values of `--ignore` that have matched.
+    pub(super) excluded: RefCell<BTreeSet<String>>,
+}
+
+/// Returns what a record has in common with that of another instance.
+fn identity(row: &Row) -> (Place, Vec<String>) {
+    let key = row.key.iter().filter(|_| row.place.server.is_database());
+    (general(&row.place), key.map(|it| pattern(&it.1)).collect())
+}
+
+impl Lens {
+    /// Learns from instances that ran alone, and from the states that they left.
+    pub(super) fn new(mask: Mask, ignored: &[String], traces: &[Trace], ends: &[&State]) -> Lens {
+        let compile = |name: &String| {
+            let glob = regex::escape(name.trim()).replace(r"\*", ".*");
+            Some((name.clone(), Regex::new(&format!("^(?:.*[. ])?{glob}$")).ok()?))
+        };
+        let lasting = BTreeSet::from_iter(ends.iter().flat_map(|it| it.rows.added()).map(identity));
+        let locks = || traces.iter().flat_map(Trace::locks).filter_map(|it| Some((it, it.row.as_ref()?)));
+        let deleted = locks().filter(|it| it.0.is_deleted).map(|it| identity(it.1));
+        let columns = locks().filter(|(hold, row)| !hold.is_deleted && row.place.server.is_database());
+        let mut lifetimes = BTreeMap::<_, Duration>::new();
+        for (key, lifetime) in
+            traces.iter().flat_map(|it| it.observations.values().flatten()).flat_map(|it| &it.lifetimes)
+        {
+            let longest = lifetimes.entry(pattern(key)).or_default();
+            *longest = *lifetime.max(longest);
+        }
+        Lens {
+            mask,
+            ignored: ignored.iter().filter_map(compile).collect(),
+            lock_records: deleted.filter(|it| !lasting.contains(it)).collect(),
+            lock_columns: columns
+                .flat_map(|(hold, row)| hold.volatile.iter().map(|it| row.name_of(it)))
+                .collect(),
+            lifetimes,
+            excluded: RefCell::default(),
+        }
+    }
+
+    fn is_ignored(&self, name: &str) -> bool {
+        let matches = Vec::from_iter(self.ignored.iter().filter(|it| it.1.is_match(name)));
+        self.excluded.borrow_mut().extend(matches.iter().map(|it| it.0.clone()));
+        !matches.is_empty()
+    }
+
+    fn exclude(&self, name: &str) -> bool {
+        self.excluded.borrow_mut().insert(self.mask.text(name));
+        true
+    }
+
+    /// Returns the data of a state. `gap` is the time that has been skipped on the way to it.
+    pub(super) fn view(&self, state: &State, gap: Duration) -> Rows {
+        let mut view = Rows::default();
+        for (row, &count) in &state.rows.0 {
+            let name = &row.place.name;
+            let is_key = row.place.server == Server::Redis;
+            let lifetime = is_key.then(|| self.lifetimes.get(&pattern(name))).flatten();
+            let expires =
+                if count > 0 { is_key && state.lifetimes.contains_key(name) } else { lifetime.is_some() };
+            let is_transient = expires && lifetime.is_none_or(|it| *it <= TRANSIENT + gap);
+            let is_left_out = self.is_ignored(name)
+                || is_key && self.is_ignored(&row.name_of(""))
+                || (is_transient || self.lock_records.contains(&identity(row))) && self.exclude(name);
+            if !is_left_out {
+                let name = if row.place.server.is_database() { name.clone() } else { self.mask.text(name) };
+                let (key, cells) = (self.cells(row, &row.key), self.cells(row, &row.cells));
+                view.add(Row { place: Place { name, ..row.place }, key, cells }, count);
+            }
+        }
+        view
+    }
+
+    fn cells(&self, row: &Row, cells: &[Cell]) -> Vec<Cell> {
+        let is_left_out = |column: &str| {
+            let name = row.name_of(column);
+            row.place.server.is_database()
+                && (self.is_ignored(&name) || self.lock_columns.contains(&name) && self.exclude(&name))
+        };
+        let masked = |(column, value): &Cell| (column.clone(), self.mask.text(&self.without_fields(value)));
+        cells.iter().filter(|it| !is_left_out(&it.0)).map(masked).collect()
+    }
+
+    /// Removes the ignored fields from a JSON value.
+    fn without_fields(&self, text: &str) -> String {
+        let may_have_some = !self.ignored.is_empty() && text.starts_with(['{', '[']);
+        let Some(mut value) = may_have_some.then(|| serde_json::from_str(text).ok()).flatten() else {
+            return text.to_owned();
+        };
+        self.remove_fields(&mut value);
+        value.to_string()
+    }
+
+    fn remove_fields(&self, value: &mut Value) {
+        match value {
+            Value::Object(fields) => {
+                fields.retain(|name, _| !self.is_ignored(name));
+                fields.values_mut().for_each(|it| self.remove_fields(it));
+            }
+            Value::Array(items) => items.iter_mut().for_each(|it| self.remove_fields(it)),
+            _ => {}
+        }
+    }
+}

@@ -1,0 +1,304 @@
+//! What serial runs show about a job: whether it can be tested, which data counts, and what each request does.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use fencepost_scenarios::internal::job::{Difference, Obstacle, Setting, arguments};
+
+use super::bench::{Bench, Program};
+use super::compare::differences;
+use super::exchange::Exchange;
+use super::instance::Ending;
+use super::lens::Lens;
+use super::run::{Abort, Habits};
+use super::serial::{self, Order, States, Turn};
+use super::state::{Row, Rows};
+use super::trace::{Lifetime, Trace};
+use crate::wire::Answer;
+use crate::{Error, ProcessError};
+
+/// The exit codes of a shell for a command that it cannot run.
+const NOT_A_COMMAND: [i32; 2] = [126, 127];
+
+/// The shapes of some requests, each with the responses that it got when it had an effect.
+#[derive(Default)]
+pub(super) struct Shapes(BTreeMap<String, BTreeSet<Answer>>);
+
+impl Shapes {
+    fn add(&mut self, exchange: &Exchange) {
+        self.0.entry(exchange.stop.shape.clone()).or_default().insert(exchange.summary.answer);
+    }
+
+    pub(super) fn contains(&self, exchange: &Exchange) -> bool {
+        self.0.contains_key(&exchange.stop.shape)
+    }
+
+    /// Returns `true` if an exchange is one of them, and has got such a response.
+    pub(super) fn has_succeeded(&self, exchange: &Exchange) -> bool {
+        self.0.get(&exchange.stop.shape).is_some_and(|it| it.contains(&exchange.summary.answer))
+    }
+}
+
+pub(super) struct Profile {
+    /// The job alone, the instance that follows it, and with a rival the same in the other order.
+    pub(super) traces: Vec<Trace>,
+    pub(super) lens: Lens,
+    pub(super) habits: Habits,
+    pub(super) acquires: Shapes,
+    pub(super) releases: Shapes,
+    /// The requests that change the data, and those of each trace that has any.
+    pub(super) writes: Shapes,
+    pub(super) work: Vec<(Program, BTreeSet<String>)>,
+    /// The place and the name of each difference between the prepared data and that after a serial run.
+    pub(super) touched: BTreeSet<(String, String)>,
+    /// The names of the values that each run increases by one, as it would a fencing token.
+    pub(super) counters: BTreeSet<String>,
+}
+
+/// The reason why there is no profile.
+pub(super) enum Refusal {
+    Obstacle(Box<Obstacle>),
+    Fatal(Error),
+}
+
+fn obstacle(problem: &str, advice: &str, output: &[String]) -> Refusal {
+    let (problem, advice) = (problem.to_owned(), advice.to_owned());
+    Refusal::Obstacle(Box::new(Obstacle {
+        problem,
+        advice,
+        output: output.to_vec(),
+        differences: Vec::new(),
+    }))
+}
+
+impl From<Abort> for Refusal {
+    fn from(abort: Abort) -> Refusal {
+        match abort {
+            Abort::Fatal(error) => Refusal::Fatal(error),
+            Abort::Limit(problem, output) => obstacle(
+                &format!("Without a rival, an instance {problem}."),
+                "A job must do a small piece of work and exit. For a service, add --request; for a slow job, raise --timeout.",
+                &output,
+            ),
+        }
+    }
+}
+
+impl Profile {
+    /// Runs each order of two instances twice, and leaves the states of the second time in `states`.
+    pub(super) fn learn(bench: &mut Bench<'_>, states: &mut States) -> Result<Profile, Refusal> {
+        let rival = bench.rival();
+        let orders = BTreeSet::from([[0, rival], [rival, 0]].map(|it| Order::of(&it)));
+        // The first time also warms caches up, which changes the requests.
+        let (mut first, mut turns) = (States::new(), Vec::new());
+        for order in &orders {
+            turns.extend(order.programs.iter().copied().zip(serial::run(bench, order, false, &mut first)?));
+        }
+        check_endings(bench, &turns)?;
+        let (mut traces, mut habits) = (Vec::new(), Habits::default());
+        for order in &orders {
+            for turn in serial::run(bench, order, true, states)? {
+                habits.longest_sleep = habits.longest_sleep.max(turn.longest_sleep);
+                traces.extend(turn.trace);
+            }
+        }
+        let ages =
+            traces.iter().flat_map(|it| (0..=it.exchanges.len()).filter_map(|stop| it.expiry(Some(stop))));
+        bench.mask.age = ages.map(|it| it.gap.length).max().unwrap_or_default();
+        let lens = Lens::new(bench.mask, &bench.job.ignored, &traces, &Vec::from_iter(states.values()));
+        let (acquires, releases, writes, work, touched, counters) = Default::default();
+        let mut profile =
+            Profile { traces, lens, habits, acquires, releases, writes, work, touched, counters };
+        profile.reconcile(&first, states)?;
+        profile.learn_data(states);
+        profile.learn_requests();
+        if !profile.has_data(states) {
+            let advice = "Prepare work for it with --schema or --setup, and pass the variable of each HTTP service that it \
+                          calls to --http. Locks, and keys that expire within 30 s, do not count as data.";
+            return Err(obstacle(
+                "The job changes no row or key and makes no call.",
+                advice,
+                &turns[0].1.output,
+            ));
+        }
+        Ok(profile)
+    }
+
+    /// Returns the differences between the two results of the first order that has any.
+    pub(super) fn disagreement(&self, first: &States, second: &States) -> Vec<Difference> {
+        let differ = |(order, state): (&Order, _)| {
+            let gap = order.gap.as_ref().map(|it| it.1.length).unwrap_or_default();
+            Some(differences(&self.lens.view(second.get(order)?, gap), &self.lens.view(state, gap)))
+        };
+        first.iter().filter_map(differ).find(|it| !it.is_empty()).unwrap_or_default()
+    }
+
+    /// Widens the lens until the serial runs agree.
+    fn reconcile(&mut self, first: &States, second: &States) -> Result<(), Refusal> {
+        let locks =
+            self.traces.iter().flat_map(Trace::locks).filter_map(|it| Some((&it.claimed, it.row.as_ref()?)));
+        let claimed =
+            BTreeSet::from_iter(locks.flat_map(|(columns, row)| columns.iter().map(|it| row.name_of(it))));
+        // An owner's name has a process ID or a random part.
+        let owners =
+            self.disagreement(first, second).into_iter().map(|it| it.name).filter(|it| claimed.contains(it));
+        self.lens.lock_columns.extend(owners);
+        self.lens.mask.is_wide = !self.disagreement(first, second).is_empty();
+        let differences = self.disagreement(first, second);
+        if differences.is_empty() {
+            return Ok(());
+        }
+        Err(Refusal::Obstacle(Box::new(Obstacle {
+            problem:
+                "Two serial runs leave different data, so there is nothing to compare a concurrent run with."
+                    .to_owned(),
+            advice: format!(
+                "If that data may differ, add {}. Otherwise make the job depend only on its servers.",
+                ignore_flags(&differences)
+            ),
+            differences,
+            output: Vec::new(),
+        })))
+    }
+
+    fn learn_data(&mut self, states: &States) {
+        let view = |order: &Order| self.lens.view(&states[order], Duration::ZERO);
+        for order in states.keys() {
+            self.touched.extend(
+                differences(&view(order), &Rows::default()).into_iter().map(|it| (it.place, it.name)),
+            );
+        }
+        let Some(both) = states.keys().find(|it| it.programs.len() == 2) else { return };
+        let [once, twice] = [&Order::of(&both.programs[..1]), both].map(view);
+        let number = |text: &str| text.parse::<i64>().ok();
+        let mut steps = BTreeSet::new();
+        for it in differences(&twice, &once).into_iter().filter(|it| !it.is_count) {
+            if number(&it.expected).is_some_and(|old| Some(old + 1) == number(&it.actual)) {
+                steps.insert((it.expected, it.actual));
+                self.counters.insert(it.name);
+            }
+        }
+        // A new row may hold a copy of a counter.
+        for new in twice.minus(&once).added().filter(|it| it.place.server.is_database()) {
+            for (column, value) in &new.cells {
+                let is_step = |old: &Row| {
+                    old.value(column).is_some_and(|it| steps.contains(&(it.to_owned(), value.clone())))
+                };
+                self.counters.extend(
+                    once.added()
+                        .any(|old| old.place == new.place && is_step(old))
+                        .then(|| new.name_of(column)),
+                );
+            }
+        }
+    }
+
+    fn learn_requests(&mut self) {
+        for trace in &self.traces {
+            let commits = trace.commits();
+            let authors =
+                |index: usize| trace.authors(index, &commits).into_iter().map(|it| &trace.exchanges[it]);
+            let mut work = BTreeSet::new();
+            for (&index, states) in trace.observations.iter().filter(|it| trace.has_effect(*it.0)) {
+                let [old, new] = states.each_ref().map(|it| self.lens.view(it, Duration::ZERO));
+                for author in authors(index).filter(|_| old != new) {
+                    self.writes.add(author);
+                    work.insert(author.stop.shape.clone());
+                }
+            }
+            self.work.extend((!work.is_empty()).then_some((trace.program, work)));
+            for lock in trace.locks() {
+                if lock.lifetime == Lifetime::Session {
+                    // Such a lock can also end with its transaction or its connection.
+                    let is_release = |it: &&Exchange| {
+                        ["unlock", "release_"].iter().any(|word| it.stop.shape.contains(word))
+                    };
+                    self.acquires.add(&trace.exchanges[lock.from]);
+                    lock.to
+                        .map(|it| &trace.exchanges[it])
+                        .iter()
+                        .copied()
+                        .filter(is_release)
+                        .for_each(|it| self.releases.add(it));
+                } else {
+                    authors(lock.from).take(1).for_each(|it| self.acquires.add(it));
+                    lock.to
+                        .and_then(|it| authors(it).next_back())
+                        .into_iter()
+                        .for_each(|it| self.releases.add(it));
+                }
+            }
+            let mut counts = BTreeMap::new();
+            for it in &trace.exchanges {
+                let count = counts.entry((&it.attempt, it.summary.answer)).or_insert(0);
+                *count += 1;
+                let most = self.habits.repeats.entry((it.stop.shape.clone(), it.summary.answer)).or_default();
+                *most = (*most).max(*count);
+            }
+        }
+    }
+
+    /// Returns `true` if the job changes more than the row of its lock, which its first run may have to create.
+    fn has_data(&self, states: &States) -> bool {
+        let created = self.traces.iter().flat_map(Trace::locks).filter(|it| it.is_created && !it.is_deleted);
+        let created = Vec::from_iter(created.filter_map(|it| it.row.as_ref()));
+        let is_data = |row: &Row| created.iter().all(|it| (&it.place, &it.key) != (&row.place, &row.key));
+        !self.work.is_empty()
+            && states.values().any(|it| self.lens.view(it, Duration::ZERO).0.keys().any(is_data))
+    }
+
+    /// Returns `true` if a write has taken effect, or will with its transaction.
+    pub(super) fn has_written(&self, exchange: &Exchange) -> bool {
+        self.writes.has_succeeded(exchange)
+            || self.writes.contains(exchange) && exchange.summary.answer == Answer::Yes
+    }
+
+    /// Returns `true` if a request of this shape occurs in a serial run.
+    pub(super) fn knows(&self, exchange: &Exchange) -> bool {
+        self.habits.repeats.keys().any(|it| it.0 == exchange.stop.shape)
+    }
+
+    /// Returns the trace of the instance that suffers the fault.
+    pub(super) fn trace(&self, is_swapped: bool, is_later_run: bool) -> Option<&Trace> {
+        self.traces.get(2 * usize::from(is_swapped) + usize::from(is_later_run))
+    }
+}
+
+/// Returns the flags that would exclude these differences.
+pub(super) fn ignore_flags(differences: &[Difference]) -> String {
+    let names = BTreeSet::from_iter(differences.iter().map(|it| it.name.clone()));
+    let settings = names.into_iter().take(5).map(|it| (Setting::Ignore, it));
+    arguments(None, &Vec::from_iter(settings))
+}
+
+/// Refuses a job that does not work even when it runs alone.
+fn check_endings(bench: &Bench<'_>, turns: &[(Program, Turn)]) -> Result<(), Refusal> {
+    for (program, name) in [(0, "job"), (bench.rival(), "rival")] {
+        let mut own = turns.iter().filter(|it| it.0 == program).map(|it| &it.1);
+        let Some(Turn { ending: Some(ending), output, .. }) = own.clone().next() else { continue };
+        if matches!(ending, Ending::Exited(Some(code)) if NOT_A_COMMAND.contains(code)) {
+            let problem = format!("the shell cannot run the {name}: it {}", ending.describe());
+            return Err(Refusal::Fatal(ProcessError::Failed { problem, tail: output.clone() }.into()));
+        }
+        if bench.servers.gate.log().contacted.is_empty() {
+            let advice = "It must take their addresses from REDIS_URL and DATABASE_URL, or from variables such as PGHOST \
+                          and REDIS_PORT.";
+            let problem =
+                format!("The job {} and connects to none of the audit's servers.", ending.describe());
+            return Err(obstacle(&problem, advice, output));
+        }
+        if !own.any(|it| it.ending.as_ref().is_some_and(Ending::is_success)) {
+            let advice = if bench.servers.has_tables() {
+                "It must succeed once on the prepared data, and finish its work before it ends."
+            } else {
+                "The database is empty. If it needs tables, add --schema or --setup."
+            };
+            return Err(obstacle(
+                &format!("The {name} {} even when it runs alone.", ending.describe()),
+                advice,
+                output,
+            ));
+        }
+    }
+    Ok(())
+}

@@ -1,0 +1,461 @@
+//! Runs instances of a job, and decides whose request goes next.
+
+use std::collections::BTreeMap;
+use std::rc::Rc;
+use std::sync::atomic::Ordering;
+use std::sync::{Arc, Mutex};
+use std::time::{Duration, Instant};
+
+use super::bench::{Bench, Program};
+use super::exchange::{Exchange, Stop};
+use super::gate::{CLIENTS, Gate};
+use super::instance::{Ending, Host};
+use super::servers::Gap;
+use super::state::State;
+use super::tables::Wait;
+use crate::Error;
+use crate::process::{self, lock, poll};
+use crate::wire::Answer;
+
+/// The most requests of one run.
+pub(super) const REQUESTS_MAX: usize = 10_000;
+/// The time without progress after which the reason is sought, and the interval at which that is repeated.
+const PROBE: Duration = Duration::from_millis(25);
+
+/// The reason why a run has no result.
+pub(super) enum Abort {
+    /// It broke a limit, as this sentence says. The lines are the end of the instance's output.
+    Limit(String, Vec<String>),
+    /// The audit cannot go on.
+    Fatal(Error),
+}
+
+impl From<Error> for Abort {
+    fn from(error: Error) -> Abort {
+        Abort::Fatal(error)
+    }
+}
+
+impl From<process::Error> for Abort {
+    fn from(error: process::Error) -> Abort {
+        Abort::Fatal(error.into())
+    }
+}
+
+/// The point up to which an instance runs.
+#[derive(Clone, Copy)]
+pub(super) enum Until<'s> {
+    /// Its next request, which is held.
+    Next,
+    /// The response to its next request.
+    Step,
+    /// This request, which is held.
+    Stop(&'s Stop),
+    End,
+}
+
+/// The reason why an instance has stopped running.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Halt {
+    Arrived,
+    Ended,
+    /// It is waiting for another instance.
+    Blocked(Wait),
+}
+
+/// The behaviour of a job that runs alone. An instance that departs from it is waiting for another.
+#[derive(Clone, Default)]
+pub(super) struct Habits {
+    /// For each request and class of response, the most times that it occurs in one run.
+    pub(super) repeats: BTreeMap<(String, Answer), usize>,
+    /// The longest time for which it sleeps.
+    pub(super) longest_sleep: Duration,
+}
+
+/// Something that the audit does to the first instance.
+#[derive(Clone, Debug)]
+pub(super) enum Fault {
+    /// It is paused before the request with this text.
+    Pause(String),
+    /// Its lease, of this length if that is known, expires.
+    Expiry(Option<Duration>),
+    SessionEnd,
+    Resume,
+}
+
+/// What has happened in a run.
+pub(super) struct Record {
+    /// The exchanges that were granted, in that order.
+    pub(super) exchanges: Vec<Exchange>,
+    /// The program of each instance that has taken part, its ending, and the time of that.
+    pub(super) instances: Vec<(Program, Option<(Ending, Instant)>)>,
+    pub(super) faults: Vec<(Instant, Fault)>,
+    pub(super) state: State,
+}
+
+impl Record {
+    pub(super) fn of(&self, instance: usize) -> Vec<&Exchange> {
+        self.exchanges.iter().filter(|it| it.instance == instance).collect()
+    }
+
+    pub(super) fn has_succeeded(&self, instance: usize) -> bool {
+        self.instances[instance].1.as_ref().is_some_and(|it| it.0.is_success())
+    }
+}
+
+struct Instance {
+    program: Program,
+    client: usize,
+    host: Option<Rc<Host>>,
+    /// The place where a service's response appears.
+    response: Option<Arc<Mutex<Option<Ending>>>>,
+    ending: Option<(Ending, Instant)>,
+}
+
+pub(super) struct Run<'r, 'a> {
+    pub(super) bench: &'r mut Bench<'a>,
+    gate: Arc<Gate>,
+    /// Without habits, no instance counts as blocked.
+    habits: Option<&'r Habits>,
+    instances: Vec<Instance>,
+    faults: Vec<(Instant, Fault)>,
+    /// The time limit, from which deliberate waits are exempt.
+    deadline: Instant,
+    pub(super) longest_sleep: Duration,
+    is_finished: bool,
+}
+
+impl<'r, 'a> Run<'r, 'a> {
+    /// Resets the data, and starts to hold requests.
+    pub(super) fn new(bench: &'r mut Bench<'a>, habits: Option<&'r Habits>) -> Result<Self, Error> {
+        bench.reset()?;
+        let (gate, deadline) = (Arc::clone(&bench.servers.gate), Instant::now() + bench.job.timeout);
+        gate.close();
+        let (instances, faults, longest_sleep) = Default::default();
+        Ok(Run { bench, gate, habits, instances, faults, deadline, longest_sleep, is_finished: false })
+    }
+
+    /// Adds an instance, and returns its index. `side` selects one of the two copies of a service.
+    pub(super) fn add(&mut self, program: Program, side: usize) -> usize {
+        let is_service = self.bench.program(program).1.is_some();
+        let side = if self.bench.job.has_rival() { program } else { side };
+        let is_taken = self.instances.iter().any(|it| it.client == side && it.ending.is_none());
+        let client = if is_taken && !is_service { CLIENTS - 1 } else { side };
+        self.instances.push(Instance { program, client, host: None, response: None, ending: None });
+        self.instances.len() - 1
+    }
+
+    /// Starts an instance, unless it is running.
+    pub(super) fn start(&mut self, index: usize) -> Result<(), Error> {
+        let instance = &mut self.instances[index];
+        if instance.host.is_some() {
+            return Ok(());
+        }
+        self.gate.log().owners[instance.client] = index;
+        let (line, request) = self.bench.program(instance.program);
+        let host = match request.zip(self.bench.service(instance.client)) {
+            Some((request, service)) => {
+                instance.response = Some(service.trigger(request, &self.bench.job.headers)?);
+                service
+            }
+            None => Rc::new(Host::spawn("the job", self.bench.command(line, instance.client)?)?),
+        };
+        instance.host = Some(host);
+        self.deadline = self.deadline.max(Instant::now() + self.bench.job.timeout);
+        Ok(())
+    }
+
+    pub(super) fn is_service(&self, index: usize) -> bool {
+        self.bench.program(self.instances[index].program).1.is_some()
+    }
+
+    pub(super) fn ending(&self, index: usize) -> Option<&Ending> {
+        self.instances[index].ending.as_ref().map(|it| &it.0)
+    }
+
+    pub(super) fn output(&self, index: usize) -> Vec<String> {
+        self.instances[index].host.iter().flat_map(|it| it.output()).collect()
+    }
+
+    /// Returns the exchanges of an instance, in the order of their arrival.
+    pub(super) fn exchanges(&self, index: usize) -> Vec<Exchange> {
+        self.gate.log().exchanges.iter().filter(|it| it.instance == index).cloned().collect()
+    }
+
+    /// Returns the position and the shape of the request that an instance is about to send.
+    pub(super) fn next_request(&self, index: usize) -> Option<(usize, String)> {
+        let log = self.gate.log();
+        let mut own = log.exchanges.iter().filter(|it| it.instance == index).enumerate();
+        own.find(|it| it.1.is_held()).map(|(position, it)| (position, it.stop.shape.clone()))
+    }
+
+    pub(super) fn note(&mut self, fault: Fault) {
+        self.faults.push((Instant::now(), fault));
+    }
+
+    /// Stops an instance's processes, so that neither its renewals nor its own timeouts run while its request is held.
+    pub(super) fn pause(&self, index: usize) {
+        self.instances[index].host.iter().for_each(|it| it.process.pause());
+    }
+
+    /// Loses the response to a request of the first instance.
+    pub(super) fn doom(&self, stop: &Stop) {
+        self.gate.log().doomed = Some(stop.clone());
+    }
+
+    pub(super) fn age(&mut self, gap: &Gap) -> Result<(), Error> {
+        Ok(self.bench.servers.age(gap, &self.bench.mask)?)
+    }
+
+    /// Kills an instance. The request that it is about to send never arrives.
+    pub(super) fn kill(&mut self, index: usize) {
+        let instance = &mut self.instances[index];
+        self.bench.servers.disconnect(instance.client);
+        instance.host.iter().for_each(|it| it.process.kill());
+        instance.ending = Some((Ending::Killed, Instant::now()));
+        let mut sessions = Vec::from_iter(
+            self.exchanges(index).iter().filter(|it| it.server.is_database()).map(|it| it.session),
+        );
+        sessions.dedup();
+        sessions.into_iter().for_each(|it| self.bench.servers.end_sessions(Some(it)));
+    }
+
+    /// Lets real time pass, or less if the database ends one of the first instance's sessions.
+    pub(super) fn wait(&mut self, length: Duration) {
+        let ended = || self.gate.log().ended_sessions.len();
+        let (before, started) = (ended(), Instant::now());
+        poll(length, || ended() > before || self.bench.stop.load(Ordering::Relaxed));
+        self.deadline += started.elapsed();
+    }
+
+    pub(super) fn extend_deadline(&mut self, by: Duration) {
+        self.deadline += by;
+    }
+
+    /// Grants the requests of one instance, one at a time.
+    pub(super) fn advance(&mut self, index: usize, until: Until<'_>) -> Result<Halt, Abort> {
+        self.start(index)?;
+        let gate = Arc::clone(&self.gate);
+        let (mut steps, mut watch) = (Vec::<usize>::new(), Watch::new());
+        loop {
+            // Read before the log, so that no request from before the end is missed.
+            let ending = self.poll_ending(index);
+            self.check_limits(index)?;
+            let log = gate.log();
+            let own = || log.exchanges.iter().enumerate().filter(|it| it.1.instance == index);
+            let held = own().find(|it| it.1.is_held());
+            let in_flight = Vec::from_iter(own().map(|it| it.1).filter(|it| it.is_in_flight()));
+            let progress = own().filter(|it| it.1.ended.is_some()).count() + own().count();
+            watch.observe(progress);
+            // An instance with several threads must not be stalled by one that is blocked.
+            let is_free = in_flight.iter().all(|it| it.granted.is_some_and(|at| at.elapsed() > 4 * PROBE));
+            let has_stepped = steps
+                .last()
+                .is_some_and(|it| log.exchanges[*it].ended.is_some() || is_free && held.is_some());
+            if has_stepped && matches!(until, Until::Step) {
+                return Ok(Halt::Arrived);
+            }
+            if has_stepped && self.habits.is_some_and(|it| it.is_polling(&log.exchanges, &steps)) {
+                return Ok(Halt::Blocked(Wait::Lock));
+            }
+            if let Some((next, exchange)) = held.filter(|_| is_free) {
+                match until {
+                    Until::Next => return Ok(Halt::Arrived),
+                    Until::Stop(stop) if *stop == exchange.stop => return Ok(Halt::Arrived),
+                    _ => {}
+                }
+                drop(log);
+                steps.push(next);
+                gate.grant(next);
+                self.resume(index, Some(next));
+                continue;
+            }
+            if let Some(ending) = ending.filter(|_| held.is_none() && is_free) {
+                // A service that has only accepted the job does it afterwards.
+                if ending != Ending::Responded(Some(202))
+                    || watch.quiet_since.elapsed() > Duration::from_secs(1)
+                {
+                    self.instances[index].ending.get_or_insert((ending, Instant::now()));
+                    return Ok(Halt::Ended);
+                }
+            }
+            if !watch.is_due() {
+                gate.wait(log);
+                continue;
+            }
+            let in_flight = Vec::from_iter(in_flight.into_iter().cloned());
+            drop(log);
+            self.resume(index, None);
+            if let Some(wait) = self.probe(index, &in_flight, &mut watch)? {
+                return Ok(Halt::Blocked(wait));
+            }
+        }
+    }
+
+    /// Continues a paused instance once it has its response, so that it finds that instead of a timeout.
+    fn resume(&self, index: usize, exchange: Option<usize>) {
+        if let Some(host) = self.instances[index].host.as_ref().filter(|it| it.process.is_paused()) {
+            poll(4 * PROBE, || exchange.is_none_or(|it| self.gate.log().exchanges[it].ended.is_some()));
+            host.process.resume();
+        }
+    }
+
+    fn poll_ending(&self, index: usize) -> Option<Ending> {
+        let instance = &self.instances[index];
+        let current = || match &instance.response {
+            Some(response) => lock(response).clone(),
+            None => Some(Ending::Exited(instance.host.as_ref()?.process.reap()?.code())),
+        };
+        self.ending(index).cloned().or_else(current)
+    }
+
+    /// Returns the reason why an instance makes no progress, if that is another instance.
+    fn probe(
+        &mut self,
+        index: usize,
+        in_flight: &[Exchange],
+        watch: &mut Watch,
+    ) -> Result<Option<Wait>, Abort> {
+        let is_busy = self.instances[index].host.as_ref().is_some_and(|it| it.process.is_busy());
+        let is_served = in_flight.iter().any(|it| it.server.is_database() || !it.may_block);
+        watch.record(!is_busy && !is_served);
+        self.longest_sleep = self.longest_sleep.max(watch.asleep);
+        let Some(habits) = self.habits.filter(|_| !is_busy) else { return Ok(None) };
+        for exchange in in_flight.iter().filter(|it| it.server.is_database()) {
+            if let Some(wait) = self.bench.servers.wait_of(exchange.session)? {
+                return Ok(Some(wait));
+            }
+        }
+        // What remains is a blocking pop, a subscription, a long delay between attempts or a lock outside the servers.
+        let margin = if in_flight.is_empty() { 20 * PROBE } else { 4 * PROBE };
+        Ok((watch.asleep > habits.longest_sleep * 3 / 2 + margin).then_some(Wait::Lock))
+    }
+
+    fn check_limits(&mut self, index: usize) -> Result<(), Abort> {
+        let problem = if self.bench.stop.load(Ordering::Relaxed) {
+            return Err(Error::Interrupted.into());
+        } else if Instant::now() > self.deadline {
+            self.bench.servers.verify()?;
+            format!("did not finish within {} s", self.bench.job.timeout.as_secs_f64())
+        } else if self.instances[index].host.as_ref().is_some_and(|it| it.is_flooding()) {
+            "wrote more than 256 MiB of output".to_owned()
+        } else if self.gate.log().exchanges.len() > REQUESTS_MAX {
+            format!("sent more than {REQUESTS_MAX} requests")
+        } else {
+            return Ok(());
+        };
+        Err(Abort::Limit(problem, self.output(index)))
+    }
+
+    /// Runs the instances to their ends, each for as long as it can go on.
+    pub(super) fn complete(&mut self, instances: &[usize]) -> Result<(), Abort> {
+        while instances.iter().any(|it| self.ending(*it).is_none()) {
+            instances.iter().try_for_each(|it| self.advance(*it, Until::End).map(drop))?;
+        }
+        Ok(())
+    }
+
+    /// Reads the data, or returns `None` while the job has locked a whole table.
+    pub(super) fn state(&mut self) -> Result<Option<State>, Error> {
+        Ok(self.bench.servers.read()?.ok())
+    }
+
+    /// Reads the data when no instance is running.
+    pub(super) fn settled_state(&mut self) -> Result<State, Error> {
+        let mut state = self.bench.servers.read()?;
+        // The server may not yet have ended the session of a process that has exited.
+        for _ in 0..10 {
+            if state.is_err() {
+                state = self.bench.servers.read()?;
+            }
+        }
+        Ok(state.map_err(process::Error::from)?)
+    }
+
+    /// Ends the run. Only the first `count` instances have taken part.
+    pub(super) fn finish(mut self, count: usize) -> Result<Record, Error> {
+        self.is_finished = true;
+        let mut exchanges = self.clean_up();
+        exchanges.retain(|it| it.instance < count && it.granted.is_some() && !it.is_preliminary);
+        exchanges.sort_by_key(|it| it.granted);
+        self.bench.servers.verify()?;
+        let instances = self.instances.iter().take(count).map(|it| (it.program, it.ending.clone())).collect();
+        Ok(Record {
+            exchanges,
+            instances,
+            faults: std::mem::take(&mut self.faults),
+            state: self.settled_state()?,
+        })
+    }
+
+    /// Ends what is still running, before any request that is held could pass.
+    fn clean_up(&mut self) -> Vec<Exchange> {
+        let is_faulted = self.faults.iter().any(|it| matches!(it.1, Fault::SessionEnd))
+            || self.gate.log().doomed.is_some();
+        for (index, instance) in self.instances.iter_mut().enumerate() {
+            let Some(host) = instance.host.take() else { continue };
+            let is_sound = matches!(instance.ending, Some((Ending::Responded(Some(_)), _)))
+                && !(is_faulted && index == 0);
+            if !is_sound {
+                self.bench.servers.disconnect(instance.client);
+                host.process.kill();
+                self.bench.discard_service(instance.client);
+            }
+        }
+        self.gate.open()
+    }
+}
+
+impl Drop for Run<'_, '_> {
+    fn drop(&mut self) {
+        if !self.is_finished {
+            self.clean_up();
+        }
+    }
+}
+
+impl Habits {
+    /// Returns `true` if the latest of these exchanges repeats an attempt more often than a lone instance does.
+    fn is_polling(&self, exchanges: &[Exchange], steps: &[usize]) -> bool {
+        let Some(last) =
+            steps.last().map(|it| &exchanges[*it]).filter(|it| it.ended.is_some() && !it.is_preliminary)
+        else {
+            return false;
+        };
+        let is_same =
+            |it: &&Exchange| (&it.attempt, it.summary.answer) == (&last.attempt, last.summary.answer);
+        let usual = self.repeats.get(&(last.stop.shape.clone(), last.summary.answer));
+        steps.iter().map(|it| &exchanges[*it]).filter(is_same).count() >= usual.map_or(2, |it| it + 3)
+    }
+}
+
+/// Measures for how long an instance has been asleep. Time in which it waits for a processor does not count.
+struct Watch {
+    progress: usize,
+    quiet_since: Instant,
+    probed: Instant,
+    asleep: Duration,
+}
+
+impl Watch {
+    fn new() -> Watch {
+        Watch { progress: 0, quiet_since: Instant::now(), probed: Instant::now(), asleep: Duration::ZERO }
+    }
+
+    fn observe(&mut self, progress: usize) {
+        if progress != self.progress {
+            *self = Watch { progress, ..Watch::new() };
+        }
+    }
+
+    fn is_due(&self) -> bool {
+        self.probed.elapsed() > PROBE
+    }
+
+    fn record(&mut self, is_asleep: bool) {
+        if is_asleep {
+            self.asleep += self.probed.elapsed().min(2 * PROBE);
+        }
+        self.probed = Instant::now();
+    }
+}

@@ -1,0 +1,297 @@
+//! Tries the conditions from the weakest, and repeats a failure before it reports it.
+
+use std::time::Duration;
+
+use fencepost_scenarios::audit::Status;
+use fencepost_scenarios::internal::job::{
+    Condition, ConditionResult, Difference, Finding, Harm, JobAudit, Schedule,
+};
+
+use super::bench::Bench;
+use super::judge::{Doubt, Verdict, judge};
+use super::profile::{Profile, ignore_flags};
+use super::run::Abort;
+use super::serial::States;
+use super::tables::Wait;
+use super::trace::Trace;
+use super::trial::{B, Manner, Trial, conduct};
+use super::{mistake, plan, story};
+use crate::Error;
+
+/// The longest lease that the repetition of a failure waits for, instead of skipping it.
+const SHORT_LEASE: Duration = Duration::from_secs(5);
+/// The longest timer of the database that it waits for.
+const TIMER_MAX: Duration = Duration::from_secs(60);
+
+/// The result of one schedule.
+enum Outcome {
+    Passed(Box<Trial>, bool),
+    Failed(Box<Finding>),
+    /// It is undecided for this reason, possibly with a run that shows why.
+    Doubt(String, Option<Box<Finding>>),
+    Unreached,
+}
+
+pub(super) struct Search<'s, 'a> {
+    pub(super) bench: &'s mut Bench<'a>,
+    pub(super) profile: &'s Profile,
+    pub(super) states: States,
+    pub(super) progress: &'s dyn Fn(u64, u64),
+    pub(super) starts_together: bool,
+}
+
+impl<'s> Search<'s, '_> {
+    /// Fills in the result of each condition as soon as it is known.
+    pub(super) fn run(&mut self, audit: &mut JobAudit) -> Result<(), Error> {
+        let (profile, has_rival, only) = (self.profile, self.bench.job.has_rival(), audit.only);
+        let plan = |condition, contended: &[Schedule]| match only {
+            Some(schedule) => Vec::from_iter((schedule.condition == condition).then_some(schedule)),
+            None => plan::schedules(profile, has_rival, condition, contended),
+        };
+        let (mut contended, mut finished) = (Vec::new(), 0);
+        for (index, condition) in Condition::ALL.into_iter().enumerate() {
+            let schedules = plan(condition, &contended);
+            // Whatever breaks under a weak condition would break under the stronger ones too.
+            let is_moot = !condition.is_caution() && audit.failure().is_some();
+            if is_moot || schedules.is_empty() {
+                let reason = match (is_moot, only) {
+                    (_, Some(_)) => "Only one schedule was run.",
+                    (true, _) => "A weaker condition already breaks the job.",
+                    (false, _) => why_empty(condition),
+                };
+                audit.results[index] = ConditionResult::not_tested(condition, reason);
+                continue;
+            }
+            let later: usize = Condition::ALL[index + 1..].iter().map(|it| plan(*it, &contended).len()).sum();
+            let planned = finished + (schedules.len() + later) as u64;
+            let mut tally = Tally::default();
+            for schedule in schedules {
+                (self.progress)(finished, planned);
+                finished += 1;
+                let outcome = self.decide(schedule)?;
+                if matches!(&outcome, Outcome::Passed(trial, _) if trial.notes.rival_wait == Some(Wait::Lock))
+                {
+                    contended.push(schedule);
+                }
+                tally.add(outcome, self.is_essential(schedule));
+                if tally.failure.is_some() || tally.doubts >= Tally::DOUBTS_MAX {
+                    break;
+                }
+            }
+            audit.results[index] = tally.result(condition);
+        }
+        Ok(())
+    }
+
+    fn trace(&self, schedule: Schedule) -> &'s Trace {
+        self.profile.trace(schedule.is_swapped, schedule.is_later_run).unwrap_or(&self.profile.traces[0])
+    }
+
+    /// Returns `false` for a stop before a request that a run may well lack, such as a renewal.
+    fn is_essential(&self, schedule: Schedule) -> bool {
+        schedule.stop.is_none_or(|stop| self.profile.has_written(&self.trace(schedule).exchanges[stop]))
+    }
+
+    fn decide(&mut self, schedule: Schedule) -> Result<Outcome, Error> {
+        let first = match self.attempt(schedule, Duration::ZERO)? {
+            Outcome::Failed(finding) => finding,
+            // A slow moment on the machine must not leave a doubt.
+            Outcome::Doubt(_, None) | Outcome::Unreached => match self.attempt(schedule, Duration::ZERO)? {
+                Outcome::Failed(finding) => finding,
+                other => return Ok(other),
+            },
+            other => return Ok(other),
+        };
+        let expiry = schedule.stop.filter(|_| schedule.condition == Condition::Expiry);
+        let expiry = expiry.and_then(|stop| self.trace(schedule).expiry(Some(stop)));
+        let timer = expiry
+            .as_ref()
+            .and_then(|it| self.bench.servers.gate.timers.within(it.length.unwrap_or(it.gap.length)));
+        if timer.is_some_and(|it| it > TIMER_MAX) {
+            let reason = "The data was wrong after a skipped lease, but the job sets a session timeout that may prevent that. \
+                          To test it, shorten the timeout to at most 60 s.";
+            return Ok(Outcome::Doubt(reason.to_owned(), Some(first)));
+        }
+        let short = expiry.and_then(|it| it.length).filter(|it| *it <= SHORT_LEASE);
+        let real_wait = short.or(timer).map_or(Duration::ZERO, |it| it + Duration::from_millis(500));
+        // New serial runs show whether the data depends on chance or on the time.
+        let earlier = std::mem::take(&mut self.states);
+        for _ in 0..2 {
+            let outcome = self.attempt(schedule, real_wait)?;
+            let unstable = self.profile.disagreement(&earlier, &self.states);
+            match outcome {
+                _ if !unstable.is_empty() => {
+                    let reason = format!(
+                        "Serial runs differ from earlier ones. If that is harmless, add {}.",
+                        ignore_flags(&unstable)
+                    );
+                    return Ok(Outcome::Doubt(reason, None));
+                }
+                Outcome::Failed(finding) => {
+                    return Ok(Outcome::Failed(Box::new(Finding {
+                        skips_time: finding.skips_time && short.is_none(),
+                        ..*finding
+                    })));
+                }
+                // The job's own timers protect it.
+                Outcome::Passed(..) if !real_wait.is_zero() => return Ok(outcome),
+                _ => {}
+            }
+        }
+        Ok(Outcome::Doubt(
+            "The data was wrong in one run, but not in two repetitions.".to_owned(),
+            Some(first),
+        ))
+    }
+
+    fn attempt(&mut self, schedule: Schedule, real_wait: Duration) -> Result<Outcome, Error> {
+        match self.conduct_and_judge(schedule, real_wait) {
+            Ok(outcome) => Ok(outcome),
+            Err(Abort::Fatal(error)) => Err(error),
+            Err(Abort::Limit(problem, _)) => {
+                Ok(Outcome::Doubt(format!("In the schedule {schedule}, an instance {problem}."), None))
+            }
+        }
+    }
+
+    fn conduct_and_judge(&mut self, schedule: Schedule, real_wait: Duration) -> Result<Outcome, Abort> {
+        let (profile, trace) = (self.profile, self.trace(schedule));
+        // An instance that started early would compare a stored time with a stale reading of its clock.
+        let stores_times = trace.holds.iter().any(|it| !it.volatile.is_empty() && it.to.is_some());
+        let starts_together = self.starts_together && real_wait.is_zero() && !stores_times;
+        let mut trial =
+            conduct(self.bench, (profile, trace), schedule, Manner { starts_together, real_wait })?;
+        if trial.is_none() && starts_together {
+            trial = conduct(
+                self.bench,
+                (profile, trace),
+                schedule,
+                Manner { starts_together: false, real_wait },
+            )?;
+            self.starts_together = trial.is_none();
+        }
+        let Some(trial) = trial else { return Ok(Outcome::Unreached) };
+        let has_rival_run = trial.record.of(B).first().is_some_and(|first| {
+            story::resumption(&trial.record).is_none_or(|resumed| first.granted < Some(resumed))
+        });
+        if !has_rival_run && !schedule.condition.is_caution() {
+            let reason = "B sent no request while A was paused, so something outside the servers holds it back, such as a \
+                          lock file. That would not stop a second host. Put such files in $TMPDIR.";
+            return Ok(Outcome::Doubt(reason.to_owned(), None));
+        }
+        let finding = |differences: Vec<Difference>| {
+            Box::new(Finding {
+                schedule,
+                harm: if trial.notes.is_stuck {
+                    Harm::Stuck
+                } else {
+                    differences.first().map_or(Harm::Different, |it| it.harm)
+                },
+                events: story::events(&trial.record, profile),
+                mistake: mistake::find(&trial.record, (profile, trace), schedule, &differences),
+                skips_time: schedule.condition == Condition::Expiry,
+                differences,
+            })
+        };
+        Ok(match judge(self.bench, (profile, &mut self.states), schedule, &trial)? {
+            Verdict::Serial(_) if trial.notes.is_stuck => Outcome::Failed(finding(Vec::new())),
+            Verdict::Serial(has_skip) => Outcome::Passed(Box::new(trial), has_skip),
+            _ if trial.notes.has_overrun => Outcome::Doubt(
+                "The data was wrong, but the run took so long that the lease may have expired.".to_owned(),
+                None,
+            ),
+            Verdict::Broken(differences) => Outcome::Failed(finding(differences)),
+            Verdict::Doubt(doubt, differences) => {
+                Outcome::Doubt(explain(doubt, &differences), Some(finding(differences)))
+            }
+        })
+    }
+}
+
+fn explain(doubt: Doubt, differences: &[Difference]) -> String {
+    match doubt {
+        Doubt::SkippedWork => "An instance reported success although its write had no effect, so its work is lost. Check the \
+                               result of the write, and retry or fail. If the skip is intended, add --allow skipped-work."
+            .to_owned(),
+        Doubt::Bookkeeping => format!(
+            "The data differs only in what may be a fencing token, a count of attempts or a note of the conflict. If it is, add {}.",
+            ignore_flags(differences)
+        ),
+    }
+}
+
+fn why_empty(condition: Condition) -> &'static str {
+    match condition {
+        Condition::Wait => "The rival was not seen to wait for a lock, other than a row's.",
+        Condition::Expiry => "No lease was seen.",
+        Condition::Session => "No advisory or named lock was seen.",
+        Condition::Order | Condition::Kill | Condition::LostResponse => {
+            "The job takes effect in its last request."
+        }
+    }
+}
+
+/// The outcomes of one condition's schedules.
+#[derive(Default)]
+struct Tally {
+    passes: u64,
+    unreached: u64,
+    /// The passes in which an instance skipped its work, and those in which the rival failed.
+    skips: u64,
+    failed_rivals: u64,
+    waited: Option<Duration>,
+    doubts: u64,
+    doubt: Option<(String, Option<Box<Finding>>)>,
+    failure: Option<Box<Finding>>,
+}
+
+impl Tally {
+    /// The number of undecided schedules without a run after which a condition is given up. Each may take a timeout.
+    const DOUBTS_MAX: u64 = 3;
+
+    fn add(&mut self, outcome: Outcome, is_essential: bool) {
+        match outcome {
+            Outcome::Passed(trial, has_skip) => {
+                self.passes += 1;
+                self.skips += u64::from(has_skip);
+                self.failed_rivals += u64::from(!trial.record.has_succeeded(B));
+                self.waited = self.waited.or(trial.notes.waited);
+            }
+            Outcome::Failed(finding) => self.failure = Some(finding),
+            Outcome::Doubt(reason, finding) => {
+                self.doubts += u64::from(finding.is_none());
+                self.doubt.get_or_insert((reason, finding));
+            }
+            Outcome::Unreached if is_essential => {
+                let reason = "The job's requests vary, and one of its writes was not reached again.";
+                self.doubt.get_or_insert((reason.to_owned(), None));
+            }
+            Outcome::Unreached => self.unreached += 1,
+        }
+    }
+
+    fn result(self, condition: Condition) -> ConditionResult {
+        let remarks = [
+            self.waited.map(|it| {
+                format!(
+                    "B was still waiting after {:.0} s; a longer timeout is not tested.",
+                    it.as_secs_f64()
+                )
+            }),
+            (self.skips > 0)
+                .then(|| format!("In {}, an instance skipped its work and reported success.", self.skips)),
+            (self.failed_rivals > 0).then(|| format!("In {}, B failed without damage.", self.failed_rivals)),
+            (self.unreached > 0).then(|| format!("Another {} could not be reached.", self.unreached)),
+        ];
+        let schedules = self.passes + u64::from(self.failure.is_some());
+        let (status, explanation, finding) = match (self.failure, self.doubt) {
+            (Some(finding), _) => (Status::Failed, String::new(), Some(finding)),
+            (None, Some((reason, finding))) => (Status::Inconclusive, reason, finding),
+            (None, None) if self.passes == 0 => {
+                (Status::Inconclusive, "None of its schedules could be reached.".to_owned(), None)
+            }
+            (None, None) => (Status::Passed, Vec::from_iter(remarks.into_iter().flatten()).join(" "), None),
+        };
+        ConditionResult { condition, status, explanation, schedules, finding: finding.map(|it| *it) }
+    }
+}

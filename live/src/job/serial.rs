@@ -1,0 +1,97 @@
+//! Runs instances one after the other. What they leave behind is the only specification.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use super::bench::{Bench, Program};
+use super::instance::Ending;
+use super::run::{Abort, Halt, Run, Until};
+use super::servers::Gap;
+use super::state::State;
+use super::trace::Trace;
+
+/// The requests after each of which the state is read. Of later ones, that is done only for those of a new shape.
+const OBSERVED_MAX: usize = 100;
+
+/// A serial order of instances.
+#[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) struct Order {
+    pub(super) programs: Vec<Program>,
+    /// The time that passes before the instance with this index.
+    pub(super) gap: Option<(usize, Gap)>,
+}
+
+impl Order {
+    pub(super) fn of(programs: &[Program]) -> Order {
+        Order { programs: programs.to_vec(), gap: None }
+    }
+
+    fn prefix(&self, length: usize) -> Order {
+        Order { programs: self.programs[..length].to_vec(), gap: self.gap.clone().filter(|it| it.0 < length) }
+    }
+}
+
+/// The state after each of some orders.
+pub(super) type States = BTreeMap<Order, State>;
+
+/// One instance of a serial run.
+pub(super) struct Turn {
+    pub(super) ending: Option<Ending>,
+    pub(super) output: Vec<String>,
+    pub(super) longest_sleep: Duration,
+    /// Its requests, if the run was observed.
+    pub(super) trace: Option<Trace>,
+}
+
+/// Runs an order, and adds the state after each of its instances. An observed run also swaps the copies of a service,
+/// so that what depends on the process shows as a difference.
+pub(super) fn run(
+    bench: &mut Bench<'_>,
+    order: &Order,
+    is_observed: bool,
+    states: &mut States,
+) -> Result<Vec<Turn>, Abort> {
+    let (mut run, mut turns) = (Run::new(bench, None)?, Vec::new());
+    states.insert(Order::default(), State::default());
+    for (index, &program) in order.programs.iter().enumerate() {
+        if let Some((_, gap)) = order.gap.as_ref().filter(|it| it.0 == index) {
+            run.age(gap)?;
+        }
+        run.add(program, (index + usize::from(!is_observed)) % 2);
+        let trace = is_observed.then(|| observe(&mut run, index, program)).transpose()?;
+        run.complete(&[index])?;
+        states.insert(order.prefix(index + 1), run.settled_state()?);
+        let (ending, output) = (run.ending(index).cloned(), run.output(index));
+        turns.push(Turn { ending, output, longest_sleep: run.longest_sleep, trace });
+    }
+    run.finish(0)?;
+    Ok(turns)
+}
+
+fn observe(run: &mut Run<'_, '_>, index: usize, program: Program) -> Result<Trace, Abort> {
+    let (mut observations, mut shapes) = (BTreeMap::new(), BTreeSet::new());
+    let mut state = Some(run.settled_state()?);
+    while run.advance(index, Until::Next)? == Halt::Arrived {
+        let Some((position, shape)) = run.next_request(index) else { continue };
+        let is_observed = shapes.insert(shape) || position < OBSERVED_MAX;
+        let before = match state.take() {
+            None if is_observed => run.state()?,
+            known => known.filter(|_| is_observed),
+        };
+        run.advance(index, Until::Step)?;
+        if let Some(before) = before {
+            // While a table is locked, its changes are not committed either.
+            let after = run.state()?.unwrap_or_else(|| before.clone());
+            state = Some(after.clone());
+            observations.insert(position, [before, after]);
+        }
+    }
+    let (mut exchanges, mut renumbered) = (Vec::new(), BTreeMap::new());
+    for (position, exchange) in run.exchanges(index).into_iter().enumerate() {
+        if !exchange.is_preliminary && exchange.granted.is_some() {
+            renumbered.extend(observations.remove(&position).map(|it| (exchanges.len(), it)));
+            exchanges.push(exchange);
+        }
+    }
+    Ok(Trace::new(program, exchanges, renumbered, &run.bench.mask))
+}

@@ -1,0 +1,79 @@
+//! The data of all servers, as the rows that a run has added and removed.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use super::exchange::Server;
+
+/// A table, a Redis key, or the method and path of HTTP calls.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) struct Place {
+    pub(super) server: Server,
+    pub(super) name: String,
+}
+
+/// A column and its value as text.
+pub(super) type Cell = (String, String);
+
+/// A row of a table, a string or member in Redis, or a call.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) struct Row {
+    pub(super) place: Place,
+    /// The cells that identify it. Without a primary key, these are all of them.
+    pub(super) key: Vec<Cell>,
+    pub(super) cells: Vec<Cell>,
+}
+
+impl Row {
+    pub(super) fn all_cells(&self) -> impl Iterator<Item = &Cell> {
+        self.key.iter().chain(&self.cells)
+    }
+
+    pub(super) fn value(&self, column: &str) -> Option<&str> {
+        self.all_cells().find(|it| it.0 == column).map(|it| it.1.as_str())
+    }
+
+    /// Returns the name by which `--ignore` selects one of its columns.
+    pub(super) fn name_of(&self, column: &str) -> String {
+        match (self.place.server, self.key.first()) {
+            (Server::Redis, Some((_, member))) => member.clone(),
+            (Server::Redis | Server::Http, _) => self.place.name.clone(),
+            (Server::Postgres | Server::Mysql, _) => format!("{}.{column}", self.place.name),
+        }
+    }
+}
+
+/// The number of copies of each row, less the number in the prepared data. No count is zero.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub(super) struct Rows(pub(super) BTreeMap<Row, i64>);
+
+impl Rows {
+    pub(super) fn add(&mut self, row: Row, count: i64) {
+        let sum = self.0.remove(&row).unwrap_or(0) + count;
+        self.0.extend((sum != 0).then_some((row, sum)));
+    }
+
+    pub(super) fn minus(&self, other: &Rows) -> Rows {
+        let mut difference = self.clone();
+        other.0.iter().for_each(|(row, count)| difference.add(row.clone(), -count));
+        difference
+    }
+
+    pub(super) fn added(&self) -> impl Iterator<Item = &Row> {
+        self.0.iter().filter(|it| *it.1 > 0).map(|it| it.0)
+    }
+
+    pub(super) fn removed(&self) -> impl Iterator<Item = &Row> {
+        self.0.iter().filter(|it| *it.1 < 0).map(|it| it.0)
+    }
+}
+
+/// Everything that the servers hold at one moment.
+#[derive(Clone, Debug, Default)]
+pub(super) struct State {
+    pub(super) rows: Rows,
+    /// The remaining time of each Redis key that expires.
+    pub(super) lifetimes: BTreeMap<String, Duration>,
+    /// The advisory and named locks, each with the peer port of its session.
+    pub(super) session_locks: Vec<(String, u16)>,
+}

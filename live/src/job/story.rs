@@ -1,0 +1,157 @@
+//! Turns the record of a run into the few steps that a reader needs.
+
+use std::time::{Duration, Instant};
+
+use fencepost_scenarios::internal::job::{Event, EventKind};
+use fencepost_scenarios::quantity::written_duration;
+
+use super::exchange::Exchange;
+use super::instance::Ending;
+use super::profile::Profile;
+use super::run::{Fault, Record};
+use super::trial::A;
+
+/// The steps that are kept on each side of a fault, a lock or an exit, if a story is long.
+const CONTEXT: usize = 3;
+const STEPS_MAX: usize = 28;
+
+/// Returns the time at which A went on after its pause.
+pub(super) fn resumption(record: &Record) -> Option<Instant> {
+    record.faults.iter().find(|it| matches!(it.1, Fault::Resume)).map(|it| it.0)
+}
+
+fn event(instance: usize, action: String, result: String, kind: EventKind) -> Event {
+    Event { time: Duration::ZERO, instance, action, result, kind }
+}
+
+fn request(exchange: &Exchange, profile: &Profile) -> Event {
+    let kind = match exchange {
+        it if profile.acquires.has_succeeded(it) => EventKind::Acquire,
+        it if profile.has_written(it) => EventKind::Write,
+        it if profile.releases.has_succeeded(it) => EventKind::Release,
+        _ => EventKind::Request,
+    };
+    let lost = if exchange.is_doomed { " (this response is lost)" } else { "" };
+    event(exchange.instance, exchange.text.clone(), format!("{}{lost}", exchange.response), kind)
+}
+
+/// Returns the requests of an instance that runs alone.
+pub(super) fn alone(exchanges: &[Exchange], profile: &Profile) -> Vec<Event> {
+    shortened(timed(exchanges.iter().filter_map(|it| Some((it.granted?, request(it, profile)))).collect()))
+}
+
+pub(super) fn events(record: &Record, profile: &Profile) -> Vec<Event> {
+    let mut events = Vec::new();
+    for (index, exchange) in record.exchanges.iter().enumerate() {
+        let Some(granted) = exchange.granted else { continue };
+        let step = request(exchange, profile);
+        // A request that has waited for the other instance takes effect at its end.
+        let next = record.exchanges.get(index + 1).filter(|it| it.instance != exchange.instance);
+        let has_waited = next.is_some_and(|next| exchange.ended.is_none() || next.granted < exchange.ended);
+        if has_waited {
+            events.push((
+                granted,
+                Event { result: "waits".to_owned(), kind: EventKind::Request, ..step.clone() },
+            ));
+        }
+        events.extend(if has_waited { exchange.ended } else { Some(granted) }.map(|time| (time, step)));
+    }
+    for (time, fault) in &record.faults {
+        let (action, kind) = match fault {
+            Fault::Pause(request) => (format!("pauses before {request}"), EventKind::Fault),
+            Fault::Expiry(Some(length)) => (
+                format!(
+                    "stays paused until its lease of {} expires",
+                    written_duration(length.as_nanos() as i64)
+                ),
+                EventKind::Loss,
+            ),
+            Fault::Expiry(None) => ("stays paused for hours".to_owned(), EventKind::Loss),
+            Fault::SessionEnd => ("loses the session that holds its lock".to_owned(), EventKind::Loss),
+            Fault::Resume => ("resumes".to_owned(), EventKind::Fault),
+        };
+        events.push((*time, event(A, action, String::new(), kind)));
+    }
+    for (instance, (ending, time)) in
+        record.instances.iter().enumerate().filter_map(|(index, it)| Some((index, it.1.as_ref()?)))
+    {
+        let action = if *ending == Ending::Killed && instance != A {
+            "is still waiting".to_owned()
+        } else {
+            ending.describe()
+        };
+        events.push((*time, event(instance, action, String::new(), EventKind::Exit)));
+    }
+    events.sort_by_key(|it| it.0);
+    shortened(folded(timed(events), record))
+}
+
+fn timed(events: Vec<(Instant, Event)>) -> Vec<Event> {
+    let start = events.first().map(|it| it.0);
+    events
+        .into_iter()
+        .map(|(time, event)| Event { time: start.map(|it| time - it).unwrap_or_default(), ..event })
+        .collect()
+}
+
+/// Shows the attempts of an instance that polls only once.
+fn folded(events: Vec<Event>, record: &Record) -> Vec<Event> {
+    let attempt = |event: &Event| {
+        let exchange = record
+            .exchanges
+            .iter()
+            .find(|it| it.text == event.action)
+            .filter(|_| event.kind == EventKind::Request);
+        exchange.map(|it| (event.instance, &it.attempt))
+    };
+    let mut kept = Vec::<(Event, usize)>::new();
+    for event in events {
+        match kept.last_mut().filter(|last| attempt(&event).is_some() && attempt(&last.0) == attempt(&event))
+        {
+            Some((_, count)) => *count += 1,
+            None => kept.push((event, 1)),
+        }
+    }
+    let counted = |(event, count): (Event, usize)| match count {
+        1 => event,
+        _ => Event { result: format!("{} ({count} times)", event.result), ..event },
+    };
+    kept.into_iter().map(counted).collect()
+}
+
+fn shortened(events: Vec<Event>) -> Vec<Event> {
+    if events.len() <= STEPS_MAX {
+        return events;
+    }
+    let is_landmark = |index: &usize| {
+        let is_turn = events.get(index + 1).is_none_or(|next| next.instance != events[*index].instance);
+        *index == 0
+            || is_turn
+            || matches!(events[*index].kind, EventKind::Fault | EventKind::Loss | EventKind::Exit)
+    };
+    let landmarks = Vec::from_iter((0..events.len()).filter(is_landmark));
+    let near = (0..events.len()).filter(|index| landmarks.iter().any(|it| it.abs_diff(*index) <= CONTEXT));
+    // In lockstep, every step is a turn.
+    let near = Vec::from_iter(near);
+    let kept = near
+        .iter()
+        .enumerate()
+        .filter(|(rank, _)| *rank < STEPS_MAX || rank + CONTEXT >= near.len())
+        .map(|it| *it.1);
+    let (mut story, mut next) = (Vec::new(), 0);
+    for index in kept {
+        if index > next + 1 {
+            let action = format!("({} more steps)", index - next);
+            story.push(Event {
+                action,
+                result: String::new(),
+                kind: EventKind::Omission,
+                ..events[next].clone()
+            });
+            next = index;
+        }
+        story.extend(events[next..=index].iter().cloned());
+        next = index + 1;
+    }
+    story
+}

@@ -1,0 +1,163 @@
+//! The statements with which the audit manages a job's MySQL database.
+
+use std::path::Path;
+
+use super::{Answer, Dialect, QUERY_TIMEOUT, Refusal, Wait};
+use crate::job::mask::SERIAL_IDS;
+use crate::process::{Error, Result};
+use crate::server::Cluster;
+use crate::wire::mysql::{Client, DATABASE, Failure};
+use crate::wire::sql::script;
+
+/// These override any global value that the job sets.
+const SESSION: &str = "SET GLOBAL time_zone = '+00:00'; SET autocommit = 1, transaction_isolation = 'READ-COMMITTED', \
+    foreign_key_checks = 0, innodb_lock_wait_timeout = 1, lock_wait_timeout = 1, wait_timeout = 28800, \
+    time_zone = '+00:00', sql_mode = 'NO_AUTO_VALUE_ON_ZERO', max_execution_time = 0, max_sort_length = 65535";
+
+const COLUMNS: &str = "
+    SELECT CONCAT('`', REPLACE(c.table_name, '`', '``'), '`'), c.table_name, c.column_name, c.column_key = 'PRI',
+        c.extra LIKE '%auto_increment%'
+    FROM information_schema.columns c JOIN information_schema.tables t USING (table_schema, table_name)
+    WHERE c.table_schema = DATABASE() AND t.table_type = 'BASE TABLE' AND c.generation_expression = ''
+    ORDER BY c.table_name, c.ordinal_position";
+
+const FINGERPRINT: &str = "
+    SELECT CONCAT_WS(' ', table_name, column_name, column_type, is_nullable) FROM information_schema.columns
+        WHERE table_schema = DATABASE()
+    UNION ALL SELECT CONCAT(table_name, index_name) FROM information_schema.statistics WHERE table_schema = DATABASE()
+    UNION ALL SELECT trigger_name FROM information_schema.triggers WHERE trigger_schema = DATABASE()
+    UNION ALL SELECT routine_name FROM information_schema.routines WHERE routine_schema = DATABASE() ORDER BY 1";
+
+const SESSION_LOCKS: &str = "
+    SELECT CONCAT('named lock ', l.object_name), SUBSTRING_INDEX(p.host, ':', -1)
+    FROM performance_schema.metadata_locks l JOIN performance_schema.threads t ON t.thread_id = l.owner_thread_id
+    JOIN performance_schema.processlist p ON p.id = t.processlist_id
+    WHERE l.lock_status = 'GRANTED' AND l.object_type = 'USER LEVEL LOCK'";
+
+pub(in crate::job) struct Mysql {
+    port: u16,
+    user: &'static str,
+    client: Client,
+}
+
+fn connect(port: u16, user: &str) -> Answer<Client> {
+    let client = Client::connect(port, user).ok_or(Failure::Broken)?;
+    client.stream.set_read_timeout(Some(QUERY_TIMEOUT)).map_err(|_| Failure::Broken)?;
+    Ok(client)
+}
+
+impl From<Failure> for Refusal {
+    fn from(failure: Failure) -> Refusal {
+        match failure {
+            Failure::Refused(1205, _) => Refusal::Locked,
+            Failure::Refused(_, message) => Refusal::Other(message),
+            Failure::Broken => Refusal::Other("the connection to MySQL has failed".to_owned()),
+        }
+    }
+}
+
+impl Mysql {
+    pub(in crate::job) fn new(port: u16, user: &'static str) -> Answer<Mysql> {
+        let mut client = connect(port, user)?;
+        client.query(SESSION)?;
+        Ok(Mysql { port, user, client })
+    }
+}
+
+impl Dialect for Mysql {
+    fn query(&mut self, sql: &str) -> Answer<Vec<Vec<String>>> {
+        Ok(self.client.query(sql)?.rows)
+    }
+
+    fn recreate(&mut self) -> Answer<()> {
+        self.query(&format!("DROP DATABASE {DATABASE}; CREATE DATABASE {DATABASE}"))?;
+        *self = Mysql::new(self.port, self.user)?;
+        Ok(())
+    }
+
+    fn load(&mut self, _: &Cluster, path: &Path, text: &str) -> Result<()> {
+        let mut client = connect(self.port, self.user)?;
+        for (line, statement) in script(text) {
+            if let Err(Refusal::Other(message)) = client.query(statement).map_err(Refusal::from) {
+                let path = path.display();
+                return Err(Error::Unsupported(format!(
+                    "{path}:{line}: {message}\nMySQL has not loaded {path}"
+                )));
+            }
+        }
+        // `USE` would put the tables where the job does not look, and where nothing resets them.
+        match client.query("SELECT DATABASE()").map_err(Refusal::from)?.rows.concat().concat() {
+            name if name == DATABASE => Ok(()),
+            name => Err(Error::Unsupported(format!(
+                "{}: the file selects the database {name}\nremove its CREATE DATABASE and USE statements",
+                path.display()
+            ))),
+        }
+    }
+
+    fn columns(&mut self) -> Answer<Vec<Vec<String>>> {
+        self.query(COLUMNS)
+    }
+
+    fn fingerprint(&mut self) -> Answer<String> {
+        Ok(self.query(FINGERPRINT)?.concat().join(","))
+    }
+
+    /// A counter never goes below the largest ID, so 1 resets a column that is too small for the usual range.
+    fn sequence_resets(&mut self) -> Answer<Vec<String>> {
+        let statements = self.query(&format!(
+            "SELECT CONCAT('ALTER TABLE `', REPLACE(table_name, '`', '``'), '` AUTO_INCREMENT = ',
+                IF(data_type IN ('tinyint', 'smallint'), 1, {}))
+            FROM information_schema.columns WHERE table_schema = DATABASE() AND extra LIKE '%auto_increment%'",
+            SERIAL_IDS.start
+        ))?;
+        Ok(statements.concat())
+    }
+
+    fn defaults(&mut self) -> Answer<String> {
+        Ok(self.query("SELECT CONCAT('wait_timeout = ', @@GLOBAL.wait_timeout)")?.concat().concat())
+    }
+
+    fn session_locks(&mut self) -> Answer<Vec<Vec<String>>> {
+        self.query(SESSION_LOCKS)
+    }
+
+    fn wait_of(&mut self, port: u16) -> Answer<Option<Wait>> {
+        let state = self.query(&format!(
+            "SELECT p.state FROM performance_schema.processlist p
+            JOIN performance_schema.threads t ON t.processlist_id = p.id
+            WHERE p.host LIKE '%:{port}' AND (p.state LIKE '% lock' AND p.state <> 'System lock'
+                OR t.thread_id IN (SELECT requesting_thread_id FROM performance_schema.data_lock_waits))"
+        ))?;
+        Ok(state.concat().first().map(|it| if it == "User lock" { Wait::Lock } else { Wait::Row }))
+    }
+
+    fn end_sessions(&mut self, port: Option<u16>) -> Answer<bool> {
+        let port = port.map_or("%".to_owned(), |it| it.to_string());
+        let sessions = format!(
+            "FROM performance_schema.processlist WHERE host LIKE '%:{port}' AND id <> CONNECTION_ID()"
+        );
+        let ids = self.query(&format!("SELECT id {sessions}"))?.concat();
+        for id in &ids {
+            // It fails if the session has ended by itself.
+            let _ = self.query(&format!("KILL {id}"));
+        }
+        Ok(ids.is_empty())
+    }
+
+    fn quote(&self, column: &str) -> String {
+        format!("`{}`", column.replace('`', "``"))
+    }
+
+    fn text(&self, column: &str) -> String {
+        format!("CAST({} AS BINARY)", self.quote(column))
+    }
+
+    fn literal(&self, value: &str) -> String {
+        format!("'{}'", value.replace('\\', "\\\\").replace('\'', "''"))
+    }
+
+    fn overriding(&self) -> &'static str {
+        ""
+    }
+}

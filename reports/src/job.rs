@@ -1,0 +1,279 @@
+//! The report card of a team's own job, in every format.
+
+mod json;
+mod timeline;
+mod wording;
+
+use fencepost_checker::history::FenceMode;
+use fencepost_scenarios::Exit;
+use fencepost_scenarios::audit::Status;
+use fencepost_scenarios::internal::job::{
+    ConditionResult, Difference, Event, EventKind, Finding, Harm, JobAudit,
+};
+use fencepost_scenarios::storage::Storage;
+use quick_junit::SerializeError;
+
+use crate::audit::{CheckOutcome, one_line};
+use crate::document::{Block, CheckRow, Problem, Section, TestStatus, TestSuite};
+use crate::page::parts::{Headline, document};
+use crate::recipe::Recipe;
+use crate::render;
+use crate::signal::Label;
+use wording::Conclusion;
+
+const DIFFERENCES_SHOWN: usize = 6;
+const JUNIT_WIDTH: usize = 120;
+
+/// An audit, and the command that ran it.
+pub struct JobCard<'a> {
+    /// The results.
+    pub audit: &'a JobAudit,
+    /// The command line without its outputs and its schedule.
+    pub command: String,
+}
+
+impl JobCard<'_> {
+    /// Renders the conclusion, the run that shows it, and one line for each condition. `is_verbose` adds the runs
+    /// behind cautions, all steps of a recipe, and the requests of a lone instance.
+    pub fn text(&self, is_verbose: bool, width: usize, colour: bool) -> String {
+        render::terminal::render(&[self.opening(), self.body(is_verbose)].concat(), width, colour)
+    }
+
+    /// Renders GitHub-flavoured Markdown.
+    pub fn markdown(&self) -> String {
+        render::markdown::render(&[self.opening(), self.body(true)].concat(), 2)
+    }
+
+    /// Renders a self-contained HTML page.
+    pub fn page(&self) -> String {
+        let Conclusion { signal, answer, reason, advice } = Conclusion::of(self.audit);
+        let headline = Headline {
+            kind: "Audit".to_owned(),
+            title: self.subject(),
+            question: "Do two instances of this job leave the data as if they had run one after the other?"
+                .to_owned(),
+            signal,
+            answer,
+            reason: format!("{reason} {advice}"),
+            notes: Vec::new(),
+        };
+        document(self.title(), headline, &self.body(true))
+    }
+
+    /// Renders JUnit XML, with one test case for each condition.
+    ///
+    /// # Errors
+    /// Fails if serialization does.
+    pub fn junit(&self) -> Result<String, SerializeError> {
+        let (audit, conclusion) = (self.audit, Conclusion::of(self.audit).text());
+        let mut suite = TestSuite { class: format!("audit.{}", self.name()), ..TestSuite::new(self.title()) };
+        for result in &audit.results {
+            let (outcome, summary) = (self.outcome(result), wording::summary(result));
+            let status = match (audit.exit_of(result), &result.finding) {
+                (Exit::Safety, Some(finding)) => {
+                    let details = render::terminal::render(&self.finding(finding, true), JUNIT_WIDTH, false);
+                    TestStatus::Failed(Problem::new("safety", summary, Some(details)))
+                }
+                (Exit::Inconclusive, _) => TestStatus::error("inconclusive", &summary),
+                _ if outcome == CheckOutcome::Passed => TestStatus::PASSED,
+                _ => TestStatus::skipped(format!("{}: {summary}", outcome.label().text)),
+            };
+            suite.add(result.condition.name(), status);
+        }
+        // An exit status that no single condition explains needs a case of its own.
+        if audit.exit() != Exit::AsExpected
+            && audit.results.iter().all(|it| audit.exit_of(it) != audit.exit())
+        {
+            suite.add("tests the job", TestStatus::error("inconclusive", &conclusion));
+        }
+        suite.properties = vec![("conclusion", conclusion)];
+        render::junit::render("audit", vec![suite])
+    }
+
+    fn name(&self) -> String {
+        let job = &self.audit.job;
+        let request = job.request.as_ref().map(|it| format!(" ({} {})", it.method, it.path));
+        one_line(&format!("{}{}", job.command, request.unwrap_or_default()))
+    }
+
+    fn subject(&self) -> String {
+        let job = &self.audit.job;
+        let rival =
+            job.rival.clone().or(job.rival_request.as_ref().map(|it| format!("{} {}", it.method, it.path)));
+        let rival = rival.map(|it| format!(" against {}", one_line(&it))).unwrap_or_default();
+        let servers = self.audit.servers.join(" and ");
+        format!("{}{rival}{}{servers}", self.name(), if servers.is_empty() { "" } else { " on " })
+    }
+
+    fn title(&self) -> String {
+        format!("Audit of {}", self.subject())
+    }
+
+    fn outcome(&self, result: &ConditionResult) -> CheckOutcome {
+        match result.status {
+            Status::Passed => CheckOutcome::Passed,
+            Status::Failed if self.audit.exit_of(result) == Exit::Safety => CheckOutcome::Defect,
+            Status::Failed if result.condition.is_caution() => CheckOutcome::Caution,
+            Status::Failed => CheckOutcome::Allowed,
+            Status::NotTested => CheckOutcome::NotTested,
+            _ => CheckOutcome::Inconclusive,
+        }
+    }
+
+    fn opening(&self) -> Vec<Block> {
+        let Conclusion { signal, answer, reason, advice } = Conclusion::of(self.audit);
+        let mut blocks = vec![Block::Title(self.title()), Block::led(Label::new(answer, signal), "")];
+        blocks.extend([reason, advice].into_iter().filter(|it| !it.is_empty()).map(Block::text));
+        blocks
+    }
+
+    fn body(&self, is_verbose: bool) -> Vec<Block> {
+        let audit = self.audit;
+        if let Some(obstacle) = &audit.obstacle {
+            let differences = differences(&obstacle.differences, "in the first run");
+            let output =
+                Block::code("text", Vec::from_iter(obstacle.output.iter().map(|it| one_line(it))).join("\n"));
+            let sections = [
+                (!obstacle.differences.is_empty())
+                    .then(|| Block::section("What differs in the second run", vec![differences])),
+                (!obstacle.output.is_empty()).then(|| Block::section("The end of its output", vec![output])),
+            ];
+            return sections.into_iter().flatten().collect();
+        }
+        let decisive = wording::decisive(audit);
+        let mut blocks = Vec::from_iter(
+            decisive.iter().flat_map(|it| &it.finding).flat_map(|it| self.finding(it, is_verbose)),
+        );
+        blocks.extend([Block::Gap, self.conditions(), Block::Gap, Block::text(wording::coverage(audit))]);
+        blocks.extend(audit.notes.iter().map(|it| Block::led("Note:", one_line(it))));
+        let others = audit
+            .results
+            .iter()
+            .filter(|it| decisive.is_none_or(|decisive| decisive.condition != it.condition));
+        let others = Vec::from_iter(others.filter_map(|it| Some((it, it.finding.as_ref()?))));
+        if !is_verbose {
+            blocks.extend(
+                (!others.is_empty())
+                    .then(|| Block::Note("Add --verbose for the run behind each caution.".to_owned())),
+            );
+            return blocks;
+        }
+        for (result, finding) in others {
+            let title = format!("{}: {}", result.condition.name(), wording::headline(finding));
+            let advice = finding.mistake.as_ref().map(|it| Block::text(wording::mistake(it).join(" ")));
+            blocks.push(Block::details(
+                title,
+                "",
+                advice.into_iter().chain(self.finding(finding, false)).collect(),
+            ));
+        }
+        blocks.extend(
+            (!audit.trace.is_empty())
+                .then(|| Block::details("The requests of a lone instance", "", vec![steps(&audit.trace)])),
+        );
+        blocks
+    }
+
+    fn conditions(&self) -> Block {
+        let row = |it: &ConditionResult| CheckRow {
+            result: self.outcome(it).label(),
+            name: it.condition.name(),
+            text: wording::summary(it),
+            is_long: false,
+            has_section: false,
+        };
+        let is_caution = |it: &&ConditionResult| {
+            it.condition.is_caution() && !self.audit.job.required.contains(&it.condition)
+        };
+        let (cautions, decisive): (Vec<_>, Vec<_>) = self.audit.results.iter().partition(is_caution);
+        let groups = [
+            ("Conditions, from the weakest (a failure exits with 1)", decisive),
+            ("Cautions (exit 0 without --require)", cautions),
+        ];
+        Block::Checks(
+            groups
+                .into_iter()
+                .filter(|it| !it.1.is_empty())
+                .map(|(title, all)| (title, all.into_iter().map(row).collect()))
+                .collect(),
+        )
+    }
+
+    fn rerun(&self, finding: &Finding) -> String {
+        format!("{} --schedule {}", self.command, finding.schedule)
+    }
+
+    /// Returns the story of a run, its differences, the recipe, and the command that repeats it.
+    fn finding(&self, finding: &Finding, has_full_recipe: bool) -> Vec<Block> {
+        let cast = match (self.audit.job.has_rival(), finding.schedule.is_swapped) {
+            (false, _) => "A and B are two instances of the job.",
+            (true, false) => "A is the job, and B the rival.",
+            (true, true) => "A is the rival, and B the job.",
+        };
+        let remarks = [
+            Some(cast),
+            finding.events.iter().any(|it| it.instance == 2).then_some("B2 is a second run of B."),
+            finding.schedule.is_later_run.then_some("The job has already run once."),
+            finding.skips_time.then_some("The audit skips the time of the pause."),
+        ];
+        let story = vec![
+            Block::text(Vec::from_iter(remarks.into_iter().flatten()).join(" ")),
+            Block::Figure(timeline::draw(&finding.events)),
+            steps(&finding.events),
+        ];
+        let mut blocks = vec![Block::section("What happened", story)];
+        if !finding.differences.is_empty() {
+            blocks.push(Block::section(
+                "What differs",
+                vec![differences(&finding.differences, "in a serial run")],
+            ));
+        }
+        if let Some(recipe) =
+            recipe(finding).filter(|_| has_full_recipe || !finding.schedule.condition.is_caution())
+        {
+            let code =
+                recipe.steps.iter().rev().find_map(|it| it.code).map(|it| Block::code(it.language, it.text));
+            let rest = Block::Note("For all of its steps, add --verbose or --report FILE.html.".to_owned());
+            let short = [Block::text(recipe.change)].into_iter().chain(code).chain([rest]).collect();
+            let title = format!("Recipe: {}{}", recipe.title[..1].to_lowercase(), &recipe.title[1..]);
+            blocks.push(Block::Section(Section::new(
+                title,
+                if has_full_recipe { recipe.document() } else { short },
+            )));
+        }
+        blocks.push(Block::section("To run this schedule again", vec![Block::Command(self.rerun(finding))]));
+        blocks
+    }
+}
+
+/// Returns the recipe for the storage in which the damage is.
+fn recipe(finding: &Finding) -> Option<Recipe> {
+    let call = finding.differences.iter().find(|it| it.storage == Storage::Http && it.harm == Harm::Doubled);
+    let Difference { storage, harm, .. } =
+        call.or(finding.differences.first()).filter(|_| finding.harm != Harm::Stuck)?;
+    Recipe::fence(*storage, if *harm == Harm::Doubled { FenceMode::Idempotency } else { FenceMode::Cas })
+}
+
+fn differences(differences: &[Difference], other: &str) -> Block {
+    let shown = differences.iter().take(DIFFERENCES_SHOWN).map(|it| wording::difference(it, other));
+    let rest = differences.len().saturating_sub(DIFFERENCES_SHOWN);
+    Block::bullets(shown.chain((rest > 0).then(|| format!("And {rest} more."))))
+}
+
+fn actor(event: &Event) -> &'static str {
+    ["A", "B", "B2"].get(event.instance).filter(|_| event.kind != EventKind::Omission).unwrap_or(&"")
+}
+
+fn steps(events: &[Event]) -> Block {
+    let cells = |it: &Event| {
+        let meaning = match it.kind {
+            EventKind::Acquire => "; takes the lock",
+            EventKind::Release => "; releases the lock",
+            _ => "",
+        };
+        let (time, result) =
+            (format!("{:.3} s", it.time.as_secs_f64()), format!("{}{meaning}", one_line(&it.result)));
+        [time, actor(it).to_owned(), one_line(&it.action), result]
+    };
+    Block::Steps(events.iter().map(cells).collect())
+}

@@ -1,0 +1,83 @@
+//! A job's audit as JSON. `docs/job-audit.schema.json` describes the fields, which are added, never renamed or reused.
+
+use fencepost_scenarios::internal::job::{ConditionResult, Difference, Event, Finding, Harm, Obstacle};
+use serde_json::{Value, json};
+
+use super::wording::{self, Conclusion};
+use super::{JobCard, actor, recipe};
+
+impl JobCard<'_> {
+    /// Renders JSON.
+    pub fn json(&self) -> String {
+        let audit = self.audit;
+        let obstacle = |it: &Obstacle| json!({ "problem": it.problem, "advice": it.advice, "differences": differences(&it.differences), "output": it.output });
+        let document = json!({
+            "schema": "fencepost.job-audit/1",
+            "version": env!("CARGO_PKG_VERSION"),
+            "exit_code": audit.exit().code(),
+            "interrupted": audit.interrupted,
+            "conclusion": Conclusion::of(audit).text(),
+            "job": audit.job.command,
+            "servers": audit.servers,
+            "not_tested": audit.obstacle.as_ref().map(obstacle),
+            "checks": Value::from_iter(audit.results.iter().map(|it| self.check(it))),
+            "trace": steps(&audit.trace),
+            "requests": audit.requests.0,
+            "requests_sampled": audit.requests.1,
+            "compared": audit.compared,
+            "not_compared": audit.excluded,
+            "notes": audit.notes,
+        });
+        format!("{document:#}\n")
+    }
+
+    fn check(&self, result: &ConditionResult) -> Value {
+        let (job, condition) = (&self.audit.job, result.condition);
+        let finding = |it: &Finding| {
+            json!({
+                "schedule": it.schedule.to_string(),
+                "rerun": self.rerun(it),
+                "harm": match it.harm {
+                    Harm::Doubled => "doubled",
+                    Harm::Lost => "lost",
+                    Harm::Different => "different",
+                    Harm::Stuck => "stuck",
+                },
+                "mistake": it.mistake.as_ref().map(wording::mistake_name),
+                "recipe": recipe(it).map(|it| it.title),
+                "skips_time": it.skips_time,
+                "differences": differences(&it.differences),
+                "evidence": steps(&it.events),
+            })
+        };
+        json!({
+            "name": condition.name(),
+            "severity": if condition.is_caution() && !job.required.contains(&condition) { "caution" } else { "safety" },
+            "status": self.outcome(result).status_name(),
+            "allowed": job.allowed.contains(&condition),
+            "explanation": wording::summary(result),
+            "schedules": result.schedules,
+            "finding": result.finding.as_ref().map(finding),
+        })
+    }
+}
+
+fn differences(differences: &[Difference]) -> Value {
+    let difference = |it: &Difference| {
+        json!({
+            "storage": it.storage.name(),
+            "place": it.place,
+            "name": it.name,
+            "row": it.row,
+            "is_count": it.is_count,
+            "actual": it.actual,
+            "expected": it.expected,
+        })
+    };
+    differences.iter().map(difference).collect()
+}
+
+fn steps(events: &[Event]) -> Value {
+    let step = |it: &Event| json!({ "time_ns": it.time.as_nanos() as u64, "actor": actor(it), "action": it.action, "result": it.result });
+    events.iter().map(step).collect()
+}

@@ -1,0 +1,68 @@
+//! Draws a run with one column for each instance. Time runs downwards, and a bar shows who believes to hold the lock.
+
+use std::fmt::Write;
+
+use fencepost_scenarios::internal::job::{Event, EventKind};
+
+use super::actor;
+use crate::audit::one_line;
+use crate::numbers::shortened;
+use crate::page::picture::escaped;
+
+const ROW: usize = 22;
+const WIDTH: usize = 1_140;
+/// The width of a character of the labels.
+const CHARACTER: usize = 7;
+
+pub(super) fn draw(events: &[Event]) -> String {
+    let lanes = events.iter().map(|it| it.instance + 1).max().unwrap_or(1).max(2);
+    let (column, height) = (WIDTH / lanes, (events.len() + 2) * ROW);
+    let (x, y) = (|instance: usize| instance * column + 14, |row: usize| (row + 2) * ROW - 6);
+    let mut svg = format!(
+        "<figure><div class=\"scroll\" tabindex=\"0\" role=\"region\" aria-label=\"The timeline\"><svg class=\"turns\" \
+         width=\"{WIDTH}\" height=\"{height}\" viewBox=\"0 0 {WIDTH} {height}\" role=\"img\" \
+         aria-label=\"The steps of each instance, as in the table below\">\n"
+    );
+    for instance in 0..lanes {
+        let (x, own) = (x(instance), || events.iter().enumerate().filter(|it| it.1.instance == instance));
+        let name = own().map(|it| actor(it.1)).find(|it| !it.is_empty()).unwrap_or_default();
+        let _ = write!(svg, "<text class=\"name\" x=\"{x}\" y=\"14\">{name}</text>");
+        let _ = writeln!(svg, "<line x1=\"{x}\" x2=\"{x}\" y1=\"20\" y2=\"{height}\"/>");
+        let mut hold = None;
+        for (row, event) in own() {
+            let next = match event.kind {
+                EventKind::Acquire => Some("held"),
+                EventKind::Loss => hold.map(|_| "stale"),
+                EventKind::Release | EventKind::Exit => None,
+                _ => continue,
+            };
+            if let Some((from, class)) = std::mem::replace(&mut hold, next.map(|it| (row, it))) {
+                let (left, top, length) = (x - 7, y(from), (row - from) * ROW);
+                let _ = writeln!(
+                    svg,
+                    "<rect class=\"{class}\" x=\"{left}\" y=\"{top}\" width=\"14\" height=\"{length}\"/>"
+                );
+            }
+        }
+    }
+    for (row, event) in events.iter().enumerate() {
+        let class = match event.kind {
+            EventKind::Write => "write",
+            EventKind::Fault | EventKind::Loss => "fault",
+            _ => "step",
+        };
+        let (x, y, room) = (x(event.instance), y(row), (column - 40) / CHARACTER);
+        let (action, result) = (one_line(&event.action), one_line(&event.result));
+        let result =
+            if result.is_empty() { result } else { format!(" → {}", shortened(&result, room / 3)) };
+        let label = escaped(&(shortened(&action, room - result.chars().count()) + &result));
+        let _ = writeln!(
+            svg,
+            "<g class=\"{class}\"><circle cx=\"{x}\" cy=\"{y}\" r=\"4\"/><text x=\"{}\" y=\"{}\">{label}</text></g>",
+            x + 14,
+            y + 4
+        );
+    }
+    svg + "</svg></div><figcaption>Time runs downwards. Blue: the instance holds its lock. Amber: it has lost the lock. \
+           Red: a write. Purple: a pause or a fault.</figcaption></figure>"
+}

@@ -1,0 +1,285 @@
+//! The sentences of a job's report card.
+
+use fencepost_scenarios::Exit;
+use fencepost_scenarios::audit::Status;
+use fencepost_scenarios::internal::job::{
+    Condition, ConditionResult, Difference, Finding, Harm, JobAudit, Mistake,
+};
+use fencepost_scenarios::storage::Storage;
+
+use crate::audit::one_line;
+use crate::numbers::{counted, shortened};
+use crate::signal::Signal;
+
+/// The characters shown of one value, and the names shown of one list.
+const VALUE_WIDTH: usize = 160;
+const NAMES_SHOWN: usize = 6;
+
+/// The first lines of a report: what is wrong, why, and what to change.
+pub(super) struct Conclusion {
+    pub(super) signal: Signal,
+    pub(super) answer: String,
+    pub(super) reason: String,
+    pub(super) advice: String,
+}
+
+/// Returns the result that decides the exit status, or the only one that was asked for.
+pub(super) fn decisive(audit: &JobAudit) -> Option<&ConditionResult> {
+    let doubtful = || audit.results.iter().find(|it| audit.exit_of(it) == Exit::Inconclusive);
+    let only =
+        || audit.results.iter().find(|it| audit.only.is_some_and(|only| only.condition == it.condition));
+    audit.failure().or_else(doubtful).or_else(only)
+}
+
+impl Conclusion {
+    pub(super) fn of(audit: &JobAudit) -> Conclusion {
+        let new = |signal, answer: &str, reason: &str, advice: &str| Conclusion {
+            signal,
+            answer: answer.to_owned(),
+            reason: one_line(reason),
+            advice: one_line(advice),
+        };
+        if let Some(obstacle) = &audit.obstacle {
+            return new(Signal::Unknown, "Not tested.", &obstacle.problem, &obstacle.advice);
+        }
+        match decisive(audit) {
+            Some(result @ ConditionResult { status: Status::Failed, finding: Some(finding), .. }) => {
+                let signal = if audit.exit_of(result) == Exit::Safety { Signal::Fail } else { Signal::Warn };
+                let damage = finding
+                    .differences
+                    .first()
+                    .map(|it| difference(it, "in a serial run"))
+                    .unwrap_or_default();
+                let [cause, change] = finding.mistake.as_ref().map(mistake).unwrap_or_else(|| {
+                    [String::new(), "Make the storage reject the write, as in the recipe below.".to_owned()]
+                });
+                new(
+                    signal,
+                    &headline(finding),
+                    &format!("{damage} {cause}"),
+                    if damage.is_empty() { "" } else { &change },
+                )
+            }
+            _ if audit.interrupted => {
+                new(Signal::Unknown, "Interrupted.", "No failure was found before the interruption.", "")
+            }
+            Some(result) if result.status != Status::Passed => {
+                let answer =
+                    format!("Inconclusive: the job may be unsafe {}.", circumstance(result.condition));
+                new(Signal::Unknown, &answer, &result.explanation, "")
+            }
+            Some(_) => new(
+                Signal::Pass,
+                "This schedule left the data as a serial run does.",
+                "No other was tried.",
+                "",
+            ),
+            None => Conclusion::without_defect(audit),
+        }
+    }
+
+    fn without_defect(audit: &JobAudit) -> Conclusion {
+        let with = |status, is_caution: bool| {
+            let all = audit
+                .results
+                .iter()
+                .filter(move |it| it.status == status && it.condition.is_caution() == is_caution);
+            Vec::from_iter(all)
+        };
+        let schedules = counted(with(Status::Passed, false).iter().map(|it| it.schedules).sum(), "schedule");
+        let first =
+            |results: Vec<&ConditionResult>| results.first().and_then(|it| it.finding.as_ref()).map(headline);
+        let reason =
+            format!("In {schedules}, two instances left the data as if they had run one after the other.");
+        let (signal, answer, advice) =
+            match (first(with(Status::Failed, false)), first(with(Status::Failed, true))) {
+                (Some(allowed), _) => (Signal::Warn, "The job has only failures that you allow.", allowed),
+                (None, caution) => (
+                    Signal::Pass,
+                    "No race was found in the job.",
+                    caution.map(|it| format!("Caution: {}", lower(&it))).unwrap_or_default(),
+                ),
+            };
+        Conclusion { signal, answer: answer.to_owned(), reason, advice }
+    }
+
+    pub(super) fn text(&self) -> String {
+        one_line(&format!("{} {} {}", self.answer, self.reason, self.advice))
+    }
+}
+
+fn lower(sentence: &str) -> String {
+    format!("{}{}", sentence[..1].to_lowercase(), &sentence[1..])
+}
+
+fn circumstance(condition: Condition) -> &'static str {
+    match condition {
+        Condition::Order => "when two instances run at once, with no fault",
+        Condition::Wait => "when an instance stops waiting for the lock",
+        Condition::Expiry => "when an instance is paused until its lease expires",
+        Condition::Session => "when the session that holds its lock ends",
+        Condition::Kill => "when an instance is killed",
+        Condition::LostResponse => "when a response is lost",
+    }
+}
+
+/// States the damage and its condition.
+pub(super) fn headline(finding: &Finding) -> String {
+    let is_call = finding.differences.first().is_some_and(|it| it.storage == Storage::Http);
+    let damage = match finding.harm {
+        Harm::Doubled if is_call => "repeats a call",
+        Harm::Doubled => "does its work twice",
+        Harm::Lost if is_call => "drops a call",
+        Harm::Lost => "loses an update",
+        Harm::Different => "leaves wrong data",
+        Harm::Stuck => "leaves its lock behind",
+    };
+    format!("The job {damage} {}.", circumstance(finding.schedule.condition))
+}
+
+/// Returns the text beside the name of a condition.
+pub(super) fn summary(result: &ConditionResult) -> String {
+    match (result.status, &result.finding) {
+        (Status::Failed, Some(finding)) => headline(finding),
+        (Status::Passed, _) => {
+            let fault = match result.condition {
+                Condition::Order => "The requests interleave",
+                Condition::Wait => "A keeps the lock while B waits",
+                Condition::Expiry => "A is paused until its lease expires",
+                Condition::Session => "A loses the session of its lock",
+                Condition::Kill => "A is killed",
+                Condition::LostResponse => "A loses a response",
+            };
+            one_line(&format!("{fault}: {}. {}", counted(result.schedules, "schedule"), result.explanation))
+        }
+        _ => one_line(&result.explanation),
+    }
+}
+
+fn value(text: &str) -> String {
+    shortened(&one_line(text), VALUE_WIDTH)
+}
+
+/// States one difference from the `other` run.
+pub(super) fn difference(it: &Difference, other: &str) -> String {
+    let [place, name, row, actual, expected] =
+        [&it.place, &it.name, &it.row, &it.actual, &it.expected].map(|it| value(it));
+    let number = |noun| counted(actual.parse().unwrap_or_default(), noun);
+    match (it.is_count, it.storage) {
+        (true, Storage::Http) => {
+            format!("{place} got {} with {row}, but {expected} {other}.", number("call"))
+        }
+        (true, Storage::Redis) => {
+            format!("The key {place} has {} with {row}, but {expected} {other}.", number("item"))
+        }
+        (true, _) => format!("The table {place} has {} with {row}, but {expected} {other}.", number("row")),
+        (false, Storage::Http) => format!("{place} got {actual}, but {expected} {other}."),
+        (false, Storage::Redis) if name == place => {
+            format!("The key {place} is {actual}, but {expected} {other}.")
+        }
+        (false, Storage::Redis) => format!("In the key {place}, {name} is {actual}, but {expected} {other}."),
+        (false, _) if row.is_empty() => format!("In one row, {name} is {actual}, but {expected} {other}."),
+        (false, _) => format!("In the row with {row}, {name} is {actual}, but {expected} {other}."),
+    }
+}
+
+/// Returns the name of a mistake in JSON.
+pub(super) fn mistake_name(mistake: &Mistake) -> &'static str {
+    match mistake {
+        Mistake::ReadBeforeLock(_) => "read-before-lock",
+        Mistake::ReleaseBeforeCommit(_) => "release-before-commit",
+        Mistake::WriteAfterRelease(_) => "write-after-release",
+        Mistake::DifferentLocks(..) => "different-locks",
+        Mistake::OneSidedLock(_) => "one-sided-lock",
+        Mistake::IgnoredRefusal(_) => "ignored-refusal",
+        Mistake::IgnoredRowCount => "ignored-row-count",
+        Mistake::SharedLock(_) => "shared-lock",
+        Mistake::NoLock => "no-lock",
+        Mistake::OtherConnection(_) => "other-connection",
+        Mistake::NoFence(_) => "no-fence",
+        Mistake::NoIdempotencyKey => "no-idempotency-key",
+    }
+}
+
+/// Returns a sentence that states a mistake, and one that says what to change.
+pub(super) fn mistake(mistake: &Mistake) -> [String; 2] {
+    let (cause, change) = match mistake {
+        Mistake::ReadBeforeLock(place) => (
+            format!("The job reads {place} before it takes the lock, so the value can be stale."),
+            "Take the lock first, and then read.",
+        ),
+        Mistake::ReleaseBeforeCommit(lock) => (
+            format!(
+                "The job releases its lock ({lock}) before it commits, so the next holder reads old data."
+            ),
+            "Commit before you release the lock.",
+        ),
+        Mistake::WriteAfterRelease(lock) => (
+            format!("The job writes after it has released its lock ({lock})."),
+            "Keep the lock until the last write is committed.",
+        ),
+        Mistake::DifferentLocks(first, second) => (
+            format!("The instances take different locks: {first} and {second}."),
+            "Name the lock after the data, so that every writer takes the same one.",
+        ),
+        Mistake::OneSidedLock(lock) => (
+            format!("Only one of the two takes the lock ({lock})."),
+            "Make every writer of this data take the lock.",
+        ),
+        Mistake::IgnoredRefusal(lock) => (
+            format!("An instance is refused the lock ({lock}), and goes on without it."),
+            "Check the result of the acquire, and stop if it failed.",
+        ),
+        Mistake::IgnoredRowCount => (
+            "A write matches no row, and the job goes on as if it had.".to_owned(),
+            "Check the row count, and roll back if it is 0.",
+        ),
+        Mistake::SharedLock(lock) => (
+            format!("Both instances obtain the lock ({lock}) at once."),
+            "Check and take it in one atomic step, such as SET with NX or an INSERT under a unique key.",
+        ),
+        Mistake::NoLock => (
+            "No lock was seen between the job's read and its write.".to_owned(),
+            "Lock the data before you read it, or make the storage reject the second write.",
+        ),
+        Mistake::OtherConnection(lock) => (
+            format!(
+                "The write does not use the connection that holds the lock ({lock}), so it outlives the lock."
+            ),
+            "Take the lock and write in one transaction, on one connection.",
+        ),
+        Mistake::NoFence(lock) => (
+            format!("The storage accepts a write from an instance whose lease ({lock}) has expired."),
+            "Make the storage reject that write, as in the recipe below. A longer lease only makes this rarer.",
+        ),
+        Mistake::NoIdempotencyKey => (
+            "Nothing tells the endpoint that the second call repeats the first.".to_owned(),
+            "Send an Idempotency-Key that is the same in every attempt at this piece of work.",
+        ),
+    };
+    [one_line(&cause), change.to_owned()]
+}
+
+/// States how much of the job was faulted, and which data was compared.
+pub(super) fn coverage(audit: &JobAudit) -> String {
+    let list = |names: &[String]| {
+        let rest = names.len().saturating_sub(NAMES_SHOWN);
+        let shown = names.iter().take(NAMES_SHOWN).map(|it| value(it));
+        Vec::from_iter(shown.chain((rest > 0).then(|| format!("and {rest} more")))).join(", ")
+    };
+    let requests = match audit.requests {
+        (0, _) => return String::new(),
+        (all, sampled) if sampled < all => {
+            format!(
+                "Of {}, {sampled} were candidates for a fault: loops are sampled.",
+                counted(all as u64, "request")
+            )
+        }
+        (all, _) => format!(
+            "The audit saw {}, and only the code that the prepared data reaches.",
+            counted(all as u64, "request")
+        ),
+    };
+    let excluded = (!audit.excluded.is_empty()).then(|| format!(" Not compared: {}.", list(&audit.excluded)));
+    format!("{requests} Compared: {}.{}", list(&audit.compared), excluded.unwrap_or_default())
+}

@@ -1,0 +1,371 @@
+//! A team's own program, and the way in which `fencepost audit --job` runs it.
+
+use std::fmt;
+use std::path::PathBuf;
+use std::str::FromStr;
+use std::time::Duration;
+
+use crate::definition::storage::Storage;
+use crate::syntax::nearest::did_you_mean;
+use crate::syntax::quantity::{self, Kind, nanos, written_duration};
+
+/// The value of `allow` that accepts an instance whose write is rejected, and which still reports success.
+const SKIPPED_WORK: &str = "skipped-work";
+
+/// The settings of a job's audit.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Job {
+    /// The shell command that runs the job once, or starts the service.
+    pub command: String,
+    /// The request that makes a service run the job.
+    pub request: Option<Trigger>,
+    /// The command of a different job that competes with it.
+    pub rival: Option<String>,
+    /// The request that triggers the rival.
+    pub rival_request: Option<Trigger>,
+    /// The header lines of both requests.
+    pub headers: Vec<String>,
+    /// PostgreSQL or MySQL.
+    pub database: Storage,
+    /// The SQL files that prepare the database, in order.
+    pub schemas: Vec<String>,
+    /// The shell command that prepares the data, after those files.
+    pub setup: Option<String>,
+    /// The variables that each receive the URL of a recording HTTP endpoint.
+    pub endpoints: Vec<String>,
+    /// The tables, columns, keys and fields that are not compared.
+    pub ignored: Vec<String>,
+    /// The conditions under which a failure is accepted.
+    pub allowed: Vec<Condition>,
+    /// Whether an instance may report success although its write was rejected.
+    pub allows_skipped_work: bool,
+    /// The cautions that count as failures.
+    pub required: Vec<Condition>,
+    /// The time after which a run counts as hung.
+    pub timeout: Duration,
+    /// The time for which a rival may wait for the lock, to see whether it gives up.
+    pub max_wait: Duration,
+    /// The file that has these settings. Commands and paths are relative to its directory.
+    pub file: Option<PathBuf>,
+}
+
+impl Default for Job {
+    fn default() -> Job {
+        Job {
+            command: String::new(),
+            request: None,
+            rival: None,
+            rival_request: None,
+            headers: Vec::new(),
+            database: Storage::Postgres,
+            schemas: Vec::new(),
+            setup: None,
+            endpoints: Vec::new(),
+            ignored: Vec::new(),
+            allowed: Vec::new(),
+            allows_skipped_work: false,
+            required: Vec::new(),
+            timeout: Duration::from_secs(60),
+            // A little more than the most common timeouts, 5 and 10 s.
+            max_wait: Duration::from_secs(11),
+            file: None,
+        }
+    }
+}
+
+/// A setting, which is both a key of a job file and a flag.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[allow(missing_docs, reason = "the fields of `Job` describe them")]
+pub enum Setting {
+    Job,
+    Request,
+    Rival,
+    RivalRequest,
+    Header,
+    Server,
+    Schema,
+    Setup,
+    Http,
+    Ignore,
+    Allow,
+    Require,
+    Timeout,
+    MaxWait,
+}
+
+impl Setting {
+    /// Every setting with its key, in the order of a file.
+    pub(crate) const KEYS: [(Setting, &'static str); 14] = [
+        (Setting::Job, "job"),
+        (Setting::Request, "request"),
+        (Setting::Rival, "rival"),
+        (Setting::RivalRequest, "rival_request"),
+        (Setting::Header, "header"),
+        (Setting::Server, "server"),
+        (Setting::Schema, "schema"),
+        (Setting::Setup, "setup"),
+        (Setting::Http, "http"),
+        (Setting::Ignore, "ignore"),
+        (Setting::Allow, "allow"),
+        (Setting::Require, "require"),
+        (Setting::Timeout, "timeout"),
+        (Setting::MaxWait, "max_wait"),
+    ];
+
+    /// Returns the flag, with its dashes.
+    pub fn flag(self) -> String {
+        let key = Setting::KEYS.iter().find(|it| it.0 == self).map_or("", |it| it.1);
+        format!("--{}", key.replace('_', "-"))
+    }
+
+    /// Returns `true` if it can have several values.
+    pub(crate) fn is_list(self) -> bool {
+        use Setting::{Allow, Header, Http, Ignore, Require, Schema};
+        matches!(self, Header | Schema | Http | Ignore | Allow | Require)
+    }
+}
+
+impl Job {
+    /// Applies a setting, or adds to it if it is a list.
+    ///
+    /// # Errors
+    /// States what is wrong with the value, and on a second line what would be right.
+    pub fn set(&mut self, setting: Setting, value: &str) -> Result<(), String> {
+        if value.trim().is_empty() {
+            return Err("the value is empty\ngive one, or leave the setting out".to_owned());
+        }
+        let text = value.to_owned();
+        match setting {
+            Setting::Job => self.command = text,
+            Setting::Request => self.request = Some(value.parse()?),
+            Setting::Rival => self.rival = Some(text),
+            Setting::RivalRequest => self.rival_request = Some(value.parse()?),
+            Setting::Header if value.contains(':') && !value.contains(char::is_control) => {
+                self.headers.push(text)
+            }
+            Setting::Header => return Err("this is not a header\nfor example: X-Tenant: 1".to_owned()),
+            Setting::Server => {
+                let storage =
+                    value.parse().ok().filter(|it| matches!(it, Storage::Postgres | Storage::Mysql));
+                self.database =
+                    storage.ok_or("a job's database is postgres or mysql\nRedis is always started")?;
+            }
+            Setting::Schema => self.schemas.push(text),
+            Setting::Setup => self.setup = Some(text),
+            Setting::Http if value.chars().all(|it| it.is_ascii_alphanumeric() || it == '_') => {
+                self.endpoints.push(text);
+            }
+            Setting::Http => {
+                return Err(
+                    "this is not the name of an environment variable\nfor example: PAYMENT_URL".to_owned()
+                );
+            }
+            Setting::Ignore => self.ignored.push(text),
+            Setting::Allow if value.trim() == SKIPPED_WORK => self.allows_skipped_work = true,
+            Setting::Allow => self.allowed.push(Condition::among(value, false, &[SKIPPED_WORK])?),
+            Setting::Require => self.required.push(Condition::among(value, true, &[])?),
+            Setting::Timeout => self.timeout = duration(value)?,
+            Setting::MaxWait => self.max_wait = duration(value)?,
+        }
+        Ok(())
+    }
+
+    /// Returns the values of a setting as [`Job::set`] reads them, or none for its default.
+    pub fn values(&self, setting: Setting) -> Vec<String> {
+        let default = Job::default();
+        let names = |all: &[Condition]| Vec::from_iter(all.iter().map(|it| it.name().to_owned()));
+        let changed =
+            |it: Duration, usual| Vec::from_iter((it != usual).then(|| written_duration(nanos(it))));
+        match setting {
+            Setting::Job => vec![self.command.clone()],
+            Setting::Request => self.request.iter().map(Trigger::to_string).collect(),
+            Setting::Rival => self.rival.iter().cloned().collect(),
+            Setting::RivalRequest => self.rival_request.iter().map(Trigger::to_string).collect(),
+            Setting::Header => self.headers.clone(),
+            Setting::Server => {
+                Vec::from_iter((self.database != default.database).then(|| self.database.name().to_owned()))
+            }
+            Setting::Schema => self.schemas.clone(),
+            Setting::Setup => self.setup.iter().cloned().collect(),
+            Setting::Http => self.endpoints.clone(),
+            Setting::Ignore => self.ignored.clone(),
+            Setting::Allow => {
+                let skipped = self.allows_skipped_work.then(|| SKIPPED_WORK.to_owned());
+                names(&self.allowed).into_iter().chain(skipped).collect()
+            }
+            Setting::Require => names(&self.required),
+            Setting::Timeout => changed(self.timeout, default.timeout),
+            Setting::MaxWait => changed(self.max_wait, default.max_wait),
+        }
+    }
+
+    /// Returns the directory in which the commands run.
+    pub fn directory(&self) -> PathBuf {
+        let parent = self.file.as_deref().and_then(|it| it.parent()).filter(|it| *it != "");
+        parent.map_or_else(|| PathBuf::from("."), PathBuf::from)
+    }
+
+    /// Returns the paths of the SQL files.
+    pub fn schema_paths(&self) -> Vec<PathBuf> {
+        let parent = self.file.as_deref().and_then(|it| it.parent());
+        self.schemas.iter().map(|it| parent.map_or_else(|| it.into(), |parent| parent.join(it))).collect()
+    }
+
+    /// Returns `true` if the second instance does something else than the first.
+    pub fn has_rival(&self) -> bool {
+        self.rival.is_some() || self.rival_request.is_some()
+    }
+}
+
+fn duration(text: &str) -> Result<Duration, String> {
+    let is_bare = text.ends_with(|it: char| it.is_ascii_digit());
+    let span = quantity::parse(Kind::Duration, &format!("{text}{}", if is_bare { "s" } else { "" })).ok();
+    let ns = span.filter(|it| it.is_single() && it.low > 0).map(|it| it.low.unsigned_abs());
+    ns.map(Duration::from_nanos).ok_or_else(|| "this is not a positive duration\nfor example: 30s".to_owned())
+}
+
+/// The HTTP request that makes a service run its job once.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Trigger {
+    /// The method, in upper case.
+    pub method: String,
+    /// The path and the query.
+    pub path: String,
+    /// The body, which can be empty.
+    pub body: String,
+}
+
+impl FromStr for Trigger {
+    type Err = String;
+
+    fn from_str(text: &str) -> Result<Trigger, String> {
+        let (method, rest) = text.trim().split_once(' ').unwrap_or_default();
+        let rest = rest.trim_start();
+        let (path, body) = rest.split_once(char::is_whitespace).unwrap_or((rest, ""));
+        if !method.chars().all(|it| it.is_ascii_alphabetic()) || !path.starts_with('/') {
+            return Err("a request is a method, a path and an optional body\n\
+                        for example: POST /debits {\"amount\": 10}"
+                .to_owned());
+        }
+        Ok(Trigger { method: method.to_uppercase(), path: path.to_owned(), body: body.trim().to_owned() })
+    }
+}
+
+impl fmt::Display for Trigger {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(format!("{} {} {}", self.method, self.path, self.body).trim_end())
+    }
+}
+
+/// A circumstance under which two instances run, from the weakest to the strongest.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Condition {
+    /// Their requests interleave, without any fault.
+    Order,
+    /// One holds the lock until the other stops waiting for it.
+    Wait,
+    /// One is paused until its lease expires.
+    Expiry,
+    /// The database session that holds one's lock ends.
+    Session,
+    /// One is killed, and the other runs afterwards.
+    Kill,
+    /// One loses the response to a request that took effect, and the other runs afterwards.
+    LostResponse,
+}
+
+impl Condition {
+    /// Every condition, in order.
+    pub const ALL: [Condition; 6] =
+        [Self::Order, Self::Wait, Self::Expiry, Self::Session, Self::Kill, Self::LostResponse];
+
+    /// Returns its name on the command line.
+    pub fn name(self) -> &'static str {
+        match self {
+            Self::Order => "order",
+            Self::Wait => "wait",
+            Self::Expiry => "expiry",
+            Self::Session => "session",
+            Self::Kill => "kill",
+            Self::LostResponse => "lost-response",
+        }
+    }
+
+    /// Returns `true` if a failure is by default only a caution, because many jobs accept repeated or dropped work.
+    pub fn is_caution(self) -> bool {
+        matches!(self, Self::Kill | Self::LostResponse)
+    }
+
+    fn among(name: &str, is_caution: bool, others: &[&'static str]) -> Result<Condition, String> {
+        let all = || Condition::ALL.into_iter().filter(|it| it.is_caution() == is_caution);
+        all().find(|it| it.name() == name.trim()).ok_or_else(|| {
+            let names = Vec::from_iter(all().map(Condition::name).chain(others.iter().copied()));
+            let nearest = did_you_mean(name, names.iter().copied()).map(|it| format!(": {it}"));
+            format!(
+                "that is not one of its values{}\navailable: {}",
+                nearest.unwrap_or_default(),
+                names.join(", ")
+            )
+        })
+    }
+}
+
+/// One concurrent run. It is written like `expiry:3+overlap`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Schedule {
+    /// The condition.
+    pub condition: Condition,
+    /// The index of A's request at which the condition arises, or `None` if the instances take turns.
+    pub stop: Option<usize>,
+    /// Whether A is the rival, and B the job.
+    pub is_swapped: bool,
+    /// Whether A has already run once, so that it finds the data of an earlier run.
+    pub is_later_run: bool,
+    /// Whether A resumes when B is about to send the same request, instead of when B has finished.
+    pub overlaps: bool,
+}
+
+impl fmt::Display for Schedule {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let stop = self.stop.map_or("lockstep".to_owned(), |index| (index + 1).to_string());
+        write!(f, "{}:{stop}", self.condition.name())?;
+        let options = [(self.is_swapped, "swap"), (self.is_later_run, "later"), (self.overlaps, "overlap")];
+        options.iter().filter(|it| it.0).try_for_each(|it| write!(f, "+{}", it.1))
+    }
+}
+
+impl FromStr for Schedule {
+    type Err = String;
+
+    fn from_str(text: &str) -> Result<Schedule, String> {
+        let parts = Vec::from_iter(text.split([':', '+']));
+        let condition = Condition::ALL.into_iter().find(|it| it.name() == parts[0]);
+        let schedule = condition.map(|condition| Schedule {
+            condition,
+            stop: parts.get(1).and_then(|it| it.parse::<usize>().ok()?.checked_sub(1)),
+            is_swapped: parts.contains(&"swap"),
+            is_later_run: parts.contains(&"later"),
+            overlaps: parts.contains(&"overlap"),
+        });
+        let is_valid =
+            |it: &Schedule| it.to_string() == text && (it.stop.is_some() || it.condition == Condition::Order);
+        schedule
+            .filter(is_valid)
+            .ok_or_else(|| "expected a schedule from a report, such as expiry:3".to_owned())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_schedule_is_read_only_as_it_is_written() {
+        for text in ["order:lockstep", "expiry:3+swap+later+overlap", "lost-response:12"] {
+            assert_eq!(text.parse::<Schedule>().unwrap().to_string(), text);
+        }
+        for text in ["", "order", "order:0", "kill:lockstep", "expiry:3+swop", "pause:1"] {
+            assert!(text.parse::<Schedule>().is_err(), "{text}");
+        }
+    }
+}

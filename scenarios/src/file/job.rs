@@ -1,0 +1,134 @@
+//! Reads and writes job files. `docs/jobs.md` describes the format.
+
+use toml::de::{DeTable, DeValue};
+
+use super::builtin::{self, LoadError};
+use super::diagnostic::{Problem, ScenarioError};
+use super::read::section::{Reader, Section};
+use crate::definition::job::{Job, Setting};
+use crate::definition::keys::{Absent, Key, Value, key};
+use crate::syntax::shell::{STDIN, quoted};
+
+/// The name and version of the format.
+pub(crate) const FORMAT: &str = "fencepost.job/1";
+
+const FORMAT_KEY: Key = key("format", Value::Line, Absent::Means(""), "", "\"fencepost.job/1\"");
+
+impl Job {
+    /// Reads a job file, or stdin for `-`.
+    ///
+    /// # Errors
+    /// Fails if the file cannot be read, or has anything that is unknown.
+    pub fn load(path: &str) -> Result<Job, LoadError> {
+        let (label, text) = builtin::read_argument(path)?;
+        Ok(Job { file: (path != STDIN).then(|| path.into()), ..Job::parse(label, &text)? })
+    }
+
+    fn parse(label: &str, text: &str) -> Result<Job, ScenarioError> {
+        let table = super::read::table(label, text)?;
+        let mut reader = Reader::new(text);
+        let job = document(&mut reader, table.get_ref());
+        if reader.problems.is_empty() {
+            Ok(job)
+        } else {
+            Err(ScenarioError::new(label, text, reader.problems))
+        }
+    }
+
+    /// Returns the settings as a file that [`Job::load`] reads.
+    pub fn text(&self) -> String {
+        let line = |(setting, key): (Setting, &str)| {
+            let mut values = Vec::from_iter(self.values(setting).into_iter().map(toml::Value::String));
+            let value = if values.len() > 1 { toml::Value::Array(values) } else { values.pop()? };
+            Some(format!("{key} = {value}\n"))
+        };
+        let head = "# Test this job with `fencepost audit FILE`. Commands run in the directory of this file.";
+        format!(
+            "{head}\n{}\n{}",
+            FORMAT_KEY.line(),
+            String::from_iter(Setting::KEYS.into_iter().filter_map(line))
+        )
+    }
+}
+
+/// Returns the arguments of `audit`, quoted for a shell, that select a file and then apply these settings.
+pub fn arguments(file: Option<&str>, settings: &[(Setting, String)]) -> String {
+    let flags = settings.iter().map(|(setting, value)| format!("{} {}", setting.flag(), quoted(value)));
+    Vec::from_iter(file.map(quoted).into_iter().chain(flags)).join(" ")
+}
+
+fn document<'t>(reader: &mut Reader<'t>, table: &'t DeTable<'t>) -> Job {
+    let names = [FORMAT_KEY.name].into_iter().chain(Setting::KEYS.map(|it| it.1));
+    let (mut file, mut job) = (Section::new("a job file", names, table, 0..0), Job::default());
+    let format = file.take(&FORMAT_KEY);
+    if format.as_ref().is_none_or(|it| it.value.as_str() != Some(FORMAT)) {
+        let problem = Problem::new(format.map_or(0..0, |it| it.at), "this is not a job file");
+        let help =
+            "`fencepost audit --job COMMAND --print` prints one; a design file goes to `fencepost review`";
+        reader.report(problem.label(format!("expected `{}`", FORMAT_KEY.line())).help(help));
+        return job;
+    }
+    for (setting, name) in Setting::KEYS {
+        let key = key(name, Value::Line, Absent::Means(""), "", "\"python3 debit.py\"");
+        let entry = if setting == Setting::Job { file.require(reader, &key) } else { file.take(&key) };
+        let Some(entry) = entry else { continue };
+        let pieces = match entry.value {
+            DeValue::Array(_) if setting.is_list() => reader.pieces(&entry, "a string"),
+            _ => reader.string(&entry, "a string in quotes").map(|it| vec![it]),
+        };
+        for piece in pieces.into_iter().flatten() {
+            if let Err(error) = job.set(setting, piece.text) {
+                let (cause, help) = error.split_once('\n').unwrap_or((&error, ""));
+                reader.report(Problem::new(piece.at, format!("`{name}` is invalid")).label(cause).help(help));
+            }
+        }
+    }
+    file.finish(reader);
+    job
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn every_setting_survives_a_round_trip() {
+        let values = [
+            "python3 'a b.py' \"$X\"",
+            "post /a {\"n\": 1}",
+            "node b.js",
+            "GET /b",
+            "X-Tenant: 1",
+            "mysql",
+            "schema.sql",
+            "./migrate",
+            "PAYMENT_URL",
+            "accounts.fence",
+            "expiry",
+            "kill",
+            "90",
+            "31s",
+        ];
+        let mut job = Job::default();
+        for ((setting, name), value) in Setting::KEYS.into_iter().zip(values) {
+            job.set(setting, value).unwrap();
+            assert!(job.text().contains(&format!("\n{name} = ")), "{name}");
+        }
+        job.set(Setting::Allow, "skipped-work").unwrap();
+        assert_eq!(Job::parse("job.toml", &job.text()).unwrap(), job);
+    }
+
+    #[test]
+    fn a_mistake_gets_its_line_and_a_suggestion() {
+        for (rest, line, expected) in [
+            ("job = 'a'\nignor = 'b'", 3, "did you mean `ignore`?"),
+            ("job = 'a'\nallow = ['expiri']", 3, "did you mean `expiry`?"),
+            ("job = 'a'\nrequest = '/debit'", 3, "POST /debits"),
+            ("job = ['a', 'b']", 2, "expected a string"),
+            ("schema = 'a'", 1, "needs the key `job`"),
+        ] {
+            let error = Job::parse("job.toml", &format!("{}\n{rest}", FORMAT_KEY.line())).unwrap_err();
+            assert!(error.line() == line && error.to_string().contains(expected), "{error}");
+        }
+    }
+}

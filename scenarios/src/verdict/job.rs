@@ -1,0 +1,247 @@
+//! The report card of a team's own job, as `fencepost audit --job` measures it.
+
+use std::time::Duration;
+
+use super::audit::Status;
+use crate::Exit;
+use crate::definition::job::{Condition, Job, Schedule};
+use crate::definition::storage::Storage;
+
+/// The results of a job's audit.
+#[derive(Clone, Debug, Default)]
+pub struct JobAudit {
+    /// The settings.
+    pub job: Job,
+    /// The product and version of each server that the job used.
+    pub servers: Vec<String>,
+    /// The reason why no condition could be tested.
+    pub obstacle: Option<Obstacle>,
+    /// One result for each of [`Condition::ALL`], in that order.
+    pub results: Vec<ConditionResult>,
+    /// The only schedule that was to be run, if the user named one.
+    pub only: Option<Schedule>,
+    /// The requests of one instance that runs alone.
+    pub trace: Vec<Event>,
+    /// The number of requests that could be faulted, and the number in the sample.
+    pub requests: (usize, usize),
+    /// The names of the data that was compared.
+    pub compared: Vec<String>,
+    /// The names of the data that was left out, because it belongs to a lock, expires soon or is ignored.
+    pub excluded: Vec<String>,
+    /// Sentences that qualify the results.
+    pub notes: Vec<String>,
+    /// Whether a signal ended the audit early.
+    pub interrupted: bool,
+}
+
+impl JobAudit {
+    /// Returns the exit status. Every report takes its conclusion from it.
+    pub fn exit(&self) -> Exit {
+        let is_decided = |it: &ConditionResult| {
+            it.status != Status::NotTested && (it.condition == Condition::Order || self.only.is_some())
+        };
+        let start = match self.interrupted {
+            true => Exit::Interrupted,
+            false if self.results.iter().any(is_decided) => Exit::AsExpected,
+            false => Exit::Inconclusive,
+        };
+        self.results.iter().map(|it| self.exit_of(it)).fold(start, Exit::and)
+    }
+
+    /// Returns the exit status of one result alone.
+    pub fn exit_of(&self, result: &ConditionResult) -> Exit {
+        let ConditionResult { condition, status, .. } = result;
+        match status {
+            _ if condition.is_caution() && !self.job.required.contains(condition) => Exit::AsExpected,
+            Status::Failed if !self.job.allowed.contains(condition) => Exit::Safety,
+            Status::Inconclusive => Exit::Inconclusive,
+            Status::Failed | Status::Passed | Status::NotTested => Exit::AsExpected,
+        }
+    }
+
+    /// Returns the result of the weakest condition that breaks the job.
+    pub fn failure(&self) -> Option<&ConditionResult> {
+        self.results.iter().find(|it| self.exit_of(it) == Exit::Safety)
+    }
+}
+
+/// The reason why a job cannot be tested.
+#[derive(Clone, Debug, Default)]
+pub struct Obstacle {
+    /// A sentence that states it.
+    pub problem: String,
+    /// Sentences that say what to do about it.
+    pub advice: String,
+    /// The data in which two serial runs differ.
+    pub differences: Vec<Difference>,
+    /// The last lines of the job's output.
+    pub output: Vec<String>,
+}
+
+/// The result under one condition.
+#[derive(Clone, Debug)]
+pub struct ConditionResult {
+    /// The condition.
+    pub condition: Condition,
+    /// Its status.
+    pub status: Status,
+    /// Sentences that say why it is inconclusive or was not tested, or that qualify a pass.
+    pub explanation: String,
+    /// The number of schedules that were judged.
+    pub schedules: u64,
+    /// The run that failed, or that leaves a doubt.
+    pub finding: Option<Finding>,
+}
+
+impl ConditionResult {
+    /// Returns the result of a condition under which nothing was run.
+    pub fn not_tested(condition: Condition, reason: &str) -> ConditionResult {
+        let explanation = reason.to_owned();
+        ConditionResult { condition, status: Status::NotTested, explanation, schedules: 0, finding: None }
+    }
+}
+
+/// A run whose data equals that of no serial order.
+#[derive(Clone, Debug)]
+pub struct Finding {
+    /// The schedule.
+    pub schedule: Schedule,
+    /// The kind of damage.
+    pub harm: Harm,
+    /// The differences from the closest serial order.
+    pub differences: Vec<Difference>,
+    /// The requests, faults and exits, in order.
+    pub events: Vec<Event>,
+    /// The mistake that the requests show.
+    pub mistake: Option<Mistake>,
+    /// Whether a lease was made to expire without waiting for it.
+    pub skips_time: bool,
+}
+
+/// The kind of damage to the data.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Harm {
+    /// An effect has happened too often.
+    Doubled,
+    /// An effect is missing.
+    Lost,
+    /// The data differs in another way.
+    Different,
+    /// The next instance never gets the lock.
+    Stuck,
+}
+
+/// A value or a number of rows that differs from that of a serial run.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Difference {
+    /// The system that has the data.
+    pub storage: Storage,
+    /// The table, the key, or the method and path of the call.
+    pub place: String,
+    /// That place or its column or member, as `--ignore` takes it.
+    pub name: String,
+    /// The values that identify the row, such as `id = 1`. Can be empty.
+    pub row: String,
+    /// Whether the two values are the numbers of such rows or calls.
+    pub is_count: bool,
+    /// The value in this run.
+    pub actual: String,
+    /// The value in the serial run.
+    pub expected: String,
+    /// The kind of damage.
+    pub harm: Harm,
+}
+
+/// A mistake in the job's code. The fields name a lock, a table or a key.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Mistake {
+    /// The job reads this data before it takes the lock.
+    ReadBeforeLock(String),
+    /// It releases this lock while its transaction is open.
+    ReleaseBeforeCommit(String),
+    /// It writes after it has released this lock.
+    WriteAfterRelease(String),
+    /// The instances take these two locks.
+    DifferentLocks(String, String),
+    /// One instance takes this lock, and the other takes none.
+    OneSidedLock(String),
+    /// An instance goes on after it is refused this lock.
+    IgnoredRefusal(String),
+    /// An instance goes on after a write has matched no row.
+    IgnoredRowCount,
+    /// Both instances obtain this lock at once.
+    SharedLock(String),
+    /// The job takes no lock.
+    NoLock,
+    /// The write does not use the connection that holds this lock.
+    OtherConnection(String),
+    /// Nothing rejects the write of an instance that has lost this lock.
+    NoFence(String),
+    /// A repeated call has no idempotency key, or a new one.
+    NoIdempotencyKey,
+}
+
+/// One step of a run.
+#[derive(Clone, Debug)]
+pub struct Event {
+    /// The time since the first request.
+    pub time: Duration,
+    /// The index of the instance: 0 for A, 1 for B, and 2 for B's second run.
+    pub instance: usize,
+    /// The request, or a sentence for any other event.
+    pub action: String,
+    /// The response. Can be empty.
+    pub result: String,
+    /// The part that it plays.
+    pub kind: EventKind,
+}
+
+/// The part that an event plays in a run.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum EventKind {
+    /// A request that obtains a lock.
+    Acquire,
+    /// A request that releases one.
+    Release,
+    /// A request that changes the data.
+    Write,
+    /// Any other request.
+    Request,
+    /// A pause or a fault.
+    Fault,
+    /// A fault that takes the instance's lock away.
+    Loss,
+    /// The end of an instance.
+    Exit,
+    /// Requests that are left out.
+    Omission,
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn exit(job: &Job, results: &[(Condition, Status)]) -> Exit {
+        let result =
+            |&(condition, status)| ConditionResult { status, ..ConditionResult::not_tested(condition, "") };
+        JobAudit { job: job.clone(), results: results.iter().map(result).collect(), ..JobAudit::default() }
+            .exit()
+    }
+
+    #[test]
+    fn a_pass_needs_the_order_runs_and_only_a_required_caution_fails() {
+        use Condition::{Expiry, Kill, Order};
+        use Status::{Failed, Inconclusive, NotTested, Passed};
+        let (plain, strict) =
+            (Job::default(), Job { required: vec![Kill], allowed: vec![Expiry], ..Job::default() });
+        for (results, expected) in [
+            ([(Order, NotTested), (Kill, Passed)], [Exit::Inconclusive; 2]),
+            ([(Order, Passed), (Kill, Failed)], [Exit::AsExpected, Exit::Safety]),
+            ([(Order, Passed), (Kill, Inconclusive)], [Exit::AsExpected, Exit::Inconclusive]),
+            ([(Order, Passed), (Expiry, Failed)], [Exit::Safety, Exit::AsExpected]),
+            ([(Order, Passed), (Expiry, Inconclusive)], [Exit::Inconclusive; 2]),
+        ] {
+            assert_eq!([&plain, &strict].map(|job| exit(job, &results)), expected, "{results:?}");
+        }
+    }
+}

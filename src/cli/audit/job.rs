@@ -1,0 +1,141 @@
+//! `fencepost audit --job`: runs two instances of a team's own program against each other.
+
+use anyhow::{anyhow, bail, ensure};
+use clap::Args;
+use fencepost_live::internal::audit_job;
+use fencepost_reports::internal::JobCard;
+use fencepost_scenarios::Exit;
+use fencepost_scenarios::internal::job::{self, Job, Schedule, Setting};
+
+use super::progress::Progress;
+use crate::cli::interrupt::{self, INTERRUPTED};
+use crate::cli::output::{Flag, Outputs};
+use crate::cli::program;
+use crate::cli::screen::Screen;
+
+#[derive(Debug, Args)]
+#[command(next_help_heading = "Your own code (see docs/jobs.md)")]
+#[group(id = "own_code", conflicts_with_all = ["library", "client", "lease", "parallel", "print_design"])]
+pub(super) struct JobArguments {
+    /// A job file, which holds the settings below. Flags replace its values, and add to its lists
+    #[arg(value_name = "FILE.toml")]
+    file: Option<String>,
+    /// Test a job: a shell command that does its work once, with the servers in REDIS_URL and DATABASE_URL
+    #[arg(long, value_name = "COMMAND")]
+    job: Option<String>,
+    /// An SQL file that creates the tables and rows; repeatable. For MySQL, add --server mysql
+    #[arg(long, value_name = "FILE.sql")]
+    schema: Vec<String>,
+    /// A shell command that prepares the data, such as a framework's migrations
+    #[arg(long, value_name = "COMMAND")]
+    setup: Option<String>,
+    /// A variable that receives the URL of an HTTP endpoint, whose calls count like writes; repeatable
+    #[arg(long, value_name = "VARIABLE")]
+    http: Vec<String>,
+    /// Do not compare this table, column, key or JSON field. `*` matches any text; repeatable
+    #[arg(long, value_name = "NAME")]
+    ignore: Vec<String>,
+    /// Treat the job as a service that listens on $PORT, and trigger it with this request, such as 'POST /debits'
+    #[arg(long, value_name = "METHOD PATH [BODY]")]
+    request: Option<String>,
+    /// A header of that request; repeatable
+    #[arg(long, value_name = "NAME: VALUE")]
+    header: Vec<String>,
+    /// Run this command against the job, instead of a second instance
+    #[arg(long, value_name = "COMMAND")]
+    rival: Option<String>,
+    /// The request that triggers the rival, if that is a service or another route of the same one
+    #[arg(long, value_name = "METHOD PATH [BODY]")]
+    rival_request: Option<String>,
+    /// Count a caution as a failure: kill or lost-response; repeatable or comma-separated
+    #[arg(long, value_name = "CONDITION", value_delimiter = ',')]
+    require: Vec<String>,
+    /// The time after which a run counts as hung [default: 60s]
+    #[arg(long, value_name = "DURATION")]
+    timeout: Option<String>,
+    /// The time for which the rival is left waiting for the lock, to see whether it gives up [default: 11s]
+    #[arg(long, value_name = "DURATION")]
+    max_wait: Option<String>,
+    /// Run only this schedule from a report, such as expiry:3
+    #[arg(long, value_name = "SCHEDULE")]
+    schedule: Option<Schedule>,
+    /// Print these settings as a job file, and run nothing
+    #[arg(long, conflicts_with_all = ["schedule", "json", "junit", "markdown", "report"])]
+    print: bool,
+}
+
+impl JobArguments {
+    /// Returns `true` if any of these arguments is given.
+    pub(super) fn is_used(&self) -> bool {
+        self.file.is_some() || !self.settings().is_empty() || self.schedule.is_some() || self.print
+    }
+
+    fn settings(&self) -> Vec<(Setting, String)> {
+        let all = [
+            (Setting::Job, self.job.as_slice()),
+            (Setting::Request, self.request.as_slice()),
+            (Setting::Rival, self.rival.as_slice()),
+            (Setting::RivalRequest, self.rival_request.as_slice()),
+            (Setting::Header, &self.header),
+            (Setting::Schema, &self.schema),
+            (Setting::Setup, self.setup.as_slice()),
+            (Setting::Http, &self.http),
+            (Setting::Ignore, &self.ignore),
+            (Setting::Require, &self.require),
+            (Setting::Timeout, self.timeout.as_slice()),
+            (Setting::MaxWait, self.max_wait.as_slice()),
+        ];
+        all.into_iter()
+            .flat_map(|(setting, values)| values.iter().map(move |it| (setting, it.clone())))
+            .collect()
+    }
+}
+
+pub(super) fn run(arguments: &super::Arguments, screen: &mut Screen) -> anyhow::Result<Exit> {
+    let own = &arguments.job;
+    let mut settings = own.settings();
+    settings.extend(arguments.subject.server.iter().map(|it| (Setting::Server, it.clone())));
+    settings.extend(arguments.allow.iter().map(|it| (Setting::Allow, it.clone())));
+    let mut job = match &own.file {
+        Some(path) => Job::load(path)?,
+        None if own.job.is_some() => Job::default(),
+        None => bail!("no job is selected\nadd --job 'COMMAND', or name a job file"),
+    };
+    for (setting, value) in &settings {
+        job.set(*setting, value).map_err(|error| anyhow!("{} {value}: {error}", setting.flag()))?;
+    }
+    let has_request = job.request.is_some() || job.rival_request.is_some();
+    ensure!(
+        has_request || job.headers.is_empty(),
+        "--header has no effect without a request\nadd --request, or remove it"
+    );
+    ensure!(
+        job.rival.is_some() || job.request.is_some() || !has_request,
+        "--rival-request names no service\nadd --request if the job is one, or --rival with the command that starts one"
+    );
+    if own.print {
+        screen.print(&job.text())?;
+        return Ok(Exit::AsExpected);
+    }
+
+    let outputs = Outputs::open(&arguments.outputs(), job.schema_paths().iter().chain(&job.file))?;
+    interrupt::listen()?;
+    let progress = Progress::new(screen, "starting the servers, and running the job alone");
+    let audit =
+        audit_job(&job, own.schedule, &INTERRUPTED, &|finished, planned| progress.show(finished, planned));
+    drop(progress);
+    let audit = match audit {
+        Ok(audit) => audit,
+        Err(error) => {
+            screen.error(&error.to_string());
+            return Ok(error.exit());
+        }
+    };
+    let command = format!("{} audit {}", program::started(), job::arguments(own.file.as_deref(), &settings));
+    let card = JobCard { audit: &audit, command };
+    outputs.write(Flag::Json, screen, || card.json());
+    outputs.try_write(Flag::Junit, screen, || card.junit());
+    outputs.write(Flag::Markdown, screen, || card.markdown());
+    outputs.write(Flag::Report, screen, || card.page());
+    Ok(outputs.finish(audit.exit(), screen, |it| card.text(arguments.verbose, it.width, it.colour)))
+}

@@ -1,9 +1,9 @@
 name: Fencepost
-description: Review the design of a distributed lock, or audit a lock library. The step fails unless it passes.
+description: Review the design of a distributed lock, or audit a job or a lock library. The step fails unless it passes.
 
 inputs:
   command:
-    description: "`review` for one design, `suite` for a directory of them, or `audit` for a real library"
+    description: "`review` for one design, `suite` for a directory of them, or `audit` for a job or a real library"
     default: review
   args:
     description: The arguments of the command. Quotes group words. Variables and wildcards are not expanded.

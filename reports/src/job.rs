@@ -8,7 +8,7 @@ use fencepost_checker::history::FenceMode;
 use fencepost_scenarios::Exit;
 use fencepost_scenarios::audit::Status;
 use fencepost_scenarios::internal::job::{
-    ConditionResult, Difference, Event, EventKind, Finding, Harm, JobAudit,
+    ConditionResult, Difference, Event, EventKind, Finding, Harm, JobAudit, Mistake,
 };
 use fencepost_scenarios::storage::Storage;
 use quick_junit::SerializeError;
@@ -231,8 +231,11 @@ impl JobCard<'_> {
         if let Some(recipe) =
             recipe(finding).filter(|_| has_full_recipe || !finding.schedule.condition.is_caution())
         {
+            // A lock's recipe needs its read as well as its write.
+            let count = 1 + usize::from(matches!(finding.mistake, Some(Mistake::OtherConnection(_))));
+            let code = Vec::from_iter(recipe.steps.iter().filter_map(|it| it.code));
             let code =
-                recipe.steps.iter().rev().find_map(|it| it.code).map(|it| Block::code(it.language, it.text));
+                code[code.len().saturating_sub(count)..].iter().map(|it| Block::code(it.language, it.text));
             let rest = Block::Note("For all of its steps, add --verbose or --report FILE.html.".to_owned());
             let short = [Block::text(recipe.change)].into_iter().chain(code).chain([rest]).collect();
             let title = format!("Recipe: {}{}", recipe.title[..1].to_lowercase(), &recipe.title[1..]);
@@ -250,7 +253,12 @@ impl JobCard<'_> {
 fn recipe(finding: &Finding) -> Option<Recipe> {
     let call = finding.differences.iter().find(|it| it.storage == Storage::Http && it.harm == Harm::Doubled);
     let Difference { storage, harm, .. } =
-        call.or(finding.differences.first()).filter(|_| finding.harm != Harm::Stuck)?;
+        call.or(finding.differences.first()).filter(|_| finding.is_certain && finding.harm != Harm::Stuck)?;
+    if matches!(finding.mistake, Some(Mistake::OtherConnection(_)))
+        && let Some(recipe) = Recipe::transaction(*storage)
+    {
+        return Some(recipe);
+    }
     Recipe::fence(*storage, if *harm == Harm::Doubled { FenceMode::Idempotency } else { FenceMode::Cas })
 }
 

@@ -95,6 +95,15 @@ impl Recipe {
         }
     }
 
+    /// Returns the recipe that replaces a session's lock in a database.
+    pub(crate) fn transaction(storage: Storage) -> Option<Recipe> {
+        match storage {
+            Storage::Postgres => Some(postgres::transaction_lock()),
+            Storage::Mysql => Some(mysql::row_lock()),
+            _ => None,
+        }
+    }
+
     /// Returns the recipe without its title.
     pub(crate) fn document(&self) -> Vec<Block> {
         let item = |step: &Step| {

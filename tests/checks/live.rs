@@ -5,6 +5,7 @@
 mod audit_stores;
 mod consensus;
 mod evidence;
+mod jobs;
 mod library_table;
 mod own_service;
 mod planted;

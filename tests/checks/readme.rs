@@ -27,7 +27,8 @@ const SETUP: [&str; 7] = [
 ];
 
 /// The inline commands that exit with 1. A command in a block states its exit code in a comment.
-const FAILING_INLINE: [&str; 4] = [
+const FAILING_INLINE: [&str; 5] = [
+    "fencepost audit --job 'python3 examples/job/broken.py' --schema examples/job/schema.sql",
     "fencepost review --library redisson --storage postgres --report review.html",
     "fencepost hunt --lock redis-sentinel --fence read-write",
     "fencepost check examples/shedlock --merge --require double_holders=0",
@@ -217,7 +218,7 @@ fn slow_commands_exit_as_documented() {
 }
 
 #[test]
-#[ignore = "needs Redis, redis-py and npm's redis-lock"]
+#[ignore = "needs Redis, PostgreSQL, redis-py, psycopg and npm's redis-lock"]
 fn real_commands_print_what_is_shown() {
     run_examples(Tier::RealServers);
 }

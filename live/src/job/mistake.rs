@@ -90,8 +90,13 @@ impl Evidence<'_> {
             };
             committed.iter().rposition(|it| is_rejected(it)).is_some_and(|index| {
                 let later = &committed[index + 1..];
-                // A job that reacts takes a path that a lone instance does not.
-                later.iter().all(|it| self.profile.knows(it) && it.stop.shape != committed[index].stop.shape)
+                // A job that reacts tries again, or takes another path than the one to which that write belongs.
+                let shape = &committed[index].stop.shape;
+                let is_on_path = |it: &Exchange| {
+                    let mut paths = self.profile.work.iter().map(|it| &it.1).filter(|it| it.contains(shape));
+                    !self.profile.writes.contains(it) || paths.any(|path| path.contains(&it.stop.shape))
+                };
+                later.iter().all(|it| self.profile.knows(it) && it.stop.shape != *shape && is_on_path(it))
                     && (self.record.has_succeeded(instance)
                         || later.iter().any(|it| self.profile.has_written(it)))
             })

@@ -49,6 +49,11 @@ pub(super) fn schedules(
         let (sample, commits) = (sample(trace), trace.commits());
         let at = |stop: usize| Schedule { condition, stop: Some(stop), ..base };
         let is_write = |stop: usize| profile.has_written(&trace.exchanges[stop]);
+        // Once only releases remain, A has finished as far as the data is concerned.
+        let is_release =
+            |stop: &usize| profile.releases.contains(&trace.exchanges[*stop]) && !is_write(*stop);
+        let end = (0..commits.len()).rfind(|it| !is_release(it)).unwrap_or_default();
+        let sample = Vec::from_iter(sample.into_iter().filter(|it| *it <= end || condition.is_caution()));
         let mut add = |is_chosen: &dyn Fn(usize) -> bool| {
             schedules.extend(sample.iter().filter(|it| is_chosen(**it)).map(|it| at(*it)))
         };

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use fencepost_scenarios::audit::Status;
 use fencepost_scenarios::internal::job::{
-    Condition, ConditionResult, Difference, Finding, Harm, JobAudit, Schedule,
+    Condition, ConditionResult, Difference, Finding, Harm, JobAudit, Mistake, Schedule,
 };
 
 use super::bench::Bench;
@@ -64,13 +64,20 @@ impl<'s> Search<'s, '_> {
             }
             let later: usize = Condition::ALL[index + 1..].iter().map(|it| plan(*it, &contended).len()).sum();
             let planned = finished + (schedules.len() + later) as u64;
-            let mut tally = Tally::default();
+            let (mut tally, mut shut_out) = (Tally::default(), None);
             for schedule in schedules {
                 (self.progress)(finished, planned);
                 finished += 1;
+                if self.repeats(schedule, shut_out) {
+                    shut_out = Some(schedule);
+                    contended.push(schedule);
+                    continue;
+                }
                 let outcome = self.decide(schedule)?;
-                if matches!(&outcome, Outcome::Passed(trial, _) if trial.notes.rival_wait == Some(Wait::Lock))
+                if let Outcome::Passed(trial, _) = &outcome
+                    && trial.notes.rival_wait == Some(Wait::Lock)
                 {
+                    shut_out = self.is_shut_out(trial).then_some(schedule);
                     contended.push(schedule);
                 }
                 tally.add(outcome, self.is_essential(schedule));
@@ -85,6 +92,23 @@ impl<'s> Search<'s, '_> {
 
     fn trace(&self, schedule: Schedule) -> &'s Trace {
         self.profile.trace(schedule.is_swapped, schedule.is_later_run).unwrap_or(&self.profile.traces[0])
+    }
+
+    /// Returns `true` if B was waiting for the lock, and had neither got one nor written, when A resumed.
+    fn is_shut_out(&self, Trial { record, .. }: &Trial) -> bool {
+        let mut early = record.of(B).into_iter().filter(|it| it.granted < story::resumption(record));
+        early.all(|it| {
+            !self.profile.writes.contains(it) && !self.profile.acquires.has_succeeded(it)
+                || it.ended > story::resumption(record)
+        })
+    }
+
+    /// Returns `true` if B would find the same as in the schedule before, in which it was shut out.
+    fn repeats(&self, schedule: Schedule, shut_out: Option<Schedule>) -> bool {
+        let (trace, before) = (self.trace(schedule), schedule.stop.and_then(|it| it.checked_sub(1)));
+        schedule.condition == Condition::Order
+            && shut_out == Some(Schedule { stop: before, ..schedule })
+            && before.is_some_and(|it| trace.observations.contains_key(&it) && !trace.has_effect(it))
     }
 
     /// Returns `false` for a stop before a request that a run may well lack, such as a renewal.
@@ -189,6 +213,7 @@ impl<'s> Search<'s, '_> {
                 },
                 events: story::events(&trial.record, profile),
                 mistake: mistake::find(&trial.record, (profile, trace), schedule, &differences),
+                is_certain: true,
                 skips_time: schedule.condition == Condition::Expiry,
                 differences,
             })
@@ -202,7 +227,9 @@ impl<'s> Search<'s, '_> {
             ),
             Verdict::Broken(differences) => Outcome::Failed(finding(differences)),
             Verdict::Doubt(doubt, differences) => {
-                Outcome::Doubt(explain(doubt, &differences), Some(finding(differences)))
+                let (reason, finding) = (explain(doubt, &differences), finding(differences));
+                let mistake = finding.mistake.filter(|it| *it == Mistake::IgnoredRowCount);
+                Outcome::Doubt(reason, Some(Box::new(Finding { mistake, is_certain: false, ..*finding })))
             }
         })
     }

@@ -280,6 +280,7 @@ pub(super) fn coverage(audit: &JobAudit) -> String {
             counted(all as u64, "request")
         ),
     };
-    let excluded = (!audit.excluded.is_empty()).then(|| format!(" Not compared: {}.", list(&audit.excluded)));
+    let excluded = (!audit.excluded.is_empty())
+        .then(|| format!(" Left out as a lock, short-lived or ignored: {}.", list(&audit.excluded)));
     format!("{requests} Compared: {}.{}", list(&audit.compared), excluded.unwrap_or_default())
 }

@@ -114,6 +114,8 @@ pub struct Finding {
     pub events: Vec<Event>,
     /// The mistake that the requests show.
     pub mistake: Option<Mistake>,
+    /// Whether the differences are certainly damage, and so call for a recipe.
+    pub is_certain: bool,
     /// Whether a lease was made to expire without waiting for it.
     pub skips_time: bool,
 }

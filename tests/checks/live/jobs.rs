@@ -1,0 +1,304 @@
+//! `fencepost audit --job`, on jobs whose verdicts are known.
+
+use std::fs;
+use std::process::{Command, Stdio};
+
+use serde_json::Value;
+
+use super::{Sandbox, assert_says, eventually};
+use crate::json_schema::{assert_described, published};
+use crate::support::{Ran, send};
+
+const ROOT: &str = env!("CARGO_MANIFEST_DIR");
+
+fn audit(sandbox: &Sandbox, job: &str, flags: &str) -> Command {
+    let mut command = sandbox.command(&format!("audit {flags}"));
+    // Each of the many processes would otherwise compile its imports, or write into the source tree.
+    command.env("PYTHONPYCACHEPREFIX", concat!(env!("CARGO_TARGET_TMPDIR"), "/pycache"));
+    command.args(["--job", job]).env_remove("PYTHONDONTWRITEBYTECODE");
+    command
+}
+
+fn script(name: &str, arguments: &str) -> String {
+    format!("python3 '{ROOT}/tests/jobs/{name}.py' {arguments}")
+}
+
+/// Audits a function of `cases.py`. The rival's wait is cut short, since it takes real time.
+fn case(sandbox: &Sandbox, name: &str, flags: &str) -> Command {
+    fs::write(sandbox.path("schema.sql"), include_str!("../../jobs/schema.sql")).unwrap();
+    audit(
+        sandbox,
+        &script("cases", name),
+        &format!("--schema schema.sql --http PAYMENT_URL --max-wait 2s {flags}"),
+    )
+}
+
+/// Returns the exit code, and then each condition that failed or is inconclusive, with its mistake.
+fn verdict(sandbox: &Sandbox, mut command: Command) -> String {
+    let ran = Ran::of(command.args(["--json", "-"]).output().unwrap());
+    sandbox.assert_clean();
+    let card: Value = serde_json::from_str(&ran.stdout).unwrap_or_else(|_| panic!("{}", ran.stderr));
+    assert_described(&published("job-audit.schema.json"), card.clone(), "/checks/0");
+    let decisive = card["checks"].as_array().unwrap().iter().filter(|it| it["severity"] == "safety");
+    let describe = |it: &Value| {
+        format!(" {} {}", it["name"], it["finding"]["mistake"]).replace('"', "").replace(" null", "")
+    };
+    let findings =
+        decisive.filter(|it| it["status"] == "failed" || it["status"] == "inconclusive").map(describe);
+    format!("{}{}", ran.code, String::from_iter(findings))
+}
+
+#[track_caller]
+fn assert_cases(flags: &str, cases: &[(&str, &str)]) {
+    let sandbox = Sandbox::new(&format!("job-{}", cases[0].0));
+    let found = cases.iter().map(|it| (it.0, verdict(&sandbox, case(&sandbox, it.0, flags))));
+    assert_eq!(Vec::from_iter(found), Vec::from_iter(cases.iter().map(|it| (it.0, it.1.to_owned()))));
+}
+
+#[test]
+fn bad_settings_are_refused_before_anything_runs() {
+    let sandbox = Sandbox::new("job-refusals");
+    fs::write(sandbox.path("job.toml"), "format = 'fencepost.job/1'\njob = 'true'\nschema = 'a.sql'\n")
+        .unwrap();
+    fs::write(sandbox.path("a.sql"), b"\xff\xfeS\0").unwrap();
+    for (line, reason) in [
+        ("--schema a.sql", "add --job"),
+        ("--job true --library redis-py", "cannot be used with"),
+        ("--job true --allow expiri", "did you mean `expiry`?"),
+        ("--job true --require order", "available: kill, lost-response"),
+        ("--job true --server etcd", "postgres or mysql"),
+        ("--job true --http http://a", "PAYMENT_URL"),
+        ("--job true --header A:b", "no effect without a request"),
+        ("--job true --schedule expiry", "such as expiry:3"),
+        ("--job true --schema missing.sql", "cannot read missing.sql"),
+        ("job.toml", "a.sql: this is not UTF-8 text"),
+        ("job.toml --json a.sql", "a file that the command reads"),
+    ] {
+        let ran = sandbox.run(sandbox.command(&format!("audit {line}")), 2);
+        assert_says(&ran.stderr, &[reason]);
+    }
+    assert_says(
+        &sandbox.run(sandbox.command("scenario job.toml"), 2).stderr,
+        &["run it with `fencepost audit`"],
+    );
+}
+
+#[test]
+fn the_example_file_is_what_print_writes() {
+    let sandbox = Sandbox::new("job-print");
+    let ran = sandbox.run(audit(&sandbox, "python3 broken.py", "--schema schema.sql --print"), 0);
+    assert_eq!(ran.stdout, include_str!("../../../examples/job/broken.toml"));
+}
+
+#[test]
+#[ignore = "needs Redis and PostgreSQL: .ci/run runs it"]
+fn real_job_example_fails_in_every_format_and_its_schedule_repeats() {
+    let sandbox = Sandbox::new("job-example");
+    let mut command = sandbox.command("audit --json a.json --junit a.xml --markdown a.md --report a.html");
+    command.arg(format!("{ROOT}/examples/job/broken.toml"));
+    let ran = sandbox.run(command, 1);
+    for output in ["a.json", "a.xml", "a.md", "a.html"].map(|it| sandbox.read(it)).iter().chain([&ran.stdout])
+    {
+        assert_says(
+            output,
+            &["loses an update when two instances run at once", "before it commits", "order:5"],
+        );
+    }
+    let card: Value = serde_json::from_str(&sandbox.read("a.json")).unwrap();
+    let mut rerun = Command::new("sh");
+    rerun.args(["-c", card["checks"][0]["finding"]["rerun"].as_str().unwrap()]);
+    assert_says(
+        &sandbox.run(rerun, 1).stdout,
+        &["accounts.balance is 990, but 980", "Only one schedule was run"],
+    );
+}
+
+#[test]
+#[ignore = "needs Redis and PostgreSQL: .ci/full runs it"]
+fn real_jobs_fail_under_their_weakest_condition_with_their_mistake() {
+    assert_cases(
+        "",
+        &[
+            ("unlocked_list", "1 order no-lock"),
+            ("early_read", "1 order read-before-lock"),
+            ("early_release", "1 order release-before-commit"),
+            ("own_key", "1 order different-locks"),
+            ("get_then_set", "1 order shared-lock"),
+            ("ignored_row_count", "1 order ignored-row-count"),
+            ("later_update", "1 order no-lock"),
+            ("ignored_timeout", "1 wait ignored-refusal"),
+            ("unfenced", "1 expiry no-fence"),
+            ("unfenced_script", "1 expiry no-fence"),
+            ("lease_row", "1 expiry no-fence"),
+            ("unkeyed_call", "1 expiry no-idempotency-key"),
+            ("other_connection", "1 session other-connection"),
+        ],
+    );
+}
+
+#[test]
+#[ignore = "needs Redis and PostgreSQL: .ci/full runs it"]
+fn real_jobs_that_are_correct_pass() {
+    let names = ["row_lock", "gaps_in_ids", "marker", "session_timer", "next_task", "long_loop", "migration"];
+    assert_cases("", &names.map(|it| (it, "0")));
+    assert_cases("--ignore accounts.fence --ignore tokens", &[("token", "0")]);
+    assert_cases("--allow skipped-work", &[("checked_debit", "0")]);
+}
+
+#[test]
+#[ignore = "needs Redis and PostgreSQL: .ci/full runs it"]
+fn real_jobs_in_doubt_neither_pass_nor_fail() {
+    let cases = [
+        ("token", "5 expiry"),
+        ("checked_debit", "5 order ignored-row-count"),
+        ("host_lock", "5 order"),
+        ("random_amount", "5"),
+        ("only_locks", "5"),
+    ];
+    assert_cases("", &cases);
+    assert_cases("--require kill", &[("marker", "1 kill")]);
+}
+
+#[test]
+#[ignore = "needs Redis and MySQL: .ci/full runs it"]
+fn real_jobs_on_mysql() {
+    assert_cases(
+        "--server mysql",
+        &[
+            ("debit", "1 order no-lock"),
+            ("lease_row", "1 expiry no-fence"),
+            ("other_connection", "1 session other-connection"),
+            ("row_lock", "0"),
+        ],
+    );
+}
+
+#[test]
+#[ignore = "needs Redis and PostgreSQL: .ci/full runs it"]
+fn real_jobs_as_services_and_with_rivals() {
+    let sandbox = Sandbox::new("job-rivals");
+    let rival = script("cases", "debit");
+    for (name, arguments, expected) in [
+        ("service", &["--request", "POST /early_read"][..], "1 order read-before-lock"),
+        ("service", &["--request", "POST /row_lock"], "0"),
+        ("service", &["--request", "POST /row_lock", "--rival-request", "POST /debit"], "1 order"),
+        ("unfenced", &["--rival", &rival], "1 order one-sided-lock"),
+        ("row_lock", &["--rival", &script("cases", "gaps_in_ids")], "0"),
+    ] {
+        let mut command = case(&sandbox, name, "");
+        command.args(arguments);
+        assert_eq!(verdict(&sandbox, command), expected, "{arguments:?}");
+    }
+}
+
+#[test]
+#[ignore = "needs Redis and PostgreSQL: .ci/full runs it"]
+fn real_jobs_that_misbehave_are_ended_and_not_tested() {
+    let sandbox = Sandbox::new("job-limits");
+    for (job, reason) in [
+        ("echo hello", "connects to none of the audit's servers"),
+        ("sleep 600", "did not finish within 5 s"),
+        ("yes", "Not tested"),
+        ("(setsid sleep 600 &); sleep 600 & exit 0", "connects to none"),
+    ] {
+        assert_says(&sandbox.run(audit(&sandbox, job, "--timeout 5s"), 5).stdout, &[reason]);
+    }
+    assert_says(&sandbox.run(audit(&sandbox, "no-such-program", ""), 2).stderr, &["no-such-program"]);
+    fs::write(sandbox.path("bad.sql"), "SELECT 1;\nCREATE TABL a ();\n").unwrap();
+    for server in ["postgres", "mysql"] {
+        let ran = sandbox.run(audit(&sandbox, "true", &format!("--schema bad.sql --server {server}")), 2);
+        assert_says(&ran.stderr, &["bad.sql:2:"]);
+    }
+}
+
+#[test]
+#[ignore = "needs PostgreSQL: .ci/full runs it"]
+fn real_jobs_need_only_the_servers_that_they_use() {
+    let sandbox = Sandbox::new("job-missing");
+    let path = std::env::var_os("PATH").unwrap();
+    // Redis may share its directory with programs that are needed.
+    fs::create_dir(sandbox.path("bin")).unwrap();
+    let python = std::env::split_paths(&path).map(|it| it.join("python3")).find(|it| it.is_file()).unwrap();
+    for program in
+        std::env::split_paths(&path).map(|it| it.join("postgres")).filter(|it| it.is_file()).take(1)
+    {
+        std::os::unix::fs::symlink(program, sandbox.path("bin/postgres")).unwrap();
+    }
+    fs::write(sandbox.path("schema.sql"), include_str!("../../jobs/schema.sql")).unwrap();
+    for (name, code, expected) in
+        [("debit", 1, "loses an update"), ("unfenced", 2, "apt install redis-server")]
+    {
+        let job = script("cases", name).replacen("python3", &python.display().to_string(), 1);
+        let mut command = audit(&sandbox, &job, "--schema schema.sql");
+        command.env("PATH", sandbox.path("bin"));
+        let ran = sandbox.run(command, code);
+        assert_says(&(ran.stdout + &ran.stderr), &[expected]);
+    }
+}
+
+#[test]
+#[ignore = "needs Redis and PostgreSQL: .ci/full runs it"]
+fn real_jobs_leave_no_pass_and_no_process_after_a_signal() {
+    let sandbox = Sandbox::new("job-signal");
+    let child =
+        case(&sandbox, "marker", "--json -").stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().unwrap();
+    let has_started = eventually(60, || sandbox.has_paused_process());
+    send("INT", &child);
+    let ran = Ran::of(child.wait_with_output().unwrap());
+    assert_eq!((ran.code, has_started), (130, true), "{}", ran.stderr);
+    assert_says(&ran.stdout, &["Interrupted."]);
+    sandbox.assert_clean();
+}
+
+/// Audits each recipe, and then each form of it without one step, which must fail under the given condition.
+#[track_caller]
+fn assert_recipes(storage: &str, recipes: &[(&str, &[(&str, &str)])]) {
+    let sandbox = Sandbox::new(&format!("job-recipes-{storage}"));
+    let server = if storage == "mysql" { "mysql" } else { "postgres" };
+    let (mut found, mut expected) = (Vec::new(), Vec::new());
+    for (recipe, omissions) in recipes {
+        let ignored = if *recipe == "token" { "--ignore tokens --ignore token --ignore attempt" } else { "" };
+        for (step, verdict_start) in [("", "0")].iter().chain(*omissions) {
+            let job = |step: &str| script("recipe_job", &format!("{storage} {recipe} {step}"));
+            let mut command = audit(
+                &sandbox,
+                &job(step),
+                &format!("--server {server} --http PAYMENT_URL --max-wait 1s {ignored}"),
+            );
+            command.args(["--setup", &job("setup")]);
+            let words = verdict(&sandbox, command);
+            found.push(format!("{recipe} {step}: {}", Vec::from_iter(words.split(' ').take(2)).join(" ")));
+            expected.push(format!("{recipe} {step}: {verdict_start}"));
+        }
+    }
+    assert_eq!(found, expected);
+}
+
+const VERSION: (&str, &[(&str, &str)]) =
+    ("version", &[("version-check", "1 expiry"), ("version-increment", "1 expiry")]);
+const KEY: (&str, &[(&str, &str)]) = ("key", &[("key", "1 expiry")]);
+const TOKEN: (&str, &[(&str, &str)]) = ("token", &[("write-token", "1 expiry")]);
+const ROW_LOCK: (&str, &[(&str, &str)]) = ("row-lock", &[("lock", "1 order")]);
+
+#[test]
+#[ignore = "needs Redis and PostgreSQL: .ci/full runs it"]
+fn real_jobs_from_the_postgres_recipes_need_every_step() {
+    // A job that drops a rejected write cannot be told from one that skips on purpose.
+    let version = [VERSION.1, &[("row-count", "5 expiry")]].concat();
+    let token = [TOKEN.1, &[("read-token", "1 expiry")]].concat();
+    let advisory = ("advisory-lock", ROW_LOCK.1);
+    assert_recipes("postgres", &[("version", &version), ("token", &token), KEY, ROW_LOCK, advisory]);
+}
+
+#[test]
+#[ignore = "needs Redis and MySQL: .ci/full runs it"]
+fn real_jobs_from_the_mysql_recipes_need_every_step() {
+    assert_recipes("mysql", &[VERSION, TOKEN, KEY, ROW_LOCK]);
+}
+
+#[test]
+#[ignore = "needs Redis: .ci/full runs it"]
+fn real_jobs_from_the_redis_and_http_recipes_need_every_step() {
+    assert_recipes("redis", &[VERSION, TOKEN, KEY]);
+    assert_recipes("http", &[KEY]);
+}

@@ -1,0 +1,245 @@
+"""Small jobs, broken and correct: `cases.py NAME`. `tests/checks/live/jobs.rs` has their verdicts."""
+
+from __future__ import annotations
+
+import datetime
+import json
+import os
+import random
+import sys
+import time
+import uuid
+from collections.abc import Iterator
+from contextlib import contextmanager
+from functools import cache
+from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
+from typing import Any
+from urllib.parse import urlsplit
+from urllib.request import Request, urlopen
+
+IS_MYSQL = os.environ["DATABASE_URL"].startswith("mysql")
+OWNER = str(uuid.uuid4())
+
+
+@cache
+def keys() -> Any:  # noqa: ANN401
+    import redis
+
+    return redis.Redis.from_url(os.environ["REDIS_URL"])
+
+
+@cache
+def connection(name: str) -> Any:  # noqa: ANN401
+    if IS_MYSQL:
+        import pymysql
+
+        url = urlsplit(os.environ["DATABASE_URL"])
+        return pymysql.connect(
+            host=url.hostname, port=url.port or 0, user=url.username, database=url.path[1:], autocommit=True
+        )
+    import psycopg
+
+    return psycopg.connect(os.environ["DATABASE_URL"], autocommit=True)
+
+
+def sql(statement: str, *values: object, on: str = "data") -> Any:  # noqa: ANN401
+    """Returns the first value of a query, or else the row count."""
+    cursor = connection(on).cursor()
+    cursor.execute(statement, values or None)
+    return (cursor.fetchone() or [None])[0] if cursor.description else cursor.rowcount
+
+
+@contextmanager
+def transaction() -> Iterator[None]:
+    sql("BEGIN")
+    yield
+    sql("COMMIT")
+
+
+def lock(name: str = "lock:1", seconds: int = 600) -> Any:  # noqa: ANN401
+    return keys().lock(name, timeout=seconds, sleep=0.02)
+
+
+def balance() -> int:
+    return int(sql("SELECT balance FROM accounts WHERE id = 1"))
+
+
+def debit(old: int | None = None) -> None:
+    sql("UPDATE accounts SET balance = %s WHERE id = 1", (old or balance()) - 10)
+
+
+def checked_debit() -> bool:
+    old = balance()
+    return bool(sql("UPDATE accounts SET balance = %s WHERE id = 1 AND balance = %s", old - 10, old))
+
+
+def call(body: object) -> None:
+    urlopen(Request(os.environ["PAYMENT_URL"] + "/calls", json.dumps(body).encode())).close()
+
+
+def unlocked_list() -> None:
+    devices = json.loads(sql("SELECT devices FROM accounts WHERE id = 1"))
+    sql("UPDATE accounts SET devices = %s WHERE id = 1", json.dumps([*devices, OWNER]))
+
+
+def early_read() -> None:
+    old = balance()
+    with lock():
+        debit(old)
+
+
+def early_release() -> None:
+    with transaction(), lock():
+        debit()
+
+
+def own_key() -> None:
+    with lock(f"lock:{os.getpid()}"):
+        debit()
+
+
+def get_then_set() -> None:
+    while keys().get("lock:1"):
+        time.sleep(0.02)
+    keys().set("lock:1", OWNER)
+    debit()
+    keys().delete("lock:1")
+
+
+def ignored_timeout() -> None:
+    held = lock()
+    is_held = held.acquire(blocking_timeout=1)
+    debit()
+    if is_held:
+        held.release()
+
+
+def ignored_row_count() -> None:
+    checked_debit()
+    sql("INSERT INTO ledger (amount) VALUES (-10)")
+
+
+def unfenced() -> None:
+    with lock():
+        debit()
+
+
+def unfenced_script() -> None:
+    with lock():
+        keys().eval("return redis.call('set', KEYS[1], ARGV[1])", 1, "stock", int(keys().get("stock") or 0) + 5)
+
+
+def lease_row() -> None:
+    now = datetime.datetime.now()
+    until = now + datetime.timedelta(minutes=10)
+    if sql("UPDATE leases SET owner = %s, expires_at = %s WHERE expires_at < %s", f"pid {os.getpid()}", until, now):
+        debit()
+        sql("UPDATE leases SET expires_at = %s", now - datetime.timedelta(seconds=1))
+
+
+def other_connection() -> None:
+    sql("SELECT GET_LOCK('a', -1)" if IS_MYSQL else "SELECT pg_advisory_lock(1)", on="lock")
+    debit()
+
+
+def later_update() -> None:
+    """Only the first run is atomic."""
+    if not sql("INSERT INTO tasks VALUES (9, '1') ON CONFLICT DO NOTHING"):
+        sql("UPDATE tasks SET state = %s WHERE id = 9", str(int(sql("SELECT state FROM tasks WHERE id = 9")) + 5))
+
+
+def unkeyed_call() -> None:
+    with lock():
+        if sql("SELECT state FROM tasks WHERE id = 1") == "new":
+            call({"task": 1})
+            sql("UPDATE tasks SET state = 'done' WHERE id = 1")
+
+
+def row_lock() -> None:
+    with transaction():
+        debit(sql("SELECT balance FROM accounts WHERE id = 1 FOR UPDATE"))
+
+
+def gaps_in_ids() -> None:
+    """A rollback uses up an ID, which the job copies into a text."""
+    while True:
+        sql("BEGIN")
+        entry = sql("INSERT INTO ledger (amount) VALUES (-10) RETURNING id")
+        sql("UPDATE ledger SET note = %s WHERE id = %s", f"entry {entry} at {time.time()}", entry)
+        is_applied = checked_debit()
+        sql("COMMIT" if is_applied else "ROLLBACK")
+        if is_applied:
+            return
+
+
+def marker() -> None:
+    with lock(seconds=30):
+        if keys().set("reminded", time.time(), nx=True, ex=86400):
+            call({"at": int(time.time())})
+
+
+def session_timer() -> None:
+    with transaction():
+        sql("SET LOCAL idle_in_transaction_session_timeout = '2s'")
+        with lock(seconds=30):
+            debit()
+            sql("COMMIT")
+
+
+def next_task() -> None:
+    """The loser of a claim leaves the next task to the next run."""
+    task = sql("SELECT min(id) FROM tasks WHERE state = 'new'")
+    if sql("UPDATE tasks SET state = 'taken' WHERE id = %s AND state = 'new'", task):
+        call({"task": task})
+
+
+def long_loop() -> None:
+    for _ in range(150):
+        sql("UPDATE accounts SET balance = balance - 2 WHERE id = 1")
+
+
+def migration() -> None:
+    with transaction():
+        sql("SELECT pg_advisory_xact_lock(1)")
+        sql("CREATE TABLE IF NOT EXISTS versions (number integer)")
+        if not sql("SELECT count(*) FROM versions"):
+            sql("ALTER TABLE accounts ADD COLUMN currency text DEFAULT 'EUR'")
+            sql("INSERT INTO versions VALUES (1)")
+
+
+def token() -> None:
+    with lock():
+        number = keys().incr("tokens")
+        old = sql("UPDATE accounts SET fence = %s WHERE id = 1 AND fence < %s RETURNING balance", number, number)
+        if not old or not sql("UPDATE accounts SET balance = %s WHERE id = 1 AND fence = %s", old - 10, number):
+            sys.exit("The token is stale.")
+
+
+def random_amount() -> None:
+    sql("INSERT INTO ledger (amount) VALUES (%s)", random.randrange(10**6))
+
+
+def only_locks() -> None:
+    with lock():
+        balance()
+
+
+def host_lock() -> None:
+    import fcntl
+
+    with open(__file__) as file:
+        fcntl.flock(file, fcntl.LOCK_EX)
+        debit()
+
+
+def service() -> None:
+    class Handler(BaseHTTPRequestHandler):
+        def do_POST(self) -> None:
+            globals()[self.path[1:]]()
+            self.send_response(204)
+            self.end_headers()
+
+    ThreadingHTTPServer(("127.0.0.1", int(os.environ["PORT"])), Handler).serve_forever()
+
+
+globals()[sys.argv[1]]()

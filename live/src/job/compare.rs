@@ -2,6 +2,7 @@
 
 use fencepost_scenarios::internal::job::{Difference, Harm};
 
+use super::mask::SERIAL_ID;
 use super::state::{Cell, Row, Rows};
 
 /// The most rows among which the partner of a row is sought.
@@ -51,6 +52,7 @@ pub(super) fn differences(actual: &Rows, expected: &Rows) -> Vec<Difference> {
     });
     found.extend(counted);
     found.sort_by_key(|it| it.harm);
+    found.dedup();
     found
 }
 
@@ -92,6 +94,8 @@ fn harm_of(start: &str, actual: &str, expected: &str) -> Option<Harm> {
 }
 
 fn describe<'c>(cells: impl Iterator<Item = &'c Cell>) -> String {
+    // A value that is masked as a whole says nothing.
+    let cells = cells.filter(|it| !["<time>", "<uuid>", "<random>", SERIAL_ID].contains(&it.1.as_str()));
     Vec::from_iter(cells.map(|(column, value)| format!("{column} = {value}"))).join(", ")
 }
 

@@ -8,12 +8,13 @@ use fencepost_scenarios::internal::job::{
 };
 
 use super::bench::Bench;
+use super::exchange::Exchange;
 use super::judge::{Doubt, Verdict, judge};
 use super::profile::{Profile, ignore_flags};
 use super::run::Abort;
 use super::serial::States;
 use super::tables::Wait;
-use super::trace::Trace;
+use super::trace::{Lifetime, Trace};
 use super::trial::{B, Manner, Trial, conduct};
 use super::{mistake, plan, story};
 use crate::Error;
@@ -80,12 +81,21 @@ impl<'s> Search<'s, '_> {
                     shut_out = self.is_shut_out(trial).then_some(schedule);
                     contended.push(schedule);
                 }
+                if let Outcome::Passed(trial, _) = &outcome {
+                    tally.has_takeover |=
+                        !self.is_shut_out(trial) || trial.notes.rival_wait == Some(Wait::Row);
+                }
                 tally.add(outcome, self.is_essential(schedule));
                 if tally.failure.is_some() || tally.doubts >= Tally::DOUBTS_MAX {
                     break;
                 }
             }
+            let is_idle =
+                condition == Condition::Expiry && !tally.has_takeover && tally.passes > 0 && only.is_none();
             audit.results[index] = tally.result(condition);
+            if is_idle && audit.results[index].status == Status::Passed {
+                audit.results[index] = self.without_takeover();
+            }
         }
         Ok(())
     }
@@ -94,13 +104,23 @@ impl<'s> Search<'s, '_> {
         self.profile.trace(schedule.is_swapped, schedule.is_later_run).unwrap_or(&self.profile.traces[0])
     }
 
-    /// Returns `true` if B was waiting for the lock, and had neither got one nor written, when A resumed.
+    /// Withdraws the pass of `expiry` if B never got further than it does while the lease lasts.
+    fn without_takeover(&self) -> ConditionResult {
+        let locks = || self.profile.traces.iter().flat_map(Trace::locks);
+        let is_only_leased =
+            locks().next().is_some() && locks().all(|it| matches!(it.lifetime, Lifetime::Lease(_)));
+        let result =
+            ConditionResult::not_tested(Condition::Expiry, "B did not take over after the skipped time.");
+        // Another lock may keep B out. Otherwise the end of the lease is stored in a way that the audit cannot move.
+        if is_only_leased { ConditionResult { status: Status::Inconclusive, ..result } } else { result }
+    }
+
+    /// Returns `true` if B had neither got a lock nor written when A resumed.
     fn is_shut_out(&self, Trial { record, .. }: &Trial) -> bool {
         let mut early = record.of(B).into_iter().filter(|it| it.granted < story::resumption(record));
-        early.all(|it| {
-            !self.profile.writes.contains(it) && !self.profile.acquires.has_succeeded(it)
-                || it.ended > story::resumption(record)
-        })
+        let has_effect =
+            |it: &&Exchange| self.profile.has_written(it) || self.profile.acquires.has_succeeded(it);
+        !early.any(|it| has_effect(&it) && it.ended.is_some_and(|at| Some(at) < story::resumption(record)))
     }
 
     /// Returns `true` if B would find the same as in the schedule before, in which it was shut out.
@@ -267,6 +287,8 @@ struct Tally {
     skips: u64,
     failed_rivals: u64,
     waited: Option<Duration>,
+    /// Whether B got a lock or wrote in any pass while A was paused.
+    has_takeover: bool,
     doubts: u64,
     doubt: Option<(String, Option<Box<Finding>>)>,
     failure: Option<Box<Finding>>,

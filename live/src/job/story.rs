@@ -14,6 +14,8 @@ use super::trial::A;
 /// The steps that are kept on each side of a fault, a lock or an exit, if a story is long.
 const CONTEXT: usize = 3;
 const STEPS_MAX: usize = 28;
+/// The requests that are shown of a lone instance.
+const TRACE_MAX: usize = 100;
 
 /// Returns the time at which A went on after its pause.
 pub(super) fn resumption(record: &Record) -> Option<Instant> {
@@ -35,9 +37,26 @@ fn request(exchange: &Exchange, profile: &Profile) -> Event {
     event(exchange.instance, exchange.text.clone(), format!("{}{lost}", exchange.response), kind)
 }
 
-/// Returns the requests of an instance that runs alone.
+/// Returns the first requests of an instance that runs alone.
 pub(super) fn alone(exchanges: &[Exchange], profile: &Profile) -> Vec<Event> {
-    shortened(timed(exchanges.iter().filter_map(|it| Some((it.granted?, request(it, profile)))).collect()))
+    let first = exchanges.iter().take(TRACE_MAX).filter_map(|it| Some((it.granted?, request(it, profile))));
+    let mut events = timed(first.collect());
+    events.extend(
+        events
+            .last()
+            .filter(|_| exchanges.len() > TRACE_MAX)
+            .map(|it| omission(it, exchanges.len() - TRACE_MAX)),
+    );
+    events
+}
+
+fn omission(at: &Event, count: usize) -> Event {
+    Event {
+        action: format!("({count} more steps)"),
+        result: String::new(),
+        kind: EventKind::Omission,
+        ..at.clone()
+    }
 }
 
 pub(super) fn events(record: &Record, profile: &Profile) -> Vec<Event> {
@@ -141,13 +160,7 @@ fn shortened(events: Vec<Event>) -> Vec<Event> {
     let (mut story, mut next) = (Vec::new(), 0);
     for index in kept {
         if index > next + 1 {
-            let action = format!("({} more steps)", index - next);
-            story.push(Event {
-                action,
-                result: String::new(),
-                kind: EventKind::Omission,
-                ..events[next].clone()
-            });
+            story.push(omission(&events[next], index - next));
             next = index;
         }
         story.extend(events[next..=index].iter().cloned());

@@ -86,6 +86,9 @@ pub(super) trait Dialect {
     /// Returns an expression for a column as text that compares exactly.
     fn text(&self, column: &str) -> String;
 
+    /// Returns an expression that groups equal texts.
+    fn group(&self, text: &str) -> String;
+
     fn literal(&self, value: &str) -> String;
 
     /// Returns the words that go between the columns and the rows of an `INSERT`.
@@ -206,12 +209,14 @@ impl Tables {
         let value = |(it, alias): (&(String, _, _), _)| {
             format!("COALESCE({}, 'NULL') AS {alias}", self.dialect.text(&it.0))
         };
-        let (values, aliases) =
-            (Vec::from_iter(table.columns.iter().zip(&aliases).map(value)).join(", "), aliases.join(", "));
+        let values = Vec::from_iter(table.columns.iter().zip(&aliases).map(value)).join(", ");
+        let list =
+            |item: &dyn Fn(&str) -> String| Vec::from_iter(aliases.iter().map(|it| item(it))).join(", ");
+        let (texts, groups) = (list(&|it| format!("MIN({it})")), list(&|it| self.dialect.group(it)));
         let selects =
             sources.iter().map(|(sign, source)| format!("SELECT {sign} AS n, {values} FROM {source}"));
         let changed = self.dialect.query(&format!(
-            "SELECT SUM(n), {aliases} FROM ({}) AS t GROUP BY {aliases} HAVING SUM(n) <> 0 LIMIT {}",
+            "SELECT SUM(n), {texts} FROM ({}) AS t GROUP BY {groups} HAVING SUM(n) <> 0 LIMIT {}",
             Vec::from_iter(selects).join(" UNION ALL "),
             CHANGED_ROWS_MAX + 1
         ))?;

@@ -112,7 +112,7 @@ impl Activity {
         let join = |part: fn(&Statement) -> &str| batch.iter().map(part).collect::<Vec<_>>().join("; ");
         Request {
             id,
-            text: shorten(&join(|it| &it.text), WIDTH),
+            text: condense(&join(|it| &it.text)),
             signature: join(|it| &it.signature),
             role: role.unwrap_or(Role::Chatter),
         }
@@ -131,6 +131,20 @@ impl Activity {
             Kind::Setup | Kind::Ping | Kind::End => {}
         }
         Role::Chatter
+    }
+}
+
+/// Shortens SQL. An ORM lists every column, and what matters most, such as `FOR UPDATE`, comes last.
+fn condense(sql: &str) -> String {
+    const LIST_WIDTH: usize = 80;
+    let columns =
+        sql.split_once(" FROM ").filter(|it| it.0.starts_with("SELECT ") && it.0.len() > LIST_WIDTH);
+    let sql = columns
+        .filter(|it| !it.0.contains('('))
+        .map_or(sql.to_owned(), |it| format!("SELECT … FROM {}", it.1));
+    match sql.char_indices().nth_back(WIDTH / 4 - 1) {
+        Some((end, _)) if sql.chars().count() > WIDTH => shorten(&sql, WIDTH - WIDTH / 4) + &sql[end..],
+        _ => sql,
     }
 }
 

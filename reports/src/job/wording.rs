@@ -165,14 +165,15 @@ pub(super) fn difference(it: &Difference, other: &str) -> String {
     let [place, name, row, actual, expected] =
         [&it.place, &it.name, &it.row, &it.actual, &it.expected].map(|it| value(it));
     let number = |noun| counted(actual.parse().unwrap_or_default(), noun);
+    let with = if row.is_empty() { String::new() } else { format!(" with {row}") };
     match (it.is_count, it.storage) {
         (true, Storage::Http) => {
-            format!("{place} got {} with {row}, but {expected} {other}.", number("call"))
+            format!("{place} got {}{with}, but {expected} {other}.", number("call"))
         }
         (true, Storage::Redis) => {
-            format!("The key {place} has {} with {row}, but {expected} {other}.", number("item"))
+            format!("The key {place} has {}{with}, but {expected} {other}.", number("item"))
         }
-        (true, _) => format!("The table {place} has {} with {row}, but {expected} {other}.", number("row")),
+        (true, _) => format!("The table {place} has {}{with}, but {expected} {other}.", number("row")),
         (false, Storage::Http) => format!("{place} got {actual}, but {expected} {other}."),
         (false, Storage::Redis) if name == place => {
             format!("The key {place} is {actual}, but {expected} {other}.")

@@ -77,10 +77,7 @@ fn bad_settings_are_refused_before_anything_runs() {
         let ran = sandbox.run(sandbox.command(&format!("audit {line}")), 2);
         assert_says(&ran.stderr, &[reason]);
     }
-    assert_says(
-        &sandbox.run(sandbox.command("scenario job.toml"), 2).stderr,
-        &["run it with `fencepost audit`"],
-    );
+    assert_says(&sandbox.run(sandbox.command("scenario job.toml"), 2).stderr, &["this is a job file"]);
 }
 
 #[test]

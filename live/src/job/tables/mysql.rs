@@ -12,7 +12,7 @@ use crate::wire::sql::script;
 /// These override any global value that the job sets.
 const SESSION: &str = "SET GLOBAL time_zone = '+00:00'; SET autocommit = 1, transaction_isolation = 'READ-COMMITTED', \
     foreign_key_checks = 0, innodb_lock_wait_timeout = 1, lock_wait_timeout = 1, wait_timeout = 28800, \
-    time_zone = '+00:00', sql_mode = 'NO_AUTO_VALUE_ON_ZERO', max_execution_time = 0, max_sort_length = 65535";
+    time_zone = '+00:00', sql_mode = 'NO_AUTO_VALUE_ON_ZERO', max_execution_time = 0";
 
 const COLUMNS: &str = "
     SELECT CONCAT('`', REPLACE(c.table_name, '`', '``'), '`'), c.table_name, c.column_name, c.column_key = 'PRI',
@@ -151,6 +151,11 @@ impl Dialect for Mysql {
 
     fn text(&self, column: &str) -> String {
         format!("CAST({} AS BINARY)", self.quote(column))
+    }
+
+    /// MySQL may group by only the first kilobyte of a value.
+    fn group(&self, text: &str) -> String {
+        format!("SHA2({text}, 256)")
     }
 
     fn literal(&self, value: &str) -> String {

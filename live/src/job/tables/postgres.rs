@@ -166,6 +166,10 @@ impl Dialect for Postgres {
         format!("{}::text COLLATE \"C\"", self.quote(column))
     }
 
+    fn group(&self, text: &str) -> String {
+        text.to_owned()
+    }
+
     fn literal(&self, value: &str) -> String {
         format!("E'{}'", value.replace('\\', "\\\\").replace('\'', "''"))
     }

@@ -17,6 +17,7 @@ mod mask;
 mod mistake;
 mod plan;
 mod profile;
+mod record;
 mod run;
 mod search;
 mod serial;
@@ -24,13 +25,16 @@ mod servers;
 mod state;
 mod story;
 mod tables;
+mod tally;
 mod timers;
 mod trace;
 mod trial;
+mod watch;
 
 use std::collections::BTreeSet;
 use std::sync::atomic::AtomicBool;
 
+use fencepost_scenarios::audit::Status;
 use fencepost_scenarios::internal::job::{Condition, ConditionResult, Job, JobAudit, Schedule};
 
 use crate::Error;
@@ -92,5 +96,13 @@ fn measure(bench: &mut Bench<'_>, audit: &mut JobAudit, progress: &dyn Fn(u64, u
     audit.excluded = profile.lens.excluded.take().into_iter().collect();
     let unused = audit.job.ignored.iter().filter(|it| !audit.excluded.contains(it));
     audit.notes.extend(unused.map(|it| format!("--ignore {it} matches nothing that the job changes.")));
+    // A stale allowance would hide the return of a defect.
+    let passed = audit
+        .results
+        .iter()
+        .filter(|it| it.status == Status::Passed && audit.job.allowed.contains(&it.condition));
+    audit.notes.extend(
+        passed.map(|it| format!("--allow {} is not needed: that condition passed.", it.condition.name())),
+    );
     result
 }

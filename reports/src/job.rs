@@ -223,10 +223,14 @@ impl JobCard<'_> {
         ];
         let mut blocks = vec![Block::section("What happened", story)];
         if !finding.differences.is_empty() {
-            blocks.push(Block::section(
-                "What differs",
-                vec![differences(&finding.differences, "in a serial run")],
-            ));
+            let mut list = vec![differences(&finding.differences, "in a serial run")];
+            // An instance that has failed may rightly have left a trace.
+            let is_surplus = finding.is_certain
+                && finding.differences.iter().all(|it| it.harm != Harm::Lost && it.storage != Storage::Http);
+            list.extend(is_surplus.then(|| {
+                Block::Note("If this is only a log of attempts, exclude it with --ignore.".to_owned())
+            }));
+            blocks.push(Block::section("What differs", list));
         }
         if let Some(recipe) =
             recipe(finding).filter(|_| has_full_recipe || !finding.schedule.condition.is_caution())

@@ -126,7 +126,7 @@ impl Exchange {
         }
     }
 
-    pub(super) fn receive(&mut self, response: Response) {
+    pub(super) fn receive(&mut self, response: &Response) {
         self.awaited.retain(|id| *id != response.id);
         self.response += if self.response.is_empty() { "" } else { "; " };
         self.response += &wire::shorten(&response.text, 200);

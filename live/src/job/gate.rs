@@ -1,6 +1,6 @@
 //! Holds each request of a job at the proxy until it is granted, and records it with its response.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
@@ -33,6 +33,10 @@ pub(super) struct Log {
     offset: usize,
     /// The exchanges in the order of their arrival.
     pub(super) exchanges: Vec<Exchange>,
+    /// The indices of those that have not ended, so that a long run is not searched for each request.
+    open: BTreeSet<usize>,
+    /// The number of requests and responses of each instance so far.
+    pub(super) activity: BTreeMap<usize, usize>,
     /// The instance to which each client's requests now belong.
     pub(super) owners: [usize; CLIENTS],
     /// The request of the first instance whose response is to be lost.
@@ -63,6 +67,7 @@ impl Gate {
     pub(super) fn open(&self) -> Vec<Exchange> {
         let mut log = self.log();
         (log.is_gating, log.offset) = (false, log.offset + log.exchanges.len());
+        log.open.clear();
         self.changed.notify_all();
         std::mem::take(&mut log.exchanges)
     }
@@ -79,8 +84,21 @@ impl Gate {
 }
 
 impl Log {
-    fn open_on(&mut self, connection: (usize, u16)) -> impl Iterator<Item = &mut Exchange> {
-        self.exchanges.iter_mut().filter(move |it| it.ended.is_none() && (it.node, it.session) == connection)
+    /// Returns the exchanges of an instance that have not ended, each after its index.
+    pub(super) fn open_of(&self, instance: usize) -> impl Iterator<Item = (usize, &Exchange)> {
+        self.open.iter().map(|it| (*it, &self.exchanges[*it])).filter(move |it| it.1.instance == instance)
+    }
+
+    /// Changes the exchanges of a connection that have not ended.
+    fn update(&mut self, connection: (usize, u16), mut change: impl FnMut(&mut Exchange)) {
+        self.open.retain(|index| {
+            let exchange = &mut self.exchanges[*index];
+            if (exchange.node, exchange.session) == connection {
+                change(exchange);
+                *self.activity.entry(exchange.instance).or_default() += 1;
+            }
+            exchange.ended.is_none()
+        });
     }
 }
 
@@ -109,6 +127,8 @@ impl Observer for Gate {
         exchange.stop.occurrence = last.map_or(0, |it| it.stop.occurrence + 1);
         exchange.is_doomed = exchange.instance == 0 && log.doomed.as_ref() == Some(&exchange.stop);
         let fault = exchange.is_doomed.then_some(Interference::LoseResponse);
+        *log.activity.entry(exchange.instance).or_default() += 1;
+        log.open.insert(log.exchanges.len());
         log.exchanges.push(exchange);
         self.changed.notify_all();
         (log.offset + log.exchanges.len() - 1, fault)
@@ -123,20 +143,24 @@ impl Observer for Gate {
     }
 
     fn respond(&self, connection: (usize, u16), response: Response) -> Option<Interference> {
-        let mut log = self.log();
-        let exchange = log.open_on(connection).find(|it| it.awaited.contains(&response.id))?;
-        exchange.receive(response);
+        let mut is_lost = false;
+        self.log().update(connection, |it| {
+            if it.awaited.contains(&response.id) {
+                it.receive(&response);
+                is_lost = it.is_doomed && it.ended.is_some();
+            }
+        });
         self.changed.notify_all();
-        (exchange.is_doomed && exchange.ended.is_some()).then_some(Interference::LoseResponse)
+        is_lost.then_some(Interference::LoseResponse)
     }
 
     fn hang_up(&self, connection: (usize, u16)) {
-        self.log().open_on(connection).for_each(|it| it.is_abandoned = true);
+        self.log().update(connection, |it| it.is_abandoned = true);
     }
 
     fn disconnect(&self, connection: (usize, u16)) {
         let mut log = self.log();
-        log.open_on(connection).for_each(Exchange::break_off);
+        log.update(connection, Exchange::break_off);
         if self.servers[connection.0].is_database() {
             log.ended_sessions.insert(connection.1);
         }

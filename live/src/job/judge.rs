@@ -8,7 +8,8 @@ use super::bench::{Bench, Program};
 use super::compare::differences;
 use super::exchange::commits;
 use super::profile::Profile;
-use super::run::{Abort, Fault, Record};
+use super::record::{Fault, Record};
+use super::run::Abort;
 use super::serial::{self, Order, States};
 use super::trial::{A, B, Trial};
 

@@ -42,7 +42,7 @@ impl Lens {
             let glob = regex::escape(name.trim()).replace(r"\*", ".*");
             Some((name.clone(), Regex::new(&format!("^(?:.*[. ])?{glob}$")).ok()?))
         };
-        let lasting = BTreeSet::from_iter(ends.iter().flat_map(|it| it.rows.added()).map(identity));
+        let lasting = BTreeSet::from_iter(ends.iter().flat_map(|it| it.rows.0.keys()).map(identity));
         let locks = || traces.iter().flat_map(Trace::locks).filter_map(|it| Some((it, it.row.as_ref()?)));
         let deleted = locks().filter(|it| it.0.is_deleted).map(|it| identity(it.1));
         let columns = locks().filter(|(hold, row)| !hold.is_deleted && row.place.server.is_database());

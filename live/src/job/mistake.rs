@@ -5,7 +5,7 @@ use fencepost_scenarios::storage::Storage;
 
 use super::exchange::{Exchange, Server, commits};
 use super::profile::Profile;
-use super::run::Record;
+use super::record::Record;
 use super::trace::{Lifetime, Trace};
 use super::trial::{A, B};
 use crate::wire::Answer;

@@ -10,10 +10,11 @@ use super::compare::differences;
 use super::exchange::Exchange;
 use super::instance::Ending;
 use super::lens::Lens;
-use super::run::{Abort, Habits};
+use super::run::Abort;
 use super::serial::{self, Order, States, Turn};
 use super::state::{Row, Rows};
 use super::trace::{Lifetime, Trace};
+use super::watch::Habits;
 use crate::wire::Answer;
 use crate::{Error, ProcessError};
 
@@ -101,6 +102,14 @@ impl Profile {
                 habits.longest_sleep = habits.longest_sleep.max(turn.longest_sleep);
                 traces.extend(turn.trace);
             }
+        }
+        if traces.iter().all(|it| it.program != rival || it.exchanges.is_empty()) && rival != 0 {
+            let advice = "Like the job, it must take their addresses from its environment.";
+            return Err(obstacle(
+                "The rival sends no request to the audit's servers.",
+                advice,
+                &turns[1].1.output,
+            ));
         }
         let ages =
             traces.iter().flat_map(|it| (0..=it.exchanges.len()).filter_map(|stop| it.expiry(Some(stop))));

@@ -1,6 +1,5 @@
 //! Runs instances of a job, and decides whose request goes next.
 
-use std::collections::BTreeMap;
 use std::rc::Rc;
 use std::sync::atomic::Ordering;
 use std::sync::{Arc, Mutex};
@@ -10,17 +9,16 @@ use super::bench::{Bench, Program};
 use super::exchange::{Exchange, Stop};
 use super::gate::{CLIENTS, Gate};
 use super::instance::{Ending, Host};
+use super::record::{Fault, Record};
 use super::servers::Gap;
 use super::state::State;
 use super::tables::Wait;
+use super::watch::{Habits, PROBE, Watch};
 use crate::Error;
 use crate::process::{self, lock, poll};
-use crate::wire::Answer;
 
 /// The most requests of one run.
 pub(super) const REQUESTS_MAX: usize = 10_000;
-/// The time without progress after which the reason is sought, and the interval at which that is repeated.
-const PROBE: Duration = Duration::from_millis(25);
 
 /// The reason why a run has no result.
 pub(super) enum Abort {
@@ -61,46 +59,6 @@ pub(super) enum Halt {
     Ended,
     /// It is waiting for another instance.
     Blocked(Wait),
-}
-
-/// The behaviour of a job that runs alone. An instance that departs from it is waiting for another.
-#[derive(Clone, Default)]
-pub(super) struct Habits {
-    /// For each request and class of response, the most times that it occurs in one run.
-    pub(super) repeats: BTreeMap<(String, Answer), usize>,
-    /// The longest time for which it sleeps.
-    pub(super) longest_sleep: Duration,
-}
-
-/// Something that the audit does to the first instance.
-#[derive(Clone, Debug)]
-pub(super) enum Fault {
-    /// It is paused before the request with this text.
-    Pause(String),
-    /// Its lease, of this length if that is known, expires.
-    Expiry(Option<Duration>),
-    SessionEnd,
-    Resume,
-}
-
-/// What has happened in a run.
-pub(super) struct Record {
-    /// The exchanges that were granted, in that order.
-    pub(super) exchanges: Vec<Exchange>,
-    /// The program of each instance that has taken part, its ending, and the time of that.
-    pub(super) instances: Vec<(Program, Option<(Ending, Instant)>)>,
-    pub(super) faults: Vec<(Instant, Fault)>,
-    pub(super) state: State,
-}
-
-impl Record {
-    pub(super) fn of(&self, instance: usize) -> Vec<&Exchange> {
-        self.exchanges.iter().filter(|it| it.instance == instance).collect()
-    }
-
-    pub(super) fn has_succeeded(&self, instance: usize) -> bool {
-        self.instances[instance].1.as_ref().is_some_and(|it| it.0.is_success())
-    }
 }
 
 struct Instance {
@@ -182,11 +140,9 @@ impl<'r, 'a> Run<'r, 'a> {
         self.gate.log().exchanges.iter().filter(|it| it.instance == index).cloned().collect()
     }
 
-    /// Returns the position and the shape of the request that an instance is about to send.
-    pub(super) fn next_request(&self, index: usize) -> Option<(usize, String)> {
-        let log = self.gate.log();
-        let mut own = log.exchanges.iter().filter(|it| it.instance == index).enumerate();
-        own.find(|it| it.1.is_held()).map(|(position, it)| (position, it.stop.shape.clone()))
+    /// Returns the request that an instance is about to send.
+    pub(super) fn next_request(&self, index: usize) -> Option<Exchange> {
+        self.gate.log().open_of(index).find(|it| it.1.is_held()).map(|it| it.1.clone())
     }
 
     pub(super) fn note(&mut self, fault: Fault) {
@@ -236,26 +192,24 @@ impl<'r, 'a> Run<'r, 'a> {
     pub(super) fn advance(&mut self, index: usize, until: Until<'_>) -> Result<Halt, Abort> {
         self.start(index)?;
         let gate = Arc::clone(&self.gate);
-        let (mut steps, mut watch) = (Vec::<usize>::new(), Watch::new());
+        let (mut step, mut watch) = (None::<usize>, Watch::new());
         loop {
             // Read before the log, so that no request from before the end is missed.
             let ending = self.poll_ending(index);
             self.check_limits(index)?;
             let log = gate.log();
-            let own = || log.exchanges.iter().enumerate().filter(|it| it.1.instance == index);
-            let held = own().find(|it| it.1.is_held());
-            let in_flight = Vec::from_iter(own().map(|it| it.1).filter(|it| it.is_in_flight()));
-            let progress = own().filter(|it| it.1.ended.is_some()).count() + own().count();
-            watch.observe(progress);
+            let held = log.open_of(index).find(|it| it.1.is_held());
+            let in_flight = Vec::from_iter(log.open_of(index).map(|it| it.1).filter(|it| it.is_in_flight()));
+            watch.observe(log.activity.get(&index).copied().unwrap_or_default());
             // An instance with several threads must not be stalled by one that is blocked.
             let is_free = in_flight.iter().all(|it| it.granted.is_some_and(|at| at.elapsed() > 4 * PROBE));
-            let has_stepped = steps
-                .last()
-                .is_some_and(|it| log.exchanges[*it].ended.is_some() || is_free && held.is_some());
-            if has_stepped && matches!(until, Until::Step) {
+            let ended = step.take_if(|it| log.exchanges[*it].ended.is_some()).map(|it| &log.exchanges[it]);
+            if matches!(until, Until::Step)
+                && (ended.is_some() || step.is_some() && is_free && held.is_some())
+            {
                 return Ok(Halt::Arrived);
             }
-            if has_stepped && self.habits.is_some_and(|it| it.is_polling(&log.exchanges, &steps)) {
+            if ended.zip(self.habits).is_some_and(|(it, habits)| watch.record_attempt(it, habits)) {
                 return Ok(Halt::Blocked(Wait::Lock));
             }
             if let Some((next, exchange)) = held.filter(|_| is_free) {
@@ -265,7 +219,7 @@ impl<'r, 'a> Run<'r, 'a> {
                     _ => {}
                 }
                 drop(log);
-                steps.push(next);
+                step = Some(next);
                 gate.grant(next);
                 self.resume(index, Some(next));
                 continue;
@@ -318,7 +272,7 @@ impl<'r, 'a> Run<'r, 'a> {
     ) -> Result<Option<Wait>, Abort> {
         let is_busy = self.instances[index].host.as_ref().is_some_and(|it| it.process.is_busy());
         let is_served = in_flight.iter().any(|it| it.server.is_database() || !it.may_block);
-        watch.record(!is_busy && !is_served);
+        watch.record_probe(!is_busy && !is_served);
         self.longest_sleep = self.longest_sleep.max(watch.asleep);
         let Some(habits) = self.habits.filter(|_| !is_busy) else { return Ok(None) };
         for exchange in in_flight.iter().filter(|it| it.server.is_database()) {
@@ -411,51 +365,5 @@ impl Drop for Run<'_, '_> {
         if !self.is_finished {
             self.clean_up();
         }
-    }
-}
-
-impl Habits {
-    /// Returns `true` if the latest of these exchanges repeats an attempt more often than a lone instance does.
-    fn is_polling(&self, exchanges: &[Exchange], steps: &[usize]) -> bool {
-        let Some(last) =
-            steps.last().map(|it| &exchanges[*it]).filter(|it| it.ended.is_some() && !it.is_preliminary)
-        else {
-            return false;
-        };
-        let is_same =
-            |it: &&Exchange| (&it.attempt, it.summary.answer) == (&last.attempt, last.summary.answer);
-        let usual = self.repeats.get(&(last.stop.shape.clone(), last.summary.answer));
-        steps.iter().map(|it| &exchanges[*it]).filter(is_same).count() >= usual.map_or(2, |it| it + 3)
-    }
-}
-
-/// Measures for how long an instance has been asleep. Time in which it waits for a processor does not count.
-struct Watch {
-    progress: usize,
-    quiet_since: Instant,
-    probed: Instant,
-    asleep: Duration,
-}
-
-impl Watch {
-    fn new() -> Watch {
-        Watch { progress: 0, quiet_since: Instant::now(), probed: Instant::now(), asleep: Duration::ZERO }
-    }
-
-    fn observe(&mut self, progress: usize) {
-        if progress != self.progress {
-            *self = Watch { progress, ..Watch::new() };
-        }
-    }
-
-    fn is_due(&self) -> bool {
-        self.probed.elapsed() > PROBE
-    }
-
-    fn record(&mut self, is_asleep: bool) {
-        if is_asleep {
-            self.asleep += self.probed.elapsed().min(2 * PROBE);
-        }
-        self.probed = Instant::now();
     }
 }

@@ -14,6 +14,7 @@ use super::profile::{Profile, ignore_flags};
 use super::run::Abort;
 use super::serial::States;
 use super::tables::Wait;
+use super::tally::{Outcome, Tally};
 use super::trace::{Lifetime, Trace};
 use super::trial::{B, Manner, Trial, conduct};
 use super::{mistake, plan, story};
@@ -23,15 +24,6 @@ use crate::Error;
 const SHORT_LEASE: Duration = Duration::from_secs(5);
 /// The longest timer of the database that it waits for.
 const TIMER_MAX: Duration = Duration::from_secs(60);
-
-/// The result of one schedule.
-enum Outcome {
-    Passed(Box<Trial>, bool),
-    Failed(Box<Finding>),
-    /// It is undecided for this reason, possibly with a run that shows why.
-    Doubt(String, Option<Box<Finding>>),
-    Unreached,
-}
 
 pub(super) struct Search<'s, 'a> {
     pub(super) bench: &'s mut Bench<'a>,
@@ -49,7 +41,7 @@ impl<'s> Search<'s, '_> {
             Some(schedule) => Vec::from_iter((schedule.condition == condition).then_some(schedule)),
             None => plan::schedules(profile, has_rival, condition, contended),
         };
-        let (mut contended, mut finished) = (Vec::new(), 0);
+        let (mut contended, mut finished, progress) = (Vec::new(), 0, self.progress);
         for (index, condition) in Condition::ALL.into_iter().enumerate() {
             let schedules = plan(condition, &contended);
             // Whatever breaks under a weak condition would break under the stronger ones too.
@@ -65,39 +57,44 @@ impl<'s> Search<'s, '_> {
             }
             let later: usize = Condition::ALL[index + 1..].iter().map(|it| plan(*it, &contended).len()).sum();
             let planned = finished + (schedules.len() + later) as u64;
-            let (mut tally, mut shut_out) = (Tally::default(), None);
-            for schedule in schedules {
-                (self.progress)(finished, planned);
-                finished += 1;
-                if self.repeats(schedule, shut_out) {
-                    shut_out = Some(schedule);
-                    contended.push(schedule);
-                    continue;
-                }
-                let outcome = self.decide(schedule)?;
-                if let Outcome::Passed(trial, _) = &outcome
-                    && trial.notes.rival_wait == Some(Wait::Lock)
-                {
-                    shut_out = self.is_shut_out(trial).then_some(schedule);
-                    contended.push(schedule);
-                }
-                if let Outcome::Passed(trial, _) = &outcome {
-                    tally.has_takeover |=
-                        !self.is_shut_out(trial) || trial.notes.rival_wait == Some(Wait::Row);
-                }
-                tally.add(outcome, self.is_essential(schedule));
-                if tally.failure.is_some() || tally.doubts >= Tally::DOUBTS_MAX {
-                    break;
-                }
-            }
-            let is_idle =
-                condition == Condition::Expiry && !tally.has_takeover && tally.passes > 0 && only.is_none();
-            audit.results[index] = tally.result(condition);
-            if is_idle && audit.results[index].status == Status::Passed {
-                audit.results[index] = self.without_takeover();
-            }
+            audit.results[index] =
+                self.run_condition(&schedules, &mut contended, &|done| progress(finished + done, planned))?;
+            finished += schedules.len() as u64;
         }
         Ok(())
+    }
+
+    /// Runs the schedules of one condition, and adds to `contended` those in which B waits for a lock.
+    fn run_condition(
+        &mut self,
+        schedules: &[Schedule],
+        contended: &mut Vec<Schedule>,
+        progress: &dyn Fn(u64),
+    ) -> Result<ConditionResult, Error> {
+        let (mut tally, mut shut_out, mut has_takeover) = (Tally::default(), None, false);
+        for (done, &schedule) in (0..).zip(schedules) {
+            progress(done);
+            if self.repeats(schedule, shut_out) {
+                shut_out = Some(schedule);
+                contended.push(schedule);
+                continue;
+            }
+            let outcome = self.decide(schedule)?;
+            if let Outcome::Passed(trial, _) = &outcome {
+                let (is_shut_out, wait) = (self.is_shut_out(trial), trial.notes.rival_wait);
+                has_takeover |= !is_shut_out || wait == Some(Wait::Row);
+                shut_out = (is_shut_out && wait == Some(Wait::Lock)).then_some(schedule);
+                contended.extend((wait == Some(Wait::Lock)).then_some(schedule));
+            }
+            tally.add(outcome, self.is_essential(schedule));
+            if tally.is_settled() {
+                break;
+            }
+        }
+        let result = tally.result(schedules[0].condition);
+        let is_idle =
+            result.condition == Condition::Expiry && result.status == Status::Passed && !has_takeover;
+        Ok(if is_idle { self.without_takeover() } else { result })
     }
 
     fn trace(&self, schedule: Schedule) -> &'s Trace {
@@ -117,10 +114,10 @@ impl<'s> Search<'s, '_> {
 
     /// Returns `true` if B had neither got a lock nor written when A resumed.
     fn is_shut_out(&self, Trial { record, .. }: &Trial) -> bool {
-        let mut early = record.of(B).into_iter().filter(|it| it.granted < story::resumption(record));
+        let mut early = record.of(B).into_iter().filter(|it| it.granted < record.resumption());
         let has_effect =
             |it: &&Exchange| self.profile.has_written(it) || self.profile.acquires.has_succeeded(it);
-        !early.any(|it| has_effect(&it) && it.ended.is_some_and(|at| Some(at) < story::resumption(record)))
+        !early.any(|it| has_effect(&it) && it.ended.is_some_and(|at| Some(at) < record.resumption()))
     }
 
     /// Returns `true` if B would find the same as in the schedule before, in which it was shut out.
@@ -216,7 +213,7 @@ impl<'s> Search<'s, '_> {
         }
         let Some(trial) = trial else { return Ok(Outcome::Unreached) };
         let has_rival_run = trial.record.of(B).first().is_some_and(|first| {
-            story::resumption(&trial.record).is_none_or(|resumed| first.granted < Some(resumed))
+            trial.record.resumption().is_none_or(|resumed| first.granted < Some(resumed))
         });
         if !has_rival_run && !schedule.condition.is_caution() {
             let reason = "B sent no request while A was paused, so something outside the servers holds it back, such as a \
@@ -275,72 +272,5 @@ fn why_empty(condition: Condition) -> &'static str {
         Condition::Order | Condition::Kill | Condition::LostResponse => {
             "The job takes effect in its last request."
         }
-    }
-}
-
-/// The outcomes of one condition's schedules.
-#[derive(Default)]
-struct Tally {
-    passes: u64,
-    unreached: u64,
-    /// The passes in which an instance skipped its work, and those in which the rival failed.
-    skips: u64,
-    failed_rivals: u64,
-    waited: Option<Duration>,
-    /// Whether B got a lock or wrote in any pass while A was paused.
-    has_takeover: bool,
-    doubts: u64,
-    doubt: Option<(String, Option<Box<Finding>>)>,
-    failure: Option<Box<Finding>>,
-}
-
-impl Tally {
-    /// The number of undecided schedules without a run after which a condition is given up. Each may take a timeout.
-    const DOUBTS_MAX: u64 = 3;
-
-    fn add(&mut self, outcome: Outcome, is_essential: bool) {
-        match outcome {
-            Outcome::Passed(trial, has_skip) => {
-                self.passes += 1;
-                self.skips += u64::from(has_skip);
-                self.failed_rivals += u64::from(!trial.record.has_succeeded(B));
-                self.waited = self.waited.or(trial.notes.waited);
-            }
-            Outcome::Failed(finding) => self.failure = Some(finding),
-            Outcome::Doubt(reason, finding) => {
-                self.doubts += u64::from(finding.is_none());
-                self.doubt.get_or_insert((reason, finding));
-            }
-            Outcome::Unreached if is_essential => {
-                let reason = "The job's requests vary, and one of its writes was not reached again.";
-                self.doubt.get_or_insert((reason.to_owned(), None));
-            }
-            Outcome::Unreached => self.unreached += 1,
-        }
-    }
-
-    fn result(self, condition: Condition) -> ConditionResult {
-        let remarks = [
-            self.waited.map(|it| {
-                format!(
-                    "B was still waiting after {:.0} s; a longer timeout is not tested.",
-                    it.as_secs_f64()
-                )
-            }),
-            (self.skips > 0)
-                .then(|| format!("In {}, an instance skipped its work and reported success.", self.skips)),
-            (self.failed_rivals > 0).then(|| format!("In {}, B failed without damage.", self.failed_rivals)),
-            (self.unreached > 0).then(|| format!("Another {} could not be reached.", self.unreached)),
-        ];
-        let schedules = self.passes + u64::from(self.failure.is_some());
-        let (status, explanation, finding) = match (self.failure, self.doubt) {
-            (Some(finding), _) => (Status::Failed, String::new(), Some(finding)),
-            (None, Some((reason, finding))) => (Status::Inconclusive, reason, finding),
-            (None, None) if self.passes == 0 => {
-                (Status::Inconclusive, "None of its schedules could be reached.".to_owned(), None)
-            }
-            (None, None) => (Status::Passed, Vec::from_iter(remarks.into_iter().flatten()).join(" "), None),
-        };
-        ConditionResult { condition, status, explanation, schedules, finding: finding.map(|it| *it) }
     }
 }

@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use super::bench::{Bench, Program};
+use super::exchange::Exchange;
 use super::instance::Ending;
 use super::run::{Abort, Halt, Run, Until};
 use super::servers::Gap;
@@ -72,8 +73,8 @@ fn observe(run: &mut Run<'_, '_>, index: usize, program: Program) -> Result<Trac
     let (mut observations, mut shapes) = (BTreeMap::new(), BTreeSet::new());
     let mut state = Some(run.settled_state()?);
     while run.advance(index, Until::Next)? == Halt::Arrived {
-        let Some((position, shape)) = run.next_request(index) else { continue };
-        let is_observed = shapes.insert(shape) || position < OBSERVED_MAX;
+        let Some(Exchange { stop, .. }) = run.next_request(index) else { continue };
+        let is_observed = shapes.insert(stop.shape.clone()) || observations.len() < OBSERVED_MAX;
         let before = match state.take() {
             None if is_observed => run.state()?,
             known => known.filter(|_| is_observed),
@@ -83,15 +84,14 @@ fn observe(run: &mut Run<'_, '_>, index: usize, program: Program) -> Result<Trac
             // While a table is locked, its changes are not committed either.
             let after = run.state()?.unwrap_or_else(|| before.clone());
             state = Some(after.clone());
-            observations.insert(position, [before, after]);
+            // The last is kept if the server expects the request in another form.
+            observations.insert(stop, [before, after]);
         }
     }
-    let (mut exchanges, mut renumbered) = (Vec::new(), BTreeMap::new());
-    for (position, exchange) in run.exchanges(index).into_iter().enumerate() {
-        if !exchange.is_preliminary && exchange.granted.is_some() {
-            renumbered.extend(observations.remove(&position).map(|it| (exchanges.len(), it)));
-            exchanges.push(exchange);
-        }
-    }
-    Ok(Trace::new(program, exchanges, renumbered, &run.bench.mask))
+    let mut exchanges = run.exchanges(index);
+    exchanges.retain(|it| !it.is_preliminary && it.granted.is_some());
+    let numbered =
+        exchanges.iter().enumerate().filter_map(|(index, it)| Some((index, observations.remove(&it.stop)?)));
+    let observations = numbered.collect();
+    Ok(Trace::new(program, exchanges, observations, &run.bench.mask))
 }

@@ -1,5 +1,6 @@
 //! Turns the record of a run into the few steps that a reader needs.
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, Instant};
 
 use fencepost_scenarios::internal::job::{Event, EventKind};
@@ -8,7 +9,7 @@ use fencepost_scenarios::quantity::written_duration;
 use super::exchange::Exchange;
 use super::instance::Ending;
 use super::profile::Profile;
-use super::run::{Fault, Record};
+use super::record::{Fault, Record};
 use super::trial::A;
 
 /// The steps that are kept on each side of a fault, a lock or an exit, if a story is long.
@@ -16,11 +17,6 @@ const CONTEXT: usize = 3;
 const STEPS_MAX: usize = 28;
 /// The requests that are shown of a lone instance.
 const TRACE_MAX: usize = 100;
-
-/// Returns the time at which A went on after its pause.
-pub(super) fn resumption(record: &Record) -> Option<Instant> {
-    record.faults.iter().find(|it| matches!(it.1, Fault::Resume)).map(|it| it.0)
-}
 
 fn event(instance: usize, action: String, result: String, kind: EventKind) -> Event {
     Event { time: Duration::ZERO, instance, action, result, kind }
@@ -115,13 +111,9 @@ fn timed(events: Vec<(Instant, Event)>) -> Vec<Event> {
 
 /// Shows the attempts of an instance that polls only once.
 fn folded(events: Vec<Event>, record: &Record) -> Vec<Event> {
-    let attempt = |event: &Event| {
-        let exchange = record
-            .exchanges
-            .iter()
-            .find(|it| it.text == event.action)
-            .filter(|_| event.kind == EventKind::Request);
-        exchange.map(|it| (event.instance, &it.attempt))
+    let attempts = BTreeMap::from_iter(record.exchanges.iter().map(|it| (&it.text, &it.attempt)));
+    let attempt = |it: &Event| {
+        attempts.get(&it.action).filter(|_| it.kind == EventKind::Request).map(|text| (it.instance, *text))
     };
     let mut kept = Vec::<(Event, usize)>::new();
     for event in events {
@@ -148,10 +140,9 @@ fn shortened(events: Vec<Event>) -> Vec<Event> {
             || is_turn
             || matches!(events[*index].kind, EventKind::Fault | EventKind::Loss | EventKind::Exit)
     };
-    let landmarks = Vec::from_iter((0..events.len()).filter(is_landmark));
-    let near = (0..events.len()).filter(|index| landmarks.iter().any(|it| it.abs_diff(*index) <= CONTEXT));
+    let around = |index: usize| index.saturating_sub(CONTEXT)..events.len().min(index + CONTEXT + 1);
+    let near = BTreeSet::from_iter((0..events.len()).filter(is_landmark).flat_map(around));
     // In lockstep, every step is a turn.
-    let near = Vec::from_iter(near);
     let kept = near
         .iter()
         .enumerate()

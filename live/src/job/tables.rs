@@ -254,23 +254,23 @@ impl Tables {
             let before = rows.removed().find(|it| (&it.place, &it.key) == (&row.place, &row.key));
             let written =
                 row.all_cells().filter(|it| before.is_none_or(|old| old.value(&it.0) != Some(&it.1)));
-            let assignments = Vec::from_iter(written.filter_map(|(column, value)| {
-                let aged = Some(mask.aged(value, by)).filter(|aged| aged != value)?;
-                Some(format!("{} = {}", dialect.quote(column), dialect.literal(&aged)))
-            }));
-            let Some(table) = catalogue.get(&row.place.name).filter(|_| !assignments.is_empty()) else {
-                continue;
-            };
-            let equal = |it: &(String, String)| {
-                format!("COALESCE({}, 'NULL') = {}", dialect.text(&it.0), dialect.literal(&it.1))
-            };
-            let condition =
-                Vec::from_iter(row.all_cells().filter(|it| it.1 != SERIAL_ID).map(equal)).join(" AND ");
-            match self.dialect.query(&format!(
-                "UPDATE {} SET {} WHERE {condition}",
+            let times = Vec::from_iter(
+                written.map(|it| (it, mask.aged(&it.1, by))).filter(|(it, aged)| it.1 != *aged),
+            );
+            let Some(table) = catalogue.get(&row.place.name).filter(|_| !times.is_empty()) else { continue };
+            let (assignments, conditions): (Vec<_>, Vec<_>) = (times.iter())
+                .map(|((column, old), new)| {
+                    let assignment = format!("{} = {}", dialect.quote(column), dialect.literal(new));
+                    (assignment, format!("{} = {}", dialect.text(column), dialect.literal(old)))
+                })
+                .unzip();
+            let update = format!(
+                "UPDATE {} SET {} WHERE {}",
                 table.source,
-                assignments.join(", ")
-            )) {
+                assignments.join(", "),
+                conditions.join(" AND ")
+            );
+            match self.dialect.query(&update) {
                 // No rival could take over a row that the holder's transaction has locked.
                 Ok(_) | Err(Refusal::Locked) => {}
                 Err(other) => return Err(other),

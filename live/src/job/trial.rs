@@ -7,7 +7,8 @@ use fencepost_scenarios::internal::job::{Condition, Schedule};
 use super::bench::Bench;
 use super::exchange::{Exchange, Stop, commits};
 use super::profile::Profile;
-use super::run::{Abort, Fault, Halt, Record, Run, Until};
+use super::record::{Fault, Record};
+use super::run::{Abort, Halt, Run, Until};
 use super::servers::Gap;
 use super::tables::Wait;
 use super::trace::Trace;
@@ -161,7 +162,7 @@ impl Script<'_, '_> {
 
     /// Pauses A, applies the fault, runs B as far as it gets, and resumes A.
     fn interleave(&mut self, index: usize) -> Result<bool, Abort> {
-        let (paused, held) = (Instant::now(), self.run.exchanges(A).into_iter().find(|it| it.is_held()));
+        let (paused, held) = (Instant::now(), self.run.next_request(A));
         self.run.pause(A);
         self.run.note(Fault::Pause(held.map(|it| it.text).unwrap_or_default()));
         let condition = self.schedule.condition;

@@ -144,6 +144,8 @@ impl Job {
                 self.headers.push(text)
             }
             Setting::Header => return Err("this is not a header\nfor example: X-Tenant: 1".to_owned()),
+            // It is started in any case.
+            Setting::Server if value == Storage::Redis.name() => {}
             Setting::Server => {
                 let storage =
                     value.parse().ok().filter(|it| matches!(it, Storage::Postgres | Storage::Mysql));

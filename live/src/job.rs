@@ -96,6 +96,8 @@ fn measure(bench: &mut Bench<'_>, audit: &mut JobAudit, progress: &dyn Fn(u64, u
     audit.excluded = profile.lens.excluded.take().into_iter().collect();
     let unused = audit.job.ignored.iter().filter(|it| !audit.excluded.contains(it));
     audit.notes.extend(unused.map(|it| format!("--ignore {it} matches nothing that the job changes.")));
+    // A key that skipped time outlasts is compared in every other run.
+    audit.excluded.retain(|it| !audit.compared.contains(it));
     // A stale allowance would hide the return of a defect.
     let passed = audit
         .results

@@ -155,6 +155,21 @@ def unkeyed_call() -> None:
             sql("UPDATE tasks SET state = 'done' WHERE id = 1")
 
 
+def extension() -> None:
+    """Only the time shows the lost update."""
+    keys().set("paid_until", int(max(float(keys().get("paid_until") or 0), time.time())) + 900)
+    keys().incrby("charged", 5)
+
+
+def countdown() -> None:
+    keys().set("stock", int(keys().get("stock") or 100) - 10)
+
+
+def drawn_id() -> None:
+    if not keys().hget("users", "bob"):
+        keys().hsetnx("users", "bob", keys().incr("next_id"))
+
+
 def row_lock() -> None:
     with transaction():
         debit(sql("SELECT balance FROM accounts WHERE id = 1 FOR UPDATE"))

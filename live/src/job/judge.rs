@@ -2,15 +2,17 @@
 
 use std::collections::BTreeSet;
 
-use fencepost_scenarios::internal::job::{Condition, Difference, Schedule};
+use fencepost_scenarios::internal::job::{Condition, Difference, Harm, Schedule};
+use fencepost_scenarios::storage::Storage;
 
 use super::bench::{Bench, Program};
 use super::compare::differences;
-use super::exchange::commits;
+use super::exchange::{Server, commits};
 use super::profile::Profile;
 use super::record::{Fault, Record};
 use super::run::Abort;
 use super::serial::{self, Order, States};
+use super::state::{Place, Row, Rows};
 use super::trial::{A, B, Trial};
 
 pub(super) enum Verdict {
@@ -25,7 +27,7 @@ pub(super) enum Verdict {
 pub(super) enum Doubt {
     /// An instance reported success although it did not do its work. That can be a deliberate skip.
     SkippedWork,
-    /// Only counters are higher, or data differs that no serial run touches.
+    /// Only counters are higher, IDs from a counter have a gap, or data differs that no serial run touches.
     Bookkeeping,
 }
 
@@ -127,7 +129,8 @@ pub(super) fn judge(
     }
     candidates.sort_by_key(|(order, part)| (*part, !states.contains_key(order)));
 
-    let skipped = notes.gap.as_ref().map(|it| it.length).unwrap_or_default();
+    let skipped = notes.gap.as_ref();
+    let drawn = drawn_numbers(record);
     let actual = profile.lens.view(&record.state, skipped);
     let successes = earlier.len() + (0..instances.len()).filter(|it| record.has_succeeded(*it)).count();
     let (mut closest, mut doubt) = (None::<Vec<Difference>>, None);
@@ -135,7 +138,10 @@ pub(super) fn judge(
         if !states.contains_key(&order) {
             serial::run(bench, &order, false, states)?;
         }
-        let found = differences(&actual, &profile.lens.view(&states[&order], skipped));
+        let expected = profile.lens.view(&states[&order], skipped);
+        let found = with_direction(differences(&actual, &expected), profile);
+        let is_renumbered =
+            || drawn.is_some_and(|last| without_numbers(&actual, last) == without_numbers(&expected, last));
         match left_out {
             Part::Optional if found.is_empty() => {
                 return Ok(Verdict::Serial(order.programs.len() < successes));
@@ -143,7 +149,9 @@ pub(super) fn judge(
             _ if found.is_empty() => {
                 return Ok(Verdict::Doubt(Doubt::SkippedWork, closest.unwrap_or_default()));
             }
-            _ if found.iter().all(|it| is_bookkeeping(it, profile)) => doubt = doubt.or(Some(found)),
+            _ if found.iter().all(|it| is_bookkeeping(it, profile)) || is_renumbered() => {
+                doubt = doubt.or(Some(found))
+            }
             Part::Optional if closest.as_ref().is_none_or(|it| found.len() < it.len()) => {
                 closest = Some(found)
             }
@@ -157,6 +165,56 @@ pub(super) fn judge(
         Some(differences) => Verdict::Doubt(Doubt::Bookkeeping, differences),
         None => Verdict::Broken(closest.unwrap_or_default()),
     })
+}
+
+/// Tells a lost change of a number from a doubled one by the direction in which serial runs move it.
+fn with_direction(mut differences: Vec<Difference>, profile: &Profile) -> Vec<Difference> {
+    for it in differences.iter_mut().filter(|it| !it.is_count) {
+        if let (Some(step), Ok(actual), Ok(expected)) =
+            (profile.steps.get(&it.name), it.actual.parse::<f64>(), it.expected.parse::<f64>())
+        {
+            it.harm = if (actual - expected) * step > 0.0 { Harm::Doubled } else { Harm::Lost };
+        }
+    }
+    // A call cannot be taken back, so it matters most.
+    differences.sort_by_key(|it| (it.harm, it.storage != Storage::Http));
+    differences
+}
+
+/// Returns the last number that an instance drew from a Redis counter, if it then used that number, as it would an ID.
+fn drawn_numbers(record: &Record) -> Option<u64> {
+    let draws = record
+        .exchanges
+        .iter()
+        .enumerate()
+        .filter(|it| it.1.server == Server::Redis && it.1.stop.shape.starts_with("INCR"));
+    let (last, index) =
+        draws.filter_map(|(index, it)| Some((it.response.parse::<u64>().ok()?, index))).max()?;
+    let mut later =
+        record.exchanges[index + 1..].iter().filter(|it| it.instance == record.exchanges[index].instance);
+    later
+        .any(|it| it.text.split(|it: char| !it.is_ascii_alphanumeric()).any(|word| word == last.to_string()))
+        .then_some(last)
+}
+
+/// Replaces the numbers that three instances can have drawn, up to `last`.
+fn without_numbers(rows: &Rows, last: u64) -> Rows {
+    let replace = |text: &str| {
+        let is_drawn = |digits: &str| digits.parse().is_ok_and(|it: u64| it <= last && it + 3 > last);
+        let parts = text
+            .as_bytes()
+            .chunk_by(|a, b| a.is_ascii_digit() == b.is_ascii_digit())
+            .map(String::from_utf8_lossy);
+        parts.map(|it| if is_drawn(&it) { "#".into() } else { it }).collect::<String>()
+    };
+    let mut replaced = Rows::default();
+    for (row, count) in &rows.0 {
+        let [key, cells] = [&row.key, &row.cells]
+            .map(|cells| cells.iter().map(|it| (it.0.clone(), replace(&it.1))).collect());
+        replaced
+            .add(Row { place: Place { name: replace(&row.place.name), ..row.place }, key, cells }, *count);
+    }
+    replaced
 }
 
 /// Returns `true` for a difference that a correct job can cause when it retries, gives up or notes a conflict.

@@ -1,6 +1,6 @@
 //! Reduces a state to the data that two correct runs have in common.
 
-use std::cell::RefCell;
+use std::cell::{Cell as Flag, RefCell};
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
@@ -9,6 +9,7 @@ use serde_json::Value;
 
 use super::exchange::Server;
 use super::mask::{Mask, pattern};
+use super::servers::Gap;
 use super::state::{Cell, Place, Row, Rows, State};
 use super::trace::{Trace, general};
 
@@ -23,6 +24,10 @@ pub(super) struct Lens {
     lock_records: BTreeSet<(Place, Vec<String>)>,
     /// The names of the columns that belong to a lock.
     pub(super) lock_columns: BTreeSet<String>,
+    /// The names of the columns and keys whose values repeat in serial runs, so that only their IDs are masked.
+    pub(super) exact: BTreeSet<String>,
+    /// Whether that is done, and times are compared to five minutes. It ends when serial runs differ because of it.
+    pub(super) is_precise: Flag<bool>,
     /// The longest lifetime of the keys of each pattern.
     lifetimes: BTreeMap<String, Duration>,
     /// The names of what has been left out, and the values of `--ignore` that have matched.
@@ -60,9 +65,31 @@ impl Lens {
             lock_columns: columns
                 .flat_map(|(hold, row)| hold.volatile.iter().map(|it| row.name_of(it)))
                 .collect(),
+            exact: BTreeSet::new(),
+            is_precise: Flag::new(true),
             lifetimes,
             excluded: RefCell::default(),
         }
+    }
+
+    /// Notes the values that are the same in two sets of serial runs, such as a digest or a date that the job moves.
+    pub(super) fn learn_exact<'s>(&mut self, runs: [impl Iterator<Item = &'s State>; 2]) {
+        let [first, second] = runs.map(|states| {
+            let mut values = BTreeMap::<String, BTreeSet<String>>::new();
+            for row in states.flat_map(|it| it.rows.added()) {
+                for (column, value) in row.all_cells() {
+                    values.entry(row.name_of(column)).or_default().insert(self.mask.only_ids(value));
+                }
+            }
+            values
+        });
+        // Two quick runs can fall into the same second.
+        let is_present =
+            |value: &String| self.mask.latest_time(value).is_some_and(|it| (-120.0..2.0).contains(&it));
+        let repeated = first
+            .into_iter()
+            .filter(|(name, values)| second.get(name) == Some(values) && !values.iter().any(is_present));
+        self.exact = repeated.map(|it| it.0).collect();
     }
 
     fn is_ignored(&self, name: &str) -> bool {
@@ -77,34 +104,41 @@ impl Lens {
     }
 
     /// Returns the data of a state. `gap` is the time that has been skipped on the way to it.
-    pub(super) fn view(&self, state: &State, gap: Duration) -> Rows {
-        let mut view = Rows::default();
+    pub(super) fn view(&self, state: &State, gap: Option<&Gap>) -> Rows {
+        let (mut view, skipped) = (Rows::default(), gap.map(|it| it.length).unwrap_or_default());
         for (row, &count) in &state.rows.0 {
             let name = &row.place.name;
             let is_key = row.place.server == Server::Redis;
             let lifetime = is_key.then(|| self.lifetimes.get(&pattern(name))).flatten();
             let expires =
                 if count > 0 { is_key && state.lifetimes.contains_key(name) } else { lifetime.is_some() };
-            let is_transient = expires && lifetime.is_none_or(|it| *it <= TRANSIENT + gap);
+            let is_transient = expires && lifetime.is_none_or(|it| *it <= TRANSIENT + skipped);
             let is_left_out = self.is_ignored(name)
                 || is_key && self.is_ignored(&row.name_of(""))
                 || (is_transient || self.lock_records.contains(&identity(row))) && self.exclude(name);
             if !is_left_out {
                 let name = if row.place.server.is_database() { name.clone() } else { self.mask.text(name) };
-                let (key, cells) = (self.cells(row, &row.key), self.cells(row, &row.cells));
+                // Skipped time has moved some of the times in a lease, and not others.
+                let is_aged = gap.is_some_and(|it| it.places.contains(&general(&row.place)));
+                let run_end = (self.is_precise.get() && !is_aged).then_some(state.time);
+                let [key, cells] = [&row.key, &row.cells].map(|it| self.cells(row, it, run_end));
                 view.add(Row { place: Place { name, ..row.place }, key, cells }, count);
             }
         }
         view
     }
 
-    fn cells(&self, row: &Row, cells: &[Cell]) -> Vec<Cell> {
+    fn cells(&self, row: &Row, cells: &[Cell], run_end: Option<f64>) -> Vec<Cell> {
         let is_left_out = |column: &str| {
             let name = row.name_of(column);
             row.place.server.is_database()
                 && (self.is_ignored(&name) || self.lock_columns.contains(&name) && self.exclude(&name))
         };
-        let masked = |(column, value): &Cell| (column.clone(), self.mask.text(&self.without_fields(value)));
+        let masked = |(column, value): &Cell| {
+            let (mask, value) = (Mask { run_end, ..self.mask }, self.without_fields(value));
+            let is_exact = run_end.is_some() && self.exact.contains(&row.name_of(column));
+            (column.clone(), if is_exact { mask.only_ids(&value) } else { mask.text(&value) })
+        };
         cells.iter().filter(|it| !is_left_out(&it.0)).map(masked).collect()
     }
 

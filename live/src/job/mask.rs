@@ -17,6 +17,8 @@ pub(super) const SERIAL_ID: &str = "<id>";
 const HOUR: f64 = 3_600.0;
 /// The offset of the steps in which other times are compared. Few leases and delays end near it.
 const STEP_OFFSET: f64 = 450.0;
+/// The same for steps of five minutes. A whole number of minutes keeps its step if it was stored in the last 50 s.
+const FINE_OFFSET: f64 = 110.0;
 
 static UUID: LazyLock<Regex> =
     LazyLock::new(|| regex("[0-9a-fA-F]{8}(?:-[0-9a-fA-F]{4}){3}-[0-9a-fA-F]{12}"));
@@ -41,17 +43,21 @@ pub(super) fn now() -> f64 {
 #[derive(Clone, Copy)]
 pub(super) struct Mask {
     /// The start of the audit, in seconds since the Unix epoch.
-    origin: f64,
+    pub(super) origin: f64,
     /// The longest time by which stored times are moved back.
     pub(super) age: Duration,
     /// Whether it also takes numbers in the far future for times, and other long words for random ones. That could
     /// hide an amount or a name, so it is used only if serial runs differ without it.
     pub(super) is_wide: bool,
+    /// The number of [`SERIAL_IDS`] that a run can use. Any other number in that range is data.
+    pub(super) ids: u64,
+    /// The end of the run, if the times of the next hour are compared in steps of five minutes from it.
+    pub(super) run_end: Option<f64>,
 }
 
 impl Mask {
     pub(super) fn new() -> Mask {
-        Mask { origin: now(), age: Duration::ZERO, is_wide: false }
+        Mask { origin: now(), age: Duration::ZERO, is_wide: false, ids: u64::MAX, run_end: None }
     }
 
     pub(super) fn text(&self, text: &str) -> String {
@@ -65,7 +71,12 @@ impl Mask {
             Some(offset) if offset + STEP_OFFSET >= HOUR || offset < -self.past() => {
                 format!("<time {:+} h>", ((offset + STEP_OFFSET) / HOUR).floor())
             }
-            Some(_) => "<time>".to_owned(),
+            Some(offset) => {
+                match self.run_end.map(|end| ((self.origin + offset - end + FINE_OFFSET) / 300.0).floor()) {
+                    Some(steps @ 1.0..) => format!("<time +{} min>", 5.0 * steps),
+                    _ => "<time>".to_owned(),
+                }
+            }
             None => it[0].to_owned(),
         });
         let text = TOKEN.replace_all(&text, |it: &Captures<'_>| {
@@ -73,7 +84,16 @@ impl Mask {
             let is_mixed = classes.iter().filter(|is| it[0].chars().any(|it| is(&it))).count() > 1;
             if self.is_wide && is_mixed { "<random>".to_owned() } else { it[0].to_owned() }
         });
-        mask_ids(&text)
+        self.only_ids(&text)
+    }
+
+    pub(super) fn only_ids(&self, text: &str) -> String {
+        static NUMBER: LazyLock<Regex> = LazyLock::new(|| regex("[0-9]{7,}"));
+        let mask = |it: &Captures<'_>| match it[0].parse() {
+            Ok(id) if SERIAL_IDS.contains(&id) && id - SERIAL_IDS.start < self.ids => SERIAL_ID.to_owned(),
+            _ => it[0].to_owned(),
+        };
+        NUMBER.replace_all(text, mask).into_owned()
     }
 
     fn past(&self) -> f64 {
@@ -137,15 +157,6 @@ fn is_random(word: &str) -> bool {
     }
 }
 
-fn mask_ids(text: &str) -> String {
-    static NUMBER: LazyLock<Regex> = LazyLock::new(|| regex("[0-9]{7,}"));
-    let mask = |it: &Captures<'_>| match it[0].parse() {
-        Ok(id) if SERIAL_IDS.contains(&id) => SERIAL_ID.to_owned(),
-        _ => it[0].to_owned(),
-    };
-    NUMBER.replace_all(text, mask).into_owned()
-}
-
 /// Returns what the names of a family of keys or paths have in common, such as `account:#`.
 pub(super) fn pattern(name: &str) -> String {
     let name = UUID.replace_all(name, "#");
@@ -161,7 +172,8 @@ mod tests {
     use super::*;
 
     /// 2026-03-01 12:00:00 UTC.
-    const MASK: Mask = Mask { origin: 1_772_366_400.0, age: Duration::ZERO, is_wide: false };
+    const MASK: Mask =
+        Mask { origin: 1_772_366_400.0, age: Duration::ZERO, is_wide: false, ids: u64::MAX, run_end: None };
 
     #[test]
     fn volatile_parts_are_replaced_where_they_stand() {
@@ -184,6 +196,13 @@ mod tests {
             Mask { is_wide: true, ..MASK }.text("1800000000 V1StGXR8_Z5jdHi6B"),
             "<time +7676 h> <random>"
         );
+    }
+
+    #[test]
+    fn an_extension_by_minutes_and_an_amount_beside_the_ids_still_show() {
+        let mask = Mask { ids: 100, run_end: Some(MASK.origin + 20.0), ..MASK };
+        assert_eq!(mask.text("1772366410 1772367300 1772368200"), "<time> <time +15 min> <time +30 min>");
+        assert_eq!(mask.text("7318002 7318500"), "<id> 7318500");
     }
 
     #[test]

@@ -1,7 +1,6 @@
 //! What serial runs show about a job: whether it can be tested, which data counts, and what each request does.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::time::Duration;
 
 use fencepost_scenarios::internal::job::{Difference, Obstacle, Setting, arguments};
 
@@ -54,6 +53,8 @@ pub(super) struct Profile {
     pub(super) touched: BTreeSet<(String, String)>,
     /// The names of the values that each run increases by one, as it would a fencing token.
     pub(super) counters: BTreeSet<String>,
+    /// The amount by which a second run changes each number that it changes.
+    pub(super) steps: BTreeMap<String, f64>,
 }
 
 /// The reason why there is no profile.
@@ -114,10 +115,17 @@ impl Profile {
         let ages =
             traces.iter().flat_map(|it| (0..=it.exchanges.len()).filter_map(|stop| it.expiry(Some(stop))));
         bench.mask.age = ages.map(|it| it.gap.length).max().unwrap_or_default();
-        let lens = Lens::new(bench.mask, &bench.job.ignored, &traces, &Vec::from_iter(states.values()));
-        let (acquires, releases, writes, work, touched, counters) = Default::default();
+        // Each instance may try several times.
+        let inserts = states
+            .values()
+            .map(|it| it.rows.added().count())
+            .chain(traces.iter().map(|it| it.exchanges.len()));
+        bench.mask.ids = 50 + 8 * inserts.max().unwrap_or_default() as u64;
+        let mut lens = Lens::new(bench.mask, &bench.job.ignored, &traces, &Vec::from_iter(states.values()));
+        lens.learn_exact([first.values(), states.values()]);
+        let (acquires, releases, writes, work, touched, counters, steps) = Default::default();
         let mut profile =
-            Profile { traces, lens, habits, acquires, releases, writes, work, touched, counters };
+            Profile { traces, lens, habits, acquires, releases, writes, work, touched, counters, steps };
         profile.reconcile(&first, states)?;
         profile.learn_data(states);
         profile.learn_requests();
@@ -136,7 +144,7 @@ impl Profile {
     /// Returns the differences between the two results of the first order that has any.
     pub(super) fn disagreement(&self, first: &States, second: &States) -> Vec<Difference> {
         let differ = |(order, state): (&Order, _)| {
-            let gap = order.gap.as_ref().map(|it| it.1.length).unwrap_or_default();
+            let gap = order.gap.as_ref().map(|it| &it.1);
             Some(differences(&self.lens.view(second.get(order)?, gap), &self.lens.view(state, gap)))
         };
         first.iter().filter_map(differ).find(|it| !it.is_empty()).unwrap_or_default()
@@ -152,6 +160,7 @@ impl Profile {
         let owners =
             self.disagreement(first, second).into_iter().map(|it| it.name).filter(|it| claimed.contains(it));
         self.lens.lock_columns.extend(owners);
+        self.lens.is_precise.set(self.disagreement(first, second).is_empty());
         self.lens.mask.is_wide = !self.disagreement(first, second).is_empty();
         let differences = self.disagreement(first, second);
         if differences.is_empty() {
@@ -171,7 +180,7 @@ impl Profile {
     }
 
     fn learn_data(&mut self, states: &States) {
-        let view = |order: &Order| self.lens.view(&states[order], Duration::ZERO);
+        let view = |order: &Order| self.lens.view(&states[order], None);
         for order in states.keys() {
             self.touched.extend(
                 differences(&view(order), &Rows::default()).into_iter().map(|it| (it.place, it.name)),
@@ -182,6 +191,13 @@ impl Profile {
         let number = |text: &str| text.parse::<i64>().ok();
         let mut steps = BTreeSet::new();
         for it in differences(&twice, &once).into_iter().filter(|it| !it.is_count) {
+            let step = it
+                .actual
+                .parse::<f64>()
+                .ok()
+                .zip(it.expected.parse::<f64>().ok())
+                .map(|(new, old)| new - old);
+            self.steps.extend(step.map(|step| (it.name.clone(), step)));
             if number(&it.expected).is_some_and(|old| Some(old + 1) == number(&it.actual)) {
                 steps.insert((it.expected, it.actual));
                 self.counters.insert(it.name);
@@ -209,7 +225,7 @@ impl Profile {
                 |index: usize| trace.authors(index, &commits).into_iter().map(|it| &trace.exchanges[it]);
             let mut work = BTreeSet::new();
             for (&index, states) in trace.observations.iter().filter(|it| trace.has_effect(*it.0)) {
-                let [old, new] = states.each_ref().map(|it| self.lens.view(it, Duration::ZERO));
+                let [old, new] = states.each_ref().map(|it| self.lens.view(it, None));
                 for author in authors(index).filter(|_| old != new) {
                     self.writes.add(author);
                     work.insert(author.stop.shape.clone());
@@ -252,8 +268,7 @@ impl Profile {
         let created = self.traces.iter().flat_map(Trace::locks).filter(|it| it.is_created && !it.is_deleted);
         let created = Vec::from_iter(created.filter_map(|it| it.row.as_ref()));
         let is_data = |row: &Row| created.iter().all(|it| (&it.place, &it.key) != (&row.place, &row.key));
-        !self.work.is_empty()
-            && states.values().any(|it| self.lens.view(it, Duration::ZERO).0.keys().any(is_data))
+        !self.work.is_empty() && states.values().any(|it| self.lens.view(it, None).0.keys().any(is_data))
     }
 
     /// Returns `true` if a write has taken effect, or will with its transaction.

@@ -106,8 +106,9 @@ impl<'s> Search<'s, '_> {
         let locks = || self.profile.traces.iter().flat_map(Trace::locks);
         let is_only_leased =
             locks().next().is_some() && locks().all(|it| matches!(it.lifetime, Lifetime::Lease(_)));
-        let result =
-            ConditionResult::not_tested(Condition::Expiry, "B did not take over after the skipped time.");
+        let reason =
+            "B did not take over after the skipped time, so the job has no lease that the audit can end.";
+        let result = ConditionResult::not_tested(Condition::Expiry, reason);
         // Another lock may keep B out. Otherwise the end of the lease is stored in a way that the audit cannot move.
         if is_only_leased { ConditionResult { status: Status::Inconclusive, ..result } } else { result }
     }
@@ -161,6 +162,10 @@ impl<'s> Search<'s, '_> {
             let outcome = self.attempt(schedule, real_wait)?;
             let unstable = self.profile.disagreement(&earlier, &self.states);
             match outcome {
+                // A time that seemed fixed has moved on.
+                _ if !unstable.is_empty() && self.profile.lens.is_precise.replace(false) => {
+                    return self.decide(schedule);
+                }
                 _ if !unstable.is_empty() => {
                     let reason = format!(
                         "Serial runs differ from earlier ones. If that is harmless, add {}.",
@@ -258,7 +263,7 @@ fn explain(doubt: Doubt, differences: &[Difference]) -> String {
                                result of the write, and retry or fail. If the skip is intended, add --allow skipped-work."
             .to_owned(),
         Doubt::Bookkeeping => format!(
-            "The data differs only in what may be a fencing token, a count of attempts or a note of the conflict. If it is, add {}.",
+            "The data differs only in what may be a fencing token, an ID, a count of attempts or a note of the conflict. If it is, add {}.",
             ignore_flags(differences)
         ),
     }

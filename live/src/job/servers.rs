@@ -13,7 +13,7 @@ use super::endpoint::{self, Effects, Listening};
 use super::exchange::Server;
 use super::gate::{CLIENTS, Gate};
 use super::keys::Keys;
-use super::mask::Mask;
+use super::mask::{Mask, now};
 use super::state::{Place, Row, State};
 use super::tables::mysql::Mysql;
 use super::tables::postgres::{DATABASE, Postgres};
@@ -246,7 +246,7 @@ impl Servers {
                 Err(other) => return Err(other.into()),
             }
         }
-        state.session_locks = self.session_locks()?;
+        (state.time, state.session_locks) = (now(), self.session_locks()?);
         for (variable, endpoint) in &self.endpoints {
             for (target, body) in &lock(&endpoint.state).calls {
                 let name =

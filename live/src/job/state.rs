@@ -72,6 +72,8 @@ impl Rows {
 #[derive(Clone, Debug, Default)]
 pub(super) struct State {
     pub(super) rows: Rows,
+    /// The time of the reading, in seconds since the Unix epoch.
+    pub(super) time: f64,
     /// The remaining time of each Redis key that expires.
     pub(super) lifetimes: BTreeMap<String, Duration>,
     /// The advisory and named locks, each with the peer port of its session.

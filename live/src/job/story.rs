@@ -81,7 +81,7 @@ pub(super) fn events(record: &Record, profile: &Profile) -> Vec<Event> {
                 ),
                 EventKind::Loss,
             ),
-            Fault::Expiry(None) => ("stays paused for hours".to_owned(), EventKind::Loss),
+            Fault::Expiry(None) => ("stays paused until its claim is stale".to_owned(), EventKind::Loss),
             Fault::SessionEnd => ("loses the session that holds its lock".to_owned(), EventKind::Loss),
             Fault::Resume => ("resumes".to_owned(), EventKind::Fault),
         };

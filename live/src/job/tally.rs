@@ -69,9 +69,11 @@ impl Tally {
                     it.as_secs_f64()
                 )
             }),
-            (self.skips > 0)
-                .then(|| format!("In {}, an instance skipped its work and reported success.", self.skips)),
-            (self.failed_rivals > 0).then(|| format!("In {}, B failed without damage.", self.failed_rivals)),
+            (self.skips > 0).then(|| {
+                format!("In {} of them, an instance skipped its work and reported success.", self.skips)
+            }),
+            (self.failed_rivals > 0)
+                .then(|| format!("In {} of them, B failed without damage.", self.failed_rivals)),
             (self.unreached > 0).then(|| format!("Another {} could not be reached.", self.unreached)),
         ];
         let schedules = self.passes + u64::from(self.failure.is_some());

@@ -14,7 +14,9 @@ use super::state::{Cell, Place, Row, State};
 use crate::wire::Answer;
 
 /// The time that passes for a lease whose length is in the job's code, as with `locked_at < now() - interval '1 hour'`.
-const UNKNOWN_LEASE: Duration = Duration::from_secs(5 * 3_600);
+const UNKNOWN_LEASE: Duration = Duration::from_secs(8 * 86_400);
+/// The same if the job has keys that expire. A marker of one day must survive, or serial runs would repeat the work too.
+const UNKNOWN_LEASE_BESIDE_KEYS: Duration = Duration::from_secs(5 * 3_600);
 
 pub(super) struct Trace {
     pub(super) program: Program,
@@ -251,10 +253,11 @@ impl Trace {
         }?;
         let timed = held.iter().filter(|it| !it.volatile.is_empty()).filter_map(|it| it.row.as_ref());
         let places = BTreeSet::from_iter(timed.map(|row| general(&row.place)));
+        let has_keys = self.observations.values().any(|it| !it[1].lifetimes.is_empty());
+        let unknown = if has_keys { UNKNOWN_LEASE_BESIDE_KEYS } else { UNKNOWN_LEASE };
         // A lease that is renewed, or stored in whole seconds, must be outlasted too.
-        let length = lease
-            .length()
-            .map_or(UNKNOWN_LEASE, |it| Duration::from_secs(it.as_secs() + it.as_secs() / 20 + 3));
+        let length =
+            lease.length().map_or(unknown, |it| Duration::from_secs(it.as_secs() + it.as_secs() / 20 + 3));
         Some(Expiry {
             name: lease.name.clone(),
             length: lease.length(),

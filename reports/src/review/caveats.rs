@@ -11,7 +11,7 @@ use crate::document::Term;
 use crate::grouping::group;
 use crate::numbers::long_time;
 
-const NEVER_TESTED: &str = "Your real code (see audit --job), and storage, disk or backup faults.";
+const NEVER_TESTED: &str = "Your real code (use audit --job); storage, disk or backup faults.";
 
 /// Returns the caveats that no reader may miss.
 pub(crate) fn essential(review: &Review) -> Vec<Term> {

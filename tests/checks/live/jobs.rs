@@ -117,6 +117,7 @@ fn real_jobs_fail_under_their_weakest_condition_with_their_mistake() {
         "",
         &[
             ("unlocked_list", "1 order no-lock"),
+            ("extension", "1 order"),
             ("early_read", "1 order read-before-lock"),
             ("early_release", "1 order release-before-commit"),
             ("own_key", "1 order different-locks"),
@@ -148,12 +149,23 @@ fn real_jobs_in_doubt_neither_pass_nor_fail() {
     let cases = [
         ("token", "5 expiry"),
         ("checked_debit", "5 order ignored-row-count"),
+        ("drawn_id", "5 order"),
         ("host_lock", "5 order"),
         ("random_amount", "5"),
         ("only_locks", "5"),
     ];
     assert_cases("", &cases);
     assert_cases("--require kill", &[("marker", "1 kill")]);
+}
+
+#[test]
+#[ignore = "needs Redis: .ci/full runs it"]
+fn real_jobs_that_count_down_from_a_missing_key_lose_an_update() {
+    let sandbox = Sandbox::new("job-countdown");
+    assert_says(
+        &sandbox.run(case(&sandbox, "countdown", ""), 1).stdout,
+        &["loses an update", "is 90, but 80"],
+    );
 }
 
 #[test]

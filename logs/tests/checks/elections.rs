@@ -257,7 +257,9 @@ fn a_failed_release_shows_a_leader_from_before_the_log() {
     let log = |text: &str| {
         format!(
             "[pod/a/m] I0302 09:00:30.000000 1 l.go:1] successfully acquired lease ops/x\n\
-             [pod/b/m] E0302 09:00:40.000000 1 l.go:2] {text}\n"
+             [pod/b/m] E0302 09:00:40.000000 1 l.go:2] {text}\n\
+             [pod/a/m] I0302 09:01:00.000000 1 l.go:3] leaderelection lost\n\
+             [pod/b/m] I0302 09:01:17.000000 1 l.go:1] successfully acquired lease ops/x\n"
         )
     };
     assert!(passes(&report(log("error retrieving resource lock ops/x: timeout"))));

@@ -13,6 +13,8 @@ use std::collections::BTreeMap;
 use std::net::{Ipv4Addr, TcpStream};
 use std::time::Duration;
 
+use fencepost_scenarios::internal::shorten;
+
 pub(crate) use etcd::Etcd;
 pub(crate) use mysql::Mysql;
 pub(crate) use postgres::Postgres;
@@ -160,14 +162,6 @@ fn connect(port: u16) -> Option<TcpStream> {
     let stream = TcpStream::connect_timeout(&(Ipv4Addr::LOCALHOST, port).into(), timeout).ok()?;
     stream.set_read_timeout(Some(timeout)).ok()?;
     Some(stream)
-}
-
-/// Returns at most `width` characters, of which the last is an ellipsis if any are missing.
-pub(crate) fn shorten(text: &str, width: usize) -> String {
-    match text.chars().count() > width {
-        true => text.chars().take(width - 1).chain(['…']).collect(),
-        false => text.to_owned(),
-    }
 }
 
 /// Writes 128 bits in the form of a UUID.

@@ -99,14 +99,6 @@ pub fn wrapped(text: &str, width: usize, first: &str, rest: &str) -> String {
     textwrap::fill(text, options).replace('\u{a0}', " ")
 }
 
-/// Returns at most `width` characters, of which the last is an ellipsis if any are missing.
-pub(crate) fn shortened(text: &str, width: usize) -> String {
-    match text.chars().count() > width {
-        true => text.chars().take(width.saturating_sub(1)).chain(['…']).collect(),
-        false => text.to_owned(),
-    }
-}
-
 /// Joins text into one line, with a no-break space between each number and its unit.
 pub(crate) fn with_units(text: &str) -> String {
     let mut line = String::new();

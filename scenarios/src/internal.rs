@@ -97,3 +97,11 @@ pub fn unused_settings(scenario: &Scenario, locks: &[&'static LockInfo]) -> Vec<
 pub fn unused_in(scenario: &Scenario, rows: impl IntoIterator<Item = Row>) -> Vec<String> {
     scenario.unused_in(&Vec::from_iter(rows))
 }
+
+/// Returns at most `width` characters, of which the last is an ellipsis if any are missing.
+pub fn shorten(text: &str, width: usize) -> String {
+    match text.chars().count() > width {
+        true => text.chars().take(width.saturating_sub(1)).chain(['…']).collect(),
+        false => text.to_owned(),
+    }
+}

@@ -2,6 +2,7 @@
 
 use std::time::Instant;
 
+use fencepost_scenarios::internal::shorten;
 use fencepost_scenarios::storage::Storage;
 
 use super::endpoint;
@@ -105,7 +106,7 @@ impl Exchange {
             Server::Http => pattern(&request.signature),
             Server::Postgres | Server::Mysql => request.signature.to_lowercase(),
         };
-        let text = Vec::from_iter(requests.iter().map(|it| wire::shorten(&it.text, 400))).join("; ");
+        let text = Vec::from_iter(requests.iter().map(|it| shorten(&it.text, 400))).join("; ");
         Exchange {
             instance,
             server,
@@ -129,7 +130,7 @@ impl Exchange {
     pub(super) fn receive(&mut self, response: &Response) {
         self.awaited.retain(|id| *id != response.id);
         self.response += if self.response.is_empty() { "" } else { "; " };
-        self.response += &wire::shorten(&response.text, 200);
+        self.response += &shorten(&response.text, 200);
         self.summary.merge(response.summary);
         self.is_preliminary |= response.is_preliminary;
         self.ended = self.awaited.is_empty().then(Instant::now);

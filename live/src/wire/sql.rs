@@ -280,3 +280,33 @@ fn classify_mysql(words: &[&str]) -> Kind {
         _ => classify(words),
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_script_is_split_at_its_current_delimiter() {
+        let text = "-- a; b\nINSERT INTO t VALUES ('é;', \"\\\";\");\n/*!40101 SET x = 1 */;\nDELIMITER $$\n\
+                    CREATE PROCEDURE p() BEGIN\n  SELECT 1;\nEND$$\ndelimiter ;\n# c;\nSELECT `a;b`";
+        let expected = [
+            (2, "INSERT INTO t VALUES ('é;', \"\\\";\")"),
+            (3, "/*!40101 SET x = 1 */"),
+            (5, "CREATE PROCEDURE p() BEGIN\n  SELECT 1;\nEND"),
+            (10, "SELECT `a;b`"),
+        ];
+        assert_eq!(script(text), expected);
+        assert_eq!(script(" ;\n-- only a comment"), []);
+    }
+
+    #[test]
+    fn long_sql_keeps_its_table_and_its_end() {
+        let columns = "accounts.balance, ".repeat(9) + "id";
+        assert_eq!(condense(&format!("SELECT {columns} FROM t FOR UPDATE")), "SELECT … FROM t FOR UPDATE");
+        let locking = format!("SELECT {columns}, pg_advisory_lock(1) FROM t");
+        assert_eq!(condense(&locking), locking);
+        let long = condense(&format!("UPDATE t SET a = '{}' WHERE version = 3", "é".repeat(WIDTH)));
+        assert_eq!(long.chars().count(), WIDTH);
+        assert!(long.starts_with("UPDATE t SET") && long.ends_with("WHERE version = 3"), "{long}");
+    }
+}

@@ -3,10 +3,10 @@
 use std::fmt::Write;
 
 use fencepost_scenarios::internal::job::{Event, EventKind};
+use fencepost_scenarios::internal::shorten;
 
 use super::actor;
 use crate::audit::one_line;
-use crate::numbers::shortened;
 use crate::page::picture::escaped;
 
 const ROW: usize = 22;
@@ -53,9 +53,8 @@ pub(super) fn draw(events: &[Event]) -> String {
         };
         let (x, y, room) = (x(event.instance), y(row), (column - 40) / CHARACTER);
         let (action, result) = (one_line(&event.action), one_line(&event.result));
-        let result =
-            if result.is_empty() { result } else { format!(" → {}", shortened(&result, room / 3)) };
-        let label = escaped(&(shortened(&action, room - result.chars().count()) + &result));
+        let result = if result.is_empty() { result } else { format!(" → {}", shorten(&result, room / 3)) };
+        let label = escaped(&(shorten(&action, room - result.chars().count()) + &result));
         let _ = writeln!(
             svg,
             "<g class=\"{class}\"><circle cx=\"{x}\" cy=\"{y}\" r=\"4\"/><text x=\"{}\" y=\"{}\">{label}</text></g>",

@@ -5,10 +5,11 @@ use fencepost_scenarios::audit::Status;
 use fencepost_scenarios::internal::job::{
     Condition, ConditionResult, Difference, Finding, Harm, JobAudit, Mistake,
 };
+use fencepost_scenarios::internal::shorten;
 use fencepost_scenarios::storage::Storage;
 
 use crate::audit::one_line;
-use crate::numbers::{counted, shortened};
+use crate::numbers::counted;
 use crate::signal::Signal;
 
 /// The characters shown of one value, and the names shown of one list.
@@ -157,7 +158,7 @@ pub(super) fn summary(result: &ConditionResult) -> String {
 }
 
 fn value(text: &str) -> String {
-    shortened(&one_line(text), VALUE_WIDTH)
+    shorten(&one_line(text), VALUE_WIDTH)
 }
 
 /// States one difference from the `other` run.

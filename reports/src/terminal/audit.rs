@@ -1,10 +1,10 @@
 //! The report card of an audit.
 
 use fencepost_scenarios::audit::Audit;
+use fencepost_scenarios::internal::shorten;
 
 use crate::audit::{Card, Cautions, ERRORS_TITLE};
 use crate::document::Block;
-use crate::numbers::shortened;
 use crate::render::terminal::render;
 
 const ERRORS_SHOWN: usize = 3;
@@ -18,7 +18,7 @@ pub fn text(audit: &Audit, width: usize, colour: bool) -> String {
     // An error can be a whole stack trace, so each gets one line.
     let errors = card.errors(ERRORS_SHOWN);
     blocks.extend((!errors.is_empty()).then(|| Block::text(format!("{ERRORS_TITLE}:"))));
-    blocks.extend(errors.iter().map(|it| Block::code("text", shortened(&format!("  {it}"), width))));
+    blocks.extend(errors.iter().map(|it| Block::code("text", shorten(&format!("  {it}"), width))));
     blocks.push(Block::bullets(card.notes.iter().map(|it| format!("Note: {it}"))));
     render(&blocks, width, colour)
 }

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import datetime
+import hashlib
 import json
 import os
 import random
@@ -137,6 +138,14 @@ def lease_row() -> None:
         sql("UPDATE leases SET expires_at = %s", now - datetime.timedelta(seconds=1))
 
 
+def heartbeat() -> None:
+    """The lease is never released, and its length is only in the code."""
+    now = datetime.datetime.now()
+    if sql("UPDATE leases SET expires_at = %s WHERE expires_at < %s", now, now - datetime.timedelta(minutes=1)):
+        debit()
+        sql("INSERT INTO ledger (amount) VALUES (-10)")
+
+
 def other_connection() -> None:
     sql("SELECT GET_LOCK('a', -1)" if IS_MYSQL else "SELECT pg_advisory_lock(1)", on="lock")
     debit()
@@ -159,6 +168,28 @@ def extension() -> None:
     """Only the time shows the lost update."""
     keys().set("paid_until", int(max(float(keys().get("paid_until") or 0), time.time())) + 900)
     keys().incrby("charged", 5)
+
+
+def amount_among_ids() -> None:
+    keys().set("stock", int(keys().get("stock") or 7_320_000) - 10)
+
+
+def slot() -> None:
+    """Only the time shows that both have booked the same slot."""
+    start = datetime.datetime.combine(datetime.date.today(), datetime.time()) + datetime.timedelta(days=2)
+    keys().rpush("slots", str(start + datetime.timedelta(minutes=10 * keys().llen("slots"))))
+
+
+def hash_chain() -> None:
+    keys().rpush("chain", hashlib.sha256(keys().lindex("chain", -1) or b"").hexdigest())
+
+
+def old_claim() -> None:
+    """A claim goes stale after one day."""
+    now = datetime.datetime.now()
+    if sql("UPDATE leases SET owner = 'me', expires_at = %s WHERE expires_at < %s", now, now - datetime.timedelta(1)):
+        debit()
+        sql("UPDATE leases SET owner = NULL, expires_at = '2000-01-01'")
 
 
 def countdown() -> None:
@@ -185,6 +216,14 @@ def gaps_in_ids() -> None:
         sql("COMMIT" if is_applied else "ROLLBACK")
         if is_applied:
             return
+
+
+def deadline_at_a_step() -> None:
+    """After the rival's wait, the first deadline lies in an earlier step of five minutes."""
+    with transaction():
+        sql("SELECT pg_advisory_xact_lock(1)")
+        sql("INSERT INTO ledger (amount, note) VALUES (-10, %s)", str(time.time() + 491.8))
+        sql("UPDATE accounts SET balance = balance - 10")
 
 
 def marker() -> None:

@@ -140,13 +140,15 @@ pub(super) fn judge(
         }
         let expected = profile.lens.view(&states[&order], skipped);
         let found = with_direction(differences(&actual, &expected), profile);
+        let is_equal =
+            found.is_empty() || profile.lens.differ_by_rounding([&record.state, &states[&order]], skipped);
         let is_renumbered =
             || drawn.is_some_and(|last| without_numbers(&actual, last) == without_numbers(&expected, last));
         match left_out {
-            Part::Optional if found.is_empty() => {
+            Part::Optional if is_equal => {
                 return Ok(Verdict::Serial(order.programs.len() < successes));
             }
-            _ if found.is_empty() => {
+            _ if is_equal => {
                 return Ok(Verdict::Doubt(Doubt::SkippedWork, closest.unwrap_or_default()));
             }
             _ if found.iter().all(|it| is_bookkeeping(it, profile)) || is_renumbered() => {

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use super::exchange::Server;
-use super::mask::{Mask, pattern};
+use super::mask::Mask;
 use super::state::{Place, Row, Rows, State};
 use crate::process::{Error, Result};
 use crate::wire::redis::{Frame, Redis};
@@ -140,7 +140,7 @@ impl Keys {
     /// Shortens the life of every key, and moves back the times in the keys whose patterns are among `places`.
     pub(super) fn age(&self, by: Duration, places: &BTreeSet<Place>, mask: &Mask) -> Result<()> {
         self.run(&[SHORTEN_LIFETIMES, EACH_KEY].concat(), &[&by.as_millis().to_string()])?;
-        let is_timed = |row: &&Row| places.contains(&Place { name: pattern(&row.place.name), ..row.place });
+        let is_timed = |row: &&Row| places.contains(&row.place.general());
         for row in self.read()?.rows.added().filter(is_timed) {
             // Binary data has been escaped, and cannot be written back.
             let Some(value) = row.value("value").filter(|it| !it.contains('\\')) else { continue };

@@ -9,12 +9,15 @@ use serde_json::Value;
 
 use super::exchange::Server;
 use super::mask::{Mask, pattern};
+use super::serial::States;
 use super::servers::Gap;
 use super::state::{Cell, Place, Row, Rows, State};
-use super::trace::{Trace, general};
+use super::trace::Trace;
 
 /// The lifetime up to which a key may or may not have expired at the end of a run.
 const TRANSIENT: Duration = Duration::from_secs(30);
+/// The seconds by which a run with a pause may end later than a serial run, measured from a time that it has stored.
+const LAG_MAX: f64 = 60.0;
 
 pub(super) struct Lens {
     pub(super) mask: Mask,
@@ -25,9 +28,9 @@ pub(super) struct Lens {
     /// The names of the columns that belong to a lock.
     pub(super) lock_columns: BTreeSet<String>,
     /// The names of the columns and keys whose values repeat in serial runs, so that only their IDs are masked.
-    pub(super) exact: BTreeSet<String>,
-    /// Whether that is done, and times are compared to five minutes. It ends when serial runs differ because of it.
-    pub(super) is_precise: Flag<bool>,
+    exact: RefCell<BTreeSet<String>>,
+    /// Whether that is done, and times are compared to five minutes. See [`Lens::relax`].
+    is_precise: Flag<bool>,
     /// The longest lifetime of the keys of each pattern.
     lifetimes: BTreeMap<String, Duration>,
     /// The names of what has been left out, and the values of `--ignore` that have matched.
@@ -37,7 +40,7 @@ pub(super) struct Lens {
 /// Returns what a record has in common with that of another instance.
 fn identity(row: &Row) -> (Place, Vec<String>) {
     let key = row.key.iter().filter(|_| row.place.server.is_database());
-    (general(&row.place), key.map(|it| pattern(&it.1)).collect())
+    (row.place.general(), key.map(|it| pattern(&it.1)).collect())
 }
 
 impl Lens {
@@ -65,31 +68,46 @@ impl Lens {
             lock_columns: columns
                 .flat_map(|(hold, row)| hold.volatile.iter().map(|it| row.name_of(it)))
                 .collect(),
-            exact: BTreeSet::new(),
+            exact: RefCell::default(),
             is_precise: Flag::new(true),
             lifetimes,
             excluded: RefCell::default(),
         }
     }
 
-    /// Notes the values that are the same in two sets of serial runs, such as a digest or a date that the job moves.
-    pub(super) fn learn_exact<'s>(&mut self, runs: [impl Iterator<Item = &'s State>; 2]) {
-        let [first, second] = runs.map(|states| {
+    /// Returns the values of each column and key in two sets of serial runs, in the orders that both have.
+    fn values(&self, runs: [&States; 2]) -> [BTreeMap<String, BTreeSet<String>>; 2] {
+        runs.map(|states| {
             let mut values = BTreeMap::<String, BTreeSet<String>>::new();
-            for row in states.flat_map(|it| it.rows.added()) {
+            let common = states.iter().filter(|it| runs.iter().all(|other| other.contains_key(it.0)));
+            for row in common.flat_map(|it| it.1.rows.added()) {
                 for (column, value) in row.all_cells() {
                     values.entry(row.name_of(column)).or_default().insert(self.mask.only_ids(value));
                 }
             }
             values
-        });
+        })
+    }
+
+    /// Notes the values that are the same in two sets of serial runs, such as a digest or a date that the job moves.
+    pub(super) fn learn_exact(&mut self, runs: [&States; 2]) {
+        let [first, second] = self.values(runs);
         // Two quick runs can fall into the same second.
         let is_present =
             |value: &String| self.mask.latest_time(value).is_some_and(|it| (-120.0..2.0).contains(&it));
         let repeated = first
             .into_iter()
             .filter(|(name, values)| second.get(name) == Some(values) && !values.iter().any(is_present));
-        self.exact = repeated.map(|it| it.0).collect();
+        self.exact = RefCell::new(repeated.map(|it| it.0).collect());
+    }
+
+    /// Gives up one degree of precision, because these serial runs differ: first in the values that only seemed
+    /// fixed, and then in all times. Returns `false` if none is left. A run that has passed would pass again.
+    pub(super) fn relax(&self, runs: [&States; 2]) -> bool {
+        let ([first, second], mut exact) = (self.values(runs), self.exact.borrow_mut());
+        let count = exact.len();
+        exact.retain(|name| first.get(name) == second.get(name));
+        exact.len() < count || self.is_precise.replace(false)
     }
 
     fn is_ignored(&self, name: &str) -> bool {
@@ -105,6 +123,16 @@ impl Lens {
 
     /// Returns the data of a state. `gap` is the time that has been skipped on the way to it.
     pub(super) fn view(&self, state: &State, gap: Option<&Gap>) -> Rows {
+        self.view_at(state, gap, state.time)
+    }
+
+    /// Returns `true` if two states differ only because a time lies at the edge of a step of five minutes.
+    pub(super) fn differ_by_rounding(&self, states: [&State; 2], gap: Option<&Gap>) -> bool {
+        let [first, second] = states.map(|it| self.view_at(it, gap, it.time - LAG_MAX));
+        first == second
+    }
+
+    fn view_at(&self, state: &State, gap: Option<&Gap>, end: f64) -> Rows {
         let (mut view, skipped) = (Rows::default(), gap.map(|it| it.length).unwrap_or_default());
         for (row, &count) in &state.rows.0 {
             let name = &row.place.name;
@@ -119,8 +147,8 @@ impl Lens {
             if !is_left_out {
                 let name = if row.place.server.is_database() { name.clone() } else { self.mask.text(name) };
                 // Skipped time has moved some of the times in a lease, and not others.
-                let is_aged = gap.is_some_and(|it| it.places.contains(&general(&row.place)));
-                let run_end = (self.is_precise.get() && !is_aged).then_some(state.time);
+                let is_aged = gap.is_some_and(|it| it.places.contains(&row.place.general()));
+                let run_end = (self.is_precise.get() && !is_aged).then_some(end);
                 let [key, cells] = [&row.key, &row.cells].map(|it| self.cells(row, it, run_end));
                 view.add(Row { place: Place { name, ..row.place }, key, cells }, count);
             }
@@ -136,7 +164,7 @@ impl Lens {
         };
         let masked = |(column, value): &Cell| {
             let (mask, value) = (Mask { run_end, ..self.mask }, self.without_fields(value));
-            let is_exact = run_end.is_some() && self.exact.contains(&row.name_of(column));
+            let is_exact = run_end.is_some() && self.exact.borrow().contains(&row.name_of(column));
             (column.clone(), if is_exact { mask.only_ids(&value) } else { mask.text(&value) })
         };
         cells.iter().filter(|it| !is_left_out(&it.0)).map(masked).collect()

@@ -9,6 +9,7 @@ use super::compare::differences;
 use super::exchange::Exchange;
 use super::instance::Ending;
 use super::lens::Lens;
+use super::mask::Mask;
 use super::run::Abort;
 use super::serial::{self, Order, States, Turn};
 use super::state::{Row, Rows};
@@ -97,13 +98,7 @@ impl Profile {
             turns.extend(order.programs.iter().copied().zip(serial::run(bench, order, false, &mut first)?));
         }
         check_endings(bench, &turns)?;
-        let (mut traces, mut habits) = (Vec::new(), Habits::default());
-        for order in &orders {
-            for turn in serial::run(bench, order, true, states)? {
-                habits.longest_sleep = habits.longest_sleep.max(turn.longest_sleep);
-                traces.extend(turn.trace);
-            }
-        }
+        let (traces, habits) = observe(bench, &orders, states)?;
         if traces.iter().all(|it| it.program != rival || it.exchanges.is_empty()) && rival != 0 {
             let advice = "Like the job, it must take their addresses from its environment.";
             return Err(obstacle(
@@ -112,17 +107,9 @@ impl Profile {
                 &turns[1].1.output,
             ));
         }
-        let ages =
-            traces.iter().flat_map(|it| (0..=it.exchanges.len()).filter_map(|stop| it.expiry(Some(stop))));
-        bench.mask.age = ages.map(|it| it.gap.length).max().unwrap_or_default();
-        // Each instance may try several times.
-        let inserts = states
-            .values()
-            .map(|it| it.rows.added().count())
-            .chain(traces.iter().map(|it| it.exchanges.len()));
-        bench.mask.ids = 50 + 8 * inserts.max().unwrap_or_default() as u64;
+        fit_mask(&mut bench.mask, &traces, states);
         let mut lens = Lens::new(bench.mask, &bench.job.ignored, &traces, &Vec::from_iter(states.values()));
-        lens.learn_exact([first.values(), states.values()]);
+        lens.learn_exact([&first, states]);
         let (acquires, releases, writes, work, touched, counters, steps) = Default::default();
         let mut profile =
             Profile { traces, lens, habits, acquires, releases, writes, work, touched, counters, steps };
@@ -160,7 +147,7 @@ impl Profile {
         let owners =
             self.disagreement(first, second).into_iter().map(|it| it.name).filter(|it| claimed.contains(it));
         self.lens.lock_columns.extend(owners);
-        self.lens.is_precise.set(self.disagreement(first, second).is_empty());
+        while !self.disagreement(first, second).is_empty() && self.lens.relax([first, second]) {}
         self.lens.mask.is_wide = !self.disagreement(first, second).is_empty();
         let differences = self.disagreement(first, second);
         if differences.is_empty() {
@@ -286,6 +273,36 @@ impl Profile {
     pub(super) fn trace(&self, is_swapped: bool, is_later_run: bool) -> Option<&Trace> {
         self.traces.get(2 * usize::from(is_swapped) + usize::from(is_later_run))
     }
+}
+
+/// Runs each order of two instances, and reads the state after each request.
+fn observe(
+    bench: &mut Bench<'_>,
+    orders: &BTreeSet<Order>,
+    states: &mut States,
+) -> Result<(Vec<Trace>, Habits), Abort> {
+    let (mut traces, mut habits) = (Vec::new(), Habits::default());
+    for order in orders {
+        for turn in serial::run(bench, order, true, states)? {
+            habits.longest_sleep = habits.longest_sleep.max(turn.longest_sleep);
+            traces.extend(turn.trace);
+        }
+        if let [.., leader, follower] = &mut traces[..] {
+            leader.drop_plain_times(Some(follower));
+            follower.drop_plain_times(None);
+        }
+    }
+    Ok((traces, habits))
+}
+
+/// Limits the past times and the IDs that are masked to those that a run can produce.
+fn fit_mask(mask: &mut Mask, traces: &[Trace], states: &States) {
+    let ages = traces.iter().flat_map(|it| (0..=it.exchanges.len()).filter_map(|stop| it.expiry(Some(stop))));
+    mask.age = ages.map(|it| it.gap.length).max().unwrap_or_default();
+    let inserts =
+        states.values().map(|it| it.rows.added().count()).chain(traces.iter().map(|it| it.exchanges.len()));
+    // Each instance may try several times.
+    mask.ids = 50 + 8 * inserts.max().unwrap_or_default() as u64;
 }
 
 /// Returns the flags that would exclude these differences.

@@ -12,7 +12,7 @@ use super::exchange::Exchange;
 use super::judge::{Doubt, Verdict, judge};
 use super::profile::{Profile, ignore_flags};
 use super::run::Abort;
-use super::serial::States;
+use super::serial::{self, Order, States};
 use super::tables::Wait;
 use super::tally::{Outcome, Tally};
 use super::trace::{Lifetime, Trace};
@@ -48,11 +48,11 @@ impl<'s> Search<'s, '_> {
             let is_moot = !condition.is_caution() && audit.failure().is_some();
             if is_moot || schedules.is_empty() {
                 let reason = match (is_moot, only) {
-                    (_, Some(_)) => "Only one schedule was run.",
-                    (true, _) => "A weaker condition already breaks the job.",
-                    (false, _) => why_empty(condition),
+                    (_, Some(_)) => "Only one schedule was run.".to_owned(),
+                    (true, _) => "A weaker condition already breaks the job.".to_owned(),
+                    (false, _) => why_empty(condition, profile),
                 };
-                audit.results[index] = ConditionResult::not_tested(condition, reason);
+                audit.results[index] = ConditionResult::not_tested(condition, &reason);
                 continue;
             }
             let later: usize = Condition::ALL[index + 1..].iter().map(|it| plan(*it, &contended).len()).sum();
@@ -135,15 +135,17 @@ impl<'s> Search<'s, '_> {
     }
 
     fn decide(&mut self, schedule: Schedule) -> Result<Outcome, Error> {
-        let first = match self.attempt(schedule, Duration::ZERO)? {
-            Outcome::Failed(finding) => finding,
-            // A slow moment on the machine must not leave a doubt.
-            Outcome::Doubt(_, None) | Outcome::Unreached => match self.attempt(schedule, Duration::ZERO)? {
-                Outcome::Failed(finding) => finding,
-                other => return Ok(other),
-            },
-            other => return Ok(other),
-        };
+        let mut outcome = self.attempt(schedule, Duration::ZERO)?;
+        // A slow moment on the machine must not leave a doubt.
+        if matches!(outcome, Outcome::Doubt(_, None) | Outcome::Unreached) {
+            outcome = self.attempt(schedule, Duration::ZERO)?;
+        }
+        if let Outcome::Failed(finding) = outcome { self.confirm(finding) } else { Ok(outcome) }
+    }
+
+    /// Repeats a failure, with real time for short leases and timers, and against new serial runs.
+    fn confirm(&mut self, first: Box<Finding>) -> Result<Outcome, Error> {
+        let schedule = first.schedule;
         let expiry = schedule.stop.filter(|_| schedule.condition == Condition::Expiry);
         let expiry = expiry.and_then(|stop| self.trace(schedule).expiry(Some(stop)));
         let timer = expiry
@@ -156,14 +158,13 @@ impl<'s> Search<'s, '_> {
         }
         let short = expiry.and_then(|it| it.length).filter(|it| *it <= SHORT_LEASE);
         let real_wait = short.or(timer).map_or(Duration::ZERO, |it| it + Duration::from_millis(500));
-        // New serial runs show whether the data depends on chance or on the time.
         let earlier = std::mem::take(&mut self.states);
         for _ in 0..2 {
             let outcome = self.attempt(schedule, real_wait)?;
-            let unstable = self.profile.disagreement(&earlier, &self.states);
+            let unstable = self.instability(&earlier)?;
             match outcome {
                 // A time that seemed fixed has moved on.
-                _ if !unstable.is_empty() && self.profile.lens.is_precise.replace(false) => {
+                _ if !unstable.is_empty() && self.profile.lens.relax([&earlier, &self.states]) => {
                     return self.decide(schedule);
                 }
                 _ if !unstable.is_empty() => {
@@ -188,6 +189,20 @@ impl<'s> Search<'s, '_> {
             "The data was wrong in one run, but not in two repetitions.".to_owned(),
             Some(first),
         ))
+    }
+
+    /// Returns the differences of new serial runs from `earlier` ones, which show that the data depends on chance or
+    /// on the time. A choice among a few values, such as a delay with jitter, often comes out the same twice.
+    fn instability(&mut self, earlier: &States) -> Result<Vec<Difference>, Error> {
+        let order = Order::of(&[0, self.bench.rival()]);
+        for _ in 0..2 {
+            if self.profile.disagreement(earlier, &self.states).is_empty()
+                && let Err(Abort::Fatal(error)) = serial::run(self.bench, &order, false, &mut self.states)
+            {
+                return Err(error);
+            }
+        }
+        Ok(self.profile.disagreement(earlier, &self.states))
     }
 
     fn attempt(&mut self, schedule: Schedule, real_wait: Duration) -> Result<Outcome, Error> {
@@ -269,13 +284,18 @@ fn explain(doubt: Doubt, differences: &[Difference]) -> String {
     }
 }
 
-fn why_empty(condition: Condition) -> &'static str {
-    match condition {
-        Condition::Wait => "The rival was not seen to wait for a lock, other than a row's.",
-        Condition::Expiry => "No lease was seen.",
-        Condition::Session => "No advisory or named lock was seen.",
-        Condition::Order | Condition::Kill | Condition::LostResponse => {
+fn why_empty(condition: Condition, profile: &Profile) -> String {
+    let endless = profile.traces.iter().flat_map(Trace::locks).find(|it| it.lifetime == Lifetime::Unlimited);
+    let reason = match (condition, endless) {
+        (Condition::Wait, _) => "The rival was not seen to wait for a lock, other than a row's.",
+        (Condition::Expiry, Some(lock)) => {
+            return format!("The lock ({}) has no lifetime, and no time that the audit can read.", lock.name);
+        }
+        (Condition::Expiry, None) => "No lease was seen.",
+        (Condition::Session, _) => "No advisory or named lock was seen.",
+        (Condition::Order | Condition::Kill | Condition::LostResponse, _) => {
             "The job takes effect in its last request."
         }
-    }
+    };
+    reason.to_owned()
 }

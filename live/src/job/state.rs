@@ -4,12 +4,23 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use super::exchange::Server;
+use super::mask::pattern;
 
 /// A table, a Redis key, or the method and path of HTTP calls.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct Place {
     pub(super) server: Server,
     pub(super) name: String,
+}
+
+impl Place {
+    /// Returns a table, or the pattern of a key.
+    pub(super) fn general(&self) -> Place {
+        Place {
+            name: if self.server.is_database() { self.name.clone() } else { pattern(&self.name) },
+            ..*self
+        }
+    }
 }
 
 /// A column and its value as text.

@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use super::bench::Program;
 use super::exchange::{Exchange, Server, commits};
-use super::mask::{Mask, pattern};
+use super::mask::Mask;
 use super::servers::Gap;
 use super::state::{Cell, Place, Row, State};
 use crate::wire::Answer;
@@ -77,9 +77,10 @@ impl Hold {
         match self.lifetime {
             Lifetime::Lease(_) if self.is_released => Some(0),
             Lifetime::Lease(_) if self.to.is_some() => Some(1),
-            Lifetime::Stamped => Some(2),
+            Lifetime::Stamped if self.to.is_some() => Some(2),
             // This is a marker, a cache, or a lock that is left to expire.
             Lifetime::Lease(_) => Some(3),
+            Lifetime::Stamped => Some(4),
             Lifetime::Session | Lifetime::Unlimited => None,
         }
     }
@@ -157,7 +158,7 @@ impl Trace {
                 Lifetime::Lease(Duration::from_secs_f64((seconds + 0.3).round()))
             }
             Some(seconds) => Lifetime::Lease(Duration::from_secs_f64((seconds * 10.0).ceil() / 10.0)),
-            None if to.is_some() && !times.is_empty() => Lifetime::Stamped,
+            None if !times.is_empty() => Lifetime::Stamped,
             None => Lifetime::Unlimited,
         };
         let is_deleted = old.is_none() && end.is_none();
@@ -209,6 +210,21 @@ impl Trace {
         holds
     }
 
+    /// Drops the times that are written once and only say when, such as `created_at`. Such a time is a lease only
+    /// if work comes after it, and if the `follower`, which ran next, did not write one too.
+    pub(super) fn drop_plain_times(&mut self, follower: Option<&Trace>) {
+        let effects = |trace: &Trace| {
+            let indices = (0..trace.exchanges.len()).filter(|it| trace.has_effect(*it));
+            Vec::from_iter(indices.map(|it| (it, trace.exchanges[it].stop.shape.clone())))
+        };
+        let (last, repeated) = (effects(self).last().map(|it| it.0), follower.map(effects));
+        self.holds.retain(|hold| {
+            let shape = &self.exchanges[hold.from].stop.shape;
+            let excludes = repeated.as_ref().is_some_and(|all| all.iter().all(|it| it.1 != *shape));
+            hold.lifetime != Lifetime::Stamped || hold.to.is_some() || excludes && last > Some(hold.from)
+        });
+    }
+
     pub(super) fn locks(&self) -> impl Iterator<Item = &Hold> {
         self.holds.iter().filter(|it| it.is_lock())
     }
@@ -245,14 +261,14 @@ impl Trace {
         );
         let rank = held.iter().filter_map(|it| it.rank()).min()?;
         let leases = held.iter().filter(|it| it.rank() == Some(rank));
-        let is_marker = rank == 3;
+        let is_marker = rank >= 3;
         let lease = if is_marker {
             leases.min_by_key(|it| it.length())
         } else {
             leases.max_by_key(|it| it.length())
         }?;
         let timed = held.iter().filter(|it| !it.volatile.is_empty()).filter_map(|it| it.row.as_ref());
-        let places = BTreeSet::from_iter(timed.map(|row| general(&row.place)));
+        let places = BTreeSet::from_iter(timed.map(|row| row.place.general()));
         let has_keys = self.observations.values().any(|it| !it[1].lifetimes.is_empty());
         let unknown = if has_keys { UNKNOWN_LEASE_BESIDE_KEYS } else { UNKNOWN_LEASE };
         // A lease that is renewed, or stored in whole seconds, must be outlasted too.
@@ -269,13 +285,5 @@ impl Trace {
     /// Returns the length of the shortest lease that the job releases.
     pub(super) fn shortest_lease(&self) -> Option<Duration> {
         self.locks().filter_map(Hold::length).min()
-    }
-}
-
-/// Returns a table, or the pattern of a key.
-pub(super) fn general(place: &Place) -> Place {
-    Place {
-        name: if place.server.is_database() { place.name.clone() } else { pattern(&place.name) },
-        ..*place
     }
 }

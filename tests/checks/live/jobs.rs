@@ -118,6 +118,9 @@ fn real_jobs_fail_under_their_weakest_condition_with_their_mistake() {
         &[
             ("unlocked_list", "1 order no-lock"),
             ("extension", "1 order"),
+            ("amount_among_ids", "1 order no-lock"),
+            ("slot", "1 order no-lock"),
+            ("hash_chain", "1 order no-lock"),
             ("early_read", "1 order read-before-lock"),
             ("early_release", "1 order release-before-commit"),
             ("own_key", "1 order different-locks"),
@@ -128,6 +131,8 @@ fn real_jobs_fail_under_their_weakest_condition_with_their_mistake() {
             ("unfenced", "1 expiry no-fence"),
             ("unfenced_script", "1 expiry no-fence"),
             ("lease_row", "1 expiry no-fence"),
+            ("old_claim", "1 expiry no-fence"),
+            ("heartbeat", "1 expiry no-fence"),
             ("unkeyed_call", "1 expiry no-idempotency-key"),
             ("other_connection", "1 session other-connection"),
         ],
@@ -139,6 +144,7 @@ fn real_jobs_fail_under_their_weakest_condition_with_their_mistake() {
 fn real_jobs_that_are_correct_pass() {
     let names = ["row_lock", "gaps_in_ids", "marker", "session_timer", "next_task", "long_loop", "migration"];
     assert_cases("", &names.map(|it| (it, "0")));
+    assert_cases("", &[("deadline_at_a_step", "0")]);
     assert_cases("--ignore accounts.fence --ignore tokens", &[("token", "0")]);
     assert_cases("--allow skipped-work", &[("checked_debit", "0")]);
 }

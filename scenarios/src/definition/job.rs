@@ -203,7 +203,7 @@ impl Job {
 
     /// Returns the directory in which the commands run.
     pub fn directory(&self) -> PathBuf {
-        let parent = self.file.as_deref().and_then(|it| it.parent()).filter(|it| *it != "");
+        let parent = self.file.as_deref().and_then(|it| it.parent()).filter(|it| !it.as_os_str().is_empty());
         parent.map_or_else(|| PathBuf::from("."), PathBuf::from)
     }
 

@@ -5,6 +5,7 @@
 //! then has each schedule of the `plan` carried out as a `trial`, and asks the `judge`.
 
 mod bench;
+mod bookkeeping;
 mod compare;
 mod endpoint;
 mod exchange;
@@ -15,6 +16,7 @@ mod keys;
 mod lens;
 mod mask;
 mod mistake;
+mod part;
 mod plan;
 mod profile;
 mod record;
@@ -42,6 +44,7 @@ use bench::Bench;
 use profile::{Profile, Refusal};
 use search::Search;
 use serial::States;
+use trace::Trace;
 
 /// Audits a job under every condition, or under `only` one schedule. `progress` gets the finished and the planned runs.
 ///
@@ -81,7 +84,11 @@ fn measure(bench: &mut Bench<'_>, audit: &mut JobAudit, progress: &dyn Fn(u64, u
         let trace = stages
             .iter()
             .find(|it| (it.0.is_swapped, it.0.is_later_run) == (schedule.is_swapped, schedule.is_later_run));
-        if trace.is_none_or(|it| schedule.stop.is_some_and(|stop| stop >= it.1.exchanges.len())) {
+        let lacks = |trace: &Trace, stop| {
+            stop >= trace.exchanges.len()
+                || schedule.condition == Condition::Expiry && trace.expiry(Some(stop)).is_none()
+        };
+        if trace.is_none_or(|it| schedule.stop.is_some_and(|stop| lacks(it.1, stop))) {
             let advice = "its requests have changed; run the audit without --schedule";
             return Err(Error::Refused(format!("the job has no schedule {schedule}\n{advice}")));
         }
@@ -92,6 +99,9 @@ fn measure(bench: &mut Bench<'_>, audit: &mut JobAudit, progress: &dyn Fn(u64, u
         stages.iter().map(|it| plan::sample(it.1).len()).sum(),
     );
     audit.compared = BTreeSet::from_iter(profile.touched.iter().map(|it| it.0.clone())).into_iter().collect();
+    audit.notes.extend(profile.is_redirected.then(|| {
+        "The service responds with a redirect. If that leads to a login page, pass credentials with --header.".to_owned()
+    }));
     let result = Search { bench, profile: &profile, states, progress, starts_together: true }.run(audit);
     audit.excluded = profile.lens.excluded.take().into_iter().collect();
     let unused = audit.job.ignored.iter().filter(|it| !audit.excluded.contains(it));

@@ -226,7 +226,9 @@ impl JobCard<'_> {
             let mut list = vec![differences(&finding.differences, "in a serial run")];
             // An instance that has failed may rightly have left a trace.
             let is_surplus = finding.is_certain
-                && finding.differences.iter().all(|it| it.harm != Harm::Lost && it.storage != Storage::Http);
+                && finding.differences.iter().all(|it| {
+                    matches!(it.harm, Harm::Doubled | Harm::Different) && it.storage != Storage::Http
+                });
             list.extend(is_surplus.then(|| {
                 Block::Note("If this is only a log of attempts, exclude it with --ignore.".to_owned())
             }));

@@ -8,6 +8,7 @@ import json
 import os
 import random
 import sys
+import threading
 import time
 import uuid
 from collections.abc import Iterator
@@ -74,8 +75,8 @@ def checked_debit() -> bool:
     return bool(sql("UPDATE accounts SET balance = %s WHERE id = 1 AND balance = %s", old - 10, old))
 
 
-def call(body: object) -> None:
-    urlopen(Request(os.environ["PAYMENT_URL"] + "/calls", json.dumps(body).encode())).close()
+def call(body: object, headers: dict[str, str] | None = None) -> None:
+    urlopen(Request(os.environ["PAYMENT_URL"] + "/calls", json.dumps(body).encode(), headers or {})).close()
 
 
 def unlocked_list() -> None:
@@ -143,7 +144,6 @@ def heartbeat() -> None:
     now = datetime.datetime.now()
     if sql("UPDATE leases SET expires_at = %s WHERE expires_at < %s", now, now - datetime.timedelta(minutes=1)):
         debit()
-        sql("INSERT INTO ledger (amount) VALUES (-10)")
 
 
 def other_connection() -> None:
@@ -192,6 +192,26 @@ def old_claim() -> None:
         sql("UPDATE leases SET owner = NULL, expires_at = '2000-01-01'")
 
 
+def double_spend() -> None:
+    """Both write the balance that one alone leaves, so only their exit codes show the race."""
+    keys().incr("requests")
+    old = balance()
+    if old < 600:
+        sys.exit("The balance is too low.")
+    sql("UPDATE accounts SET balance = %s WHERE id = 1", old - 600)
+
+
+def book() -> None:
+    """The second booking replaces the first, as if that one had found the seat taken."""
+    if not keys().get("seat"):
+        keys().set("seat", sys.argv[2])
+
+
+def unreleased() -> None:
+    if keys().set("lock:1", OWNER, nx=True, ex=20):
+        debit()
+
+
 def countdown() -> None:
     keys().set("stock", int(keys().get("stock") or 100) - 10)
 
@@ -199,6 +219,40 @@ def countdown() -> None:
 def drawn_id() -> None:
     if not keys().hget("users", "bob"):
         keys().hsetnx("users", "bob", keys().incr("next_id"))
+
+
+def logged_skip() -> None:
+    with transaction():
+        is_held = sql("SELECT pg_try_advisory_xact_lock(1)")
+        if is_held:
+            debit()
+        sql("INSERT INTO ledger (amount, note) VALUES (0, %s)", "done" if is_held else "skipped")
+
+
+def counted_attempts() -> None:
+    attempts = 1
+    while not checked_debit():
+        attempts += 1
+    sql("INSERT INTO ledger (amount) VALUES (%s)", attempts)
+
+
+def unread_date() -> None:
+    if keys().set("lock:1", time.ctime(), nx=True):
+        debit()
+        keys().delete("lock:1")
+
+
+def late_debit() -> None:
+    sql("INSERT INTO ledger (amount) VALUES (-10)")
+    threading.Timer(0.5, debit).start()
+
+
+def keyed_call() -> None:
+    """A repeated run is refused, but two at once may both succeed."""
+    if sql("SELECT state FROM tasks WHERE id = 1") != "new":
+        sys.exit("The task is done.")
+    call({"task": 1}, {"Idempotency-Key": "task-1"})
+    sql("UPDATE tasks SET state = 'done' WHERE id = 1")
 
 
 def row_lock() -> None:

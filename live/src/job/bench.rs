@@ -27,6 +27,8 @@ pub(super) struct Bench<'a> {
     services: [Option<Rc<Host>>; CLIENTS],
     pub(super) servers: Servers,
     pub(super) mask: Mask,
+    /// The time without a request after which a service has finished, if it works on after its response.
+    pub(super) quiet: Duration,
     pub(super) stop: &'a AtomicBool,
 }
 
@@ -38,6 +40,7 @@ impl<'a> Bench<'a> {
             services: Default::default(),
             servers: Servers::start(job)?,
             mask: Mask::new(),
+            quiet: Duration::ZERO,
             stop,
         };
         bench.prepare()?;

@@ -6,64 +6,41 @@ use fencepost_scenarios::internal::job::{Condition, Difference, Harm, Schedule};
 use fencepost_scenarios::storage::Storage;
 
 use super::bench::{Bench, Program};
+use super::bookkeeping;
 use super::compare::differences;
 use super::exchange::{Server, commits};
+use super::part::{Part, writes};
 use super::profile::Profile;
 use super::record::{Fault, Record};
 use super::run::Abort;
-use super::serial::{self, Order, States};
-use super::state::{Place, Row, Rows};
+use super::serial::{self, Order, Serial, States};
+use super::servers::Gap;
+use super::state::Rows;
 use super::trial::{A, B, Trial};
 
 pub(super) enum Verdict {
-    /// It equals a serial order. The flag says whether that leaves out an instance that reported success.
-    Serial(bool),
+    /// It equals a serial order.
+    Serial(Option<Caveat>),
     /// The difference may be harmless.
     Doubt(Doubt, Vec<Difference>),
     Broken(Vec<Difference>),
+}
+
+/// A way in which the instances differ from those of the serial order, although the data does not.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Caveat {
+    /// The order leaves out an instance that reported success.
+    Skip,
+    /// An instance did work for which it sees no need in that order.
+    Repeat,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Doubt {
     /// An instance reported success although it did not do its work. That can be a deliberate skip.
     SkippedWork,
-    /// Only counters are higher, IDs from a counter have a gap, or data differs that no serial run touches.
+    /// Only counters are higher, IDs from a counter have a gap, or there is data that no serial run writes.
     Bookkeeping,
-}
-
-/// Whether an instance has to be part of the serial order.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-enum Part {
-    /// It failed, or saw that it had nothing to do.
-    Optional,
-    /// It reported success after a write was rejected, or after only some of its writes.
-    Doubtful,
-    Required,
-}
-
-fn part_of(record: &Record, instance: usize, profile: &Profile) -> Part {
-    let exchanges = record.of(instance);
-    let committed = exchanges.iter().zip(commits(&exchanges)).filter(|it| it.1.is_some()).map(|it| *it.0);
-    let attempts = Vec::from_iter(committed.filter(|it| profile.writes.contains(it)));
-    let written = Vec::from_iter(attempts.iter().copied().filter(|it| profile.has_written(it)));
-    let is_all_work = |shapes: BTreeSet<&String>| {
-        let mut work = profile.work.iter().filter(|it| it.0 == record.instances[instance].0);
-        work.any(|it| it.1.iter().all(|shape| shapes.contains(shape)))
-    };
-    let is_complete = is_all_work(written.iter().map(|it| &it.stop.shape).collect());
-    if !record.has_succeeded(instance) {
-        // A job can commit and then fail in its release. Row counts prove that it did.
-        let is_proven = is_all_work(
-            written.iter().filter(|it| it.summary.is_row_count).map(|it| &it.stop.shape).collect(),
-        );
-        let has_compensated = exchanges.iter().any(|it| it.summary.is_row_count && !profile.knows(it));
-        return if is_proven && !has_compensated { Part::Required } else { Part::Optional };
-    }
-    match (is_complete, written.is_empty()) {
-        (true, _) => Part::Required,
-        (false, true) if !is_all_work(attempts.iter().map(|it| &it.stop.shape).collect()) => Part::Optional,
-        (false, _) => Part::Doubtful,
-    }
 }
 
 /// Returns `true` if A had no effect after it lost its session. A kill at that point would have done the same.
@@ -90,6 +67,18 @@ fn orders(instances: &[(Program, Part)]) -> Vec<(Vec<Program>, Part)> {
     found
 }
 
+/// Returns the serial orders that could explain a trial, each with the weightiest part that it leaves out.
+fn candidates(instances: &[(Program, Part)], earlier: &[Program], gap: Option<&Gap>) -> Vec<(Order, Part)> {
+    let mut candidates = Vec::new();
+    for (programs, left_out) in orders(instances).into_iter().filter(|it| it.1 != Part::Required) {
+        let order = Order::of(&[earlier, &programs].concat());
+        let gaps = gap.iter().flat_map(|gap| (0..order.programs.len()).rev().map(|at| (at, (*gap).clone())));
+        let gaps = [None].into_iter().chain(gaps.map(Some));
+        candidates.extend(gaps.map(|gap| (Order { gap, ..order.clone() }, left_out)));
+    }
+    candidates
+}
+
 /// Compares a trial with serial runs, and adds to `states` those that it has to carry out.
 pub(super) fn judge(
     bench: &mut Bench<'_>,
@@ -97,76 +86,174 @@ pub(super) fn judge(
     schedule: Schedule,
     Trial { record, notes }: &Trial,
 ) -> Result<Verdict, Abort> {
-    let part = |instance| match part_of(record, instance, profile) {
-        // The next run must do the work, whatever its predecessor has left behind.
-        _ if instance == B && schedule.condition.is_caution() => Part::Required,
-        Part::Doubtful if bench.job.allows_skipped_work => Part::Optional,
-        part => part,
-    };
-    let instances =
-        Vec::from_iter(record.instances.iter().enumerate().map(|(index, it)| (it.0, part(index))));
     let earlier = Vec::from_iter(schedule.is_later_run.then_some(record.instances[A].0));
-    let mut candidates = Vec::from_iter(
-        orders(&instances)
-            .into_iter()
-            .filter(|it| it.1 != Part::Required)
-            .map(|(programs, part)| (Order::of(&[&earlier[..], &programs].concat()), part)),
-    );
+    let case = Case::new(record, profile, notes.gap.as_ref(), earlier.len());
+    let part = |(index, &(program, part)): (usize, &(Program, Part))| match part {
+        // The next run must do the work, whatever its predecessor has left behind.
+        _ if index == B && schedule.condition.is_caution() => (program, Part::Required),
+        Part::Doubtful if bench.job.allows_skipped_work => (program, Part::Optional),
+        _ => (program, part),
+    };
+    let instances = Vec::from_iter(case.parts.iter().enumerate().map(part));
     // Only a run in which time has passed is compared with serial runs in which it has.
-    if let Some(gap) = notes
-        .gap
-        .as_ref()
-        .filter(|gap| !gap.places.is_empty() || states.values().any(|it| !it.lifetimes.is_empty()))
-    {
-        let with_gaps = |(order, part): &(Order, Part)| {
-            Vec::from_iter(
-                (0..order.programs.len())
-                    .rev()
-                    .map(|at| (Order { gap: Some((at, gap.clone())), ..order.clone() }, *part)),
-            )
-        };
-        candidates.extend(Vec::from_iter(candidates.iter().flat_map(with_gaps)));
-    }
-    candidates.sort_by_key(|(order, part)| (*part, !states.contains_key(order)));
+    let has_lifetimes = states.values().any(|it| !it.state.lifetimes.is_empty());
+    let gap = case.gap.filter(|gap| !gap.places.is_empty() || has_lifetimes);
+    let mut candidates = candidates(&instances, &earlier, gap);
+    candidates.sort_by_key(|(order, part)| (*part, !states.contains_key(order), order.gap.is_some()));
 
-    let skipped = notes.gap.as_ref();
-    let drawn = drawn_numbers(record);
-    let actual = profile.lens.view(&record.state, skipped);
     let successes = earlier.len() + (0..instances.len()).filter(|it| record.has_succeeded(*it)).count();
-    let (mut closest, mut doubt) = (None::<Vec<Difference>>, None);
+    let mut comparisons = Vec::<Comparison>::new();
     for (order, left_out) in candidates {
+        if left_out == Part::Doubtful && comparisons.iter().any(|it| it.is_equal) {
+            break;
+        }
         if !states.contains_key(&order) {
             serial::run(bench, &order, false, states)?;
         }
-        let expected = profile.lens.view(&states[&order], skipped);
-        let found = with_direction(differences(&actual, &expected), profile);
+        let comparison = case.compare(order, left_out, states);
+        let is_alike = !comparison.is_short && comparison.successes >= case.successful_workers();
+        if comparison.is_equal && is_alike && left_out == Part::Optional {
+            return Ok(Verdict::Serial(
+                (comparison.order.programs.len() < successes).then_some(Caveat::Skip),
+            ));
+        }
+        comparisons.push(comparison);
+    }
+    let verdict = case.weigh(&comparisons, states, bench.job.allows_skipped_work);
+    let is_left_to_kill = schedule.condition == Condition::Session
+        && !matches!(verdict, Verdict::Doubt(Doubt::SkippedWork, _))
+        && is_like_kill(record, profile);
+    Ok(if is_left_to_kill { Verdict::Serial(None) } else { verdict })
+}
+
+/// A trial, prepared for comparisons.
+struct Case<'c> {
+    record: &'c Record,
+    profile: &'c Profile,
+    gap: Option<&'c Gap>,
+    /// The number of instances that ran before the trial.
+    earlier: usize,
+    parts: Vec<(Program, Part)>,
+    data: Rows,
+}
+
+/// A trial beside one serial order.
+struct Comparison {
+    order: Order,
+    left_out: Part,
+    differences: Vec<Difference>,
+    is_equal: bool,
+    /// Whether a correct job can cause the differences.
+    is_bookkeeping: bool,
+    /// Whether fewer instances make some write in that order than have made it in the trial.
+    is_short: bool,
+    /// The number of its instances that succeed.
+    successes: usize,
+}
+
+impl<'c> Case<'c> {
+    fn new(record: &'c Record, profile: &'c Profile, gap: Option<&'c Gap>, earlier: usize) -> Self {
+        let part = |(index, it): (usize, &(Program, _))| {
+            (it.0, Part::of(it.0, &record.of(index), record.has_succeeded(index), profile))
+        };
+        let parts = record.instances.iter().enumerate().map(part).collect();
+        Case { record, profile, gap, earlier, parts, data: profile.lens.view(&record.state, gap) }
+    }
+
+    /// Returns the instances that have done all their work.
+    fn workers(&self) -> impl Iterator<Item = usize> {
+        (0..self.parts.len()).filter(|it| self.parts[*it].1 == Part::Required)
+    }
+
+    fn successful_workers(&self) -> usize {
+        self.workers().filter(|it| self.record.has_succeeded(*it)).count()
+    }
+
+    fn compare(&self, order: Order, left_out: Part, states: &States) -> Comparison {
+        let (profile, state) = (self.profile, &states[&order].state);
+        let expected = profile.lens.view(state, self.gap);
+        let differences = with_direction(differences(&self.data, &expected), profile);
         let is_equal =
-            found.is_empty() || profile.lens.differ_by_rounding([&record.state, &states[&order]], skipped);
-        let is_renumbered =
-            || drawn.is_some_and(|last| without_numbers(&actual, last) == without_numbers(&expected, last));
-        match left_out {
-            Part::Optional if is_equal => {
-                return Ok(Verdict::Serial(order.programs.len() < successes));
-            }
-            _ if is_equal => {
-                return Ok(Verdict::Doubt(Doubt::SkippedWork, closest.unwrap_or_default()));
-            }
-            _ if found.iter().all(|it| is_bookkeeping(it, profile)) || is_renumbered() => {
-                doubt = doubt.or(Some(found))
-            }
-            Part::Optional if closest.as_ref().is_none_or(|it| found.len() < it.len()) => {
-                closest = Some(found)
-            }
-            _ => {}
+            differences.is_empty() || profile.lens.differ_by_rounding([&self.record.state, state], self.gap);
+        let is_bookkeeping = bookkeeping::is_renumbered(self.record, &self.data, &expected)
+            || differences.iter().all(|it| bookkeeping::is_note(it, profile))
+            || self.has_only_new_rows(&expected, states);
+        let turns =
+            Vec::from_iter((self.earlier..order.programs.len()).map(|it| &states[&order.prefix(it + 1)]));
+        let mut unmatched =
+            Vec::from_iter(self.workers().flat_map(|it| writes(&self.record.of(it), profile)));
+        for shape in turns.iter().flat_map(|it| writes(&Vec::from_iter(&it.exchanges), profile)) {
+            unmatched.iter().position(|it| *it == shape).map(|it| unmatched.swap_remove(it));
+        }
+        let (is_short, successes) =
+            (!unmatched.is_empty(), turns.iter().filter(|it| it.has_succeeded).count());
+        Comparison { order, left_out, differences, is_equal, is_bookkeeping, is_short, successes }
+    }
+
+    /// Returns `true` if an instance that did not finish has only added rows that no serial run writes, as it does
+    /// when it logs that it was refused.
+    fn has_only_new_rows(&self, expected: &Rows, states: &States) -> bool {
+        let surplus = self.data.minus(expected);
+        let is_known = |serial: &Serial| {
+            self.profile.lens.view(&serial.state, self.gap).0.keys().any(|row| surplus.0.contains_key(row))
+        };
+        self.workers().count() < self.parts.len()
+            && surplus.removed().next().is_none()
+            && !states.values().any(is_known)
+    }
+
+    /// Decides a trial that no serial order explains in full.
+    fn weigh(&self, comparisons: &[Comparison], states: &States, allows_skipped_work: bool) -> Verdict {
+        let admissible = || comparisons.iter().filter(|it| it.left_out == Part::Optional);
+        let closest = admissible().min_by_key(|it| (it.is_short, it.differences.len()));
+        let differences = closest.map(|it| it.differences.clone()).unwrap_or_default();
+        // Equal data is no pass yet if it takes an instance that does nothing to explain it.
+        if let Some(equal) = admissible().filter(|it| it.is_equal).max_by_key(|it| it.successes) {
+            let successes = self.successful_workers();
+            let is_keyed = self
+                .record
+                .exchanges
+                .iter()
+                .any(|it| it.server == Server::Http && self.profile.has_written(it));
+            let after_gap = admissible()
+                .filter(|it| !it.is_short && !it.is_equal && it.order.gap.is_some() && equal.is_short);
+            let swapped = Order::of(&Vec::from_iter(equal.order.programs.iter().rev().copied()));
+            let is_overwritten = admissible().any(|it| it.order == swapped && !it.is_equal && it.is_short);
+            return match after_gap.min_by_key(|it| (!it.is_bookkeeping, it.differences.len())) {
+                // Once the lease has expired, both have work to do, and that of one is missing.
+                Some(it) if it.is_bookkeeping => Verdict::Doubt(Doubt::Bookkeeping, it.differences.clone()),
+                Some(it) => Verdict::Broken(it.differences.clone()),
+                // The calls count once, so they have one idempotency key and are meant to be repeated.
+                None if equal.successes < successes && !is_keyed => {
+                    Verdict::Broken(self.unrefused(successes, equal, states))
+                }
+                None if is_overwritten && !allows_skipped_work => {
+                    Verdict::Doubt(Doubt::SkippedWork, Vec::new())
+                }
+                None => Verdict::Serial(Some(Caveat::Repeat)),
+            };
+        }
+        if comparisons.iter().any(|it| it.is_equal) {
+            return Verdict::Doubt(Doubt::SkippedWork, differences);
+        }
+        match comparisons.iter().find(|it| it.is_bookkeeping) {
+            Some(it) => Verdict::Doubt(Doubt::Bookkeeping, it.differences.clone()),
+            None => Verdict::Broken(differences),
         }
     }
-    Ok(match doubt {
-        _ if schedule.condition == Condition::Session && is_like_kill(record, profile) => {
-            Verdict::Serial(false)
-        }
-        Some(differences) => Verdict::Doubt(Doubt::Bookkeeping, differences),
-        None => Verdict::Broken(closest.unwrap_or_default()),
-    })
+
+    /// States that more instances have succeeded than do in a serial order, at the first data that they change.
+    fn unrefused(&self, successes: usize, equal: &Comparison, states: &States) -> Vec<Difference> {
+        let before = self.profile.lens.view(&states[&equal.order.prefix(self.earlier)].state, self.gap);
+        let counted = |it: Difference| Difference {
+            is_count: true,
+            actual: successes.to_string(),
+            expected: equal.successes.to_string(),
+            harm: Harm::Unrefused,
+            ..it
+        };
+        differences(&self.data, &before).into_iter().take(1).map(counted).collect()
+    }
 }
 
 /// Tells a lost change of a number from a doubled one by the direction in which serial runs move it.
@@ -181,52 +268,6 @@ fn with_direction(mut differences: Vec<Difference>, profile: &Profile) -> Vec<Di
     // A call cannot be taken back, so it matters most.
     differences.sort_by_key(|it| (it.harm, it.storage != Storage::Http));
     differences
-}
-
-/// Returns the last number that an instance drew from a Redis counter, if it then used that number, as it would an ID.
-fn drawn_numbers(record: &Record) -> Option<u64> {
-    let draws = record
-        .exchanges
-        .iter()
-        .enumerate()
-        .filter(|it| it.1.server == Server::Redis && it.1.stop.shape.starts_with("INCR"));
-    let (last, index) =
-        draws.filter_map(|(index, it)| Some((it.response.parse::<u64>().ok()?, index))).max()?;
-    let mut later =
-        record.exchanges[index + 1..].iter().filter(|it| it.instance == record.exchanges[index].instance);
-    later
-        .any(|it| it.text.split(|it: char| !it.is_ascii_alphanumeric()).any(|word| word == last.to_string()))
-        .then_some(last)
-}
-
-/// Replaces the numbers that three instances can have drawn, up to `last`.
-fn without_numbers(rows: &Rows, last: u64) -> Rows {
-    let replace = |text: &str| {
-        let is_drawn = |digits: &str| digits.parse().is_ok_and(|it: u64| it <= last && it + 3 > last);
-        let parts = text
-            .as_bytes()
-            .chunk_by(|a, b| a.is_ascii_digit() == b.is_ascii_digit())
-            .map(String::from_utf8_lossy);
-        parts.map(|it| if is_drawn(&it) { "#".into() } else { it }).collect::<String>()
-    };
-    let mut replaced = Rows::default();
-    for (row, count) in &rows.0 {
-        let [key, cells] = [&row.key, &row.cells]
-            .map(|cells| cells.iter().map(|it| (it.0.clone(), replace(&it.1))).collect());
-        replaced
-            .add(Row { place: Place { name: replace(&row.place.name), ..row.place }, key, cells }, *count);
-    }
-    replaced
-}
-
-/// Returns `true` for a difference that a correct job can cause when it retries, gives up or notes a conflict.
-fn is_bookkeeping(difference: &Difference, profile: &Profile) -> bool {
-    let Difference { place, name, actual, expected, is_count, .. } = difference;
-    let is_higher = actual.parse::<i64>().ok().zip(expected.parse::<i64>().ok()).is_some_and(|(a, b)| a > b);
-    // New rows touch all columns of their table.
-    let is_touched =
-        profile.touched.iter().any(|it| it.0 == *place && (*is_count || it.1 == *name || it.1 == it.0));
-    !is_touched || !is_count && is_higher && profile.counters.contains(name)
 }
 
 #[cfg(test)]

@@ -45,12 +45,12 @@ fn identity(row: &Row) -> (Place, Vec<String>) {
 
 impl Lens {
     /// Learns from instances that ran alone, and from the states that they left.
-    pub(super) fn new(mask: Mask, ignored: &[String], traces: &[Trace], ends: &[&State]) -> Lens {
+    pub(super) fn new(mask: Mask, ignored: &[String], traces: &[Trace], ends: &States) -> Lens {
         let compile = |name: &String| {
             let glob = regex::escape(name.trim()).replace(r"\*", ".*");
             Some((name.clone(), Regex::new(&format!("^(?:.*[. ])?{glob}$")).ok()?))
         };
-        let lasting = BTreeSet::from_iter(ends.iter().flat_map(|it| it.rows.0.keys()).map(identity));
+        let lasting = BTreeSet::from_iter(ends.values().flat_map(|it| it.state.rows.0.keys()).map(identity));
         let locks = || traces.iter().flat_map(Trace::locks).filter_map(|it| Some((it, it.row.as_ref()?)));
         let deleted = locks().filter(|it| it.0.is_deleted).map(|it| identity(it.1));
         let columns = locks().filter(|(hold, row)| !hold.is_deleted && row.place.server.is_database());
@@ -76,11 +76,11 @@ impl Lens {
     }
 
     /// Returns the values of each column and key in two sets of serial runs, in the orders that both have.
-    fn values(&self, runs: [&States; 2]) -> [BTreeMap<String, BTreeSet<String>>; 2] {
+    pub(super) fn values(&self, runs: [&States; 2]) -> [BTreeMap<String, BTreeSet<String>>; 2] {
         runs.map(|states| {
             let mut values = BTreeMap::<String, BTreeSet<String>>::new();
             let common = states.iter().filter(|it| runs.iter().all(|other| other.contains_key(it.0)));
-            for row in common.flat_map(|it| it.1.rows.added()) {
+            for row in common.flat_map(|it| it.1.state.rows.added()) {
                 for (column, value) in row.all_cells() {
                     values.entry(row.name_of(column)).or_default().insert(self.mask.only_ids(value));
                 }

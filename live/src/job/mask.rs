@@ -6,7 +6,7 @@ use std::ops::Range;
 use std::sync::LazyLock;
 use std::time::{Duration, UNIX_EPOCH};
 
-use chrono::{NaiveDateTime, TimeDelta};
+use chrono::{DateTime, Datelike, NaiveDateTime, TimeDelta};
 use regex::{Captures, Regex};
 
 /// The IDs that sequences are set to produce. A rollback leaves a gap in them, and in this range they can be told
@@ -119,6 +119,14 @@ impl Mask {
         offsets.reduce(f64::max).map(|offset| self.origin + offset - now())
     }
 
+    /// Returns `true` if a text has the present year outside any time or identifier that is recognised.
+    pub(super) fn has_unread_date(&self, text: &str) -> bool {
+        let year = DateTime::from_timestamp(self.origin as i64, 0).unwrap_or_default().year().to_string();
+        // The year stands alone, or begins a date without separators. Five to seven digits could be a process ID.
+        let is_date = |digits: &str| digits.starts_with(&year) && !(5..8).contains(&digits.len());
+        self.text(text).split(|it: char| !it.is_ascii_digit()).any(is_date)
+    }
+
     /// Moves back the recent times in a text, and those that `by` would reach, as if that much time had passed.
     pub(super) fn aged(&self, text: &str, by: Duration) -> String {
         let (seconds, elapsed) = (by.as_secs(), now() - self.origin);
@@ -203,6 +211,16 @@ mod tests {
         let mask = Mask { ids: 100, run_end: Some(MASK.origin + 20.0), ..MASK };
         assert_eq!(mask.text("1772366410 1772367300 1772368200"), "<time> <time +15 min> <time +30 min>");
         assert_eq!(mask.text("7318002 7318500"), "<id> 7318500");
+    }
+
+    #[test]
+    fn a_date_in_another_format_is_noticed() {
+        for text in ["Sun, 01 Mar 2026 12:00:00 GMT", "20260301120000", "01/03/2026 12:00"] {
+            assert!(MASK.has_unread_date(text), "{text}");
+        }
+        for text in ["host:20261", "12026", "0a1b2c3d-2026-4000-8000-123456789012"] {
+            assert!(!MASK.has_unread_date(text), "{text}");
+        }
     }
 
     #[test]

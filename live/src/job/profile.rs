@@ -1,6 +1,8 @@
 //! What serial runs show about a job: whether it can be tested, which data counts, and what each request does.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::thread;
+use std::time::{Duration, Instant};
 
 use fencepost_scenarios::internal::job::{Difference, Obstacle, Setting, arguments};
 
@@ -10,9 +12,9 @@ use super::exchange::Exchange;
 use super::instance::Ending;
 use super::lens::Lens;
 use super::mask::Mask;
-use super::run::Abort;
-use super::serial::{self, Order, States, Turn};
-use super::state::{Row, Rows};
+use super::run::{Abort, QUIET};
+use super::serial::{self, Order, Serial, States, Turn};
+use super::state::{Row, Rows, State};
 use super::trace::{Lifetime, Trace};
 use super::watch::Habits;
 use crate::wire::Answer;
@@ -20,6 +22,8 @@ use crate::{Error, ProcessError};
 
 /// The exit codes of a shell for a command that it cannot run.
 const NOT_A_COMMAND: [i32; 2] = [126, 127];
+/// The time for which the data is watched after the responses of a service.
+const LATE_WORK_MAX: Duration = Duration::from_secs(3);
 
 /// The shapes of some requests, each with the responses that it got when it had an effect.
 #[derive(Default)]
@@ -45,6 +49,8 @@ pub(super) struct Profile {
     pub(super) traces: Vec<Trace>,
     pub(super) lens: Lens,
     pub(super) habits: Habits,
+    /// Whether a service responds with a redirect, which counts as a success.
+    pub(super) is_redirected: bool,
     pub(super) acquires: Shapes,
     pub(super) releases: Shapes,
     /// The requests that change the data, and those of each trace that has any.
@@ -52,7 +58,7 @@ pub(super) struct Profile {
     pub(super) work: Vec<(Program, BTreeSet<String>)>,
     /// The place and the name of each difference between the prepared data and that after a serial run.
     pub(super) touched: BTreeSet<(String, String)>,
-    /// The names of the values that each run increases by one, as it would a fencing token.
+    /// The names of the values that each run increases by one, as it would a fencing token, or sets to 0 or 1.
     pub(super) counters: BTreeSet<String>,
     /// The amount by which a second run changes each number that it changes.
     pub(super) steps: BTreeMap<String, f64>,
@@ -80,7 +86,8 @@ impl From<Abort> for Refusal {
             Abort::Fatal(error) => Refusal::Fatal(error),
             Abort::Limit(problem, output) => obstacle(
                 &format!("Without a rival, an instance {problem}."),
-                "A job must do a small piece of work and exit. For a service, add --request; for a slow job, raise --timeout.",
+                "It must do a small piece of work, and then exit or respond. If it is slow, raise --timeout. A service needs \
+                 --request, and a client of MySQL needs --server mysql.",
                 &output,
             ),
         }
@@ -95,24 +102,42 @@ impl Profile {
         // The first time also warms caches up, which changes the requests.
         let (mut first, mut turns) = (States::new(), Vec::new());
         for order in &orders {
-            turns.extend(order.programs.iter().copied().zip(serial::run(bench, order, false, &mut first)?));
+            let mut run = serial::run(bench, order, false, &mut first)?;
+            if let Some(delay) = late_work(bench, &first[order].state)? {
+                bench.quiet += delay + QUIET;
+                run = serial::run(bench, order, false, &mut first)?;
+            }
+            turns.extend(order.programs.iter().copied().zip(run));
         }
         check_endings(bench, &turns)?;
         let (traces, habits) = observe(bench, &orders, states)?;
         if traces.iter().all(|it| it.program != rival || it.exchanges.is_empty()) && rival != 0 {
             let advice = "Like the job, it must take their addresses from its environment.";
             return Err(obstacle(
-                "The rival sends no request to the audit's servers.",
+                "The rival reads and writes no data on the audit's servers.",
                 advice,
                 &turns[1].1.output,
             ));
         }
         fit_mask(&mut bench.mask, &traces, states);
-        let mut lens = Lens::new(bench.mask, &bench.job.ignored, &traces, &Vec::from_iter(states.values()));
+        let mut lens = Lens::new(bench.mask, &bench.job.ignored, &traces, states);
         lens.learn_exact([&first, states]);
+        let is_redirected =
+            turns.iter().any(|it| matches!(it.1.ending, Some(Ending::Responded(Some(300..400)))));
         let (acquires, releases, writes, work, touched, counters, steps) = Default::default();
-        let mut profile =
-            Profile { traces, lens, habits, acquires, releases, writes, work, touched, counters, steps };
+        let mut profile = Profile {
+            traces,
+            lens,
+            habits,
+            is_redirected,
+            acquires,
+            releases,
+            writes,
+            work,
+            touched,
+            counters,
+            steps,
+        };
         profile.reconcile(&first, states)?;
         profile.learn_data(states);
         profile.learn_requests();
@@ -130,9 +155,12 @@ impl Profile {
 
     /// Returns the differences between the two results of the first order that has any.
     pub(super) fn disagreement(&self, first: &States, second: &States) -> Vec<Difference> {
-        let differ = |(order, state): (&Order, _)| {
+        let differ = |(order, serial): (&Order, &Serial)| {
             let gap = order.gap.as_ref().map(|it| &it.1);
-            Some(differences(&self.lens.view(second.get(order)?, gap), &self.lens.view(state, gap)))
+            Some(differences(
+                &self.lens.view(&second.get(order)?.state, gap),
+                &self.lens.view(&serial.state, gap),
+            ))
         };
         first.iter().filter_map(differ).find(|it| !it.is_empty()).unwrap_or_default()
     }
@@ -167,7 +195,7 @@ impl Profile {
     }
 
     fn learn_data(&mut self, states: &States) {
-        let view = |order: &Order| self.lens.view(&states[order], None);
+        let view = |order: &Order| self.lens.view(&states[order].state, None);
         for order in states.keys() {
             self.touched.extend(
                 differences(&view(order), &Rows::default()).into_iter().map(|it| (it.place, it.name)),
@@ -190,6 +218,11 @@ impl Profile {
                 self.counters.insert(it.name);
             }
         }
+        // A duration, or a number of attempts, is the same in each run that meets no rival.
+        let [values, _] = self.lens.values([states; 2]);
+        let is_least =
+            |values: &BTreeSet<String>| values.len() == 1 && values.iter().all(|it| it == "0" || it == "1");
+        self.counters.extend(values.into_iter().filter(|it| is_least(&it.1)).map(|it| it.0));
         // A new row may hold a copy of a counter.
         for new in twice.minus(&once).added().filter(|it| it.place.server.is_database()) {
             for (column, value) in &new.cells {
@@ -255,7 +288,8 @@ impl Profile {
         let created = self.traces.iter().flat_map(Trace::locks).filter(|it| it.is_created && !it.is_deleted);
         let created = Vec::from_iter(created.filter_map(|it| it.row.as_ref()));
         let is_data = |row: &Row| created.iter().all(|it| (&it.place, &it.key) != (&row.place, &row.key));
-        !self.work.is_empty() && states.values().any(|it| self.lens.view(it, None).0.keys().any(is_data))
+        !self.work.is_empty()
+            && states.values().any(|it| self.lens.view(&it.state, None).0.keys().any(is_data))
     }
 
     /// Returns `true` if a write has taken effect, or will with its transaction.
@@ -273,6 +307,22 @@ impl Profile {
     pub(super) fn trace(&self, is_swapped: bool, is_later_run: bool) -> Option<&Trace> {
         self.traces.get(2 * usize::from(is_swapped) + usize::from(is_later_run))
     }
+}
+
+/// Returns the time for which a service goes on changing the data after a run has ended in `state`.
+fn late_work(bench: &mut Bench<'_>, state: &State) -> Result<Option<Duration>, Abort> {
+    let lens = Lens::new(bench.mask, &bench.job.ignored, &[], &States::new());
+    let (started, mut data, mut delay) = (Instant::now(), lens.view(state, None), None);
+    let has_service = bench.job.request.is_some() || bench.job.rival_request.is_some();
+    while has_service && started.elapsed() < LATE_WORK_MAX {
+        thread::sleep(Duration::from_millis(100));
+        let Ok(state) = bench.servers.read()? else { continue };
+        let now = lens.view(&state, None);
+        if now != data {
+            (data, delay) = (now, Some(started.elapsed()));
+        }
+    }
+    Ok(delay)
 }
 
 /// Runs each order of two instances, and reads the state after each request.
@@ -299,8 +349,10 @@ fn observe(
 fn fit_mask(mask: &mut Mask, traces: &[Trace], states: &States) {
     let ages = traces.iter().flat_map(|it| (0..=it.exchanges.len()).filter_map(|stop| it.expiry(Some(stop))));
     mask.age = ages.map(|it| it.gap.length).max().unwrap_or_default();
-    let inserts =
-        states.values().map(|it| it.rows.added().count()).chain(traces.iter().map(|it| it.exchanges.len()));
+    let inserts = states
+        .values()
+        .map(|it| it.state.rows.added().count())
+        .chain(traces.iter().map(|it| it.exchanges.len()));
     // Each instance may try several times.
     mask.ids = 50 + 8 * inserts.max().unwrap_or_default() as u64;
 }

@@ -19,6 +19,8 @@ use crate::process::{self, lock, poll};
 
 /// The most requests of one run.
 pub(super) const REQUESTS_MAX: usize = 10_000;
+/// The margin by which a service must stay quiet before its work in the background counts as done.
+pub(super) const QUIET: Duration = Duration::from_secs(1);
 
 /// The reason why a run has no result.
 pub(super) enum Abort {
@@ -225,10 +227,13 @@ impl<'r, 'a> Run<'r, 'a> {
                 continue;
             }
             if let Some(ending) = ending.filter(|_| held.is_none() && is_free) {
-                // A service that has only accepted the job does it afterwards.
-                if ending != Ending::Responded(Some(202))
-                    || watch.quiet_since.elapsed() > Duration::from_secs(1)
-                {
+                let quiet = match ending {
+                    // A service that has only accepted the job does it afterwards.
+                    Ending::Responded(Some(202)) => self.bench.quiet + QUIET,
+                    Ending::Responded(Some(_)) => self.bench.quiet,
+                    _ => Duration::ZERO,
+                };
+                if self.ending(index).is_some() || watch.quiet_since.elapsed() >= quiet {
                     self.instances[index].ending.get_or_insert((ending, Instant::now()));
                     return Ok(Halt::Ended);
                 }

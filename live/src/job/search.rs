@@ -15,7 +15,7 @@ use super::run::Abort;
 use super::serial::{self, Order, States};
 use super::tables::Wait;
 use super::tally::{Outcome, Tally};
-use super::trace::{Lifetime, Trace};
+use super::trace::{Hold, Lifetime, Trace};
 use super::trial::{B, Manner, Trial, conduct};
 use super::{mistake, plan, story};
 use crate::Error;
@@ -47,12 +47,13 @@ impl<'s> Search<'s, '_> {
             // Whatever breaks under a weak condition would break under the stronger ones too.
             let is_moot = !condition.is_caution() && audit.failure().is_some();
             if is_moot || schedules.is_empty() {
-                let reason = match (is_moot, only) {
-                    (_, Some(_)) => "Only one schedule was run.".to_owned(),
-                    (true, _) => "A weaker condition already breaks the job.".to_owned(),
-                    (false, _) => why_empty(condition, profile),
+                audit.results[index] = match (is_moot, only) {
+                    (_, Some(_)) => ConditionResult::not_tested(condition, "Only one schedule was run."),
+                    (true, _) => {
+                        ConditionResult::not_tested(condition, "A weaker condition already breaks the job.")
+                    }
+                    (false, _) => without_schedules(condition, profile),
                 };
-                audit.results[index] = ConditionResult::not_tested(condition, &reason);
                 continue;
             }
             let later: usize = Condition::ALL[index + 1..].iter().map(|it| plan(*it, &contended).len()).sum();
@@ -148,9 +149,10 @@ impl<'s> Search<'s, '_> {
         let schedule = first.schedule;
         let expiry = schedule.stop.filter(|_| schedule.condition == Condition::Expiry);
         let expiry = expiry.and_then(|stop| self.trace(schedule).expiry(Some(stop)));
-        let timer = expiry
-            .as_ref()
-            .and_then(|it| self.bench.servers.gate.timers.within(it.length.unwrap_or(it.gap.length)));
+        let has_transaction = self.trace(schedule).exchanges.iter().any(|it| it.summary.is_in_transaction);
+        let timer = expiry.as_ref().and_then(|it| {
+            self.bench.servers.gate.timers.within(it.length.unwrap_or(it.gap.length), has_transaction)
+        });
         if timer.is_some_and(|it| it > TIMER_MAX) {
             let reason = "The data was wrong after a skipped lease, but the job sets a session timeout that may prevent that. \
                           To test it, shorten the timeout to at most 60 s.";
@@ -257,7 +259,7 @@ impl<'s> Search<'s, '_> {
         };
         Ok(match judge(self.bench, (profile, &mut self.states), schedule, &trial)? {
             Verdict::Serial(_) if trial.notes.is_stuck => Outcome::Failed(finding(Vec::new())),
-            Verdict::Serial(has_skip) => Outcome::Passed(Box::new(trial), has_skip),
+            Verdict::Serial(caveat) => Outcome::Passed(Box::new(trial), caveat),
             _ if trial.notes.has_overrun => Outcome::Doubt(
                 "The data was wrong, but the run took so long that the lease may have expired.".to_owned(),
                 None,
@@ -278,24 +280,39 @@ fn explain(doubt: Doubt, differences: &[Difference]) -> String {
                                result of the write, and retry or fail. If the skip is intended, add --allow skipped-work."
             .to_owned(),
         Doubt::Bookkeeping => format!(
-            "The data differs only in what may be a fencing token, an ID, a count of attempts or a note of the conflict. If it is, add {}.",
+            "The data differs only in what may be a fencing token, an ID, a count of attempts, a duration or a note of the conflict. If it is, add {}.",
             ignore_flags(differences)
         ),
     }
 }
 
-fn why_empty(condition: Condition, profile: &Profile) -> String {
-    let endless = profile.traces.iter().flat_map(Trace::locks).find(|it| it.lifetime == Lifetime::Unlimited);
-    let reason = match (condition, endless) {
-        (Condition::Wait, _) => "The rival was not seen to wait for a lock, other than a row's.",
-        (Condition::Expiry, Some(lock)) => {
-            return format!("The lock ({}) has no lifetime, and no time that the audit can read.", lock.name);
+fn without_schedules(condition: Condition, profile: &Profile) -> ConditionResult {
+    let endless =
+        || profile.traces.iter().flat_map(Trace::locks).filter(|it| it.lifetime == Lifetime::Unlimited);
+    let has_year = |lock: &&Hold| {
+        let mut claimed = lock.claimed.iter().filter_map(|column| lock.row.as_ref()?.value(column));
+        claimed.any(|it| profile.lens.mask.has_unread_date(it))
+    };
+    if let Some(lock) = endless().find(has_year).filter(|_| condition == Condition::Expiry) {
+        let reason = format!(
+            "The lock ({}) seems to hold a time in a format that the audit cannot move. If it never expires, add --allow expiry.",
+            lock.name
+        );
+        return ConditionResult {
+            status: Status::Inconclusive,
+            ..ConditionResult::not_tested(condition, &reason)
+        };
+    }
+    let reason = match condition {
+        Condition::Wait => "The rival was not seen to wait for a lock, other than a row's.",
+        Condition::Expiry if endless().next().is_some() => {
+            "The lock has no lifetime, and no time that the audit can read."
         }
-        (Condition::Expiry, None) => "No lease was seen.",
-        (Condition::Session, _) => "No advisory or named lock was seen.",
-        (Condition::Order | Condition::Kill | Condition::LostResponse, _) => {
+        Condition::Expiry => "No lease was seen.",
+        Condition::Session => "No advisory or named lock was seen.",
+        Condition::Order | Condition::Kill | Condition::LostResponse => {
             "The job takes effect in its last request."
         }
     };
-    reason.to_owned()
+    ConditionResult::not_tested(condition, reason)
 }

@@ -27,13 +27,21 @@ impl Order {
         Order { programs: programs.to_vec(), gap: None }
     }
 
-    fn prefix(&self, length: usize) -> Order {
+    pub(super) fn prefix(&self, length: usize) -> Order {
         Order { programs: self.programs[..length].to_vec(), gap: self.gap.clone().filter(|it| it.0 < length) }
     }
 }
 
-/// The state after each of some orders.
-pub(super) type States = BTreeMap<Order, State>;
+/// The state after an order, and what its last instance has done.
+#[derive(Default)]
+pub(super) struct Serial {
+    pub(super) state: State,
+    pub(super) exchanges: Vec<Exchange>,
+    pub(super) has_succeeded: bool,
+}
+
+/// The result of each of some orders.
+pub(super) type States = BTreeMap<Order, Serial>;
 
 /// One instance of a serial run.
 pub(super) struct Turn {
@@ -53,7 +61,7 @@ pub(super) fn run(
     states: &mut States,
 ) -> Result<Vec<Turn>, Abort> {
     let (mut run, mut turns) = (Run::new(bench, None)?, Vec::new());
-    states.insert(Order::default(), State::default());
+    states.insert(Order::default(), Serial::default());
     for (index, &program) in order.programs.iter().enumerate() {
         if let Some((_, gap)) = order.gap.as_ref().filter(|it| it.0 == index) {
             run.age(gap)?;
@@ -61,12 +69,20 @@ pub(super) fn run(
         run.add(program, (index + usize::from(!is_observed)) % 2);
         let trace = is_observed.then(|| observe(&mut run, index, program)).transpose()?;
         run.complete(&[index])?;
-        states.insert(order.prefix(index + 1), run.settled_state()?);
         let (ending, output) = (run.ending(index).cloned(), run.output(index));
+        let (exchanges, has_succeeded) = (sent(&run, index), ending.as_ref().is_some_and(Ending::is_success));
+        states.insert(
+            order.prefix(index + 1),
+            Serial { state: run.settled_state()?, exchanges, has_succeeded },
+        );
         turns.push(Turn { ending, output, longest_sleep: run.longest_sleep, trace });
     }
     run.finish(0)?;
     Ok(turns)
+}
+
+fn sent(run: &Run<'_, '_>, index: usize) -> Vec<Exchange> {
+    run.exchanges(index).into_iter().filter(|it| !it.is_preliminary && it.granted.is_some()).collect()
 }
 
 fn observe(run: &mut Run<'_, '_>, index: usize, program: Program) -> Result<Trace, Abort> {
@@ -88,8 +104,7 @@ fn observe(run: &mut Run<'_, '_>, index: usize, program: Program) -> Result<Trac
             observations.insert(stop, [before, after]);
         }
     }
-    let mut exchanges = run.exchanges(index);
-    exchanges.retain(|it| !it.is_preliminary && it.granted.is_some());
+    let exchanges = sent(run, index);
     let numbered =
         exchanges.iter().enumerate().filter_map(|(index, it)| Some((index, observations.remove(&it.stop)?)));
     let observations = numbered.collect();

@@ -5,12 +5,12 @@ use std::time::Duration;
 use fencepost_scenarios::audit::Status;
 use fencepost_scenarios::internal::job::{Condition, ConditionResult, Finding};
 
+use super::judge::Caveat;
 use super::trial::{B, Trial};
 
 /// The result of one schedule.
 pub(super) enum Outcome {
-    /// The flag says whether an instance skipped its work.
-    Passed(Box<Trial>, bool),
+    Passed(Box<Trial>, Option<Caveat>),
     Failed(Box<Finding>),
     /// It is undecided for this reason, possibly with a run that shows why.
     Doubt(String, Option<Box<Finding>>),
@@ -22,8 +22,9 @@ pub(super) enum Outcome {
 pub(super) struct Tally {
     passes: u64,
     unreached: u64,
-    /// The passes in which an instance skipped its work, and those in which the rival failed.
+    /// The passes in which an instance skipped its work or repeated it, and those in which the rival failed.
     skips: u64,
+    repeats: u64,
     failed_rivals: u64,
     waited: Option<Duration>,
     doubts: u64,
@@ -42,9 +43,10 @@ impl Tally {
 
     pub(super) fn add(&mut self, outcome: Outcome, is_essential: bool) {
         match outcome {
-            Outcome::Passed(trial, has_skip) => {
+            Outcome::Passed(trial, caveat) => {
                 self.passes += 1;
-                self.skips += u64::from(has_skip);
+                self.skips += u64::from(caveat == Some(Caveat::Skip));
+                self.repeats += u64::from(caveat == Some(Caveat::Repeat));
                 self.failed_rivals += u64::from(!trial.record.has_succeeded(B));
                 self.waited = self.waited.or(trial.notes.waited);
             }
@@ -72,6 +74,8 @@ impl Tally {
             (self.skips > 0).then(|| {
                 format!("In {} of them, an instance skipped its work and reported success.", self.skips)
             }),
+            (self.repeats > 0)
+                .then(|| format!("In {} of them, the work was repeated with the same result.", self.repeats)),
             (self.failed_rivals > 0)
                 .then(|| format!("In {} of them, B failed without damage.", self.failed_rivals)),
             (self.unreached > 0).then(|| format!("Another {} could not be reached.", self.unreached)),

@@ -1,5 +1,6 @@
 //! Finds the server-side timers that end a stalled session. Skipping time does not fire them, so they need a real wait.
 
+use std::collections::BTreeSet;
 use std::sync::{Arc, LazyLock, Mutex};
 use std::time::Duration;
 
@@ -16,9 +17,9 @@ static SETTING: LazyLock<Regex> = LazyLock::new(|| {
     Regex::new(&pattern).expect("the pattern is valid")
 });
 
-/// The timers that the job has set, each with its length if that is known.
+/// The timers that the job has set, each with its length if that is known, and whether it runs only in a transaction.
 #[derive(Default)]
-pub(super) struct Timers(Mutex<Vec<Option<Duration>>>);
+pub(super) struct Timers(Mutex<BTreeSet<(Option<Duration>, bool)>>);
 
 impl Timers {
     /// Notes the timers that a text sets.
@@ -34,16 +35,16 @@ impl Timers {
             };
             let number = setting.get(2).and_then(|it| it.as_str().parse::<u64>().ok());
             let length = number.map(|it| Duration::from_millis(it.saturating_mul(unit_ms)));
-            let mut timers = lock(&self.0);
-            if length != Some(Duration::ZERO) && !timers.contains(&length) {
-                timers.push(length);
-            }
+            let needs_transaction = setting[1].to_lowercase().contains("transaction");
+            lock(&self.0).extend((length != Some(Duration::ZERO)).then_some((length, needs_transaction)));
         }
     }
 
     /// Returns the time by which every timer has fired that fires before a lease ends, or `None` if there is none.
-    pub(super) fn within(&self, lease: Duration) -> Option<Duration> {
-        lock(&self.0).iter().map(|it| it.unwrap_or(lease)).filter(|it| *it <= lease).max()
+    pub(super) fn within(&self, lease: Duration, has_transaction: bool) -> Option<Duration> {
+        let timers = lock(&self.0);
+        let running = timers.iter().filter(|it| has_transaction || !it.1);
+        running.map(|it| it.0.unwrap_or(lease)).filter(|it| *it <= lease).max()
     }
 
     /// Returns a decoder that also scans what a client sends.
@@ -83,7 +84,13 @@ mod tests {
         ] {
             let timers = Timers::default();
             timers.scan(text);
-            assert_eq!(timers.within(Duration::from_secs(30)), seconds.map(Duration::from_secs), "{text}");
+            assert_eq!(
+                timers.within(Duration::from_secs(30), true),
+                seconds.map(Duration::from_secs),
+                "{text}"
+            );
+            let outside = timers.within(Duration::from_secs(30), false);
+            assert_eq!(outside.is_some(), seconds.is_some() && !text.contains("transaction"), "{text}");
         }
     }
 }

@@ -41,6 +41,7 @@ impl JobCard<'_> {
                     Harm::Doubled => "doubled",
                     Harm::Lost => "lost",
                     Harm::Different => "different",
+                    Harm::Unrefused => "unrefused",
                     Harm::Stuck => "stuck",
                 },
                 "mistake": it.mistake.as_ref().map(wording::mistake_name),

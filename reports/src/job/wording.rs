@@ -92,8 +92,11 @@ impl Conclusion {
             |results: Vec<&ConditionResult>| results.first().and_then(|it| it.finding.as_ref()).map(headline);
         let reason =
             format!("In {schedules}, two instances left the data as if they had run one after the other.");
+        let doubt = with(Status::Inconclusive, false)
+            .first()
+            .map(|it| format!("The job may be unsafe {}.", circumstance(it.condition)));
         let (signal, answer, advice) =
-            match (first(with(Status::Failed, false)), first(with(Status::Failed, true))) {
+            match (first(with(Status::Failed, false)).or(doubt), first(with(Status::Failed, true))) {
                 (Some(allowed), _) => (Signal::Warn, "The job has only failures that you allow.", allowed),
                 (None, caution) => (
                     Signal::Pass,
@@ -133,6 +136,7 @@ pub(super) fn headline(finding: &Finding) -> String {
         Harm::Lost if is_call => "drops a call",
         Harm::Lost => "loses an update",
         Harm::Different => "leaves wrong data",
+        Harm::Unrefused => "succeeds where it should be refused",
         Harm::Stuck => "leaves its lock behind",
     };
     format!("The job {damage} {}.", circumstance(finding.schedule.condition))
@@ -168,6 +172,12 @@ pub(super) fn difference(it: &Difference, other: &str) -> String {
     let number = |noun| counted(actual.parse().unwrap_or_default(), noun);
     let with = if row.is_empty() { String::new() } else { format!(" with {row}") };
     match (it.is_count, it.storage) {
+        _ if it.harm == Harm::Unrefused => {
+            format!(
+                "{} changed {name} and reported success, but only {expected} {other}.",
+                number("instance")
+            )
+        }
         (true, Storage::Http) => {
             format!("{place} got {}{with}, but {expected} {other}.", number("call"))
         }

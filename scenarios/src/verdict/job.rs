@@ -51,11 +51,13 @@ impl JobAudit {
     /// Returns the exit status of one result alone.
     pub fn exit_of(&self, result: &ConditionResult) -> Exit {
         let ConditionResult { condition, status, .. } = result;
+        let is_allowed = self.job.allowed.contains(condition);
         match status {
             _ if condition.is_caution() && !self.job.required.contains(condition) => Exit::AsExpected,
-            Status::Failed if !self.job.allowed.contains(condition) => Exit::Safety,
-            Status::Inconclusive => Exit::Inconclusive,
-            Status::Failed | Status::Passed | Status::NotTested => Exit::AsExpected,
+            Status::Failed if !is_allowed => Exit::Safety,
+            // Without the order runs, nothing has been shown.
+            Status::Inconclusive if !is_allowed || *condition == Condition::Order => Exit::Inconclusive,
+            _ => Exit::AsExpected,
         }
     }
 
@@ -129,6 +131,8 @@ pub enum Harm {
     Lost,
     /// The data differs in another way.
     Different,
+    /// More instances succeed than do one after the other, and their writes coincide or replace each other.
+    Unrefused,
     /// The next instance never gets the lock.
     Stuck,
 }
@@ -241,7 +245,7 @@ mod tests {
             ([(Order, Passed), (Kill, Failed)], [Exit::AsExpected, Exit::Safety]),
             ([(Order, Passed), (Kill, Inconclusive)], [Exit::AsExpected, Exit::Inconclusive]),
             ([(Order, Passed), (Expiry, Failed)], [Exit::Safety, Exit::AsExpected]),
-            ([(Order, Passed), (Expiry, Inconclusive)], [Exit::Inconclusive; 2]),
+            ([(Order, Passed), (Expiry, Inconclusive)], [Exit::Inconclusive, Exit::AsExpected]),
         ] {
             assert_eq!([&plain, &strict].map(|job| exit(job, &results)), expected, "{results:?}");
         }

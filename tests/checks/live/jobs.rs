@@ -121,6 +121,7 @@ fn real_jobs_fail_under_their_weakest_condition_with_their_mistake() {
             ("amount_among_ids", "1 order no-lock"),
             ("slot", "1 order no-lock"),
             ("hash_chain", "1 order no-lock"),
+            ("double_spend", "1 order no-lock"),
             ("early_read", "1 order read-before-lock"),
             ("early_release", "1 order release-before-commit"),
             ("own_key", "1 order different-locks"),
@@ -133,6 +134,7 @@ fn real_jobs_fail_under_their_weakest_condition_with_their_mistake() {
             ("lease_row", "1 expiry no-fence"),
             ("old_claim", "1 expiry no-fence"),
             ("heartbeat", "1 expiry no-fence"),
+            ("unreleased", "1 expiry no-fence"),
             ("unkeyed_call", "1 expiry no-idempotency-key"),
             ("other_connection", "1 session other-connection"),
         ],
@@ -144,7 +146,7 @@ fn real_jobs_fail_under_their_weakest_condition_with_their_mistake() {
 fn real_jobs_that_are_correct_pass() {
     let names = ["row_lock", "gaps_in_ids", "marker", "session_timer", "next_task", "long_loop", "migration"];
     assert_cases("", &names.map(|it| (it, "0")));
-    assert_cases("", &[("deadline_at_a_step", "0")]);
+    assert_cases("", &[("deadline_at_a_step", "0"), ("keyed_call", "0")]);
     assert_cases("--ignore accounts.fence --ignore tokens", &[("token", "0")]);
     assert_cases("--allow skipped-work", &[("checked_debit", "0")]);
 }
@@ -156,11 +158,15 @@ fn real_jobs_in_doubt_neither_pass_nor_fail() {
         ("token", "5 expiry"),
         ("checked_debit", "5 order ignored-row-count"),
         ("drawn_id", "5 order"),
+        ("logged_skip", "5 order"),
+        ("counted_attempts", "5 order"),
+        ("unread_date", "5 expiry"),
         ("host_lock", "5 order"),
         ("random_amount", "5"),
         ("only_locks", "5"),
     ];
     assert_cases("", &cases);
+    assert_cases("--allow expiry", &[("unread_date", "0 expiry")]);
     assert_cases("--require kill", &[("marker", "1 kill")]);
 }
 
@@ -182,6 +188,7 @@ fn real_jobs_on_mysql() {
         &[
             ("debit", "1 order no-lock"),
             ("lease_row", "1 expiry no-fence"),
+            ("old_claim", "1 expiry no-fence"),
             ("other_connection", "1 session other-connection"),
             ("row_lock", "0"),
         ],
@@ -197,6 +204,8 @@ fn real_jobs_as_services_and_with_rivals() {
         ("service", &["--request", "POST /early_read"][..], "1 order read-before-lock"),
         ("service", &["--request", "POST /row_lock"], "0"),
         ("service", &["--request", "POST /row_lock", "--rival-request", "POST /debit"], "1 order"),
+        ("service", &["--request", "POST /late_debit"], "1 order no-lock"),
+        ("book alice", &["--rival", &script("cases", "book bob")], "5 order"),
         ("unfenced", &["--rival", &rival], "1 order one-sided-lock"),
         ("row_lock", &["--rival", &script("cases", "gaps_in_ids")], "0"),
     ] {

@@ -115,7 +115,11 @@ impl Dialect for Mysql {
     }
 
     fn defaults(&mut self) -> Answer<String> {
-        Ok(self.query("SELECT CONCAT('wait_timeout = ', @@GLOBAL.wait_timeout)")?.concat().concat())
+        // No job relies on the server's own default of eight hours.
+        Ok(self
+            .query("SELECT CONCAT('wait_timeout = ', NULLIF(@@GLOBAL.wait_timeout, 28800))")?
+            .concat()
+            .concat())
     }
 
     fn session_locks(&mut self) -> Answer<Vec<Vec<String>>> {

@@ -1,0 +1,58 @@
+//! Tells from an instance's requests and its ending whether it has done its work.
+
+use std::collections::BTreeSet;
+
+use super::bench::Program;
+use super::exchange::{Exchange, commits};
+use super::profile::Profile;
+
+/// Whether an instance has to be part of the serial order.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Part {
+    /// It failed, or saw that it had nothing to do.
+    Optional,
+    /// It reported success after a write was rejected, or after only some of its writes.
+    Doubtful,
+    /// It has done all its work.
+    Required,
+}
+
+fn committed<'e>(exchanges: &[&'e Exchange]) -> impl Iterator<Item = &'e Exchange> {
+    exchanges.iter().zip(commits(exchanges)).filter(|it| it.1.is_some()).map(|it| *it.0)
+}
+
+/// Returns the shapes of the writes that have taken effect.
+pub(super) fn writes(exchanges: &[&Exchange], profile: &Profile) -> BTreeSet<String> {
+    committed(exchanges).filter(|it| profile.has_written(it)).map(|it| it.stop.shape.clone()).collect()
+}
+
+impl Part {
+    pub(super) fn of(
+        program: Program,
+        exchanges: &[&Exchange],
+        has_succeeded: bool,
+        profile: &Profile,
+    ) -> Part {
+        let attempts = Vec::from_iter(committed(exchanges).filter(|it| profile.writes.contains(it)));
+        let written = Vec::from_iter(attempts.iter().copied().filter(|it| profile.has_written(it)));
+        let is_all_work = |shapes: BTreeSet<&String>| {
+            let mut work = profile.work.iter().filter(|it| it.0 == program);
+            work.any(|it| it.1.iter().all(|shape| shapes.contains(shape)))
+        };
+        if !has_succeeded {
+            // A job can commit and then fail in its release. Row counts prove that it did.
+            let is_proven = is_all_work(
+                written.iter().filter(|it| it.summary.is_row_count).map(|it| &it.stop.shape).collect(),
+            );
+            let has_compensated = exchanges.iter().any(|it| it.summary.is_row_count && !profile.knows(it));
+            return if is_proven && !has_compensated { Part::Required } else { Part::Optional };
+        }
+        match (is_all_work(written.iter().map(|it| &it.stop.shape).collect()), written.is_empty()) {
+            (true, _) => Part::Required,
+            (false, true) if !is_all_work(attempts.iter().map(|it| &it.stop.shape).collect()) => {
+                Part::Optional
+            }
+            (false, _) => Part::Doubtful,
+        }
+    }
+}

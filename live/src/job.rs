@@ -6,6 +6,7 @@
 
 mod bench;
 mod bookkeeping;
+mod case;
 mod compare;
 mod endpoint;
 mod exchange;

@@ -224,13 +224,14 @@ impl JobCard<'_> {
         let mut blocks = vec![Block::section("What happened", story)];
         if !finding.differences.is_empty() {
             let mut list = vec![differences(&finding.differences, "in a serial run")];
-            // An instance that has failed may rightly have left a trace.
-            let is_surplus = finding.is_certain
-                && finding.differences.iter().all(|it| {
-                    matches!(it.harm, Harm::Doubled | Harm::Different) && it.storage != Storage::Http
-                });
-            list.extend(is_surplus.then(|| {
-                Block::Note("If this is only a log of attempts, exclude it with --ignore.".to_owned())
+            // An instance that has failed may rightly have left a trace, and two may rightly have shared the work.
+            let may_be_log = |it: &Difference| match it.harm {
+                Harm::Doubled | Harm::Different => it.storage != Storage::Http,
+                Harm::Lost => it.is_count && it.storage != Storage::Http,
+                Harm::Unrefused | Harm::Stuck => false,
+            };
+            list.extend((finding.is_certain && finding.differences.iter().all(may_be_log)).then(|| {
+                Block::Note("If this is only a log of attempts or runs, exclude it with --ignore.".to_owned())
             }));
             blocks.push(Block::section("What differs", list));
         }

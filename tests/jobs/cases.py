@@ -242,6 +242,20 @@ def unread_date() -> None:
         keys().delete("lock:1")
 
 
+def batch() -> None:
+    """Both may take the same task, which leaves the next one to the next run."""
+    task = sql("SELECT min(id) FROM tasks WHERE state = 'new'")
+    call({"task": task}, {"Idempotency-Key": f"task-{task}"})
+    sql("UPDATE tasks SET state = 'done' WHERE id = %s", task)
+
+
+def reused_code() -> None:
+    """The loser's write changes nothing, and it still reports success."""
+    if keys().sismember("used", "code"):
+        sys.exit("The code has been used.")
+    keys().sadd("used", "code")
+
+
 def late_debit() -> None:
     sql("INSERT INTO ledger (amount) VALUES (-10)")
     threading.Timer(0.5, debit).start()

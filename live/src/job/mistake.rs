@@ -87,6 +87,8 @@ impl Evidence<'_> {
                 self.profile.writes.contains(it)
                     && it.summary.is_row_count
                     && it.summary.answer == Answer::Nothing
+                    // A loop can end with such a write even without a rival.
+                    && !self.trace.exchanges.iter().any(|own| own.stop.shape == it.stop.shape && own.summary == it.summary)
             };
             committed.iter().rposition(|it| is_rejected(it)).is_some_and(|index| {
                 let later = &committed[index + 1..];

@@ -8,8 +8,9 @@ use fencepost_scenarios::internal::job::{
 };
 
 use super::bench::Bench;
+use super::case::{Doubt, Verdict};
 use super::exchange::Exchange;
-use super::judge::{Doubt, Verdict, judge};
+use super::judge::judge;
 use super::profile::{Profile, ignore_flags};
 use super::run::Abort;
 use super::serial::{self, Order, States};
@@ -276,11 +277,15 @@ impl<'s> Search<'s, '_> {
 
 fn explain(doubt: Doubt, differences: &[Difference]) -> String {
     match doubt {
-        Doubt::SkippedWork => "An instance reported success although its write had no effect, so its work is lost. Check the \
-                               result of the write, and retry or fail. If the skip is intended, add --allow skipped-work."
+        Doubt::SkippedWork => "An instance reported success although its write had no effect or was replaced, so its work may be \
+                               lost. Check the result of the write, and retry or fail. If the skip is intended, add --allow skipped-work."
+            .to_owned(),
+        Doubt::RepeatedWork => "Two instances did the same piece of work and left the data of one. If that sells or grants something \
+                                twice, it is a race. If the work is idempotent, add --allow repeated-work."
             .to_owned(),
         Doubt::Bookkeeping => format!(
-            "The data differs only in what may be a fencing token, an ID, a count of attempts, a duration or a note of the conflict. If it is, add {}.",
+            "If the data that differs matters, as a quota does, this is a race. If it is only a fencing token, an ID, a count of \
+             attempts, a duration or a note of the conflict, add {}.",
             ignore_flags(differences)
         ),
     }

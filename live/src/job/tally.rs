@@ -5,7 +5,7 @@ use std::time::Duration;
 use fencepost_scenarios::audit::Status;
 use fencepost_scenarios::internal::job::{Condition, ConditionResult, Finding};
 
-use super::judge::Caveat;
+use super::case::Caveat;
 use super::trial::{B, Trial};
 
 /// The result of one schedule.

@@ -174,7 +174,7 @@ pub(super) fn difference(it: &Difference, other: &str) -> String {
     match (it.is_count, it.storage) {
         _ if it.harm == Harm::Unrefused => {
             format!(
-                "{} changed {name} and reported success, but only {expected} {other}.",
+                "{} reported success in changing {name}, but only {expected} {other}.",
                 number("instance")
             )
         }

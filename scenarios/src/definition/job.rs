@@ -11,6 +11,8 @@ use crate::syntax::quantity::{self, Kind, nanos, written_duration};
 
 /// The value of `allow` that accepts an instance whose write is rejected, and which still reports success.
 const SKIPPED_WORK: &str = "skipped-work";
+/// The same for instances that do one piece of work twice, with the result of doing it once.
+const REPEATED_WORK: &str = "repeated-work";
 
 /// The settings of a job's audit.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -39,6 +41,8 @@ pub struct Job {
     pub allowed: Vec<Condition>,
     /// Whether an instance may report success although its write was rejected.
     pub allows_skipped_work: bool,
+    /// Whether two instances may both do a piece of work, if the data is that of one.
+    pub allows_repeated_work: bool,
     /// The cautions that count as failures.
     pub required: Vec<Condition>,
     /// The time after which a run counts as hung.
@@ -64,6 +68,7 @@ impl Default for Job {
             ignored: Vec::new(),
             allowed: Vec::new(),
             allows_skipped_work: false,
+            allows_repeated_work: false,
             required: Vec::new(),
             timeout: Duration::from_secs(60),
             // A little more than the most common timeouts, 5 and 10 s.
@@ -164,7 +169,10 @@ impl Job {
             }
             Setting::Ignore => self.ignored.push(text),
             Setting::Allow if value.trim() == SKIPPED_WORK => self.allows_skipped_work = true,
-            Setting::Allow => self.allowed.push(Condition::among(value, false, &[SKIPPED_WORK])?),
+            Setting::Allow if value.trim() == REPEATED_WORK => self.allows_repeated_work = true,
+            Setting::Allow => {
+                self.allowed.push(Condition::among(value, false, &[SKIPPED_WORK, REPEATED_WORK])?)
+            }
             Setting::Require => self.required.push(Condition::among(value, true, &[])?),
             Setting::Timeout => self.timeout = duration(value)?,
             Setting::MaxWait => self.max_wait = duration(value)?,
@@ -193,7 +201,8 @@ impl Job {
             Setting::Ignore => self.ignored.clone(),
             Setting::Allow => {
                 let skipped = self.allows_skipped_work.then(|| SKIPPED_WORK.to_owned());
-                names(&self.allowed).into_iter().chain(skipped).collect()
+                let repeated = self.allows_repeated_work.then(|| REPEATED_WORK.to_owned());
+                names(&self.allowed).into_iter().chain(skipped).chain(repeated).collect()
             }
             Setting::Require => names(&self.required),
             Setting::Timeout => changed(self.timeout, default.timeout),

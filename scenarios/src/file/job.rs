@@ -115,6 +115,7 @@ mod tests {
             assert!(job.text().contains(&format!("\n{name} = ")), "{name}");
         }
         job.set(Setting::Allow, "skipped-work").unwrap();
+        job.set(Setting::Allow, "repeated-work").unwrap();
         assert_eq!(Job::parse("job.toml", &job.text()).unwrap(), job);
     }
 

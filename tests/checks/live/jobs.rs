@@ -119,7 +119,7 @@ fn real_jobs_fail_under_their_weakest_condition_with_their_mistake() {
             ("unlocked_list", "1 order no-lock"),
             ("extension", "1 order"),
             ("amount_among_ids", "1 order no-lock"),
-            ("slot", "1 order no-lock"),
+            ("slot", "1 order"),
             ("hash_chain", "1 order no-lock"),
             ("double_spend", "1 order no-lock"),
             ("early_read", "1 order read-before-lock"),
@@ -146,7 +146,8 @@ fn real_jobs_fail_under_their_weakest_condition_with_their_mistake() {
 fn real_jobs_that_are_correct_pass() {
     let names = ["row_lock", "gaps_in_ids", "marker", "session_timer", "next_task", "long_loop", "migration"];
     assert_cases("", &names.map(|it| (it, "0")));
-    assert_cases("", &[("deadline_at_a_step", "0"), ("keyed_call", "0")]);
+    assert_cases("", &[("deadline_at_a_step", "0")]);
+    assert_cases("--allow repeated-work", &[("keyed_call", "0"), ("batch", "0")]);
     assert_cases("--ignore accounts.fence --ignore tokens", &[("token", "0")]);
     assert_cases("--allow skipped-work", &[("checked_debit", "0")]);
 }
@@ -161,6 +162,9 @@ fn real_jobs_in_doubt_neither_pass_nor_fail() {
         ("logged_skip", "5 order"),
         ("counted_attempts", "5 order"),
         ("unread_date", "5 expiry"),
+        ("keyed_call", "5 order"),
+        ("batch", "5 order"),
+        ("reused_code", "5 order"),
         ("host_lock", "5 order"),
         ("random_amount", "5"),
         ("only_locks", "5"),

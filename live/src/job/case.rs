@@ -1,0 +1,244 @@
+//! Compares a trial with serial runs: its data, its writes and its successes.
+
+use fencepost_scenarios::internal::job::{Difference, Harm, Job};
+use fencepost_scenarios::storage::Storage;
+
+use super::bench::Program;
+use super::bookkeeping;
+use super::compare::differences;
+use super::exchange::{Exchange, Server};
+use super::part::{Part, writes};
+use super::profile::Profile;
+use super::record::Record;
+use super::serial::{Order, Serial, States};
+use super::servers::Gap;
+use super::state::Rows;
+use super::trial::Trial;
+
+pub(super) enum Verdict {
+    /// It equals a serial order.
+    Serial(Option<Caveat>),
+    /// The difference may be harmless.
+    Doubt(Doubt, Vec<Difference>),
+    Broken(Vec<Difference>),
+}
+
+/// A way in which the instances differ from those of the serial order, although the data does not.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Caveat {
+    /// The order leaves out an instance that reported success.
+    Skip,
+    /// An instance did work for which it sees no need in that order.
+    Repeat,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Doubt {
+    /// An instance reported success although it did not do its work. That can be a deliberate skip.
+    SkippedWork,
+    /// Two instances did the same piece of work, and left the data of one. That is right if the work is idempotent.
+    RepeatedWork,
+    /// Only counters are higher, IDs from a counter have a gap, or there is data that no serial run writes.
+    Bookkeeping,
+}
+
+/// A trial, prepared for comparisons.
+pub(super) struct Case<'c> {
+    job: &'c Job,
+    profile: &'c Profile,
+    record: &'c Record,
+    gap: Option<&'c Gap>,
+    /// The number of instances that ran before the trial.
+    earlier: usize,
+    pub(super) parts: Vec<(Program, Part)>,
+    data: Rows,
+}
+
+/// A trial beside one serial order.
+pub(super) struct Comparison {
+    order: Order,
+    left_out: Part,
+    differences: Vec<Difference>,
+    pub(super) is_equal: bool,
+    /// Whether a correct job can cause the differences.
+    is_bookkeeping: bool,
+    /// Whether fewer instances make some write in that order than have made it in the trial.
+    is_short: bool,
+    /// The number of its instances that succeed.
+    successes: usize,
+}
+
+impl<'c> Case<'c> {
+    pub(super) fn new(job: &'c Job, profile: &'c Profile, trial: &'c Trial, earlier: usize) -> Self {
+        let (record, gap) = (&trial.record, trial.notes.gap.as_ref());
+        let part = |(index, it): (usize, &(Program, _))| match Part::of(
+            it.0,
+            &record.of(index),
+            record.has_succeeded(index),
+            profile,
+        ) {
+            Part::Doubtful if job.allows_skipped_work => (it.0, Part::Optional),
+            part => (it.0, part),
+        };
+        let parts = record.instances.iter().enumerate().map(part).collect();
+        Case { job, profile, record, gap, earlier, parts, data: profile.lens.view(&record.state, gap) }
+    }
+
+    /// Returns the instances that have done all their work.
+    fn workers(&self) -> impl Iterator<Item = usize> {
+        (0..self.parts.len()).filter(|it| self.parts[*it].1 == Part::Required)
+    }
+
+    /// Returns the number of instances with at least this part that have reported success.
+    fn successes(&self, least: Part) -> usize {
+        (0..self.parts.len())
+            .filter(|it| self.parts[*it].1 >= least && self.record.has_succeeded(*it))
+            .count()
+    }
+
+    fn view(&self, serial: &Serial) -> Rows {
+        self.profile.lens.view(&serial.state, self.gap)
+    }
+
+    pub(super) fn compare(&self, order: Order, left_out: Part, states: &States) -> Comparison {
+        let (profile, state) = (self.profile, &states[&order].state);
+        let expected = profile.lens.view(state, self.gap);
+        let differences = with_direction(differences(&self.data, &expected), profile);
+        let is_equal =
+            differences.is_empty() || profile.lens.differ_by_rounding([&self.record.state, state], self.gap);
+        let is_bookkeeping = bookkeeping::is_renumbered(self.record, &self.data, &expected)
+            || differences.iter().all(|it| bookkeeping::is_note(it, profile))
+            || self.has_only_new_rows(&expected, states);
+        let turns =
+            Vec::from_iter((self.earlier..order.programs.len()).map(|it| &states[&order.prefix(it + 1)]));
+        let mut unmatched =
+            Vec::from_iter(self.workers().flat_map(|it| writes(&self.record.of(it), profile)));
+        for shape in turns.iter().flat_map(|it| writes(&Vec::from_iter(&it.exchanges), profile)) {
+            if let Some(index) = unmatched.iter().position(|it| *it == shape) {
+                unmatched.swap_remove(index);
+            }
+        }
+        let (is_short, successes) =
+            (!unmatched.is_empty(), turns.iter().filter(|it| it.has_succeeded).count());
+        Comparison { order, left_out, differences, is_equal, is_bookkeeping, is_short, successes }
+    }
+
+    /// Returns `true` if an instance that did not finish has only added rows that no serial run writes, as it does
+    /// when it logs that it was refused.
+    fn has_only_new_rows(&self, expected: &Rows, states: &States) -> bool {
+        let surplus = self.data.minus(expected);
+        let is_known = |it: &Serial| self.view(it).0.keys().any(|row| surplus.0.contains_key(row));
+        self.workers().count() < self.parts.len()
+            && surplus.removed().next().is_none()
+            && !states.values().any(is_known)
+    }
+
+    /// Returns the verdict if an order explains the trial in full.
+    pub(super) fn pass(&self, it: &Comparison) -> Option<Verdict> {
+        let is_alike = it.is_equal && !it.is_short && it.successes >= self.successes(Part::Doubtful);
+        let has_skip = it.order.programs.len() < self.earlier + self.successes(Part::Optional);
+        (is_alike && it.left_out == Part::Optional).then(|| Verdict::Serial(has_skip.then_some(Caveat::Skip)))
+    }
+
+    /// Decides a trial that no order explains in full.
+    pub(super) fn weigh(&self, comparisons: &[Comparison], states: &States) -> Verdict {
+        let admissible = Vec::from_iter(comparisons.iter().filter(|it| it.left_out == Part::Optional));
+        if let Some(equal) = admissible.iter().filter(|it| it.is_equal).max_by_key(|it| it.successes) {
+            return self.weigh_equal(equal, &admissible, states);
+        }
+        let closest = admissible.iter().min_by_key(|it| (it.is_short, it.differences.len()));
+        let differences = closest.map(|it| it.differences.clone()).unwrap_or_default();
+        if comparisons.iter().any(|it| it.is_equal) {
+            Verdict::Doubt(Doubt::SkippedWork, differences)
+        } else if admissible.iter().any(|it| self.leaves_work_pending(&it.order, states)) {
+            self.repetition(differences)
+        } else if let Some(it) = comparisons.iter().find(|it| it.is_bookkeeping) {
+            Verdict::Doubt(Doubt::Bookkeeping, it.differences.clone())
+        } else {
+            Verdict::Broken(differences)
+        }
+    }
+
+    /// Decides a trial whose data equals only that of an order in which an instance does less, or is refused.
+    fn weigh_equal(&self, equal: &Comparison, others: &[&Comparison], states: &States) -> Verdict {
+        // Once the lease has expired, both have work to do, and that of one is missing.
+        let after_gap = others.iter().filter(|it| !it.is_short && !it.is_equal && it.order.gap.is_some());
+        if let Some(it) =
+            after_gap.min_by_key(|it| (!it.is_bookkeeping, it.differences.len())).filter(|_| equal.is_short)
+        {
+            let differences = it.differences.clone();
+            return if it.is_bookkeeping {
+                Verdict::Doubt(Doubt::Bookkeeping, differences)
+            } else {
+                Verdict::Broken(differences)
+            };
+        }
+        if equal.successes < self.successes(Part::Required) {
+            // The calls count once, so they are idempotent. The rest of the work may be too.
+            let is_call = |it: &Exchange| it.server == Server::Http && self.profile.has_written(it);
+            let differences = self.unrefused(Part::Required, equal, states);
+            return if self.record.exchanges.iter().any(is_call) {
+                self.repetition(differences)
+            } else {
+                Verdict::Broken(differences)
+            };
+        }
+        if equal.successes < self.successes(Part::Doubtful) {
+            return Verdict::Doubt(Doubt::SkippedWork, self.unrefused(Part::Doubtful, equal, states));
+        }
+        // If the result depends on which rival comes first, the other one's write has been replaced.
+        let swapped = Order::of(&Vec::from_iter(equal.order.programs.iter().rev().copied()));
+        match others.iter().find(|it| it.order == swapped && !it.is_equal && it.is_short) {
+            Some(it) if !self.job.allows_skipped_work => {
+                Verdict::Doubt(Doubt::SkippedWork, it.differences.clone())
+            }
+            _ => Verdict::Serial(Some(Caveat::Repeat)),
+        }
+    }
+
+    fn repetition(&self, differences: Vec<Difference>) -> Verdict {
+        match self.job.allows_repeated_work {
+            true => Verdict::Serial(Some(Caveat::Repeat)),
+            false => Verdict::Doubt(Doubt::RepeatedWork, differences),
+        }
+    }
+
+    /// Returns `true` if the data is that of the start of an order, whose later instances only take other rows from
+    /// the prepared data. A lost update differs from that, because each run changes the same row.
+    fn leaves_work_pending(&self, order: &Order, states: &States) -> bool {
+        let is_start = |length| self.view(&states[&order.prefix(length)]) == self.data;
+        let rest = self.view(&states[order]).minus(&self.data);
+        !self.job.has_rival()
+            && self.workers().count() > 1
+            && (self.earlier + 1..order.programs.len()).any(is_start)
+            && rest.removed().next().is_some()
+            && rest.removed().all(|row| !self.data.0.contains_key(row))
+    }
+
+    /// States that more instances have succeeded than do in a serial order, at the first data that they change.
+    fn unrefused(&self, least: Part, equal: &Comparison, states: &States) -> Vec<Difference> {
+        let before = self.view(&states[&equal.order.prefix(self.earlier)]);
+        let counted = |it: Difference| Difference {
+            is_count: true,
+            actual: self.successes(least).to_string(),
+            expected: equal.successes.to_string(),
+            harm: Harm::Unrefused,
+            ..it
+        };
+        differences(&self.data, &before).into_iter().take(1).map(counted).collect()
+    }
+}
+
+/// Tells a lost change of a number from a doubled one by the direction in which serial runs move it.
+fn with_direction(mut differences: Vec<Difference>, profile: &Profile) -> Vec<Difference> {
+    for it in differences.iter_mut().filter(|it| !it.is_count) {
+        if let (Some(step), Ok(actual), Ok(expected)) =
+            (profile.steps.get(&it.name), it.actual.parse::<f64>(), it.expected.parse::<f64>())
+        {
+            it.harm = if (actual - expected) * step > 0.0 { Harm::Doubled } else { Harm::Lost };
+        }
+    }
+    // A call cannot be taken back, so it matters most.
+    differences.sort_by_key(|it| (it.harm, it.storage != Storage::Http));
+    differences
+}

@@ -52,6 +52,8 @@ pub(super) struct Case<'c> {
     earlier: usize,
     pub(super) parts: Vec<(Program, Part)>,
     data: Rows,
+    /// The shapes of the writes of the instances that have done all their work, once for each instance.
+    writes: Vec<String>,
 }
 
 /// A trial beside one serial order.
@@ -60,8 +62,6 @@ pub(super) struct Comparison {
     left_out: Part,
     differences: Vec<Difference>,
     pub(super) is_equal: bool,
-    /// Whether a correct job can cause the differences.
-    is_bookkeeping: bool,
     /// Whether fewer instances make some write in that order than have made it in the trial.
     is_short: bool,
     /// The number of its instances that succeed.
@@ -81,7 +81,9 @@ impl<'c> Case<'c> {
             part => (it.0, part),
         };
         let parts = record.instances.iter().enumerate().map(part).collect();
-        Case { job, profile, record, gap, earlier, parts, data: profile.lens.view(&record.state, gap) }
+        let data = profile.lens.view(&record.state, gap);
+        let case = Case { job, profile, record, gap, earlier, parts, data, writes: Vec::new() };
+        Case { writes: case.workers().flat_map(|it| writes(&record.of(it), profile)).collect(), ..case }
     }
 
     /// Returns the instances that have done all their work.
@@ -106,13 +108,9 @@ impl<'c> Case<'c> {
         let differences = with_direction(differences(&self.data, &expected), profile);
         let is_equal =
             differences.is_empty() || profile.lens.differ_by_rounding([&self.record.state, state], self.gap);
-        let is_bookkeeping = bookkeeping::is_renumbered(self.record, &self.data, &expected)
-            || differences.iter().all(|it| bookkeeping::is_note(it, profile))
-            || self.has_only_new_rows(&expected, states);
         let turns =
             Vec::from_iter((self.earlier..order.programs.len()).map(|it| &states[&order.prefix(it + 1)]));
-        let mut unmatched =
-            Vec::from_iter(self.workers().flat_map(|it| writes(&self.record.of(it), profile)));
+        let mut unmatched = self.writes.clone();
         for shape in turns.iter().flat_map(|it| writes(&Vec::from_iter(&it.exchanges), profile)) {
             if let Some(index) = unmatched.iter().position(|it| *it == shape) {
                 unmatched.swap_remove(index);
@@ -120,7 +118,15 @@ impl<'c> Case<'c> {
         }
         let (is_short, successes) =
             (!unmatched.is_empty(), turns.iter().filter(|it| it.has_succeeded).count());
-        Comparison { order, left_out, differences, is_equal, is_bookkeeping, is_short, successes }
+        Comparison { order, left_out, differences, is_equal, is_short, successes }
+    }
+
+    /// Returns `true` if a correct job can cause the differences from a serial order.
+    fn is_bookkeeping(&self, it: &Comparison, states: &States) -> bool {
+        let expected = self.view(&states[&it.order]);
+        bookkeeping::is_renumbered(self.record, &self.data, &expected)
+            || it.differences.iter().all(|it| bookkeeping::is_note(it, self.profile))
+            || self.has_only_new_rows(&expected, states)
     }
 
     /// Returns `true` if an instance that did not finish has only added rows that no serial run writes, as it does
@@ -152,7 +158,7 @@ impl<'c> Case<'c> {
             Verdict::Doubt(Doubt::SkippedWork, differences)
         } else if admissible.iter().any(|it| self.leaves_work_pending(&it.order, states)) {
             self.repetition(differences)
-        } else if let Some(it) = comparisons.iter().find(|it| it.is_bookkeeping) {
+        } else if let Some(it) = comparisons.iter().find(|it| self.is_bookkeeping(it, states)) {
             Verdict::Doubt(Doubt::Bookkeeping, it.differences.clone())
         } else {
             Verdict::Broken(differences)
@@ -163,11 +169,12 @@ impl<'c> Case<'c> {
     fn weigh_equal(&self, equal: &Comparison, others: &[&Comparison], states: &States) -> Verdict {
         // Once the lease has expired, both have work to do, and that of one is missing.
         let after_gap = others.iter().filter(|it| !it.is_short && !it.is_equal && it.order.gap.is_some());
-        if let Some(it) =
-            after_gap.min_by_key(|it| (!it.is_bookkeeping, it.differences.len())).filter(|_| equal.is_short)
+        if let Some(it) = after_gap
+            .min_by_key(|it| (!self.is_bookkeeping(it, states), it.differences.len()))
+            .filter(|_| equal.is_short)
         {
             let differences = it.differences.clone();
-            return if it.is_bookkeeping {
+            return if self.is_bookkeeping(it, states) {
                 Verdict::Doubt(Doubt::Bookkeeping, differences)
             } else {
                 Verdict::Broken(differences)

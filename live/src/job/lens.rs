@@ -9,7 +9,7 @@ use serde_json::Value;
 
 use super::exchange::Server;
 use super::mask::{Mask, pattern};
-use super::serial::States;
+use super::serial::{Serial, States};
 use super::servers::Gap;
 use super::state::{Cell, Place, Row, Rows, State};
 use super::trace::Trace;
@@ -18,6 +18,9 @@ use super::trace::Trace;
 const TRANSIENT: Duration = Duration::from_secs(30);
 /// The seconds by which a run with a pause may end later than a serial run, measured from a time that it has stored.
 const LAG_MAX: f64 = 60.0;
+
+/// The values of each column and key, by its name.
+type Values = BTreeMap<String, BTreeSet<String>>;
 
 pub(super) struct Lens {
     pub(super) mask: Mask,
@@ -75,23 +78,26 @@ impl Lens {
         }
     }
 
-    /// Returns the values of each column and key in two sets of serial runs, in the orders that both have.
-    pub(super) fn values(&self, runs: [&States; 2]) -> [BTreeMap<String, BTreeSet<String>>; 2] {
-        runs.map(|states| {
-            let mut values = BTreeMap::<String, BTreeSet<String>>::new();
-            let common = states.iter().filter(|it| runs.iter().all(|other| other.contains_key(it.0)));
-            for row in common.flat_map(|it| it.1.state.rows.added()) {
-                for (column, value) in row.all_cells() {
-                    values.entry(row.name_of(column)).or_default().insert(self.mask.only_ids(value));
-                }
+    /// Returns the values of each column and key in some serial runs.
+    pub(super) fn values<'s>(&self, runs: impl Iterator<Item = &'s Serial>) -> Values {
+        let mut values = Values::new();
+        for row in runs.flat_map(|it| it.state.rows.added()) {
+            for (column, value) in row.all_cells() {
+                values.entry(row.name_of(column)).or_default().insert(self.mask.only_ids(value));
             }
-            values
-        })
+        }
+        values
+    }
+
+    /// Returns the values in two sets of serial runs, in the orders that both have.
+    fn common_values(&self, runs: [&States; 2]) -> [Values; 2] {
+        let is_common = |order| runs.iter().all(|it| it.contains_key(order));
+        runs.map(|states| self.values(states.iter().filter(|it| is_common(it.0)).map(|it| it.1)))
     }
 
     /// Notes the values that are the same in two sets of serial runs, such as a digest or a date that the job moves.
     pub(super) fn learn_exact(&mut self, runs: [&States; 2]) {
-        let [first, second] = self.values(runs);
+        let [first, second] = self.common_values(runs);
         // Two quick runs can fall into the same second.
         let is_present =
             |value: &String| self.mask.latest_time(value).is_some_and(|it| (-120.0..2.0).contains(&it));
@@ -104,7 +110,7 @@ impl Lens {
     /// Gives up one degree of precision, because these serial runs differ: first in the values that only seemed
     /// fixed, and then in all times. Returns `false` if none is left. A run that has passed would pass again.
     pub(super) fn relax(&self, runs: [&States; 2]) -> bool {
-        let ([first, second], mut exact) = (self.values(runs), self.exact.borrow_mut());
+        let ([first, second], mut exact) = (self.common_values(runs), self.exact.borrow_mut());
         let count = exact.len();
         exact.retain(|name| first.get(name) == second.get(name));
         exact.len() < count || self.is_precise.replace(false)

@@ -3,7 +3,8 @@
 use fencepost_scenarios::internal::job::{Condition, Difference, Harm, Mistake, Schedule};
 use fencepost_scenarios::storage::Storage;
 
-use super::exchange::{Exchange, Server, commits};
+use super::exchange::{Exchange, Server};
+use super::part::committed;
 use super::profile::Profile;
 use super::record::Record;
 use super::trace::{Lifetime, Trace};
@@ -80,9 +81,7 @@ impl Evidence<'_> {
     fn ignored_row_count(&self) -> Option<Mistake> {
         let goes_on = |instance| {
             let exchanges = self.record.of(instance);
-            let committed = Vec::from_iter(
-                exchanges.iter().zip(commits(&exchanges)).filter(|it| it.1.is_some()).map(|it| it.0),
-            );
+            let committed = Vec::from_iter(committed(&exchanges));
             let is_rejected = |it: &Exchange| {
                 self.profile.writes.contains(it)
                     && it.summary.is_row_count

@@ -17,7 +17,8 @@ pub(super) enum Part {
     Required,
 }
 
-fn committed<'e>(exchanges: &[&'e Exchange]) -> impl Iterator<Item = &'e Exchange> {
+/// Returns the requests that were not rolled back.
+pub(super) fn committed<'e>(exchanges: &[&'e Exchange]) -> impl Iterator<Item = &'e Exchange> {
     exchanges.iter().zip(commits(exchanges)).filter(|it| it.1.is_some()).map(|it| *it.0)
 }
 

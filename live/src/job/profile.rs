@@ -219,7 +219,7 @@ impl Profile {
             }
         }
         // A duration, or a number of attempts, is the same in each run that meets no rival.
-        let [values, _] = self.lens.values([states; 2]);
+        let values = self.lens.values(states.values());
         let is_least =
             |values: &BTreeSet<String>| values.len() == 1 && values.iter().all(|it| it == "0" || it == "1");
         self.counters.extend(values.into_iter().filter(|it| is_least(&it.1)).map(|it| it.0));
@@ -311,10 +311,12 @@ impl Profile {
 
 /// Returns the time for which a service goes on changing the data after a run has ended in `state`.
 fn late_work(bench: &mut Bench<'_>, state: &State) -> Result<Option<Duration>, Abort> {
+    if bench.job.request.is_none() && bench.job.rival_request.is_none() {
+        return Ok(None);
+    }
     let lens = Lens::new(bench.mask, &bench.job.ignored, &[], &States::new());
     let (started, mut data, mut delay) = (Instant::now(), lens.view(state, None), None);
-    let has_service = bench.job.request.is_some() || bench.job.rival_request.is_some();
-    while has_service && started.elapsed() < LATE_WORK_MAX {
+    while started.elapsed() < LATE_WORK_MAX {
         thread::sleep(Duration::from_millis(100));
         let Ok(state) = bench.servers.read()? else { continue };
         let now = lens.view(&state, None);

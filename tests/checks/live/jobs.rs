@@ -144,9 +144,17 @@ fn real_jobs_fail_under_their_weakest_condition_with_their_mistake() {
 #[test]
 #[ignore = "needs Redis and PostgreSQL: .ci/full runs it"]
 fn real_jobs_that_are_correct_pass() {
-    let names = ["row_lock", "gaps_in_ids", "marker", "session_timer", "next_task", "long_loop", "migration"];
+    let names = [
+        "row_lock",
+        "gaps_in_ids",
+        "marker",
+        "session_timer",
+        "next_task",
+        "long_loop",
+        "migration",
+        "deadline_at_a_step",
+    ];
     assert_cases("", &names.map(|it| (it, "0")));
-    assert_cases("", &[("deadline_at_a_step", "0")]);
     assert_cases("--allow repeated-work", &[("keyed_call", "0"), ("batch", "0")]);
     assert_cases("--ignore accounts.fence --ignore tokens", &[("token", "0")]);
     assert_cases("--allow skipped-work", &[("checked_debit", "0")]);

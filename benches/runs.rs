@@ -15,6 +15,7 @@ use std::error::Error;
 use chart::Growth;
 use fencepost::checker::linearizability;
 use fencepost::models::harness::run;
+use fencepost::scenarios::review::{Design, Failure, Review};
 use fencepost::scenarios::runner::{Options, judge, run_scenario};
 use fencepost::scenarios::selection::{RowFilter, Selection};
 use fencepost::scenarios::{Row, Scenario, builtin};
@@ -204,9 +205,41 @@ fn scaling() -> Result<(), Box<dyn Error>> {
     if is_within_limits { Ok(()) } else { Err("a ratio exceeds its limit".into()) }
 }
 
+/// Measures how the time of a review grows with the lease, and fails if an hour takes more than twice as long as 30 s.
+fn leases() -> Result<(), Box<dyn Error>> {
+    let mut table = "| design | 30 s | 1 h | 24 h | 1 h to 30 s |\n|---|--:|--:|--:|--:|\n".to_owned();
+    let mut is_within_limit = true;
+    for (key, name) in [
+        ("library", "redisson"),
+        ("library", "shedlock-jdbc@mysql"),
+        ("lock", "redis-sentinel"),
+        ("lock", "postgres-lease"),
+    ] {
+        let review = |lease: &str| {
+            let text =
+                format!("format = 'fencepost.design/1'\n{key} = '{name}'\n[parameters]\nlease = '{lease}'");
+            let design = Design::parse("bench.toml", &text).unwrap_or_else(|error| panic!("{error}"));
+            let options = Options { threads: 1, ..Options::default() };
+            let run =
+                move || drop(Review::run(&design, Failure::fixes, &options, &|_| {}).expect("it is valid"));
+            Box::new(move || timing::seconds(&run)) as Box<dyn Fn() -> f64>
+        };
+        let [short, long, day] = timing::medians(1, &["30s", "1h", "24h"].map(review))[..] else {
+            unreachable!()
+        };
+        is_within_limit &= long <= 2.0 * short;
+        table += &format!("| `{name}` | {short:.1} s | {long:.1} s | {day:.1} s | {:.1} |\n", long / short);
+    }
+    println!("{table}");
+    if is_within_limit { Ok(()) } else { Err("a ratio exceeds its limit".into()) }
+}
+
 fn main() -> Result<(), Box<dyn Error>> {
     if std::env::args().any(|argument| argument == "scaling") {
         return scaling();
+    }
+    if std::env::args().any(|argument| argument == "leases") {
+        return leases();
     }
     families()?;
     linearizability_overhead()?;

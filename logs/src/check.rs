@@ -10,6 +10,7 @@ mod reentry;
 pub(crate) mod report;
 mod service;
 mod stream;
+pub(crate) mod timing;
 mod tracker;
 pub(crate) mod writes;
 
@@ -131,7 +132,8 @@ fn qualify(mut report: Report, mut context: Context, options: &Options) -> Repor
         .iter_mut()
         .filter(|it| it.topic == "start")
         .for_each(|it| it.text = context.labels.resolve(&it.text));
-    Report { assumptions, records, labels: context.labels, ..report }
+    let (library, ttl_ns) = (context.library, options.ttl_ns);
+    Report { assumptions, records, labels: context.labels, library, ttl_ns, ..report }
 }
 
 /// Streams the history if its first events allow that, and starts again in memory if later ones do not.

@@ -38,3 +38,9 @@ pub use error::Error;
 pub use labels::Labels;
 pub use options::{Field, Gap, LockNames, Options, Order, TimeSource, Unit};
 pub use read::source::Source;
+
+/// Items for the other crates of Fencepost. They are not offered to users, and change without notice.
+#[doc(hidden)]
+pub mod internal {
+    pub use crate::check::timing::{Phase, Timing, timing};
+}

@@ -5,7 +5,7 @@ pub mod behaviour;
 mod custom;
 mod defaults;
 mod deployment;
-mod library;
+pub(crate) mod library;
 mod profiles;
 mod released;
 pub(crate) mod roles;

@@ -5,9 +5,11 @@ use crate::catalogue::{Library, base_lock};
 use crate::client::lock::LockInfo;
 use crate::harness::config::RunConfig;
 
+pub use crate::catalogue::library::{Notation, OwnName};
 pub use crate::catalogue::roles::{NodeRole, client_number, is_client_name};
 pub use crate::harness::system_fault::SystemFault;
 pub use crate::recording::notes::{Note, Notes};
+pub use crate::systems::redis::flush::FLUSH;
 
 /// The systems' advice on their settings.
 pub mod advice {
@@ -48,7 +50,7 @@ pub fn releases_on_sigterm(config: &RunConfig) -> bool {
 
 /// Returns the kinds of fault that belong to one system, in display order.
 pub fn system_faults() -> impl Iterator<Item = &'static SystemFault> + Clone {
-    [crate::systems::redis::cluster::migration::FAULTS].into_iter().flatten().copied()
+    [crate::systems::redis::cluster::migration::FAULTS, &[&FLUSH]].into_iter().flatten().copied()
 }
 
 /// Runs `config`, and returns the notes of its models.
@@ -60,6 +62,16 @@ pub fn notes(config: &RunConfig) -> Notes {
 /// with any.
 pub fn library_refusal(config: &RunConfig) -> Option<&'static str> {
     (Library::of(config.lock)?.refusal)(config)
+}
+
+/// Returns a library's own names for its settings. Any other lock has none.
+pub fn own_names(lock: &LockInfo) -> &'static [OwnName] {
+    Library::of(lock).map_or(&[], |it| it.own_names)
+}
+
+/// Returns `true` for a library that exists to run a scheduled job on one node.
+pub fn is_scheduler(lock: &LockInfo) -> bool {
+    Library::of(lock).is_some_and(|it| it.is_scheduler)
 }
 
 /// Returns `true` if the library reports a suspended connection at the holder's deadline, as ZooKeeper's clients do.

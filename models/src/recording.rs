@@ -6,6 +6,7 @@
 pub(crate) mod authority;
 pub mod availability;
 pub mod inspection;
+pub(crate) mod lull;
 pub(crate) mod notes;
 pub mod recorder;
 pub mod tenures;

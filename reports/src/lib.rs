@@ -19,6 +19,7 @@ mod fitness;
 pub mod github;
 mod grouping;
 mod hunt;
+mod incident;
 mod injected;
 mod job;
 pub mod junit;
@@ -47,7 +48,9 @@ pub use compat::{listing, narration, paint, suite, summary};
 pub mod internal {
     use fencepost_checker::{Analysis, Finding};
 
+    pub use crate::incident::IncidentReport;
     pub use crate::job::JobCard;
+    pub use crate::terminal::check::recorded::next_step;
 
     /// States the time, the kind and the blamed party of a finding.
     pub fn describe_finding(analysis: &Analysis, finding: &Finding) -> String {

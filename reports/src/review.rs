@@ -99,6 +99,6 @@ pub(crate) fn exact(ns: i64) -> String {
     unbroken(&Span::exactly(ns).in_prose(Kind::Duration))
 }
 
-fn unbroken(text: &str) -> String {
+pub(crate) fn unbroken(text: &str) -> String {
     text.replace(' ', "\u{a0}")
 }

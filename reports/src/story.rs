@@ -7,7 +7,7 @@
 //! - `narrator` turns each significant entry into a line, using `sentences` and tracking `state`;
 //! - `servers` adds the elections, promotions and majorities of a run whose servers were observed;
 //! - `focus` selects the lines to show, `summary` condenses the rest, and `fold` collapses repetitions;
-//! - `setting`, `outcome`, `blame`, `stall` and `remedy` write the opening and closing sections, and `advice` adds
+//! - `setting`, `outcome`, `blame`, `cause`, `stall` and `remedy` write the opening and closing sections, and `advice` adds
 //!   the tested changes.
 //!
 //! Findings and blame come from the checker, and causes and fixes from [`Remedy`]. This module only describes them.
@@ -17,12 +17,13 @@
 mod advice;
 pub(crate) mod blame;
 mod cast;
+pub(crate) mod cause;
 mod focus;
 mod fold;
 mod narrator;
 mod outcome;
 mod plot;
-mod remedy;
+pub(crate) mod remedy;
 mod sentences;
 mod servers;
 mod setting;
@@ -37,6 +38,7 @@ use fencepost_checker::history::{Entry, Header};
 use fencepost_checker::{Analysis, Finding};
 use fencepost_models::harness::run::RunOutput;
 use fencepost_models::workload::WorkloadInfo;
+use fencepost_scenarios::internal::{Attribution, attributed};
 use fencepost_scenarios::trial::{Baseline, Change};
 use fencepost_scenarios::verdict::{Case, Cause, Remedy};
 
@@ -179,9 +181,17 @@ impl Story {
     }
 
     pub(crate) fn build(case: Case<'_>, cluster: Option<&Cluster>, number: Option<usize>) -> Story {
-        let (plot, analysis) = (&Plot::new(case, cluster), case.analysis);
+        let finding = case.finding(number).map(|(_, it)| it);
+        let of_finding = finding.and_then(|it| Attribution::of(&case, Some(it)));
+        let reblamed = finding.zip(of_finding.as_ref()).and_then(|(finding, it)| it.reblamed(finding));
+        let is_stall_explained = finding.is_none() || case.fails_liveness();
+        let of_stall = is_stall_explained.then(|| Attribution::of(&case, None)).flatten();
+        let attribution = if finding.is_some() { of_finding.as_ref() } else { of_stall.as_ref() };
+        let (stalled, case) = (attributed(&case, of_stall.as_ref()), attributed(&case, attribution));
+        let (plot, analysis) = (&Plot::new(case, &stalled, cluster), case.analysis);
         let narrator = Narrator::of(plot);
-        let focus = Focus::of(plot, &narrator, number);
+        let mut focus = Focus::of(plot, &narrator, number);
+        focus.finding = reblamed.as_ref().or(focus.finding);
         // Waiting for a lease or a server is the price of a lock. It needs no advice unless a change was tried.
         let is_ordinary = |it: &Remedy| {
             matches!(it.cause, Cause::AwaitedExpiry | Cause::Unavailable) && it.fixes.len() + it.failures == 0
@@ -189,6 +199,10 @@ impl Story {
         let remedy = Remedy::of(&case, focus.finding).filter(|it| !is_ordinary(it));
         let mut section =
             blame::section(plot, &narrator, &focus, analysis, remedy.as_ref().map(|it| it.cause));
+        let after_first = section.paragraphs.len().min(1);
+        section
+            .paragraphs
+            .splice(after_first..after_first, cause::paragraph(plot, focus.finding, attribution));
         let (blame, hint) = (section.paragraphs.clone(), focus.finding.and(blame::others(analysis)));
         section.paragraphs.extend(hint.clone());
         let mut ending = vec![outcome::section(plot, &narrator, analysis), section];

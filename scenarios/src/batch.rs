@@ -2,6 +2,7 @@
 
 mod build;
 pub mod hunt;
+pub(crate) mod incident;
 pub mod matrix;
 pub mod review;
 pub mod shard;

@@ -8,6 +8,7 @@ mod draw;
 pub mod expectation;
 pub(crate) mod explanation;
 pub mod fault;
+pub(crate) mod incident;
 pub(crate) mod job;
 pub mod keys;
 pub mod measurement;

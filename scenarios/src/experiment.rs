@@ -6,6 +6,7 @@ pub(crate) mod fitting;
 pub(crate) mod probe;
 pub(crate) mod recurrence;
 pub(crate) mod server_loss;
+pub(crate) mod suspect;
 pub(crate) mod undersized;
 
 use fencepost_models::catalogue::behaviour::has_lease;
@@ -57,7 +58,7 @@ impl Design {
     /// Returns a test's built-in scenario, with the design's settings, lease and server configuration in place of its own.
     pub(crate) fn configure(&self, test: Test) -> Result<Experiment> {
         let (lock, mut scenario) = (self.row.lock, built_in(test));
-        self.settings().iter().try_for_each(|it| scenario.set(it))?;
+        self.run_settings().iter().try_for_each(|it| scenario.set(it))?;
         let lease = has_lease(lock).then_some("lease");
         let names = lock.family.settings.iter().map(|it| it.name).chain(lease);
         for parameter in names.filter_map(|name| self.parameters().get(name)) {
@@ -76,7 +77,7 @@ impl Design {
     /// Builds a scenario that is saved as `name`, and applies the design's settings to it.
     pub(crate) fn build(&self, name: &str, builder: &Builder) -> Result<Scenario> {
         let mut scenario = builder.build(name, &format!("{name}.toml")).map_err(ExperimentError::Invalid)?;
-        self.settings().iter().try_for_each(|it| scenario.set(it))?;
+        self.run_settings().iter().try_for_each(|it| scenario.set(it))?;
         Ok(scenario)
     }
 

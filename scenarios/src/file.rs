@@ -9,6 +9,7 @@ pub(crate) mod job;
 mod migrate;
 pub(crate) mod narrow;
 pub(crate) mod overrides;
+pub(crate) mod own_names;
 mod prune;
 pub(crate) mod read;
 pub mod settings;

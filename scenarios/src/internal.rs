@@ -5,19 +5,24 @@ use fencepost_models::client::lock::LockInfo;
 use fencepost_models::internal::Notes;
 
 use crate::batch::hunt::Finding;
-use crate::batch::review::{Assessment, Design, FaultTest, Outage};
+use crate::batch::review::{Advisor, Assessment, Design, FaultTest, Outage, Review, ReviewError};
 use crate::definition::storage::Storage;
-use crate::verdict::Case;
+use crate::execution::runner::Options;
+use crate::verdict::{Case, Remedy};
 use crate::{Row, Scenario};
 
 pub use crate::advice::remedy::cure::cure;
+pub use crate::batch::review::design::default_workload;
 pub use crate::batch::review::diagnosis::{DataHarm, LockDefect, data_harm, lock_defect};
 pub use crate::definition::design::Test;
 pub use crate::definition::server::AuditServer;
 pub use crate::experiment::builder::Builder;
 pub use crate::experiment::recurrence::{expectations_with_search, nearby_runs};
+pub use crate::file::own_names::{own_name, settings_for, translate};
+pub use crate::verdict::attribution::{Attribution, NeededSetting};
 pub use crate::verdict::design::server_loss::{Fate, ServerLoss, Victim, replicated};
 pub use crate::verdict::run::{RunVerdict, exit_of_history, has_data};
+pub use crate::verdict::stall::disabled_node;
 
 /// The settings and results of `audit --job`.
 pub mod job {
@@ -28,6 +33,62 @@ pub mod job {
     };
 }
 
+/// The diagnosis of an incident from its symptom.
+pub mod incident {
+    pub use crate::batch::incident::{Diagnosis, Effect, Events, Explanation, Fix};
+    pub use crate::definition::incident::{Incident, Suspect, Symptom};
+    pub use crate::verdict::incident::{Misfit, Sighting};
+}
+
+/// Returns a case whose explanations leave out the faults that `attribution` has cleared.
+pub fn attributed<'a>(case: &Case<'a>, attribution: Option<&'a Attribution>) -> Case<'a> {
+    Case { attribution, ..*case }
+}
+
+/// Returns the faults up to `time_ns` that may have caused the case's failure, latest first.
+pub fn suspects_until<'a>(case: &Case<'a>, time_ns: u64) -> impl Iterator<Item = &'a Nemesis> + use<'a> {
+    case.suspects_until(time_ns)
+}
+
+/// Reviews a design. An interruption returns what is known, if that includes a defect.
+///
+/// # Errors
+/// [`ReviewError`].
+pub fn review_until_stopped(
+    design: &Design,
+    advisor: Advisor,
+    options: &Options,
+    progress: &dyn Fn(&Design),
+) -> Result<Review, ReviewError> {
+    let review = Review::until_stopped(design, advisor, options, progress)?;
+    // Clean results mean little until the searches have tried to refute them.
+    if review.is_interrupted && !review.original.needs_fix() {
+        Err(ReviewError::Interrupted)
+    } else {
+        Ok(review)
+    }
+}
+
+/// Returns `true` if a review was stopped during its searches.
+pub fn is_interrupted(review: &Review) -> bool {
+    review.is_interrupted
+}
+
+/// Returns the longest wait for the lock of a paused holder.
+pub fn takeover(assessment: &Assessment) -> Option<Outage> {
+    assessment.evidence().takeover
+}
+
+/// Returns the effects of everyday events on a review's design, with its fix if it has one.
+pub fn events(review: &Review) -> incident::Events {
+    review.events
+}
+
+/// Returns the settings at whose default a diagnosed failure stops.
+pub fn needed_settings(remedy: &Remedy) -> &[NeededSetting] {
+    &remedy.settings
+}
+
 /// Returns the notes of a case's models. This runs the simulation again.
 pub fn notes(case: &Case<'_>) -> Notes {
     case.notes()
@@ -36,6 +97,30 @@ pub fn notes(case: &Case<'_>) -> Notes {
 /// Returns `true` if the design's lock ignores this setting.
 pub fn ignores(design: &Design, name: &str) -> bool {
     design.scenario.why_ignored(design.row.lock, name).is_some()
+}
+
+/// Returns `true` if the design's clients mark the lock with an owner value, which two of them could share.
+pub fn can_share_identity(design: &Design) -> bool {
+    design.row.lock.family.settings.iter().any(|it| it.name == "owner_scope")
+        && !ignores(design, "owner_scope")
+}
+
+/// States the settings of a design that have no effect, or that its library's users would take for others. For a design
+/// from the command line, the flags have notes of their own.
+pub fn design_notes(design: &Design) -> Vec<String> {
+    let (scenario, lock) = (&design.scenario, design.row.lock);
+    let mut notes = if design.file.is_some() { scenario.setting_notes(&[lock]) } else { Vec::new() };
+    notes.extend(scenario.unused_in(&[design.row]));
+    notes.extend(mistaken_timeout(design));
+    notes
+}
+
+/// States that `timeout` is not what the library's users mean by it, if the design sets it and no lease.
+pub fn mistaken_timeout(design: &Design) -> Option<String> {
+    let lease = own_name(design.row.lock, "lease").filter(|it| it.ends_with(".timeout"))?;
+    (design.sets("timeout") && !design.sets("lease")).then(|| {
+        format!("timeout is the request timeout here. For the lock's own timeout, set {lease} or lease.")
+    })
 }
 
 /// Returns `true` if the design's client works on, whatever happens to its lease.

@@ -4,12 +4,14 @@
 //! explains why the data survived it.
 
 mod application;
+pub(crate) mod attribution;
 pub mod audit;
 mod case;
 mod choice;
 mod claim;
 pub(crate) mod design;
 pub(crate) mod fit;
+pub(crate) mod incident;
 pub(crate) mod job;
 pub(crate) mod judge;
 pub(crate) mod nature;
@@ -20,7 +22,7 @@ mod row;
 pub(crate) mod run;
 pub(crate) mod safeguards;
 pub(crate) mod search;
-mod stall;
+pub(crate) mod stall;
 mod standing;
 pub(crate) mod trial;
 

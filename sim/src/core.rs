@@ -53,6 +53,8 @@ pub(crate) struct Core {
     observers: Observers,
     pub(crate) message_marker: RefCell<Option<messages::MessageMarker>>,
     pub(crate) system_handlers: RefCell<Vec<(&'static str, system_fault::Handler)>>,
+    /// The schedule index of the fault whose effects are being applied.
+    pub(crate) acting_fault: Cell<Option<u32>>,
     pub(crate) stop: Cell<bool>,
     digest: Cell<u64>,
 }
@@ -84,6 +86,7 @@ impl Core {
             observers: Observers::default(),
             message_marker: RefCell::default(),
             system_handlers: RefCell::default(),
+            acting_fault: Cell::new(None),
             stop: Cell::new(false),
             digest: Cell::new(0),
             seeds,

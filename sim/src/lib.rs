@@ -155,6 +155,12 @@ pub use crate::core::messages::Outgoing;
 /// Items for the other crates of Fencepost. They are not offered to users, and change without notice.
 #[doc(hidden)]
 pub mod internal {
+    /// Returns the schedule index of the fault that an observer is being notified of. Returns `None` for a late effect,
+    /// such as the exit that follows SIGTERM.
+    pub fn acting_fault(probe: &crate::Probe) -> Option<usize> {
+        probe.core.acting_fault.get().map(|index| index as usize)
+    }
+
     /// Faults that a simulated system injects by itself.
     pub mod system_fault {
         pub use crate::system_fault::{Firing, handle, is_hold, kind, name_of};

@@ -11,6 +11,7 @@ use std::path::{Path, PathBuf};
 use anyhow::bail;
 use fencepost_linear::formats::{write_edn, write_jsonl};
 use fencepost_logs::{Error, Options, Source, Status};
+use fencepost_reports::internal::next_step;
 use fencepost_reports::numbers::wrapped;
 use fencepost_reports::page::histories::{Part, page};
 use fencepost_reports::terminal::check::{View, recorded};
@@ -103,6 +104,7 @@ impl Job<'_> {
         let checked = Checked {
             exit: code(report.status()),
             text: recorded(name, &report, self.view)
+                + &next_step(&report, &screen.program, self.view)
                 + &require::hint(&self.arguments.require, &report, self.view),
             document: document::of(name, &report, self.arguments.json.is_some()),
             part: self.arguments.report.is_some().then(|| Part::recorded(name, &report)),

@@ -124,8 +124,13 @@ pub(super) fn run(arguments: &Arguments, threads: usize, screen: &mut Screen) ->
 
 fn prepare(arguments: &Arguments, screen: &Screen) -> anyhow::Result<Hunt> {
     let scenario = match &arguments.scenario {
-        Some(name) => scenario::load(name, &arguments.set, screen)?,
-        None => scenario::with_overrides(hunt::defaults(), &arguments.set)?,
+        Some(name) => scenario::load(name, &arguments.set, arguments.library.as_slice(), screen)?,
+        None => {
+            let locks =
+                Vec::from_iter(arguments.library.as_deref().and_then(fencepost_models::catalogue::lock));
+            let set = scenario::in_own_names(&hunt::defaults(), &arguments.set, &locks)?;
+            scenario::with_overrides(hunt::defaults(), &set)?
+        }
     };
     let mut request = Request::default();
     request.lock = arguments.lock.clone().or_else(|| arguments.library.clone());

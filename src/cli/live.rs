@@ -84,7 +84,8 @@ pub(super) fn run(arguments: &Arguments, threads: usize, screen: &mut Screen) ->
     if let Some(shipped) = SHIPPED.iter().find(|it| Some(it.name) == arguments.print_adapter.as_deref()) {
         return screen.print_verbatim(shipped.source).map(|()| 0);
     }
-    let scenario = load(arguments.scenario.as_deref().context("name a scenario")?, &arguments.set, screen)?;
+    let scenario =
+        load(arguments.scenario.as_deref().context("name a scenario")?, &arguments.set, &[], screen)?;
     let required = arguments.require.iter().map(|text| requirement(text)).collect::<Result<Vec<_>, _>>()?;
     let plan = plan(&scenario, arguments)?;
     let Arguments { save, json, junit, report, .. } = arguments;

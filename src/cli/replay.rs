@@ -325,7 +325,7 @@ fn reject_row_flags(arguments: &Arguments, path: &Path) -> anyhow::Result<()> {
 }
 
 fn select_run(arguments: &Arguments, screen: &Screen) -> anyhow::Result<Simulation> {
-    let scenario = load(&arguments.run, &arguments.set, screen)?;
+    let scenario = load(&arguments.run, &arguments.set, arguments.library.as_slice(), screen)?;
     let list = |given: &Option<String>| given.iter().cloned().collect();
     let seed = arguments.seed.unwrap_or(0);
     let wanted = RowFilter {

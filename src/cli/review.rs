@@ -1,27 +1,34 @@
 //! `fencepost review`: tests one team's design, or several side by side.
 
+mod incident;
 mod pauses;
 
 use std::path::PathBuf;
 use std::time::Instant;
 
-use anyhow::{bail, ensure};
+use anyhow::{anyhow, bail, ensure};
 use clap::{ArgGroup, Args};
+use fencepost_models::catalogue;
+use fencepost_models::client::lock::LockInfo;
 use fencepost_reports::numbers::counted;
 use fencepost_reports::review::{Sizing, Summary, advice};
 use fencepost_reports::{page, terminal};
-use fencepost_scenarios::Exit;
 use fencepost_scenarios::builtin::LoadError;
-use fencepost_scenarios::review::{self, Design, Review, ReviewError};
+use fencepost_scenarios::internal::{
+    default_workload, design_notes, is_interrupted, review_until_stopped, settings_for,
+};
+use fencepost_scenarios::review::{self, Design, ReviewError};
 use fencepost_scenarios::runner::Options;
 use fencepost_scenarios::selection::RowFilter;
 use fencepost_scenarios::storage::Storage;
 use fencepost_scenarios::suite::{DesignOutcome, Report};
+use fencepost_scenarios::{Exit, Scenario, SetError};
 use indicatif::{ProgressBar, ProgressFinish};
 
 use super::output::{Flag, Outputs};
 use super::screen::Screen;
 use super::{interrupt, scenario, suite};
+use incident::IncidentArguments;
 use pauses::PauseArguments;
 
 #[derive(Debug, Args)]
@@ -45,10 +52,10 @@ pub(super) struct Arguments {
     /// The check that your storage already makes (see `fencepost list fences`) [default: off]
     #[arg(long)]
     fence: Option<String>,
-    /// The work done under the lock [default: ledger, or invoice with --fence idempotency or --storage http]
+    /// The work done under the lock [default: ledger; tick for a scheduler's lock; invoice with --fence idempotency or --storage http]
     #[arg(long)]
     workload: Option<String>,
-    /// A value of your design, such as lease=30s, work=1s..2s or redis_persistence=always; repeatable
+    /// A value of your design, such as lease=30s, work=1s..2s or your library's own lockAtMostFor=PT10M; repeatable
     #[arg(long, value_name = "KEY=VALUE")]
     set: Vec<String>,
     /// The longest acceptable outage after a holder dies or pauses, or one lock server dies or restarts, such as 45s.
@@ -83,6 +90,8 @@ pub(super) struct Arguments {
     #[arg(long, value_name = "DIR")]
     save: Option<PathBuf>,
     #[command(flatten)]
+    incident: IncidentArguments,
+    #[command(flatten)]
     pauses: PauseArguments,
 }
 
@@ -95,6 +104,9 @@ pub(super) fn run(arguments: &Arguments, threads: usize, screen: &mut Screen) ->
         );
         screen.print(&designs[0].text())?;
         return Ok(0);
+    }
+    if let Some(incident) = arguments.incident.incident()? {
+        return incident::run(arguments, &designs, incident, threads, screen);
     }
     let observed = arguments.pauses.read(&designs, screen)?;
     let Arguments { report, markdown, json, junit, save, pauses, files, .. } = arguments;
@@ -114,10 +126,15 @@ pub(super) fn run(arguments: &Arguments, threads: usize, screen: &mut Screen) ->
     let spinner = if screen.is_quiet() { ProgressBar::hidden() } else { ProgressBar::new_spinner() };
     let spinner = spinner.with_finish(ProgressFinish::AndClear);
     let (mut reviews, mut outcomes, mut curves) = (Vec::new(), Vec::new(), Vec::new());
+    let mut partial = None;
     let ended = designs.iter().try_for_each(|design| {
         let progress = |it: &Design| spinner.set_message(format!("testing {}", it.flags()));
         let started = Instant::now();
-        let review = Review::run(design, advice, &options, &progress)?;
+        let review = review_until_stopped(design, advice, &options, &progress)?;
+        if is_interrupted(&review) {
+            partial = Some(review);
+            return Err(ReviewError::Interrupted);
+        }
         outcomes.push(DesignOutcome::of(review.clone(), started.elapsed()));
         reviews.push(review);
         if let Some((pauses, _)) = &observed {
@@ -131,8 +148,14 @@ pub(super) fn run(arguments: &Arguments, threads: usize, screen: &mut Screen) ->
     let exit = match ended {
         Ok(()) => review::exit(&reviews),
         Err(ReviewError::Interrupted) => {
-            screen.note(&format!("interrupted: showing {} of {} reviews", reviews.len(), designs.len()));
+            let part = if partial.is_some() { ", and the failures found so far in the next" } else { "" };
+            screen.note(&format!(
+                "interrupted: showing {} of {} reviews{part}",
+                reviews.len(),
+                designs.len()
+            ));
             outcomes.extend(designs[reviews.len()..].iter().map(DesignOutcome::interrupted));
+            reviews.extend(partial);
             Exit::Interrupted
         }
         // This error determines its own exit status.
@@ -173,23 +196,38 @@ pub(super) fn run(arguments: &Arguments, threads: usize, screen: &mut Screen) ->
 
 fn designs(arguments: &Arguments, screen: &Screen) -> anyhow::Result<Vec<Design>> {
     let Arguments { fence, workload, storage, set, .. } = arguments;
-    let settings = scenario::with_overrides(Design::defaults(), set)?;
     let designs = if arguments.files.is_empty() {
-        let workload = workload.as_deref().or(storage.and_then(Storage::default_workload));
+        let names = [&arguments.locks[..], &arguments.libraries].concat();
+        let locks = Vec::from_iter(names.iter().filter_map(|it| catalogue::lock(it)));
+        let (_, settings) = settings(set, &locks)?;
+        let fence = fence.as_deref().unwrap_or("off");
+        // Designs are compared under one workload, so a scheduler among other locks does not decide it.
+        let usual =
+            Vec::from_iter(locks.iter().map(|lock| default_workload(&settings, lock, fence, *storage)));
+        let usual = usual
+            .first()
+            .copied()
+            .filter(|first| usual.iter().all(|it| it == first) && locks.len() == names.len());
+        let workload = workload.as_deref().or(usual.unwrap_or(storage.and_then(Storage::default_workload)));
         let filter = RowFilter {
-            locks: [&arguments.locks[..], &arguments.libraries].concat(),
-            fences: vec![fence.as_deref().unwrap_or("off").to_owned()],
+            locks: names,
+            fences: vec![fence.to_owned()],
             workloads: Vec::from_iter(workload.map(str::to_owned)),
             ..RowFilter::default()
         };
-        Design::select(&settings, &filter)?
+        let designs = Design::select(&settings, &filter)?;
+        let locks = Vec::from_iter(designs.iter().map(|it| it.row().lock));
+        scenario::print_notes(&settings.setting_notes(&locks), screen);
+        designs
     } else {
-        let amended =
-            |path: &String| Ok(load(path, screen)?.amended(fence.as_deref(), workload.as_deref(), set)?);
+        let amended = |path: &String| {
+            let design = load(path, screen)?;
+            let (set, _) = settings(set, &[design.row().lock])?;
+            Ok(design.amended(fence.as_deref(), workload.as_deref(), &set)?)
+        };
         arguments.files.iter().map(amended).collect::<anyhow::Result<_>>()?
     };
-    let locks = Vec::from_iter(designs.iter().map(|it| it.row().lock));
-    scenario::print_notes(&settings.setting_notes(&locks), screen);
+    designs.iter().for_each(|it| scenario::print_notes(&design_notes(it), screen));
     let complete = |design: Design| {
         let design = arguments.max_outage.iter().fold(design, |it, ns| it.with_max_outage(ns.unsigned_abs()));
         let design = if arguments.accept_server_loss { design.accepting_server_loss()? } else { design };
@@ -197,6 +235,19 @@ fn designs(arguments: &Arguments, screen: &Screen) -> anyhow::Result<Vec<Design>
         storage.iter().try_fold(design, |it, storage| it.with_storage(*storage))
     };
     Ok(designs.into_iter().map(complete).collect::<Result<_, _>>()?)
+}
+
+/// Returns the `--set` flags in Fencepost's own names, and the scenario that has them.
+fn settings(set: &[String], locks: &[&'static LockInfo]) -> anyhow::Result<(Vec<String>, Scenario)> {
+    let set = scenario::in_own_names(&Design::defaults(), set, locks)?;
+    let scenario =
+        scenario::with_overrides(Design::defaults(), &set).map_err(|error| match error.downcast_ref() {
+            Some(SetError::UnknownKey { flag, key, .. }) if !locks.is_empty() => {
+                anyhow!("--set {flag}: there is no setting `{key}`\n{}", settings_for(locks, key))
+            }
+            _ => error,
+        })?;
+    Ok((set, scenario))
 }
 
 /// Loads a design file. Parse errors keep their source excerpt.

@@ -6,6 +6,7 @@ use std::time::Instant;
 use anyhow::bail;
 use clap::Args;
 use fencepost_checker::digest;
+use fencepost_models::catalogue;
 use fencepost_models::client::lock::LockInfo;
 use fencepost_models::harness::run;
 use fencepost_reports::numbers::{grouped, wrapped};
@@ -15,6 +16,7 @@ use fencepost_reports::terminal::published::published;
 use fencepost_reports::terminal::settings;
 use fencepost_reports::terminal::summary::{self, Judgement, View};
 use fencepost_scenarios::builtin::{self, LoadError};
+use fencepost_scenarios::internal::translate;
 use fencepost_scenarios::internal::unused_settings;
 use fencepost_scenarios::internal::{expectations_with_search, nearby_runs};
 use fencepost_scenarios::judge::{self, Requirement};
@@ -99,7 +101,7 @@ struct RowArguments {
 }
 
 pub(super) fn run(arguments: &Arguments, threads: usize, screen: &mut Screen) -> anyhow::Result<u8> {
-    let scenario = load(&arguments.scenario, &arguments.rows.set, screen)?;
+    let scenario = load(&arguments.scenario, &arguments.rows.set, &arguments.rows.libraries, screen)?;
     if arguments.print || arguments.print_config {
         if arguments.report.is_some() {
             screen.note("--report was not written, because nothing is run");
@@ -206,7 +208,15 @@ pub(super) fn summary_form(
 
 /// Validates the argument of `--library`, which then serves as a lock name.
 pub(super) fn library(name: &str) -> Result<String, String> {
-    client::library_named(name).map(|library| library.lock.name.to_owned())
+    client::library_named(name).map(|library| library.lock.name.to_owned()).map_err(|why| {
+        if fencepost_live::Subject::library(name, None).is_err() {
+            return why;
+        }
+        format!(
+            "it is not modelled, but `audit` can test the real library and print the nearest design:\n  \
+             fencepost audit --library {name} --print-design > design.toml\n  fencepost review design.toml"
+        )
+    })
 }
 
 /// Prints each note as a paragraph on stderr.
@@ -326,12 +336,38 @@ fn dry_run(scenario: &Scenario, arguments: &Arguments, screen: &Screen) -> anyho
 }
 
 /// Loads a scenario and applies the `--set` overrides. Parse errors keep their source excerpt.
-pub(super) fn load(name: &str, set: &[String], screen: &Screen) -> anyhow::Result<Scenario> {
+pub(super) fn load(
+    name: &str,
+    set: &[String],
+    libraries: &[String],
+    screen: &Screen,
+) -> anyhow::Result<Scenario> {
     let scenario = match builtin::load(name) {
         Err(LoadError::Invalid(error)) => bail!("{}", error.render(screen.error_colour())),
         loaded => loaded?,
     };
-    with_overrides(scenario, set)
+    let locks = Vec::from_iter(libraries.iter().filter_map(|it| catalogue::lock(it)));
+    let set = in_own_names(&scenario, set, &locks)?;
+    with_overrides(scenario, &set)
+}
+
+/// Replaces each setting that is spelled as one of the libraries spells it. A parameter of the scenario takes precedence.
+pub(super) fn in_own_names(
+    scenario: &Scenario,
+    set: &[String],
+    locks: &[&'static LockInfo],
+) -> anyhow::Result<Vec<String>> {
+    let mut all = Vec::new();
+    for flag in set {
+        let pair = flag
+            .split_once('=')
+            .filter(|(key, _)| scenario.parameters.get(key.trim()).is_none_or(|it| it.known().is_some()));
+        match pair.and_then(|(key, value)| translate(locks, key.trim(), value)) {
+            Some(flags) => all.extend(flags.map_err(|why| anyhow::anyhow!("--set {flag}: {why}"))?),
+            None => all.push(flag.clone()),
+        }
+    }
+    Ok(all)
 }
 
 pub(super) fn with_overrides(mut scenario: Scenario, set: &[String]) -> anyhow::Result<Scenario> {

@@ -154,9 +154,8 @@ fn sighup_interrupts_unless_ignored() {
     let ignored = status.lines().find_map(|line| line.strip_prefix("SigIgn:")).unwrap();
     let is_ignored = u64::from_str_radix(ignored.trim(), 16).unwrap() & 1 != 0;
     let signals: &[&str] = if is_ignored { &["HUP", "TERM"] } else { &["HUP"] };
-    let ran = interrupted(&YEARS, ESTIMATE, signals);
-    assert_eq!(ran.code, Some(130), "{}", ran.stderr);
-    assert!(ran.stdout.contains("INTERRUPTED"), "{}", ran.stdout);
+    let (_, document) = interrupted_after_a_seed(&["--json", "-"], signals, |ran| ran.stdout.clone());
+    assert_eq!(document["interrupted"], true);
 }
 
 #[test]

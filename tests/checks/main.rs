@@ -20,6 +20,7 @@ mod fault_sizes;
 mod hints;
 mod hunt;
 mod idle_faults;
+mod incidents;
 mod interrupted;
 mod json_schema;
 mod libraries;

@@ -266,9 +266,10 @@ fn a_release_that_a_stalled_server_delays_is_no_wait_for_the_lease() {
     let fault = "kind = 'pause', target = 'redis', at = 'first-grant + 100ms', duration = '4s'";
     let path =
         file("delayed-release", "redis", "lease = '30s', work = '1s', retry = '5s', clients = 2", fault);
+    // The waiter's next poll comes after the pause, so the outage is as long without it.
     assert_says(
         &format!("replay {path} --seed 0"),
-        &["because redis stopped responding"],
+        &["No fault is needed", "It depends on retry=5s"],
         &["had to wait for its lease"],
     );
 }

@@ -27,7 +27,8 @@ const SETUP: [&str; 7] = [
 ];
 
 /// The inline commands that exit with 1. A command in a block states its exit code in a comment.
-const FAILING_INLINE: [&str; 5] = [
+const FAILING_INLINE: [&str; 6] = [
+    "fencepost review --library shedlock-jdbc --symptom ran-twice --apart 300ms",
     "fencepost audit --job 'python3 examples/job/broken.py' --schema examples/job/schema.sql",
     "fencepost review --library redisson --storage postgres --report review.html",
     "fencepost hunt --lock redis-sentinel --fence read-write",

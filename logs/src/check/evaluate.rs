@@ -31,7 +31,7 @@ pub(super) fn evaluate(mut events: Vec<Event>, options: &Options, context: &mut 
     if judges_service {
         plan.report(&events, &mut context.assumptions);
     } else if options.ttl_ns.is_some() {
-        context.assumptions.add("ignored", "--ttl, because the lock service is not checked");
+        context.assumptions.add("ignored", "--ttl for the lock service, which is not checked");
     }
     if plan.data.is_some_and(|it| it.starts_with("set")) {
         reject_counter(&events)?;

@@ -27,6 +27,10 @@ pub struct Hold {
     pub is_released: bool,
     pub(super) process: Process,
     pub(super) origin: Origin,
+    /// The lease of the grant in nanoseconds, if the history or a flag states it.
+    pub(super) lease_ns: Option<i64>,
+    /// Whether the history shows a renewal.
+    pub(super) is_renewed: bool,
 }
 
 /// What the history shows of the start of a hold.

@@ -9,6 +9,7 @@ use super::holders::Holders;
 use super::writes::{Debits, Write};
 use crate::assumptions::{Assumption, Records};
 use crate::labels::Labels;
+use crate::read::Library;
 
 /// Everything that a history shows.
 #[derive(Clone, Debug, Default)]
@@ -32,6 +33,10 @@ pub struct Report {
     pub records: Records,
     /// Whether a blind spot puts more than the number of double holders in doubt.
     pub(super) lacks_operations: bool,
+    /// The library whose messages the history consists of.
+    pub(super) library: Option<Library>,
+    /// The lease of the grants that state none, in nanoseconds.
+    pub(super) ttl_ns: Option<i64>,
     /// The choices made in reading and checking the history.
     pub assumptions: Vec<Assumption>,
     /// The names behind the process and line numbers in the other fields.

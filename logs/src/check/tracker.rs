@@ -156,7 +156,11 @@ impl Tracker {
             self.processes.insert(process, (id, client.clone()));
         }
         let origin = Origin::Granted;
-        let hold = Hold { lock, client, token, from: at, until: at, is_released: false, process, origin };
+        let lease_ns =
+            fields(event).and_then(|it| it.ttl_ns).or_else(|| context.lease_ns.get(&at.line).copied());
+        let (from, until, is_released, is_renewed) = (at, at, false, false);
+        let hold =
+            Hold { lock, client, token, from, until, is_released, process, origin, lease_ns, is_renewed };
         match (&event.f, event.kind) {
             (F::Acquire, Kind::Ok) => self.acquire(id, hold, context),
             (_, Kind::Invoke) => self.invoke(id, hold, event, context),
@@ -193,6 +197,8 @@ impl Tracker {
             (self.locks[lock].count > 0).then(|| self.find(lock, &hold.client, slot(hold.process))).flatten();
         if let Some(key) = own.filter(|it| self.rules.depth == 1 && self.open[it].process == hold.process) {
             self.tracks.has_repeats = true;
+            // Most libraries start the lease anew on re-entry.
+            self.open.entry(key.clone()).and_modify(|it| it.is_renewed = true);
             // A test client that acquires again has given up its hold. An application may be re-entering it.
             if !context.has_holds && !context.has_instants && !self.is_reentrant {
                 let abandoned = self.close(&key, context);
@@ -298,6 +304,7 @@ impl Tracker {
                 self.tracks.rival_renewal.get_or_insert_with(|| sign.clone());
             }
             self.extend(&key, at);
+            self.open.entry(key.clone()).and_modify(|it| it.is_renewed = true);
             self.open[&key].origin
         };
         if key.1 != sign.client || origin != Origin::Granted {

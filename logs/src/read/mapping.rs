@@ -2,6 +2,7 @@
 
 use fencepost_linear::event::{Event, F, Kind, Lock, Name, Process, Value};
 
+use super::Scale;
 use super::columns::{Columns, Row, Shape};
 use super::datum::{Datum, Record};
 use super::identity::Identities;
@@ -199,6 +200,12 @@ impl<'o> Mapper<'o> {
         if event.f == F::Release && context.library == Some(Library::ShedLock) {
             let kept_ns = rest.deadline_ns().map(|it| least_ahead_ns(it.saturating_sub(ns), scale));
             context.kept_ns.extend(kept_ns.map(|it| (event.line, it)));
+        } else if event.f == F::Acquire
+            && context.library == Some(Library::ShedLock)
+            && scale == Scale::Absolute
+        {
+            let lease_ns = rest.deadline_ns().map(|it| it.saturating_sub(ns)).filter(|it| *it > 0);
+            context.lease_ns.extend(lease_ns.map(|it| (event.line, it)));
         } else if event.f == F::Acquire
             && context.lacks_zones()
             && let Some(other_ns) = rest.deadline_ns().or_else(|| rest.other_time_ns())

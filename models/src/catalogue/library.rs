@@ -1,5 +1,6 @@
 //! Client libraries as data: a built-in lock, with the behaviour and defaults that a library has out of the box.
 
+mod names;
 mod table;
 
 use std::ops::RangeInclusive;
@@ -12,6 +13,8 @@ use crate::base::policy::RequestPolicy;
 use crate::client::lock::LockInfo;
 use crate::client::profile::{Profile, SEPARATOR};
 use crate::harness::config::RunConfig;
+
+pub use names::{Notation, OwnName};
 
 /// A lock library, as it behaves out of the box.
 #[derive(Debug)]
@@ -33,6 +36,8 @@ pub struct Library {
     pub measured: Option<&'static str>,
     pub(super) profile: Profile,
     pub(crate) refusal: Refusal,
+    pub(crate) own_names: &'static [OwnName],
+    pub(crate) is_scheduler: bool,
 }
 
 /// A library's validation of its settings, which returns the reason for a refusal and the way out.

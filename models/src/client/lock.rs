@@ -111,7 +111,7 @@ impl Eq for Family {}
 /// in the history.
 #[derive(Clone, Debug)]
 pub struct RequestContext {
-    recorder: Rc<Recorder>,
+    pub(super) recorder: Rc<Recorder>,
     worker: WorkerId,
     op: OpId,
     /// The client's ID for the grant, like the random value of a Redis lock.

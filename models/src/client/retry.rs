@@ -107,7 +107,17 @@ impl Attempts {
                     let attempts = self.number - 1 + grant.attempts;
                     return Ok(Grant { attempts, ..grant });
                 }
-                Ok(None) => self.budget.record_response(),
+                Ok(None) => {
+                    self.budget.record_response();
+                    if context.recorder.is_in_lull() {
+                        // Boxed, because its state would enlarge the future of every acquire.
+                        Box::pin(context.recorder.sit_out_lull(&self.budget.node, context.lease)).await;
+                        // The next poll would have been anywhere in its interval.
+                        let node = &self.budget.node;
+                        node.sleep(node.draw_duration(Duration::ZERO..=*self.delay.end())).await;
+                        continue;
+                    }
+                }
                 Err(NotGranted::NoReply(no_reply)) => {
                     self.record_no_response(no_reply)?;
                     if no_reply.is_silence() {

@@ -12,6 +12,7 @@ use crate::client::lock::ClientMisuse;
 use crate::client::profile::{HasProfile, Lifetime, Profile};
 use crate::harness::config::RunConfig;
 use crate::harness::mistake::MISTAKE;
+use crate::recording::lull::IDLING;
 use crate::workload::Pace;
 
 const SWITCH: &[&str] = &["default", "on", "off"];
@@ -59,7 +60,7 @@ pub const ON_SIGTERM: Setting =
 
 /// The settings that all lock families share.
 pub const SETTINGS: &[Setting] =
-    &[RENEW, RENEW_EVERY, DEADLINE_CHECK, RENEW_DEADLINE, ON_SIGTERM, TOKENS, MISTAKE];
+    &[RENEW, RENEW_EVERY, DEADLINE_CHECK, RENEW_DEADLINE, ON_SIGTERM, TOKENS, MISTAKE, IDLING];
 
 const NO_LEASE: &str = "the lock has no lease";
 

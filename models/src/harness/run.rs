@@ -8,6 +8,7 @@ use fencepost_checker::history::{
     self, Entry, Event, F, Header, LockId, NodeId, Resource, WorkerId, compact,
 };
 use fencepost_sim::fault::{Fault, Target};
+use fencepost_sim::internal::acting_fault;
 use fencepost_sim::{Latency, Probe, RngDomain, RngStream, RunEnd, Trace, World};
 
 use crate::base::aims::{CLIENTS, EVERYBODY, FaultTargets};
@@ -20,6 +21,7 @@ use crate::harness::messages;
 use crate::harness::mistake::Mistake;
 use crate::harness::worker::{Backlog, Worker};
 use crate::recording::inspection::{Inspector, Observations};
+use crate::recording::lull::IDLING;
 use crate::recording::notes::Notes;
 use crate::recording::recorder::{Recorder, WorkerRecorder};
 use crate::resources::{downstream, ledger};
@@ -168,6 +170,9 @@ fn run_erased(config: &RunConfig, watcher: Option<Watcher>, start: StartService)
     if config.discards_tokens() {
         recorder.discard_tokens();
     }
+    if config.settings.choice(&IDLING) == "skip" && !config.profile().is_timed_by_waiters {
+        recorder.lull.enable();
+    }
     let service = start(&mut world, &recorder, &config);
     match config.lock.data {
         DataPlacement::Elsewhere => ledger::start(&mut world, &recorder, &config),
@@ -194,7 +199,11 @@ fn run_erased(config: &RunConfig, watcher: Option<Watcher>, start: StartService)
     set_clocks(&mut world, &config);
     let is_possible = add_faults(&mut world, &config);
     let (fault_recorder, fault_service) = (recorder.clone(), service.clone());
+    let scheduled = Vec::from_iter((0..is_possible.len()).filter(|index| is_possible[*index]));
     world.observe_faults(move |notice| {
+        if let Some(index) = acting_fault(fault_recorder.probe()) {
+            fault_recorder.note_effect(scheduled[index]);
+        }
         fault_recorder.nemesis(notice);
         fault_service.on_fault(notice);
     });
@@ -306,13 +315,14 @@ pub fn misses_ledger<N>(fault: &Fault<N>, lock: &LockInfo) -> bool {
         && (is_ledger(&fault.target) || fault.what.other().is_some_and(is_ledger))
 }
 
-/// Returns the number of locks. With [`ClientMisuse::AnotherName`], the last one is the first client's misnamed lock.
+/// Returns the number of locks. If the first client misnames its lock, that is the last one.
 pub(crate) fn locks(config: &RunConfig) -> u32 {
     config.workload.locks(config.jobs) + u32::from(has_misnamed_lock(config))
 }
 
 fn has_misnamed_lock(config: &RunConfig) -> bool {
     config.lock.slip == Some(ClientMisuse::AnotherName)
+        || config.chosen_mistake() == Some(Mistake::DifferentNames)
 }
 
 fn add_client(

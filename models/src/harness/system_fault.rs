@@ -16,8 +16,8 @@ pub struct SystemFault {
     pub template: &'static str,
     /// A phrase that follows "it ends", such as "automatically, once the slot has moved".
     pub end: &'static str,
-    /// The nodes of the system that has this fault.
-    pub system: &'static FaultTargets,
+    /// Returns `true` for the nodes of a system that has this fault.
+    pub is_of: fn(&FaultTargets) -> bool,
     /// The role that the fault must target, or `None` if it can hit any node of the system.
     pub role: Option<Role>,
     /// Whether a hunt injects it without being asked. No lock is designed to survive an operator's mistake.
@@ -26,7 +26,7 @@ pub struct SystemFault {
 
 impl SystemFault {
     /// Returns `true` if a schedule has a fault of this kind.
-    pub(crate) fn is_in(&self, schedule: &[Fault]) -> bool {
+    pub fn is_in(&self, schedule: &[Fault]) -> bool {
         schedule.iter().any(|fault| name_of(&fault.what) == Some(self.name))
     }
 }

@@ -137,6 +137,7 @@ impl Worker {
         while let Some(job) = self.journal.job() {
             if let Err(reason) = self.run_job(job).await {
                 self.scribe.record(Event::GiveUp(GiveUp { worker: self.scribe.worker(), job, reason }));
+                self.stop_competing().await;
                 self.journal.advance();
             }
         }
@@ -186,19 +187,25 @@ impl Worker {
 
     /// Releases or abandons the lock, unless the worker has already stopped acting on it.
     async fn leave(&self, held: &Rc<Held<AnyLock>>, outcome: Result<(), JobError>) {
+        let is_lost = held.is_over();
         match outcome {
             _ if self.leave_mistakenly(held) => {}
+            _ if self.skips_release(held) => self.skip_release(held).await,
             // The write may still arrive, so let the lock expire.
             Err(JobError::Unknown) => held.cease(CeaseReason::UnknownOutcome),
             _ if held.is_over() => {}
             // The outcome is already in the history.
             _ => drop(held.release().await),
         }
+        if is_lost && outcome.is_err() {
+            self.stop_competing().await;
+        }
     }
 
-    /// Performs the premature read of [`ClientMisuse::ReadsFirst`]. Returns `None` for other clients.
+    /// Reads the data before the lock is acquired, if that is the client's mistake. Returns `None` for other clients.
     async fn read_first(&self, job: JobId) -> Result<Option<Value>, JobError> {
-        let reads_first = self.config.lock.slip == Some(ClientMisuse::ReadsFirst);
+        let reads_first = self.config.lock.slip == Some(ClientMisuse::ReadsFirst)
+            || self.mistake.is_some_and(Mistake::reads_first);
         let Some(query) = self.config.workload.steps.query(false).filter(|_| reads_first) else {
             return Ok(None);
         };
@@ -274,6 +281,9 @@ impl Worker {
     }
 
     async fn work(&self, held: &Held<AnyLock>, job: JobId) -> Result<(), JobError> {
+        if self.errs_once(Mistake::Hang) {
+            return held.guard(std::future::pending()).await.ok_or(JobError::Retryable);
+        }
         let takes = self.node.draw_duration(self.config.work.clone());
         if !self.config.workload.calls_downstream {
             return held.guard(self.node.work("work", takes)).await.ok_or(JobError::Retryable);

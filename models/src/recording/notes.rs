@@ -24,29 +24,35 @@ pub enum Note {
     FullMemory,
     /// The server decided to end a session because its client had failed a health check.
     FailedHealthCheck,
+    /// The server deleted all of its keys on command.
+    Flush,
 }
 
 /// The notes of one run, in order of time.
 #[derive(Clone, Debug, Default)]
-pub struct Notes(Vec<(u64, NodeId, Note)>);
+pub struct Notes {
+    all: Vec<(u64, NodeId, Note)>,
+    /// The index of each entry that a fault has caused directly, with that fault's position in the schedule.
+    pub effects: Vec<(u64, usize)>,
+}
 
 impl Notes {
     pub(crate) fn push(&mut self, time_ns: u64, node: NodeId, note: Note) {
-        self.0.push((time_ns, node, note));
+        self.all.push((time_ns, node, note));
     }
 
     /// Returns `true` if any node made this note within a period, in nanoseconds of true time.
     pub fn has(&self, note: Note, period: impl RangeBounds<u64>) -> bool {
-        self.0.iter().any(|(time_ns, _, it)| *it == note && period.contains(time_ns))
+        self.all.iter().any(|(time_ns, _, it)| *it == note && period.contains(time_ns))
     }
 
     /// Returns the node that made the latest such note up to this instant.
     pub fn latest(&self, note: Note, time_ns: u64) -> Option<NodeId> {
-        self.0.iter().rfind(|it| it.2 == note && it.0 <= time_ns).map(|it| it.1)
+        self.all.iter().rfind(|it| it.2 == note && it.0 <= time_ns).map(|it| it.1)
     }
 
     /// Returns the first note that a node made at this instant.
     pub fn at(&self, time_ns: u64, node: NodeId) -> Option<Note> {
-        self.0.iter().find(|it| (it.0, it.1) == (time_ns, node)).map(|it| it.2)
+        self.all.iter().find(|it| (it.0, it.1) == (time_ns, node)).map(|it| it.2)
     }
 }

@@ -13,6 +13,7 @@ use fencepost_sim::fault::PauseCause;
 use fencepost_sim::{FaultEvent, Node, Probe};
 
 use crate::base::rpc::NoReply;
+use crate::recording::lull::Lull;
 use crate::recording::notes::{Note, Notes};
 
 /// The history buffer and ID allocator of one run.
@@ -24,6 +25,8 @@ pub struct Recorder {
     holds: Cell<u64>,
     debits: Cell<u64>,
     discards_tokens: Cell<bool>,
+    /// The polls and heartbeats that have stopped until the next entry.
+    pub(crate) lull: Lull,
     /// The notes so far, or `None` if this run does not collect them.
     pub(crate) notes: RefCell<Option<Notes>>,
 }
@@ -38,6 +41,7 @@ impl Recorder {
             holds: Cell::new(0),
             debits: Cell::new(0),
             discards_tokens: Cell::new(false),
+            lull: Lull::default(),
             notes: RefCell::new(None),
         })
     }
@@ -59,15 +63,24 @@ impl Recorder {
         {
             tenure.token = None;
         }
+        let time_ns = self.probe.now_ns();
+        self.lull.end(time_ns, matches!(event, Event::Nemesis(_)));
         let mut entries = self.entries.borrow_mut();
         let index = entries.len() as u64;
-        entries.push(Entry { index, time_ns: self.probe.now_ns(), event });
+        entries.push(Entry { index, time_ns, event });
     }
 
     /// Notes what `node` does at the current true time.
     pub(crate) fn note(&self, node: fencepost_sim::NodeId, note: Note) {
         if let Some(notes) = self.notes.borrow_mut().as_mut() {
             notes.push(self.probe.now_ns(), NodeId(node.0), note);
+        }
+    }
+
+    /// Notes that the next entry is an effect of the fault at this position in the schedule.
+    pub(crate) fn note_effect(&self, fault: usize) {
+        if let Some(notes) = self.notes.borrow_mut().as_mut() {
+            notes.effects.push((self.entries.borrow().len() as u64, fault));
         }
     }
 

@@ -70,7 +70,7 @@ const BY_RVN: &str = "dynamodb-rvn";
 const HOLDS_ON_503: &str = "dynamodb-hold-on-503";
 pub(crate) const ADVICE: &[Advice] = &[
     Advice::on(&SKIP_BLOCKING_WAIT)
-        .apply(&[("off", "turn shouldSkipBlockingWait off")])
+        .apply(&[("off", "turn shouldSkipBlockingWait off"), ("on", "turn shouldSkipBlockingWait on")])
         .except(SKIPS_WITHOUT_MEMORY, |lock| lock.name == SKIPS_WITHOUT_MEMORY),
     Advice::on(&ADDITIONAL_WAIT).apply(&[(ANY, "set additionalTimeToWaitForLock to {}")]),
 ];

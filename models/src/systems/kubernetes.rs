@@ -23,6 +23,7 @@ use crate::client::lock::{ClientMisuse, Family, LockInfo, Service, lease_declara
 use crate::client::profile::{Lifetime, Profile};
 use crate::consensus::raft::Config;
 use crate::harness::config::RunConfig;
+use crate::harness::requests::OWNER_SCOPE;
 use crate::harness::run::run_with;
 use crate::recording::recorder::Recorder;
 use crate::systems::cluster::{Cluster, ClusterConfig, fault_targets};
@@ -32,8 +33,12 @@ const SERVICE: &str = "kubernetes";
 
 const FSYNC: Setting = Setting::fsync("kubernetes_fsync", "fsync latency of the control plane's etcd");
 
-const FAMILY: Family =
-    Family { name: "kubernetes", aims: &FAULT_TARGETS, settings: &[FSYNC], run: run_with::<Kubernetes> };
+const FAMILY: Family = Family {
+    name: "kubernetes",
+    aims: &FAULT_TARGETS,
+    settings: &[FSYNC, OWNER_SCOPE],
+    run: run_with::<Kubernetes>,
+};
 
 const UNBOUNDED: &str = "kubernetes-2017";
 

@@ -5,7 +5,7 @@
 //! - `redis/command.rs`, `redis/keyspace.rs`: commands and their semantics.
 //! - `redis/persistence.rs`: RDB snapshots and the append-only file (AOF).
 //! - `redis/copies.rs`: `WAIT` and `WAITAOF`.
-//! - `redis/memory.rs`: eviction.
+//! - `redis/memory.rs`, `redis/flush.rs`: eviction and `FLUSHALL`.
 //! - `redis/records.rs`: records grants in the history.
 //! - `redis/replicated.rs`, `redis/cluster.rs`, `redis/managed.rs`: deployments with replicas, on which every client runs.
 
@@ -14,6 +14,7 @@ pub(crate) mod cluster;
 mod command;
 mod copies;
 mod cron;
+pub(crate) mod flush;
 mod group;
 mod keyspace;
 pub(crate) mod managed;
@@ -106,7 +107,7 @@ impl Service for Redis {
     type Client = AnyRedisLock;
 
     fn start(world: &mut World, recorder: &Rc<Recorder>, config: &RunConfig) -> Self {
-        let records = Server::add(world, "redis", &Tenures::new(recorder), &config.settings);
+        let records = Server::add(world, "redis", &Tenures::new(recorder), config);
         let access = Availability::new(recorder, LockId(0), records.server());
         Redis { records, access }
     }

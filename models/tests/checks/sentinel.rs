@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use fencepost_checker::Analysis;
 use fencepost_checker::history::{EndCause, Event, Hold, NodeId, Tenure};
+use fencepost_models::catalogue::behaviour;
 use fencepost_models::harness::config::RunConfig;
 use fencepost_models::harness::run::RunOutput;
 use fencepost_models::systems::redis::{Change, Keyspace};
@@ -317,5 +318,23 @@ fn a_former_primary_persists_replicated_data() {
         let (last, next) = tokens_of_a_former_primary(seed, "always");
         assert!(last > 50 && next == last + 1, "seed {seed}: {last} and {next}");
         assert_eq!(tokens_of_a_former_primary(seed, "none").1, 1);
+    }
+}
+
+/// Sentinels that have sent no heartbeat for half an hour must neither distrust their clocks nor accuse a live primary.
+#[test]
+fn skipped_heartbeats_do_not_change_a_failover() {
+    for seed in 0..2 {
+        let promotions = ["all", "skip"].map(|polls| {
+            let mut config = config("redis-sentinel", seed, Duration::from_secs(2_000), &[]);
+            (config.lease, config.limit) = (Duration::from_secs(7_200), Duration::from_secs(1_900));
+            config.drift_ppm = -500..=500;
+            let idling = behaviour::SETTINGS.iter().find(|it| it.name == "idling").unwrap();
+            config.settings.choose(idling, polls);
+            config.faults = vec![fault(FaultKind::PowerOff, "redis-1", 1_800_000, None)];
+            Told::by(&config).promotions()
+        });
+        let [[all_ms], [skipped_ms]] = promotions.each_ref().map(|it| <[f64; 1]>::try_from(&it[..]).unwrap());
+        assert!((all_ms - skipped_ms).abs() < 2_500.0, "seed {seed}: {promotions:?}");
     }
 }

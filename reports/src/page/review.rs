@@ -78,7 +78,7 @@ fn failing_run(review: &Review, number: usize, program: &Program) -> Option<Bloc
     // The run's own advice may be a change that the review rejected.
     let fix = review.fix.as_ref().map_or(&[][..], |it| &it.changes);
     let pair = Simulation::of(&case).map(|it| it.pair(fix, |_| false, &format!("r{number}"), program));
-    let remedy = review.fix.iter().map(|fix| changes::instructions(&review.original.design, fix)).collect();
+    let remedy = review.fix.iter().map(|fix| changes::instructions(&review.original, fix)).collect();
     let figure = pair.map(|pair| Block::Figure(Pair { remedy, ..pair }.to_string()));
     let blocks = Vec::from_iter(figure.into_iter().chain(file));
     (!blocks.is_empty()).then(|| Block::section("A failing run", blocks))

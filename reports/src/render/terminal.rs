@@ -191,12 +191,12 @@ pub fn command_lines(command: &str, width: usize) -> String {
     if command.contains('\'') || indent.len() + command.len() <= width {
         return format!("{indent}{command}\n");
     }
-    let mut parts = command.split(" --");
+    let (margin, mut parts) = (&command[..command.len() - command.trim_start().len()], command.split(" --"));
     let (mut text, mut line) = (String::new(), format!("{indent}{}", parts.next().unwrap_or_default()));
     for flag in parts {
         if line.len() + " --".len() + flag.len() + " \\".len() > width {
             text += &format!("{line} \\\n");
-            line = format!("{indent} ");
+            line = format!("{indent}{margin} ");
         }
         line += &format!(" --{flag}");
     }

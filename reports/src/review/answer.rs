@@ -3,6 +3,7 @@
 use fencepost_checker::finding::{Blame, ClientBug, ResourceFault};
 use fencepost_models::workload::Pace;
 use fencepost_scenarios::Exit;
+use fencepost_scenarios::audit::Check;
 use fencepost_scenarios::expectation::Count;
 use fencepost_scenarios::internal::{self, DataHarm, LockDefect, ServerLoss, Test, test_of};
 use fencepost_scenarios::quantity::Kind;
@@ -50,8 +51,11 @@ fn lock_defect(it: &Assessment) -> Option<String> {
             "The lock trusts its clients' clocks, so a wrong one lets a client take over a held lock."
                 .to_owned()
         }
-        LockDefect::Found(finding, check) => {
-            format!("The lock has a defect ({}). {}", finding.cause, check.repair())
+        LockDefect::Found(finding, check, cause) => {
+            // The repair of the widest check covers several defects, most of which this lock does not have.
+            let usual = (check != Check::Exclusion).then(|| check.repair().to_owned());
+            let repair = cause.and_then(mistake::cure).or(usual).map(|it| format!(" {it}"));
+            format!("The lock has a defect ({}).{}", finding.cause, repair.unwrap_or_default())
         }
     })
 }
@@ -62,7 +66,11 @@ fn describe(it: &Assessment, defect: Defect) -> String {
         Defect::FailsWithoutFault => without_fault(it),
         Defect::CorruptsData => corruption(it),
         Defect::StallsWithoutFault if it.baseline.result.jobs == 0 => {
-            "Even with no fault, no client obtains the lock.".to_owned()
+            let cause = it.cause_at_rest.filter(|it| matches!(it, Cause::ShortTimeout(_))).and_then(at_rest);
+            format!(
+                "Even with no fault, no client obtains the lock.{}",
+                cause.map(|it| format!(" {it}")).unwrap_or_default()
+            )
         }
         Defect::StallsWithoutFault
             if it.baseline.result.obstacles.is_empty() && stuck_runs(&it.baseline.result) > 0 =>
@@ -175,26 +183,42 @@ fn without_fault(it: &Assessment) -> String {
         }
         (true, false) => "two clients hold the lock at once, although the data stayed correct".to_owned(),
     };
+    let parameters = it.design.parameters();
+    let is_skewed =
+        parameters.get("clock_offset").is_some_and(|it| it.span.high - it.span.low > parameters.work().low);
     let cause = match it.cause_at_rest {
-        Some(Cause::Mistake(it)) => mistake::cause(it).to_owned(),
-        Some(Cause::Known(defect)) => defect.cause.to_owned(),
-        _ if it.is_outlasted => "A job can take longer than the lease, which is not renewed.".to_owned(),
-        Some(Cause::NotRenewed { .. }) => "The lease expires during a job, and is not renewed.".to_owned(),
-        Some(Cause::PooledSession) => {
-            "The pooler passes the session that holds the lock to other clients.".to_owned()
+        Some(cause @ (Cause::Mistake(_) | Cause::Known(_))) => at_rest(cause),
+        _ if it.is_outlasted => {
+            Some("A job can take longer than the lease, which is not renewed.".to_owned())
         }
-        Some(Cause::SessionEnded) => "The session that holds the lock ends during a job.".to_owned(),
-        Some(Cause::Takeover) => "A client takes over a lock that has not expired.".to_owned(),
-        Some(Cause::RepeatedTick { .. }) => {
-            "A client whose clock is behind finds the lock free, and runs the same scheduled job again."
-                .to_owned()
-        }
-        Some(Cause::Blamed(blame @ Blame::ClientBug { .. })) => {
-            format!("The client is to blame: {}.", blame.phrase())
-        }
-        _ => return format!("Even with no fault, {effect}."),
+        Some(Cause::RepeatedTick { .. }) if is_skewed => Some(
+            "A client whose clock is behind finds the lock free after the first run, and runs the same scheduled job again."
+                .to_owned(),
+        ),
+        cause => cause.and_then(at_rest),
     };
-    format!("Even with no fault, {effect}. {cause}")
+    format!("Even with no fault, {effect}.{}", cause.map(|it| format!(" {it}")).unwrap_or_default())
+}
+
+/// States the cause of a failure that needs no fault.
+pub(crate) fn at_rest(cause: Cause) -> Option<String> {
+    let text = match cause {
+        Cause::Mistake(it) => mistake::cause(it),
+        Cause::Known(defect) => defect.cause,
+        Cause::NotRenewed { .. } => "The lease expires during a job, and is not renewed.",
+        Cause::PooledSession => "The pooler passes the session that holds the lock to other clients.",
+        Cause::SessionEnded => "The session that holds the lock ends during a job.",
+        Cause::Takeover => "A client takes over a lock that has not expired.",
+        Cause::RepeatedTick { .. } => {
+            "A client that obtains the lock after the first run has ended runs the same scheduled job again."
+        }
+        Cause::ShortTimeout(name) => return Some(format!("A round trip takes longer than {name}.")),
+        Cause::Blamed(blame @ Blame::ClientBug { .. }) => {
+            return Some(format!("The client is to blame: {}.", blame.phrase()));
+        }
+        _ => return None,
+    };
+    Some(text.to_owned())
 }
 
 fn corruption(it: &Assessment) -> String {
@@ -226,7 +250,14 @@ fn corruption(it: &Assessment) -> String {
     let others = Some(either(&others)).filter(|it| !it.is_empty());
     let others = others.map(|it| format!(" The data is also corrupted if {it}.")).unwrap_or_default();
     let is_pause = test_of(first) == Test::Pause && it.lease_ns > 0;
-    let example = if is_pause { " for longer than its lease, as in a long garbage collection" } else { "" };
+    let example = match internal::takeover(it).filter(|outage| outage.ns < it.lease_ns / 2) {
+        _ if !is_pause => String::new(),
+        // Something other than the lease ends the grant, such as a health check.
+        Some(sooner) => {
+            format!(" for more than {}, as in a long garbage collection", table::outage(Some(sooner)))
+        }
+        None => " for longer than its lease, as in a long garbage collection".to_owned(),
+    };
     format!("If {}{example}, {cause}{}.{others}{}", table::event(first), harm(it, Some(first)), late_tick(it))
 }
 
@@ -279,7 +310,7 @@ pub(crate) fn change(review: &Review, candidate: &Candidate) -> String {
         Exit::AsExpected => format!("With that, {}{}", passed(review, it), conditions(it)),
         _ => format!("With that, no test failed, but the result is inconclusive. {}", gaps(it).join(" ")),
     };
-    format!("{} {evidence}", changes::instructions(&review.original.design, candidate))
+    format!("{} {evidence}", changes::instructions(&review.original, candidate))
 }
 
 /// States that a changed design passed, and names each test that the original failed and the change did not face.
@@ -304,6 +335,9 @@ pub(crate) fn fix(review: &Review) -> Option<String> {
     match (&review.fix, design.storage()) {
         (Some(fix), _) => Some(change(review, fix)),
         _ if !review.original.needs_fix() => None,
+        _ if internal::is_interrupted(review) => {
+            Some("The review was interrupted before it had found one.".to_owned())
+        }
         (None, Some(storage)) if design.available_fences().is_empty() => Some(format!(
             "None was found, because {} offers no check that protects a read followed by a write. If yours accepts \
              If-Match with a version, add --fence cas.",

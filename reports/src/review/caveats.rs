@@ -7,6 +7,7 @@ use fencepost_scenarios::review::{Assessment, Condition, Defect, FaultTest, Outc
 use fencepost_scenarios::verdict::Claim;
 
 use super::{answer, exact, listed, table, unbroken};
+use crate::conclusion::either;
 use crate::document::Term;
 use crate::grouping::group;
 use crate::numbers::long_time;
@@ -21,7 +22,7 @@ pub(crate) fn essential(review: &Review) -> Vec<Term> {
 
 /// Returns the [`essential`] caveats, and the parts of a library that its model lacks.
 pub(crate) fn all(review: &Review) -> Vec<Term> {
-    caveats(review, true)
+    [&everyday(review)[..], &caveats(review, true)].concat()
 }
 
 fn caveats(review: &Review, is_complete: bool) -> Vec<Term> {
@@ -31,6 +32,31 @@ fn caveats(review: &Review, is_complete: bool) -> Vec<Term> {
         ("Assumed", Vec::from_iter(assumed(review))),
         ("Not tested", [untested(review), vec![NEVER_TESTED.to_owned()]].concat()),
         ("Model omits", omissions(review, is_complete)),
+    ]
+}
+
+/// States the effects of everyday events, and the mistakes in calling code that no review can see.
+pub(crate) fn everyday(review: &Review) -> [Term; 2] {
+    let (design, events) = (&review.best().design, internal::events(review));
+    let deployment = events.deployment.map(|wait| match wait.map(|it| it.to_ns) {
+        None => "If a deployment stops the holder, no job is held up.".to_owned(),
+        Some(None) => "If a deployment stops the holder, the lock stays stuck.".to_owned(),
+        Some(Some(ns)) => {
+            format!("If a deployment stops the holder, no job starts for {}.", unbroken(&long_time(ns)))
+        }
+    });
+    // A flush that corrupts the data is among the risks that remain.
+    let flush = (events.is_damaged_by_flush == Some(false))
+        .then_some("A flushed or evicted lock left the data correct.");
+    let events = Vec::from_iter(deployment.as_deref().into_iter().chain(flush)).join(" ");
+    let mut mistakes =
+        vec!["a read before the lock", "a lock inside an open transaction", "different lock names"];
+    mistakes.extend(internal::can_share_identity(design).then_some("a shared identity"));
+    mistakes.extend(["a skipped release", "a job without a timeout", "a client that stops competing"]);
+    let mistakes = format!("In your code: {}.", either(&mistakes));
+    [
+        ("Events", Vec::from_iter(Some(events).filter(|it| !it.is_empty()))),
+        ("Look for", Vec::from_iter(design.has_lock().then_some(mistakes))),
     ]
 }
 
@@ -118,7 +144,17 @@ fn remaining(review: &Review) -> Vec<String> {
     let pause = best.untested_pause_ns().map(|ns| {
         format!("A holder that pauses for {} loses the lock to another client.", unbroken(&long_time(ns)))
     });
-    repeats(best).into_iter().chain(pause).chain(outages).chain(outlasted).chain(missed).collect()
+    let is_flushable = internal::events(review).is_damaged_by_flush == Some(true) && !best.needs_fix();
+    let flush =
+        is_flushable.then(|| "The data is corrupted if Redis is flushed, or evicts the lock.".to_owned());
+    repeats(best)
+        .into_iter()
+        .chain(flush)
+        .chain(pause)
+        .chain(outages)
+        .chain(outlasted)
+        .chain(missed)
+        .collect()
 }
 
 fn untested(review: &Review) -> Vec<String> {

@@ -1,18 +1,22 @@
 //! Turns a change to a simulated design into an instruction, and a recipe, for the real one.
 
 use fencepost_checker::history::FenceMode;
+use fencepost_models::catalogue::Library;
 use fencepost_models::client::lock::LockInfo;
 use fencepost_models::internal::advice::{self, Hazard};
-use fencepost_scenarios::internal::replicated;
+use fencepost_models::internal::own_names;
+use fencepost_scenarios::internal::{own_name, replicated};
 use fencepost_scenarios::parameters::known;
 use fencepost_scenarios::quantity::{self, Kind};
-use fencepost_scenarios::review::{Candidate, Design, Review};
+use fencepost_scenarios::review::{Assessment, Candidate, Review};
 use fencepost_scenarios::storage::Storage;
 use fencepost_scenarios::trial::Change;
+use fencepost_scenarios::verdict::Cause;
 
-use super::{exact, unbroken};
+use super::{exact, listed, unbroken};
 use crate::mistake;
 use crate::recipe::Recipe;
+use crate::story::wording::capitalised;
 
 /// Returns the changes as flags.
 pub(crate) fn flags(changes: &[Change]) -> String {
@@ -20,8 +24,8 @@ pub(crate) fn flags(changes: &[Change]) -> String {
 }
 
 /// Returns an imperative sentence for each change that a candidate makes to the `original` design.
-pub(crate) fn instructions(original: &Design, candidate: &Candidate) -> String {
-    let storage = candidate.assessment.design.storage();
+pub(crate) fn instructions(failed: &Assessment, candidate: &Candidate) -> String {
+    let (original, storage) = (&failed.design, candidate.assessment.design.storage());
     // Another lock makes the old fence unnecessary, not harmful.
     let mut changes =
         Vec::from_iter(candidate.changes.iter().filter(|it| **it != Change::Fence(FenceMode::Off)));
@@ -43,13 +47,21 @@ pub(crate) fn instructions(original: &Design, candidate: &Candidate) -> String {
         (Some(recipe), _) => recipe.change.to_owned(),
         (_, Some(it)) if matches!(change, Change::Set("mistake", _)) => mistake::correction(it).to_owned(),
         _ => {
-            let action = action(change);
-            format!("{}{}.", action[..1].to_uppercase(), &action[1..])
+            let is_corrected = matches!(change, Change::Lock(it) if flawed.corrected == Some(it.name));
+            let cause = failed.cause_at_rest.or(failed.outage_remedy.as_ref().map(|it| it.cause));
+            // These have cures that no other client brings.
+            let cause = cause.filter(|it| {
+                !matches!(it, Cause::AwaitedExpiry | Cause::Unavailable | Cause::NotRenewed { .. })
+            });
+            let cure = cause
+                .filter(|_| is_corrected && Library::of(original.row().lock).is_none())
+                .and_then(mistake::cure);
+            cure.unwrap_or_else(|| capitalised(&action(original.row().lock, change)) + ".")
         }
     };
     let instruction = |change: &Change| match change {
         Change::Lock(lock) if replicated(original.row().lock) == Some(*lock) => {
-            format!("Give the lock server a replica and automatic failover, as in {}.", lock.name)
+            "Give the lock server a replica and automatic failover.".to_owned()
         }
         _ => correction(change).map_or_else(|| sentence(change), str::to_owned),
     };
@@ -62,10 +74,10 @@ pub(crate) fn prevents(change: &Change, hazard: Hazard) -> bool {
     advice::named(name).and_then(|it| it.safe_values(hazard)).is_some_and(|safe| safe.contains(&&**value))
 }
 
-/// Returns a change as a verb phrase that suits any storage.
-pub(crate) fn action(change: &Change) -> String {
+/// Returns a change to a design with this lock as a verb phrase that suits any storage.
+pub(crate) fn action(own: &LockInfo, change: &Change) -> String {
     let text = match change {
-        Change::Set(name, value) => return setting(name, value),
+        Change::Set(name, value) => return setting(Some(own), name, value),
         Change::Fence(FenceMode::Cas) => {
             "have the storage reject a write unless the data still has the version that was read (compare-and-set)"
         }
@@ -78,19 +90,48 @@ pub(crate) fn action(change: &Change) -> String {
         Change::Lock(lock) if lock.family.aims.nodes.is_empty() => {
             "remove the lock, and retry each job that is rejected"
         }
-        Change::Lock(lock) => return format!("change the client to match {} ({})", lock.name, lock.summary),
+        Change::Lock(lock) if Library::of(lock).is_some() => return format!("use {}", lock.summary),
+        Change::Lock(lock) if own.profile().corrected == Some(lock.name) => {
+            return format!("correct the flaw in the client ({})", own.summary);
+        }
+        Change::Lock(lock) => return format!("use another kind of lock ({})", lock.summary),
+        Change::All(all) => return listed(all.iter().map(|it| action(own, it))),
         other => return format!("apply {other}"),
     };
     text.to_owned()
 }
 
-fn setting(name: &str, value: &str) -> String {
+/// Returns the verb phrase that applies a setting, in the words of the lock's library if it has any.
+pub(crate) fn setting(lock: Option<&LockInfo>, name: &str, value: &str) -> String {
     let is_duration = known(name).is_none_or(|it| it.kind == Kind::Duration);
     let span = quantity::parse(Kind::Duration, value).ok().filter(|_| is_duration);
     let time = span.map_or(value.to_owned(), |it| exact(it.high));
-    if let Some(instruction) = advice::named(name).and_then(|it| it.instruction(value, &time)) {
-        return instruction;
+    let instruction = advice::named(name).and_then(|it| it.instruction(value, &time));
+    // A setting such as Redisson's `leaseTime` overrides the usual one, and changes another parameter as well.
+    let overriding = lock.into_iter().flat_map(own_names).find_map(|it| Some((it, it.implies?)));
+    let instruction = match lock.and_then(|it| own_name(it, name)) {
+        Some(own) if span.is_some() => match overriding.filter(|(it, _)| it.parameter == name) {
+            Some((other, _)) => format!("set {own} (or {}, if you pass it) to {time}", other.name),
+            None => format!("set {own} to {time}"),
+        },
+        Some(own) if name == "on_sigterm" && value == "release" => {
+            format!("release the lock on SIGTERM ({own})")
+        }
+        _ => instruction.unwrap_or_else(|| general_setting(name, value, &time)),
+    };
+    let instruction = match overriding.filter(|(_, implied)| implied.0 == name && implied.1 != value) {
+        Some((own, _)) => format!("{instruction} (pass no {})", own.name),
+        None => instruction,
+    };
+    let profile = lock.map(LockInfo::profile).filter(|it| !it.lifetime.has_lease());
+    let ends_job = profile.and_then(|it| it.idle_setting).is_some_and(|it| it.name == name);
+    match ends_job && span.is_some_and(|it| it.high > 0) {
+        true => format!("{instruction}, or longer if a job can be idle for that long"),
+        false => instruction,
     }
+}
+
+fn general_setting(name: &str, value: &str, time: &str) -> String {
     match (name, value) {
         ("lease", _) => format!("set the lease to {time}"),
         ("lock_at_least", _) => format!("hold the lock for at least {time}, even if the job ends sooner"),

@@ -34,7 +34,8 @@ pub(crate) fn insufficient(review: &Review) -> Term {
     let failing = review.rejected.iter().filter(|it| it.assessment.exit() == Exit::Safety);
     let single = failing.filter_map(|it| it.changes.first().filter(|_| it.changes.len() == 1));
     let is_part_of_fix = |change| review.fix.as_ref().is_some_and(|fix| fix.changes.contains(change));
-    let actions = single.filter(|it| !is_part_of_fix(*it)).take(INSUFFICIENT_MAX).map(changes::action);
+    let actions = single.filter(|it| !is_part_of_fix(*it)).take(INSUFFICIENT_MAX);
+    let actions = actions.map(|it| changes::action(review.original.design.row().lock, it));
     let actions = Vec::from_iter(actions).join(", or ");
     (
         "Not enough",

@@ -4,9 +4,10 @@ use fencepost_scenarios::internal;
 use fencepost_scenarios::review::{Assessment, Condition, FaultTest, StallSource};
 use fencepost_scenarios::verdict::{Cause, Keeper, Lapse, stuck_runs};
 
-use super::{changes, exact, listed, table};
+use super::{changes, exact, table};
 use crate::mistake;
 use crate::numbers::counted;
+use crate::story::cause::needs;
 use crate::story::stall::{root_cause, wait};
 
 /// Returns what starts the outage of a test, or of a dead holder for `None`, as a clause that can follow "if".
@@ -44,6 +45,15 @@ pub(super) fn stall(it: &Assessment) -> String {
 
 /// Returns a sentence with a leading space on the cause of the design's worst outage, or nothing if that is unknown.
 pub(super) fn cause(it: &Assessment) -> String {
+    let needed = it.outage_remedy.iter().flat_map(internal::needed_settings);
+    // The lease has a sentence of its own, and the rest of a scenario's settings are not the team's.
+    let own = Vec::from_iter(
+        needed.filter(|own| it.design.sets(&own.given.name) && own.given.name != "lease").cloned(),
+    );
+    mechanism(it) + &needs(" That", &own).unwrap_or_default()
+}
+
+fn mechanism(it: &Assessment) -> String {
     let Some(remedy) = &it.outage_remedy else {
         let skip = " A client times the lease from its own first attempt, so it skips that tick however old the lease is.";
         return if it.skips_tick { skip } else { "" }.to_owned();
@@ -112,7 +122,7 @@ pub(super) fn advice(it: &Assessment) -> Option<String> {
     let fix = remedy.and_then(|it| it.fixes.first().zip(it.outages_ns.first())).map(|(fix, ns)| {
         format!(
             " To shorten that, {} ({}). In one simulated crash, the outage then lasted {}.",
-            listed(fix.parts().iter().map(changes::action)),
+            changes::action(it.design.row().lock, fix),
             changes::flags(fix.parts()),
             wait(*ns)
         )

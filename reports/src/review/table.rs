@@ -4,7 +4,9 @@ use fencepost_checker::history::FenceMode;
 use fencepost_models::resources::fence;
 use fencepost_scenarios::internal::{self, Fate, ServerLoss, Test, Victim, ignores, lacks_check, test_of};
 use fencepost_scenarios::quantity::Kind;
-use fencepost_scenarios::review::{Assessment, Condition, FaultTest, Outage, Outcome, Review, StallSource};
+use fencepost_scenarios::review::{
+    Assessment, Condition, Design, FaultTest, Outage, Outcome, Review, StallSource,
+};
 use fencepost_scenarios::verdict::Claim;
 
 use super::{Summary, exact, unbroken};
@@ -249,7 +251,11 @@ pub(crate) fn outages(of: &Assessment) -> [String; 3] {
 
 /// Describes the lease, the client's behaviour, the team's other settings and the fence.
 pub(crate) fn description(assessment: &Assessment) -> String {
-    let (design, granted_ns) = (&assessment.design, assessment.lease_ns as i64);
+    describe(&assessment.design, assessment.lease_ns as i64)
+}
+
+/// Returns the [`description`] of a design whose service grants a lease of `granted_ns`.
+pub(crate) fn describe(design: &Design, granted_ns: i64) -> String {
     let (lease, [_, check, token]) = (design.parameters().lease(), design.behaviour());
     let requested = unbroken(&lease.in_prose(Kind::Duration));
     let renewal = if design.renews() { "renewed" } else { "not renewed" };

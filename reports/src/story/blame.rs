@@ -4,6 +4,7 @@ use fencepost_checker::finding::{Assumption, Blame, ClientBug, Party, ServiceFau
 use fencepost_checker::history::{EndCause, Nemesis, WorkerId};
 use fencepost_checker::{Analysis, Finding};
 use fencepost_models::internal::Note;
+use fencepost_scenarios::internal::{disabled_node, suspects_until};
 use fencepost_scenarios::verdict::Cause;
 
 use super::Section;
@@ -159,7 +160,7 @@ fn verdict(plot: &Plot<'_>, finding: &Finding) -> String {
             )
         }
         Blame::ClientBug { of, bug: ClientBug::ExtendedAnothersTenure } if plot.case.is_takeover(finding) => {
-            let is_ahead = plot.case.faults_until(finding.time_ns).any(|fault| {
+            let is_ahead = suspects_until(&plot.case, finding.time_ns).any(|fault| {
                 matches!(*fault, Nemesis::ClockStep { node, by_ns: 1.. } if Some(node) == plot.cast.machine_of(of))
             });
             let clock = if is_ahead { ", while its own clock was ahead" } else { "" };
@@ -177,6 +178,11 @@ fn verdict(plot: &Plot<'_>, finding: &Finding) -> String {
             if plot.notes().has(Note::FailedHealthCheck, ..=finding.time_ns) =>
         {
             "The lock service: it ended a session within its TTL, because a health check failed.".to_owned()
+        }
+        Blame::Service(ServiceFault::EarlyEnd(EndCause::Evicted))
+            if plot.notes().has(Note::Flush, ..=finding.time_ns) =>
+        {
+            "The lock service: it was flushed, which deleted the lock while it was held.".to_owned()
         }
         Blame::ClientBug { of, .. } => {
             format!("The code of {}: {}.", plot.cast.worker(of), clause(finding.blame))
@@ -246,30 +252,17 @@ fn disruption(plot: &Plot<'_>, finding: &Finding) -> Option<String> {
     let is_server = |node| plot.cast.workers_on(node).is_empty();
     let is_on_path = |node| node == holder || is_server(node);
     let ended_ns = finding.older.and_then(|hold| plot.end_ns(hold)).unwrap_or(finding.time_ns);
-    for fault in plot.case.faults_until(ended_ns) {
-        let (node, what) = match *fault {
-            Nemesis::HoldMessage { from, to, .. } if is_on_path(from) && is_on_path(to) => return None,
-            Nemesis::Cut { from, to } if is_on_path(from) && is_on_path(to) => {
-                return Some("the network was partitioned".to_owned());
-            }
-            Nemesis::PowerOff { node } if is_server(node) => (node, "lost power"),
-            Nemesis::Kill { node } | Nemesis::Exit { node } if is_server(node) => (node, "went down"),
-            Nemesis::Stop { node, .. } | Nemesis::Busy { node } if is_server(node) => {
-                (node, "stopped responding")
-            }
-            Nemesis::Links { node, lost_percent: 1.., .. } if is_on_path(node) => {
-                (node, "was losing packets")
-            }
-            Nemesis::Links { node, slower_by_ns: 1.., .. } if is_on_path(node) => {
-                (node, "had a slow network")
-            }
-            Nemesis::Disk { node, full: true, .. } if is_server(node) => (node, "had a full disk"),
-            Nemesis::Disk { node, slower_by_ns: 1.., .. } if is_server(node) => (node, "had a slow disk"),
-            _ => continue,
-        };
-        return Some(format!("{} {what}", plot.cast.machine(node)));
-    }
-    None
+    let is_relevant = |fault: &&Nemesis| match **fault {
+        Nemesis::HoldMessage { from, to, .. } | Nemesis::Cut { from, to } => {
+            is_on_path(from) && is_on_path(to)
+        }
+        Nemesis::Links { node, slower_by_ns, lost_percent, .. } => {
+            is_on_path(node) && (slower_by_ns > 0 || lost_percent > 0)
+        }
+        _ => disabled_node(fault).is_some_and(is_server),
+    };
+    let last = suspects_until(&plot.case, ended_ns).find(is_relevant);
+    last.filter(|it| !matches!(it, Nemesis::HoldMessage { .. })).map(|it| stall::disruption(plot, it))
 }
 
 /// Returns the older holder, or the newer one if the finding has no older grant.

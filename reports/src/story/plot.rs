@@ -79,7 +79,8 @@ impl Lifecycle<'_> {
 }
 
 impl<'a> Plot<'a> {
-    pub(super) fn new(case: Case<'a>, cluster: Option<&'a Cluster>) -> Self {
+    /// Indexes a run. `stalled` is the same run, with the causes of its outage in place of those of its finding.
+    pub(super) fn new(case: Case<'a>, stalled: &Case<'a>, cluster: Option<&'a Cluster>) -> Self {
         let Case { header, entries, workload, .. } = case;
         let mut lifecycles: BTreeMap<OpId, Lifecycle<'a>> = BTreeMap::new();
         for entry in entries {
@@ -120,7 +121,7 @@ impl<'a> Plot<'a> {
             grant.worker =
                 began.and_then(|entry| Some(lifecycles.get(&handled_by(&entry.event)?)?.op?.worker));
         }
-        let stall = Stall::of(&case, &chronicle);
+        let stall = Stall::of(stalled, &chronicle);
         Plot {
             servers,
             cast,

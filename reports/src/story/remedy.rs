@@ -1,6 +1,6 @@
 //! Words the remedy that `verdict` selected.
 
-mod blamed;
+pub(crate) mod blamed;
 mod holder;
 
 use fencepost_checker::Finding;
@@ -102,11 +102,12 @@ fn shorten(plot: &Plot<'_>, remedy: &Remedy) -> String {
     ];
     let mut sentences =
         Vec::from_iter(advice.into_iter().filter(|(is_fix, _)| *is_fix).map(|(_, it)| it.to_owned()));
-    let remedies = plot.case.run.map_or(&[][..], |run| run.config.lock.profile().failover_remedies);
+    let lock = plot.case.run.map(|run| run.config.lock);
+    let remedies = lock.map_or(&[][..], |it| it.profile().failover_remedies);
     for &(name, value) in
         remedies.iter().filter(|(name, _)| remedy.cause != Cause::MissingReplica && has(name))
     {
-        sentences.push(format!("{}.", capitalised(&changes::action(&Change::Set(name, value.to_owned())))));
+        sentences.push(format!("{}.", capitalised(&changes::setting(lock, name, value))));
     }
     let is_corrected = remedy.fixes.iter().any(|it| matches!(it, Change::Lock(_)));
     if let Some(run) = plot.case.run.filter(|_| remedy.cause == Cause::Unavailable && is_corrected) {

@@ -1,10 +1,10 @@
 //! Explains an outage: what held the lock, why it was not released, and what ended the wait.
 
-use fencepost_checker::history::{CeaseReason, EndCause, Event, Nemesis};
+use fencepost_checker::history::{CeaseReason, EndCause, Nemesis};
 use fencepost_scenarios::Recovery;
 use fencepost_scenarios::verdict::{Blocker, Cause, Keeper, Lapse, Stall};
 
-use super::plot::{AT_ONCE_NS, Plot};
+use super::plot::Plot;
 use super::wording::{instant, span};
 use crate::numbers::long_time;
 use crate::review::exact;
@@ -25,6 +25,7 @@ pub(crate) fn root_cause(cause: Cause) -> Option<&'static str> {
         Cause::SlowStartup => {
             Some("After a restart, the server rejects every request until it has loaded its data.")
         }
+        Cause::ShortTimeout(_) => Some("Each request times out before its response can arrive."),
         Cause::FullMemory => {
             Some("Other data has filled the server's memory, so it rejects every new grant.")
         }
@@ -55,10 +56,6 @@ pub(super) fn paragraphs(plot: &Plot<'_>, stall: &Stall) -> Vec<String> {
             "The outage began when {disruption}. It went on after that had ended: no single grant held the lock, but no \
              request for it succeeded."
         ),
-        (None, Some(disruption)) if has_recovered(plot, stall) => format!(
-            "The lock was free, but no waiting client obtained it. The cause may be their retry interval, or that \
-             {disruption} earlier."
-        ),
         (None, Some(disruption)) => format!("Clients could not obtain the lock because {disruption}."),
         (None, None) if plot.chronicle.grants.iter().all(|it| it.owned.is_empty()) => {
             "The history records no grant of the service, so it does not show what held the lock.".to_owned()
@@ -68,23 +65,6 @@ pub(super) fn paragraphs(plot: &Plot<'_>, stall: &Stall) -> Vec<String> {
         }
     };
     vec![cause, ending(plot, stall)]
-}
-
-/// Returns `true` if the service granted the lock between the disruption and the outage, and it then stayed free
-/// and available.
-fn has_recovered(plot: &Plot<'_>, stall: &Stall) -> bool {
-    let mut has_granted = false;
-    for entry in plot.entries.iter().take_while(|it| it.time_ns < stall.outage.to_ns) {
-        match &entry.event {
-            Event::Nemesis(fault) if stall.disruption.as_ref() == Some(fault) => has_granted = false,
-            Event::Block(it) if it.blocked => has_granted = false,
-            Event::Grant(_) if entry.time_ns <= stall.outage.from_ns => has_granted = true,
-            // The fault may have held up a release, so the lock was not free.
-            Event::End(_) if entry.time_ns > stall.outage.from_ns + AT_ONCE_NS => has_granted = false,
-            _ => {}
-        }
-    }
-    has_granted
 }
 
 /// States whether the run is a liveness failure, or returns `None` if that is unknown or needs no mention.
@@ -222,12 +202,13 @@ fn ending(plot: &Plot<'_>, stall: &Stall) -> String {
 }
 
 /// Describes a fault as a clause.
-fn disruption(plot: &Plot<'_>, fault: &Nemesis) -> String {
+pub(super) fn disruption(plot: &Plot<'_>, fault: &Nemesis) -> String {
     let (node, what) = match *fault {
         Nemesis::PowerOff { node } => (node, "lost power"),
         Nemesis::Kill { node } | Nemesis::Exit { node } => (node, "went down"),
         Nemesis::Stop { node, .. } | Nemesis::Busy { node } => (node, "stopped responding"),
-        Nemesis::Links { node, .. } => (node, "had a slow or lossy network"),
+        Nemesis::Links { node, lost_percent: 1.., .. } => (node, "was losing packets"),
+        Nemesis::Links { node, .. } => (node, "had a slow network"),
         Nemesis::Disk { node, full: true, .. } => (node, "had a full disk"),
         Nemesis::Disk { node, .. } => (node, "had a slow disk"),
         _ => return "the network was partitioned".to_owned(),

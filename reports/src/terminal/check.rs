@@ -1,7 +1,7 @@
 //! The output of `fencepost check`: verdicts and counterexamples.
 
 mod native;
-mod recorded;
+pub(crate) mod recorded;
 
 use std::fmt::Write;
 

@@ -63,7 +63,8 @@ fn results(review: &Review) -> Block {
 /// Lays out one design. The optional paragraphs give way, from the last, until it fits, and then the blank lines around
 /// the table.
 fn screen(summary: &Summary<'_>, review: &Review, width: usize) -> Vec<Block> {
-    let optional = [findings::insufficient(review), findings::alternatives(review)];
+    let [events, mistakes] = caveats::everyday(review);
+    let optional = [findings::insufficient(review), findings::alternatives(review), mistakes, events];
     let command = Block::Commands(findings::commands(review, summary.program).into_iter().take(1).collect());
     let parts = |count: usize| {
         let terms = Block::Terms([&optional[..count], &caveats::essential(review)].concat());

@@ -184,9 +184,9 @@ fn narratives_agree_with_the_observed_leaders() {
     };
     let lost = text("lost-quorum", "etcd", 0);
     assert!(lost.contains("now leads, and does not know") && !lost.contains("is replaced by"), "{lost}");
-    // The lock was granted between the power loss and the longest wait.
+    // The longest wait is the clients' retry interval, which is as long without the power loss.
     let slow = text("failover", "kubernetes", 0);
-    assert!(slow.contains("may be their retry interval") && !slow.contains("lock because"), "{slow}");
+    assert!(slow.contains("No fault is needed") && !slow.contains("lock because"), "{slow}");
 }
 
 #[test]

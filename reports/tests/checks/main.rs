@@ -6,6 +6,7 @@ mod advice;
 mod answer;
 mod audit;
 mod cluster;
+mod decoys;
 mod lessons;
 mod picture;
 mod story;

@@ -12,14 +12,15 @@ use fencepost_checker::Finding;
 use fencepost_checker::finding::{Blame, FindingKind};
 use fencepost_checker::history::{FenceMode, TokenOrigin};
 use fencepost_models::catalogue;
-use fencepost_models::internal::Note;
 use fencepost_models::internal::advice::Hazard;
+use fencepost_models::internal::{FLUSH, Note};
 use fencepost_models::resources::fence;
 use fencepost_models::workload::Harm;
 
 use crate::advice::safeguards::no_mistake;
 use crate::file::change::Change;
 use crate::syntax::distinct::distinct;
+use crate::verdict::attribution::{Attribution, NeededSetting};
 use crate::verdict::trial::{Goal, Outcome};
 use crate::verdict::{Case, Stall, sound_fences};
 
@@ -44,6 +45,8 @@ pub struct Remedy {
     pub outages_ns: Vec<u64>,
     /// The outage that was diagnosed, or `None` if the subject is a finding or a livelock.
     pub stall: Option<Stall>,
+    /// The settings that the failure needs.
+    pub(crate) settings: Vec<NeededSetting>,
 }
 
 /// Returns the property that a fix for `finding` must restore, or a fix for a stall if there is no finding.
@@ -66,10 +69,14 @@ impl Remedy {
     /// Diagnoses `finding`, or the stall if there is none, and runs the seed again with each candidate. Returns
     /// `None` if nothing went wrong or the cause is unknown.
     pub fn of(case: &Case<'_>, finding: Option<&Finding>) -> Option<Remedy> {
-        let (diagnosis, stall) = match finding {
-            Some(finding) => (diagnose(case, finding)?, None),
-            None => stall::diagnose(case)?,
-        };
+        let attribution = case.attribution.is_none().then(|| Attribution::of(case, finding)).flatten();
+        let case = &Case { attribution: case.attribution.or(attribution.as_ref()), ..*case };
+        let reblamed = finding.zip(case.attribution).and_then(|(finding, it)| it.reblamed(finding));
+        let finding = reblamed.as_ref().or(finding);
+        let (diagnosis, stall) = untested(case, finding)?;
+        let is_set = |name| diagnosis.candidates.iter().flat_map(Change::parts).any(|it| it.sets() == name);
+        let resets = Vec::from_iter(resets(case).into_iter().filter(|it| !is_set(it.sets())));
+        let diagnosis = diagnosis.with(resets);
         // An application's mistake is the cause if the same seed is sound without it.
         let mistake = case.mistake().map(|it| Diagnosis::new(Cause::Mistake(it)).with([no_mistake()]));
         let corrected = mistake.map(|it| Remedy::tested(case, it, goal(finding), stall.clone()));
@@ -99,7 +106,8 @@ impl Remedy {
         fixes.sort_by_key(|(change, ns)| (stall.as_ref().map(|_| ns / 1_000_000_000), change.size()));
         let (fixes, outages_ns): (Vec<_>, _) = fixes.into_iter().unzip();
         let cause = stall::refined(case, cause, stall.as_ref(), &fixes);
-        Remedy { cause, goal, candidates, fixes, failures, outages_ns, stall }
+        let settings = case.attribution.map(|it| it.settings.clone()).unwrap_or_default();
+        Remedy { cause, goal, candidates, fixes, failures, outages_ns, stall, settings }
     }
 }
 
@@ -110,10 +118,42 @@ fn is_padded((fix, outage_ns): &(Change, u64), (smaller, smaller_ns): &(Change, 
         && *outage_ns >= smaller_ns / 10 * 9
 }
 
+/// Diagnoses `finding`, or the stall if there is none, without testing a change.
+pub(crate) fn untested(case: &Case<'_>, finding: Option<&Finding>) -> Option<(Diagnosis, Option<Stall>)> {
+    match finding {
+        Some(finding) => Some((diagnose(case, finding)?, None)),
+        None => stall::diagnose(case),
+    }
+}
+
+/// Proposes the changes with which a lock outlasts the run's jobs, if it does not already.
+pub(crate) fn for_long_job(case: &Case<'_>) -> Vec<Change> {
+    match case.is_lease(None) {
+        true if client::renews(case) || client::outlasts_lease(case) != Some(true) => Vec::new(),
+        true => client::outlast_the_work(case).candidates,
+        false => client::keep_session(case).candidates,
+    }
+}
+
+/// Proposes the default of each setting that the failure needs, if the team can choose it freely.
+pub(crate) fn resets(case: &Case<'_>) -> Vec<Change> {
+    let reset = |NeededSetting { given, default }: &NeededSetting| {
+        let known = given.known().filter(|it| it.family.is_some() || it.name == "retry")?;
+        // An instruction has to say which way a switch goes.
+        let value = match (&**default, &*given.written) {
+            ("default", "on") => "off",
+            ("default", "off") => "on",
+            (default, _) => default,
+        };
+        Some(Change::Set(known.name, value.to_owned()))
+    };
+    case.attribution.iter().flat_map(|it| &it.settings).filter_map(reset).collect()
+}
+
 /// A cause and its untested candidates.
-struct Diagnosis {
-    cause: Cause,
-    candidates: Vec<Change>,
+pub(crate) struct Diagnosis {
+    pub cause: Cause,
+    pub candidates: Vec<Change>,
 }
 
 impl Diagnosis {
@@ -138,6 +178,9 @@ fn diagnose(case: &Case<'_>, finding: &Finding) -> Option<Diagnosis> {
         Blame::Holder => client::holder(case, finding),
         Blame::ClientBug { of, bug } => client::bug(case, finding, of, bug),
         Blame::Service(fault) => service::service(case, finding, fault),
+        Blame::Token(_) if is_flushed(case, finding) => {
+            Diagnosis::new(Cause::Flushed).with(fences(case, finding, &[FenceMode::Cas]))
+        }
         Blame::Token(_) if has_evicted_counter(case, finding) => Diagnosis::new(Cause::EvictedCounter)
             .with(case.against(Hazard::EvictedCounter))
             .with(fences(case, finding, &[FenceMode::Cas])),
@@ -149,6 +192,11 @@ fn diagnose(case: &Case<'_>, finding: &Finding) -> Option<Diagnosis> {
     let Some(defect) = defect.filter(|it| it.explains(finding.blame)) else { return Some(diagnosis) };
     let setting = defect.setting.map(|(name, value)| Change::Set(name, value.to_owned()));
     Some(Diagnosis::new(Cause::Known(defect)).with(corrected(case)).with(setting).with(diagnosis.candidates))
+}
+
+fn is_flushed(case: &Case<'_>, finding: &Finding) -> bool {
+    case.run.is_some_and(|run| FLUSH.is_in(&run.config.faults))
+        && case.notes().has(Note::Flush, ..=finding.time_ns)
 }
 
 fn has_evicted_counter(case: &Case<'_>, finding: &Finding) -> bool {

@@ -3,7 +3,7 @@
 //! depend on the machine or the number of threads.
 
 mod assessment;
-mod design;
+pub(crate) mod design;
 pub(crate) mod diagnosis;
 mod document;
 mod failover;
@@ -21,6 +21,7 @@ mod tests;
 use thiserror::Error;
 
 use crate::batch::hunt::HuntError;
+use crate::batch::incident::Events;
 use crate::execution::exit::Exit;
 use crate::execution::runner::{Options, RunError};
 use crate::experiment::ExperimentError;
@@ -50,6 +51,10 @@ pub struct Review {
     pub rejected: Vec<Candidate>,
     /// The other approaches that passed, such as a row lock. They are tested only if the design needs a fix.
     pub alternatives: Vec<Candidate>,
+    /// The effects of everyday events on the [best](Review::best) design.
+    pub(crate) events: Events,
+    /// Whether the searches were stopped, so that only the failures found so far are known.
+    pub(crate) is_interrupted: bool,
 }
 
 /// An error that ends a review.
@@ -98,13 +103,44 @@ impl Review {
         options: &Options,
         progress: &dyn Fn(&Design),
     ) -> Result<Review, ReviewError> {
+        let review = Review::until_stopped(design, advisor, options, progress)?;
+        if review.is_interrupted { Err(ReviewError::Interrupted) } else { Ok(review) }
+    }
+
+    /// Reviews a design like [`Review::run`], but an interruption after the scripted tests keeps what is known.
+    pub(crate) fn until_stopped(
+        design: &Design,
+        advisor: Advisor,
+        options: &Options,
+        progress: &dyn Fn(&Design),
+    ) -> Result<Review, ReviewError> {
         progress(design);
-        let original = Assessment::run(design, options)?;
-        let mut review = Review { original, fix: None, rejected: Vec::new(), alternatives: Vec::new() };
-        if review.original.needs_fix() {
-            review.search(advisor, options, progress)?;
+        let original = Assessment::of_headlines(design, true, options)?;
+        let (rejected, alternatives, events) = Default::default();
+        let mut review =
+            Review { original, fix: None, rejected, alternatives, events, is_interrupted: false };
+        match review.complete(advisor, options, progress) {
+            Err(ReviewError::Interrupted) => Ok(Review { is_interrupted: true, ..review }),
+            result => result.map(|()| review),
         }
-        Ok(review)
+    }
+
+    fn complete(
+        &mut self,
+        advisor: Advisor,
+        options: &Options,
+        progress: &dyn Fn(&Design),
+    ) -> Result<(), ReviewError> {
+        self.original.search_stalls(options)?;
+        self.original.run_hunt(options)?;
+        self.original.challenge(None, options)?;
+        if self.original.needs_fix() {
+            self.search(advisor, options, progress)?;
+        }
+        if !self.best().evidence().is_broken_at_rest() {
+            self.events = Events::of(&self.best().design, options)?;
+        }
+        Ok(())
     }
 
     /// Returns the results with the fix if there is one, and otherwise those of the original design.

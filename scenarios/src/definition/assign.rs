@@ -24,6 +24,14 @@ impl Scenario {
         changed
     }
 
+    /// Returns a copy for experiments in which a predefined parameter has its default. Its text and faults are unchanged.
+    pub(crate) fn with_default(&self, name: &str) -> Scenario {
+        let mut changed = Scenario { library_parameters: OnceLock::new(), ..self.clone() };
+        changed.parameters.reset(name);
+        changed.setups.iter_mut().for_each(|setup| setup.parameters.reset(name));
+        changed
+    }
+
     /// Iterates over the names of the overridden parameters.
     pub(crate) fn overridden(&self) -> impl Iterator<Item = &String> {
         self.overrides.iter().map(|it| &it.name)

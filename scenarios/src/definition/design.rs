@@ -8,6 +8,9 @@ use crate::definition::parameters::{Origin, Parameter, Parameters};
 use crate::definition::scenario::{Row, Scenario};
 use crate::definition::storage::Storage;
 
+/// The longest lease for which waiters send every poll.
+const POLLED_LEASE_MAX_NS: i64 = 60_000_000_000;
+
 /// A lock as a team uses it. Parameters that are not set have the defaults of the lock or library.
 #[derive(Clone, Debug)]
 pub struct Design {
@@ -122,6 +125,13 @@ impl Design {
         overrides(&self.scenario).map(|it| self.parameters().flag(&it.name)).collect()
     }
 
+    /// Returns the settings of the design's runs: the team's, and one that keeps a long lease from slowing them.
+    pub(crate) fn run_settings(&self) -> Vec<String> {
+        let is_long = has_lease(self.row.lock) && self.parameters().lease().high > POLLED_LEASE_MAX_NS;
+        let skip = (is_long && !self.sets("idling")).then(|| "idling=skip".to_owned());
+        self.settings().into_iter().chain(skip).collect()
+    }
+
     /// Returns `true` if the safety of the data rests on tokens that increase.
     pub fn relies_on_tokens(&self) -> bool {
         self.row.fence.promise().has_bar() && self.row.lock.data != DataPlacement::WithLock
@@ -150,6 +160,13 @@ pub(crate) fn overrides(scenario: &Scenario) -> impl Iterator<Item = &Parameter>
 /// Returns the storage system on which a lock runs, if it is one.
 pub(crate) fn server_of(lock: &LockInfo) -> Option<Storage> {
     Storage::ALL.iter().copied().find(|it| lock.profile().storage == Some(it.name()))
+}
+
+/// Returns a lock of the same kind that protects data in another system.
+pub(crate) fn with_external_data(lock: &LockInfo) -> Option<&'static LockInfo> {
+    catalogue::built_in_locks()
+        .filter(|it| it.family == lock.family && it.data == DataPlacement::Elsewhere)
+        .find(|it| it.profile().lifetime == lock.profile().lifetime)
 }
 
 /// Returns why a setting has no effect on a lock, or `None` if it applies.

@@ -27,6 +27,17 @@ pub struct Parameter {
 }
 
 impl Parameter {
+    fn default_of(known: &KnownParameter) -> Parameter {
+        let span = crate::syntax::quantity::parse(known.kind, known.default);
+        Parameter {
+            name: known.name.to_owned(),
+            kind: known.kind,
+            written: known.default.to_owned(),
+            span: span.expect("a default is a value of its kind"),
+            origin: Origin::Default,
+        }
+    }
+
     /// Returns the definition of a predefined parameter, or `None` for a custom one.
     pub fn known(&self) -> Option<&'static KnownParameter> {
         known(&self.name)
@@ -104,15 +115,7 @@ impl Parameters {
                 continue;
             }
             let applies = known.family.is_none() || locks.iter().any(|lock| known.is_set_by(lock.family));
-            let span = crate::syntax::quantity::parse(known.kind, known.default);
-            let parameter = Parameter {
-                name: known.name.to_owned(),
-                kind: known.kind,
-                written: known.default.to_owned(),
-                span: span.expect("a default is a value of its kind"),
-                origin: Origin::Default,
-            };
-            if applies { &mut entries } else { &mut unlisted }.push(parameter);
+            if applies { &mut entries } else { &mut unlisted }.push(Parameter::default_of(known));
         }
         Parameters { entries, unlisted }
     }
@@ -165,6 +168,13 @@ impl Parameters {
         self.entries.retain(|it| it.name != parameter.name);
         self.unlisted.retain(|it| it.name != parameter.name);
         self.entries.insert(position, Parameter { origin: Origin::Override, ..parameter.clone() });
+    }
+
+    /// Gives a predefined parameter its general default.
+    pub(crate) fn reset(&mut self, name: &str) {
+        if let Some((entry, known)) = self.entries.iter_mut().find(|it| it.name == name).zip(known(name)) {
+            *entry = Parameter::default_of(known);
+        }
     }
 
     /// Returns `true` if all values are equal, ignoring notation and order.

@@ -4,7 +4,6 @@
 use std::sync::atomic::AtomicBool;
 use std::time::Duration;
 
-use fencepost_checker::Digest;
 use fencepost_checker::history::{Event, F, FenceMode, Op};
 use fencepost_models::base::aims::NodeInfo;
 use fencepost_models::base::setting::{Setting, SettingKind};
@@ -36,6 +35,7 @@ pub(crate) const GRACE: Duration = Duration::from_secs(20 * 60);
 /// The ticks that a schedule has beyond the wait of a client that keeps asking.
 const SPARE_TICKS: u32 = 5;
 
+#[derive(Clone)]
 pub(crate) struct Probe {
     scenario: Scenario,
     row: Row,
@@ -202,17 +202,11 @@ impl Probe {
     }
 
     pub fn run(&self, config: &RunConfig) -> Result<(SeedResult, RunOutput)> {
-        let output = runner::simulate(config, self.stop);
-        let result = runner::judge_until(config, &output, Digest::of(&[]), self.stop)
-            .map_err(|contradiction| {
-                ExperimentError::Run(RunError::Contradiction {
-                    row: Row { workload: config.workload, ..self.row },
-                    seed: config.seed,
-                    contradiction,
-                })
-            })?
-            .ok_or(ExperimentError::Interrupted)?;
-        Ok((result, output))
+        let contradicts = |contradiction| {
+            let row = Row { lock: config.lock, fence: config.fence, workload: config.workload };
+            ExperimentError::Run(RunError::Contradiction { row, seed: config.seed, contradiction })
+        };
+        runner::observe(config, self.stop).map_err(contradicts)?.ok_or(ExperimentError::Interrupted)
     }
 }
 

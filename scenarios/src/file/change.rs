@@ -61,6 +61,11 @@ impl Change {
         }
     }
 
+    /// Returns the name of the parameter, if this is the change of one.
+    pub(crate) fn sets(&self) -> Option<&'static str> {
+        if let Change::Set(name, _) = self { Some(name) } else { None }
+    }
+
     /// Returns the single changes of which this one consists.
     pub fn parts(&self) -> &[Change] {
         match self {

@@ -8,6 +8,8 @@ use fencepost_models::catalogue;
 use super::lock_names;
 use super::nearest::{closest, folded, nearest};
 
+const NEAREST: &str = " as the nearest model, or test your own code with `fencepost audit --job`";
+
 /// Products by their names, each with the locks that model it and a caveat.
 const PRODUCTS: &[(&str, &[&str], &str)] = &[
     ("valkey", &["redis", "redis-sentinel"], ""),
@@ -30,6 +32,18 @@ const PRODUCTS: &[(&str, &[&str], &str)] = &[
     ("dynamo ddb", &["dynamodb"], ""),
     ("k8s", &["kubernetes"], ""),
     ("zk", &["zookeeper"], ""),
+    // Libraries that are not modelled.
+    ("controller-runtime kubebuilder operator-sdk", &["client-go"], ", on which it is built"),
+    ("fabric8 kube-rs kubernetes-client", &["kubernetes"], NEAREST),
+    ("celery-once celery-singleton redbeat django-redis", &["redis-py"], ", whose lock it resembles"),
+    ("sidekiq-unique-jobs sidekiq bull bullmq gocron", &["redis-naive", "redis-no-ttl"], NEAREST),
+    ("quartz db-scheduler jobrunr oban", &["postgres-lease"], NEAREST),
+    ("liquibase", &["postgres-flag"], NEAREST),
+    (
+        "flyway hangfire with-advisory-lock good-job",
+        &["postgres-advisory-elsewhere", "mysql-get-lock-elsewhere"],
+        NEAREST,
+    ),
 ];
 
 /// Systems that are not modelled. Any distant name gets the same reply, but these may resemble a lock (`mssql`) or be part
@@ -129,7 +143,9 @@ fn product_names() -> impl Iterator<Item = &'static str> {
 /// Names the locks that model a product. Returns `None` for any other name, or if a custom lock has hidden them.
 fn product(name: &str, flag: &str) -> Option<String> {
     let (_, locks, caveat) = PRODUCTS.iter().find(|(names, ..)| names.split(' ').any(|it| it == name))?;
-    let is_offered = |lock: &&str| catalogue::built_in_locks().any(|it| it.name == *lock);
+    let is_offered = |lock: &&str| {
+        catalogue::built_in_locks().any(|it| it.name == *lock) || catalogue::library(lock).is_some()
+    };
     locks.iter().all(is_offered).then(|| format!("use {}{caveat}", either(flag, locks)))
 }
 

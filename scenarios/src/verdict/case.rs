@@ -19,6 +19,7 @@ use crate::definition::scenario::Row;
 use crate::execution::liveness::allowance::startup;
 use crate::execution::nodes;
 use crate::execution::row::{Liveness, Recovery, Verdict};
+use crate::verdict::attribution::Attribution;
 use crate::verdict::safeguards::Safeguards;
 use crate::verdict::trial::Baseline;
 
@@ -40,6 +41,8 @@ pub struct Case<'a> {
     pub availability: Availability,
     /// The liveness of `run`.
     pub liveness: Option<Liveness>,
+    /// The causes of the failure that is being explained, if experiments have found them.
+    pub(crate) attribution: Option<&'a Attribution>,
 }
 
 impl<'a> Case<'a> {
@@ -54,7 +57,16 @@ impl<'a> Case<'a> {
         analysis: &'a Analysis,
     ) -> Self {
         let availability = Availability::of(header, entries, 0);
-        Case { workload, header, entries, analysis, run: None, availability, liveness: None }
+        Case {
+            workload,
+            header,
+            entries,
+            analysis,
+            run: None,
+            availability,
+            liveness: None,
+            attribution: None,
+        }
     }
 
     /// Creates the case of a simulated run.
@@ -62,7 +74,8 @@ impl<'a> Case<'a> {
         let (analysis, RunOutput { workload, header, entries, .. }) = (&run.result.analysis, output);
         let liveness = Liveness::of(run.config, output, analysis);
         let availability = liveness.availability;
-        Case { workload, header, entries, analysis, run: Some(run), availability, liveness: Some(liveness) }
+        let (run, liveness) = (Some(run), Some(liveness));
+        Case { workload, header, entries, analysis, run, availability, liveness, attribution: None }
     }
 
     /// Returns the finding with this 1-based number, or else the most severe one, together with its number.
@@ -169,6 +182,19 @@ impl<'a> Case<'a> {
             Event::Nemesis(fault) => Some(fault),
             _ => None,
         })
+    }
+
+    /// Returns those of the [`faults_until`](Self::faults_until) `time_ns` that no experiment has shown to be harmless.
+    pub(crate) fn suspects_until(&self, time_ns: u64) -> impl Iterator<Item = &'a Nemesis> + use<'a> {
+        let case = *self;
+        self.until(time_ns).iter().rev().filter_map(move |entry| match &entry.event {
+            Event::Nemesis(fault) if !case.is_cleared(entry) => Some(fault),
+            _ => None,
+        })
+    }
+
+    pub(crate) fn is_cleared(&self, entry: &Entry) -> bool {
+        self.attribution.is_some_and(|it| it.clears(entry))
     }
 
     /// Returns `true` if the lock's slot has started to move between servers by `time_ns`.

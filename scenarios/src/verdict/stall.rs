@@ -27,6 +27,7 @@ pub struct Stall {
     /// The grant that held the lock, or `None` if the lock was free for most of the outage.
     pub blocker: Option<Blocker>,
     /// The latest fault of a server or of the network that was active when the outage began, or else the first during it.
+    /// A diagnosis leaves out those without which the outage is as long.
     pub disruption: Option<Nemesis>,
     /// The time of the acquire that ended the outage, in nanoseconds, with its client and grant.
     pub successor: Option<(u64, WorkerId, Hold)>,
@@ -128,7 +129,7 @@ impl Stall {
             Nemesis::Cut { from, to } => {
                 [from, to].into_iter().all(|it| !is_blocker(it) && !case.is_resource(it))
             }
-            _ => subject(fault).is_some_and(|node| case.is_server(node)),
+            _ => disabled_node(fault).is_some_and(|node| case.is_server(node)),
         };
         let until = |to_ns| active_faults(case, outage.from_ns, to_ns).into_iter().filter(is_disruption);
         let disruption = until(outage.from_ns).next_back().or_else(|| until(outage.to_ns).next());
@@ -185,7 +186,7 @@ fn lapse(case: &Case<'_>, grant: &GrantFate, node: Option<NodeId>, outage: Outag
                 let is_to_service = case.is_server(from) || case.is_server(to);
                 ([from, to].contains(&node?) && is_to_service).then_some(Lapse::CutOff)
             }
-            _ if subject(fault) != node => None,
+            _ if disabled_node(fault) != node => None,
             Nemesis::Kill { .. } => Some(Lapse::Killed),
             Nemesis::PowerOff { .. } => Some(Lapse::PoweredOff),
             Nemesis::Exit { .. } => Some(Lapse::Exited),
@@ -305,7 +306,7 @@ fn node_of(case: &Case<'_>, worker: WorkerId) -> Option<NodeId> {
 }
 
 /// Returns the node that a fault disables, or `None` if the event is not the start of such a fault.
-fn subject(fault: &Nemesis) -> Option<NodeId> {
+pub fn disabled_node(fault: &Nemesis) -> Option<NodeId> {
     use Nemesis::{Busy, Disk, Exit, Kill, Links, PowerOff, Stop};
     match *fault {
         Stop { node, .. } | Busy { node } | Exit { node } | Kill { node } | PowerOff { node } => Some(node),
@@ -315,7 +316,7 @@ fn subject(fault: &Nemesis) -> Option<NodeId> {
     }
 }
 
-/// Returns the starts of the faults that were active at some time from `from_ns` to `to_ns`, in order.
+/// Returns the starts of the faults that were active at some time from `from_ns` to `to_ns`, in order, without the harmless ones.
 fn active_faults<'a>(case: &Case<'a>, from_ns: u64, to_ns: u64) -> Vec<&'a Nemesis> {
     use Nemesis::{Busy, Cut, Disk, Exit, Heal, Kill, Links, PowerOff, Restart, Resume, Stop, Yield};
     let ends = |end: &Nemesis, start: &Nemesis| match (end, start) {
@@ -329,16 +330,21 @@ fn active_faults<'a>(case: &Case<'a>, from_ns: u64, to_ns: u64) -> Vec<&'a Nemes
         }
         _ => false,
     };
+    // The end of a harmless fault can also be that of another, and a client's death ends its belief in any case.
+    let is_decisive = |fault: &Nemesis| match *fault {
+        Exit { node } | Kill { node } | PowerOff { node } => !case.is_server(node),
+        _ => matches!(fault, Heal { .. } | Resume { .. } | Yield { .. } | Restart { .. }),
+    };
     let mut active: Vec<&Nemesis> = Vec::new();
     for entry in case.entries.iter().take_while(|it| it.time_ns <= to_ns) {
         let Event::Nemesis(fault) = &entry.event else { continue };
-        if case.has_no_effect(fault) {
+        if case.has_no_effect(fault) || case.is_cleared(entry) && !is_decisive(fault) {
             continue;
         }
         if entry.time_ns < from_ns {
             active.retain(|start| !ends(fault, start));
         }
-        active.extend(Some(fault).filter(|it| subject(it).is_some() || matches!(it, Cut { .. })));
+        active.extend(Some(fault).filter(|it| disabled_node(it).is_some() || matches!(it, Cut { .. })));
     }
     active
 }

@@ -45,10 +45,17 @@ enum Undo {
 impl Core {
     pub(super) fn fault(self: &Rc<Self>, event: event::Fault) {
         match event {
-            event::Fault::Begin(index) => self.begin_fault(index),
-            event::Fault::Tick(index) => self.tick_fault(index),
-            event::Fault::End(index) => self.end_fault(index),
+            event::Fault::Begin(index) => self.acting_for(index, || self.begin_fault(index)),
+            event::Fault::Tick(index) => self.acting_for(index, || self.tick_fault(index)),
+            event::Fault::End(index) => self.acting_for(index, || self.end_fault(index)),
         }
+    }
+
+    /// Attributes the notices that `act` sends to one fault of the schedule.
+    pub(super) fn acting_for(&self, index: u32, act: impl FnOnce()) {
+        let outer = self.acting_fault.replace(Some(index));
+        act();
+        self.acting_fault.set(outer);
     }
 
     fn begin_fault(self: &Rc<Self>, index: u32) {

@@ -89,8 +89,8 @@ impl Core {
     fn hold(&self, (from, to): (NodeId, NodeId), info: MessageInfo) -> MessageInfo {
         let operation = info.operation;
         let held = self.nemesis(|nemesis, _| nemesis.take_hold(from, to, operation));
-        if held.is_some() {
-            self.notify(FaultEvent::HoldMessage { from, to, operation });
+        if let Some(held) = held {
+            self.acting_for(held.fault, || self.notify(FaultEvent::HoldMessage { from, to, operation }));
         }
         MessageInfo { held: held.map(|held| (held.fault, held.lasts_ns.unwrap_or(NEVER))), ..info }
     }

@@ -130,7 +130,7 @@ fn clients_that_stay_with_a_demoted_primary_do_not_pass() {
 #[test]
 fn a_longer_call_does_not_help_a_standby_that_waits_indefinitely() {
     let flags = "--library dynamodb-lock-client --workload leader --fence idempotency --max-outage 39s";
-    assert_says(&format!("{flags} --set dynamodb_additional_wait=5min"), "Fix: Set the lease", "PASSES");
+    assert_says(&format!("{flags} --set dynamodb_additional_wait=5min"), "Fix: Set leaseDuration", "PASSES");
 }
 
 #[test]

@@ -11,7 +11,7 @@ use std::time::Duration;
 
 use fencepost_checker::history::CheckDepth;
 
-use super::{Library, Refusal};
+use super::{Library, OwnName, Refusal, names};
 use crate::base::policy::{FailedRenewal, Multiplexing, OwnerScope, UnansweredAcquire, Variation};
 use crate::catalogue::built_in;
 use crate::client::lock::LockInfo;
@@ -50,13 +50,16 @@ fn on(base: &str, (source, version): Source) -> Library {
         measured: None,
         profile,
         refusal: |_| None,
+        own_names: &[],
+        is_scheduler: false,
     }
 }
 
 /// Returns ShedLock on one of its providers. `KeepAliveLockProvider` does the renewing.
 fn on_shedlock(base: &str) -> Library {
     const SHORTEST_RENEWED_S: u64 = 30;
-    on(base, SHEDLOCK)
+    Library { is_scheduler: true, ..on(base, SHEDLOCK) }
+        .calls_settings(names::SHEDLOCK)
         // `lockAtMostFor` has no default. The usual one of the models would rule out renewal.
         .lease_s(SHORTEST_RENEWED_S)
         .may_renew_after(1, 2)
@@ -73,6 +76,10 @@ fn on_shedlock(base: &str) -> Library {
 impl Library {
     fn named(self, name: &'static str, summary: &'static str) -> Self {
         Library { lock: LockInfo { name, summary, ..self.lock }, ..self }
+    }
+
+    fn calls_settings(self, own_names: &'static [OwnName]) -> Self {
+        Library { own_names, ..self }
     }
 
     fn renews(mut self) -> Self {

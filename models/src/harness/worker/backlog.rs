@@ -1,6 +1,6 @@
 //! The queue of jobs that all workers share in the batch and leader workloads.
 
-use std::cell::RefCell;
+use std::cell::{Cell, RefCell};
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::rc::Rc;
 
@@ -18,6 +18,8 @@ pub(crate) struct Backlog {
     started: RefCell<BTreeMap<WorkerId, JobId>>,
     /// The jobs that a worker must not repeat, because its write is indeterminate. Other workers cannot know that.
     abandoned: RefCell<BTreeSet<(WorkerId, JobId)>>,
+    /// Whether a worker has made the mistake that occurs once in a run.
+    pub(super) has_erred: Cell<bool>,
 }
 
 impl Backlog {

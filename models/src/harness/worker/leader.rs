@@ -24,8 +24,14 @@ impl Worker {
         self.recover_backlog();
         while let Some(job) = self.backlog.first(self.scribe.worker()) {
             self.wait_to_retry().await;
-            let Ok(held) = self.session.acquire(job).await else { continue };
+            let Ok(held) = self.session.acquire(job).await else {
+                self.stop_competing().await;
+                continue;
+            };
             let outcome = self.lead(&held).await;
+            if held.is_over() {
+                self.stop_competing().await;
+            }
             self.leave(&held, outcome).await;
         }
     }

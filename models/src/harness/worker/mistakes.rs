@@ -9,10 +9,12 @@ use fencepost_checker::history::JobId;
 
 use super::Worker;
 use crate::client::lock::NotGranted;
+use crate::client::profile::Lifetime;
 use crate::client::session::Held;
 use crate::harness::erased::{AnyAccess, AnyLock};
 use crate::harness::mistake::Mistake;
 use crate::resources::access::OwnConnection;
+use crate::workload::Pace;
 
 /// The time in which a framework flushes its statements after the method has returned. It is an assumption.
 const FLUSH: RangeInclusive<Duration> = Duration::from_millis(1)..=Duration::from_millis(20);
@@ -46,10 +48,38 @@ impl Worker {
 
     /// Releases the lock before the write takes effect, if that is the application's mistake.
     pub(super) async fn release_before_commit(&self, held: &Held<AnyLock>) {
-        if self.mistake == Some(Mistake::ReleaseBeforeCommit) {
+        // A minimum hold outlasts the commit.
+        let is_kept = self.config.workload.pace == Pace::AtEachTick && !self.config.lock_at_least.is_zero();
+        if self.mistake.is_some_and(Mistake::commits_late) && !is_kept {
             // The outcome is already in the history.
             _ = held.release().await;
             self.node.sleep(self.node.draw_duration(FLUSH)).await;
+        }
+    }
+
+    /// Returns `true` if this is the application's mistake, and no client has made it yet.
+    pub(super) fn errs_once(&self, mistake: Mistake) -> bool {
+        self.mistake == Some(mistake) && !self.backlog.has_erred.replace(true)
+    }
+
+    pub(super) fn skips_release(&self, held: &Held<AnyLock>) -> bool {
+        !held.is_over() && self.errs_once(Mistake::SkipRelease)
+    }
+
+    /// Leaves the job without a release. The library renews the grant, or keeps its session, as if the job went on.
+    pub(super) async fn skip_release(&self, held: &Held<AnyLock>) {
+        held.release_in_vain("an error path skipped the release");
+        // Boxed, because its state would enlarge the future of every worker.
+        Box::pin(held.renew_unused_while(|| true)).await;
+        if matches!(self.config.profile().lifetime, Lifetime::Connection | Lifetime::Transaction) {
+            pending().await
+        }
+    }
+
+    /// Never returns if the application does not recover from a failed acquire or a lost lock.
+    pub(super) async fn stop_competing(&self) {
+        if self.mistake == Some(Mistake::StopCompeting) {
+            pending().await
         }
     }
 

@@ -36,12 +36,19 @@ impl Worker {
             Some(acquired) => acquired.map(Some),
             None => self.session.try_acquire(tick).await,
         };
-        let Ok(Some(held)) = acquired else { return };
+        let held = match acquired {
+            Ok(Some(held)) => held,
+            Ok(None) => return,
+            Err(_) => return self.stop_competing().await,
+        };
         let kept_until_ns = self.node.monotonic_ns() + self.config.lock_at_least.as_nanos() as u64;
         let outcome = self.perform(&held, tick, None).await;
         let left_ns = kept_until_ns.saturating_sub(self.node.monotonic_ns());
         if left_ns == 0 || held.is_over() || !held.is_granted() || outcome == Err(JobError::Unknown) {
             return self.leave(&held, outcome).await;
+        }
+        if self.skips_release(&held) {
+            return self.skip_release(&held).await;
         }
         self.to_release.set(None);
         // The outcome is already in the history.

@@ -32,8 +32,9 @@ pub(crate) trait LockState: Machine {
         None
     }
 
-    /// Returns the operation behind `command`, if applying it renews the tenure on its started lease.
-    fn renewed_by(_command: &Self::Command, _output: &Self::Output) -> Option<By> {
+    /// Returns the grant that `command` renews on its started lease, and the operation behind it. That may be another
+    /// client's, if the two share an identity.
+    fn renewed_by(_command: &Self::Command, _output: &Self::Output) -> Option<(Hold, By)> {
         None
     }
 
@@ -160,7 +161,7 @@ impl Registry {
             );
         }
         if let Some((command, output)) = applied.done
-            && let Some(by @ By { hold: Some(hold), .. }) = M::renewed_by(command, output)
+            && let Some((hold, by)) = M::renewed_by(command, output)
             && let Some((lease, ttl)) = M::started_lease(command)
         {
             self.tenures().record_renewal(lease, hold, ttl.as_nanos() as u64, by);

@@ -31,6 +31,7 @@ use super::api::{Request, Response};
 use super::names::lease_name;
 use super::objects::{Lease, Spec, Text, Update};
 use super::{SERVICE, UNBOUNDED};
+use crate::base::policy::OwnerScope;
 use crate::base::rpc::{NoReply, Traced};
 use crate::client::endpoints::Endpoints;
 use crate::client::lock::{Grant, Lock, NotGranted, Renewed, RequestContext};
@@ -51,6 +52,8 @@ pub struct LeaseLock {
     margin: Duration,
     renew_deadline: Option<Duration>,
     give_up_after: Duration,
+    /// Whether all candidates have one `Identity`, so that `IsLeader` is true of any holder.
+    shares_identity: bool,
     observed: Rc<Observed>,
     /// The views of other Lease objects. They outlive an attempt, or the client would never see one expire.
     observed_others: Rc<RefCell<BTreeMap<LockId, Rc<Observed>>>>,
@@ -86,6 +89,7 @@ impl LeaseLock {
             margin: config.lease.saturating_sub(retry_period + renew_deadline),
             renew_deadline: is_bounded.then_some(renew_deadline),
             give_up_after: config.give_up_after,
+            shares_identity: config.request_policy().owner == OwnerScope::Shared,
             observed: Rc::default(),
             observed_others: Rc::default(),
         }
@@ -98,7 +102,9 @@ impl LeaseLock {
             if self.observed.indeterminate.borrow().contains(&holder) {
                 // `IsLeader`: an earlier write succeeded, but its response was lost.
                 context.hold = holder;
-            } else if self.node.monotonic_ns() < self.observed.time_ns.get() + duration.as_nanos() as u64 {
+            } else if !self.shares_identity
+                && self.node.monotonic_ns() < self.observed.time_ns.get() + duration.as_nanos() as u64
+            {
                 return Ok(None);
             }
         }
@@ -122,7 +128,11 @@ impl LeaseLock {
         duration: Duration,
     ) -> Result<Option<Written>, NoReply> {
         let header = context.header();
-        while let Some(lease) = self.get(&header).await?.filter(|lease| lease.spec.holder == header.hold) {
+        let is_own =
+            |it: &Lease| it.spec.holder == header.hold || self.shares_identity && it.spec.holder.is_some();
+        while let Some(lease) = self.get(&header).await?.filter(is_own) {
+            // A renewal writes the identity that it found, even if that stands for another candidate's grant.
+            let holder = holder.and(lease.spec.holder);
             let written = self.update(&header, lease.resource_version, holder, duration).await?;
             if written.is_some() {
                 return Ok(written);

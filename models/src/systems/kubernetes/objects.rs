@@ -112,8 +112,8 @@ impl LockState for Objects {
     }
 
     /// Candidates can observe an update from its commit on, however late its own server responds.
-    fn renewed_by(update: &Update, updated: &Option<Lease>) -> Option<By> {
-        updated.as_ref().map(|_| update.spec.by)
+    fn renewed_by(update: &Update, updated: &Option<Lease>) -> Option<(Hold, By)> {
+        updated.as_ref().and(update.spec.holder).map(|hold| (hold, update.spec.by))
     }
 
     fn end_cause(update: &Update, hold: Hold) -> (EndCause, By) {

@@ -52,6 +52,7 @@ pub(super) fn add_server<F: Future<Output = ()> + 'static>(
     let of_process = records.clone();
     let server = world.add_node(name, move |node| start(node, of_process.clone()));
     records.set_server(server);
+    records.flushes.listen(world, server, config);
     Persistence::set_up(world, server, &config.settings);
     authority.add_server(server, &records);
     server

@@ -7,6 +7,7 @@ use fencepost_checker::history::{By, EndCause, Hold, LockId, NodeId, Tenure};
 use fencepost_sim::FaultEvent;
 
 use super::command::{Command, Reply, Script};
+use super::flush::Flushes;
 use super::keyspace::{Change, Deletion, Keyspace};
 use super::names::{deadline_of, hold_of, lock_key, lock_of, owner_id};
 use super::persistence::Persistence;
@@ -14,6 +15,7 @@ use crate::base::rpc::Traced;
 use crate::client::owner::OwnerId;
 use crate::recording::authority::Grants;
 use crate::recording::notes::Note;
+use crate::recording::recorder::Recorder;
 use crate::recording::tenures::Tenures;
 
 /// The tenure recorder of one server.
@@ -25,13 +27,20 @@ pub(super) struct Records {
     keys: RefCell<Weak<RefCell<Keyspace>>>,
     /// The persistence state of the most recent process.
     persistence: RefCell<Rc<Persistence>>,
+    pub(super) flushes: Rc<Flushes>,
 }
 
 impl Records {
     pub(super) fn new(tenures: &Rc<Tenures>) -> Self {
         let server = Cell::new(fencepost_sim::NodeId(0));
         let persistence = RefCell::new(Rc::new(Persistence::None));
-        Records { tenures: tenures.clone(), server, keys: RefCell::default(), persistence }
+        Records {
+            tenures: tenures.clone(),
+            server,
+            keys: RefCell::default(),
+            persistence,
+            flushes: Rc::default(),
+        }
     }
 
     pub(super) fn set_server(&self, node: fencepost_sim::NodeId) {
@@ -137,6 +146,10 @@ impl Records {
                 _ => {}
             }
         }
+    }
+
+    pub(super) fn recorder(&self) -> &Recorder {
+        &self.tenures.recorder
     }
 
     pub(super) fn note(&self, note: Note) {

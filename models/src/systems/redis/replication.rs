@@ -199,7 +199,7 @@ impl Member {
     }
 
     pub(super) fn info(&self) -> Info {
-        let follows = self.following.borrow().as_ref().map(|following| following.link(self.node.wall_ms()));
+        let follows = self.following.borrow().as_ref().map(|following| following.link(self.wall_ms()));
         Info { run_id: self.run_id, follows, offset: self.position().1 }
     }
 
@@ -263,7 +263,11 @@ impl Member {
     }
 
     fn wall_s(&self) -> i64 {
-        self.node.wall_ms().div_euclid(1_000)
+        self.wall_ms().div_euclid(1_000)
+    }
+
+    fn wall_ms(&self) -> i64 {
+        self.server.records.recorder().heartbeat_clock_ms(&self.node)
     }
 
     fn refuse_writes(&self, is_refused: bool) {

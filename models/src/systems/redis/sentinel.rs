@@ -40,6 +40,7 @@ use fencepost_sim::{Incoming, Node, NodeId, World};
 pub(super) use messages::{Info, Link, Request, Response};
 
 use crate::recording::inspection::ServerState;
+use crate::recording::recorder::Recorder;
 use conf::Conf;
 use contact::{Contact, ReplyHandler};
 use failover::Failover;
@@ -68,11 +69,13 @@ pub(super) struct Config {
 pub(super) struct Deployment {
     pub(super) servers: Vec<NodeId>,
     pub(super) sentinels: Vec<NodeId>,
+    pub(super) recorder: Rc<Recorder>,
 }
 
 /// A Sentinel's process.
 struct Sentinel {
     node: Node,
+    recorder: Rc<Recorder>,
     config: Config,
     conf: Conf,
     tilt: Tilt,
@@ -110,7 +113,7 @@ pub(super) async fn serve(node: Node, config: Config, deployment: Deployment) {
             None => "monitoring",
         });
     });
-    node.spawn(watch(node.clone(), sentinel.clone()));
+    node.spawn(watch(node.clone(), deployment.recorder, sentinel.clone()));
     loop {
         let (peer, incoming) = inbox.recv().await;
         let Incoming::Message(request) = incoming else { continue };
@@ -122,10 +125,10 @@ pub(super) async fn serve(node: Node, config: Config, deployment: Deployment) {
 }
 
 /// Runs `sentinelTimer` in a loop.
-async fn watch(node: Node, sentinel: Rc<RefCell<Sentinel>>) {
+async fn watch(node: Node, recorder: Rc<Recorder>, sentinel: Rc<RefCell<Sentinel>>) {
     loop {
         let hz = node.draw(10..=19);
-        node.idle(Duration::from_millis(1000 / hz)).await;
+        recorder.next_heartbeat(&node, Duration::from_millis(1000 / hz)).await;
         sentinel.borrow_mut().tick();
         save(&sentinel).await;
     }
@@ -148,7 +151,7 @@ impl Sentinel {
                     sentinel.borrow_mut().on_response(from, response);
                 }
             });
-            let now_ms = node.wall_ms();
+            let now_ms = deployment.recorder.heartbeat_clock_ms(node);
             let contact = |with, service| Contact::new(node, with, service, &on_reply, now_ms);
             let others = deployment.sentinels.iter().filter(|id| **id != node.id());
             let others = others.map(|id| (*id, PeerSentinel::new(contact(*id, SENTINEL))));
@@ -156,6 +159,7 @@ impl Sentinel {
                 deployment.servers.iter().map(|id| (*id, Server::new(contact(*id, ADMINISTRATION), now_ms)));
             RefCell::new(Sentinel {
                 node: node.clone(),
+                recorder: deployment.recorder.clone(),
                 config,
                 conf: Conf::load(node),
                 tilt: Tilt::new(now_ms),
@@ -171,10 +175,19 @@ impl Sentinel {
     }
 
     /// Like `sentinel.c`, measures every timeout on the wall clock, so clock steps affect all of them.
+    fn now_ms(&self) -> i64 {
+        self.recorder.heartbeat_clock_ms(&self.node)
+    }
+
     fn tick(&mut self) {
-        let now_ms = self.node.wall_ms();
+        let now_ms = self.now_ms();
         self.tilt.update(now_ms);
         self.send_periodic(now_ms);
+        if self.is_recovering() {
+            // The next attempt follows a failed one after two failover timeouts, and TILT mode lasts for less than a minute.
+            let longest_ms = self.config.down_after_ms + 3 * self.config.failover_timeout_ms + 60_000;
+            self.recorder.keep_heartbeats(Duration::from_millis(longest_ms.unsigned_abs()));
+        }
         if self.tilt.is_on() {
             return;
         }
@@ -182,6 +195,18 @@ impl Sentinel {
         self.start_failover_if_needed(now_ms);
         self.lead_failover(now_ms);
         self.poll_peers(false, now_ms);
+    }
+
+    /// Returns `true` if this Sentinel has yet to act on a fault.
+    fn is_recovering(&self) -> bool {
+        let primary = self.conf.primary;
+        let is_astray = |(id, it): (&NodeId, &Server)| {
+            !it.is_down() && it.follows() != (*id != primary).then_some(primary)
+        };
+        self.tilt.is_on()
+            || self.failover.is_some()
+            || self.primary().is_down()
+            || self.servers.iter().any(is_astray)
     }
 
     fn send_periodic(&mut self, now_ms: i64) {
@@ -196,7 +221,7 @@ impl Sentinel {
     }
 
     fn handle(&mut self, request: Request) -> Response {
-        let now_ms = self.node.wall_ms();
+        let now_ms = self.now_ms();
         match request {
             Request::Ping => Response::Pong,
             Request::Hello(hello) => {
@@ -220,7 +245,7 @@ impl Sentinel {
     }
 
     fn on_response(&mut self, from: NodeId, response: Response) {
-        let now_ms = self.node.wall_ms();
+        let now_ms = self.now_ms();
         if let Some(other) = self.others.get_mut(&from) {
             other.on_response(&response, now_ms);
         }

@@ -28,7 +28,7 @@ use fencepost_sim::{Inbox, Incoming, Node, Peer, World};
 use super::command::{Command, RedisError, Reply};
 use super::copies::Waiters;
 use super::cron::Cron;
-use super::keyspace::{Change, Keyspace};
+use super::keyspace::{Change, Deletion, Keyspace};
 use super::memory::Memory;
 use super::names::lock_key;
 use super::persistence::{LOADING, Persistence};
@@ -37,6 +37,7 @@ use super::{AIMS, SERVICE};
 use crate::base::aims::PRIMARY;
 use crate::base::rpc::Traced;
 use crate::base::setting::Settings;
+use crate::harness::config::RunConfig;
 use crate::recording::inspection::{AtGrant, Expiry, ServerState};
 use crate::recording::notes::Note;
 use crate::recording::tenures::Tenures;
@@ -82,7 +83,7 @@ pub(super) struct Server {
     asking: OnceCell<Requests>,
     gate: OnceCell<Weak<dyn Gate>>,
     pub(super) keys: Rc<RefCell<Keyspace>>,
-    records: Rc<Records>,
+    pub(super) records: Rc<Records>,
     cron: Cron,
     pub(super) persistence: Rc<Persistence>,
     memory: Memory,
@@ -114,12 +115,13 @@ impl Server {
         world: &mut World,
         name: &str,
         tenures: &Rc<Tenures>,
-        settings: &Settings,
+        config: &RunConfig,
     ) -> Rc<Records> {
-        let records = Rc::new(Records::new(tenures));
+        let (records, settings) = (Rc::new(Records::new(tenures)), &config.settings);
         let (of_process, at_start) = (records.clone(), settings.clone());
         let node = world.add_node(name, move |node| serve(node, of_process.clone(), at_start.clone()));
         records.set_server(node);
+        records.flushes.listen(world, node, config);
         Persistence::set_up(world, node, settings);
         records
     }
@@ -195,6 +197,9 @@ impl Server {
     /// Runs the event loop until the process exits.
     pub(super) async fn run(self: Rc<Self>) {
         self.node.spawn(self.clone().handle_sigterm());
+        if self.records.flushes.is_scheduled() {
+            self.node.spawn(self.clone().handle_flushes());
+        }
         if self.is_loading.get() {
             let _ = self.node.timeout(self.loading, reject_while_loading(&self.clients)).await;
             self.is_loading.set(false);
@@ -244,6 +249,26 @@ impl Server {
                 return self.node.exit(None);
             }
             self.shutdown_asap.set(true);
+            self.cron.run_now();
+        }
+    }
+
+    /// `flushallCommand`. The history knows no flush, so it records each lock as evicted.
+    async fn handle_flushes(self: Rc<Self>) {
+        loop {
+            let firing = self.records.flushes.next().await;
+            let (mut keys, mut changes) = (self.keys.borrow_mut(), Vec::new());
+            if self.is_loading.get() || self.refuses_writes().is_some() || keys.is_empty() {
+                continue;
+            }
+            firing.record();
+            self.records.note(Note::Flush);
+            for key in Vec::from_iter(keys.items.keys().cloned()) {
+                keys.delete(&key, Deletion::Evicted, &mut changes);
+            }
+            self.persistence.feed(&changes);
+            self.records.record_expired(&changes);
+            self.changes.borrow_mut().extend(changes);
             self.cron.run_now();
         }
     }

@@ -43,6 +43,20 @@ pub(super) fn resource(fault: ResourceFault) -> &'static str {
 pub(super) fn client(plot: &Plot<'_>, finding: &Finding, bug: ClientBug) -> String {
     let words = match bug {
         ClientBug::NoLock => return no_lock(plot, finding),
+        ClientBug::EndedAnothersTenure if reuses_value(plot) => {
+            "Use a new value for each attempt, so that a delayed release cannot match a later grant of the same client."
+        }
+        ClientBug::WrongConclusion if plot.case.is_late_grant(finding) => Check::LateGrant.repair(),
+        ClientBug::ReadBeforeLock if plot.case.is_retaken(finding) => Check::RenewLost.repair(),
+        _ => correction(bug),
+    };
+    words.to_owned()
+}
+
+/// Returns the instruction that removes a bug, if nothing more is known of it.
+pub(crate) fn correction(bug: ClientBug) -> &'static str {
+    match bug {
+        ClientBug::NoLock => "Take a lock around the work.",
         ClientBug::NoCheck
         | ClientBug::CheckedTooEarly
         | ClientBug::IgnoredCheck
@@ -55,9 +69,6 @@ pub(super) fn client(plot: &Plot<'_>, finding: &Finding, bug: ClientBug) -> Stri
         ClientBug::ReleasedWithOpenWrite => {
             "Do not release the lock with a write in flight: wait until its outcome is known."
         }
-        ClientBug::EndedAnothersTenure if reuses_value(plot) => {
-            "Use a new value for each attempt, so that a delayed release cannot match a later grant of the same client."
-        }
         ClientBug::EndedAnothersTenure => {
             "Check ownership on release: delete the key only if it still holds your value."
         }
@@ -68,7 +79,6 @@ pub(super) fn client(plot: &Plot<'_>, finding: &Finding, bug: ClientBug) -> Stri
             "Count a lease only once the service has confirmed it, and from the same instant as the service. In a \
              database, read the clock after the row is locked."
         }
-        ClientBug::WrongConclusion if plot.case.is_late_grant(finding) => Check::LateGrant.repair(),
         ClientBug::WrongConclusion => {
             "Rely only on your own grants. After the last response, check that the grant is still valid."
         }
@@ -78,8 +88,7 @@ pub(super) fn client(plot: &Plot<'_>, finding: &Finding, bug: ClientBug) -> Stri
             "Stop when you learn that the lock is lost."
         }
         ClientBug::ActedAfterGivingUp => "After abandoning the lock, acquire it again before continuing.",
-        ClientBug::ReadBeforeLock if plot.case.is_retaken(finding) => Check::RenewLost.repair(),
-        ClientBug::ReadBeforeLock => "Acquire the lock before reading.",
+        ClientBug::ReadBeforeLock => "Read the data only after acquiring the lock.",
         ClientBug::DidNotRead => "Read the current state under the lock before changing it.",
         ClientBug::OldRead => "Read again before each write: the previous write outdates the read.",
         ClientBug::ChargedAgain => "Skip the charge if the read shows that it was already made.",
@@ -89,8 +98,7 @@ pub(super) fn client(plot: &Plot<'_>, finding: &Finding, bug: ClientBug) -> Stri
         ClientBug::ActedBeforeLock => "Start work only after the lock is granted.",
         ClientBug::AnotherLock => "Guard the same data with the same lock: check that the key names match.",
         ClientBug::WrongRecord => "Compute the new record from the one that was read.",
-    };
-    words.to_owned()
+    }
 }
 
 fn no_lock(plot: &Plot<'_>, finding: &Finding) -> String {

@@ -149,6 +149,9 @@ impl Narrator<'_> {
             EndCause::Evicted if self.plot.notes().has(Note::FailedHealthCheck, ..=entry.time_ns) => {
                 format!("ends {whose}'s session{early}: its health check has failed")
             }
+            EndCause::Evicted if is_noted(Note::Flush) => {
+                format!("is flushed, which deletes {whose}'s lock{early}")
+            }
             EndCause::Evicted => format!("evicts {whose}'s lock{early}"),
             EndCause::Forgotten if status.ended.is_none() && is_noted(Note::SlotMove) => {
                 format!("moves {whose}'s lock to the shard to which its slot migrates")

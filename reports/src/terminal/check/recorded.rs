@@ -5,11 +5,16 @@ use std::ops::RangeInclusive;
 use fencepost_linear::event::{Kind, Name};
 use fencepost_linear::judge::{Judgement, Verdict};
 use fencepost_linear::operation::Moment;
+use fencepost_logs::internal::{Phase, timing};
 use fencepost_logs::{Holders, Labels, Overlap, Report, Status};
+use fencepost_scenarios::command_line::Program;
+use fencepost_scenarios::quantity;
 
 use super::{View, counted, explanation, model, omitted, resolve, size};
 use crate::document::Block;
-use crate::numbers::grouped;
+use crate::numbers::{grouped, wrapped};
+use crate::render::terminal::command_lines;
+use crate::review::exact;
 use crate::scene::Scene;
 use crate::signal::Signal;
 use crate::story::wording::{instant, span};
@@ -49,7 +54,7 @@ pub(crate) fn recorded_document(
                 .extend([service.unwrap_or_else(|| Block::line(unchecked)), double_holders(holders, report)]);
         }
         blocks.extend(report.data.iter().flat_map(|judgement| data(judgement, report)));
-        blocks.extend([stale_writes(report), blame(report), timeline].into_iter().flatten());
+        blocks.extend([stale_writes(report), cause(report), blame(report), timeline].into_iter().flatten());
         let assumptions = report.assumptions.iter().map(|it| (it.topic, vec![it.text.clone()]));
         blocks.extend([records(report), Block::outline("Assumed:", [Block::Terms(assumptions.collect())])]);
     }
@@ -177,6 +182,7 @@ fn blame(report: &Report) -> Option<Block> {
         (Verdict::Illegal(_), None) => {
             "the lock service or its client library, unless grants expire (--ttl)."
         }
+        (Verdict::Legal, Some(_)) if timing(report).is_some_and(|it| it.phase.is_some()) => return None,
         (Verdict::Legal, Some(_)) => {
             "unknown. The older holder's lease may have ended while it still worked. The history \
              does not show whether it was paused, slow or careless."
@@ -184,6 +190,46 @@ fn blame(report: &Report) -> Option<Block> {
         _ => "unknown.",
     };
     Some(Block::line(format!("Blame: {blame}")))
+}
+
+/// States what the first holder's lease says about a double holder. A log cannot be run again, so this is an inference.
+fn cause(report: &Report) -> Option<Block> {
+    let it = timing(report)?;
+    let (apart, lease) = (span(it.apart_ns.unsigned_abs()), exact(rounded(it.lease_ns?)));
+    let text = match it.phase? {
+        Phase::WithinLease => format!(
+            "the second grant came {apart} into the first holder's lease of {lease}, which had not ended. That rules out a \
+             slow job, and a pause after that grant was logged. Unless it was logged late, the lock was lost or released \
+             early, or the two clients did not share it."
+        ),
+        Phase::AfterLease => format!(
+            "the second grant came {apart} after the first, whose lease of {lease} had ended unless it was renewed. The \
+             job outlasted its lease, because it was slow or paused."
+        ),
+    };
+    Some(Block::line(format!("Inferred cause: {text}")))
+}
+
+/// Rounds away the time between the start of a lease and the line that reports it.
+fn rounded(lease_ns: i64) -> i64 {
+    let unit_ns = if lease_ns > 1_900_000_000 { 1_000_000_000 } else { 1_000_000 };
+    lease_ns.saturating_add(unit_ns / 2) / unit_ns * unit_ns
+}
+
+/// Renders the command that diagnoses the first double holder, or nothing if there is none.
+pub fn next_step(report: &Report, program: &Program, view: View) -> String {
+    let Some(it) = timing(report).filter(|_| !view.is_short) else { return String::new() };
+    let written = |ns: i64| quantity::Kind::Duration.written((ns / 1_000_000).max(1) * 1_000_000);
+    let lease = it.lease_ns.map(|ns| format!(" --set lease={}", written(rounded(ns))));
+    let work = it.held_ns.map(|ns| format!(" --set work={}", written(ns)));
+    let (library, apart) = (it.library.unwrap_or("NAME"), written(it.apart_ns));
+    let command = format!(
+        "{program} review --library {library} --symptom two-holders --apart {apart}{}{}",
+        lease.unwrap_or_default(),
+        work.unwrap_or_default()
+    );
+    let purpose = "To find the causes that fit this timing, name your library or provider in:";
+    wrapped(purpose, view.width, "  ", "    ") + "\n" + &command_lines(&format!("  {command}"), view.width)
 }
 
 fn records(Report { records, .. }: &Report) -> Block {

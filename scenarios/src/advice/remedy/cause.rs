@@ -58,6 +58,8 @@ pub enum Cause {
     },
     /// The server evicted the token counter.
     EvictedCounter,
+    /// The server was told to delete all of its keys.
+    Flushed,
     /// An abandoned slot migration left keys on a node that no longer serves them.
     AbandonedMigration,
     /// A failover during a slot migration promoted a replica that did not know where the moved keys were.
@@ -101,6 +103,8 @@ pub enum Cause {
     FullMemory,
     /// The lease was free, but a transaction that a client had left open kept its row locked.
     OpenTransaction,
+    /// The timeout of this name is shorter than a round trip, so no request succeeds.
+    ShortTimeout(&'static str),
     /// The lock was free, but the service did not grant it.
     Unavailable,
 }

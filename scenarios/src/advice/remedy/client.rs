@@ -148,7 +148,7 @@ pub(super) fn renews(case: &Case<'_>) -> bool {
 }
 
 /// Returns whether the longest work takes the whole lease, or `None` if only the history is known.
-fn outlasts_lease(case: &Case<'_>) -> Option<bool> {
+pub(super) fn outlasts_lease(case: &Case<'_>) -> Option<bool> {
     case.run.map(|run| *run.config.work.end() >= run.config.lease)
 }
 
@@ -157,7 +157,7 @@ fn needs_renewal(case: &Case<'_>, finding: &Finding) -> bool {
     case.is_lease(finding.lock) && !renews(case) && outlasts_lease(case) == Some(true)
 }
 
-fn keep_session(case: &Case<'_>) -> Diagnosis {
+pub(super) fn keep_session(case: &Case<'_>) -> Diagnosis {
     let no_limit = case.run.and_then(|run| no_idle_limit(run.config.lock));
     // A team that has set a timeout wants one, so the first choice is one that a job does not reach.
     let is_too_short = |name: &&str| {

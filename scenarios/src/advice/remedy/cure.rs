@@ -65,6 +65,10 @@ pub fn cure(cause: Cause) -> Option<&'static str> {
             "The primary failed while the slot was migrating. Its replica knew nothing of the migration, so it did not \
              redirect clients to the key that had moved. Move a slot only while none of its locks is held."
         }
+        Cause::Flushed => {
+            "Keep the lock on a Redis of its own, which no deployment or cache command flushes."
+        }
+        Cause::ShortTimeout(_) => "Give each request several round trips before it times out.",
         Cause::Unsynced => "Sync each {item} to disk before acknowledging it.",
         Cause::UnsyncedReplica => {
             "With this synchronous_commit, a commit does not wait until the standby has the {item} on disk. Set it to on."

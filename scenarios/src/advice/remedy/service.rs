@@ -43,6 +43,9 @@ pub(super) fn service(case: &Case<'_>, finding: &Finding, fault: ServiceFault) -
                 .with(case.against(Hazard::FailedHealthCheck))
                 .with(delay.map(|name| Change::Set(name, lease.to_owned())))
         }
+        ServiceFault::EarlyEnd(EndCause::Evicted) if notes.has(Note::Flush, ..=finding.time_ns) => {
+            Diagnosis::new(Cause::Flushed)
+        }
         ServiceFault::EarlyEnd(EndCause::Evicted) => blamed.with(case.against(Hazard::FullMemory)),
         ServiceFault::EarlyEnd(_) | ServiceFault::BrokenDelay | ServiceFault::FalseOk => {
             blamed.with(case.against(Hazard::ServerBug)).with(corrected(case))
@@ -138,7 +141,7 @@ fn waiting_lock(case: &Case<'_>) -> Option<Change> {
 /// Returns an earlier fault against which syncing is no defence, if there was one.
 fn broken_storage(case: &Case<'_>, finding: &Finding, is_in_service: bool) -> Option<Cause> {
     let is_resource = |node: NodeId| NodeRole::of(case.header, node) == NodeRole::Ledger;
-    case.faults_until(finding.time_ns).find_map(|fault| match fault {
+    case.suspects_until(finding.time_ns).find_map(|fault| match fault {
         Nemesis::Restore { node, .. } if is_resource(*node) != is_in_service => Some(Cause::RestoredBackup),
         Nemesis::Disk { node, lies: true, .. } if is_resource(*node) != is_in_service => {
             Some(Cause::LyingDisk)

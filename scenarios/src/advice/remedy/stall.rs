@@ -11,14 +11,15 @@ use fencepost_models::base::policy::Timeout;
 use fencepost_models::catalogue::behaviour::RENEW_EVERY;
 use fencepost_models::internal::Note;
 use fencepost_models::internal::advice::Hazard;
-use fencepost_sim::fault::FaultKind;
+use fencepost_sim::fault::{Fault, FaultKind};
 
 use super::{Cause, Diagnosis, client, corrected};
+use crate::definition::fault::scene::is_client;
 use crate::execution::liveness::allowance::{startup, timer};
-use crate::execution::row::{Recovery, Verdict};
-use crate::execution::runner::run_with_liveness;
+use crate::execution::row::Recovery;
 use crate::file::change::Change;
-use crate::syntax::quantity::written_duration;
+use crate::syntax::quantity::{Kind, nanos, written_duration};
+use crate::verdict::trial::Goal;
 use crate::verdict::{Blocker, Case, Keeper, Lapse, Stall};
 
 /// The range of the leases to propose. A shorter one would not survive an ordinary pause or election.
@@ -26,6 +27,9 @@ const SHORT_LEASES: [Duration; 2] = [Duration::from_secs(10), Duration::from_sec
 
 /// Returns a diagnosis if the run made no progress or had a long outage, together with that outage.
 pub(super) fn diagnose(case: &Case<'_>) -> Option<(Diagnosis, Option<Stall>)> {
+    if let Some(diagnosis) = short_timeout(case) {
+        return Some((diagnosis, None));
+    }
     let chronicle = Chronicle::of(case.header, case.entries);
     let stall = Stall::of(case, &chronicle);
     let is_unfinished = case.liveness.map_or(case.analysis.waiting_at_end > 0, |it| it.is_unfinished);
@@ -132,18 +136,27 @@ fn is_fenced_out(case: &Case<'_>) -> bool {
         && matches!(last, Some(Event::Fail(_)))
 }
 
-/// Returns `true` if the run fails liveness, and passes without the backward steps of its clients' clocks.
+/// Returns `true` if the run fails liveness because the clocks of clients were stepped back.
 fn is_clock_behind(case: &Case<'_>) -> bool {
-    let is_client = |node| case.header.workers.iter().any(|it| it.node == node);
-    let is_behind = |it: &Event| matches!(*it, Event::Nemesis(Nemesis::ClockStep { node, by_ns: ..0 }) if is_client(node));
-    let Some(run) = case.run.filter(|_| case.fails_liveness() && case.has(is_behind)) else { return false };
-    let mut control = run.config.clone();
-    for fault in &mut control.faults {
-        if let FaultKind::ClockStep { by_ns } = &mut fault.what {
-            *by_ns = (*by_ns).max(0);
-        }
-    }
-    run_with_liveness(&control).is_ok_and(|(_, liveness)| liveness.verdict() != Verdict::Fail)
+    let is_behind =
+        |it: &Fault| is_client(&it.target) && matches!(it.what, FaultKind::ClockStep { by_ns: ..0 });
+    case.fails_liveness() && case.attribution.is_some_and(|it| it.causes.iter().flatten().any(is_behind))
+}
+
+/// Diagnoses a timeout that ends each request before its response can arrive.
+fn short_timeout(case: &Case<'_>) -> Option<Diagnosis> {
+    let run = case.run.filter(|_| case.analysis.acquire_ns.is_empty())?;
+    let round_trip = 2 * *run.config.latency.end();
+    let timers = run.config.lock.family.settings.iter().filter(|it| !it.varies).map(|it| it.name);
+    let is_short = |name: &&str| {
+        let timer =
+            run.scenario.parameters_of(run.config.lock).get(name).filter(|it| it.kind == Kind::Duration);
+        timer.is_some_and(|it| (1..=nanos(round_trip)).contains(&it.span.high))
+    };
+    let longer = format!("{}ms", (5 * round_trip.as_millis()).next_multiple_of(100));
+    let ends_it = |name: &&'static str| run.trial(&set(name, &longer), Goal::Data, None).is_ok();
+    let name = timers.chain(["timeout"]).filter(is_short).find(ends_it)?;
+    Some(Diagnosis::new(Cause::ShortTimeout(name)).set(name, longer))
 }
 
 /// Diagnoses a grant that kept the lock while no client used it.

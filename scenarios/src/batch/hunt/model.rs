@@ -75,7 +75,7 @@ impl FaultModel {
         }
         let is_named = |kind: &FaultKindInfo| request.faults.iter().any(|name| name == kind.name);
         let is_of_lock = |kind: &FaultKindInfo| {
-            kinds::of_system(&kind.what).is_none_or(|it| it.system == row.lock.family.aims)
+            kinds::of_system(&kind.what).is_none_or(|it| (it.is_of)(row.lock.family.aims))
         };
         let is_allowed = |kind: &FaultKindInfo| match Allowance::needed_by(kind) {
             Some(allowance) => request.allow.contains(&allowance),

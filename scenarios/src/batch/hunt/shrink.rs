@@ -9,13 +9,14 @@ use super::oracle::Stop;
 use super::space::SEEDS;
 use super::trial::{Knob, MS, SECOND, Trial};
 use super::violation::Group;
+use crate::advice::attribution;
 use crate::definition::fault::kinds;
 use crate::syntax::quantity::Span;
 
 /// The limit on the runs of one reduction.
 const RUNS_MAX: usize = 600;
 
-/// Removing a fault or a client changes every later random choice, so such a step is tried with this many seeds.
+/// Removing a job or a client changes every later random choice, so such a step is tried with this many seeds.
 const STRUCTURAL_SEEDS: u64 = 4;
 
 /// Round durations, in milliseconds.
@@ -60,7 +61,8 @@ impl Shrinker<'_> {
     fn pass(&mut self) -> Option<()> {
         let Hunt { space, model, .. } = self.hunt;
         let with = |trial: &Trial, knob, value| edited(trial, |trial| space.set(trial, knob, value));
-        self.reduce(STRUCTURAL_SEEDS, |best| {
+        // A fault that stays is reported as a cause, so it gets the same test as in a replay.
+        self.reduce(attribution::SEEDS, |best| {
             (0..best.faults.len())
                 .rev()
                 .map(|index| edited(best, |trial| drop(trial.faults.remove(index))))

@@ -109,7 +109,7 @@ impl Failure {
         self.diagnosed(|case| Remedy::of(case, None))
     }
 
-    fn diagnosed(&self, diagnose: impl Fn(&Case<'_>) -> Option<Remedy>) -> Option<Remedy> {
+    pub(super) fn diagnosed<T>(&self, diagnose: impl Fn(&Case<'_>) -> Option<T>) -> Option<T> {
         let config = self.scenario.run_config(self.row, self.example.seed);
         let output = run_compact(&config);
         let result = judge(&config, &output).ok()?;
@@ -118,15 +118,6 @@ impl Failure {
 }
 
 impl Assessment {
-    /// Runs every test and search on a design as it was given.
-    pub(super) fn run(design: &Design, options: &Options) -> Result<Assessment, ReviewError> {
-        let mut assessment = Assessment::of_headlines(design, true, options)?;
-        assessment.search_stalls(options)?;
-        assessment.run_hunt(options)?;
-        assessment.challenge(None, options)?;
-        Ok(assessment)
-    }
-
     /// Runs every scripted test, within the design's ranges and at their ends. Unless `is_given`, a design that has
     /// already failed skips the rest, because only its defect is of interest.
     pub(super) fn of_headlines(

@@ -4,11 +4,12 @@ use fencepost_checker::history::FenceMode;
 use fencepost_models::catalogue::behaviour::has_lease;
 use fencepost_models::catalogue::{self, Library};
 use fencepost_models::client::lock::{DataPlacement, LockInfo};
-use fencepost_models::workload::WORKLOADS;
+use fencepost_models::internal::is_scheduler;
+use fencepost_models::workload::{Pace, WORKLOADS};
 
 use super::{Design, ReviewError};
 use crate::batch::hunt::{self, Hunt, HuntError, Property, Request};
-use crate::definition::design::{overrides, refusal, server_of};
+use crate::definition::design::{overrides, refusal, server_of, with_external_data};
 use crate::definition::parameters::{DEPLOYMENT, Parameters};
 use crate::definition::scenario::{Row, Scenario, fence_name};
 use crate::definition::selection::{RowFilter, Selection};
@@ -212,8 +213,8 @@ impl Design {
         let Row { lock, fence, workload } = self.row;
         let mut flags = vec![lock_flag(lock.name)];
         flags.extend((fence != FenceMode::Off).then(|| format!("--fence {}", fence_name(fence))));
-        let is_default =
-            *workload == WORKLOADS[0] && self.storage.and_then(Storage::default_workload).is_none();
+        let is_default = *workload == WORKLOADS[0]
+            && default_workload(&self.scenario, lock, fence_name(fence), self.storage).is_none();
         flags.extend((!is_default).then(|| format!("--workload {}", workload.name)));
         flags.extend(settings.iter().map(|it| format!("--set {}", quoted(it))));
         flags.join(" ")
@@ -222,7 +223,7 @@ impl Design {
     /// The lease is part of the design, so a hunt must not vary it.
     fn hunt_settings(&self) -> Vec<String> {
         let lease = has_lease(self.row.lock).then(|| self.parameters().flag("lease"));
-        distinct(self.settings().into_iter().chain(lease))
+        distinct(self.run_settings().into_iter().chain(lease))
     }
 
     pub(super) fn hunt(&self, property: Property) -> Result<Hunt, ReviewError> {
@@ -240,11 +241,27 @@ impl Design {
     }
 }
 
+/// Returns the workload of a design whose flags name none, or `None` for the first one that suits the fence.
+pub fn default_workload(
+    settings: &Scenario,
+    lock: &LockInfo,
+    fence: &str,
+    storage: Option<Storage>,
+) -> Option<&'static str> {
+    let scheduled = WORKLOADS.iter().find(|it| it.pace == Pace::AtEachTick)?;
+    let has_schedule = is_scheduler(lock) || overrides(settings).any(|it| is_of_schedule(&it.name));
+    let suits_fence =
+        catalogue::fence(fence).is_some_and(|it| [FenceMode::Off, FenceMode::Idempotency].contains(&it));
+    if has_schedule && suits_fence { Some(scheduled.name) } else { storage?.default_workload() }
+}
+
+fn is_of_schedule(parameter: &str) -> bool {
+    matches!(parameter, "tick_every" | "lock_at_least")
+}
+
 /// Suggests a lock of the same kind that protects data in another system.
 fn for_external_data(lock: &LockInfo) -> String {
-    let external = catalogue::built_in_locks()
-        .filter(|it| it.family == lock.family && it.data == DataPlacement::Elsewhere)
-        .find(|it| it.profile().lifetime == lock.profile().lifetime);
+    let external = with_external_data(lock);
     let example = external.map(|it| format!(", such as {}", it.name)).unwrap_or_default();
     format!("select a lock for external data{example}")
 }

@@ -4,11 +4,13 @@ use fencepost_models::client::advice::KnownDefect;
 use fencepost_models::internal::advice::Hazard;
 use fencepost_models::workload::Harm;
 
-use super::{Assessment, FaultTest};
+use super::{Assessment, Failure, FaultTest};
+use crate::advice::remedy::{Cause, untested};
 use crate::audit::{Check, Severity};
 use crate::batch::hunt::{Counterexample, Finding};
 use crate::definition::expectation::Count;
 use crate::definition::fault::kinds::is_of_clock;
+use crate::execution::row::Example;
 
 /// A defect of the lock itself, which a fence would only hide.
 #[derive(Clone, Copy, Debug)]
@@ -19,8 +21,8 @@ pub enum LockDefect<'a> {
     EvictedCounter,
     /// A client with a wrong clock takes over a held lock.
     TrustsClocks,
-    /// Any other, with the check of an audit that finds it.
-    Found(&'a Finding, Check),
+    /// Any other, with the check of an audit that finds it, and the diagnosis of its run.
+    Found(&'a Finding, Check, Option<Cause>),
 }
 
 /// Returns the first safety defect that the hunt found. A missing deadline check is the application's, and is not one.
@@ -31,15 +33,28 @@ pub fn lock_defect(assessment: &Assessment) -> Option<LockDefect<'_>> {
             let check = Check::named(finding.counterexample.check.as_deref()?)?;
             (check.severity() == Severity::Safety).then_some((finding, check))
         })?;
+    let is_sound_at_rest = !assessment.evidence().is_broken_at_rest();
     let known = design.row().lock.profile().defect.filter(|it| !it.prevents_takeover());
     Some(match (known, check) {
         (Some(defect), _) => LockDefect::Known(defect),
+        // A failure without a fault has a cause of its own, of which the hunt's findings are only consequences.
+        _ if !is_sound_at_rest => return None,
         (_, Check::TokenOrder) if design.safeguards().is_exposed_to(Hazard::EvictedCounter) => {
             LockDefect::EvictedCounter
         }
         // The usual repair is an atomic acquire, which such a lock already has.
         (_, Check::AcquireOwner) if needs_wrong_clock(&finding.counterexample) => LockDefect::TrustsClocks,
-        _ => LockDefect::Found(finding, check),
+        _ => LockDefect::Found(finding, check, cause_of(assessment, &finding.counterexample)),
+    })
+}
+
+fn cause_of(assessment: &Assessment, it: &Counterexample) -> Option<Cause> {
+    let (scenario, row) = (it.parse("counterexample").ok()?, assessment.design.row());
+    let failure = Failure { scenario, row, example: Example { seed: it.seed, finding: it.finding } };
+    failure.diagnosed(|case| {
+        let (_, finding) = case.finding(it.finding)?;
+        let is_plain = !case.is_retaken(finding) && !case.is_late_grant(finding);
+        Some(untested(case, Some(finding)).filter(|_| is_plain)?.0.cause)
     })
 }
 

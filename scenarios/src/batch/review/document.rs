@@ -21,6 +21,13 @@ impl Serialize for Review {
             "fix": self.fix.as_ref().map(candidate),
             "alternatives": Value::from_iter(self.alternatives.iter().map(candidate)),
             "rejected": Value::from_iter(self.rejected.iter().map(candidate)),
+            "events": {
+                "deployment_outage": self.events.deployment.map(|it| match it.map_or(Some(0), |it| it.to_ns) {
+                    Some(ns) => Outage { is_open: false, ns },
+                    None => Outage { is_open: true, ns: 0 },
+                }),
+                "flush_corrupts_data": self.events.is_damaged_by_flush,
+            },
         });
         document.serialize(serializer)
     }

@@ -19,10 +19,10 @@ use crate::definition::selection::{RowFilter, Selection};
 use crate::definition::storage::Storage;
 use crate::file::builtin::{self, LoadError};
 use crate::file::diagnostic::{Problem, ScenarioError};
+use crate::file::own_names;
 use crate::file::read::numbers;
 use crate::file::read::section::{Entry, Piece, Reader, Section, entries};
 use crate::syntax::escape;
-use crate::syntax::nearest::did_you_mean;
 use crate::syntax::quantity::{Kind, written_duration};
 
 /// Name and version of the format of a design file.
@@ -144,7 +144,7 @@ fn document<'t>(reader: &mut Reader<'t>, table: &'t DeTable<'t>) -> Option<Desig
     let separate = separate.filter(|entry| reader.boolean(entry) == Some(true));
     let workload = one_of(reader, workload, &Vec::from_iter(WORKLOADS.iter().map(|it| it.name)));
     let fence = one_of(reader, fence, &Vec::from_iter(FENCES.iter().map(|it| it.name)));
-    let settings = settings(reader, parameters.as_ref());
+    let settings = settings(reader, parameters.as_ref(), lock);
     let (max_outage_ns, accepted) = requirements.map(|entry| required(reader, &entry)).unwrap_or_default();
     let (lock, (scenario, spans)) = lock.zip(settings).filter(|_| reader.problems.is_empty())?;
 
@@ -251,30 +251,47 @@ fn one_of<'t>(reader: &mut Reader<'t>, entry: Option<Entry<'t>>, names: &[&str])
 }
 
 /// The name of each parameter in the file, with its span.
-type Spans<'t> = Vec<(&'t str, Range<usize>)>;
+type Spans = Vec<(String, Range<usize>)>;
 
 /// Applies `[parameters]` as if each were given with `--set`.
-fn settings<'t>(reader: &mut Reader<'t>, entry: Option<&Entry<'t>>) -> Option<(Scenario, Spans<'t>)> {
-    let written = entry.and_then(|it| it.value.as_table()).map(entries).unwrap_or_default();
-    let names = Vec::from_iter(all_known().iter().map(|it| it.name));
+fn settings<'t>(
+    reader: &mut Reader<'t>,
+    entry: Option<&Entry<'t>>,
+    lock: Option<&'static LockInfo>,
+) -> Option<(Scenario, Spans)> {
+    let (mut scenario, mut spans, locks) = (Design::defaults(), Spans::new(), Vec::from_iter(lock));
+    let Some(entry) = entry else { return Some((scenario, spans)) };
+    let DeValue::Table(table) = entry.value else {
+        reader.wrong_type(entry, "a table, headed `[parameters]`");
+        return None;
+    };
     let before = reader.problems.len();
-    for unknown in written.iter().filter(|it| !names.contains(&it.key)) {
-        reader.report(misplaced(unknown.key, unknown.key_at.clone()).unwrap_or_else(|| {
-            Problem::new(unknown.key_at.clone(), format!("there is no parameter `{}`", unknown.key))
-                .label("`fencepost list parameters` shows all")
-                .maybe_help(did_you_mean(unknown.key, names.iter().copied()))
-        }));
+    for entry in entries(table) {
+        let flags = match own_names::translate(&locks, entry.key, &reader.text[entry.at.clone()]) {
+            Some(flags) => or_report(reader, entry.at.clone(), flags),
+            None if known(entry.key).is_some() => {
+                numbers::parameter(reader, &entry).map(|it| vec![format!("{}={}", it.name, it.written)])
+            }
+            None => {
+                reader.report(misplaced(entry.key, entry.key_at.clone()).unwrap_or_else(|| {
+                    Problem::new(entry.key_at.clone(), format!("there is no parameter `{}`", entry.key))
+                        .maybe_help(lock.map(|lock| own_names::settings_for(&[lock], entry.key)))
+                }));
+                None
+            }
+        };
+        for flag in flags.unwrap_or_default() {
+            let name = flag.split('=').next().unwrap_or_default().to_owned();
+            if spans.iter().any(|(it, _)| *it == name) {
+                reader.report(
+                    Problem::new(entry.key_at.clone(), format!("`{name}` is set twice")).help("remove one"),
+                );
+            }
+            or_report(reader, entry.at.clone(), scenario.set(&flag));
+            spans.push((name, entry.key_at.clone()));
+        }
     }
-    (reader.problems.len() == before).then_some(())?;
-    let mut scenario = Design::defaults();
-    for (parameter, entry) in numbers::parameters(reader, entry)?.entries.iter().zip(&written) {
-        or_report(
-            reader,
-            entry.at.clone(),
-            scenario.set(&format!("{}={}", parameter.name, parameter.written)),
-        )?;
-    }
-    Some((scenario, written.into_iter().map(|it| (it.key, it.key_at)).collect()))
+    (reader.problems.len() == before).then_some((scenario, spans))
 }
 
 /// Says where a key belongs, or returns `None` if it belongs nowhere.

@@ -62,7 +62,7 @@ impl Assessment {
         else {
             return;
         };
-        let is_valid = self.design.settings().iter().all(|it| scenario.set(it).is_ok());
+        let is_valid = self.design.run_settings().iter().all(|it| scenario.set(it).is_ok());
         let stalls = || {
             run_with_liveness(&scenario.run_config(row, example.seed))
                 .is_ok_and(|(_, it)| it.verdict() == Verdict::Fail)

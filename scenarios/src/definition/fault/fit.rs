@@ -102,10 +102,15 @@ type Reason = (String, Option<String>);
 
 /// Checks that the scene has the system to which a fault belongs, and that the target is a part of it.
 fn check_system(fault: &SystemFault, target: &Target, scene: &Scene) -> Result<(), Reason> {
-    let system = Scene { groups: vec![fault.system], clients: scene.clients };
-    if !scene.groups.contains(&fault.system) {
-        let locks = catalogue::built_in_locks().filter(|lock| lock.family.aims == fault.system);
-        let names: Vec<&str> = locks.map(|lock| lock.name).collect();
+    let groups = scene.groups.iter().copied().filter(|it| (fault.is_of)(it)).collect();
+    let system = Scene { groups, clients: scene.clients };
+    if system.groups.is_empty() {
+        let mut locks =
+            Vec::from_iter(catalogue::built_in_locks().filter(|lock| (fault.is_of)(lock.family.aims)));
+        if locks.iter().any(|it| it.family != locks[0].family) {
+            locks.dedup_by_key(|it| it.family.name);
+        }
+        let names: Vec<&str> = locks.iter().map(|lock| lock.name).collect();
         return Err((
             "this system has no such fault".to_owned(),
             Some(format!("locks that have it: {}", names.join(", "))),

@@ -77,7 +77,7 @@ pub(super) fn check_placeholders(reader: &mut Reader<'_>, text: &Range<usize>, p
     }
 }
 
-fn parameter<'t>(reader: &mut Reader<'t>, entry: &Entry<'t>) -> Option<Parameter> {
+pub(crate) fn parameter<'t>(reader: &mut Reader<'t>, entry: &Entry<'t>) -> Option<Parameter> {
     let name = entry.key;
     let known = parameters::known(name);
     let plain = |c: char| c.is_ascii_lowercase() || c.is_ascii_digit() || c == '_' || c == '-';

@@ -1,6 +1,6 @@
 //! Libraries for etcd, ZooKeeper, Consul and Kubernetes.
 
-use super::{Library, Source, on};
+use super::{Library, Source, names, on};
 use crate::base::policy::{OwnerScope, Reconnect, Resends, Timeout, UnansweredAcquire};
 use crate::systems::kubernetes;
 
@@ -27,7 +27,7 @@ pub(super) fn all() -> Vec<Library> {
             .omits(
                 "SessionConnectionStateErrorPolicy, and work that continues after notLeader() (deadline_check=off)",
             ),
-        on("consul-monitor-only", ("https://github.com/hashicorp/consul", "89ef229"))
+        on("consul-monitor-only", ("https://github.com/hashicorp/consul", "89ef229")).calls_settings(names::CONSUL)
             .named("consul-api", "Consul api.Lock, whose holder watches the returned channel (Go)")
             .renews()
             .listens()
@@ -41,7 +41,7 @@ pub(super) fn all() -> Vec<Library> {
                 "Serf (its detection time is an estimate, and a paused client also fails the check), \
                  and an HTTP client without a timeout",
             ),
-        on("kubernetes", ("https://github.com/kubernetes/client-go", "32ce75a7d, 2026-07-24"))
+        on("kubernetes", ("https://github.com/kubernetes/client-go", "32ce75a7d, 2026-07-24")).calls_settings(names::CLIENT_GO)
             .named(
                 "client-go",
                 "client-go leader election, whose leader stops when its context is cancelled (Go)",
@@ -69,6 +69,7 @@ pub(super) fn all() -> Vec<Library> {
 /// The key is named after the lease, so another attempt in the same session finds it.
 fn etcd(base: &str, source: Source) -> Library {
     on(base, source)
+        .calls_settings(names::ETCD)
         .renews()
         .has_tokens()
         .driver((Timeout::Application, Resends::Never, Reconnect::NextServer))
@@ -79,6 +80,7 @@ fn etcd(base: &str, source: Source) -> Library {
 /// Each znode has a unique prefix, by which a retry finds it.
 fn curator(base: &str) -> Library {
     on(base, CURATOR)
+        .calls_settings(names::CURATOR)
         .renews()
         // Curator requests 60 s, which a server with the sample configuration caps.
         .lease_s(40)

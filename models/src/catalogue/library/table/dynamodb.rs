@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use super::drivers::Driver;
-use super::{Library, Source, on};
+use super::{Library, Source, names, on};
 use crate::base::policy::{Backoff, Reconnect, Resends, Timeout};
 
 const LOCK_CLIENT: Source =
@@ -19,7 +19,7 @@ const AWS_SDK: Driver = (
 
 pub(super) fn all() -> Vec<Library> {
     vec![
-        on("dynamodb-rvn", LOCK_CLIENT)
+        on("dynamodb-rvn", LOCK_CLIENT).calls_settings(names::DYNAMODB)
             .named("dynamodb-lock-client", "Amazon DynamoDB Lock Client with its heartbeat thread (Java)")
             .renews()
             .lease_s(20)

@@ -6,7 +6,7 @@ use super::drivers::{
     GO_REDIS, LETTUCE, LETTUCE_CONNECTION, LETTUCE_KEEPALIVE, REDIS_PY_DRIVER, REDISSON_DRIVER,
     STACK_EXCHANGE, STACK_EXCHANGE_CONNECTION,
 };
-use super::{Library, REDIS_PY, REDISSON, SPRING, on, on_shedlock};
+use super::{Library, REDIS_PY, REDISSON, SPRING, names, on, on_shedlock};
 use crate::base::policy::{FailedRenewal, OwnerScope, UnansweredAcquire, Variation};
 use crate::harness::config::RunConfig;
 use crate::harness::requests::USER_TIMEOUT;
@@ -45,7 +45,7 @@ pub(super) fn all() -> Vec<Library> {
             .corrected_by("shedlock-redis-safe-update"),
         shedlock("redis")
             .named("shedlock-redis-safe-update", "ShedLock on Redis through Lettuce, with safeUpdate (Java)"),
-        through_lettuce(on("redis", SPRING))
+        through_lettuce(on("redis", SPRING)).calls_settings(names::SPRING_REDIS)
             .named("spring-redis", "Spring Integration RedisLockRegistry through Lettuce (Java)")
             .reentrant()
             .lease_s(60)
@@ -56,7 +56,7 @@ pub(super) fn all() -> Vec<Library> {
             .unanswered_acquire(UnansweredAcquire::Resumed)
             .owner(OwnerScope::Process)
             .omits("the in-process mutex, and the renewal task that each nested lock() leaves behind"),
-        on("redis", ("https://github.com/madelson/DistributedLock", "3da3eaf, 2026-02-14"))
+        on("redis", ("https://github.com/madelson/DistributedLock", "3da3eaf, 2026-02-14")).calls_settings(names::DISTRIBUTED_LOCK)
             .named("distributedlock-redis", "DistributedLock.Redis on one database (.NET)")
             .renews_after(3, 10)
             .lease_s(30)
@@ -65,7 +65,7 @@ pub(super) fn all() -> Vec<Library> {
             .multiplexes(STACK_EXCHANGE_CONNECTION)
             .refuses(distributed_lock_options)
             .omits("several databases, loss notification, and discarding a grant that took more than 3 s"),
-        on("redis", ("https://github.com/bsm/redislock", "76760bd, 2026-05-20"))
+        on("redis", ("https://github.com/bsm/redislock", "76760bd, 2026-05-20")).calls_settings(names::REDISLOCK)
             .named("redislock", "bsm/redislock on go-redis 9.21 (Go)")
             .driver(GO_REDIS)
             .unanswered_acquire(UnansweredAcquire::Resumed)
@@ -77,7 +77,7 @@ pub(super) fn all() -> Vec<Library> {
 /// `syncedEval`. `RenewalTask` schedules the next renewal after an error too. `syncedEval` skips `WAIT` if the client
 /// is configured for a single server.
 fn redisson(base: &str) -> Library {
-    on(base, REDISSON)
+    on(base, REDISSON).calls_settings(names::REDISSON)
         .reentrant()
         .renews()
         .lease_s(30)
@@ -91,6 +91,7 @@ fn redisson(base: &str) -> Library {
 
 fn redis_py(base: &str) -> Library {
     on(base, REDIS_PY)
+        .calls_settings(names::REDIS_PY)
         .default_ms("retry", 100, 100)
         .driver(REDIS_PY_DRIVER)
         .unanswered_acquire(UnansweredAcquire::Left)

@@ -1,7 +1,7 @@
 //! Libraries that keep a lock in a SQL table.
 
 use super::drivers::JDBC;
-use super::{Library, SPRING, on, on_shedlock};
+use super::{Library, SPRING, names, on, on_shedlock};
 use crate::base::policy::{OwnerScope, UnansweredAcquire, Variation};
 
 pub(super) fn all() -> Vec<Library> {
@@ -12,7 +12,7 @@ pub(super) fn all() -> Vec<Library> {
             .corrected_by("shedlock-jdbc-db-time"),
         shedlock("postgres-lease-now")
             .named("shedlock-jdbc-db-time", "ShedLock on JDBC with usingDbTime() (Java)"),
-        on("postgres-lease-client-clock", SPRING)
+        on("postgres-lease-client-clock", SPRING).calls_settings(names::SPRING_JDBC)
             .named("spring-jdbc", "Spring Integration JdbcLockRegistry (Java)")
             .reentrant()
             .lease_s(10)

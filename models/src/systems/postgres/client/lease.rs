@@ -8,6 +8,7 @@
 //! Reading the time before the wait can produce a lease that has already expired. So can `now()`, which is
 //! the start time of the transaction. Source: PostgreSQL's documentation, 9.9.5.
 
+use std::cell::Cell;
 use std::ops::RangeInclusive;
 use std::rc::Rc;
 use std::time::Duration;
@@ -23,6 +24,7 @@ use crate::client::lock::{DataPlacement, Grant, Lock, NotGranted, Renewed, Reque
 use crate::client::owner::OwnerId;
 use crate::client::retry::Attempts;
 use crate::harness::config::RunConfig;
+use crate::harness::mistake::Mistake;
 use crate::systems::postgres::link::{Endpoint, Link};
 use crate::systems::postgres::records::{LAST_HOLD, owner_value};
 use crate::systems::postgres::{ROW_LOCKED, Value};
@@ -176,6 +178,9 @@ pub struct LeaseLock {
     give_up_after: Duration,
     /// The longest wait for the row lock. A socket timeout ends it like any other request.
     row_timeout: Duration,
+    /// Whether other code leaves `link` in a transaction between uses, so that the next acquire joins that.
+    is_left_open: bool,
+    is_in_transaction: Rc<Cell<bool>>,
 }
 
 impl LeaseLock {
@@ -207,6 +212,9 @@ impl LeaseLock {
                 Timeout::After(timeout) => timeout,
                 _ => config.give_up_after,
             },
+            is_left_open: config.chosen_mistake() == Some(Mistake::LockInTransaction)
+                && node.id() == node.lookup("client-1"),
+            is_in_transaction: Rc::default(),
         }
     }
 
@@ -229,6 +237,7 @@ impl LeaseLock {
         // The client's clock is read before the wait (lukas-krecan/ShedLock#132).
         let (header, mut parameters) = (context.header(), self.parameters(context));
         let mut begun_ns = self.node.monotonic_ns();
+        let is_joined = self.is_in_transaction.take() && self.link.is_open();
         self.link.open(&header).await?;
         if self.variant == LeaseVariant::TakesById {
             let check =
@@ -237,7 +246,9 @@ impl LeaseLock {
                 return Ok(None);
             }
         }
-        self.link.execute(&header, self.variant.begin(), &[]).await?;
+        if !is_joined {
+            self.link.execute(&header, self.variant.begin(), &[]).await?;
+        }
         // Spring reads its clock inside the transaction, so a slow connection does not shorten its lease.
         if self.variant == LeaseVariant::ClientClockResumes {
             (parameters, begun_ns) = (self.parameters(context), self.node.monotonic_ns());
@@ -259,6 +270,13 @@ impl LeaseLock {
             _ => None,
         })
     }
+
+    /// Begins the transaction that other code leaves open, if that is the application's mistake.
+    async fn leave_open(&self, context: &RequestContext) {
+        if self.is_left_open {
+            self.is_in_transaction.set(self.link.execute(&context.header(), "BEGIN", &[]).await.is_ok());
+        }
+    }
 }
 
 impl Lock for LeaseLock {
@@ -276,6 +294,9 @@ impl Lock for LeaseLock {
             Err(error) if self.retries_errors => return Err(NotGranted::NoReply(error)),
             taken => taken?,
         };
+        if taken.is_none() {
+            self.leave_open(context).await;
+        }
         if let Some((_, sent_ns)) = taken
             && self.checks_deadline
             && Duration::from_nanos(self.node.monotonic_ns() - sent_ns) >= context.lease
@@ -312,6 +333,7 @@ impl Lock for LeaseLock {
         self.link.open(&context.header()).await?;
         let released =
             self.link.execute(&context.header(), self.variant.release(), &self.parameters(context)).await?;
+        self.leave_open(context).await;
         Ok(released.count == 1)
     }
 

@@ -32,7 +32,7 @@ const COMPLETED: SystemFault = SystemFault {
     meaning: "moves the lock's slot to another shard of Redis Cluster, key by key",
     template: "migration of the lock's slot from {target}",
     end: "automatically, once the other shard owns the slot",
-    system: &FAULT_TARGETS,
+    is_of: |system| *system == FAULT_TARGETS,
     role: Some(PRIMARY),
     is_routine: true,
 };

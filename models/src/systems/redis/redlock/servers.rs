@@ -83,9 +83,8 @@ impl Service for Servers {
     fn start(world: &mut World, recorder: &Rc<Recorder>, config: &RunConfig) -> Self {
         let count = config.settings.count(&COUNT) as usize;
         let tenures = Tenures::of_majority(count, recorder);
-        let servers: Vec<_> = (1..=count)
-            .map(|n| Server::add(world, &format!("redis-{n}"), &tenures, &config.settings))
-            .collect();
+        let servers: Vec<_> =
+            (1..=count).map(|n| Server::add(world, &format!("redis-{n}"), &tenures, config)).collect();
         let access =
             Availability::to_majority(recorder, LockId(0), servers.iter().map(|server| server.server()));
         Servers { servers, access }

@@ -70,7 +70,7 @@ impl Member {
                 self.synchronise(Rc::new(connection)).await;
                 self.set_link_up(false);
             }
-            self.node.idle(CRON).await;
+            self.server.records.recorder().next_heartbeat(&self.node, CRON).await;
         }
     }
 
@@ -78,7 +78,7 @@ impl Member {
         if let Some(following) = self.following.borrow_mut().as_mut() {
             following.is_up = is_up;
             following.was_up |= is_up;
-            following.lost_ms = (!is_up).then(|| self.node.wall_ms()).or(following.lost_ms);
+            following.lost_ms = (!is_up).then(|| self.wall_ms()).or(following.lost_ms);
         }
     }
 
@@ -125,7 +125,7 @@ impl Member {
     /// Acknowledges the offset once a second until the connection is dropped.
     async fn acknowledge(self: Rc<Self>, connection: Weak<ToItsPrimary>) {
         loop {
-            self.node.idle(CRON).await;
+            self.server.records.recorder().next_heartbeat(&self.node, CRON).await;
             let Some(connection) = connection.upgrade() else { return };
             if self.is_linked() {
                 connection.send(self.ack());

@@ -1,0 +1,57 @@
+//! Relates a double holder to the lease of the first holder, which tells a slow job from a lock that did not work.
+
+use super::holders::Origin;
+use super::report::Report;
+use crate::read::Library;
+
+/// The timing of a double holder.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Timing {
+    /// The time from the first grant to the second, in nanoseconds.
+    pub apart_ns: i64,
+    /// The first holder's lease in nanoseconds, if it is known.
+    pub lease_ns: Option<i64>,
+    /// The length of the first hold in nanoseconds, if it was released.
+    pub held_ns: Option<i64>,
+    /// The place of the second grant relative to that lease, or `None` if the history does not show it.
+    pub phase: Option<Phase>,
+    /// The modelled library that is nearest to the one that wrote the log.
+    pub library: Option<&'static str>,
+}
+
+/// The time of a second grant, relative to the first one's lease.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Phase {
+    /// The lease had not ended, even without a renewal.
+    WithinLease,
+    /// The lease had ended, and the history shows no renewal.
+    AfterLease,
+}
+
+/// Returns the timing of the first definite double holder whose grants both have a time.
+pub fn timing(report: &Report) -> Option<Timing> {
+    let holders = report.holders.as_ref().filter(|it| it.permits == 1)?;
+    holders.overlaps.iter().filter(|it| it.is_definite).find_map(|overlap| {
+        let (older, newer) = (&holders.holds[overlap.older], &holders.holds[overlap.newer]);
+        let granted_ns = older.from.time_ns.filter(|_| older.origin == Origin::Granted)?;
+        let (apart_ns, lease_ns) =
+            (newer.from.time_ns?.checked_sub(granted_ns)?, older.lease_ns.or(report.ttl_ns));
+        let phase = lease_ns.and_then(|lease_ns| {
+            // A grant is logged a little after its lease begins, and on another clock than the next one.
+            let margin_ns = holders.skew_ns.unwrap_or(0).saturating_add((lease_ns / 20).max(100_000_000));
+            let renews = older.is_renewed || report.library == Some(Library::ClientGo);
+            match apart_ns.saturating_sub(lease_ns) {
+                early_ns if early_ns < -margin_ns => Some(Phase::WithinLease),
+                late_ns => (late_ns >= holders.skew_ns.unwrap_or(0) && !renews).then_some(Phase::AfterLease),
+            }
+        });
+        let library = report.library.and_then(|it| match it {
+            Library::ClientGo => Some("client-go"),
+            Library::ShedLock => Some("shedlock-jdbc"),
+            Library::Redis => None,
+        });
+        let held_ns =
+            older.until.time_ns.filter(|_| older.is_released).map(|ns| ns.saturating_sub(granted_ns));
+        Some(Timing { apart_ns, lease_ns, held_ns, phase, library })
+    })
+}

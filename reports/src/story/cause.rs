@@ -1,0 +1,94 @@
+//! States which faults and settings a failure needs, and how that is known.
+
+use fencepost_checker::Finding;
+use fencepost_checker::finding::FindingKind;
+use fencepost_scenarios::fault::telling::in_full;
+use fencepost_scenarios::internal::{Attribution, NeededSetting};
+use fencepost_sim::fault::Fault;
+
+use super::plot::Plot;
+use super::wording::{count, enumeration};
+
+/// The most harmless faults that are named.
+const NAMED_MAX: usize = 3;
+
+/// Returns the paragraph on the experiments, unless they only confirm that the run's one fault is the cause.
+pub(super) fn paragraph(
+    plot: &Plot<'_>,
+    finding: Option<&Finding>,
+    attribution: Option<&Attribution>,
+) -> Option<String> {
+    let Some(it) = attribution else { return inferred(plot, finding) };
+    let failure = match finding.map(|it| it.kind) {
+        Some(FindingKind::Overlap) => "a double holder",
+        Some(FindingKind::LostDebit | FindingKind::DestroyedUpdate) => "a lost update",
+        Some(FindingKind::DoubleDebit) => "a double debit",
+        Some(_) => "a wrong ledger",
+        None => "an outage of this kind",
+    };
+    let group = |faults: &Vec<Fault>| Vec::from_iter(faults.iter().map(describe)).join(", together with ");
+    let (seeds, at_rest) = (it.seeds, it.failures_at_rest);
+    let without = match at_rest {
+        0 => format!("none of {seeds} runs had {failure}"),
+        _ => format!("only {at_rest} of {seeds} runs had {failure}"),
+    };
+    let has_faults = plot.case.run.is_some_and(|run| run.result.struck.contains(&true));
+    let mut sentences = Vec::from_iter(match &it.causes[..] {
+        [] if !has_faults => None,
+        [] => Some(format!("No fault is needed: without any, {at_rest} of {seeds} runs had {failure}.")),
+        [only] if only.len() > 1 => {
+            Some(format!("Cause: {}. None of them is enough without the others.", group(only)))
+        }
+        [_] if it.harmless.is_empty() && at_rest == 0 => None,
+        [only] => Some(format!("Cause: {}. Without any fault, {without}.", group(only))),
+        several => Some(format!(
+            "Cause: each of these is enough for {failure}: {}.",
+            Vec::from_iter(several.iter().map(group)).join("; ")
+        )),
+    });
+    match &it.harmless[..] {
+        _ if it.causes.is_empty() => {}
+        [] => {}
+        few if few.len() <= NAMED_MAX => sentences.push(format!(
+            "It recurs without {}.",
+            Vec::from_iter(few.iter().map(describe)).join(", and without ")
+        )),
+        many => sentences.push(format!("It recurs without the other {}.", count(many.len(), "fault"))),
+    }
+    if it.is_rare && it.causes.iter().flatten().count() > 1 {
+        sentences.push(
+            "Few seeds fail in this way, so a fault may matter only by shifting the timing.".to_owned(),
+        );
+    }
+    let subject = if sentences.is_empty() { "The failure" } else { "It" };
+    sentences.extend(needs(subject, &it.settings));
+    Some(sentences.join(" ")).filter(|it| !it.is_empty())
+}
+
+/// Says that no experiment supports the explanation, if faults may have a part in it.
+fn inferred(plot: &Plot<'_>, finding: Option<&Finding>) -> Option<String> {
+    let has_fault = plot.case.faults_until(u64::MAX).next().is_some();
+    let reason = match plot.case.run {
+        Some(_) => "The run is too long to repeat without each fault",
+        None => "This history was not run again without each fault",
+    };
+    (has_fault && (finding.is_some() || plot.stall.is_some()))
+        .then(|| format!("{reason}, so the cause is inferred from its events."))
+}
+
+fn describe(fault: &Fault) -> String {
+    format!("the {}", in_full(fault))
+}
+
+/// States the settings at whose default a failure stops.
+pub(crate) fn needs(subject: &str, settings: &[NeededSetting]) -> Option<String> {
+    let describe = |it: &NeededSetting| {
+        format!("{}={} (the default is {})", it.given.name, it.given.written, it.default)
+    };
+    let plain = |it: &NeededSetting| match &*it.default {
+        "default" => format!("{}={}", it.given.name, it.given.written),
+        _ => describe(it),
+    };
+    let all = Vec::from_iter(settings.iter().map(plain));
+    (!all.is_empty()).then(|| format!("{subject} depends on {}.", enumeration(&all)))
+}

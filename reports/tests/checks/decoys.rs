@@ -1,0 +1,120 @@
+//! A harmless fault beside a real one is never named as the cause.
+
+use fencepost_reports::terminal::story::text;
+use fencepost_scenarios::Scenario;
+use proptest::prelude::*;
+
+use crate::advice::tested;
+
+/// A lock, a fault that breaks it, and the words with which *Cause* starts to name that fault.
+const FAILURES: [(&str, &str, &str); 5] = [
+    (
+        "redis",
+        "kind = 'pause', target = 'holder', at = { point = 'before-write' }, duration = '25s'",
+        "pause of the holder",
+    ),
+    (
+        "redis",
+        "kind = 'hold-message', target = 'holder', to = 'ledger', at = { point = 'before-write' }, duration = '25s'",
+        "hold-message",
+    ),
+    ("redis-naive", "kind = 'flush', target = 'server', at = 'first-grant + 200ms'", "flush"),
+    (
+        "postgres-lease",
+        "kind = 'pause', target = 'server', at = '5s', duration = '40s'",
+        "pause of the server",
+    ),
+    ("redis-sentinel", "kind = 'power-off', target = 'primary', at = '5s'", "power-off"),
+];
+
+/// Faults that are too small to matter, each with the words that would blame it.
+const DECOYS: [(&str, &str); 4] = [
+    ("kind = 'slow-link', target = 'server', by = '1ms', duration = '30s'", "had a slow network"),
+    ("kind = 'slow-disk', target = 'server', by = '1ms', duration = '30s'", "had a slow disk"),
+    ("kind = 'clock-step', target = 'client-2', by = '1ms'", "clock was ahead"),
+    ("kind = 'cut', target = 'client-3', to = 'ledger', duration = '2ms'", "was partitioned"),
+];
+
+/// Returns the unwrapped *Blame* section of a run.
+fn blame(lock: &str, parameters: &str, faults: &[String], seed: u64) -> String {
+    let faults = Vec::from_iter(faults.iter().map(|it| format!("{{ {it} }}"))).join(", ");
+    let file = format!(
+        "format = 1\ntitle = 't'\ndescription = 'd'\nlocks = '{lock}'\nworkloads = 'ledger'\nfences = 'off'\n\
+         parameters = {{ {parameters} }}\nfaults = [{faults}]"
+    );
+    let scenario = Scenario::parse("t", "t.toml", &file).unwrap();
+    let story = text(&tested(&scenario, scenario.rows()[0], seed), 100, false);
+    let section = story.split_once("\nBlame\n").unwrap().1.split("\n\n").next().unwrap();
+    Vec::from_iter(section.split_whitespace()).join(" ")
+}
+
+proptest! {
+    #![proptest_config(ProptestConfig { cases: 24, failure_persistence: None, ..ProptestConfig::default() })]
+
+    #[test]
+    fn a_decoy_is_not_blamed(
+        (lock, real, named) in prop::sample::select(&FAILURES[..]),
+        decoys in prop::collection::vec((prop::sample::select(&DECOYS[..]), 0..8_000_u32), 1..4),
+        position in any::<prop::sample::Index>(),
+        seed in 0..1_000_u64,
+    ) {
+        let mut faults = Vec::from_iter(decoys.iter().map(|((fault, _), ms)| format!("{fault}, at = '{ms}ms'")));
+        faults.insert(position.index(faults.len() + 1), real.to_owned());
+        let blame = blame(lock, "jobs = 6", &faults, seed);
+        for ((_, words), _) in &decoys {
+            prop_assert!(!blame.contains(words), "{blame}");
+        }
+        // There is no such sentence if no decoy has fired.
+        if let Some((_, cause)) = blame.split_once("Cause: ") {
+            prop_assert!(cause.starts_with(&format!("the {named}")), "{blame}");
+            prop_assert!(!cause.contains("together with"), "{blame}");
+        }
+    }
+}
+
+#[test]
+fn two_faults_that_each_suffice_are_both_named() {
+    let faults = [
+        FAILURES[0].1,
+        "kind = 'flush', target = 'redis', at = { event = 'grant', occurrence = 4, after = '100ms' }",
+    ];
+    let blame = blame("redis-unchecked", "work = '1s..2s'", &faults.map(str::to_owned), 0);
+    let (_, causes) = blame.split_once("each of these is enough for a lost update: ").expect(&blame);
+    assert!(
+        causes.starts_with("the pause of the holder") && causes.contains("; the flush of redis"),
+        "{blame}"
+    );
+}
+
+#[test]
+fn two_faults_that_are_both_needed_are_named_together() {
+    let faults = [
+        "kind = 'lying-fsync', target = 'redis', at = '0s'",
+        "kind = 'slow-link', target = 'ledger', by = '1ms', at = '0s'",
+        "kind = 'power-off', target = 'redis', at = 'first-grant + 200ms', duration = '100ms'",
+    ];
+    let blame =
+        blame("redis-naive", "redis_persistence = 'always', work = '3s'", &faults.map(str::to_owned), 1);
+    let (_, cause) = blame.split_once("Cause: the lying-fsync").expect(&blame);
+    assert!(
+        cause.contains("together with the power-off") && cause.contains("recurs without the slow-link"),
+        "{blame}"
+    );
+}
+
+#[test]
+fn a_failure_that_needs_no_fault_names_its_setting() {
+    let decoy = format!("{}, at = '1s'", DECOYS[0].0);
+    let blame = blame("redis-naive", "lease = '1s', retry = '70ms', work = '2s..3s'", &[decoy], 0);
+    assert!(blame.contains("No fault is needed: without any, 8 of 8 runs had a lost update"), "{blame}");
+    assert!(blame.contains("It depends on lease=1s (the default is 10s)."), "{blame}");
+}
+
+/// The second client is granted the lock within those 200 ms, so the checker's own rule blames the service.
+#[test]
+fn a_small_clock_step_does_not_take_the_blame_from_a_long_pause() {
+    let step = "kind = 'clock-step', target = 'redis', by = '200ms', at = 'first-grant + 100ms'";
+    let faults = [step, FAILURES[0].1].map(str::to_owned);
+    let blame = blame("redis-naive", "clients = 2, jobs = 3, work = '4s'", &faults, 0);
+    assert!(blame.contains("Cause: the pause") && !blame.contains("ended a tenure early"), "{blame}");
+}

@@ -1,0 +1,272 @@
+//! Finds the causes of a failure by experiment. A cause is something whose removal stops the failure.
+//!
+//! Faults are removed from the drawn schedule, because removing one from the scenario would redraw the others. Any removal
+//! shifts the timing of a run, which alone can hide a failure, so each experiment has several seeds.
+
+use std::collections::BTreeMap;
+
+use fencepost_checker::Finding;
+use fencepost_checker::finding::{FindingKind, Party};
+use fencepost_checker::history::{Event, Nemesis};
+use fencepost_models::harness::config::RunConfig;
+
+use crate::definition::parameters::{DEPLOYMENT, Origin, Parameter};
+use crate::definition::scenario::{Row, Scenario};
+use crate::execution::row::{Liveness, Recovery, SeedResult, Verdict};
+use crate::execution::runner::observe;
+use crate::syntax::quantity::SECOND;
+use crate::verdict::Case;
+use crate::verdict::attribution::{Attribution, NeededSetting};
+use crate::verdict::trial::Baseline;
+
+/// The seeds of one experiment. With four, a harmless fault beside a marginal one is blamed in one run of ten.
+pub(crate) const SEEDS: u64 = 8;
+/// The failures beyond those without any fault that show a fault's effect.
+const EXCESS: u64 = 3;
+/// The most groups of faults that are sought.
+const GROUPS_MAX: usize = 3;
+/// The limit on the work of all experiments, in history entries.
+const BUDGET: u64 = 4_000_000;
+const RUNS_MAX: u64 = 600;
+/// The work of an idle server in one second, in history entries.
+const HEARTBEATS: u64 = 10;
+
+/// The parameters that only size a run. Less work makes any failure rarer.
+const LOAD: [&str; 7] = ["clients", "jobs", "limit", "amount", "balance", "idling", DEPLOYMENT];
+
+/// The property by which another run has the same failure.
+#[derive(Clone, Copy)]
+enum Symptom {
+    DoubleHolder,
+    LostUpdate,
+    DoubleDebit,
+    PhantomDebit,
+    /// An outage of at least this many nanoseconds, or a stuck lock if the original was one.
+    Outage(u64, bool),
+    /// A liveness failure without an outage.
+    NoProgress,
+}
+
+impl Symptom {
+    fn of(case: &Case<'_>, finding: Option<&Finding>) -> Option<Symptom> {
+        let recovery = case.liveness?.recovery;
+        Some(match finding.map(|it| it.kind) {
+            Some(FindingKind::Overlap) => Symptom::DoubleHolder,
+            Some(FindingKind::LostDebit | FindingKind::DestroyedUpdate) => Symptom::LostUpdate,
+            Some(FindingKind::DoubleDebit) => Symptom::DoubleDebit,
+            Some(FindingKind::PhantomDebit | FindingKind::SumMismatch) => Symptom::PhantomDebit,
+            None if matches!(recovery, Recovery::Livelock | Recovery::Leaked) => Symptom::NoProgress,
+            None => match case.long_outage() {
+                Some(outage) => Symptom::Outage(outage.duration_ns() / 2, recovery == Recovery::Stuck),
+                None => case.fails_liveness().then_some(Symptom::NoProgress)?,
+            },
+        })
+    }
+
+    fn shows_in(self, result: &SeedResult, liveness: &Liveness) -> bool {
+        let counts = &result.analysis.counts;
+        match self {
+            Symptom::DoubleHolder => counts.double_holders > 0,
+            Symptom::LostUpdate => counts.lost_debits + counts.destroyed_updates > 0,
+            Symptom::DoubleDebit => counts.double_debits > 0,
+            Symptom::PhantomDebit => counts.phantom_debits > 0,
+            Symptom::Outage(ns, is_stuck) => {
+                liveness.longest_outage_ns() >= ns || is_stuck && liveness.recovery == Recovery::Stuck
+            }
+            Symptom::NoProgress => liveness.verdict() == Verdict::Fail,
+        }
+    }
+}
+
+/// Some of a schedule's faults, by their ascending positions.
+type Subset = Vec<usize>;
+
+/// The result of one experiment.
+struct Tally {
+    failures: u64,
+    /// The parties that are blamed for any finding.
+    parties: Vec<Party>,
+    /// Whether all faults fired in some run.
+    has_fired: bool,
+}
+
+/// The experiments on one run. Each method returns `None` once the budget is used up.
+struct Experiments<'a> {
+    run: Baseline<'a>,
+    symptom: Symptom,
+    /// The number of failing seeds that count as a reproduction.
+    threshold: u64,
+    runs_left: u64,
+    reproductions: BTreeMap<Subset, bool>,
+}
+
+impl Experiments<'_> {
+    /// Runs `base` with some of the faults, until `enough` seeds have failed.
+    fn tally(&mut self, base: &RunConfig, subset: &[usize], enough: u64) -> Option<Tally> {
+        let faults = Vec::from_iter(subset.iter().map(|index| self.run.config.faults[*index].clone()));
+        let mut tally = Tally { failures: 0, parties: Vec::new(), has_fired: false };
+        for step in 0..SEEDS {
+            if tally.failures == enough {
+                break;
+            }
+            self.runs_left = self.runs_left.checked_sub(1)?;
+            let config =
+                RunConfig { seed: base.seed.wrapping_add(step), faults: faults.clone(), ..base.clone() };
+            let (result, output) = observe(&config, None).ok()??;
+            tally.failures +=
+                u64::from(self.symptom.shows_in(&result, &Liveness::of(&config, &output, &result.analysis)));
+            tally.parties.extend(result.analysis.findings.iter().map(|it| it.blame.party()));
+            tally.has_fired |= !result.struck.contains(&false);
+        }
+        Some(tally)
+    }
+
+    fn reproduces(&mut self, subset: &[usize]) -> Option<bool> {
+        if let Some(known) = self.reproductions.get(subset) {
+            return Some(*known);
+        }
+        let reproduces = self.tally(self.run.config, subset, self.threshold)?.failures == self.threshold;
+        self.reproductions.insert(subset.to_vec(), reproduces);
+        Some(reproduces)
+    }
+
+    /// Removes faults for as long as the failure recurs: first many at once, because a schedule can be long.
+    fn minimise(&mut self, mut subset: Subset) -> Option<Subset> {
+        let mut size = subset.len().div_ceil(2);
+        loop {
+            let (length, mut end) = (subset.len(), subset.len());
+            while end > 0 {
+                let start = end.saturating_sub(size);
+                let rest = [&subset[..start], &subset[end..]].concat();
+                if self.reproduces(&rest)? {
+                    subset = rest;
+                }
+                end = start;
+            }
+            if size == 1 && subset.len() == length {
+                return Some(subset);
+            }
+            size = size.div_ceil(2);
+        }
+    }
+
+    /// Returns minimal groups of faults. Any further group lacks a fault of each one that is known.
+    fn groups(&mut self, all: &[usize]) -> Option<Vec<Subset>> {
+        let mut groups: Vec<Subset> = Vec::new();
+        let mut pending = vec![all.to_vec()];
+        while let Some(subset) = pending.pop().filter(|_| groups.len() < GROUPS_MAX) {
+            let known = groups.iter().find(|group| group.iter().all(|it| subset.contains(it)));
+            let group = match known.cloned() {
+                Some(group) => group,
+                None if self.reproduces(&subset)? => {
+                    groups.push(self.minimise(subset.clone())?);
+                    groups.last()?.clone()
+                }
+                None => continue,
+            };
+            pending.extend(group.iter().map(|left| subset.iter().copied().filter(|it| it != left).collect()));
+        }
+        groups.sort();
+        Some(groups)
+    }
+
+    /// Resets one setting after another, and returns those that have to stay.
+    fn settings(&mut self, faults: &[usize]) -> Option<Vec<NeededSetting>> {
+        let Baseline { scenario, config, .. } = self.run;
+        let row = Row { lock: config.lock, fence: config.fence, workload: config.workload };
+        let is_candidate = |it: &&Parameter| {
+            it.origin != Origin::Default && it.known().is_some() && !LOAD.contains(&&*it.name)
+        };
+        let (mut current, mut needed): (Scenario, _) = (scenario.clone(), Vec::new());
+        for given in scenario.parameters_of(row.lock).iter().filter(is_candidate) {
+            let reset = current.with_default(&given.name);
+            let default = reset.parameters_of(row.lock).get(&given.name)?.clone();
+            if default.span == given.span || reset.conflict(row).is_some() {
+                continue;
+            }
+            let RunConfig { turn, make_fence, .. } = *config;
+            let base = RunConfig { turn, make_fence, ..reset.run_config(row, config.seed) };
+            match self.tally(&base, faults, self.threshold)? {
+                Tally { failures, .. } if failures == self.threshold => current = reset,
+                // A setting that only lets a run last until its faults is no cause.
+                Tally { has_fired: false, .. } => {}
+                _ => needed.push(NeededSetting { given: given.clone(), default: default.written }),
+            }
+        }
+        Some(needed)
+    }
+}
+
+impl Attribution {
+    /// Finds the causes of `finding`, or of the lack of progress if there is none. Returns `None` if nothing went wrong,
+    /// or if the run cannot be repeated often enough.
+    pub fn of(case: &Case<'_>, finding: Option<&Finding>) -> Option<Attribution> {
+        let (run, symptom) = (case.run?, Symptom::of(case, finding)?);
+        let servers = case.header.nodes.len().saturating_sub(case.header.workers.len()) as u64;
+        let cost =
+            case.entries.len() as u64 + case.analysis.end_ns / SECOND.unsigned_abs() * servers * HEARTBEATS;
+        let runs_left = Some((BUDGET / cost.max(1)).min(RUNS_MAX)).filter(|runs| *runs >= 2 * SEEDS)?;
+        let reproductions = BTreeMap::from([(Vec::new(), false)]);
+        let mut experiments = Experiments { run, symptom, threshold: 1, runs_left, reproductions };
+
+        let at_rest = experiments.tally(run.config, &[], SEEDS)?;
+        let failures_at_rest = at_rest.failures;
+        if failures_at_rest > 0 {
+            experiments.threshold = failures_at_rest + EXCESS;
+        }
+        let all = Vec::from_iter(0..run.config.faults.len());
+        // Among so few seeds, chance alone can add that many failures to a common one.
+        let groups = if failures_at_rest < SEEDS / 2 { experiments.groups(&all)? } else { Vec::new() };
+        if groups.is_empty() {
+            // Some seed fails, or else the scenario does not describe this run.
+            experiments.threshold = (failures_at_rest > 0).then_some(1)?;
+        }
+        let first = groups.first().cloned().unwrap_or_default();
+        let Tally { failures, parties, .. } = match first.is_empty() {
+            true => at_rest,
+            false => experiments.tally(run.config, &first, SEEDS / 2)?,
+        };
+        let is_rare = failures < SEEDS / 2;
+        let settings = if is_rare { Vec::new() } else { experiments.settings(&first).unwrap_or_default() };
+
+        // A fault may still explain this run if the others fail without one only now and then.
+        let is_harmless = |index: &usize| {
+            groups.iter().all(|group| !group.contains(index)) && !(groups.is_empty() && is_rare)
+        };
+        let harmless = Vec::from_iter(all.into_iter().filter(is_harmless));
+        let faults =
+            |subset: &[usize]| Vec::from_iter(subset.iter().map(|index| run.config.faults[*index].clone()));
+        let fired = Vec::from_iter(harmless.iter().copied().filter(|index| run.result.struck[*index]));
+        Some(Attribution {
+            causes: groups.iter().map(|group| faults(group)).collect(),
+            harmless: faults(&fired),
+            settings,
+            seeds: SEEDS,
+            failures_at_rest,
+            is_rare,
+            cleared: if harmless.is_empty() { Vec::new() } else { effects(case, &harmless) },
+            parties,
+        })
+    }
+}
+
+/// Returns the indices of the entries that these faults have caused.
+fn effects(case: &Case<'_>, faults: &[usize]) -> Vec<u64> {
+    let direct = case.notes().effects.into_iter().filter(|(_, fault)| faults.contains(fault));
+    let mut effects = Vec::from_iter(direct.map(|(entry, _)| entry));
+    let mut stopping = Vec::new();
+    for entry in case.entries {
+        match entry.event {
+            Event::Nemesis(Nemesis::Terminate { node }) if effects.contains(&entry.index) => {
+                stopping.push(node)
+            }
+            Event::Nemesis(Nemesis::Exit { node }) if stopping.contains(&node) => {
+                stopping.retain(|it| *it != node);
+                effects.push(entry.index);
+            }
+            _ => {}
+        }
+    }
+    effects.sort_unstable();
+    effects
+}

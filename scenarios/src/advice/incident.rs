@@ -1,0 +1,55 @@
+//! Proposes the changes to test on a cause that has reproduced an incident.
+
+use fencepost_checker::Finding;
+
+use super::remedy::{self, Cause, resets, untested};
+use super::safeguards::no_mistake;
+use crate::definition::design::Design;
+use crate::definition::incident::{Suspect, Symptom};
+use crate::file::change::Change;
+use crate::syntax::distinct::distinct;
+use crate::verdict::Case;
+use crate::verdict::attribution::{Attribution, NeededSetting};
+
+/// The diagnosis of one run of a cause, and the changes that may help.
+pub(crate) struct Proposal {
+    pub mechanism: Option<Cause>,
+    /// The team's settings that the failure needs, if it needs nothing else.
+    pub settings: Vec<NeededSetting>,
+    pub changes: Vec<Change>,
+}
+
+/// Diagnoses `finding`, or the outage if there is none.
+pub(crate) fn candidates(
+    case: &Case<'_>,
+    finding: Option<&Finding>,
+    suspect: Suspect,
+    symptom: Symptom,
+    design: &Design,
+) -> Proposal {
+    let is_own = suspect == Suspect::AsGiven;
+    let mut attribution = is_own.then(|| Attribution::of(case, finding)).flatten().unwrap_or_default();
+    attribution.settings.retain(|it| design.sets(&it.given.name));
+    let case = &Case { attribution: Some(&attribution), ..*case };
+    let diagnosis = untested(case, finding).map(|it| it.0);
+    let mistake = design.mistake().filter(|_| is_own);
+    let mechanism = mistake.map(Cause::Mistake).or(diagnosis.as_ref().map(|it| it.cause));
+
+    let mut changes = Vec::from_iter(mistake.map(|_| no_mistake()));
+    // The cure for a mistake is its correction, which the control has tested. Anything else would only hide it.
+    if is_own || case.mistake() == design.mistake() {
+        changes.extend(
+            diagnosis.into_iter().flat_map(|it| it.candidates).filter(|it| !matches!(it, Change::Fence(_))),
+        );
+        changes.extend(resets(case));
+        changes.extend(match suspect {
+            Suspect::LongJob | Suspect::AsGiven if !symptom.is_outage() => remedy::for_long_job(case),
+            Suspect::Deployment => vec![Change::Set("on_sigterm", "release".to_owned())],
+            _ => Vec::new(),
+        });
+        changes.extend(
+            design.available_fences().into_iter().filter(|_| !symptom.is_outage()).map(Change::Fence),
+        );
+    }
+    Proposal { mechanism, settings: attribution.settings.clone(), changes: distinct(changes) }
+}

@@ -1,0 +1,365 @@
+//! Diagnoses an incident from its symptom: simulates each possible cause on the team's design, keeps those that show the
+//! symptom with the same timing, and tests a fix for each.
+
+use fencepost_checker::finding::FindingKind;
+use fencepost_models::harness::config::RunConfig;
+use fencepost_models::harness::run::RunOutput;
+use fencepost_models::workload::Harm;
+use rayon::ThreadPool;
+
+use super::hunt::search::in_order;
+use super::review::{Design, ReviewError};
+use crate::advice::incident::candidates;
+use crate::definition::incident::{Incident, Suspect, Symptom};
+use crate::definition::scenario::{Row, Scenario};
+use crate::execution::exit::Exit;
+use crate::execution::row::SeedResult;
+use crate::execution::runner::{Options, RunError};
+use crate::experiment::suspect::{Form, Stage};
+use crate::file::change::Change;
+use crate::syntax::quantity::nanos;
+use crate::verdict::attribution::NeededSetting;
+use crate::verdict::incident::{Misfit, Sighting};
+use crate::verdict::trial::Baseline;
+use crate::verdict::{Case, Cause};
+
+/// The runs of each form of a cause, of its control and of each change.
+const SEEDS: u64 = 6;
+/// An outage hardly depends on the seed, and its runs are long.
+const OUTAGE_SEEDS: u64 = 2;
+
+/// The causes that can and cannot explain an incident.
+#[derive(Clone, Debug)]
+pub struct Diagnosis {
+    /// The design, with the workload that was simulated.
+    pub design: Design,
+    /// What the team saw.
+    pub incident: Incident,
+    /// The lease that the service grants, in nanoseconds. Zero if the lock has none.
+    pub lease_ns: u64,
+    /// The causes that reproduce the incident, the most ordinary first.
+    pub explanations: Vec<Explanation>,
+    /// The causes that show the symptom only with another timing.
+    pub ruled_out: Vec<(Suspect, Misfit)>,
+    /// The causes that were simulated, and did not show the symptom.
+    pub harmless: Vec<Suspect>,
+    /// The causes whose effect is unknown, because the incident recurs without them.
+    pub masked: Vec<Suspect>,
+    /// The causes that could not be simulated to the end, or whose fault never fired.
+    pub untested: Vec<Suspect>,
+    /// The number of runs of each experiment.
+    pub seeds: u64,
+    /// Whether the diagnosis was stopped before it had tried every cause.
+    pub is_interrupted: bool,
+}
+
+/// A cause that reproduces an incident.
+#[derive(Clone, Debug)]
+pub struct Explanation {
+    /// The cause that was staged.
+    pub suspect: Suspect,
+    /// The timing of the run that is most like the incident.
+    pub sighting: Sighting,
+    /// The scenario of that run.
+    pub scenario: Scenario,
+    /// Its lock, fence and workload.
+    pub row: Row,
+    /// Its seed.
+    pub seed: u64,
+    /// The number of runs that reproduce the incident.
+    pub runs: u64,
+    /// The diagnosis of that run, if there is one.
+    pub mechanism: Option<Cause>,
+    /// The team's settings that a failure without any fault needs.
+    pub settings: Vec<NeededSetting>,
+    /// The changes that help although the cause remains, the most effective first.
+    pub fixes: Vec<Fix>,
+}
+
+/// A change that was tested on every run of a cause.
+#[derive(Clone, Debug)]
+pub struct Fix {
+    /// The change.
+    pub change: Change,
+    /// What it achieves.
+    pub effect: Effect,
+}
+
+/// What a change achieves.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Effect {
+    /// The symptom is gone.
+    Prevents,
+    /// The outage ends after at most this many nanoseconds.
+    Shortens(u64),
+    /// The symptom remains, but the data stays correct.
+    Protects,
+}
+
+/// What one run shows.
+struct Observation {
+    sightings: Vec<Sighting>,
+    is_damaged: bool,
+    /// Whether every fault fired, and a client obtained the lock.
+    is_tested: bool,
+    has_finished_job: bool,
+}
+
+/// The runs of one scenario, by seed.
+type Runs = Vec<Observation>;
+
+struct Investigator {
+    stage: Stage,
+    pool: ThreadPool,
+    seeds: u64,
+}
+
+impl Diagnosis {
+    /// Diagnoses an incident. `progress` receives each cause before it is tested. An interruption keeps the results so far.
+    ///
+    /// # Errors
+    /// [`ReviewError`].
+    pub fn run(
+        design: &Design,
+        incident: Incident,
+        options: &Options,
+        progress: &dyn Fn(Suspect),
+    ) -> Result<Diagnosis, ReviewError> {
+        let investigator = Investigator::new(design, incident, options)?;
+        let mut diagnosis = Diagnosis {
+            design: investigator.stage.design.clone(),
+            incident,
+            lease_ns: nanos(investigator.stage.probe.lease).unsigned_abs(),
+            explanations: Vec::new(),
+            ruled_out: Vec::new(),
+            harmless: Vec::new(),
+            masked: Vec::new(),
+            untested: Vec::new(),
+            seeds: investigator.seeds,
+            is_interrupted: false,
+        };
+        for suspect in incident.suspects() {
+            progress(suspect);
+            match investigator.examine(suspect, &mut diagnosis) {
+                Err(ReviewError::Interrupted) => diagnosis.is_interrupted = true,
+                result => result?,
+            }
+            if diagnosis.is_interrupted {
+                break;
+            }
+        }
+        let expiry_ns = investigator.stage.expiry_ns.unsigned_abs();
+        diagnosis.explanations.sort_by_key(|it| it.sighting.precedence(it.suspect, &incident, expiry_ns));
+        Ok(diagnosis)
+    }
+
+    /// Returns the exit status. It is never a pass: either a failure was reproduced, or the incident is unexplained.
+    pub fn exit(&self) -> Exit {
+        match self.incident.symptom {
+            _ if self.is_interrupted => Exit::Interrupted,
+            _ if self.explanations.is_empty() => Exit::Inconclusive,
+            symptom if symptom.is_outage() => Exit::Liveness,
+            _ => Exit::Safety,
+        }
+    }
+}
+
+impl Investigator {
+    fn new(design: &Design, incident: Incident, options: &Options) -> Result<Investigator, ReviewError> {
+        let seeds = if incident.symptom.is_outage() { OUTAGE_SEEDS } else { SEEDS };
+        let pool = options.pool(seeds).map_err(RunError::from)?;
+        Ok(Investigator { stage: Stage::new(design, incident, options.stop)?, pool, seeds })
+    }
+
+    /// Tests one cause, and files it under its result.
+    fn examine(&self, suspect: Suspect, diagnosis: &mut Diagnosis) -> Result<(), ReviewError> {
+        let forms = self.stage.forms(suspect);
+        let (mut misfits, mut is_tested, mut is_masked) = (Vec::new(), false, false);
+        let mut best: Option<(&Form, Runs, Sighting, u64)> = None;
+        for form in &forms {
+            let runs = self.run(&form.scenario, form.row)?;
+            is_tested |= runs.iter().any(|it| it.is_tested);
+            misfits.extend(runs.iter().flat_map(|it| &it.sightings).filter_map(|it| self.misfit(*it)));
+            let Some((sighting, seed)) = self.likest(&runs) else { continue };
+            if best.as_ref().is_some_and(|it| rank(it.2) <= rank(sighting)) {
+                continue;
+            }
+            let control = form.control.as_ref().map(|it| self.run(it, form.row)).transpose()?;
+            match control.and_then(|it| self.likest(&it)) {
+                // An outage that the cause makes much longer is still its doing.
+                Some((own, _)) if !self.is_much_longer(sighting, own) => is_masked = true,
+                _ => best = Some((form, runs, sighting, seed)),
+            }
+            if best.is_some() && !self.stage.incident.symptom.is_outage() {
+                break;
+            }
+        }
+        match (best, nearest(&misfits)) {
+            (Some((form, runs, sighting, seed)), _) => {
+                diagnosis.explanations.push(self.explain(suspect, form, &runs, (sighting, seed))?);
+            }
+            _ if is_masked => diagnosis.masked.push(suspect),
+            (_, Some(misfit)) => diagnosis.ruled_out.push((suspect, misfit)),
+            _ if is_tested => diagnosis.harmless.push(suspect),
+            _ => diagnosis.untested.extend((!forms.is_empty()).then_some(suspect)),
+        }
+        Ok(())
+    }
+
+    fn explain(
+        &self,
+        suspect: Suspect,
+        form: &Form,
+        runs: &Runs,
+        (sighting, seed): (Sighting, u64),
+    ) -> Result<Explanation, ReviewError> {
+        let (design, scenario) = (&self.stage.design, &form.scenario);
+        let config = scenario.run_config(form.row, seed);
+        let (result, output) = self.stage.probe.run(&config)?;
+        let case = Case::simulated(Baseline::new(scenario, &config, &result), &output);
+        let is_relevant = |kind| match self.stage.incident.symptom {
+            Symptom::TwoHolders => kind == FindingKind::Overlap,
+            symptom => !symptom.is_outage(),
+        };
+        let finding = case.finding(None).map(|it| it.1).filter(|it| is_relevant(it.kind));
+        let finding = finding.or(case.analysis.findings.iter().find(|it| is_relevant(it.kind)));
+        let proposal = candidates(&case, finding, suspect, self.stage.incident.symptom, design);
+        let mut fixes = Vec::new();
+        for change in proposal.changes {
+            let Some((changed, row)) = change.apply(scenario, form.row) else { continue };
+            let effect = self.effect(runs, &self.run(&changed, row)?, sighting);
+            // Only the storage sees the order of writes. A client's check can pass these runs, and still come too early.
+            let effect = effect.filter(|it| *it != Effect::Protects || matches!(change, Change::Fence(_)));
+            fixes.extend(effect.map(|effect| Fix { change, effect }));
+        }
+        fixes.sort_by_key(|it| (it.effect, it.change.size()));
+        let fits = |it: &&Observation| it.sightings.iter().any(|it| self.misfit(*it).is_none());
+        Ok(Explanation {
+            suspect,
+            sighting,
+            scenario: scenario.clone(),
+            row: form.row,
+            seed,
+            runs: runs.iter().filter(fits).count() as u64,
+            mechanism: proposal.mechanism,
+            settings: proposal.settings,
+            fixes,
+        })
+    }
+
+    /// Compares the runs with a change to those without it. One that keeps a fault from firing, or the work from
+    /// finishing, achieves nothing.
+    fn effect(&self, before: &Runs, after: &Runs, sighting: Sighting) -> Option<Effect> {
+        if before
+            .iter()
+            .zip(after)
+            .any(|(before, after)| before.is_tested && !(after.is_tested && after.has_finished_job))
+        {
+            return None;
+        }
+        let is_damaged = |runs: &Runs| runs.iter().any(|it| it.is_damaged);
+        match after.iter().flat_map(|it| &it.sightings).copied().min_by_key(|it| rank(*it)) {
+            _ if is_damaged(after) && !is_damaged(before) => None,
+            None => after.iter().any(|it| it.is_tested).then_some(Effect::Prevents),
+            Some(worst) if self.is_much_longer(sighting, worst) => worst.to_ns.map(Effect::Shortens),
+            Some(_) => (is_damaged(before) && !is_damaged(after)).then_some(Effect::Protects),
+        }
+    }
+
+    fn is_much_longer(&self, one: Sighting, other: Sighting) -> bool {
+        self.stage.incident.symptom.is_outage()
+            && other.to_ns.is_some_and(|ns| one.to_ns.is_none_or(|long| long / 2 > ns))
+    }
+
+    fn misfit(&self, sighting: Sighting) -> Option<Misfit> {
+        let poll_ns = self.stage.design.parameters().retry().high.min(nanos(self.stage.probe.lease) / 4);
+        let is_outage = self.stage.incident.symptom.is_outage();
+        // The first job can have lasted for any time, unless the team has said how long it takes.
+        let to_ns = sighting.to_ns.filter(|_| is_outage || self.stage.design.sets("work"));
+        Sighting { to_ns, ..sighting }.misfit(&self.stage.incident, poll_ns.unsigned_abs())
+    }
+
+    /// Returns the sighting that fits the incident best, with its seed.
+    fn likest(&self, runs: &Runs) -> Option<(Sighting, u64)> {
+        let all =
+            runs.iter().zip(0..).flat_map(|(run, seed)| run.sightings.iter().map(move |it| (*it, seed)));
+        all.filter(|it| self.misfit(it.0).is_none()).min_by_key(|it| rank(it.0))
+    }
+
+    fn run(&self, scenario: &Scenario, row: Row) -> Result<Runs, ReviewError> {
+        let observe = |seed: &u64| {
+            let config = scenario.run_config(row, *seed);
+            Some(self.stage.probe.run(&config).map(|run| self.observe(scenario, &config, &run)))
+        };
+        Ok(in_order(&self.pool, &Vec::from_iter(0..self.seeds), observe)
+            .into_iter()
+            .collect::<Result<_, _>>()?)
+    }
+
+    fn observe(
+        &self,
+        scenario: &Scenario,
+        config: &RunConfig,
+        (result, output): &(SeedResult, RunOutput),
+    ) -> Observation {
+        let (case, counts) =
+            (Case::simulated(Baseline::new(scenario, config, result), output), &result.analysis.counts);
+        let has_fired = !output.struck.contains(&false);
+        Observation {
+            sightings: if has_fired {
+                Sighting::all(self.stage.incident.symptom, &case, config)
+            } else {
+                Vec::new()
+            },
+            is_damaged: counts.lost_debits + counts.destroyed_updates + counts.double_debits > 0,
+            is_tested: has_fired && !result.analysis.acquire_ns.is_empty(),
+            has_finished_job: counts.jobs_finished > 0,
+        }
+    }
+}
+
+/// Orders sightings from the most severe: the earliest second holder, or the longest outage.
+fn rank(sighting: Sighting) -> (u64, u64) {
+    (sighting.from_ns, sighting.to_ns.map_or(0, |ns| u64::MAX - ns))
+}
+
+/// Returns the misfit that comes closest to the incident.
+fn nearest(misfits: &[Misfit]) -> Option<Misfit> {
+    let longest = misfits.iter().filter(|it| matches!(it, Misfit::EndsSooner(_))).max();
+    longest.or(misfits.iter().min()).copied()
+}
+
+/// The effects of the events that happen to most applications in an ordinary week.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Events {
+    /// The wait for the lock after a deployment has stopped its holder. `None` if that was not tested, and `Some(None)` if
+    /// the lock passed on at once.
+    pub deployment: Option<Option<Sighting>>,
+    /// Whether the data was damaged when the lock's key was flushed or evicted. `None` if the lock is in no cache.
+    pub is_damaged_by_flush: Option<bool>,
+}
+
+impl Events {
+    /// Tests the events on a design.
+    pub(crate) fn of(design: &Design, options: &Options) -> Result<Events, ReviewError> {
+        let runs = |symptom, suspect| {
+            let investigator = Investigator::new(design, Incident::of(symptom), options)?;
+            let form = investigator.stage.forms(suspect).pop().filter(|_| design.has_lock());
+            let runs = form.map(|it| investigator.run(&it.scenario, it.row)).transpose()?;
+            Ok::<_, ReviewError>(
+                runs.filter(|runs| runs.iter().any(|it| it.is_tested || !it.sightings.is_empty())),
+            )
+        };
+        let harm = if design.row.workload.harm == Harm::LostDebits {
+            Symptom::LostUpdate
+        } else {
+            Symptom::RanTwice
+        };
+        let worst = |runs: Runs| runs.into_iter().flat_map(|it| it.sightings).min_by_key(|it| rank(*it));
+        Ok(Events {
+            deployment: runs(Symptom::Stuck, Suspect::Deployment)?.map(worst),
+            is_damaged_by_flush: runs(harm, Suspect::CacheCleared)?
+                .map(|runs| runs.iter().any(|it| it.is_damaged)),
+        })
+    }
+}

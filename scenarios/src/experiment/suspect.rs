@@ -1,0 +1,422 @@
+//! Stages each possible cause of an incident for one design, aimed at the incident's timing.
+
+use std::sync::atomic::AtomicBool;
+
+use fencepost_checker::history::FenceMode;
+use fencepost_models::base::aims::{PRIMARY, SERVERS};
+use fencepost_models::base::policy::OwnerScope;
+use fencepost_models::catalogue::{self, Library};
+use fencepost_models::client::lock::DataPlacement;
+use fencepost_models::internal::{FLUSH, is_scheduler};
+use fencepost_models::workload::{Harm, Pace, WORKLOADS, WorkloadInfo};
+use fencepost_sim::fault::{Fault, FaultKind, Share, Target, Trigger};
+use fencepost_sim::internal::system_fault;
+
+use super::Result;
+use super::builder::Builder;
+use super::fitting::scaled;
+use super::probe::{GRACE, Probe};
+use crate::definition::design::{Design, Test, refusal, with_external_data};
+use crate::definition::fault::PAUSE;
+use crate::definition::incident::{Incident, Suspect, Symptom};
+use crate::definition::scenario::{Row, Scenario};
+use crate::execution::liveness::allowance::timer;
+use crate::syntax::quantity::{Kind, MS, SECOND, Span, nanos, written_duration};
+
+/// The time for which a process or server that restarts is down.
+const RESTART_NS: i64 = SECOND;
+/// The most ticks of one run.
+const TICKS_MAX: i64 = 20_000;
+/// The longest outage that is simulated to see whether it ends.
+const WAIT_MAX_NS: i64 = 48 * 3_600 * SECOND;
+
+/// One way in which a cause can come about.
+#[derive(Clone, Debug)]
+pub(crate) struct Form {
+    pub scenario: Scenario,
+    /// The design's row, unless the cause can be simulated only with the data outside the lock's server.
+    pub row: Row,
+    /// The same load without the cause, or `None` if the load is the cause.
+    pub control: Option<Scenario>,
+}
+
+/// The clients' work in one experiment.
+#[derive(Clone, Copy)]
+struct Load {
+    work: Span,
+    jobs: i64,
+    /// The time by which the second client is late for its first tick, in nanoseconds.
+    late_ns: i64,
+    /// The interval of a schedule that the team has not set, in nanoseconds.
+    tick_ns: i64,
+}
+
+/// A design under the workload that can show an incident's symptom, and its timers.
+pub(crate) struct Stage {
+    pub design: Design,
+    pub probe: Probe,
+    /// The incident as it is simulated.
+    pub incident: Incident,
+    /// The time after which a silent holder loses the lock, in nanoseconds. Zero if it never does.
+    pub expiry_ns: i64,
+    /// Whether a job ran twice, and the design's workload does not say what starts a job.
+    may_be_scheduled: bool,
+}
+
+impl Stage {
+    pub fn new(design: &Design, incident: Incident, stop: Option<&'static AtomicBool>) -> Result<Stage> {
+        let may_be_scheduled = incident.symptom == Symptom::RanTwice && !design.row.workload.shares_jobs;
+        let design = Design { row: row_for(design.row, incident.symptom), ..design.clone() };
+        let (probe, config) = (Probe::new(&design, stop)?, design.scenario.run_config(design.row, 0));
+        let expiry_ns = nanos(probe.lease + timer(&config, design.row.lock.profile().expiry_setting));
+        // A lock that is kept alive behaves in its second hour as in its second minute, and every renewal takes time to simulate.
+        let is_steady = (probe.renews || expiry_ns == 0)
+            && design.row.workload.pace != Pace::AtEachTick
+            && !design.sets("work");
+        let apart_max_ns = if is_steady { 3 * expiry_ns + 60 * SECOND } else { i64::MAX };
+        let incident = Incident { apart_ns: incident.apart_ns.map(|ns| ns.min(apart_max_ns)), ..incident };
+        Ok(Stage { design, probe, incident, expiry_ns, may_be_scheduled })
+    }
+
+    /// Returns the forms of a cause. There is none if the design leaves no room for it.
+    pub fn forms(&self, suspect: Suspect) -> Vec<Form> {
+        let forms =
+            if self.incident.symptom.is_outage() { self.outages(suspect) } else { self.overlaps(suspect) };
+        let shows_anything = |it: &Form| it.scenario.conflict(it.row).is_none();
+        forms.into_iter().flatten().filter(shows_anything).collect()
+    }
+
+    /// Stages a cause of a second holder, a second run or a lost update.
+    fn overlaps(&self, suspect: Suspect) -> Vec<Option<Form>> {
+        let (apart_ns, expiry_ns) = (self.incident.apart_ns, self.expiry_ns);
+        let usual = self.load(self.work(apart_ns.map_or(0, |ns| ns + ns / 4).max(4 * SECOND)), 3);
+        // A mistake at the handover shows when the first job ends, and may need many attempts.
+        let handover = self.load(self.work(apart_ns.map_or(SECOND, |ns| ns - ns / 10)), 8);
+        let longest = Load { work: Span::exactly(usual.work.high), ..usual };
+        let contended = Load { late_ns: apart_ns.unwrap_or(longest.work.high / 2), ..longest };
+        let soon = after_grant((contended.late_ns / 3).clamp(MS, 100 * MS));
+        // Some services take two leases to expire one.
+        let beyond_ns = (2 * expiry_ns + 10 * SECOND).max(apart_ns.map_or(0, |ns| ns + ns / 4));
+        let after_expiry = |work| Load {
+            late_ns: apart_ns.unwrap_or(0).max(expiry_ns + expiry_ns / 100 + 100 * MS),
+            ..self.load(work, 1)
+        };
+        let hits_holder =
+            |load, what: &FaultKind, at, ns| self.fault(load, what.clone(), role("holder"), at, Some(ns));
+        match suspect {
+            Suspect::AsGiven => [usual, handover].map(|it| self.plain(it)).to_vec(),
+            Suspect::LongJob if expiry_ns > 0 => {
+                // Without a late node, the second run is that of a later tick.
+                let late = after_expiry(Span::exactly(beyond_ns));
+                let next_tick = self.load(Span::exactly(beyond_ns + self.tick_ns(late)), 1);
+                let loads = [next_tick].into_iter().chain(self.is_scheduled().then_some(late));
+                loads.map(|it| self.plain(it)).collect()
+            }
+            Suspect::LateNode if self.is_scheduled() => {
+                let late_ns = apart_ns.unwrap_or(2 * SECOND + 2 * self.work(0).high);
+                let load = self.load(self.work(late_ns / 4), 1);
+                vec![self.plain(Load {
+                    late_ns,
+                    tick_ns: load.tick_ns.max(2 * late_ns / SECOND * SECOND),
+                    ..load
+                })]
+            }
+            Suspect::LateNode => self.as_schedule().map_or(Vec::new(), |it| it.overlaps(suspect)),
+            Suspect::SharedIdentity if self.takes_identity() => {
+                vec![self.form(self.design.row, usual, &[], "owner_scope=shared")]
+            }
+            Suspect::DifferentNames => vec![self.mistake(usual, "different-names")],
+            Suspect::NoLock => vec![self.mistake(usual, "ignore-failed-try")],
+            Suspect::ReadBeforeLock => vec![self.mistake(handover, "read-before-lock")],
+            Suspect::OpenTransaction if self.is_scheduled() => {
+                let tick_ns = usual.tick_ns.max(2 * expiry_ns + usual.work.high);
+                vec![self.mistake(Load { tick_ns, jobs: 4, ..usual }, "lock-in-transaction")]
+            }
+            Suspect::OpenTransaction => vec![self.mistake(handover, "lock-in-transaction")],
+            Suspect::Deployment => {
+                let load = after_expiry(self.work(4 * SECOND));
+                let at = after_grant((load.work.low / 2).clamp(1, 100 * MS));
+                vec![hits_holder(load, &FaultKind::Terminate, at, RESTART_NS)]
+            }
+            Suspect::CacheCleared if (FLUSH.is_of)(self.design.row.lock.family.aims) => {
+                vec![self.fault(contended, system_fault::kind(FLUSH.name), self.servers(), soon, None)]
+            }
+            Suspect::ServerRestart => [FaultKind::Kill, FaultKind::PowerOff]
+                .map(|what| self.fault(contended, what, self.servers(), soon.clone(), Some(100 * MS)))
+                .to_vec(),
+            Suspect::RenewalsFail if expiry_ns > 0 && (self.probe.renews || self.probe.lease.is_zero()) => {
+                let cut = FaultKind::Cut { to: all(SERVERS.name), both_ways: true };
+                vec![hits_holder(after_expiry(self.work(beyond_ns)), &cut, soon, beyond_ns)]
+            }
+            // The first point follows the last check, so that no check passes for a fix.
+            Suspect::Pause if expiry_ns > 0 => ["before-write", "work"]
+                .map(|name| Trigger::Point { name: name.to_owned(), passing: 1 })
+                .map(|at| hits_holder(after_expiry(self.work(100 * MS)), &PAUSE, at, beyond_ns))
+                .to_vec(),
+            Suspect::ClientClock => {
+                let (step, load) =
+                    (FaultKind::ClockStep { by_ns: beyond_ns }, Load { late_ns: 0, ..longest });
+                vec![self.fault(load, step, Target::Node("client-2".to_owned()), soon, None)]
+            }
+            Suspect::ServerClock => {
+                let step = FaultKind::ClockStep { by_ns: beyond_ns };
+                vec![self.fault(contended, step, all(SERVERS.name), soon, None)]
+            }
+            Suspect::Failover if self.probe.lock_servers.len() > 1 => {
+                let fitted = scaled(Test::Failover, &self.design, &self.probe, None)
+                    .ok()
+                    .filter(|it| !it.lacks_replica);
+                vec![fitted.map(|it| Form {
+                    scenario: it.scenario,
+                    row: self.design.row,
+                    control: self.scenario(self.design.row, usual, &[], ""),
+                })]
+            }
+            _ => Vec::new(),
+        }
+    }
+
+    /// Stages a cause of an outage.
+    fn outages(&self, suspect: Suspect) -> Vec<Option<Form>> {
+        let usual = self.load(self.work(SECOND), 6);
+        let at_work = after_grant((usual.work.low / 2).clamp(1, 100 * MS));
+        let hits = |target, what, ns| self.fault(usual, what, target, at_work.clone(), ns);
+        let at_event = |name: &str| Trigger::Event { name: name.to_owned(), occurrence: 1, after_ns: 0 };
+        let blip_ns = (self.expiry_ns / 2).clamp(SECOND, 20 * SECOND);
+        match (suspect, self.incident.stuck_ns) {
+            // A pooler shows its flaw only when two requests meet in it.
+            (Suspect::AsGiven, _) => {
+                let (row, design) = (self.design.row, &self.design);
+                let clients = if design.sets("clients") {
+                    design.parameters().flag("clients")
+                } else {
+                    "clients=8".to_owned()
+                };
+                let crowded = self.scenario(row, usual, &[], &clients);
+                vec![self.plain(usual), crowded.map(|scenario| Form { scenario, row, control: None })]
+            }
+            // The library releases the lock, and the scheduler keeps calling it.
+            (Suspect::SkippedRelease | Suspect::StopsCompeting, _) if is_scheduler(self.design.row.lock) => {
+                Vec::new()
+            }
+            (Suspect::Deployment, _) => vec![hits(role("holder"), FaultKind::Terminate, Some(RESTART_NS))],
+            (Suspect::HostDies, _) => vec![hits(role("holder"), FaultKind::PowerOff, None)],
+            (Suspect::SkippedRelease, _) => vec![self.mistake(usual, "skip-release")],
+            (Suspect::Hang, _) => vec![self.mistake(usual, "hang")],
+            (Suspect::OtherConnection, _) => vec![self.mistake(usual, "release-on-other-connection")],
+            (Suspect::UnbalancedReentry, _) => vec![self.mistake(usual, "unbalanced-reentry")],
+            // A job that has not ended is a hang.
+            (Suspect::LongJob, Some(ns)) if self.incident.has_recovered => {
+                vec![self.plain(self.load(Span::exactly(ns.min(WAIT_MAX_NS)), 2))]
+            }
+            (Suspect::StopsCompeting, _) => {
+                let lasts_ns = Some(self.expiry_ns.min(60 * SECOND) + 20 * SECOND + self.tick_ns(usual));
+                let outage = Fault {
+                    what: FaultKind::Isolate,
+                    target: all("client"),
+                    when: at_work.clone(),
+                    lasts_ns,
+                };
+                let (row, outage) = (self.design.row, [outage]);
+                let form = self.form(row, usual, &outage, "mistake=stop-competing give_up_after=2s");
+                vec![form.map(|it| Form { control: self.scenario(row, usual, &outage, ""), ..it })]
+            }
+            (Suspect::LostMessage, _) => vec![
+                self.fault(usual, FaultKind::Isolate, role("holder"), at_event("release"), Some(blip_ns)),
+                self.fault(
+                    usual,
+                    FaultKind::Isolate,
+                    role("waiter"),
+                    at_event("acquire-response"),
+                    Some(blip_ns),
+                ),
+            ],
+            (Suspect::ClientClock, stuck_ns) => {
+                // A lease that a fast clock has dated outlives its holder by that much.
+                let by_ns = stuck_ns
+                    .unwrap_or(0)
+                    .clamp(2 * self.expiry_ns + 60 * SECOND, WAIT_MAX_NS.max(3 * self.expiry_ns));
+                vec![
+                    hits(all("client"), FaultKind::ClockStep { by_ns: -by_ns }, None)
+                        .filter(|_| !self.is_scheduled()),
+                ]
+            }
+            (Suspect::Failover, _) if self.design.row.lock.profile().failover_setting.is_some() => {
+                vec![hits(self.servers(), FaultKind::PowerOff, None)]
+            }
+            (Suspect::ServerRestart, _) => [FaultKind::Kill, FaultKind::PowerOff]
+                .map(|what| hits(self.servers(), what, Some(RESTART_NS)))
+                .to_vec(),
+            _ => Vec::new(),
+        }
+    }
+
+    fn is_scheduled(&self) -> bool {
+        self.design.row.workload.pace == Pace::AtEachTick
+    }
+
+    /// Returns this design as a scheduled job, if a job ran twice and the team has not said that its jobs are recorded.
+    fn as_schedule(&self) -> Option<Stage> {
+        let workload = catalogue::workload("tick").filter(|_| self.may_be_scheduled)?;
+        let design = Design { row: with_workload(self.design.row, workload), ..self.design.clone() };
+        Some(Stage { design, probe: self.probe.clone(), may_be_scheduled: false, ..*self })
+    }
+
+    /// Returns `false` for a library that makes up an owner value for each grant or session.
+    fn takes_identity(&self) -> bool {
+        let (row, scenario) = (self.design.row, &self.design.scenario);
+        let owner = scenario.run_config(row, 0).request_policy().owner;
+        Library::of(row.lock).is_none()
+            || !matches!(owner, OwnerScope::Grant | OwnerScope::Session | OwnerScope::Call)
+    }
+
+    /// Returns the team's job length, or else one of about `ns` that a lease without renewal outlasts.
+    fn work(&self, ns: i64) -> Span {
+        let is_limited = self.expiry_ns > 0 && !self.probe.renews;
+        match self.design.sets("work") {
+            true => self.design.parameters().work(),
+            false => Span::exactly(if is_limited { ns.min(self.expiry_ns / 5 * 4) } else { ns }.max(MS)),
+        }
+    }
+
+    fn load(&self, work: Span, jobs: i64) -> Load {
+        let rest_ns = self.design.parameters().get("lock_at_least").map_or(0, |it| it.span.high);
+        let tick_ns = match self.incident.symptom.is_outage() {
+            // Every tick runs unless something is wrong.
+            true => (2 * (work.high + rest_ns)).max(self.wait_ns() / 500).max(self.expiry_ns / 20),
+            false => (self.expiry_ns / 20).max(work.high / 100).max(10 * SECOND),
+        };
+        Load { work, jobs, late_ns: 0, tick_ns: tick_ns.max(SECOND) / SECOND * SECOND }
+    }
+
+    fn tick_ns(&self, load: Load) -> i64 {
+        let given = self.design.parameters().get("tick_every").filter(|_| self.design.sets("tick_every"));
+        if self.is_scheduled() { given.map_or(load.tick_ns, |it| it.span.high) } else { 0 }
+    }
+
+    /// Returns the time after which an outage counts as endless, in nanoseconds. Every timer has expired by then.
+    fn wait_ns(&self) -> i64 {
+        let (lock, config) = (self.design.row.lock, self.design.scenario.run_config(self.design.row, 0));
+        let keepalive = lock.profile().keepalive_setting.filter(|_| self.probe.lease.is_zero());
+        let seen_ns = self.incident.stuck_ns.filter(|_| self.incident.has_recovered).unwrap_or(0);
+        let timers_ns = 2 * self.expiry_ns + nanos(timer(&config, keepalive) + config.lock_at_least + GRACE);
+        timers_ns.max((seen_ns + seen_ns / 2).min(WAIT_MAX_NS))
+    }
+
+    /// Returns the servers that must lose a grant for the lock to be free.
+    fn servers(&self) -> Target {
+        match &self.probe.lock_servers[..] {
+            [only] => Target::Node(only.clone()),
+            _ if self.design.row.lock.profile().failover_setting.is_some() => role(PRIMARY.name),
+            _ => all(SERVERS.name),
+        }
+    }
+
+    fn fault(
+        &self,
+        load: Load,
+        what: FaultKind,
+        target: Target,
+        when: Trigger,
+        lasts_ns: Option<i64>,
+    ) -> Option<Form> {
+        self.form(self.design.row, load, &[Fault { what, target, when, lasts_ns }], "")
+    }
+
+    fn mistake(&self, load: Load, name: &str) -> Option<Form> {
+        let (row, setting) = (self.design.row, format!("mistake={name}"));
+        let external = || {
+            let lock = with_external_data(row.lock).filter(|_| row.lock.data != DataPlacement::Elsewhere)?;
+            Some(Row { lock, ..row })
+        };
+        self.form(row, load, &[], &setting).or_else(|| self.form(external()?, load, &[], &setting))
+    }
+
+    /// Stages a cause that is only a load.
+    fn plain(&self, load: Load) -> Option<Form> {
+        let row = self.design.row;
+        Some(Form { scenario: self.scenario(row, load, &[], "")?, row, control: None })
+    }
+
+    fn form(&self, row: Row, load: Load, faults: &[Fault], settings: &str) -> Option<Form> {
+        let scenario = self.scenario(row, load, faults, settings)?;
+        Some(Form { scenario, row, control: Some(self.scenario(row, load, &[], "")?) })
+    }
+
+    /// Builds a scenario with two clients. Returns `None` if the lock lacks one of its targets or settings.
+    fn scenario(&self, row: Row, load: Load, faults: &[Fault], settings: &str) -> Option<Scenario> {
+        let tick_ns = self.tick_ns(load);
+        let late = (load.late_ns > 0 && self.is_scheduled()).then(|| Fault {
+            what: FaultKind::Busy,
+            target: Target::Node("client-2".to_owned()),
+            when: Trigger::Time { ns: tick_ns / 2 },
+            lasts_ns: Some(tick_ns - tick_ns / 2 + load.late_ns),
+        });
+        let faults = Vec::from_iter(late.into_iter().chain(faults.iter().cloned()));
+        let builder =
+            Builder::new(row, "A possible cause of an incident", "Two clients compete for the lock.");
+        let mut scenario = self.design.build("cause", &builder.seeds(1).schedule(&faults)).ok()?;
+
+        let is_outage = self.incident.symptom.is_outage();
+        let fault_ns = faults.iter().filter_map(|it| it.lasts_ns).max().unwrap_or(0);
+        let span_ns = if is_outage { 2 * (self.wait_ns() + fault_ns) } else { load.work.high + fault_ns };
+        let jobs =
+            if self.is_scheduled() { (load.jobs + span_ns / tick_ns).min(TICKS_MAX) } else { load.jobs };
+        let limit_ns = span_ns + 2 * jobs * if self.is_scheduled() { tick_ns } else { load.work.high };
+        let duration = |name: &str, ns| format!("{name}={}", written_duration(ns));
+        let mut flags = vec![
+            "clients=2".to_owned(),
+            format!("jobs={jobs}"),
+            format!("work={}", load.work.written(Kind::Duration)),
+            "idling=skip".to_owned(),
+        ];
+        flags.extend(self.is_scheduled().then(|| duration("tick_every", tick_ns)));
+        // Both clients may have to sit out a lease, and then do all their jobs.
+        let spare_ns = if is_outage { 0 } else { limit_ns + 4 * self.expiry_ns + 600 * SECOND };
+        flags.push(duration("limit", limit_ns + spare_ns));
+        if !self.design.sets("give_up_after") {
+            flags.push(duration("give_up_after", limit_ns + 4 * self.expiry_ns + 90 * SECOND));
+        }
+        flags.iter().try_for_each(|it| scenario.set(it)).ok()?;
+        for flag in settings.split_whitespace() {
+            scenario.set(flag).ok()?;
+            let setting = scenario.parameters.get(flag.split_once('=')?.0)?;
+            let is_ignored = scenario.why_ignored(row.lock, &setting.name).is_some();
+            (refusal(&scenario, row, setting).is_none() && !is_ignored).then_some(())?;
+        }
+        Some(scenario)
+    }
+}
+
+/// Returns the design's row with a workload in which the symptom can occur, and with its fence if that still applies.
+fn row_for(row: Row, symptom: Symptom) -> Row {
+    let own = row.workload;
+    let is_suitable = own.pace != Pace::FromAList
+        && match symptom {
+            Symptom::TwoHolders => true,
+            Symptom::LostUpdate => own.harm == Harm::LostDebits,
+            // Any client can then do the work that another has left.
+            _ => own.shares_jobs,
+        };
+    let other = match symptom {
+        Symptom::TwoHolders | Symptom::LostUpdate => &WORKLOADS[0],
+        _ => catalogue::workload("invoice").expect("the workload is built in"),
+    };
+    with_workload(row, if is_suitable { own } else { other })
+}
+
+fn with_workload(row: Row, workload: &'static WorkloadInfo) -> Row {
+    Row { workload, fence: if workload.can_have(row.fence) { row.fence } else { FenceMode::Off }, ..row }
+}
+
+fn after_grant(after_ns: i64) -> Trigger {
+    Trigger::Event { name: "grant".to_owned(), occurrence: 1, after_ns }
+}
+
+fn role(name: &str) -> Target {
+    Target::Role(name.to_owned())
+}
+
+fn all(role: &str) -> Target {
+    Target::Some { role: role.to_owned(), share: Share::All }
+}

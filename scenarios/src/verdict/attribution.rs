@@ -1,0 +1,58 @@
+//! The faults and settings that a failure needs. `advice` finds them by removing one at a time.
+
+use fencepost_checker::Finding;
+use fencepost_checker::finding::{Blame, Party};
+use fencepost_checker::history::Entry;
+use fencepost_sim::fault::Fault;
+
+use crate::definition::parameters::Parameter;
+
+/// The causes of one failure, as experiments have shown them.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Attribution {
+    /// Groups of faults. Each group reproduces the failure, and stops doing so without any one of its faults. There is
+    /// none if the failure needs no fault.
+    pub causes: Vec<Vec<Fault>>,
+    /// The faults that fired and are in no group.
+    pub harmless: Vec<Fault>,
+    /// The settings at whose default the first group no longer reproduces the failure.
+    pub settings: Vec<NeededSetting>,
+    /// The number of seeds of each experiment.
+    pub seeds: u64,
+    /// The number of those that fail without any fault.
+    pub failures_at_rest: u64,
+    /// Whether so few seeds fail that a harmless fault may seem to be needed, because it shifts the timing.
+    pub is_rare: bool,
+    /// The indices of the history's entries that harmless faults have caused, in ascending order.
+    pub(crate) cleared: Vec<u64>,
+    /// The parties that the checker blames for the failure once those faults are removed.
+    pub(crate) parties: Vec<Party>,
+}
+
+/// A setting without which a failure stops.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct NeededSetting {
+    /// The setting with its value in the run.
+    pub given: Parameter,
+    /// The default as it is written.
+    pub default: String,
+}
+
+impl Attribution {
+    /// Returns `finding` with another blame, if only a harmless fault has made the checker choose its own. A server whose
+    /// clock gains 200 ms ends a lease early, but a holder that pauses for twice the lease loses it anyway.
+    pub fn reblamed(&self, finding: &Finding) -> Option<Finding> {
+        let recurs = |blame: Blame| self.parties.contains(&blame.party());
+        if self.harmless.is_empty() || recurs(finding.blame) {
+            return None;
+        }
+        let (position, mut finding) = (finding.also.iter().position(|it| recurs(it.1))?, finding.clone());
+        finding.blame = finding.also.remove(position).1;
+        Some(finding)
+    }
+
+    /// Returns `true` if an entry is the effect of a fault that the failure does not need.
+    pub(crate) fn clears(&self, entry: &Entry) -> bool {
+        self.cleared.binary_search(&entry.index).is_ok()
+    }
+}

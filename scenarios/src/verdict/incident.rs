@@ -1,0 +1,161 @@
+//! Finds a symptom in a checked history, and decides whether its timing is that of an incident.
+
+use std::collections::BTreeMap;
+
+use fencepost_checker::chronicle::{BeliefEnd, Believed};
+use fencepost_checker::finding::FindingKind;
+use fencepost_checker::history::{Event, Hold};
+use fencepost_checker::{Chronicle, Finding};
+use fencepost_models::harness::config::RunConfig;
+use fencepost_models::workload::Pace;
+
+use super::Case;
+use crate::definition::incident::{Incident, Suspect, Symptom};
+use crate::execution::liveness::allowance::nanos;
+
+/// The wait beyond a job and its interval that is still an ordinary handover, in nanoseconds.
+const HANDOVER_NS: u64 = 3 * Case::HANDOVER_NS;
+/// The longest outage that counts as brief, in nanoseconds.
+const BRIEF_NS: u64 = 300 * Case::HANDOVER_NS;
+/// The least error of a reported time, in nanoseconds.
+const SLACK_NS: u64 = 200_000_000;
+
+/// The timings with which one run shows a symptom.
+///
+/// For a second holder or run, they are the times after the first at which it could have begun: a client can always come
+/// later than the simulated one, for as long as the first is at work. For an outage, they are its possible lengths.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Sighting {
+    /// The least time, in nanoseconds.
+    pub from_ns: u64,
+    /// The greatest, or `None` if nothing limits it.
+    pub to_ns: Option<u64>,
+}
+
+/// The reason why a sighting is not the incident.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Misfit {
+    /// The second holder or run needs at least this many nanoseconds.
+    NeedsLonger(u64),
+    /// The first job, or the outage, is over after this many nanoseconds.
+    EndsSooner(u64),
+    /// The outage does not end by itself.
+    NeverEnds,
+}
+
+impl Sighting {
+    /// Returns each occurrence of a symptom in a simulated run.
+    pub(crate) fn all(symptom: Symptom, case: &Case<'_>, config: &RunConfig) -> Vec<Sighting> {
+        if symptom.is_outage() {
+            return Vec::from_iter(outage(symptom, case, config));
+        }
+        let chronicle = Chronicle::of(case.header, case.entries);
+        let belief = |hold: Option<Hold>| chronicle.grant(hold?)?.believed.first();
+        let between = |first: &Believed, second: &Believed| {
+            let end_ns = first.to.map_or(case.analysis.end_ns, |(at, _)| at.time_ns);
+            let longest_ns = nanos(*config.work.end() + *config.retry.end());
+            let from_ns = first.from.time_ns.abs_diff(second.from.time_ns);
+            Sighting { from_ns, to_ns: Some((end_ns - first.from.time_ns).max(longest_ns).max(from_ns)) }
+        };
+        // The checker compares the holders of one lock, but two clients may not even use the same one.
+        let overlaps = || {
+            let mut beliefs = Vec::from_iter(chronicle.grants.iter().flat_map(|it| &it.believed));
+            beliefs.sort_by_key(|it| it.from.time_ns);
+            let overlap = |pair: &[&Believed]| {
+                let lasts = pair[0].to.is_none_or(|(at, _)| at.time_ns > pair[1].from.time_ns);
+                (lasts && pair[0].worker != pair[1].worker).then(|| between(pair[0], pair[1]))
+            };
+            Vec::from_iter(beliefs.windows(2).filter_map(overlap))
+        };
+        let is_scheduled = config.workload.pace == Pace::AtEachTick;
+        match symptom {
+            Symptom::TwoHolders => overlaps(),
+            Symptom::LostUpdate => {
+                let lost = case.analysis.findings.iter().filter(|it| is_lost_update(it));
+                let sighting = |it: &Finding| {
+                    let pair = belief(it.older).zip(belief(it.newer));
+                    pair.map_or(Sighting { from_ns: 0, to_ns: None }, |(older, newer)| between(older, newer))
+                };
+                lost.map(sighting).collect()
+            }
+            _ => {
+                let mut firsts = BTreeMap::new();
+                let repeats = case.entries.iter().filter_map(|entry| {
+                    let Event::Begin(begin) = &entry.event else { return None };
+                    let (second, first) =
+                        (belief(begin.hold)?, *firsts.entry(begin.job).or_insert(belief(begin.hold)?));
+                    let is_dead = matches!(first.to, Some((_, BeliefEnd::Dies)));
+                    // A client that tries again after an error knows that it does.
+                    let sighting = (first.worker != second.worker || is_dead && first != second)
+                        .then(|| between(first, second))?;
+                    // Nothing records that a tick has run, or that a dead client had started the job.
+                    let is_open = is_scheduled || is_dead;
+                    Some(Sighting { to_ns: sighting.to_ns.filter(|_| !is_open), ..sighting })
+                });
+                let repeats = Vec::from_iter(repeats);
+                if is_scheduled { [repeats, overlaps()].concat() } else { repeats }
+            }
+        }
+    }
+
+    /// Returns a key by which the timing overrides the usual order of causes. `expiry_ns` is the time after which a silent
+    /// holder loses the lock.
+    pub(crate) fn precedence(self, suspect: Suspect, incident: &Incident, expiry_ns: u64) -> u8 {
+        let is_at_expiry = |ns: u64| (expiry_ns - expiry_ns / 10..=expiry_ns + expiry_ns / 2).contains(&ns);
+        match (incident.apart_ns.map(i64::unsigned_abs), incident.stuck_ns) {
+            _ if suspect == Suspect::AsGiven => 0,
+            // A second holder just after the expiry is hardly a coincidence.
+            (Some(ns), _) if is_at_expiry(ns) && suspect.needs_expiry() && self.from_ns > 0 => 1,
+            // Few people report a wait that soon ends by itself, without saying how long it was.
+            (_, None) if incident.symptom.is_outage() && !incident.has_recovered => {
+                2 + u8::from(self.to_ns.is_some_and(|ns| ns < BRIEF_NS))
+            }
+            _ => 2,
+        }
+    }
+
+    /// Returns why this is not the incident, or `None` if it may be. A client that polls comes up to `poll_ns` later than
+    /// one that has just arrived.
+    pub(crate) fn misfit(self, incident: &Incident, poll_ns: u64) -> Option<Misfit> {
+        if incident.has_recovered && self.to_ns.is_none() {
+            return Some(Misfit::NeverEnds);
+        }
+        let seen_ns = incident.apart_ns.or(incident.stuck_ns)?.unsigned_abs();
+        // People round, and count an outage from an earlier event.
+        let error_ns = seen_ns / if incident.symptom.is_outage() { 4 } else { 10 } + SLACK_NS;
+        match self.to_ns {
+            _ if self.from_ns > seen_ns + error_ns + poll_ns => Some(Misfit::NeedsLonger(self.from_ns)),
+            Some(to_ns) if to_ns + error_ns < seen_ns => Some(Misfit::EndsSooner(to_ns)),
+            _ => None,
+        }
+    }
+}
+
+fn is_lost_update(finding: &Finding) -> bool {
+    matches!(finding.kind, FindingKind::LostDebit | FindingKind::DestroyedUpdate)
+}
+
+/// Returns the longest time in which no job started, if that is more than the usual time between two.
+fn outage(symptom: Symptom, case: &Case<'_>, config: &RunConfig) -> Option<Sighting> {
+    let starts = case.entries.iter().filter(|it| matches!(it.event, Event::Begin(_)));
+    let starts = Vec::from_iter(starts.map(|it| it.time_ns));
+    let is_scheduled = config.workload.pace == Pace::AtEachTick;
+    let (usual_ns, end_ns) = match is_scheduled {
+        true => (nanos(config.tick_every), nanos(config.tick_every * (config.jobs + 1))),
+        false => (nanos(*config.retry.end()), nanos(config.limit)),
+    };
+    let has_work = is_scheduled
+        || case.analysis.counts.jobs_finished + case.analysis.counts.jobs_unknown < config.planned_jobs();
+    let tail_ns = if has_work { end_ns.saturating_sub(starts.last().copied().unwrap_or(0)) } else { 0 };
+    // One client can keep working under a lock that the others never obtain.
+    let is_kept = symptom == Symptom::Stuck && case.liveness.is_some_and(|it| it.recovery.is_stuck());
+    if is_kept || tail_ns > end_ns / 2 {
+        return Some(Sighting { from_ns: 0, to_ns: None });
+    }
+    // Clients can also wait in vain after the others have done all jobs.
+    let idle = case.liveness.filter(|_| symptom == Symptom::Stuck && case.fails_liveness());
+    let idle_ns = idle.map_or(0, |it| it.longest_outage_ns());
+    let longest_ns = starts.windows(2).map(|it| it[1] - it[0]).chain([tail_ns, idle_ns]).max()?;
+    (longest_ns > usual_ns + usual_ns / 2 + HANDOVER_NS)
+        .then_some(Sighting { from_ns: 0, to_ns: Some(longest_ns) })
+}

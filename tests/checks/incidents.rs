@@ -1,0 +1,195 @@
+//! `review --symptom` lists the causes that fit an incident, and no others.
+
+use std::fs;
+
+use serde_json::Value;
+
+use crate::json_schema::{assert_described, published};
+use crate::support::{Ran, fencepost, program, refused, scratch};
+
+fn review(flags: &str) -> Ran {
+    fencepost(&Vec::from_iter(["review"].into_iter().chain(flags.split(' '))))
+}
+
+fn diagnosis(flags: &str) -> Value {
+    let ran = review(&format!("{flags} --json -"));
+    let document: Value = serde_json::from_str(&ran.stdout).unwrap_or_else(|_| panic!("{}", ran.stderr));
+    assert_eq!(document["exit_code"], ran.code, "{flags}");
+    document
+}
+
+fn names<'d>(document: &'d Value, list: &str) -> Vec<&'d str> {
+    document[list]
+        .as_array()
+        .unwrap()
+        .iter()
+        .map(|it| it["cause"].as_str().or(it.as_str()).unwrap())
+        .collect()
+}
+
+#[test]
+fn the_timing_decides_between_causes() {
+    const SHEDLOCK: &str = "--library shedlock-jdbc-db-time --set lockAtMostFor=PT5M";
+    const REDISSON: &str = "--library redisson --set lockWatchdogTimeout=30000";
+    for (design, incident, first, ruled_out) in [
+        (SHEDLOCK, "ran-twice --apart 300ms --set work=2s", "open-transaction", "long-job pause"),
+        (SHEDLOCK, "ran-twice --apart 300ms --set work=50ms", "late-node", "long-job pause"),
+        (SHEDLOCK, "two-holders --apart 310s", "long-job", ""),
+        (SHEDLOCK, "ran-twice --apart 6min --set work=17min", "as-given", ""),
+        ("--library client-go --workload leader", "two-holders --apart 1s", "shared-identity", "pause"),
+        (REDISSON, "two-holders --apart 31s", "renewals-fail", ""),
+        (REDISSON, "two-holders --apart 2s --after-deployment", "different-names", "pause"),
+        (REDISSON, "stuck --stuck-for 3h", "skipped-release", "deployment host-dies"),
+        (REDISSON, "stuck --stuck-for 30s --recovered", "deployment", "skipped-release hang"),
+        ("--library redis-py-no-timeout", "stuck --stuck-for 3h", "deployment", ""),
+        ("--library curator-leader-latch --workload leader", "never-runs", "stops-competing", ""),
+        (REDISSON, "ran-twice --apart 10s --set work=2s", "late-node", ""),
+        (SHEDLOCK, "ran-twice --apart 3min --set lockAtLeastFor=PT2M --set work=1s", "late-node", ""),
+        ("--lock postgres-advisory", "stuck", "other-connection", ""),
+        ("--lock postgres-advisory-pgbouncer", "stuck", "as-given", ""),
+        ("--lock postgres-for-update", "lost-update", "read-before-lock", ""),
+        ("--lock redlock --set latency=30ms..40ms", "never-runs", "as-given", ""),
+    ] {
+        let document = diagnosis(&format!("{design} --symptom {incident}"));
+        let causes = names(&document, "causes");
+        assert_eq!(causes.first(), Some(&first), "{design} {incident}: {causes:?}");
+        for cause in ruled_out.split_whitespace() {
+            assert!(
+                names(&document, "ruled_out").contains(&cause),
+                "{design} {incident}: {cause} in {causes:?}"
+            );
+        }
+        assert_described(&published("diagnosis.schema.json"), document, "/causes/0");
+    }
+}
+
+#[test]
+fn a_job_of_unknown_length_rules_nothing_out_by_ending() {
+    let document = diagnosis("--library redis-py --set timeout=30 --symptom two-holders --apart 28s");
+    let causes = names(&document, "causes");
+    assert!(causes.contains(&"cache-cleared") && causes.contains(&"different-names"), "{causes:?}");
+    assert!(!causes.contains(&"shared-identity"), "redis-py draws a token for each grant");
+}
+
+#[test]
+fn advice_names_the_setting_that_overrides_the_usual_one() {
+    let text = review("--library redisson --set leaseTime=10s --symptom two-holders --apart 11s").stdout;
+    let text = Vec::from_iter(text.split_whitespace()).join(" ");
+    assert!(text.contains("(pass no leaseTime)") && text.contains("or leaseTime, if you pass it"), "{text}");
+    let ambiguous = ["review", "--library", "redis-py", "--set", "timeout=5s", "--symptom", "stuck"];
+    refused(&ambiguous, &["set Lock.timeout"]);
+}
+
+#[test]
+fn no_answer_is_forced() {
+    let ran = review("--library redis-py --fence cas --symptom lost-update");
+    assert_eq!(ran.code, 5, "{}", ran.stdout);
+    for part in ["No simulated cause fits.", "audit --job", "audit --library redis-py"] {
+        assert!(ran.stdout.contains(part), "{}", ran.stdout);
+    }
+}
+
+#[test]
+fn a_design_that_fails_by_itself_hides_the_other_causes() {
+    let document = diagnosis("--lock postgres-advisory-pgbouncer --symptom two-holders");
+    assert_eq!(names(&document, "causes")[0], "as-given");
+    assert!(names(&document, "hidden").contains(&"different-names"), "{document}");
+    assert_eq!(document["causes"][0]["tested_changes"][0]["changes"][0], "--set pgbouncer_pool_mode=session");
+}
+
+#[test]
+fn only_a_fence_is_said_to_protect_the_data_from_a_pause() {
+    let document = diagnosis("--library redis-py --symptom lost-update --apart 11s");
+    let pause = document["causes"].as_array().unwrap().iter().find(|it| it["cause"] == "pause").unwrap();
+    let changes =
+        Vec::from_iter(pause["tested_changes"].as_array().unwrap().iter().map(|it| &it["changes"][0]));
+    assert_eq!(changes, ["--fence cas"]);
+}
+
+#[test]
+fn each_saved_cause_replays() {
+    let dir = scratch("saved-causes");
+    let run = |arguments: &str| {
+        Ran::of(program(&Vec::from_iter(arguments.split(' '))).current_dir(&dir).output().unwrap())
+    };
+    assert_eq!(run("review --library redisson --symptom lost-update --save .").code, 1);
+    for (file, words) in [("cache-cleared.toml", "is flushed"), ("read-before-lock.toml", "mistake=none")] {
+        let text = fs::read_to_string(dir.join(file)).unwrap();
+        let replay = run(text.lines().next().unwrap().strip_prefix("# fencepost ").unwrap());
+        assert!(replay.code == 0 && replay.stdout.contains(words), "{}{}", replay.stdout, replay.stderr);
+    }
+}
+
+#[test]
+fn timing_that_belongs_to_another_symptom_is_refused() {
+    refused(&["review", "--lock", "redis", "--symptom", "stuck", "--apart", "1s"], &["--stuck-for"]);
+    refused(&["review", "--lock", "redis", "--symptom", "ran-twice", "--recovered"], &["--apart"]);
+    refused(&["review", "--lock", "redis", "--symptom", "stuk"], &["did you mean `stuck`?"]);
+    refused(&["review", "--lock", "redis", "--lock", "etcd", "--symptom", "stuck"], &["one design"]);
+}
+
+#[test]
+fn a_log_leads_to_its_diagnosis() {
+    let dir = scratch("log-to-diagnosis");
+    let log = |start: &str, until: &str, end: &str| {
+        let prefix = "DEBUG 41 --- [scheduling-1] n.j.s.core.DefaultLockingTaskExecutor :";
+        format!(
+            "2026-02-11T06:{start}Z {prefix} Locked 'pay', lock will be held at most until 2026-02-11T06:{until}Z\n\
+             2026-02-11T06:{end}Z {prefix} Task finished, lock 'pay' released\n"
+        )
+    };
+    let run = |arguments: &str| {
+        Ran::of(program(&Vec::from_iter(arguments.split(' '))).current_dir(&dir).output().unwrap())
+    };
+    fs::write(dir.join("a.log"), log("00:00.020", "01:00.000", "01:30.000")).unwrap();
+    for (second, inference) in [
+        (log("00:00.420", "01:00.400", "00:02.000"), "lease of 1 min, which had not ended"),
+        (log("01:10.020", "02:10.000", "01:12.000"), "The job outlasted its lease"),
+    ] {
+        fs::write(dir.join("b.log"), second).unwrap();
+        let checked = run("check a.log b.log --merge").stdout;
+        assert!(Vec::from_iter(checked.split_whitespace()).join(" ").contains(inference), "{checked}");
+        let checked = checked.replace("\\\n      ", "");
+        let (_, command) = checked.lines().find_map(|it| it.split_once(" review ")).expect(&checked);
+        let document = diagnosis(command);
+        assert_eq!(
+            names(&document, "causes").contains(&"as-given"),
+            inference.starts_with("The job"),
+            "{command}"
+        );
+    }
+}
+
+#[test]
+fn a_library_takes_its_own_names_and_gives_its_advice_in_them() {
+    let printed =
+        review("--library shedlock-jdbc --set lockAtMostFor=PT10M --set lockAtLeastFor=30000 --print").stdout;
+    for line in ["workload = \"tick\"", "lease = \"PT10M\"", "lock_at_least = \"30s\""] {
+        assert!(printed.contains(line), "{printed}");
+    }
+    assert!(review("--library shedlock-jdbc --fence cas --print").stdout.contains("workload = \"ledger\""));
+    assert!(
+        review("--library shedlock-jdbc --symptom ran-twice --apart 1s")
+            .stdout
+            .contains("Set lockAtLeastFor to")
+    );
+    let unknown = ["review", "--library", "redisson", "--set", "lockAtMostFor=10s"];
+    assert!(!refused(&unknown, &["lockWatchdogTimeout, work"]).contains("sentinel"));
+    refused(&["review", "--library", "laravel"], &["audit --library laravel --print-design"]);
+    refused(&["review", "--library", "quartz"], &["--lock postgres-lease", "audit --job"]);
+}
+
+#[test]
+fn a_design_file_takes_own_names_and_keeps_its_workload() {
+    let file = scratch("own-names").join("lock.toml");
+    let printed = |parameters: &str| {
+        let text =
+            format!("format = 'fencepost.design/1'\nlibrary = 'shedlock-jdbc'\n[parameters]\n{parameters}");
+        fs::write(&file, text).unwrap();
+        fencepost(&["review", file.to_str().unwrap(), "--print"])
+    };
+    let text = printed("lockAtMostFor = 60000").stdout;
+    assert!(text.contains("workload = \"ledger\"") && text.contains("lease = \"1min\""), "{text}");
+    let twice = printed("lockAtMostFor = 'PT1M'\nlease = '5s'");
+    assert!(twice.code == 2 && twice.stderr.contains("`lease` is set twice"), "{}", twice.stderr);
+}

@@ -10,7 +10,8 @@ mod tasks;
 mod timing;
 mod usage;
 
-use std::cell::{Cell, RefCell};
+use std::any::Any;
+use std::cell::{Cell, OnceCell, RefCell};
 use std::collections::BTreeMap;
 use std::rc::Rc;
 use std::task::Context;
@@ -55,6 +56,8 @@ pub(crate) struct Core {
     pub(crate) system_handlers: RefCell<Vec<(&'static str, system_fault::Handler)>>,
     /// The schedule index of the fault whose effects are being applied.
     pub(crate) acting_fault: Cell<Option<u32>>,
+    /// A value that all nodes of the world can reach.
+    pub(crate) shared: OnceCell<Rc<dyn Any>>,
     pub(crate) stop: Cell<bool>,
     digest: Cell<u64>,
 }
@@ -87,6 +90,7 @@ impl Core {
             message_marker: RefCell::default(),
             system_handlers: RefCell::default(),
             acting_fault: Cell::new(None),
+            shared: OnceCell::new(),
             stop: Cell::new(false),
             digest: Cell::new(0),
             seeds,

@@ -161,6 +161,20 @@ pub mod internal {
         probe.core.acting_fault.get().map(|index| index as usize)
     }
 
+    /// Returns the observer's handle to a node's world.
+    pub fn probe_of(node: &crate::Node) -> crate::Probe {
+        crate::Probe { core: node.core.clone() }
+    }
+
+    /// Returns the one value that all nodes of a world share, and creates it on first use. It must not refer to the world.
+    ///
+    /// # Panics
+    /// Panics if that value has another type.
+    pub fn shared<T: Default + 'static>(probe: &crate::Probe) -> std::rc::Rc<T> {
+        let value = probe.core.shared.get_or_init(|| std::rc::Rc::new(T::default()));
+        value.clone().downcast().expect("a world shares one value")
+    }
+
     /// Faults that a simulated system injects by itself.
     pub mod system_fault {
         pub use crate::system_fault::{Firing, handle, is_hold, kind, name_of};

@@ -111,9 +111,11 @@ impl Eq for Family {}
 /// in the history.
 #[derive(Clone, Debug)]
 pub struct RequestContext {
-    pub(super) recorder: Rc<Recorder>,
+    recorder: Rc<Recorder>,
     worker: WorkerId,
     op: OpId,
+    /// The monotonic time at which a timer of the client changes what the next poll does.
+    due_ns: Option<u64>,
     /// The client's ID for the grant, like the random value of a Redis lock.
     pub hold: Hold,
     /// The requested lease duration.
@@ -123,7 +125,25 @@ pub struct RequestContext {
 impl RequestContext {
     /// Creates the context of the operation `op`, whose invocation `scribe` has recorded.
     pub fn new(scribe: &WorkerRecorder, op: OpId, hold: Hold, lease: Duration) -> Self {
-        RequestContext { recorder: scribe.recorder().clone(), worker: scribe.worker(), op, hold, lease }
+        let (recorder, worker) = (scribe.recorder().clone(), scribe.worker());
+        RequestContext { recorder, worker, op, due_ns: None, hold, lease }
+    }
+
+    /// Notes that a poll at this monotonic time can have another result, although nothing else happens until then.
+    pub(crate) fn poll_again_at(&mut self, due_ns: u64) {
+        self.due_ns = Some(self.due_ns.map_or(due_ns, |it| it.min(due_ns)));
+    }
+
+    /// Skips the polls, at most `interval` apart, that would be refused like the last one because nothing happens.
+    pub(crate) async fn skip_idle_polls(&mut self, node: &Node, interval: Duration) {
+        let due = self.due_ns.take().map(|ns| Duration::from_nanos(ns.saturating_sub(node.monotonic_ns())));
+        let lull = &self.recorder.lull;
+        let spare = lull.spare_time(interval, self.lease).map(|it| it.min(due.unwrap_or(it)));
+        let Some(spare) = spare.filter(|it| *it > interval) else { return };
+        // Boxed, because its state would enlarge the future of every acquire.
+        _ = Box::pin(node.timeout(spare, lull.next_event())).await;
+        // The next poll would have been anywhere in its interval.
+        node.sleep(node.draw_duration(Duration::ZERO..=interval)).await;
     }
 
     /// Sends a request to a lock server and waits for the response.

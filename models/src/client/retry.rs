@@ -109,14 +109,9 @@ impl Attempts {
                 }
                 Ok(None) => {
                     self.budget.record_response();
-                    if context.recorder.is_in_lull() {
-                        // Boxed, because its state would enlarge the future of every acquire.
-                        Box::pin(context.recorder.sit_out_lull(&self.budget.node, context.lease)).await;
-                        // The next poll would have been anywhere in its interval.
-                        let node = &self.budget.node;
-                        node.sleep(node.draw_duration(Duration::ZERO..=*self.delay.end())).await;
-                        continue;
-                    }
+                    self.random_delay().await;
+                    context.skip_idle_polls(&self.budget.node, *self.delay.end()).await;
+                    continue;
                 }
                 Err(NotGranted::NoReply(no_reply)) => {
                     self.record_no_response(no_reply)?;

@@ -16,6 +16,7 @@ use fencepost_sim::Node;
 
 use super::{Machine, Member};
 use crate::recording::inspection::{Expiry, ServerState};
+use crate::recording::lull::Lull;
 
 /// Time that the leader waits for a revocation to be applied before proposing it again.
 const EXPIRE_TIMEOUT: Duration = Duration::from_secs(7);
@@ -174,8 +175,10 @@ impl<M: Leased> Lessor<M> {
     async fn expire_leases(self: Rc<Self>) {
         // All nodes start together. Without a random phase, this timer would stay in step with the clients' keepalives.
         self.node.idle(self.node.draw_duration(Duration::ZERO..=self.config.look_every)).await;
+        let lull = Lull::of(&self.node);
+        let first_expiry = || self.expiries.borrow().keys().filter_map(|id| self.left(*id)).min();
         loop {
-            self.node.idle(self.config.look_every).await;
+            lull.idle_at_most(&self.node, self.config.look_every, first_expiry).await;
             let now_ns = self.node.monotonic_ns();
             let if_expired = |(id, expiry): (&LeaseId, &u64)| (*expiry <= now_ns).then_some(*id);
             let expired: Vec<LeaseId> = self.expiries.borrow().iter().filter_map(if_expired).collect();

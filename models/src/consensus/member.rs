@@ -28,6 +28,7 @@ use super::storage::Storage;
 use super::{DiskWait, ELECTED, Group, LEADER, Machine};
 use crate::base::signal::Signal;
 use crate::recording::inspection::{AtGrant, LogEntry, RaftState, ServerState};
+use crate::recording::lull::Lull;
 
 const PORT: &str = "raft";
 /// Timeout after which a ReadIndex request is retried.
@@ -64,6 +65,9 @@ pub struct Member<M: Machine> {
     ticked_ns: Cell<u64>,
     /// Monotonic time at which the next tick is due.
     next_tick_ns: Cell<u64>,
+    lull: Lull,
+    /// The [awake time](Lull::awake_ns) at which the ticks stopped, until they resume.
+    resting_since_ns: Cell<Option<u64>>,
     /// Whether the driver is waiting for an fsync of the log.
     is_saving: Cell<bool>,
     /// The session ID that, with `serial`, identifies this process's proposals.
@@ -105,6 +109,8 @@ impl<M: Machine> Member<M> {
             random.draw(u64::from(*range.start())..=u64::from(*range.end())) as u32
         };
         let raft = Raft::new(me, nodes.len(), group.rules, saved, Box::new(draw));
+        let lull = Lull::of(node);
+        lull.end();
         Ok(Rc::new(Member {
             node: node.clone(),
             group: group.clone(),
@@ -118,6 +124,8 @@ impl<M: Machine> Member<M> {
             standing: Cell::default(),
             ticked_ns: Cell::new(node.monotonic_ns()),
             next_tick_ns: Cell::new(0),
+            lull,
+            resting_since_ns: Cell::new(None),
             is_saving: Cell::new(false),
             session: node.draw(0..=u64::MAX),
             serial: Cell::new(0),
@@ -233,6 +241,7 @@ impl<M: Machine> Member<M> {
     pub async fn propose(&self, command: M::Command) -> M::Output {
         let (proposal, (sender, receiver)) = (self.next_proposal(), oneshot::channel());
         self.proposals.borrow_mut().insert(proposal, sender);
+        self.lull.end();
         loop {
             let change = self.changed.next();
             if self.step(|raft| raft.propose(proposal, command.clone())) {
@@ -248,6 +257,7 @@ impl<M: Machine> Member<M> {
     pub async fn propose_as_leader(&self, command: M::Command) -> Option<M::Output> {
         let (proposal, (sender, receiver)) = (self.next_proposal(), oneshot::channel());
         self.proposals.borrow_mut().insert(proposal, sender);
+        self.lull.end();
         let is_proposed = self.step(|raft| raft.is_leader() && raft.propose(proposal, command));
         if is_proposed { receiver.await.ok() } else { None }
     }
@@ -315,7 +325,10 @@ impl<M: Machine> Member<M> {
     /// Returns `true` if the member ticked within the last three tick intervals. Otherwise it was paused or
     /// its disk stalled, and it may have been deposed.
     pub fn is_on_time(&self) -> bool {
-        let silence_ns = self.node.monotonic_ns() - self.ticked_ns.get();
+        let silence_ns = match self.resting_since_ns.get() {
+            Some(since_ns) => self.lull.awake_ns() - since_ns,
+            None => self.node.monotonic_ns() - self.ticked_ns.get(),
+        };
         Duration::from_nanos(silence_ns) <= 3 * self.group.rules.tick
     }
 

@@ -328,6 +328,14 @@ impl<C: Clone> Raft<C> {
         is_saved && applied >= self.commit_index && !must_install && self.reads.is_empty()
     }
 
+    /// Returns `true` for a leader without an uncommitted entry, and for a follower that has not missed a heartbeat.
+    pub(super) fn is_steady(&self) -> bool {
+        match self.is_leader() {
+            true => self.commit_index == self.log.last().index,
+            false => self.leader.is_some() && self.elapsed <= self.rules.heartbeat + 2,
+        }
+    }
+
     pub(super) fn drain_messages(&mut self) -> impl Iterator<Item = (MemberId, Message<C>)> {
         self.messages.drain(..)
     }

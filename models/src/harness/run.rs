@@ -170,7 +170,7 @@ fn run_erased(config: &RunConfig, watcher: Option<Watcher>, start: StartService)
     if config.discards_tokens() {
         recorder.discard_tokens();
     }
-    if config.settings.choice(&IDLING) == "skip" && !config.profile().is_timed_by_waiters {
+    if config.settings.choice(&IDLING) == "skip" {
         recorder.lull.enable();
     }
     let service = start(&mut world, &recorder, &config);

@@ -1,122 +1,226 @@
 //! Skips the polls and heartbeats that would fill a long lease while nothing happens.
 //!
 //! A refused poll changes nothing, and the next one is refused too unless something has changed. Nearly every change is
-//! an entry of the history, including the expiry of a lease. A waiter can therefore sleep until the next entry, which
+//! an entry of the history, including the expiry of a lease. A waiter can therefore sleep until the next such event, which
 //! makes the cost of a wait independent of its length.
 //!
-//! Heartbeats stop too, once the failure detectors have dealt with the last fault. The detectors read a clock that stops with
-//! them, so they do not take the gap for a failure.
+//! Heartbeats stop too, once the failure detectors have dealt with the last fault. Their timers and clocks stop with them, so
+//! they do not take the gap for a failure, and go on where they were at the next event. They never stop while a link is slow or
+//! loses packets, because any one of them can then start a failover.
 
-use std::cell::Cell;
+use std::cell::{Cell, RefCell};
+use std::collections::{BTreeMap, BTreeSet};
+use std::pin::pin;
+use std::rc::Rc;
 use std::time::Duration;
 
-use fencepost_sim::Node;
+use fencepost_checker::history::{self, Nemesis};
+use fencepost_sim::internal::{probe_of, shared};
+use fencepost_sim::{Node, NodeId, Probe};
+use futures_util::future::select;
 
 use crate::base::setting::Setting;
 use crate::base::signal::Signal;
-use crate::recording::recorder::Recorder;
 
-/// Whether a run skips such polls.
+/// Whether a run skips such polls and heartbeats.
 pub(crate) const IDLING: Setting =
-    Setting::choice("idling", &["all", "skip"], "whether a waiting client polls while nothing happens").with_detail(
-        "`skip` makes a long lease quick to simulate. After 5 s without an event, a client polls only 20 times per lease \
-         until the next one, and Sentinels that have no fault to handle send no heartbeats. It has no effect on clients that \
-         time a lease themselves.",
+    Setting::choice("idling", &["all", "skip"], "whether polls and heartbeats go on while nothing happens").with_detail(
+        "`skip` makes a long lease quick to simulate. After 2 s without an event, a waiting client polls ever less often, down \
+         to 20 times per lease, and servers that have no fault to handle send no heartbeats.",
     );
 
-/// The time after an entry for which clients keep polling, so that they meet its consequences.
-const AFTERMATH: Duration = Duration::from_secs(5);
-/// The time in which a deployment finishes starting.
-const STARTUP: Duration = Duration::from_secs(20);
-/// The polls per lease that remain, for a change without an entry, such as an expiry on a client's wrong clock.
+/// The time after an event for which everything goes on as usual, so that it meets that event's consequences.
+const AFTERMATH_NS: u64 = 2 * SECOND_NS;
+const SECOND_NS: u64 = 1_000_000_000;
+/// The polls per lease that remain, for a change without an event, such as an expiry on a client's wrong clock.
 const POLLS_PER_LEASE: u32 = 20;
 
-/// The state of a run's waiting clients and heartbeats.
-#[derive(Debug, Default)]
+/// A handle to the quiet periods of one run.
+#[derive(Clone, Debug)]
 pub(crate) struct Lull {
+    probe: Probe,
+    state: Rc<State>,
+}
+
+/// All times are true times, in nanoseconds.
+#[derive(Debug, Default)]
+struct State {
     is_enabled: Cell<bool>,
-    next_entry: Signal,
-    /// The time that failure detectors need to notice a fault, or `None` if heartbeats never stop.
+    next_event: Signal,
+    /// The time that failure detectors need to deal with a fault, or `None` if heartbeats never stop.
     detection_ns: Cell<Option<u64>>,
+    last_event_ns: Cell<u64>,
     last_fault_ns: Cell<u64>,
-    /// The true time at which heartbeats stop, unless something happens first.
+    /// The time at which heartbeats stop, unless something happens first.
     still_from_ns: Cell<u64>,
     /// The total length of the periods without heartbeats that have ended.
     skipped_ns: Cell<u64>,
+    flaky_nodes: RefCell<BTreeSet<history::NodeId>>,
+    gaps: RefCell<BTreeMap<NodeId, Gap>>,
 }
 
+/// The periods without heartbeats, as one node's drifting clock has measured them when it was last read.
+#[derive(Debug, Default)]
+struct Gap {
+    true_ns: u64,
+    measured_ns: u64,
+    /// The true length of a second on that clock. A change is an event, so this holds throughout the next period.
+    second_ns: Option<u64>,
+}
+
+/// Events.
 impl Lull {
+    pub(crate) fn of(node: &Node) -> Lull {
+        Lull::of_world(&probe_of(node))
+    }
+
+    pub(crate) fn of_world(probe: &Probe) -> Lull {
+        Lull { probe: probe.clone(), state: shared(probe) }
+    }
+
     pub(crate) fn enable(&self) {
-        self.is_enabled.set(true);
+        self.state.is_enabled.set(true);
     }
 
-    /// Lets heartbeats stop once `detection` has passed since the last fault.
+    /// Lets heartbeats stop once `detection` has passed since the start and since the last fault. The longest one counts.
     pub(crate) fn stop_heartbeats_after(&self, detection: Duration) {
-        if self.is_enabled.get() {
-            self.detection_ns.set(Some(detection.as_nanos() as u64));
-            self.still_from_ns.set(STARTUP.as_nanos() as u64);
+        if self.state.is_enabled.get() {
+            self.state.detection_ns.update(|it| it.max(Some(detection.as_nanos() as u64)));
+            self.stay_until(detection.as_nanos() as u64);
         }
     }
 
-    /// Wakes the clients and servers, because the history has a new entry.
-    pub(super) fn end(&self, now_ns: u64, is_fault: bool) {
-        if let Some(detection_ns) = self.detection_ns.get() {
-            self.skipped_ns.set(self.skipped_ns.get() + self.still_ns(now_ns));
-            self.last_fault_ns.set(if is_fault { now_ns } else { self.last_fault_ns.get() });
-            let busy_ns = if is_fault { detection_ns } else { AFTERMATH.as_nanos() as u64 };
-            self.still_from_ns.set(self.still_from_ns.get().max(now_ns + busy_ns));
-        }
-        if self.is_enabled.get() {
-            self.next_entry.notify_all();
+    /// Wakes the clients and servers, because something has happened.
+    pub(crate) fn end(&self) {
+        let state = &self.state;
+        if state.is_enabled.get() {
+            state.skipped_ns.set(self.skipped_ns());
+            state.last_event_ns.set(self.probe.now_ns());
+            self.stay_until(self.probe.now_ns() + AFTERMATH_NS);
+            state.next_event.notify_all();
         }
     }
 
-    /// Returns the time since heartbeats stopped, or zero if they have not.
-    fn still_ns(&self, now_ns: u64) -> u64 {
-        self.detection_ns.get().map_or(0, |_| now_ns.saturating_sub(self.still_from_ns.get()))
+    /// Wakes them for as long as the failure detectors need.
+    pub(super) fn end_with(&self, fault: &Nemesis) {
+        self.end();
+        if let Nemesis::Links { node, slower_by_ns, lost_percent, reordered_percent, .. } = *fault {
+            let mut nodes = self.state.flaky_nodes.borrow_mut();
+            match slower_by_ns > 0 || lost_percent > 0 || reordered_percent > 0 {
+                true => nodes.insert(node),
+                false => nodes.remove(&node),
+            };
+        }
+        self.state.last_fault_ns.set(self.probe.now_ns());
+        self.await_detection();
     }
-}
 
-impl Recorder {
-    /// Returns `true` if polls are skipped, and nothing has happened for a while.
-    pub(crate) fn is_in_lull(&self) -> bool {
-        let quiet_ns = || self.probe().now_ns() - self.entries().last().map_or(0, |it| it.time_ns);
-        self.lull.is_enabled.get() && Duration::from_nanos(quiet_ns()) > AFTERMATH
-    }
-
-    /// Waits for `period`, and then for as long as heartbeats are stopped.
-    pub(crate) async fn next_heartbeat(&self, node: &Node, period: Duration) {
-        node.idle(period).await;
-        if self.lull.still_ns(self.probe().now_ns()) > 0 {
-            self.lull.next_entry.next().await;
-            // Rounding must not make the clock of two heartbeats appear to step back.
-            node.idle(period).await;
+    /// Keeps the heartbeats going for long enough to detect a failure that the last event has brought to light.
+    pub(crate) fn await_detection(&self) {
+        if let Some(detection_ns) = self.state.detection_ns.get().filter(|_| !self.is_still()) {
+            self.stay_until(self.state.last_event_ns.get() + detection_ns);
         }
     }
 
     /// Keeps the heartbeats going for a server that is still recovering, unless the last fault is older than `at_most`.
-    pub(crate) fn keep_heartbeats(&self, at_most: Duration) {
-        let (lull, now_ns) = (&self.lull, self.probe().now_ns());
-        if let Some(detection_ns) = lull.detection_ns.get().filter(|_| lull.still_ns(now_ns) == 0) {
-            let until_ns = (now_ns + detection_ns).min(lull.last_fault_ns.get() + at_most.as_nanos() as u64);
-            lull.still_from_ns.set(lull.still_from_ns.get().max(until_ns));
+    pub(crate) fn await_recovery(&self, at_most: Duration) {
+        if let Some(detection_ns) = self.state.detection_ns.get().filter(|_| !self.is_still()) {
+            let limit_ns = self.state.last_fault_ns.get() + at_most.as_nanos() as u64;
+            self.stay_until(limit_ns.min(self.probe.now_ns() + detection_ns));
         }
+    }
+
+    fn stay_until(&self, time_ns: u64) {
+        self.state.still_from_ns.update(|it| it.max(time_ns));
+    }
+
+    pub(crate) fn next_event(&self) -> impl Future<Output = ()> + '_ {
+        self.state.next_event.next()
+    }
+}
+
+/// Heartbeats.
+impl Lull {
+    /// Returns `true` while heartbeats are stopped.
+    pub(crate) fn is_still(&self) -> bool {
+        let state = &self.state;
+        state.detection_ns.get().is_some()
+            && self.probe.now_ns() > state.still_from_ns.get()
+            && state.flaky_nodes.borrow().is_empty()
+    }
+
+    fn skipped_ns(&self) -> u64 {
+        let still_ns = if self.is_still() { self.probe.now_ns() - self.state.still_from_ns.get() } else { 0 };
+        self.state.skipped_ns.get() + still_ns
+    }
+
+    /// Returns the true time without the periods in which heartbeats were stopped.
+    pub(crate) fn awake_ns(&self) -> u64 {
+        self.probe.now_ns() - self.skipped_ns()
+    }
+
+    /// Waits like [`Node::idle`], but does not count the periods in which heartbeats are stopped.
+    pub(crate) async fn idle(&self, node: &Node, period: Duration) {
+        let (skipped_ns, end_ns) = (self.skipped_ns(), self.awake_ns() + period.as_nanos() as u64);
+        node.idle(period).await;
+        while self.skipped_ns() != skipped_ns && self.awake_ns() < end_ns {
+            match self.is_still() {
+                true => self.next_event().await,
+                false => node.idle(Duration::from_nanos(end_ns - self.awake_ns())).await,
+            }
+        }
+    }
+
+    /// Waits like [`idle`](Self::idle) for the next of some periodic checks. The first one after `due` is not skipped.
+    pub(crate) async fn idle_at_most(
+        &self,
+        node: &Node,
+        period: Duration,
+        due: impl FnOnce() -> Option<Duration>,
+    ) {
+        let due = if self.is_still() { due() } else { return node.idle(period).await };
+        let Some(due) = due.filter(|it| *it > period) else {
+            return if due.is_some() { node.idle(period).await } else { self.idle(node, period).await };
+        };
+        // The check would have been anywhere in its period.
+        let check = node.idle(due + node.draw_duration(Duration::ZERO..=period));
+        select(pin!(self.idle(node, period)), pin!(check)).await;
     }
 
     /// Returns a node's wall-clock time without the periods in which heartbeats were stopped.
-    pub(crate) fn heartbeat_clock_ms(&self, node: &Node) -> i64 {
-        let (probe, now_ns) = (self.probe(), self.probe().now_ns());
-        let skipped_ns = self.lull.skipped_ns.get() + self.lull.still_ns(now_ns);
-        if skipped_ns == 0 {
-            return node.wall_ms();
-        }
-        // The node's clock drifts, so it has measured these periods as slightly longer or shorter.
-        let true_ns = probe.true_ns_of_wall(node.id(), probe.wall_ns(node.id()) + skipped_ns as i64) - now_ns;
-        node.wall_ms() - (u128::from(skipped_ns).pow(2) / u128::from(true_ns.max(1)) / 1_000_000) as i64
+    pub(crate) fn wall_ms(&self, node: &Node) -> i64 {
+        (node.wall_ns() - self.gap_ns(node) as i64).div_euclid(1_000_000)
     }
 
-    /// Waits until something happens, or until one of the remaining polls is due.
-    pub(crate) async fn sit_out_lull(&self, node: &Node, lease: Duration) {
-        _ = node.timeout(lease / POLLS_PER_LEASE, self.lull.next_entry.next()).await;
+    /// Returns a node's monotonic time without those periods.
+    pub(crate) fn monotonic_ns(&self, node: &Node) -> u64 {
+        node.monotonic_ns().saturating_sub(self.gap_ns(node))
+    }
+
+    fn gap_ns(&self, node: &Node) -> u64 {
+        if self.state.detection_ns.get().is_none() {
+            return 0;
+        }
+        let (mut gaps, probe) = (self.state.gaps.borrow_mut(), &self.probe);
+        let gap = gaps.entry(node.id()).or_default();
+        let new_ns = self.skipped_ns() - gap.true_ns;
+        gap.true_ns += new_ns;
+        gap.measured_ns += (u128::from(new_ns) * u128::from(SECOND_NS)
+            / u128::from(gap.second_ns.unwrap_or(SECOND_NS))) as u64;
+        let later_ns = probe.true_ns_of_wall(node.id(), probe.wall_ns(node.id()) + SECOND_NS as i64);
+        gap.second_ns = Some((later_ns - probe.now_ns()).max(1));
+        gap.measured_ns
+    }
+}
+
+/// Polls.
+impl Lull {
+    /// Returns the time for which a client that polls every `interval` can sleep unless something happens, if that saves a poll.
+    pub(crate) fn spare_time(&self, interval: Duration, lease: Duration) -> Option<Duration> {
+        let quiet_ns = self.probe.now_ns() - self.state.last_event_ns.get();
+        let is_quiet = self.state.is_enabled.get() && quiet_ns > AFTERMATH_NS;
+        let spare = Duration::from_nanos(quiet_ns.saturating_mul(3)).min(lease / POLLS_PER_LEASE);
+        // An event within the last interval is one that the client has yet to see.
+        (is_quiet && Duration::from_nanos(quiet_ns).min(spare) > 2 * interval).then_some(spare)
     }
 }

@@ -35,13 +35,13 @@ impl Recorder {
     /// Creates a recorder for the world that `probe` observes.
     pub fn new(probe: Probe) -> Rc<Self> {
         Rc::new(Recorder {
+            lull: Lull::of_world(&probe),
             probe,
             entries: RefCell::new(Vec::with_capacity(512)),
             ops: Cell::new(0),
             holds: Cell::new(0),
             debits: Cell::new(0),
             discards_tokens: Cell::new(false),
-            lull: Lull::default(),
             notes: RefCell::new(None),
         })
     }
@@ -63,11 +63,13 @@ impl Recorder {
         {
             tenure.token = None;
         }
-        let time_ns = self.probe.now_ns();
-        self.lull.end(time_ns, matches!(event, Event::Nemesis(_)));
+        match &event {
+            Event::Nemesis(fault) => self.lull.end_with(fault),
+            _ => self.lull.end(),
+        }
         let mut entries = self.entries.borrow_mut();
         let index = entries.len() as u64;
-        entries.push(Entry { index, time_ns, event });
+        entries.push(Entry { index, time_ns: self.probe.now_ns(), event });
     }
 
     /// Notes what `node` does at the current true time.

@@ -85,6 +85,8 @@ impl Cluster {
         let can_trust = config.trusts_disks() && plan.rules.flaw.is_none();
         let group =
             Group::with_disk_wait(recorder.probe(), names.clone(), plan.rules, can_trust, plan.disk_wait);
+        // A leader steps down, and the first election fails.
+        recorder.lull.stop_heartbeats_after(plan.rules.tick * 3 * (plan.rules.election + plan.rules.spread));
         let registry = Registry::new(recorder);
         let add = |name: &String| {
             let (plan, group, registry, new_handler) =

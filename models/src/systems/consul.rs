@@ -64,7 +64,10 @@ const CHECK_FAILS_AFTER: Setting = Setting::duration(
 
 pub(crate) const ADVICE: &[Advice] = &[
     Advice::on(&LOCK_DELAY).except(NO_DELAY, |lock| lock.name == NO_DELAY),
-    Advice::on(&CHECK_FAILS_AFTER).safe(&[(Hazard::FailedHealthCheck, &["0s"])]),
+    Advice::on(&CHECK_FAILS_AFTER).safe(&[(Hazard::FailedHealthCheck, &["0s"])]).apply(&[(
+        "0s",
+        "create the session without a health check (a dead holder then keeps the lock for up to twice the TTL)",
+    )]),
 ];
 
 const FAMILY: Family = Family {
@@ -172,6 +175,10 @@ impl Service for Consul {
             ..ClusterConfig::new(SERVICE, &FAULT_TARGETS, RULES, config.settings.count(&COUNT), fsync)
         };
         let fails_after = check_fails_after(config);
+        // A new leader starts the checks again.
+        recorder
+            .lull
+            .stop_heartbeats_after(fails_after.map_or(Duration::ZERO, |it| it + Duration::from_secs(30)));
         let new_handler =
             move |node: &_, member: &_, registry: &_| Server::new(node, member, registry, fails_after);
         Consul { cluster: Cluster::start(world, recorder, config, &plan, new_handler) }

@@ -39,7 +39,7 @@ pub const SCHEMA: &str = "fencepost.run/1";
 
 /// The revision of the simulator and the built-in models. Within one revision, a scenario text, row and seed always
 /// produce the same history. `tests/checks/revision.rs` fails if a history changes while this number does not.
-pub const MODEL_REVISION: u32 = 7;
+pub const MODEL_REVISION: u32 = 8;
 
 /// Returns `true` if [`MODEL_REVISION`] describes the code of the lock or library.
 pub(crate) fn is_built_in(lock: &LockInfo) -> bool {

@@ -11,6 +11,7 @@ mod builtin;
 mod databases;
 mod faults;
 mod fences;
+mod idling;
 mod keys;
 mod linearizability;
 mod narrow;

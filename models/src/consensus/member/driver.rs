@@ -25,6 +25,7 @@ impl<M: Machine> Member<M> {
         }
         let mut ticker_ns = self.node.monotonic_ns();
         self.next_tick_ns.set(ticker_ns);
+        let mut was_steady = true;
         let mut ticker = pin!(self.node.idle(Duration::ZERO));
         loop {
             let is_due = self.take_tick();
@@ -34,6 +35,11 @@ impl<M: Machine> Member<M> {
             }
             if is_due {
                 self.step(Raft::tick);
+                // A write that meets a slow disk can start an election long after the fault began.
+                let is_steady = self.raft.borrow().is_steady();
+                if std::mem::replace(&mut was_steady, is_steady) && !is_steady {
+                    self.lull.await_detection();
+                }
             }
             self.update_leader_status();
             if self.raft.borrow().is_settled() {
@@ -44,8 +50,23 @@ impl<M: Machine> Member<M> {
                     Err(error) => return error,
                 }
             }
-            self.await_step_or(ticker.as_mut()).await;
+            match self.lull.is_still() {
+                true => self.rest().await,
+                false => self.await_step_or(ticker.as_mut()).await,
+            }
         }
+    }
+
+    /// Waits for a step or the end of a lull, and postpones the ticks by the time for which heartbeats were stopped.
+    async fn rest(&self) {
+        let (left_ns, since_ns) = (self.until_tick().as_nanos() as u64, self.lull.awake_ns());
+        self.resting_since_ns.set(Some(since_ns));
+        self.await_step_or(pin!(self.lull.next_event())).await;
+        self.resting_since_ns.set(None);
+        // A process that was paused notices the end of the lull late.
+        let (now_ns, late_ns) = (self.node.monotonic_ns(), self.lull.awake_ns() - since_ns);
+        self.next_tick_ns.set(now_ns + left_ns.saturating_sub(late_ns));
+        self.ticked_ns.set(now_ns.saturating_sub(late_ns));
     }
 
     /// Returns `true` if a tick is due, and schedules the next one.

@@ -8,10 +8,12 @@
 //! `lease_reads` skips step 3. That is safe only if clock drift is bounded and the leader is not paused
 //! before it responds.
 
+use std::collections::VecDeque;
+
 use super::{MemberId, Raft, Role, Rpc};
 
 /// Reads that await confirmation of leadership.
-pub(super) type Reads = Vec<Read>;
+pub(super) type Reads = VecDeque<Read>;
 
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Read {
@@ -36,7 +38,7 @@ impl<C: Clone> Raft<C> {
 
     pub(super) fn read_for(&mut self, requester: MemberId, read: u64) {
         if let Role::Leader(leadership) = &mut self.role {
-            leadership.reads.push(Read { requester, read, index_and_round: None });
+            leadership.reads.push_back(Read { requester, read, index_and_round: None });
             self.advance_reads();
         }
     }
@@ -54,7 +56,7 @@ impl<C: Clone> Raft<C> {
         // began, and another leader may have been elected in between.
         let round = leadership.round + 1;
         let mut is_new_round = false;
-        for read in leadership.reads.iter_mut().filter(|read| read.index_and_round.is_none()) {
+        for read in leadership.reads.iter_mut().rev().take_while(|read| read.index_and_round.is_none()) {
             // Every member counts as having acknowledged round 0.
             read.index_and_round = Some((commit_index, if lease_reads { 0 } else { round }));
             is_new_round |= !lease_reads;
@@ -63,14 +65,14 @@ impl<C: Clone> Raft<C> {
             leadership.round = round;
             self.broadcast_append();
         }
-        let Role::Leader(leadership) = &mut self.role else { return };
-        let waiting = std::mem::take(&mut leadership.reads);
-        let (confirmed, waiting): (Vec<_>, Vec<_>) = waiting.into_iter().partition(|read| {
+        let Role::Leader(leadership) = &self.role else { return };
+        // The reads are in the order of their rounds. A slow link makes that queue long.
+        let is_confirmed = |read: &&Read| {
             read.index_and_round.is_some_and(|(_, round)| self.ack_count(round) >= self.majority())
-        });
-        if let Role::Leader(leadership) = &mut self.role {
-            leadership.reads = waiting;
-        }
+        };
+        let count = leadership.reads.iter().take_while(is_confirmed).count();
+        let Role::Leader(leadership) = &mut self.role else { return };
+        let confirmed = Vec::from_iter(leadership.reads.drain(..count));
         for Read { requester, read, index_and_round } in confirmed {
             let (index, _) = index_and_round.expect("a confirmed read has an index");
             if requester == self.me {

@@ -13,6 +13,7 @@ use fencepost_sim::{Datagrams, Label, Message, Node, NodeId};
 
 use super::catalog::{Catalog, Command, Reason, SessionId};
 use crate::consensus::Member;
+use crate::recording::lull::Lull;
 use crate::recording::notes::Note;
 use crate::systems::cluster::registry::Registry;
 
@@ -76,8 +77,9 @@ impl Checks {
     }
 
     pub(super) async fn probe(self: Rc<Self>) {
+        let lull = Lull::of(&self.node);
         loop {
-            self.node.idle(PROBE_INTERVAL).await;
+            lull.idle(&self.node, PROBE_INTERVAL).await;
             if !self.member.standing().leads {
                 self.silent_since_ns.borrow_mut().clear();
                 continue;
@@ -98,7 +100,7 @@ impl Checks {
     }
 
     fn check_timeout(&self, session: SessionId, client: NodeId) -> bool {
-        let now_ns = self.node.monotonic_ns();
+        let now_ns = Lull::of(&self.node).monotonic_ns(&self.node);
         let since_ns = *self.silent_since_ns.borrow_mut().entry((session, client)).or_insert(now_ns);
         Duration::from_nanos(now_ns - since_ns) >= self.fails_after
     }

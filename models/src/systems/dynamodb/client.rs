@@ -150,6 +150,7 @@ impl LockClient {
                 let since_ns = earlier.map_or(self.now_ns(), |(_, since_ns)| *since_ns);
                 observed.insert(self.key, (item.version, since_ns));
                 if !self.has_passed(context.lease, since_ns) {
+                    context.poll_again_at(since_ns + context.lease.as_nanos() as u64);
                     return Ok(None);
                 }
                 Condition::Matches(item.version)
@@ -183,12 +184,13 @@ impl LockClient {
         Wait { started_ns: Cell::new(self.now_ns()), observed: Observations::default() }
     }
 
-    fn is_over(&self, wait: &Wait, lease: Duration) -> bool {
-        let lease = if wait.observed.borrow().is_empty() { Duration::ZERO } else { lease };
-        self.has_passed(
-            lease + self.process.config.settings.duration(&ADDITIONAL_WAIT),
-            wait.started_ns.get(),
-        )
+    fn is_over(&self, wait: &Wait, context: &mut RequestContext) -> bool {
+        let lease = if wait.observed.borrow().is_empty() { Duration::ZERO } else { context.lease };
+        let limit = lease + self.process.config.settings.duration(&ADDITIONAL_WAIT);
+        if !lease.is_zero() {
+            context.poll_again_at(wait.started_ns.get() + limit.as_nanos() as u64);
+        }
+        self.has_passed(limit, wait.started_ns.get())
     }
 
     fn item_of(&self, context: &RequestContext) -> Option<Rc<Item>> {
@@ -214,13 +216,14 @@ impl Lock for LockClient {
         loop {
             match self.attempt(context, if skips { remembered } else { &wait.observed }).await {
                 Ok(Some(grant)) => return Ok(Some(Grant { attempts, ..grant })),
-                outcome if self.is_over(&wait, context.lease) => return outcome,
+                outcome if self.is_over(&wait, context) => return outcome,
                 Ok(None) if skips => return Ok(None),
                 Ok(None) => {}
                 Err(_) => context.use_another_hold(),
             }
             attempts += 1;
             node.sleep(node.draw_duration(config.retry.clone())).await;
+            context.skip_idle_polls(node, *config.retry.end()).await;
         }
     }
 
@@ -234,7 +237,7 @@ impl Lock for LockClient {
                 wait.observed.take();
             }
             let outcome = self.attempt(context, observed).await;
-            has_given_up.set(self.is_over(&wait, context.lease));
+            has_given_up.set(self.is_over(&wait, context));
             outcome
         };
         Attempts::new(node, config.retry.clone(), config.give_up_after)

@@ -99,12 +99,12 @@ impl LeaseLock {
     async fn try_lead(&self, context: &mut RequestContext) -> Result<Option<Written>, NoReply> {
         let lease = self.get(&context.header()).await?;
         if let Some(Lease { spec: Spec { holder: Some(holder), duration, .. }, .. }) = lease {
+            let expiry_ns = self.observed.time_ns.get() + duration.as_nanos() as u64;
             if self.observed.indeterminate.borrow().contains(&holder) {
                 // `IsLeader`: an earlier write succeeded, but its response was lost.
                 context.hold = holder;
-            } else if !self.shares_identity
-                && self.node.monotonic_ns() < self.observed.time_ns.get() + duration.as_nanos() as u64
-            {
+            } else if !self.shares_identity && self.node.monotonic_ns() < expiry_ns {
+                context.poll_again_at(expiry_ns);
                 return Ok(None);
             }
         }

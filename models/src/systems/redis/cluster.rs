@@ -183,6 +183,9 @@ impl Topology for Cluster {
             requires_full_coverage: settings.choice(&FULL_COVERAGE) == "yes",
             replication: replication::Config::of(settings),
         };
+        // A ping is due after T / 2 and overdue after T. A primary that has failed keeps that flag for 2 T.
+        let detection = settings.duration(&NODE_TIMEOUT) * 7 / 2 + Duration::from_secs(5);
+        tenures.recorder.lull.stop_heartbeats_after(detection);
         let mut add = |number: usize| {
             let (all, of_service, settings) = (layout.clone(), authority.clone(), settings.clone());
             let (is_first, mut cluster) = (Cell::new(true), cluster);

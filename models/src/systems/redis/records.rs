@@ -14,8 +14,8 @@ use super::persistence::Persistence;
 use crate::base::rpc::Traced;
 use crate::client::owner::OwnerId;
 use crate::recording::authority::Grants;
+use crate::recording::lull::Lull;
 use crate::recording::notes::Note;
-use crate::recording::recorder::Recorder;
 use crate::recording::tenures::Tenures;
 
 /// The tenure recorder of one server.
@@ -148,8 +148,8 @@ impl Records {
         }
     }
 
-    pub(super) fn recorder(&self) -> &Recorder {
-        &self.tenures.recorder
+    pub(super) fn lull(&self) -> &Lull {
+        &self.tenures.recorder.lull
     }
 
     pub(super) fn note(&self, note: Note) {

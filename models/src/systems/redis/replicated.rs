@@ -141,7 +141,10 @@ impl Topology for Monitored {
         config: &RunConfig,
     ) -> Self {
         let servers = add_servers(world, tenures, authority, config);
-        let sentinels = add_sentinels(world, &servers, &tenures.recorder, config);
+        let sentinels = add_sentinels(world, &servers, config);
+        // A Sentinel also learns of a changed role only from the next `INFO`.
+        let detection = config.settings.duration(&DOWN_AFTER) + Duration::from_secs(15);
+        tenures.recorder.lull.stop_heartbeats_after(detection);
         Monitored { first_primary: servers[0], sentinels }
     }
 
@@ -184,32 +187,21 @@ fn add_servers(
 }
 
 /// Adds the Sentinels, each on a host of its own.
-fn add_sentinels(
-    world: &mut World,
-    servers: &[NodeId],
-    recorder: &Rc<Recorder>,
-    config: &RunConfig,
-) -> Vec<NodeId> {
+fn add_sentinels(world: &mut World, servers: &[NodeId], config: &RunConfig) -> Vec<NodeId> {
     let milliseconds = |setting| config.settings.duration(setting).as_millis() as i64;
     let node_config = sentinel::Config {
         down_after_ms: milliseconds(&DOWN_AFTER),
         failover_timeout_ms: milliseconds(&FAILOVER_TIMEOUT),
         quorum: SENTINEL_COUNT as usize / 2 + 1,
     };
-    // A Sentinel also learns of a changed role only from the next `INFO`.
-    recorder.lull.stop_heartbeats_after(config.settings.duration(&DOWN_AFTER) + Duration::from_secs(15));
     let names: Vec<String> = (1..=SENTINEL_COUNT).map(|number| format!("sentinel-{number}")).collect();
     let add = |name: &String| {
-        let (of_process, all, recorder) = (servers.to_vec(), names.clone(), recorder.clone());
+        let (of_process, all) = (servers.to_vec(), names.clone());
         let sentinel = world.add_node(name, move |node| {
             node.enter_role(EVERYBODY.name);
             node.enter_role(SENTINEL.name);
             let sentinels = all.iter().map(|name| node.lookup(name)).collect();
-            sentinel::serve(
-                node,
-                node_config,
-                Deployment { servers: of_process.clone(), sentinels, recorder: recorder.clone() },
-            )
+            sentinel::serve(node, node_config, Deployment { servers: of_process.clone(), sentinels })
         });
         sentinel::configure(world, sentinel, servers[0]);
         sentinel

@@ -266,8 +266,9 @@ impl Member {
         self.wall_ms().div_euclid(1_000)
     }
 
-    fn wall_ms(&self) -> i64 {
-        self.server.records.recorder().heartbeat_clock_ms(&self.node)
+    /// Returns the time by which heartbeats are judged.
+    pub(super) fn wall_ms(&self) -> i64 {
+        self.server.records.lull().wall_ms(&self.node)
     }
 
     fn refuse_writes(&self, is_refused: bool) {

@@ -40,7 +40,7 @@ use fencepost_sim::{Incoming, Node, NodeId, World};
 pub(super) use messages::{Info, Link, Request, Response};
 
 use crate::recording::inspection::ServerState;
-use crate::recording::recorder::Recorder;
+use crate::recording::lull::Lull;
 use conf::Conf;
 use contact::{Contact, ReplyHandler};
 use failover::Failover;
@@ -69,13 +69,12 @@ pub(super) struct Config {
 pub(super) struct Deployment {
     pub(super) servers: Vec<NodeId>,
     pub(super) sentinels: Vec<NodeId>,
-    pub(super) recorder: Rc<Recorder>,
 }
 
 /// A Sentinel's process.
 struct Sentinel {
     node: Node,
-    recorder: Rc<Recorder>,
+    lull: Lull,
     config: Config,
     conf: Conf,
     tilt: Tilt,
@@ -113,7 +112,7 @@ pub(super) async fn serve(node: Node, config: Config, deployment: Deployment) {
             None => "monitoring",
         });
     });
-    node.spawn(watch(node.clone(), deployment.recorder, sentinel.clone()));
+    node.spawn(watch(node.clone(), sentinel.clone()));
     loop {
         let (peer, incoming) = inbox.recv().await;
         let Incoming::Message(request) = incoming else { continue };
@@ -125,10 +124,11 @@ pub(super) async fn serve(node: Node, config: Config, deployment: Deployment) {
 }
 
 /// Runs `sentinelTimer` in a loop.
-async fn watch(node: Node, recorder: Rc<Recorder>, sentinel: Rc<RefCell<Sentinel>>) {
+async fn watch(node: Node, sentinel: Rc<RefCell<Sentinel>>) {
+    let lull = Lull::of(&node);
     loop {
         let hz = node.draw(10..=19);
-        recorder.next_heartbeat(&node, Duration::from_millis(1000 / hz)).await;
+        lull.idle(&node, Duration::from_millis(1000 / hz)).await;
         sentinel.borrow_mut().tick();
         save(&sentinel).await;
     }
@@ -151,7 +151,8 @@ impl Sentinel {
                     sentinel.borrow_mut().on_response(from, response);
                 }
             });
-            let now_ms = deployment.recorder.heartbeat_clock_ms(node);
+            let lull = Lull::of(node);
+            let now_ms = lull.wall_ms(node);
             let contact = |with, service| Contact::new(node, with, service, &on_reply, now_ms);
             let others = deployment.sentinels.iter().filter(|id| **id != node.id());
             let others = others.map(|id| (*id, PeerSentinel::new(contact(*id, SENTINEL))));
@@ -159,7 +160,7 @@ impl Sentinel {
                 deployment.servers.iter().map(|id| (*id, Server::new(contact(*id, ADMINISTRATION), now_ms)));
             RefCell::new(Sentinel {
                 node: node.clone(),
-                recorder: deployment.recorder.clone(),
+                lull,
                 config,
                 conf: Conf::load(node),
                 tilt: Tilt::new(now_ms),
@@ -176,7 +177,7 @@ impl Sentinel {
 
     /// Like `sentinel.c`, measures every timeout on the wall clock, so clock steps affect all of them.
     fn now_ms(&self) -> i64 {
-        self.recorder.heartbeat_clock_ms(&self.node)
+        self.lull.wall_ms(&self.node)
     }
 
     fn tick(&mut self) {
@@ -186,7 +187,7 @@ impl Sentinel {
         if self.is_recovering() {
             // The next attempt follows a failed one after two failover timeouts, and TILT mode lasts for less than a minute.
             let longest_ms = self.config.down_after_ms + 3 * self.config.failover_timeout_ms + 60_000;
-            self.recorder.keep_heartbeats(Duration::from_millis(longest_ms.unsigned_abs()));
+            self.lull.await_recovery(Duration::from_millis(longest_ms.unsigned_abs()));
         }
         if self.tilt.is_on() {
             return;

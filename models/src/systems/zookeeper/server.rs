@@ -22,6 +22,7 @@ use crate::base::rpc::Traced;
 use crate::client::endpoints::PROGRESS;
 use crate::consensus::server::{RequestHandler, forward_to_leader};
 use crate::consensus::{Ids, Leased, Lessor, LessorConfig, Member, NotLeader};
+use crate::recording::lull::Lull;
 use crate::systems::cluster::registry::Registry;
 
 /// `syncLimit`: the timeout between servers, which also bounds client requests.
@@ -196,6 +197,7 @@ impl Server {
             self.lessor.touch(session);
         } else {
             self.touched.borrow_mut().insert(session);
+            Lull::of(&self.node).end();
         }
         self.registry.renewed(session, timeout, header);
         true
@@ -204,6 +206,7 @@ impl Server {
     /// Reports active sessions to the leader. A follower does so over TCP, which makes up for lost packets.
     async fn report_touches(&self) {
         let mut link: Option<Connection<Touched, Touched>> = None;
+        let lull = Lull::of(&self.node);
         loop {
             let leader = self.member.standing().leader.filter(|leader| *leader != self.node.id());
             if let Some(leader) = leader.filter(|_| link.as_ref().is_none_or(Connection::has_ended)) {
@@ -217,7 +220,7 @@ impl Server {
             if let Some(link) = link.as_ref().filter(|_| !self.touched.borrow().is_empty()) {
                 link.send(Touched(self.touched.take().into_iter().collect()));
             }
-            self.node.idle(TICK / 2).await;
+            lull.idle(&self.node, TICK / 2).await;
         }
     }
 

@@ -18,6 +18,7 @@ use crate::base::rpc::{NoReply, Replied, Traced};
 use crate::client::endpoints::Endpoints;
 use crate::consensus::LeaseId;
 use crate::harness::config::RunConfig;
+use crate::recording::lull::Lull;
 use crate::systems::cluster::heartbeats::Heartbeats;
 use crate::systems::etcd::api::{Request, Response};
 use crate::systems::etcd::granted_ttl;
@@ -169,6 +170,12 @@ impl Session {
     }
 
     async fn keep_alive(self: Rc<Self>, id: LeaseId, header: Traced<()>) {
+        let lull = Lull::of(&self.node);
+        let next_action = || {
+            let Lease { acked_ns, ttl_ns, .. } = self.lease.get()?;
+            let due_ns = acked_ns + self.interval_ns.map_or(ttl_ns, |it| it.min(ttl_ns));
+            Some(Duration::from_nanos((due_ns - self.clock_ns()).max(0).unsigned_abs()))
+        };
         while let Some(lease) = self.lease.get().filter(|lease| lease.id == id) {
             match self.next_action(&lease) {
                 LeaseAction::Nothing => {}
@@ -180,7 +187,7 @@ impl Session {
                 }
                 LeaseAction::End => return self.end(id),
             }
-            self.node.idle(POLL_INTERVAL).await;
+            lull.idle_at_most(&self.node, POLL_INTERVAL, next_action).await;
         }
     }
 

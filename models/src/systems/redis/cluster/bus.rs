@@ -124,7 +124,7 @@ impl Process {
     }
 
     fn ping(&self, state: &mut State, to: usize) {
-        state.peers[to].ping_ms.get_or_insert(self.node.wall_ms());
+        state.peers[to].ping_ms.get_or_insert(self.member.wall_ms());
         self.send(state, to, Kind::Ping);
     }
 
@@ -187,7 +187,7 @@ impl Process {
     }
 
     fn on_packet(&self, state: &mut State, packet: &Packet) {
-        let (now_ms, sender) = (self.node.wall_ms(), &mut state.peers[packet.sender]);
+        let (now_ms, sender) = (self.member.wall_ms(), &mut state.peers[packet.sender]);
         (sender.data_ms, sender.offset) = (now_ms, packet.offset);
         state.conf.current_epoch = state.conf.current_epoch.max(packet.current_epoch);
         match packet.kind {

@@ -43,7 +43,7 @@ impl Process {
     }
 
     pub(super) fn on_pong(&self, state: &mut State, from: usize) {
-        let (now_ms, peer) = (self.node.wall_ms(), &mut state.peers[from]);
+        let (now_ms, peer) = (self.member.wall_ms(), &mut state.peers[from]);
         (peer.ping_ms, peer.pong_ms) = (None, now_ms);
         // A failed primary keeps its flag for 2 T, so that its replica has time to take over.
         let is_recent = |since_ms| now_ms - since_ms <= 2 * self.config.node_timeout_ms;

@@ -73,7 +73,7 @@ impl Process {
         is_first: bool,
     ) {
         let (node, in_shard) = (server.node.clone(), Rc::new(Cell::new(Standing::Replica)));
-        let (now_ms, observed) = (node.wall_ms(), in_shard.clone());
+        let (now_ms, observed) = (server.records.lull().wall_ms(&node), in_shard.clone());
         let member = Member::start(&server, move |it| observed.set(it), config.replication, is_first);
         let state = RefCell::new(State {
             conf: Conf::load(&node, &layout),
@@ -124,17 +124,24 @@ impl Process {
         // The nodes of a real cluster did not start together. In step, two replicas would often split the vote.
         let phase = self.node.draw(0..=9);
         let first_period = Duration::from_micros(self.node.draw(1..=CRON.as_micros() as u64));
+        let lull = self.member.server.records.lull();
         for tick in phase.. {
             self.update(|state| {
-                let now_ms = self.node.wall_ms();
+                let now_ms = self.member.wall_ms();
                 self.contact_peers(state, now_ms);
                 if tick % 10 == 9 {
                     self.ping_random(state);
                 }
                 self.suspect_silent(state, now_ms);
                 self.stand_for_election(state, now_ms);
+                if state.is_down || state.election.is_some() {
+                    // An election is repeated every 4 T, until the replica's data is too old after 10 T.
+                    lull.await_recovery(Duration::from_millis(
+                        16 * self.config.node_timeout_ms.unsigned_abs(),
+                    ));
+                }
             });
-            self.node.idle(if tick == phase { first_period } else { CRON }).await;
+            lull.idle(&self.node, if tick == phase { first_period } else { CRON }).await;
         }
     }
 
@@ -159,10 +166,13 @@ impl Process {
             state.conf.slot = SlotState::Stable;
         }
         state.has_imported &= state.conf.slot == SlotState::Importing;
-        self.update_cluster_state(state, self.node.wall_ms());
+        self.update_cluster_state(state, self.member.wall_ms());
         self.record_standing(state, is_new);
         if state.conf != before {
             self.has_changed.notify_all();
+            // Gossip spreads the change.
+            self.member.server.records.lull().end();
+            self.member.server.records.lull().await_detection();
         }
     }
 

@@ -18,6 +18,7 @@ use crate::base::aims::EVERYBODY;
 use crate::base::rpc::{Replied, Rpc};
 use crate::base::setting::{Setting, Settings};
 use crate::recording::inspection::ServerState;
+use crate::recording::lull::Lull;
 use crate::systems::redis::sentinel::{ADMINISTRATION, Info, Request, Response};
 
 pub(super) const DETECTION: Setting = Setting::duration(
@@ -45,6 +46,7 @@ const CHECK: Duration = Duration::from_secs(1);
 pub(super) fn add(world: &mut World, platform: &Rc<Platform>, servers: Vec<NodeId>, settings: &Settings) {
     let (platform, timers) =
         (platform.clone(), [DETECTION, PROMOTION, DNS_DELAY].map(|it| settings.duration(&it)));
+    Lull::of_world(&world.probe()).stop_heartbeats_after(timers.iter().sum::<Duration>() + 15 * CHECK);
     world.add_node("controller", move |node| supervise(node, platform.clone(), servers.clone(), timers));
 }
 
@@ -61,7 +63,8 @@ async fn supervise(
     });
     let links =
         Vec::from_iter(servers.iter().map(|it| (*it, Rpc::new(&node, *it, ADMINISTRATION, CHECK).idly())));
-    let (mut seen_ns, mut published) = (node.monotonic_ns(), platform.dns.get());
+    let lull = Lull::of(&node);
+    let (mut seen_ns, mut published) = (lull.monotonic_ns(&node), platform.dns.get());
     loop {
         let primary = platform.primary.get();
         let infos =
@@ -69,7 +72,7 @@ async fn supervise(
         let responses = || servers.iter().zip(&infos).filter_map(|(id, info)| Some((*id, (*info)?)));
         let is_up = responses().any(|(id, _)| id == primary);
         if is_up || platform.is_rebooting.get() {
-            seen_ns = node.monotonic_ns();
+            seen_ns = lull.monotonic_ns(&node);
         }
         if is_up && std::mem::replace(&mut published, primary) != primary {
             let (platform, delay) = (platform.clone(), node.idle(dns_delay));
@@ -78,7 +81,7 @@ async fn supervise(
                 platform.publish(primary);
             });
         }
-        let is_overdue = !is_up && Duration::from_nanos(node.monotonic_ns() - seen_ns) >= detection;
+        let is_overdue = !is_up && Duration::from_nanos(lull.monotonic_ns(&node) - seen_ns) >= detection;
         let replicas = responses().filter(|(_, info)| info.follows.is_some());
         match replicas
             .rev()
@@ -88,9 +91,9 @@ async fn supervise(
             Some((best, _)) => {
                 platform.designate(best);
                 node.idle(promotion).await;
-                seen_ns = node.monotonic_ns();
+                seen_ns = lull.monotonic_ns(&node);
             }
-            None => node.idle(CHECK).await,
+            None => lull.idle(&node, CHECK).await,
         }
     }
 }

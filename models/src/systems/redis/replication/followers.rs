@@ -133,6 +133,9 @@ impl Member {
             return;
         }
         loop {
+            if self.server.records.lull().is_still() {
+                self.server.records.lull().next_event().await;
+            }
             self.next_cron().await;
             self.count_good_replicas();
         }

@@ -70,7 +70,7 @@ impl Member {
                 self.synchronise(Rc::new(connection)).await;
                 self.set_link_up(false);
             }
-            self.server.records.recorder().next_heartbeat(&self.node, CRON).await;
+            self.server.records.lull().idle(&self.node, CRON).await;
         }
     }
 
@@ -125,7 +125,7 @@ impl Member {
     /// Acknowledges the offset once a second until the connection is dropped.
     async fn acknowledge(self: Rc<Self>, connection: Weak<ToItsPrimary>) {
         loop {
-            self.server.records.recorder().next_heartbeat(&self.node, CRON).await;
+            self.server.records.lull().idle(&self.node, CRON).await;
             let Some(connection) = connection.upgrade() else { return };
             if self.is_linked() {
                 connection.send(self.ack());

@@ -1,0 +1,91 @@
+//! Skipping idle polls and heartbeats changes neither who holds the lock nor how long the others wait.
+
+use fencepost_models::harness::run::run;
+use fencepost_scenarios::{Liveness, Scenario, runner};
+
+/// Returns the double holders and the longest outage in seconds of each seed, with everything simulated and with skips.
+fn outcomes(lock: &str, fault: &str, settings: &str, seeds: u64) -> [Vec<(u64, u64)>; 2] {
+    ["all", "skip"].map(|idling| {
+        let text = format!(
+            "format = 1\ntitle = 't'\ndescription = 'd'\nlocks = '{lock}'\nworkloads = 'ledger'\nfences = 'off'\n\
+             faults = [{{ {fault}, at = 'first-grant + 100s' }}]"
+        );
+        let mut scenario = Scenario::parse("t", "t.toml", &text).unwrap();
+        let usual = format!("clients=2 jobs=1 lease=4min work=150s limit=30min give_up_after=1h idling={idling}");
+        usual.split(' ').chain(settings.split_whitespace()).for_each(|it| scenario.set(it).unwrap());
+        let outcome = |seed| {
+            let config = scenario.run_config(scenario.rows()[0], seed);
+            let output = run(&config);
+            let result = runner::judge(&config, &output).unwrap();
+            assert_eq!(result.struck, [true], "{lock}: {fault}");
+            let outage_ns = Liveness::of(&config, &output, &result.analysis).longest_outage_ns();
+            (result.analysis.counts.double_holders, outage_ns / 1_000_000_000)
+        };
+        (0..seeds).map(outcome).collect()
+    })
+}
+
+#[track_caller]
+fn assert_same(lock: &str, fault: &str, settings: &str, tolerance_s: u64) {
+    let [all, skipped] = outcomes(lock, fault, settings, 1).map(|it| it[0]);
+    assert!(
+        all.0 == skipped.0 && all.1.abs_diff(skipped.1) <= tolerance_s,
+        "{lock}, {fault}: {all:?}, {skipped:?}"
+    );
+}
+
+#[test]
+fn a_stopped_holder_is_replaced_at_the_same_time() {
+    for (lock, settings) in [
+        ("redis", ""),
+        ("redis-cluster", ""),
+        ("redis-managed", ""),
+        ("postgres-lease", ""),
+        ("etcd", ""),
+        ("zookeeper", ""),
+        ("consul", ""),
+        ("consul", "consul_check_fails_after=8s"),
+        ("chubby", ""),
+        ("kubernetes", "renew_every=2s"),
+        ("dynamodb", ""),
+    ] {
+        for fault in ["kind = 'power-off'", "kind = 'pause', duration = '10min'"] {
+            assert_same(lock, &format!("{fault}, target = 'holder'"), settings, 5);
+        }
+    }
+}
+
+#[test]
+fn a_server_is_replaced_after_a_lull() {
+    for (lock, server) in [
+        ("redis-cluster", "primary"),
+        ("redis-managed", "primary"),
+        ("etcd", "leader"),
+        ("zookeeper", "leader"),
+        ("consul", "leader"),
+        ("chubby", "leader"),
+        ("kubernetes", "leader"),
+    ] {
+        // The second client waits for the failover if it has not ended by the release.
+        for fault in ["kind = 'power-off'", "kind = 'pause', duration = '10min'"] {
+            assert_same(lock, &format!("{fault}, target = '{server}'"), "work=200s", 20);
+        }
+    }
+}
+
+/// The flaw needs a leader whose timers are overdue when it resumes.
+#[test]
+fn a_deposed_leader_still_revokes_live_leases() {
+    let fault = "kind = 'pause', target = 'leader', duration = '5min'";
+    let broken = |lock| outcomes(lock, fault, "work=10min", 6).map(|it| it.iter().any(|it| it.0 > 0));
+    assert_eq!((broken("etcd-3.4.3"), broken("etcd")), ([true; 2], [false; 2]));
+}
+
+/// With skipped heartbeats, no node of the cluster ever noticed the loss, and no renewal failed.
+#[test]
+fn no_heartbeat_is_skipped_on_a_lossy_link() {
+    let fault = "kind = 'lose-packets', target = 'all servers', percent = 70, duration = '6min'";
+    let [all, skipped] =
+        outcomes("redis-cluster", fault, "work=8min", 4).map(|it| it.iter().any(|it| it.0 > 0));
+    assert!(all && skipped, "{all}, {skipped}");
+}

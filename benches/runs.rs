@@ -214,6 +214,8 @@ fn leases() -> Result<(), Box<dyn Error>> {
         ("library", "shedlock-jdbc@mysql"),
         ("lock", "redis-sentinel"),
         ("lock", "postgres-lease"),
+        ("lock", "etcd"),
+        ("library", "client-go"),
     ] {
         let review = |lease: &str| {
             let text =
@@ -231,6 +233,7 @@ fn leases() -> Result<(), Box<dyn Error>> {
         table += &format!("| `{name}` | {short:.1} s | {long:.1} s | {day:.1} s | {:.1} |\n", long / short);
     }
     println!("{table}");
+    chart::write_table("leases", &table)?;
     if is_within_limit { Ok(()) } else { Err("a ratio exceeds its limit".into()) }
 }
 

@@ -110,7 +110,7 @@ pub(crate) struct Context {
     pub(crate) zones: Zones,
     /// For each line on which ShedLock ends a task before `lockAtLeastFor`, how much longer it keeps the lock.
     pub(crate) kept_ns: FxHashMap<u64, i64>,
-    /// For each line on which ShedLock states the end of a new lease, the length of that lease.
+    /// For each line on which ShedLock states the end of a new lease, how much of that lease is left.
     pub(crate) lease_ns: FxHashMap<u64, i64>,
     /// For each line on which a leader exits after it has said that it stopped, how much earlier its hold may have ended.
     pub(crate) idle_ns: FxHashMap<u64, i64>,

@@ -5,12 +5,12 @@ mod wording;
 
 use fencepost_models::catalogue::Library;
 use fencepost_models::client::lock::LockInfo;
+use fencepost_models::client::profile::Lifetime;
 use fencepost_scenarios::command_line::Program;
 use fencepost_scenarios::internal::incident::{Diagnosis, Effect, Explanation, Fix, Misfit, Suspect};
-use fencepost_scenarios::internal::own_name;
+use fencepost_scenarios::internal::{own_name, replayable};
 use fencepost_scenarios::quantity::Kind;
 use fencepost_scenarios::trial::Change;
-use fencepost_scenarios::{Row, fence_name};
 
 use crate::conclusion::either;
 use crate::document::{Block, Section, Term};
@@ -18,7 +18,7 @@ use crate::grouping::group;
 use crate::numbers::{counted, long_time};
 use crate::page::parts::{Headline, document};
 use crate::render;
-use crate::review::{changes, exact, table, unbroken};
+use crate::review::{caveats, changes, exact, table, unbroken};
 use crate::signal::{Label, Signal};
 use crate::story::wording::capitalised;
 
@@ -68,14 +68,7 @@ impl IncidentReport<'_> {
 
     /// Returns the name and the text of a scenario file for each cause that fits, with the seed to replay.
     pub fn files(&self) -> Vec<(String, String)> {
-        let file = |it: &Explanation| {
-            let name = format!("{}.toml", it.suspect.name());
-            let Row { lock, fence, workload } = it.row;
-            let row =
-                format!("--lock {} --fence {} --workload {}", lock.name, fence_name(fence), workload.name);
-            let command = format!("fencepost replay {name} --seed {} {row}", it.seed);
-            (name, format!("# {command}\n{}", it.scenario.source_with_overrides()))
-        };
+        let file = |it: &Explanation| replayable(it.suspect.name(), &it.scenario, it.row, it.seed);
         self.diagnosis.explanations.iter().map(file).collect()
     }
 
@@ -249,6 +242,9 @@ impl IncidentReport<'_> {
                     format!("work then resumes within {}", time(ns))
                 }
                 (_, Misfit::EndsSooner(ns)) => format!("the first job is then over within {}", time(ns)),
+                _ if it.design.row().lock.profile().lifetime == Lifetime::Connection => {
+                    "the outage then lasts until the connection closes. If your pool replaces old connections, these fit too".to_owned()
+                }
                 _ => "the outage then does not end by itself".to_owned(),
             };
             Some(format!("{}: {reason}.", capitalised(&either(&names))))
@@ -270,11 +266,20 @@ impl IncidentReport<'_> {
             _ => None,
         };
         let work = (!design.sets("work")).then_some("Jobs of any length (--set work=…).");
+        let servers = Vec::from_iter(caveats::server_defaults(design, *lease_ns > 0)).join(", ");
+        let servers = (!servers.is_empty()).then(|| format!("Servers with {servers}."));
         let version = Library::of(lock).map(|it| {
             format!("Your version of the library has no bug that the modelled one ({}) lacks.", it.version)
         });
-        let all =
-            Vec::from_iter(lease.as_deref().into_iter().chain(timing).chain(work).chain(version.as_deref()));
+        let all = Vec::from_iter(
+            lease
+                .as_deref()
+                .into_iter()
+                .chain(timing)
+                .chain(work)
+                .chain(servers.as_deref())
+                .chain(version.as_deref()),
+        );
         Vec::from_iter((!all.is_empty()).then(|| all.join(" ")))
     }
 

@@ -183,15 +183,17 @@ impl Story {
     pub(crate) fn build(case: Case<'_>, cluster: Option<&Cluster>, number: Option<usize>) -> Story {
         let finding = case.finding(number).map(|(_, it)| it);
         let of_finding = finding.and_then(|it| Attribution::of(&case, Some(it)));
-        let reblamed = finding.zip(of_finding.as_ref()).and_then(|(finding, it)| it.reblamed(finding));
         let is_stall_explained = finding.is_none() || case.fails_liveness();
         let of_stall = is_stall_explained.then(|| Attribution::of(&case, None)).flatten();
         let attribution = if finding.is_some() { of_finding.as_ref() } else { of_stall.as_ref() };
-        let (stalled, case) = (attributed(&case, of_stall.as_ref()), attributed(&case, attribution));
+        // An empty attribution keeps the remedy from trying the same experiments again.
+        let unknown = Attribution::default();
+        let [stalled, case] =
+            [of_stall.as_ref(), attribution].map(|it| attributed(&case, it.unwrap_or(&unknown)));
         let (plot, analysis) = (&Plot::new(case, &stalled, cluster), case.analysis);
         let narrator = Narrator::of(plot);
         let mut focus = Focus::of(plot, &narrator, number);
-        focus.finding = reblamed.as_ref().or(focus.finding);
+        focus.finding = attribution.and_then(|it| it.reblamed.as_ref()).or(focus.finding);
         // Waiting for a lease or a server is the price of a lock. It needs no advice unless a change was tried.
         let is_ordinary = |it: &Remedy| {
             matches!(it.cause, Cause::AwaitedExpiry | Cause::Unavailable) && it.fixes.len() + it.failures == 0

@@ -5,7 +5,7 @@ use fencepost_models::client::lock::LockInfo;
 use fencepost_models::internal::Notes;
 
 use crate::batch::hunt::Finding;
-use crate::batch::review::{Advisor, Assessment, Design, FaultTest, Outage, Review, ReviewError};
+use crate::batch::review::{Advisor, Assessment, Design, Failure, FaultTest, Outage, Review, ReviewError};
 use crate::definition::storage::Storage;
 use crate::execution::runner::Options;
 use crate::verdict::{Case, Remedy};
@@ -41,13 +41,35 @@ pub mod incident {
 }
 
 /// Returns a case whose explanations leave out the faults that `attribution` has cleared.
-pub fn attributed<'a>(case: &Case<'a>, attribution: Option<&'a Attribution>) -> Case<'a> {
-    Case { attribution, ..*case }
+pub fn attributed<'a>(case: &Case<'a>, attribution: &'a Attribution) -> Case<'a> {
+    Case { attribution: Some(attribution), ..*case }
 }
 
 /// Returns the faults up to `time_ns` that may have caused the case's failure, latest first.
 pub fn suspects_until<'a>(case: &Case<'a>, time_ns: u64) -> impl Iterator<Item = &'a Nemesis> + use<'a> {
     case.suspects_until(time_ns)
+}
+
+/// Returns the number of faults that may have caused the case's failure.
+pub fn needed_faults(case: &Case<'_>) -> usize {
+    case.needed_faults().into_iter().filter(|it| *it).count()
+}
+
+/// Returns a run with the outage for which a design fails, unless a search has found it or it has no such outage.
+pub fn scripted_outage(assessment: &Assessment) -> Option<Failure> {
+    assessment.scripted_outage()
+}
+
+/// Returns the name and the text of a scenario file, whose first line is the command that replays one run.
+pub fn replayable(stem: &str, scenario: &Scenario, row: Row, seed: u64) -> (String, String) {
+    let name = format!("{stem}.toml");
+    let text = crate::output::command_line::replayable(&name, scenario, row, seed);
+    (name, text)
+}
+
+/// Returns the team's settings that a design's failure without a fault needs.
+pub fn settings_at_rest(assessment: &Assessment) -> &[NeededSetting] {
+    &assessment.settings_at_rest
 }
 
 /// Reviews a design. An interruption returns what is known, if that includes a defect.
@@ -101,8 +123,7 @@ pub fn ignores(design: &Design, name: &str) -> bool {
 
 /// Returns `true` if the design's clients mark the lock with an owner value, which two of them could share.
 pub fn can_share_identity(design: &Design) -> bool {
-    design.row.lock.family.settings.iter().any(|it| it.name == "owner_scope")
-        && !ignores(design, "owner_scope")
+    design.can_share_identity()
 }
 
 /// States the settings of a design that have no effect, or that its library's users would take for others. For a design

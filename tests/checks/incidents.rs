@@ -1,6 +1,7 @@
 //! `review --symptom` lists the causes that fit an incident, and no others.
 
 use std::fs;
+use std::path::Path;
 
 use serde_json::Value;
 
@@ -9,6 +10,23 @@ use crate::support::{Ran, fencepost, program, refused, scratch};
 
 fn review(flags: &str) -> Ran {
     fencepost(&Vec::from_iter(["review"].into_iter().chain(flags.split(' '))))
+}
+
+fn run_in(dir: &Path, arguments: &str) -> Ran {
+    Ran::of(program(&Vec::from_iter(arguments.split(' '))).current_dir(dir).output().unwrap())
+}
+
+fn unwrapped(text: &str) -> String {
+    Vec::from_iter(text.split_whitespace()).join(" ")
+}
+
+/// Returns ShedLock's lines for one run, from times in minutes and seconds.
+fn log(start: &str, until: &str, end: &str) -> String {
+    let prefix = "DEBUG 41 --- [scheduling-1] n.j.s.core.DefaultLockingTaskExecutor :";
+    format!(
+        "2026-02-11T06:{start}Z {prefix} Locked 'pay', lock will be held at most until 2026-02-11T06:{until}Z\n\
+         2026-02-11T06:{end}Z {prefix} Task finished, lock 'pay' released\n"
+    )
 }
 
 fn diagnosis(flags: &str) -> Value {
@@ -74,7 +92,7 @@ fn a_job_of_unknown_length_rules_nothing_out_by_ending() {
 #[test]
 fn advice_names_the_setting_that_overrides_the_usual_one() {
     let text = review("--library redisson --set leaseTime=10s --symptom two-holders --apart 11s").stdout;
-    let text = Vec::from_iter(text.split_whitespace()).join(" ");
+    let text = unwrapped(&text);
     assert!(text.contains("(pass no leaseTime)") && text.contains("or leaseTime, if you pass it"), "{text}");
     let ambiguous = ["review", "--library", "redis-py", "--set", "timeout=5s", "--symptom", "stuck"];
     refused(&ambiguous, &["set Lock.timeout"]);
@@ -109,15 +127,24 @@ fn only_a_fence_is_said_to_protect_the_data_from_a_pause() {
 #[test]
 fn each_saved_cause_replays() {
     let dir = scratch("saved-causes");
-    let run = |arguments: &str| {
-        Ran::of(program(&Vec::from_iter(arguments.split(' '))).current_dir(&dir).output().unwrap())
-    };
+    let run = |arguments: &str| run_in(&dir, arguments);
     assert_eq!(run("review --library redisson --symptom lost-update --save .").code, 1);
     for (file, words) in [("cache-cleared.toml", "is flushed"), ("read-before-lock.toml", "mistake=none")] {
         let text = fs::read_to_string(dir.join(file)).unwrap();
         let replay = run(text.lines().next().unwrap().strip_prefix("# fencepost ").unwrap());
         assert!(replay.code == 0 && replay.stdout.contains(words), "{}{}", replay.stdout, replay.stderr);
     }
+}
+
+#[test]
+fn a_review_saves_the_outage_for_which_it_fails() {
+    let dir = scratch("saved-outage");
+    let run = |arguments: &str| run_in(&dir, arguments);
+    let ran = run("review --lock redis-no-ttl --fence cas --save .");
+    assert!(ran.code == 3 && ran.stdout.contains("--save failures"), "{}", ran.stdout);
+    let text = fs::read_to_string(dir.join("outage.toml")).unwrap();
+    let replay = run(text.lines().next().unwrap().strip_prefix("# fencepost ").unwrap());
+    assert!(replay.stdout.contains("no client could get the lock"), "{}{}", replay.stdout, replay.stderr);
 }
 
 #[test]
@@ -131,16 +158,7 @@ fn timing_that_belongs_to_another_symptom_is_refused() {
 #[test]
 fn a_log_leads_to_its_diagnosis() {
     let dir = scratch("log-to-diagnosis");
-    let log = |start: &str, until: &str, end: &str| {
-        let prefix = "DEBUG 41 --- [scheduling-1] n.j.s.core.DefaultLockingTaskExecutor :";
-        format!(
-            "2026-02-11T06:{start}Z {prefix} Locked 'pay', lock will be held at most until 2026-02-11T06:{until}Z\n\
-             2026-02-11T06:{end}Z {prefix} Task finished, lock 'pay' released\n"
-        )
-    };
-    let run = |arguments: &str| {
-        Ran::of(program(&Vec::from_iter(arguments.split(' '))).current_dir(&dir).output().unwrap())
-    };
+    let run = |arguments: &str| run_in(&dir, arguments);
     fs::write(dir.join("a.log"), log("00:00.020", "01:00.000", "01:30.000")).unwrap();
     for (second, inference) in [
         (log("00:00.420", "01:00.400", "00:02.000"), "lease of 1 min, which had not ended"),
@@ -148,7 +166,7 @@ fn a_log_leads_to_its_diagnosis() {
     ] {
         fs::write(dir.join("b.log"), second).unwrap();
         let checked = run("check a.log b.log --merge").stdout;
-        assert!(Vec::from_iter(checked.split_whitespace()).join(" ").contains(inference), "{checked}");
+        assert!(unwrapped(&checked).contains(inference), "{checked}");
         let checked = checked.replace("\\\n      ", "");
         let (_, command) = checked.lines().find_map(|it| it.split_once(" review ")).expect(&checked);
         let document = diagnosis(command);
@@ -157,6 +175,48 @@ fn a_log_leads_to_its_diagnosis() {
             inference.starts_with("The job"),
             "{command}"
         );
+    }
+}
+
+#[test]
+fn a_grant_that_is_logged_late_in_its_lease_is_no_slow_job() {
+    let dir = scratch("late-grant");
+    for (first_until, inference) in [
+        ("06:00:30.000", "with only 500 ms left of the usual lease of 30 s"),
+        ("05:10:00.000", "after its lease had ended"),
+    ] {
+        fs::write(dir.join("a.log"), log("00:29.500", "?", "00:31.500").replace("06:?", first_until))
+            .unwrap();
+        fs::write(dir.join("b.log"), log("00:30.300", "01:00.300", "00:32.300")).unwrap();
+        let checked = unwrapped(&run_in(&dir, "check a.log b.log --merge").stdout);
+        assert!(checked.contains(inference) && checked.contains("--set lease=30s"), "{checked}");
+    }
+}
+
+#[test]
+fn a_cause_is_ruled_out_or_listed_only_with_reason() {
+    let late = "--library shedlock-jdbc-db-time --set lockAtMostFor=PT10M --set lockAtLeastFor=PT5M --set fixedRate=3600000 \
+                --set work=2s --symptom ran-twice --apart 7m";
+    assert!(!names(&diagnosis(late), "ruled_out").contains(&"client-clock"));
+    let unrenewed = "--library spring-jdbc --set timeToLive=60000 --symptom stuck --stuck-for 2h --recovered";
+    assert!(!names(&diagnosis(unrenewed), "causes").contains(&"long-job"));
+    for (flags, words) in [
+        (
+            "shedlock-jdbc --set lockAtMostFor=PT10M --set fixedRate=60000 --set work=2s --symptom ran-twice --apart 58s",
+            "lockAtLeastFor to 59.4 s",
+        ),
+        (
+            "consul-api --set SessionTTL=1h --set work=10m --symptom two-holders --apart 60s -v",
+            "before the lease did",
+        ),
+        ("redis-py --set deployment=sentinel --symptom two-holders --apart 1s", "sentinel_down_after=30s"),
+        (
+            "shedlock-redis --set lockAtMostFor=PT10M --set work=15m --symptom two-holders --apart 5m",
+            "for a third",
+        ),
+    ] {
+        let text = unwrapped(&review(&format!("--library {flags}")).stdout);
+        assert!(text.contains(words), "{text}");
     }
 }
 

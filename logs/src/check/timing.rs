@@ -9,7 +9,7 @@ use crate::read::Library;
 pub struct Timing {
     /// The time from the first grant to the second, in nanoseconds.
     pub apart_ns: i64,
-    /// The first holder's lease in nanoseconds, if it is known.
+    /// The first holder's whole lease in nanoseconds, if it is known.
     pub lease_ns: Option<i64>,
     /// The length of the first hold in nanoseconds, if it was released.
     pub held_ns: Option<i64>,
@@ -26,6 +26,8 @@ pub enum Phase {
     WithinLease,
     /// The lease had ended, and the history shows no renewal.
     AfterLease,
+    /// The first grant was logged with only this many nanoseconds of the usual lease left, or fewer than none.
+    AfterLateGrant(i64),
 }
 
 /// Returns the timing of the first definite double holder whose grants both have a time.
@@ -36,12 +38,18 @@ pub fn timing(report: &Report) -> Option<Timing> {
         let granted_ns = older.from.time_ns.filter(|_| older.origin == Origin::Granted)?;
         let (apart_ns, lease_ns) =
             (newer.from.time_ns?.checked_sub(granted_ns)?, older.lease_ns.or(report.ttl_ns));
+        let of_lock = holders.holds.iter().filter(|it| it.lock == older.lock);
+        let usual_ns = of_lock.filter_map(|it| it.lease_ns).max().filter(|it| *it > 0).or(report.ttl_ns);
+        // Only ShedLock states what is left of a lease. Other leases differ because their callers chose so.
+        let is_late = report.library == Some(Library::ShedLock)
+            && lease_ns.is_some_and(|ns| ns <= usual_ns.unwrap_or(0) / 2);
         let phase = lease_ns.and_then(|lease_ns| {
             // A grant is logged a little after its lease begins, and on another clock than the next one.
             let margin_ns = holders.skew_ns.unwrap_or(0).saturating_add((lease_ns / 20).max(100_000_000));
             let renews = older.is_renewed || report.library == Some(Library::ClientGo);
             match apart_ns.saturating_sub(lease_ns) {
                 early_ns if early_ns < -margin_ns => Some(Phase::WithinLease),
+                _ if is_late => Some(Phase::AfterLateGrant(lease_ns)),
                 late_ns => (late_ns >= holders.skew_ns.unwrap_or(0) && !renews).then_some(Phase::AfterLease),
             }
         });
@@ -52,6 +60,12 @@ pub fn timing(report: &Report) -> Option<Timing> {
         });
         let held_ns =
             older.until.time_ns.filter(|_| older.is_released).map(|ns| ns.saturating_sub(granted_ns));
-        Some(Timing { apart_ns, lease_ns, held_ns, phase, library })
+        Some(Timing {
+            apart_ns,
+            lease_ns: if is_late { usual_ns } else { lease_ns },
+            held_ns,
+            phase,
+            library,
+        })
     })
 }

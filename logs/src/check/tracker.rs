@@ -197,7 +197,7 @@ impl Tracker {
             (self.locks[lock].count > 0).then(|| self.find(lock, &hold.client, slot(hold.process))).flatten();
         if let Some(key) = own.filter(|it| self.rules.depth == 1 && self.open[it].process == hold.process) {
             self.tracks.has_repeats = true;
-            // Most libraries start the lease anew on re-entry.
+            // Most libraries renew the lease on re-entry.
             self.open.entry(key.clone()).and_modify(|it| it.is_renewed = true);
             // A test client that acquires again has given up its hold. An application may be re-entering it.
             if !context.has_holds && !context.has_instants && !self.is_reentrant {

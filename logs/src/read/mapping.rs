@@ -204,7 +204,7 @@ impl<'o> Mapper<'o> {
             && context.library == Some(Library::ShedLock)
             && scale == Scale::Absolute
         {
-            let lease_ns = rest.deadline_ns().map(|it| it.saturating_sub(ns)).filter(|it| *it > 0);
+            let lease_ns = rest.deadline_ns().map(|it| it.saturating_sub(ns));
             context.lease_ns.extend(lease_ns.map(|it| (event.line, it)));
         } else if event.f == F::Acquire
             && context.lacks_zones()

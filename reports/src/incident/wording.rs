@@ -76,10 +76,19 @@ fn is_scheduled(of: &Diagnosis) -> bool {
     of.design.row().workload.pace == Pace::AtEachTick
 }
 
+/// Returns `true` if the second client came well before the first one's lease could have ended.
+fn is_within_lease(it: &Explanation, of: &Diagnosis) -> bool {
+    !of.incident.symptom.is_outage() && it.sighting.from_ns < of.lease_ns / 10 * 6
+}
+
 /// Names the timer that takes the lock from a silent holder.
-fn lease(of: &Diagnosis) -> String {
+fn lease(it: &Explanation, of: &Diagnosis) -> String {
     match of.lease_ns {
         0 => "the server's idle timeout".to_owned(),
+        // Something other than the lease ends the grant, such as a health check.
+        _ if is_within_lease(it, of) && of.design.renews() => {
+            "the service waits for a silent client".to_owned()
+        }
         ns => format!("the lease of {}", exact(ns as i64)),
     }
 }
@@ -93,9 +102,9 @@ pub(super) fn explanation(it: &Explanation, of: &Diagnosis) -> String {
         };
         return format!("{} {effect}", of_outage(it, of));
     }
-    let lease = lease(of);
+    let lease = lease(it, of);
     let text = match it.suspect {
-        Suspect::AsGiven => return as_given(it),
+        Suspect::AsGiven => return as_given(it, of),
         Suspect::LongJob if of.lease_ns == 0 => {
             "The server ends a session that is idle during a long job, and with it the lock."
         }
@@ -153,9 +162,13 @@ pub(super) fn explanation(it: &Explanation, of: &Diagnosis) -> String {
     text.to_owned()
 }
 
-fn as_given(it: &Explanation) -> String {
+fn as_given(it: &Explanation, of: &Diagnosis) -> String {
     let cause = it.mechanism.and_then(|it| answer::at_rest(it).or(root_cause(it).map(str::to_owned)));
-    let parts = [Some("No fault or further mistake is needed.".to_owned()), cause, needs("It", &it.settings)];
+    let is_freed = matches!(it.mechanism, Some(Cause::NotRenewed { .. })) && is_within_lease(it, of);
+    let chain = is_freed
+        .then(|| "The late holder's release then frees the next holder's lock for a third.".to_owned());
+    let parts =
+        [Some("No fault or further mistake is needed.".to_owned()), cause, chain, needs("It", &it.settings)];
     Vec::from_iter(parts.into_iter().flatten()).join(" ")
 }
 
@@ -165,11 +178,11 @@ fn of_outage(it: &Explanation, of: &Diagnosis) -> String {
         (_, true) if matches!(it.suspect, Suspect::SkippedRelease | Suspect::Hang) => {
             " The library goes on renewing the lease.".to_owned()
         }
-        _ if it.sighting.to_ns.is_some() => format!(" The others must wait for {} to expire.", lease(of)),
+        _ if it.sighting.to_ns.is_some() => format!(" The others must wait for {} to expire.", lease(it, of)),
         _ => String::new(),
     };
     let text = match it.suspect {
-        Suspect::AsGiven => return as_given(it),
+        Suspect::AsGiven => return as_given(it, of),
         Suspect::Deployment => {
             return format!("The holder exits in the middle of a job, without releasing the lock.{keeper}");
         }
@@ -210,7 +223,12 @@ pub(super) fn confirmation(it: &Explanation, of: &Diagnosis) -> String {
                 Suspect::Pause => "The first holder's log, or its GC log, shows a gap of",
                 _ => "The first holder logged connection errors or failed renewals for",
             };
-            return format!("{sign} longer than {}.", lease(of));
+            return match is_within_lease(it, of) && of.design.renews() {
+                true => {
+                    format!("{sign} several seconds, and the service ended its session before the lease did.")
+                }
+                false => format!("{sign} longer than {}.", lease(it, of)),
+            };
         }
         Suspect::LateNode => {
             "The first run had ended when the second began. Compare the nodes' clocks and start times."

@@ -183,9 +183,7 @@ fn without_fault(it: &Assessment) -> String {
         }
         (true, false) => "two clients hold the lock at once, although the data stayed correct".to_owned(),
     };
-    let parameters = it.design.parameters();
-    let is_skewed =
-        parameters.get("clock_offset").is_some_and(|it| it.span.high - it.span.low > parameters.work().low);
+    let is_skewed = internal::settings_at_rest(it).iter().any(|it| it.given.name == "clock_offset");
     let cause = match it.cause_at_rest {
         Some(cause @ (Cause::Mistake(_) | Cause::Known(_))) => at_rest(cause),
         _ if it.is_outlasted => {

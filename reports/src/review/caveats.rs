@@ -3,7 +3,7 @@
 use fencepost_checker::history::FenceMode;
 use fencepost_models::catalogue::Library;
 use fencepost_scenarios::internal::{self, replicated};
-use fencepost_scenarios::review::{Assessment, Condition, Defect, FaultTest, Outcome, Review};
+use fencepost_scenarios::review::{Assessment, Condition, Defect, Design, FaultTest, Outcome, Review};
 use fencepost_scenarios::verdict::Claim;
 
 use super::{answer, exact, listed, table, unbroken};
@@ -80,19 +80,27 @@ fn assumed(review: &Review) -> Option<String> {
     let lock = design.row().lock;
     let has_own_lease = Library::of(lock).is_some_and(|it| it.defaults.iter().any(|it| it.0 == "lease"));
     let lease = (has_lease && !has_own_lease).then_some("lease");
-    let is_decisive = |name: &&str| {
+    let unset = lease.into_iter().chain(["work"]).filter(|it| !design.sets(it));
+    let work_ns = |test: &FaultTest| test.scenario.parameters_of(lock).work().high;
+    let is_stretched = review.original.faults.iter().any(|it| work_ns(it) > design.parameters().work().high);
+    let own = unset.filter_map(|name| {
+        let longer = if name == "work" && is_stretched { " or longer" } else { "" };
+        Some(format!("{name}={}{longer}", design.parameters().get(name)?.written))
+    });
+    let defaults = Vec::from_iter(own.chain(server_defaults(design, has_lease)));
+    (!defaults.is_empty()).then(|| defaults.join(", ") + " (see --set).")
+}
+
+/// Returns the settings of the servers that decide the results, and that the team has not given.
+pub(crate) fn server_defaults(design: &Design, has_lease: bool) -> impl Iterator<Item = String> {
+    let lock = design.row().lock;
+    let is_decisive = move |name: &&str| {
         lock.profile().decisive_settings.contains(name)
             || !has_lease && lock.profile().idle_setting.is_some_and(|it| it.name == *name)
     };
-    let server = lock.family.settings.iter().map(|it| it.name).filter(is_decisive);
-    let unset = lease.into_iter().chain(["work"]).chain(server).filter(|it| !design.sets(it));
-    let work_ns = |test: &FaultTest| test.scenario.parameters_of(lock).work().high;
-    let is_stretched = review.original.faults.iter().any(|it| work_ns(it) > design.parameters().work().high);
-    let defaults = Vec::from_iter(unset.filter_map(|name| {
-        let longer = if name == "work" && is_stretched { " or longer" } else { "" };
-        Some(format!("{name}={}{longer}", design.parameters().get(name)?.written))
-    }));
-    (!defaults.is_empty()).then(|| defaults.join(", ") + " (see --set).")
+    let unset =
+        lock.family.settings.iter().map(|it| it.name).filter(is_decisive).filter(|it| !design.sets(it));
+    unset.filter_map(|name| Some(format!("{name}={}", design.parameters().get(name)?.written)))
 }
 
 /// Reports the side effects that a correct ledger hides.

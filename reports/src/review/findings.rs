@@ -4,6 +4,7 @@ use fencepost_scenarios::Exit;
 use fencepost_scenarios::command_line::{self, Program};
 use fencepost_scenarios::fault::telling::in_full;
 use fencepost_scenarios::hunt::{Finding, Nature};
+use fencepost_scenarios::internal::scripted_outage;
 use fencepost_scenarios::review::{Assessment, Candidate, Defect, FaultTest, Outcome, Review};
 
 use super::{answer, changes, listed, table};
@@ -148,19 +149,16 @@ fn extent(review: &Review) -> String {
 /// Returns the purpose and the text of a command that shows the first failure.
 pub(crate) fn failure_command(review: &Review, program: &Program) -> Option<(&'static str, String)> {
     let it = &review.original;
-    let failure = it.failures().next();
+    let outage = scripted_outage(it);
+    let (has_outage, failure) = (outage.is_some(), it.failures().next().or(outage));
     Some(match failure {
         Some(it) if it.scenario.is_builtin() => (
             "Step through a failure",
             command_line::short_replay(program, &it.scenario, it.row, it.example.seed),
         ),
-        _ if it.counterexamples().next().is_some() => (
+        _ if has_outage || it.counterexamples().next().is_some() => (
             "Save the failures as scenario files, which `replay` narrates",
             format!("{program} review {} --save failures", it.design.flags()),
-        ),
-        _ if it.defects().contains(&Defect::Stalls) => (
-            "Find the stuck lock again",
-            format!("{program} hunt {} --property liveness --faults power-off,kill", it.design.hunt_flags()),
         ),
         _ if it.hunt_broke_tokens => (
             "Find the bad token again",

@@ -2,6 +2,7 @@
 
 use fencepost_scenarios::internal;
 use fencepost_scenarios::review::{Assessment, Condition, FaultTest, StallSource};
+use fencepost_scenarios::trial::Change;
 use fencepost_scenarios::verdict::{Cause, Keeper, Lapse, stuck_runs};
 
 use super::{changes, exact, table};
@@ -73,10 +74,13 @@ fn mechanism(it: &Assessment) -> String {
         }
         (Cause::AwaitedExpiry, Some((_, Keeper::Lease(ns)))) => {
             let is_timed_by_waiters = it.design.row().lock.profile().is_timed_by_waiters;
-            let late = if is_timed_by_waiters {
-                " Each client times that lease itself, which can take longer."
-            } else {
-                ""
+            let failover = it.design.row().lock.profile().failover_setting.map(|it| it.0);
+            let is_failover = |it: &Change| matches!(it, Change::Set(name, _) if Some(*name) == failover);
+            let late = match remedy.fixes.first() {
+                // A shorter lease alone has helped less, or not at all.
+                Some(best) if best.parts().iter().any(is_failover) => " They also wait for the failover.",
+                _ if is_timed_by_waiters => " Each client times that lease itself, which can take longer.",
+                _ => "",
             };
             return format!(
                 " The other clients must wait for a lease of {} to expire.{late}",

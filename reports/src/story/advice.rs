@@ -3,6 +3,7 @@
 use fencepost_checker::history::FenceMode;
 use fencepost_models::catalogue::{RESTARTS, RETRIES};
 use fencepost_scenarios::fence_name;
+use fencepost_scenarios::internal::needed_faults;
 use fencepost_scenarios::trial::{Baseline, Change, Goal};
 use fencepost_scenarios::verdict::{Case, Remedy};
 
@@ -101,7 +102,7 @@ fn evidence(case: &Case<'_>, run: Baseline<'_>, remedy: &Remedy) -> String {
         Goal::Progress => "the lock does not stall",
         _ => "the data stays correct",
     };
-    let faults = match run.result.struck.iter().filter(|&&fired| fired).count() {
+    let faults = match needed_faults(case) {
         0 => "",
         1 => "the fault still fires, but ",
         _ => "the faults still fire, but ",

@@ -292,7 +292,7 @@ fn also(finding: &Finding, is_estimated: bool) -> Option<String> {
         let is_new = !seen.contains(&(party, clause.clone()));
         if is_new {
             clauses.push(match blame {
-                Blame::Holder => "a holder was delayed by an external cause".to_owned(),
+                Blame::Holder => "a holder did not learn in time that it had lost the lock".to_owned(),
                 _ => format!("some blame falls on {} ({clause})", name(party)),
             });
             seen.push((party, clause));

@@ -82,13 +82,10 @@ fn describe(fault: &Fault) -> String {
 
 /// States the settings at whose default a failure stops.
 pub(crate) fn needs(subject: &str, settings: &[NeededSetting]) -> Option<String> {
-    let describe = |it: &NeededSetting| {
-        format!("{}={} (the default is {})", it.given.name, it.given.written, it.default)
+    let describe = |NeededSetting { given, default }: &NeededSetting| match &**default {
+        "default" => format!("{}={}", given.name, given.written),
+        _ => format!("{}={} (the default is {default})", given.name, given.written),
     };
-    let plain = |it: &NeededSetting| match &*it.default {
-        "default" => format!("{}={}", it.given.name, it.given.written),
-        _ => describe(it),
-    };
-    let all = Vec::from_iter(settings.iter().map(plain));
+    let all = Vec::from_iter(settings.iter().map(describe));
     (!all.is_empty()).then(|| format!("{subject} depends on {}.", enumeration(&all)))
 }

@@ -6,11 +6,12 @@ use fencepost_checker::history::{CheckDepth, Event, FencePromise, Header, Nemesi
 use fencepost_models::client::lock::ClientMisuse;
 use fencepost_models::resources::fence;
 use fencepost_models::workload::Words;
+use fencepost_scenarios::fault::telling::in_full;
 use fencepost_scenarios::internal;
 
 use super::Section;
 use super::plot::Plot;
-use super::wording::{capitalised, enumeration, in_words, span};
+use super::wording::{capitalised, count, enumeration, in_words, span};
 
 /// The maximum number of clients to list by name.
 const NAMED_MAX: usize = 4;
@@ -23,6 +24,7 @@ pub(super) fn section(plot: &Plot<'_>) -> Section {
         format!("{} {}", policy(plot, header), fence(plot)).trim().to_owned(),
     ];
     paragraphs.extend(idle_target(plot));
+    paragraphs.extend(unfired(plot));
     if plot.cast.is_measured() {
         paragraphs.push(
             "This is a real run. The times of its steps were measured, but the end of each lease is an estimate."
@@ -49,6 +51,18 @@ fn idle_target(plot: &Plot<'_>) -> Option<String> {
     };
     (!names.is_empty())
         .then(|| format!("The faults of {} have no effect and are left out: {reason}.", enumeration(&names)))
+}
+
+/// Names the faults of the schedule that never fired, so that a clean run is not taken for a test of them.
+fn unfired(plot: &Plot<'_>) -> Option<String> {
+    let run = plot.case.run?;
+    let unfired = Vec::from_iter(run.config.faults.iter().zip(&run.result.struck).filter(|it| !it.1));
+    let text = match unfired[..] {
+        [] => return None,
+        [(fault, _)] => format!("One fault never fired in this run: the {}.", in_full(fault)),
+        _ => format!("{} never fired in this run.", capitalised(&count(unfired.len(), "fault"))),
+    };
+    Some(text)
 }
 
 /// Describes the clients and their workload.

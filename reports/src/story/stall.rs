@@ -1,6 +1,7 @@
 //! Explains an outage: what held the lock, why it was not released, and what ended the wait.
 
 use fencepost_checker::history::{CeaseReason, EndCause, Nemesis};
+use fencepost_models::catalogue::behaviour::Mistake;
 use fencepost_scenarios::Recovery;
 use fencepost_scenarios::verdict::{Blocker, Cause, Keeper, Lapse, Stall};
 
@@ -121,6 +122,9 @@ fn lapse(plot: &Plot<'_>, blocker: Blocker) -> String {
         Lapse::ReleasedElsewhere => released(
             "on a different pooled connection from the one that holds it, so the release had no effect",
         ),
+        _ if plot.case.mistake() == Some(Mistake::SkipRelease) => {
+            format!("At {at}, {who} left its job on an error path, without releasing {lock}.")
+        }
         _ => released(&format!("{service} still counted it as the holder afterwards")),
     }
 }

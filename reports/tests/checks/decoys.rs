@@ -35,17 +35,24 @@ const DECOYS: [(&str, &str); 4] = [
     ("kind = 'cut', target = 'client-3', to = 'ledger', duration = '2ms'", "was partitioned"),
 ];
 
-/// Returns the unwrapped *Blame* section of a run.
-fn blame(lock: &str, parameters: &str, faults: &[String], seed: u64) -> String {
+fn story(lock: &str, parameters: &str, faults: &[String], seed: u64) -> String {
     let faults = Vec::from_iter(faults.iter().map(|it| format!("{{ {it} }}"))).join(", ");
     let file = format!(
         "format = 1\ntitle = 't'\ndescription = 'd'\nlocks = '{lock}'\nworkloads = 'ledger'\nfences = 'off'\n\
          parameters = {{ {parameters} }}\nfaults = [{faults}]"
     );
     let scenario = Scenario::parse("t", "t.toml", &file).unwrap();
-    let story = text(&tested(&scenario, scenario.rows()[0], seed), 100, false);
-    let section = story.split_once("\nBlame\n").unwrap().1.split("\n\n").next().unwrap();
-    Vec::from_iter(section.split_whitespace()).join(" ")
+    text(&tested(&scenario, scenario.rows()[0], seed), 100, false)
+}
+
+fn unwrapped(text: &str) -> String {
+    Vec::from_iter(text.split_whitespace()).join(" ")
+}
+
+/// Returns the unwrapped *Blame* section of a run.
+fn blame(lock: &str, parameters: &str, faults: &[String], seed: u64) -> String {
+    let story = story(lock, parameters, faults, seed);
+    unwrapped(story.split_once("\nBlame\n").unwrap().1.split("\n\n").next().unwrap())
 }
 
 proptest! {
@@ -117,4 +124,16 @@ fn a_small_clock_step_does_not_take_the_blame_from_a_long_pause() {
     let faults = [step, FAILURES[0].1].map(str::to_owned);
     let blame = blame("redis-naive", "clients = 2, jobs = 3, work = '4s'", &faults, 0);
     assert!(blame.contains("Cause: the pause") && !blame.contains("ended a tenure early"), "{blame}");
+}
+
+/// With the fix, the run is over before the server is killed.
+#[test]
+fn a_fix_need_not_wait_for_a_harmless_fault() {
+    let decoy = ["kind = 'kill', target = 'redis', at = '500s'".to_owned()];
+    let stuck = story("redis", "mistake = 'skip-release'", &decoy, 0);
+    for words in ["left its job on an error path", "with --set mistake=none"] {
+        assert!(unwrapped(&stuck).contains(words), "{stuck}");
+    }
+    let fixed = story("redis", "", &decoy, 0);
+    assert!(unwrapped(&fixed).contains("One fault never fired in this run: the kill of redis"), "{fixed}");
 }

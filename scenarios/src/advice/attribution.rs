@@ -6,7 +6,7 @@
 use std::collections::BTreeMap;
 
 use fencepost_checker::Finding;
-use fencepost_checker::finding::{FindingKind, Party};
+use fencepost_checker::finding::{Blame, FindingKind, Party};
 use fencepost_checker::history::{Event, Nemesis};
 use fencepost_models::harness::config::RunConfig;
 
@@ -245,9 +245,18 @@ impl Attribution {
             failures_at_rest,
             is_rare,
             cleared: if harmless.is_empty() { Vec::new() } else { effects(case, &harmless) },
-            parties,
+            reblamed: finding.filter(|_| !fired.is_empty()).and_then(|it| reblamed(it, &parties)),
         })
     }
+}
+
+/// Returns `finding` with the first of its other blames that falls on one of `parties`, unless its own does.
+fn reblamed(finding: &Finding, parties: &[Party]) -> Option<Finding> {
+    let recurs = |blame: Blame| parties.contains(&blame.party());
+    let position = finding.also.iter().position(|it| recurs(it.1)).filter(|_| !recurs(finding.blame))?;
+    let mut finding = finding.clone();
+    finding.blame = finding.also.remove(position).1;
+    Some(finding)
 }
 
 /// Returns the indices of the entries that these faults have caused.

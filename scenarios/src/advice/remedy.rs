@@ -18,10 +18,11 @@ use fencepost_models::resources::fence;
 use fencepost_models::workload::Harm;
 
 use crate::advice::safeguards::no_mistake;
+use crate::execution::row::SeedResult;
 use crate::file::change::Change;
 use crate::syntax::distinct::distinct;
 use crate::verdict::attribution::{Attribution, NeededSetting};
-use crate::verdict::trial::{Goal, Outcome};
+use crate::verdict::trial::{Baseline, Goal, Outcome};
 use crate::verdict::{Case, Stall, sound_fences};
 
 pub use cause::Cause;
@@ -71,8 +72,7 @@ impl Remedy {
     pub fn of(case: &Case<'_>, finding: Option<&Finding>) -> Option<Remedy> {
         let attribution = case.attribution.is_none().then(|| Attribution::of(case, finding)).flatten();
         let case = &Case { attribution: case.attribution.or(attribution.as_ref()), ..*case };
-        let reblamed = finding.zip(case.attribution).and_then(|(finding, it)| it.reblamed(finding));
-        let finding = reblamed.as_ref().or(finding);
+        let finding = case.attribution.and_then(|it| it.reblamed.as_ref()).or(finding);
         let (diagnosis, stall) = untested(case, finding)?;
         let is_set = |name| diagnosis.candidates.iter().flat_map(Change::parts).any(|it| it.sets() == name);
         let resets = Vec::from_iter(resets(case).into_iter().filter(|it| !is_set(it.sets())));
@@ -91,8 +91,11 @@ impl Remedy {
         stall: Option<Stall>,
     ) -> Remedy {
         let (candidates, mut fixes, mut failures) = (distinct(candidates), Vec::new(), 0);
+        // A fix may end the run before a harmless fault is due.
+        let result = case.run.map(|run| SeedResult { struck: case.needed_faults(), ..run.result.clone() });
+        let run = case.run.zip(result.as_ref()).map(|(run, result)| Baseline { result, ..run });
         for change in &candidates {
-            match case.run.map(|run| run.trial(change, goal, case.liveness.as_ref())) {
+            match run.map(|run| run.trial(change, goal, case.liveness.as_ref())) {
                 Some(Ok(liveness)) => fixes.push((change.clone(), liveness.longest_outage_ns())),
                 None | Some(Err(Outcome::NotApplicable)) => {}
                 Some(Err(_)) => failures += 1,

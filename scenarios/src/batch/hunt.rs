@@ -42,6 +42,7 @@ pub(super) mod violation;
 
 use std::sync::OnceLock;
 
+use fencepost_sim::fault::{Fault, FaultKind};
 use thiserror::Error;
 
 use crate::batch::shard::ShardError;
@@ -155,6 +156,8 @@ pub struct Hunt {
     scripted: Vec<Trial>,
     /// The limit on the duration of a fault in the network, if any.
     partition_max_ns: Option<i64>,
+    /// The limit on the time for which a link is slow or loses packets, if any.
+    flaky_max_ns: Option<i64>,
 }
 
 impl Hunt {
@@ -183,6 +186,7 @@ impl Hunt {
             placements: OnceLock::new(),
             scripted,
             partition_max_ns: None,
+            flaky_max_ns: None,
         })
     }
 
@@ -195,6 +199,11 @@ impl Hunt {
     /// Heals every fault in the network after at most `ns`.
     pub(crate) fn with_partitions_up_to(self, ns: Option<i64>) -> Hunt {
         Hunt { partition_max_ns: ns, ..self }
+    }
+
+    /// Heals every slow or lossy link after at most `ns`.
+    pub(crate) fn with_flaky_links_up_to(self, ns: Option<i64>) -> Hunt {
+        Hunt { flaky_max_ns: ns, ..self }
     }
 
     /// Returns the lock, fence and workload under test.
@@ -226,9 +235,16 @@ impl Hunt {
             Some(index) => self.placements()[index as usize].clone(),
             None => Swarm::new(self, number).generate(&self.scripted),
         };
-        if let Some(max_ns) = self.partition_max_ns {
-            let partitions = trial.faults.iter_mut().filter(|fault| kinds::is_in_network(&fault.what));
-            partitions.filter_map(|fault| fault.lasts_ns.as_mut()).for_each(|ns| *ns = max_ns.min(*ns));
+        for Fault { what, lasts_ns, .. } in &mut trial.faults {
+            let is_flaky = matches!(
+                what,
+                FaultKind::SlowLink { .. } | FaultKind::LosePackets { .. } | FaultKind::ReorderPackets { .. }
+            );
+            let limits = [
+                self.partition_max_ns.filter(|_| kinds::is_in_network(what)),
+                self.flaky_max_ns.filter(|_| is_flaky),
+            ];
+            *lasts_ns = lasts_ns.map(|ns| limits.into_iter().flatten().fold(ns, i64::min));
         }
         trial
     }
@@ -236,8 +252,8 @@ impl Hunt {
     fn settings(&self) -> Settings {
         let Row { lock, fence, workload } = self.row();
         let scripted = self.scripted.iter().take(1).flat_map(|trial| &trial.faults);
-        let long =
-            self.partition_max_ns.map(|ns| format!("network faults of more than {}", written_duration(ns)));
+        let long = [("network faults", self.partition_max_ns), ("slow or lossy links", self.flaky_max_ns)]
+            .map(|(faults, ns)| Some(format!("{faults} of more than {}", written_duration(ns?))));
         Settings {
             lock: lock.name.to_owned(),
             fence: fence_name(fence).to_owned(),
@@ -253,7 +269,7 @@ impl Hunt {
                 self.model.excluded(),
                 self.topology.excluded(&self.model),
                 self.space.excluded(),
-                Vec::from_iter(long),
+                Vec::from_iter(long.into_iter().flatten()),
             ]
             .concat(),
         }

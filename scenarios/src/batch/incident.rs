@@ -148,6 +148,11 @@ impl Diagnosis {
                 break;
             }
         }
+        // A clock that is off by less than a lease makes a node late, although it cannot end that lease.
+        if diagnosis.explanations.iter().any(|it| it.suspect == Suspect::LateNode) {
+            diagnosis.ruled_out.retain(|it| it.0 != Suspect::ClientClock);
+            diagnosis.harmless.retain(|it| *it != Suspect::ClientClock);
+        }
         let expiry_ns = investigator.stage.expiry_ns.unsigned_abs();
         diagnosis.explanations.sort_by_key(|it| it.sighting.precedence(it.suspect, &incident, expiry_ns));
         Ok(diagnosis)
@@ -273,10 +278,7 @@ impl Investigator {
 
     fn misfit(&self, sighting: Sighting) -> Option<Misfit> {
         let poll_ns = self.stage.design.parameters().retry().high.min(nanos(self.stage.probe.lease) / 4);
-        let is_outage = self.stage.incident.symptom.is_outage();
-        // The first job can have lasted for any time, unless the team has said how long it takes.
-        let to_ns = sighting.to_ns.filter(|_| is_outage || self.stage.design.sets("work"));
-        Sighting { to_ns, ..sighting }.misfit(&self.stage.incident, poll_ns.unsigned_abs())
+        sighting.misfit(&self.stage.incident, poll_ns.unsigned_abs())
     }
 
     /// Returns the sighting that fits the incident best, with its seed.
@@ -307,7 +309,7 @@ impl Investigator {
         let has_fired = !output.struck.contains(&false);
         Observation {
             sightings: if has_fired {
-                Sighting::all(self.stage.incident.symptom, &case, config)
+                Sighting::all(self.stage.incident.symptom, &case, config, self.stage.design.sets("work"))
             } else {
                 Vec::new()
             },

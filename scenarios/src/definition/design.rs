@@ -1,5 +1,6 @@
 //! The subject of a review: a lock, the storage that it protects, a fence, a workload and their settings.
 
+use fencepost_models::base::policy::OwnerScope;
 use fencepost_models::catalogue::behaviour::{Mistake, has_lease};
 use fencepost_models::catalogue::{self, is_addressable};
 use fencepost_models::client::lock::{DataPlacement, LockInfo};
@@ -127,9 +128,25 @@ impl Design {
 
     /// Returns the settings of the design's runs: the team's, and one that keeps a long lease from slowing them.
     pub(crate) fn run_settings(&self) -> Vec<String> {
-        let is_long = has_lease(self.row.lock) && self.parameters().lease().high > POLLED_LEASE_MAX_NS;
-        let skip = (is_long && !self.sets("idling")).then(|| "idling=skip".to_owned());
+        let skip = self.skips_idling().then(|| "idling=skip".to_owned());
         self.settings().into_iter().chain(skip).collect()
+    }
+
+    /// Returns `true` if the lease is so long that runs skip idle polls and heartbeats, unless the team decides that.
+    pub(crate) fn skips_idling(&self) -> bool {
+        has_lease(self.row.lock)
+            && self.parameters().lease().high > POLLED_LEASE_MAX_NS
+            && !self.sets("idling")
+    }
+
+    /// Returns `true` if clients mark the lock with an owner value that two of them could share. Some libraries make one up
+    /// for each grant or session.
+    pub(crate) fn can_share_identity(&self) -> bool {
+        let (lock, owner) = (self.row.lock, self.scenario.run_config(self.row, 0).request_policy().owner);
+        let is_made_up = matches!(owner, OwnerScope::Grant | OwnerScope::Session | OwnerScope::Call);
+        lock.family.settings.iter().any(|it| it.name == "owner_scope")
+            && self.scenario.why_ignored(lock, "owner_scope").is_none()
+            && !(is_made_up && catalogue::Library::of(lock).is_some())
     }
 
     /// Returns `true` if the safety of the data rests on tokens that increase.

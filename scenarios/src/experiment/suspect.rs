@@ -4,8 +4,7 @@ use std::sync::atomic::AtomicBool;
 
 use fencepost_checker::history::FenceMode;
 use fencepost_models::base::aims::{PRIMARY, SERVERS};
-use fencepost_models::base::policy::OwnerScope;
-use fencepost_models::catalogue::{self, Library};
+use fencepost_models::catalogue;
 use fencepost_models::client::lock::DataPlacement;
 use fencepost_models::internal::{FLUSH, is_scheduler};
 use fencepost_models::workload::{Harm, Pace, WORKLOADS, WorkloadInfo};
@@ -105,7 +104,8 @@ impl Stage {
             |load, what: &FaultKind, at, ns| self.fault(load, what.clone(), role("holder"), at, Some(ns));
         match suspect {
             Suspect::AsGiven => [usual, handover].map(|it| self.plain(it)).to_vec(),
-            Suspect::LongJob if expiry_ns > 0 => {
+            // If the team's own jobs are that long, the design fails as it is.
+            Suspect::LongJob if expiry_ns > 0 && !(self.design.sets("work") && self.probe.is_outlasted()) => {
                 // Without a late node, the second run is that of a later tick.
                 let late = after_expiry(Span::exactly(beyond_ns));
                 let next_tick = self.load(Span::exactly(beyond_ns + self.tick_ns(late)), 1);
@@ -122,7 +122,7 @@ impl Stage {
                 })]
             }
             Suspect::LateNode => self.as_schedule().map_or(Vec::new(), |it| it.overlaps(suspect)),
-            Suspect::SharedIdentity if self.takes_identity() => {
+            Suspect::SharedIdentity if self.design.can_share_identity() => {
                 vec![self.form(self.design.row, usual, &[], "owner_scope=shared")]
             }
             Suspect::DifferentNames => vec![self.mistake(usual, "different-names")],
@@ -205,8 +205,8 @@ impl Stage {
             (Suspect::Hang, _) => vec![self.mistake(usual, "hang")],
             (Suspect::OtherConnection, _) => vec![self.mistake(usual, "release-on-other-connection")],
             (Suspect::UnbalancedReentry, _) => vec![self.mistake(usual, "unbalanced-reentry")],
-            // A job that has not ended is a hang.
-            (Suspect::LongJob, Some(ns)) if self.incident.has_recovered => {
+            // A job that has not ended is a hang, and one that outlasts its lease holds nobody up.
+            (Suspect::LongJob, Some(ns)) if self.incident.has_recovered && ns <= self.longest_hold_ns() => {
                 vec![self.plain(self.load(Span::exactly(ns.min(WAIT_MAX_NS)), 2))]
             }
             (Suspect::StopsCompeting, _) => {
@@ -251,6 +251,11 @@ impl Stage {
         }
     }
 
+    /// Returns the longest time for which a working client keeps the lock, give or take a reporter's rounding.
+    fn longest_hold_ns(&self) -> i64 {
+        if self.expiry_ns > 0 && !self.probe.renews { self.expiry_ns + self.expiry_ns / 4 } else { i64::MAX }
+    }
+
     fn is_scheduled(&self) -> bool {
         self.design.row.workload.pace == Pace::AtEachTick
     }
@@ -262,17 +267,9 @@ impl Stage {
         Some(Stage { design, probe: self.probe.clone(), may_be_scheduled: false, ..*self })
     }
 
-    /// Returns `false` for a library that makes up an owner value for each grant or session.
-    fn takes_identity(&self) -> bool {
-        let (row, scenario) = (self.design.row, &self.design.scenario);
-        let owner = scenario.run_config(row, 0).request_policy().owner;
-        Library::of(row.lock).is_none()
-            || !matches!(owner, OwnerScope::Grant | OwnerScope::Session | OwnerScope::Call)
-    }
-
     /// Returns the team's job length, or else one of about `ns` that a lease without renewal outlasts.
     fn work(&self, ns: i64) -> Span {
-        let is_limited = self.expiry_ns > 0 && !self.probe.renews;
+        let is_limited = self.longest_hold_ns() < i64::MAX;
         match self.design.sets("work") {
             true => self.design.parameters().work(),
             false => Span::exactly(if is_limited { ns.min(self.expiry_ns / 5 * 4) } else { ns }.max(MS)),

@@ -29,7 +29,9 @@ pub fn translate(locks: &[&'static LockInfo], key: &str, value: &str) -> Option<
     };
     let (lock, own) =
         locks.iter().find_map(|lock| Some((lock, own_names(lock).iter().find(|it| is_own(it))?)))?;
-    if ["none", "null", "nil", "-1"].contains(&&*value.to_lowercase()) {
+    if !matches!(own.notation, Notation::Unmodelled(_))
+        && ["none", "null", "nil", "-1"].contains(&&*value.to_lowercase())
+    {
         return Some(Err(without(lock, own)));
     }
     let implied = own.implies.map(|(name, value)| format!("{name}={value}"));
@@ -65,6 +67,7 @@ fn converted(own: &OwnName, value: &str) -> Result<String, String> {
         (Notation::Switch(on, _), "true" | "on") => return Ok(on.to_owned()),
         (Notation::Switch(_, off), "false" | "off") => return Ok(off.to_owned()),
         (Notation::Switch(..), _) => return Err(format!("{} is true or false", own.name)),
+        (Notation::Unmodelled(instead), _) => return Err(format!("{} is not modelled: {instead}", own.name)),
         (Notation::Duration(unit), _) => unit,
     };
     let seconds = |text: &str| quantity::parse(Kind::Duration, &format!("{text}s")).ok().map(|it| it.high);
@@ -105,7 +108,8 @@ pub fn settings_for(locks: &[&'static LockInfo], unknown: &str) -> String {
         let scheduled = is_scheduler(lock).then_some("tick_every");
         let general =
             has_lease(lock).then_some("lease").into_iter().chain(["work", "clients"]).chain(scheduled);
-        let own = own_names(lock).iter().map(|it| own_name(lock, it.parameter).unwrap_or(it.name));
+        let modelled = own_names(lock).iter().filter(|it| !matches!(it.notation, Notation::Unmodelled(_)));
+        let own = modelled.map(|it| own_name(lock, it.parameter).unwrap_or(it.name));
         let is_decisive = |name: &&str| {
             lock.profile().decisive_settings.contains(name) || lock.profile().expiry_setting == Some(name)
         };
@@ -143,6 +147,7 @@ mod tests {
             ("redis-py", "Lock.timeout=1.5", "lease=1.5s"),
             ("client-go", "leader-elect-lease-duration=15s", "lease=15s"),
             ("client-go", "ReleaseOnCancel=true", "on_sigterm=release"),
+            ("client-go", "leaseDurationSeconds=137", "lease=137s"),
             ("redsync", "expiry=8s", "lease=8s"),
             ("distributedlock-redis", "Expiry=00:01:30", "lease=90s"),
             ("distributedlock-redis", "Expiry=1.00:00:00", "lease=24h"),
@@ -173,6 +178,16 @@ mod tests {
     }
 
     #[test]
+    fn a_setting_that_is_not_modelled_is_refused_with_what_to_do() {
+        assert!(
+            translated("shedlock-jdbc", "cron=0 0 * * * *").unwrap().unwrap_err().ends_with("tick_every=1h")
+        );
+        assert!(
+            translated("redsync", "tries=1").unwrap().unwrap_err().starts_with("WithTries is not modelled")
+        );
+    }
+
+    #[test]
     fn another_library_s_name_and_a_parameter_are_left_alone() {
         assert_eq!(translated("redisson", "lockAtMostFor=10s"), None);
         assert_eq!(translated("redis-py", "timeout=10s"), None);
@@ -183,7 +198,8 @@ mod tests {
         for library in catalogue::placed_libraries() {
             assert!(own_name(&library.lock, "lease").is_some(), "{}", library.lock.name);
             for own in own_names(&library.lock) {
-                assert!(known(own.parameter).is_some_and(|it| it.is_set_by(library.lock.family)), "{own:?}");
+                let is_set = known(own.parameter).is_some_and(|it| it.is_set_by(library.lock.family));
+                assert_ne!(is_set, matches!(own.notation, Notation::Unmodelled(_)), "{own:?}");
                 assert!(known(own.name).is_none(), "{own:?}");
             }
         }

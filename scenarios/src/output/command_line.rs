@@ -81,6 +81,17 @@ pub fn replay(program: &Program, scenario: &Scenario, row: Row, example: Example
     )
 }
 
+/// Returns the text of a scenario file to be saved as `name`. Its first line is the command that replays one run.
+pub(crate) fn replayable(
+    name: &str,
+    scenario: &Scenario,
+    Row { lock, fence, workload }: Row,
+    seed: u64,
+) -> String {
+    let row = format!("{} --fence {} --workload {}", lock_flag(lock.name), fence_name(fence), workload.name);
+    format!("# fencepost replay {name} --seed {seed} {row}\n{}", scenario.source_with_overrides())
+}
+
 /// Returns the command that replays the run saved at `path`.
 pub fn replay_saved(program: &Program, path: &str) -> String {
     format!("{program} replay {}", quoted(path))

@@ -1,7 +1,6 @@
 //! The faults and settings that a failure needs. `advice` finds them by removing one at a time.
 
 use fencepost_checker::Finding;
-use fencepost_checker::finding::{Blame, Party};
 use fencepost_checker::history::Entry;
 use fencepost_sim::fault::Fault;
 
@@ -25,8 +24,9 @@ pub struct Attribution {
     pub is_rare: bool,
     /// The indices of the history's entries that harmless faults have caused, in ascending order.
     pub(crate) cleared: Vec<u64>,
-    /// The parties that the checker blames for the failure once those faults are removed.
-    pub(crate) parties: Vec<Party>,
+    /// The finding with another blame, if only a harmless fault has made the checker choose its own. A server whose clock
+    /// gains 200 ms ends a lease early, but a holder that pauses for twice the lease loses it anyway.
+    pub reblamed: Option<Finding>,
 }
 
 /// A setting without which a failure stops.
@@ -39,18 +39,6 @@ pub struct NeededSetting {
 }
 
 impl Attribution {
-    /// Returns `finding` with another blame, if only a harmless fault has made the checker choose its own. A server whose
-    /// clock gains 200 ms ends a lease early, but a holder that pauses for twice the lease loses it anyway.
-    pub fn reblamed(&self, finding: &Finding) -> Option<Finding> {
-        let recurs = |blame: Blame| self.parties.contains(&blame.party());
-        if self.harmless.is_empty() || recurs(finding.blame) {
-            return None;
-        }
-        let (position, mut finding) = (finding.also.iter().position(|it| recurs(it.1))?, finding.clone());
-        finding.blame = finding.also.remove(position).1;
-        Some(finding)
-    }
-
     /// Returns `true` if an entry is the effect of a fault that the failure does not need.
     pub(crate) fn clears(&self, entry: &Entry) -> bool {
         self.cleared.binary_search(&entry.index).is_ok()

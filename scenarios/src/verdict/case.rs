@@ -193,6 +193,13 @@ impl<'a> Case<'a> {
         })
     }
 
+    /// Returns, for each fault of the run's schedule, whether it fired and no experiment has shown it to be harmless.
+    pub(crate) fn needed_faults(&self) -> Vec<bool> {
+        let is_harmless = |fault| self.attribution.is_some_and(|it| it.harmless.contains(fault));
+        let faults = self.run.iter().flat_map(|run| run.config.faults.iter().zip(&run.result.struck));
+        faults.map(|(fault, has_fired)| *has_fired && !is_harmless(fault)).collect()
+    }
+
     pub(crate) fn is_cleared(&self, entry: &Entry) -> bool {
         self.attribution.is_some_and(|it| it.clears(entry))
     }

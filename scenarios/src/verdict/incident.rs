@@ -44,8 +44,13 @@ pub enum Misfit {
 }
 
 impl Sighting {
-    /// Returns each occurrence of a symptom in a simulated run.
-    pub(crate) fn all(symptom: Symptom, case: &Case<'_>, config: &RunConfig) -> Vec<Sighting> {
+    /// Returns each occurrence of a symptom in a simulated run. Unless `knows_work`, the first job can have had any length.
+    pub(crate) fn all(
+        symptom: Symptom,
+        case: &Case<'_>,
+        config: &RunConfig,
+        knows_work: bool,
+    ) -> Vec<Sighting> {
         if symptom.is_outage() {
             return Vec::from_iter(outage(symptom, case, config));
         }
@@ -55,7 +60,10 @@ impl Sighting {
             let end_ns = first.to.map_or(case.analysis.end_ns, |(at, _)| at.time_ns);
             let longest_ns = nanos(*config.work.end() + *config.retry.end());
             let from_ns = first.from.time_ns.abs_diff(second.from.time_ns);
-            Sighting { from_ns, to_ns: Some((end_ns - first.from.time_ns).max(longest_ns).max(from_ns)) }
+            Sighting {
+                from_ns,
+                to_ns: knows_work.then(|| (end_ns - first.from.time_ns).max(longest_ns).max(from_ns)),
+            }
         };
         // The checker compares the holders of one lock, but two clients may not even use the same one.
         let overlaps = || {

@@ -22,10 +22,26 @@ pub enum Notation {
     Duration(Option<Duration>),
     /// A boolean, with the parameter's values for `true` and for `false`.
     Switch(&'static str, &'static str),
+    /// A value that no parameter takes, with what to do instead.
+    Unmodelled(&'static str),
 }
 
 const fn named(name: &'static str, parameter: &'static str, notation: Notation) -> OwnName {
     OwnName { name, parameter, notation, implies: None }
+}
+
+/// Returns a setting that limits how long a client waits for the lock.
+const fn wait_limit(name: &'static str) -> OwnName {
+    unmodelled(name, "a simulated client waits until it has the lock, so leave it out")
+}
+
+/// Returns a setting of the retries that a library's driver makes by itself.
+const fn resend(name: &'static str) -> OwnName {
+    unmodelled(name, "the model resends requests as the library does by default, so leave it out")
+}
+
+const fn unmodelled(name: &'static str, instead: &'static str) -> OwnName {
+    named(name, "", Notation::Unmodelled(instead))
 }
 
 const TYPED: Notation = Notation::Duration(None);
@@ -39,12 +55,17 @@ pub(super) const SHEDLOCK: &[OwnName] = &[
     named("defaultLockAtLeastFor", "lock_at_least", MILLISECONDS),
     // Of Spring's `@Scheduled`.
     named("fixedRate", "tick_every", MILLISECONDS),
+    named("fixedDelay", "tick_every", MILLISECONDS),
+    unmodelled("cron", "give the time between two runs instead, such as tick_every=1h"),
 ];
 
 pub(super) const REDISSON: &[OwnName] = &[
     named("lockWatchdogTimeout", "lease", MILLISECONDS),
     // The watchdog does not run for a lock with an explicit lease.
     OwnName { implies: Some(("renew", "off")), ..named("leaseTime", "lease", TYPED) },
+    wait_limit("waitTime"),
+    resend("retryAttempts"),
+    resend("retryInterval"),
 ];
 
 pub(super) const REDIS_PY: &[OwnName] = &[
@@ -52,6 +73,7 @@ pub(super) const REDIS_PY: &[OwnName] = &[
     named("Lock.timeout", "lease", SECONDS),
     named("sleep", "retry", SECONDS),
     named("socket_timeout", "request_timeout", SECONDS),
+    wait_limit("blocking_timeout"),
 ];
 
 pub(super) const SPRING_REDIS: &[OwnName] = &[named("expireAfter", "lease", MILLISECONDS)];
@@ -70,14 +92,18 @@ pub(super) const REDISLOCK: &[OwnName] = &[named("ttl", "lease", TYPED)];
 pub(super) const POTTERY: &[OwnName] = &[named("auto_release_time", "lease", SECONDS)];
 
 pub(super) const REDSYNC: &[OwnName] =
-    &[named("WithExpiry", "lease", TYPED), named("WithRetryDelay", "retry", TYPED)];
+    &[named("WithExpiry", "lease", TYPED), named("WithRetryDelay", "retry", TYPED), wait_limit("WithTries")];
 
-pub(super) const NODE_REDLOCK: &[OwnName] =
-    &[named("duration", "lease", MILLISECONDS), named("retryDelay", "retry", MILLISECONDS)];
+pub(super) const NODE_REDLOCK: &[OwnName] = &[
+    named("duration", "lease", MILLISECONDS),
+    named("retryDelay", "retry", MILLISECONDS),
+    wait_limit("retryCount"),
+];
 
 pub(super) const REDLOCK_GEM: &[OwnName] = &[
     named("ttl", "lease", MILLISECONDS),
     named("retry_delay", "retry", MILLISECONDS),
+    wait_limit("retry_count"),
     named("redis_timeout", "redlock_timeout", SECONDS),
 ];
 
@@ -87,11 +113,16 @@ pub(super) const ETCD: &[OwnName] = &[named("TTL", "lease", SECONDS)];
 
 pub(super) const CURATOR: &[OwnName] = &[named("sessionTimeoutMs", "lease", MILLISECONDS)];
 
-pub(super) const CONSUL: &[OwnName] =
-    &[named("SessionTTL", "lease", TYPED), named("LockDelay", "consul_lock_delay", TYPED)];
+pub(super) const CONSUL: &[OwnName] = &[
+    named("SessionTTL", "lease", TYPED),
+    named("LockDelay", "consul_lock_delay", TYPED),
+    wait_limit("LockWaitTime"),
+];
 
 pub(super) const CLIENT_GO: &[OwnName] = &[
     named("LeaseDuration", "lease", TYPED),
+    // Of the Lease object.
+    named("leaseDurationSeconds", "lease", SECONDS),
     named("RenewDeadline", "renew_deadline", TYPED),
     named("RetryPeriod", "renew_every", TYPED),
     named("ReleaseOnCancel", "on_sigterm", Notation::Switch("release", "exit")),

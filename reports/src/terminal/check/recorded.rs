@@ -195,8 +195,19 @@ fn blame(report: &Report) -> Option<Block> {
 /// States what the first holder's lease says about a double holder. A log cannot be run again, so this is an inference.
 fn cause(report: &Report) -> Option<Block> {
     let it = timing(report)?;
-    let (apart, lease) = (span(it.apart_ns.unsigned_abs()), exact(rounded(it.lease_ns?)));
+    let apart = span(it.apart_ns.unsigned_abs());
+    let lease = it.lease_ns.map(|ns| exact(rounded(ns))).unwrap_or_default();
     let text = match it.phase? {
+        Phase::AfterLateGrant(left_ns) => {
+            let state = match left_ns {
+                ..=0 => format!("{} after its lease had ended", span(left_ns.unsigned_abs())),
+                _ => format!("with only {} left of the usual lease of {lease}", span(left_ns.unsigned_abs())),
+            };
+            format!(
+                "the first grant was logged {state}. Its acquire was slow, its LockConfiguration was created long before, or its \
+                 lockAtMostFor is shorter."
+            )
+        }
         Phase::WithinLease => format!(
             "the second grant came {apart} into the first holder's lease of {lease}, which had not ended. That rules out a \
              slow job, and a pause after that grant was logged. Unless it was logged late, the lock was lost or released \

@@ -105,6 +105,9 @@ fn repeated_tick(case: &Case<'_>, finding: &Finding) -> Diagnosis {
     let declared_ns =
         case.run.map_or(0, |it| it.config.clock_offset_ns.start().abs_diff(*it.config.clock_offset_ns.end()));
     let at_least_ms = (spread_ns.max(declared_ns) / 1_000_000 * 11 / 10 + 1).next_multiple_of(100);
+    // A hold that reaches the next tick would skip it.
+    let tick_ms = case.run.map_or(u64::MAX, |it| it.config.tick_every.as_millis() as u64);
+    let at_least_ms = at_least_ms.min(tick_ms - tick_ms / 100);
     let lease_ms = case.lock(finding.lock).map_or(0, |lock| lock.ttl_ns / 1_000_000);
     let hold = (at_least_ms < lease_ms).then(|| Change::Set("lock_at_least", format!("{at_least_ms}ms")));
     Diagnosis::new(Cause::RepeatedTick { spread_ns }).with(hold).with(fences(case, finding, &[]))

@@ -22,6 +22,7 @@ use crate::experiment::ends::{self, ends, with_skewed_clocks};
 use crate::experiment::fitting::{outlasting, scaled};
 use crate::experiment::probe::Probe;
 use crate::file::change::Change;
+use crate::verdict::attribution::NeededSetting;
 use crate::verdict::design::{Evidence, Searched};
 use crate::verdict::trial::Baseline;
 use crate::verdict::{Case, Cause, Claim, Remedy};
@@ -68,6 +69,8 @@ pub struct Assessment {
     pub skips_tick: bool,
     /// The diagnosis of the failure without a fault, if there is one and its cause is known.
     pub cause_at_rest: Option<Cause>,
+    /// The design's settings that this failure needs.
+    pub(crate) settings_at_rest: Vec<NeededSetting>,
     /// Whether the holder was also made to die in the middle of its operations on the lock.
     pub tested_death_mid_operation: bool,
     takeover: Option<Outage>,
@@ -159,7 +162,10 @@ impl Assessment {
         }
         if assessment.evidence().is_broken_at_rest() {
             let failure = assessment.failures().next();
-            assessment.cause_at_rest = failure.and_then(|it| Some(it.remedy()?.cause));
+            if let Some(Remedy { cause, mut settings, .. }) = failure.and_then(|it| it.remedy()) {
+                settings.retain(|it| design.sets(&it.given.name));
+                (assessment.cause_at_rest, assessment.settings_at_rest) = (Some(cause), settings);
+            }
             // A fence can leave a mistake without a finding to diagnose, so run the design without it.
             let corrected = design.with(&no_mistake());
             if let Some((mistake, corrected)) = design.mistake().zip(corrected) {
@@ -214,6 +220,7 @@ impl Assessment {
             prepared,
             trials: (CLUSTER_BUDGET / cost).clamp(TRIALS_MIN, TRIALS_MAX),
             cause_at_rest: None,
+            settings_at_rest: Vec::new(),
             takeover,
             tested_death_mid_operation: false,
             death_mid_operation: None,

@@ -27,6 +27,9 @@ const LEASE_MIN_NS: i64 = 100_000_000;
 const CLIENT_TIMES: [&str; 6] = ["lease", "work", "retry", "latency", "timeout", "give_up_after"];
 const TIME_MAX_NS: i64 = 24 * 3_600 * 1_000_000_000;
 
+/// The longest slow or lossy link in the search of a design with a long lease. A lease of 30 s meets none longer.
+const FLAKY_MAX_NS: i64 = 120_000_000_000;
+
 impl Design {
     /// Returns the scenario to which the settings of a review are applied.
     pub fn defaults() -> Scenario {
@@ -237,7 +240,10 @@ impl Design {
             property,
             ..Request::new(self.row.lock.name)
         };
-        Ok(Hunt::new(&scenario, &request)?)
+        // No heartbeat is skipped while a link is flaky.
+        let has_heartbeats = self.row.lock.family.aims.all.is_some();
+        let flaky_max_ns = (self.skips_idling() && has_heartbeats).then_some(FLAKY_MAX_NS);
+        Ok(Hunt::new(&scenario, &request)?.with_flaky_links_up_to(flaky_max_ns))
     }
 }
 

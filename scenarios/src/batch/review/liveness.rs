@@ -146,6 +146,15 @@ impl Assessment {
         }
     }
 
+    /// Returns the [`outage_run`](Self::outage_run) of a design that fails for it, unless a search has found that run.
+    pub(crate) fn scripted_outage(&self) -> Option<Failure> {
+        let is_defect = match self.stall() {
+            Some(source) => !matches!(source, StallSource::Search(_)),
+            None => self.defects().iter().any(|it| it.is_outage()),
+        };
+        is_defect.then(|| self.outage_run()).flatten()
+    }
+
     fn holder_dies(&self) -> Option<Failure> {
         self.death_mid_operation.clone().or_else(|| self.holder_stops(&FaultKind::PowerOff))
     }

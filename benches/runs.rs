@@ -233,7 +233,6 @@ fn leases() -> Result<(), Box<dyn Error>> {
         table += &format!("| `{name}` | {short:.1} s | {long:.1} s | {day:.1} s | {:.1} |\n", long / short);
     }
     println!("{table}");
-    chart::write_table("leases", &table)?;
     if is_within_limit { Ok(()) } else { Err("a ratio exceeds its limit".into()) }
 }
 

@@ -210,7 +210,7 @@ fn an_abandoned_transaction_breaks_an_outage_limit_that_the_lease_meets() {
             "FAILS. If the holder pauses in the middle of a lock operation",
             "unfinished transaction keeps the lease's row locked",
             "The holder pauses OUTAGE OVER LIMIT",
-            "--set mysql_wait_timeout=30s",
+            "Fix: Set wait_timeout to 30 s",
         ],
         &[],
     );
@@ -222,7 +222,7 @@ fn a_lease_row_with_a_replica_is_advised_both_timeouts() {
     assert_says(
         "review --library shedlock-jdbc-db-time@mysql-replicated --storage s3 --fence cas --set lease=30s \
          --set work=1s..5s --max-outage 1min",
-        &["fails over OUTAGE OVER LIMIT", "--set mysql_wait_timeout=30s", "--set request_timeout=5s"],
+        &["fails over OUTAGE OVER LIMIT", "Fix: Set wait_timeout to 30 s", "give up a request after 5 s"],
         &["Fix: Remove the lock"],
     );
 }

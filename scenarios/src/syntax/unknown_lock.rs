@@ -34,7 +34,6 @@ const PRODUCTS: &[(&str, &[&str], &str)] = &[
     ("zk", &["zookeeper"], ""),
     // Libraries that are not modelled.
     ("controller-runtime kubebuilder operator-sdk", &["client-go"], ", on which it is built"),
-    ("shedlock-mongo shedlock-dynamo shedlock-hazelcast shedlock-cassandra", &["shedlock-jdbc"], NEAREST),
     ("fabric8 kube-rs kubernetes-client", &["kubernetes"], NEAREST),
     ("celery-once celery-singleton redbeat django-redis", &["redis-py"], ", whose lock it resembles"),
     ("sidekiq-unique-jobs sidekiq bull bullmq gocron", &["redis-naive", "redis-no-ttl"], NEAREST),

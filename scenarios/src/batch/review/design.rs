@@ -27,7 +27,7 @@ const LEASE_MIN_NS: i64 = 100_000_000;
 const CLIENT_TIMES: [&str; 6] = ["lease", "work", "retry", "latency", "timeout", "give_up_after"];
 const TIME_MAX_NS: i64 = 24 * 3_600 * 1_000_000_000;
 
-/// The longest slow or lossy link in the search of a design with a long lease. A lease of 30 s meets none longer.
+/// The longest slow or lossy link in the search of a design with a long lease.
 const FLAKY_MAX_NS: i64 = 120_000_000_000;
 
 impl Design {

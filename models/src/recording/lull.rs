@@ -178,13 +178,15 @@ impl Lull {
         period: Duration,
         due: impl FnOnce() -> Option<Duration>,
     ) {
-        let due = if self.is_still() { due() } else { return node.idle(period).await };
-        let Some(due) = due.filter(|it| *it > period) else {
-            return if due.is_some() { node.idle(period).await } else { self.idle(node, period).await };
-        };
-        // The check would have been anywhere in its period.
-        let check = node.idle(due + node.draw_duration(Duration::ZERO..=period));
-        select(pin!(self.idle(node, period)), pin!(check)).await;
+        match self.is_still().then(due) {
+            Some(None) => self.idle(node, period).await,
+            Some(Some(due)) if due > period => {
+                // The check would have been anywhere in its period.
+                let check = node.idle(due + node.draw_duration(Duration::ZERO..=period));
+                select(pin!(self.idle(node, period)), pin!(check)).await;
+            }
+            _ => node.idle(period).await,
+        }
     }
 
     /// Returns a node's wall-clock time without the periods in which heartbeats were stopped.
@@ -192,9 +194,10 @@ impl Lull {
         (node.wall_ns() - self.gap_ns(node) as i64).div_euclid(1_000_000)
     }
 
-    /// Returns a node's monotonic time without those periods.
+    /// Returns the time on which a failure detector measures a silence: the node's monotonic time, or the true time without
+    /// those periods if there can be any. They cannot be subtracted from a clock that restarts at every boot.
     pub(crate) fn monotonic_ns(&self, node: &Node) -> u64 {
-        node.monotonic_ns().saturating_sub(self.gap_ns(node))
+        if self.state.detection_ns.get().is_some() { self.awake_ns() } else { node.monotonic_ns() }
     }
 
     fn gap_ns(&self, node: &Node) -> u64 {

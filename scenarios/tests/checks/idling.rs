@@ -3,8 +3,15 @@
 use fencepost_models::harness::run::run;
 use fencepost_scenarios::{Liveness, Scenario, runner};
 
-/// Returns the double holders and the longest outage in seconds of each seed, with everything simulated and with skips.
-fn outcomes(lock: &str, fault: &str, settings: &str, seeds: u64) -> [Vec<(u64, u64)>; 2] {
+#[derive(Clone, Copy, Debug)]
+struct Outcome {
+    double_holders: u64,
+    outage_s: u64,
+    is_finished: bool,
+}
+
+/// Returns the outcome of each seed, with everything simulated and with skips. The last fault strikes after 100 s.
+fn outcomes(lock: &str, fault: &str, settings: &str, seeds: u64) -> [Vec<Outcome>; 2] {
     ["all", "skip"].map(|idling| {
         let text = format!(
             "format = 1\ntitle = 't'\ndescription = 'd'\nlocks = '{lock}'\nworkloads = 'ledger'\nfences = 'off'\n\
@@ -17,21 +24,25 @@ fn outcomes(lock: &str, fault: &str, settings: &str, seeds: u64) -> [Vec<(u64, u
             let config = scenario.run_config(scenario.rows()[0], seed);
             let output = run(&config);
             let result = runner::judge(&config, &output).unwrap();
-            assert_eq!(result.struck, [true], "{lock}: {fault}");
-            let outage_ns = Liveness::of(&config, &output, &result.analysis).longest_outage_ns();
-            (result.analysis.counts.double_holders, outage_ns / 1_000_000_000)
+            assert!(!result.struck.contains(&false), "{lock}: {fault}");
+            let liveness = Liveness::of(&config, &output, &result.analysis);
+            Outcome {
+                double_holders: result.analysis.counts.double_holders,
+                outage_s: liveness.longest_outage_ns() / 1_000_000_000,
+                is_finished: !liveness.is_unfinished,
+            }
         };
         (0..seeds).map(outcome).collect()
     })
 }
 
+/// The second client must get its turn, which it cannot unless whatever stopped was replaced.
 #[track_caller]
 fn assert_same(lock: &str, fault: &str, settings: &str, tolerance_s: u64) {
     let [all, skipped] = outcomes(lock, fault, settings, 1).map(|it| it[0]);
-    assert!(
-        all.0 == skipped.0 && all.1.abs_diff(skipped.1) <= tolerance_s,
-        "{lock}, {fault}: {all:?}, {skipped:?}"
-    );
+    let is_same = all.double_holders == skipped.double_holders
+        && all.outage_s.abs_diff(skipped.outage_s) <= tolerance_s;
+    assert!(is_same && all.is_finished && skipped.is_finished, "{lock}, {fault}: {all:?}, {skipped:?}");
 }
 
 #[test]
@@ -73,11 +84,20 @@ fn a_server_is_replaced_after_a_lull() {
     }
 }
 
+/// A reboot resets the monotonic clock on which the leader times its health checks.
+#[test]
+fn a_rebooted_server_detects_a_failure_in_time() {
+    let faults = "kind = 'power-off', target = 'all servers', duration = '5s', at = 'first-grant + 75s' }, \
+                  { kind = 'power-off', target = 'holder'";
+    assert_same("consul", faults, "consul_check_fails_after=8s", 5);
+}
+
 /// The flaw needs a leader whose timers are overdue when it resumes.
 #[test]
 fn a_deposed_leader_still_revokes_live_leases() {
     let fault = "kind = 'pause', target = 'leader', duration = '5min'";
-    let broken = |lock| outcomes(lock, fault, "work=10min", 6).map(|it| it.iter().any(|it| it.0 > 0));
+    let broken =
+        |lock| outcomes(lock, fault, "work=10min", 6).map(|it| it.iter().any(|it| it.double_holders > 0));
     assert_eq!((broken("etcd-3.4.3"), broken("etcd")), ([true; 2], [false; 2]));
 }
 
@@ -86,6 +106,6 @@ fn a_deposed_leader_still_revokes_live_leases() {
 fn no_heartbeat_is_skipped_on_a_lossy_link() {
     let fault = "kind = 'lose-packets', target = 'all servers', percent = 70, duration = '6min'";
     let [all, skipped] =
-        outcomes("redis-cluster", fault, "work=8min", 4).map(|it| it.iter().any(|it| it.0 > 0));
+        outcomes("redis-cluster", fault, "work=8min", 4).map(|it| it.iter().any(|it| it.double_holders > 0));
     assert!(all && skipped, "{all}, {skipped}");
 }

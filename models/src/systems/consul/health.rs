@@ -87,7 +87,7 @@ impl Checks {
             let sessions: Vec<_> = self.member.state().checked_sessions().collect();
             for (session, client) in sessions {
                 self.port.send(client, AreYouWell);
-                if self.check_timeout(session, client) {
+                if self.check_timeout(session, client, lull.monotonic_ns(&self.node)) {
                     self.registry.note(self.node.id(), Note::FailedHealthCheck);
                     let (member, end) =
                         (self.member.clone(), Command::Invalidate(session, Reason::CheckFailed));
@@ -99,8 +99,7 @@ impl Checks {
         }
     }
 
-    fn check_timeout(&self, session: SessionId, client: NodeId) -> bool {
-        let now_ns = Lull::of(&self.node).monotonic_ns(&self.node);
+    fn check_timeout(&self, session: SessionId, client: NodeId, now_ns: u64) -> bool {
         let since_ns = *self.silent_since_ns.borrow_mut().entry((session, client)).or_insert(now_ns);
         Duration::from_nanos(now_ns - since_ns) >= self.fails_after
     }

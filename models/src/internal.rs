@@ -74,6 +74,11 @@ pub fn is_scheduler(lock: &LockInfo) -> bool {
     Library::of(lock).is_some_and(|it| it.is_scheduler)
 }
 
+/// Returns `true` if the lock's servers watch each other, so that they can fail over.
+pub fn has_heartbeats(lock: &LockInfo) -> bool {
+    lock.profile().failover_setting.is_some() || lock.family.aims.events.contains(&crate::consensus::ELECTED)
+}
+
 /// Returns `true` if the library reports a suspended connection at the holder's deadline, as ZooKeeper's clients do.
 pub fn reports_suspension(lock: &'static LockInfo) -> bool {
     base_lock(lock).profile().reports_suspension

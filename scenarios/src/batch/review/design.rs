@@ -4,7 +4,7 @@ use fencepost_checker::history::FenceMode;
 use fencepost_models::catalogue::behaviour::has_lease;
 use fencepost_models::catalogue::{self, Library};
 use fencepost_models::client::lock::{DataPlacement, LockInfo};
-use fencepost_models::internal::is_scheduler;
+use fencepost_models::internal::{has_heartbeats, is_scheduler};
 use fencepost_models::workload::{Pace, WORKLOADS};
 
 use super::{Design, ReviewError};
@@ -27,7 +27,7 @@ const LEASE_MIN_NS: i64 = 100_000_000;
 const CLIENT_TIMES: [&str; 6] = ["lease", "work", "retry", "latency", "timeout", "give_up_after"];
 const TIME_MAX_NS: i64 = 24 * 3_600 * 1_000_000_000;
 
-/// The longest slow or lossy link in the search of a design with a long lease.
+/// The longest slow or lossy link in the search of a design with a long lease and heartbeats.
 const FLAKY_MAX_NS: i64 = 120_000_000_000;
 
 impl Design {
@@ -241,8 +241,7 @@ impl Design {
             ..Request::new(self.row.lock.name)
         };
         // No heartbeat is skipped while a link is flaky.
-        let has_heartbeats = self.row.lock.family.aims.all.is_some();
-        let flaky_max_ns = (self.skips_idling() && has_heartbeats).then_some(FLAKY_MAX_NS);
+        let flaky_max_ns = (self.skips_idling() && has_heartbeats(self.row.lock)).then_some(FLAKY_MAX_NS);
         Ok(Hunt::new(&scenario, &request)?.with_flaky_links_up_to(flaky_max_ns))
     }
 }

@@ -197,7 +197,9 @@ fn a_grant_that_is_logged_late_in_its_lease_is_no_slow_job() {
 fn a_cause_is_ruled_out_or_listed_only_with_reason() {
     let late = "--library shedlock-jdbc-db-time --set lockAtMostFor=PT10M --set lockAtLeastFor=PT5M --set fixedRate=3600000 \
                 --set work=2s --symptom ran-twice --apart 7m";
-    assert!(!names(&diagnosis(late), "ruled_out").contains(&"client-clock"));
+    let late = diagnosis(late);
+    assert!(names(&late, "causes").contains(&"late-node"));
+    assert!(!names(&late, "ruled_out").contains(&"client-clock"));
     let unrenewed = "--library spring-jdbc --set timeToLive=60000 --symptom stuck --stuck-for 2h --recovered";
     assert!(!names(&diagnosis(unrenewed), "causes").contains(&"long-job"));
     for (flags, words) in [

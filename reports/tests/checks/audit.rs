@@ -18,7 +18,7 @@ fn formats(audit: &Audit) -> [String; 6] {
     [terminal, long, markdown(audit), junit(audit).unwrap(), page(audit), json(audit)]
 }
 
-fn unwrapped(text: &str) -> String {
+pub fn unwrapped(text: &str) -> String {
     Vec::from_iter(text.split_whitespace()).join(" ")
 }
 

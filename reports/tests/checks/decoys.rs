@@ -5,6 +5,7 @@ use fencepost_scenarios::Scenario;
 use proptest::prelude::*;
 
 use crate::advice::tested;
+use crate::audit::unwrapped;
 
 /// A lock, a fault that breaks it, and the words with which *Cause* starts to name that fault.
 const FAILURES: [(&str, &str, &str); 5] = [
@@ -43,10 +44,6 @@ fn story(lock: &str, parameters: &str, faults: &[String], seed: u64) -> String {
     );
     let scenario = Scenario::parse("t", "t.toml", &file).unwrap();
     text(&tested(&scenario, scenario.rows()[0], seed), 100, false)
-}
-
-fn unwrapped(text: &str) -> String {
-    Vec::from_iter(text.split_whitespace()).join(" ")
 }
 
 /// Returns the unwrapped *Blame* section of a run.

@@ -207,7 +207,7 @@ fn scaling() -> Result<(), Box<dyn Error>> {
 
 /// Measures how the time of a review grows with the lease, and fails if an hour takes more than twice as long as 30 s.
 fn leases() -> Result<(), Box<dyn Error>> {
-    let mut table = "| design | 30 s | 1 h | 24 h | 1 h to 30 s |\n|---|--:|--:|--:|--:|\n".to_owned();
+    println!("| design | 30 s | 1 h | 24 h | 1 h to 30 s |\n|---|--:|--:|--:|--:|");
     let mut is_within_limit = true;
     for (key, name) in [
         ("library", "redisson"),
@@ -230,9 +230,8 @@ fn leases() -> Result<(), Box<dyn Error>> {
             unreachable!()
         };
         is_within_limit &= long <= 2.0 * short;
-        table += &format!("| `{name}` | {short:.1} s | {long:.1} s | {day:.1} s | {:.1} |\n", long / short);
+        println!("| `{name}` | {short:.1} s | {long:.1} s | {day:.1} s | {:.1} |", long / short);
     }
-    println!("{table}");
     if is_within_limit { Ok(()) } else { Err("a ratio exceeds its limit".into()) }
 }
 

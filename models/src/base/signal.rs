@@ -4,6 +4,10 @@ use std::cell::{Cell, RefCell};
 use std::future::{Future, poll_fn};
 use std::task::{Poll, Waker};
 
+/// The number of recent waiters among which a task is not registered twice. A second wake-up has no effect, whereas a search
+/// of all would take quadratic time: waiters that have given up remain until the next notification.
+const RECENT: usize = 32;
+
 /// A reusable notification that wakes all current waiters.
 #[derive(Debug, Default)]
 pub struct Signal {
@@ -26,7 +30,7 @@ impl Signal {
                 return Poll::Ready(());
             }
             let mut waiters = self.waiters.borrow_mut();
-            if !waiters.iter().any(|waker| waker.will_wake(cx.waker())) {
+            if !waiters.iter().rev().take(RECENT).any(|waker| waker.will_wake(cx.waker())) {
                 waiters.push(cx.waker().clone());
             }
             Poll::Pending

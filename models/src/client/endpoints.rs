@@ -7,6 +7,7 @@ use std::time::Duration;
 use fencepost_sim::{Message, Node, NodeId};
 
 use crate::base::rpc::{NoReply, Replied, Rpc, Traced};
+use crate::recording::lull::Lull;
 
 /// The longest time that a server holds a long poll before responding. Real servers stay silent for as long
 /// as the connection is open, and rely on the kernel to detect a dead peer.
@@ -21,6 +22,7 @@ pub(crate) trait ServerResponse: Message + Clone {
 /// Connections to one of several servers.
 #[derive(Debug)]
 pub(crate) struct Endpoints<Out: Message, In: Message> {
+    node: Node,
     rpc: Rpc<Traced<Out>, In>,
     /// The connection for long polls.
     stream: Rpc<Traced<Out>, In>,
@@ -34,7 +36,7 @@ impl<Out: Message + Clone, In: ServerResponse> Endpoints<Out, In> {
         let current = node.draw(0..=servers.len() as u64 - 1) as usize;
         let rpc = Rpc::new(node, servers[current], service, timeout);
         let stream = Rpc::new(node, servers[current], service, PROGRESS + timeout);
-        Endpoints { rpc, stream, servers: servers.to_vec(), current: Cell::new(current) }
+        Endpoints { node: node.clone(), rpc, stream, servers: servers.to_vec(), current: Cell::new(current) }
     }
 
     /// Marks the requests as background traffic, which does not keep the run alive.
@@ -50,6 +52,11 @@ impl<Out: Message + Clone, In: ServerResponse> Endpoints<Out, In> {
     /// Sends a long poll, which the server holds for at most [`PROGRESS`].
     pub(crate) async fn wait(&self, header: &Traced<()>, request: Out) -> Result<In, NoReply> {
         Ok(self.handle_response(self.stream.call(header.before(request)).await)?.reply)
+    }
+
+    /// Skips the long polls that would find nothing, like the last one. See [`Lull::skip_long_polls`].
+    pub(crate) async fn skip_idle_polls(&self, longest_timer: Duration) {
+        Lull::of(&self.node).skip_long_polls(&self.node, longest_timer).await;
     }
 
     /// Sends an idempotent long poll to each server in turn. Returns the first success or the last error.

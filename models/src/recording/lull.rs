@@ -34,6 +34,8 @@ const AFTERMATH_NS: u64 = 2 * SECOND_NS;
 const SECOND_NS: u64 = 1_000_000_000;
 /// The polls per lease that remain, for a change without an event, such as an expiry on a client's wrong clock.
 const POLLS_PER_LEASE: u32 = 20;
+/// The longest time for which a long poll is put off.
+const LONGEST_REST: Duration = Duration::from_secs(3600);
 
 /// A handle to the quiet periods of one run.
 #[derive(Clone, Debug)]
@@ -225,5 +227,15 @@ impl Lull {
         let spare = Duration::from_nanos(quiet_ns.saturating_mul(3)).min(lease / POLLS_PER_LEASE);
         // An event within the last interval is one that the client has yet to see.
         (is_quiet && Duration::from_nanos(quiet_ns).min(spare) > 2 * interval).then_some(spare)
+    }
+
+    /// Puts off the next long poll until something happens, because servers without heartbeats change no state. A timer of
+    /// theirs that ends without an event must do so within `longest_timer` of the last one.
+    pub(crate) async fn skip_long_polls(&self, node: &Node, longest_timer: Duration) {
+        let quiet = Duration::from_nanos(self.probe.now_ns() - self.state.last_event_ns.get());
+        if self.is_still() && quiet > longest_timer {
+            // The timeout keeps the run alive, as the poll would. Boxed, so as not to enlarge the future of every acquire.
+            _ = Box::pin(node.timeout(LONGEST_REST, self.next_event())).await;
+        }
     }
 }

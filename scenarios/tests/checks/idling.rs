@@ -1,6 +1,9 @@
 //! Skipping idle polls and heartbeats changes neither who holds the lock nor how long the others wait.
 
-use fencepost_models::harness::run::run;
+use std::cell::Cell;
+use std::rc::Rc;
+
+use fencepost_models::harness::run::{run, run_watched};
 use fencepost_scenarios::{Liveness, Scenario, runner};
 
 #[derive(Clone, Copy, Debug)]
@@ -63,6 +66,28 @@ fn a_stopped_holder_is_replaced_at_the_same_time() {
         for fault in ["kind = 'power-off'", "kind = 'pause', duration = '10min'"] {
             assert_same(lock, &format!("{fault}, target = 'holder'"), settings, 5);
         }
+    }
+}
+
+/// The second client doubles the length of the run. Repeating its watch every few seconds would add far more.
+#[test]
+fn a_waiter_does_not_repeat_its_watch() {
+    for lock in ["etcd", "consul", "chubby"] {
+        let [alone, with_waiter] = [1, 2].map(|clients| {
+            let text = format!(
+                "format = 1\ntitle = 't'\ndescription = 'd'\nlocks = '{lock}'\nworkloads = 'ledger'\nfences = 'off'"
+            );
+            let mut scenario = Scenario::parse("t", "t.toml", &text).unwrap();
+            let settings = format!("clients={clients} jobs=1 lease=24h work=7h limit=20h give_up_after=20h idling=skip");
+            settings.split(' ').for_each(|it| scenario.set(it).unwrap());
+            let (config, steps) = (scenario.run_config(scenario.rows()[0], 0), Rc::new(Cell::new(0_u64)));
+            let counter = steps.clone();
+            let output = run_watched(&config, Rc::new(move |_, _| counter.update(|it| it + 1)));
+            let analysis = runner::judge(&config, &output).unwrap().analysis;
+            assert!(!Liveness::of(&config, &output, &analysis).is_unfinished, "{lock}");
+            steps.get()
+        });
+        assert!(with_waiter < 4 * alone, "{lock}: {alone} steps alone, {with_waiter} with a waiter");
     }
 }
 

@@ -22,7 +22,7 @@ use super::cell::{SessionId, Text};
 use super::lock_delay;
 use super::names::file_name;
 use crate::base::rpc::{NoReply, Traced};
-use crate::client::endpoints::Endpoints;
+use crate::client::endpoints::{Endpoints, PROGRESS};
 use crate::client::lock::{Grant, Lock, NotGranted, Renewed, RequestContext};
 use crate::client::retry::Attempts;
 use crate::harness::config::RunConfig;
@@ -67,7 +67,10 @@ impl ChubbyLock {
         let acquire = Request::Acquire(self.file.clone(), id, self.lock_delay);
         loop {
             match self.endpoints.wait(header, acquire.clone()).await {
-                Ok(Response::NotYet) => {}
+                // A lock-delay ends without an event, and may start late: when the master next hears from a waiter.
+                Ok(Response::NotYet) => {
+                    self.endpoints.skip_idle_polls(2 * (self.lock_delay + PROGRESS)).await
+                }
                 Err(_) if self.confirm_session(id).await => self.random_delay().await,
                 response => return response,
             }

@@ -103,7 +103,10 @@ impl ConsulLock {
                 AcquireOutcome::Acquired(pair) => return Ok(Some(pair)),
                 AcquireOutcome::NoSession => return Ok(None),
                 _ if !waits => return Ok(None),
-                AcquireOutcome::HeldByOther(since) => index = since,
+                AcquireOutcome::HeldByOther(since) => {
+                    index = since;
+                    self.endpoints.skip_idle_polls(Duration::ZERO).await;
+                }
                 AcquireOutcome::Delayed => {
                     self.node.sleep(RETRY_TIME).await;
                     index = 0;

@@ -13,6 +13,7 @@
 //! A watch moves to another server if the current one is unresponsive or has no leader (`WithRequireLeader`).
 
 use std::rc::Rc;
+use std::time::Duration;
 
 use crate::base::rpc::{NoReply, Traced};
 use crate::client::endpoints::Endpoints;
@@ -145,7 +146,9 @@ impl Mutex {
                 self.endpoints.call_any(header, Request::GetLastCreate { prefix, max_create_revision });
             let Response::Found(Some(KeyValue { key, .. }), revision) = last.await? else { return Ok(()) };
             let watch = Request::WatchDelete { key, revision };
-            while self.endpoints.wait_at_any(header, watch.clone()).await? != Response::Deleted {}
+            while self.endpoints.wait_at_any(header, watch.clone()).await? != Response::Deleted {
+                self.endpoints.skip_idle_polls(Duration::ZERO).await;
+            }
             if self.waits == WaitPolicy::PredecessorOnly {
                 return Ok(());
             }

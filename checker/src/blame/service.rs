@@ -37,8 +37,8 @@ pub(super) fn tenure_was_tampered_with(case: &Case<'_>) -> Option<RuleMatch> {
 
 /// Rule 2: blames the service if *A* and *B* owned the lock at the same time (guarantee 1a).
 ///
-/// This is the root cause if the double ownership lasted for a non-zero time and began no later than the
-/// newer grant.
+/// This is the root cause if the double ownership began no later than the newer grant. One of zero length is
+/// a handover, unless the older tenure went on and the newer one was released at once.
 pub(super) fn lock_was_granted_twice(case: &Case<'_>) -> Option<RuleMatch> {
     let (older, newer) = case.two_grants_of_one_lock()?;
     let blame = Blame::Service(ServiceFault::DoubleGrant);
@@ -50,8 +50,14 @@ pub(super) fn lock_was_granted_twice(case: &Case<'_>) -> Option<RuleMatch> {
             .then_some(RuleMatch::blames(blame));
     }
     let together = older.co_owners.iter().filter(|other| other.hold == newer.hold);
-    let mut together =
-        together.filter(|other| other.until.unwrap_or(case.at).time_ns > other.since.time_ns).peekable();
+    let is_released = matches!(newer.ended, Some((_, EndCause::Released | EndCause::Deleted)));
+    let outlasts_release = |ns| is_released && older.ended.is_none_or(|(at, _)| at.time_ns > ns);
+    let mut together = together
+        .filter(|other| {
+            other.until.unwrap_or(case.at).time_ns > other.since.time_ns
+                || outlasts_release(other.since.time_ns)
+        })
+        .peekable();
     together.peek()?;
     let is_root = case.newer.snapshot()?.granted.is_some_and(|granted| {
         together.any(|other| other.since <= granted && other.until.is_none_or(|until| granted < until))

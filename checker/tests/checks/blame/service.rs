@@ -108,6 +108,22 @@ fn rule_2_the_service_grants_twice() {
 }
 
 #[test]
+fn rule_2_covers_a_grant_that_a_delayed_release_ends_at_once() {
+    // With a shared owner value, the release can be that of an earlier attempt.
+    for released in [2, 3] {
+        let mut story = Story::held_by_a();
+        let release = story.invoke(500, B, F::Release, released);
+        let acquire = story.invoke_acquire(900, B, 2);
+        story.granted(1_000, &acquire);
+        story.ends(1_000, 2, EndCause::Released, by(&release));
+        story.acknowledge_grant(1_001, &acquire, LEASE_MS, Some(2));
+        story.releases(2_000, A, 1);
+        let judged = judged(&story.analyse(), FindingKind::Overlap);
+        assert_eq!(judged, (2, Blame::Service(ServiceFault::DoubleGrant), None), "{released}");
+    }
+}
+
+#[test]
 fn rule_3_a_clock_step_ends_a_tenure_early() {
     let mut story = Story::held_by_a();
     story.ends(1_000, 1, EndCause::Clock, By::default());

@@ -1,5 +1,7 @@
 //! Items for the other crates of Fencepost. They are not offered to users, and change without notice.
 
+use std::time::Duration;
+
 use crate::base::setting::Setting;
 use crate::catalogue::{Library, base_lock};
 use crate::client::lock::LockInfo;
@@ -72,6 +74,11 @@ pub fn own_names(lock: &LockInfo) -> &'static [OwnName] {
 /// Returns `true` for a library that exists to run a scheduled job on one node.
 pub fn is_scheduler(lock: &LockInfo) -> bool {
     Library::of(lock).is_some_and(|it| it.is_scheduler)
+}
+
+/// Returns the lease that the lock's servers grant to a client that asks for `requested_ns`, in nanoseconds.
+pub fn granted_lease_ns(lock: &LockInfo, requested_ns: i64) -> i64 {
+    lock.profile().granted_lease(Duration::from_nanos(requested_ns.unsigned_abs())).as_nanos() as i64
 }
 
 /// Returns `true` if the lock's servers watch each other, so that they can fail over.

@@ -89,6 +89,15 @@ fn each_property_separates_a_lock_that_has_it_from_one_that_does_not() {
 }
 
 #[test]
+fn faults_are_sized_to_the_lease_that_the_servers_grant() {
+    let hunt = |design| json(&format!("--lock {design} --property exclusion --faults pause --seeds 64"), 1);
+    assert_eq!(hunt("consul --set lease=1s")["coverage"], hunt("consul --set lease=10s")["coverage"]);
+    let document = hunt("zookeeper --set lease=1h");
+    let scenario = findings(&document)[0]["counterexample"]["scenario"].as_str().unwrap();
+    assert!(scenario.contains("lease = \"40s\""), "{scenario}");
+}
+
+#[test]
 fn a_job_can_outlast_an_outage_and_the_recovery_from_it() {
     json("--lock etcd-unchecked --faults kill --max-faults 1 --seeds 320", 1);
 }

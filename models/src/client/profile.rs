@@ -204,6 +204,11 @@ impl Profile {
         }
     }
 
+    /// Returns the lease that the service grants to a client that asks for `requested`.
+    pub(crate) fn granted_lease(&self, requested: Duration) -> Duration {
+        requested.clamp(self.lease_limits.0, self.lease_limits.1)
+    }
+
     /// Creates the profile of a lock that is held by a session.
     pub(crate) const fn session(lifetime: Lifetime) -> Profile {
         Profile { renews_session: true, ..Profile::new(lifetime) }

@@ -91,8 +91,7 @@ impl RunConfig {
             0 => self.profile().renewal_interval.unwrap_or((1, 3)),
             renewals => (1, renewals),
         };
-        let (shortest, longest) = self.profile().lease_limits;
-        let lease = self.lease.clamp(shortest, longest);
+        let lease = self.profile().granted_lease(self.lease);
         renews.then(|| self.chosen_renewal_interval().unwrap_or(lease * numerator / denominator))
     }
 

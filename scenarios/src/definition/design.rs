@@ -4,6 +4,7 @@ use fencepost_models::base::policy::OwnerScope;
 use fencepost_models::catalogue::behaviour::{Mistake, has_lease};
 use fencepost_models::catalogue::{self, is_addressable};
 use fencepost_models::client::lock::{DataPlacement, LockInfo};
+use fencepost_models::internal::granted_lease_ns;
 
 use crate::definition::parameters::{Origin, Parameter, Parameters};
 use crate::definition::scenario::{Row, Scenario};
@@ -134,9 +135,12 @@ impl Design {
 
     /// Returns `true` if the lease is so long that runs skip idle polls and heartbeats, unless the team decides that.
     pub(crate) fn skips_idling(&self) -> bool {
-        has_lease(self.row.lock)
-            && self.parameters().lease().high > POLLED_LEASE_MAX_NS
-            && !self.sets("idling")
+        has_lease(self.row.lock) && self.granted_lease_ns() > POLLED_LEASE_MAX_NS && !self.sets("idling")
+    }
+
+    /// Returns the longest lease that the servers grant to this design, in nanoseconds.
+    pub(crate) fn granted_lease_ns(&self) -> i64 {
+        granted_lease_ns(self.row.lock, self.parameters().lease().high)
     }
 
     /// Returns `true` if clients mark the lock with an owner value that two of them could share. Some libraries make one up

@@ -269,11 +269,13 @@ pub(super) fn known(design: &Design, hunt: &Hunt) -> Vec<Lead> {
 
 /// Returns the factors by which the design's lease and its slowest timer exceed those of a scenario, and 1.
 fn stretches(design: &Design, scenario: &Scenario, row: Row) -> Vec<i64> {
-    let ratio = |name: &str| {
-        let [ours, theirs] = [design.parameters(), scenario.parameters_of(row.lock)]
-            .map(|it| it.get(name).map_or(0, |it| it.span.high));
+    let parameters = scenario.parameters_of(row.lock);
+    let factor = |[ours, theirs]: [i64; 2]| {
         if theirs > 0 { (ours.saturating_add(theirs - 1) / theirs).max(1) } else { 1 }
     };
+    let ratio =
+        |name| factor([design.parameters(), parameters].map(|it| it.get(name).map_or(0, |it| it.span.high)));
+    let lease = factor([design.granted_lease_ns(), parameters.lease().high]);
     let timers = row.lock.family.settings.iter().filter(|it| it.kind == SettingKind::Duration && !it.varies);
-    distinct([1, ratio("lease"), timers.map(|it| ratio(it.name)).max().unwrap_or(1)])
+    distinct([1, lease, timers.map(|it| ratio(it.name)).max().unwrap_or(1)])
 }

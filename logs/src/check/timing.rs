@@ -11,6 +11,8 @@ pub struct Timing {
     pub apart_ns: i64,
     /// The first holder's whole lease in nanoseconds, if it is known.
     pub lease_ns: Option<i64>,
+    /// Whether the log's format shows when that lease began or ends. Otherwise it is assumed to begin with the acquire.
+    pub is_lease_placed: bool,
     /// The length of the first hold in nanoseconds, if it was released.
     pub held_ns: Option<i64>,
     /// The place of the second grant relative to that lease, or `None` if the history does not show it.
@@ -63,6 +65,7 @@ pub fn timing(report: &Report) -> Option<Timing> {
         Some(Timing {
             apart_ns,
             lease_ns: if is_late { usual_ns } else { lease_ns },
+            is_lease_placed: report.library.is_some(),
             held_ns,
             phase,
             library,

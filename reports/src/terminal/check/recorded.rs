@@ -178,6 +178,10 @@ fn stale_writes(report: &Report) -> Option<Block> {
 fn blame(report: &Report) -> Option<Block> {
     let lock = report.lock.as_ref().filter(|_| report.double_holders() > 0)?;
     let blame = match (&lock.verdict, lock.ttl_ns) {
+        (Verdict::Illegal(_), Some(_)) if timing(report).is_none_or(|it| !it.is_lease_placed) => {
+            "the lock service or its client library, unless the lease began before the logged acquire. That of an etcd, \
+             ZooKeeper or Consul session runs from its last keepalive."
+        }
         (Verdict::Illegal(_), Some(_)) => "the lock service or its client library, for the violation above.",
         (Verdict::Illegal(_), None) => {
             "the lock service or its client library, unless grants expire (--ttl)."
@@ -208,6 +212,10 @@ fn cause(report: &Report) -> Option<Block> {
                  lockAtMostFor is shorter."
             )
         }
+        Phase::WithinLease if !it.is_lease_placed => format!(
+            "the second grant came {apart} after the first, whose lease lasts {lease}. If that lease began with the logged \
+             grant, the cause is no slow job or pause: the lock was lost or released early, or the two clients did not share it."
+        ),
         Phase::WithinLease => format!(
             "the second grant came {apart} into the first holder's lease of {lease}, which had not ended. That rules out a \
              slow job, and a pause after that grant was logged. Unless it was logged late, the lock was lost or released \

@@ -186,7 +186,14 @@ impl IncidentReport<'_> {
             };
             format!("{text}. {}", effect(result))
         });
-        let all = Vec::from_iter(correction.clone().into_iter().chain(changes));
+        let settings = it.fixes.iter().take(room).flat_map(|it| it.change.parts());
+        let costs =
+            settings.filter(|_| self.diagnosis.incident.symptom.is_outage()).filter_map(|it| match it {
+                Change::Set(name, _) => changes::cost(lock, name),
+                _ => None,
+            });
+        let costs = group(costs.map(|it| (it, ()))).into_iter().map(|it| it.0.to_owned());
+        let all = Vec::from_iter(correction.clone().into_iter().chain(changes).chain(costs));
         if all.is_empty() { wording::last_resort(it, self.diagnosis) } else { all.join(" ") }
     }
 
@@ -200,7 +207,7 @@ impl IncidentReport<'_> {
                 )
             }
             Change::Set("lock_at_least", _) => {
-                format!("{action} or more, up to just under the job's interval")
+                format!("{action} (a longer time must stay below the lease and the job's interval)")
             }
             _ => action,
         }
@@ -266,6 +273,10 @@ impl IncidentReport<'_> {
             _ => None,
         };
         let work = (!design.sets("work")).then_some("Jobs of any length (--set work=…).");
+        let releases = design.parameters().get("on_sigterm").is_some_and(|it| it.span.high > 0);
+        let shutdown = (releases && !incident.symptom.is_outage()).then_some(
+            "On SIGTERM, your job stops before the lock is released. If it goes on, every deployment can cause this.",
+        );
         let servers = Vec::from_iter(caveats::server_defaults(design, *lease_ns > 0)).join(", ");
         let servers = (!servers.is_empty()).then(|| format!("Servers with {servers}."));
         let version = Library::of(lock).map(|it| {
@@ -277,6 +288,7 @@ impl IncidentReport<'_> {
                 .into_iter()
                 .chain(timing)
                 .chain(work)
+                .chain(shutdown)
                 .chain(servers.as_deref())
                 .chain(version.as_deref()),
         );

@@ -211,6 +211,10 @@ fn a_cause_is_ruled_out_or_listed_only_with_reason() {
             "consul-api --set SessionTTL=1h --set work=10m --symptom two-holders --apart 60s -v",
             "before the lease did",
         ),
+        (
+            "client-go --set ReleaseOnCancel=true --symptom two-holders --apart 1s",
+            "your job stops before the lock is",
+        ),
         ("redis-py --set deployment=sentinel --symptom two-holders --apart 1s", "sentinel_down_after=30s"),
         (
             "shedlock-redis --set lockAtMostFor=PT10M --set work=15m --symptom two-holders --apart 5m",
@@ -220,6 +224,47 @@ fn a_cause_is_ruled_out_or_listed_only_with_reason() {
         let text = unwrapped(&review(&format!("--library {flags}")).stdout);
         assert!(text.contains(words), "{text}");
     }
+}
+
+#[test]
+fn a_timing_that_the_runs_happen_to_miss_rules_nothing_out() {
+    for (flags, cause, list) in [
+        // The session is renewed every 20 s, so its lease can end 40 s after a grant.
+        ("etcd-concurrency --set work=58s --symptom two-holders --apart 42s", "pause", "causes"),
+        ("etcd-concurrency --set work=58s --symptom two-holders --apart 25s", "pause", "ruled_out"),
+        ("redisson --set work=28s --symptom two-holders --apart 22s", "pause", "ruled_out"),
+        ("redisson --set work=2s --symptom lost-update --apart 10s", "read-before-lock", "causes"),
+        ("redisson --set work=2s --symptom lost-update --apart 10s", "different-names", "ruled_out"),
+    ] {
+        let document = diagnosis(&format!("--library {flags}"));
+        assert!(names(&document, list).contains(&cause), "{flags}: {:?}", names(&document, list));
+    }
+}
+
+#[test]
+fn a_much_longer_outage_comes_last_and_its_fix_states_its_cost() {
+    let document = diagnosis(
+        "--library shedlock-jdbc --set lockAtMostFor=PT1H --set work=1min --set fixedRate=5m --symptom never-runs \
+         --stuck-for 10min --recovered",
+    );
+    assert_eq!(names(&document, "causes")[..2], ["long-job", "deployment"]);
+    let deployment = document["causes"][1].to_string();
+    assert!(
+        deployment.contains("fits only if") && deployment.contains("A shorter pause can then"),
+        "{deployment}"
+    );
+}
+
+#[test]
+fn a_log_that_does_not_show_the_start_of_a_lease_does_not_convict_the_service() {
+    let dir = scratch("session-lease");
+    let lines = ["00:58.114Z [a] got", "01:40.180Z [b] got", "02:38.181Z [b] left", "03:26.116Z [a] left"];
+    fs::write(dir.join("a.log"), lines.map(|it| format!("2026-03-02T09:{it}\n")).concat()).unwrap();
+    let check =
+        |ttl| run_in(&dir, &format!("check a.log --pattern (?<acquire>got)|(?<release>left) --ttl {ttl}"));
+    let text = unwrapped(&check("60s").stdout);
+    assert!(text.contains("If that lease began") && text.contains("unless the lease began before"), "{text}");
+    assert_eq!(check("40s").code, 0);
 }
 
 #[test]

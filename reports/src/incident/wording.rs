@@ -89,6 +89,9 @@ fn lease(it: &Explanation, of: &Diagnosis) -> String {
         _ if is_within_lease(it, of) && of.design.renews() => {
             "the service waits for a silent client".to_owned()
         }
+        ns if matches!(it.suspect, Suspect::Pause | Suspect::RenewalsFail) => {
+            format!("the rest of its lease of {}", exact(ns as i64))
+        }
         ns => format!("the lease of {}", exact(ns as i64)),
     }
 }
@@ -98,6 +101,10 @@ pub(super) fn explanation(it: &Explanation, of: &Diagnosis) -> String {
     if of.incident.symptom.is_outage() {
         let effect = match it.sighting.to_ns {
             None => "The outage does not end by itself.".to_owned(),
+            Some(ns) if it.sighting.is_too_long_for(&of.incident) => format!(
+                "No job starts for up to {}, so this fits only if your outage began long before you noticed it.",
+                time(ns)
+            ),
             Some(ns) => format!("No job starts for up to {}.", time(ns)),
         };
         return format!("{} {effect}", of_outage(it, of));

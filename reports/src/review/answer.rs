@@ -254,6 +254,9 @@ fn corruption(it: &Assessment) -> String {
         Some(sooner) => {
             format!(" for more than {}, as in a long garbage collection", table::outage(Some(sooner)))
         }
+        None if it.design.row().workload.pace == Pace::AtEachTick => {
+            " beyond its lease and the job's next run, as in a long garbage collection".to_owned()
+        }
         None => " for longer than its lease, as in a long garbage collection".to_owned(),
     };
     format!("If {}{example}, {cause}{}.{others}{}", table::event(first), harm(it, Some(first)), late_tick(it))

@@ -3,6 +3,7 @@
 use fencepost_checker::history::FenceMode;
 use fencepost_models::catalogue::Library;
 use fencepost_models::client::lock::LockInfo;
+use fencepost_models::client::profile::Lifetime;
 use fencepost_models::internal::advice::{self, Hazard};
 use fencepost_models::internal::own_names;
 use fencepost_scenarios::internal::{own_name, replicated};
@@ -129,6 +130,24 @@ pub(crate) fn setting(lock: Option<&LockInfo>, name: &str, value: &str) -> Strin
         true => format!("{instruction}, or longer if a job can be idle for that long"),
         false => instruction,
     }
+}
+
+/// States what a setting costs when it is changed to shorten an outage.
+pub(crate) fn cost(lock: &LockInfo, name: &str) -> Option<&'static str> {
+    let profile = lock.profile();
+    Some(match name {
+        "lease" => "A shorter pause can then outlast the lease, so protect the data with a fence.",
+        "on_sigterm" if profile.lifetime == Lifetime::Election => {
+            "With client-go's ReleaseOnCancel, a leader that cannot renew also stops later, so protect the data with a fence."
+        }
+        _ if profile.idle_setting.is_some_and(|it| it.name == name) => {
+            "A paused holder then loses the lock, so it should write in the session that holds it."
+        }
+        _ if profile.failover_setting.is_some_and(|it| it.0 == name) => {
+            "A short hiccup can then cause a failover, which can lose a grant."
+        }
+        _ => return None,
+    })
 }
 
 fn general_setting(name: &str, value: &str, time: &str) -> String {

@@ -7,7 +7,6 @@ use fencepost_checker::Finding;
 use fencepost_checker::finding::{Blame, ResourceFault};
 use fencepost_checker::history::{CheckDepth, FenceMode, FencePromise};
 use fencepost_models::client::lock::ClientMisuse;
-use fencepost_models::client::profile::Lifetime;
 use fencepost_models::internal::advice::Hazard;
 use fencepost_models::workload::Words;
 use fencepost_scenarios::internal;
@@ -67,42 +66,37 @@ fn shorten(plot: &Plot<'_>, remedy: &Remedy) -> String {
         true => "Use a shorter lease, and renew it while the job runs, so that it need not outlast the work.",
         false => "Use a shorter lease, so that an unused grant expires sooner.",
     };
-    let is_election =
-        plot.case.run.is_some_and(|run| run.config.lock.profile().lifetime == Lifetime::Election);
-    let advice = [
-        (has("give_up_after"), "A client then also abandons a job after that long without a response."),
+    let lock = plot.case.run.map(|run| run.config.lock);
+    let failover = lock.and_then(|it| it.profile().failover_setting).map(|it| it.0);
+    let mut sentences = Vec::from_iter(
+        [
+            (has("give_up_after"), "A client then also abandons a job after that long without a response."),
+            (
+                is_undone && remedy.fixes.iter().any(is_durable),
+                "Make each commit durable, so that no release is lost.",
+            ),
+        ]
+        .into_iter()
+        .filter(|(is_fix, _)| *is_fix)
+        .map(|(_, it)| it.to_owned()),
+    );
+    for (name, advice) in [
+        (Some("on_sigterm"), "Release the lock on SIGTERM, before the process exits."),
+        (Some("lease"), lease),
         (
-            is_undone && remedy.fixes.iter().any(is_durable),
-            "Make each commit durable, so that no release is lost.",
-        ),
-        (has("on_sigterm"), "Release the lock on SIGTERM, before the process exits."),
-        (
-            has("on_sigterm") && is_election,
-            "With client-go's ReleaseOnCancel, a leader that cannot renew also stops later, so protect the data with a \
-             fence.",
-        ),
-        (has("lease"), lease),
-        (has("lease"), "A shorter pause can then outlast the lease, so protect the data with a fence."),
-        (
-            keepalive.is_some_and(has),
+            keepalive,
             "Lower the server's TCP keepalive settings, so that it notices a dead connection sooner.",
         ),
         (
-            plot.case.idle_setting().is_some_and(has),
-            "Have the server end a session that is idle for longer than any job takes. A paused holder then \
-             loses the lock, so it should write in the session that holds it.",
+            plot.case.idle_setting(),
+            "Have the server end a session that is idle for longer than any job takes.",
         ),
-        (
-            plot.case
-                .run
-                .and_then(|it| it.config.lock.profile().failover_setting)
-                .is_some_and(|it| has(it.0)),
-            "Detect a failed primary sooner. A short hiccup can then cause a failover, which can lose a grant.",
-        ),
-    ];
-    let mut sentences =
-        Vec::from_iter(advice.into_iter().filter(|(is_fix, _)| *is_fix).map(|(_, it)| it.to_owned()));
-    let lock = plot.case.run.map(|run| run.config.lock);
+        (failover, "Detect a failed primary sooner."),
+    ] {
+        let Some(name) = name.filter(|it| has(it)) else { continue };
+        sentences.push(advice.to_owned());
+        sentences.extend(lock.and_then(|it| changes::cost(it, name)).map(str::to_owned));
+    }
     let remedies = lock.map_or(&[][..], |it| it.profile().failover_remedies);
     for &(name, value) in
         remedies.iter().filter(|(name, _)| remedy.cause != Cause::MissingReplica && has(name))

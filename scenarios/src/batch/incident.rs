@@ -19,7 +19,7 @@ use crate::experiment::suspect::{Form, Stage};
 use crate::file::change::Change;
 use crate::syntax::quantity::nanos;
 use crate::verdict::attribution::NeededSetting;
-use crate::verdict::incident::{Misfit, Sighting};
+use crate::verdict::incident::{Leeway, Misfit, Sighting};
 use crate::verdict::trial::Baseline;
 use crate::verdict::{Case, Cause};
 
@@ -110,6 +110,7 @@ type Runs = Vec<Observation>;
 
 struct Investigator {
     stage: Stage,
+    leeway: Leeway,
     pool: ThreadPool,
     seeds: u64,
 }
@@ -153,7 +154,7 @@ impl Diagnosis {
             diagnosis.ruled_out.retain(|it| it.0 != Suspect::ClientClock);
             diagnosis.harmless.retain(|it| *it != Suspect::ClientClock);
         }
-        let expiry_ns = investigator.stage.expiry_ns.unsigned_abs();
+        let expiry_ns = investigator.leeway.expiry_ns;
         diagnosis.explanations.sort_by_key(|it| it.sighting.precedence(it.suspect, &incident, expiry_ns));
         Ok(diagnosis)
     }
@@ -173,7 +174,8 @@ impl Investigator {
     fn new(design: &Design, incident: Incident, options: &Options) -> Result<Investigator, ReviewError> {
         let seeds = if incident.symptom.is_outage() { OUTAGE_SEEDS } else { SEEDS };
         let pool = options.pool(seeds).map_err(RunError::from)?;
-        Ok(Investigator { stage: Stage::new(design, incident, options.stop)?, pool, seeds })
+        let stage = Stage::new(design, incident, options.stop)?;
+        Ok(Investigator { leeway: stage.leeway(), stage, pool, seeds })
     }
 
     /// Tests one cause, and files it under its result.
@@ -184,13 +186,14 @@ impl Investigator {
         for form in &forms {
             let runs = self.run(&form.scenario, form.row)?;
             is_tested |= runs.iter().any(|it| it.is_tested);
-            misfits.extend(runs.iter().flat_map(|it| &it.sightings).filter_map(|it| self.misfit(*it)));
-            let Some((sighting, seed)) = self.likest(&runs) else { continue };
+            misfits
+                .extend(runs.iter().flat_map(|it| &it.sightings).filter_map(|it| self.misfit(suspect, *it)));
+            let Some((sighting, seed)) = self.likest(suspect, &runs) else { continue };
             if best.as_ref().is_some_and(|it| rank(it.2) <= rank(sighting)) {
                 continue;
             }
             let control = form.control.as_ref().map(|it| self.run(it, form.row)).transpose()?;
-            match control.and_then(|it| self.likest(&it)) {
+            match control.and_then(|it| self.likest(suspect, &it)) {
                 // An outage that the cause makes much longer is still its doing.
                 Some((own, _)) if !self.is_much_longer(sighting, own) => is_masked = true,
                 _ => best = Some((form, runs, sighting, seed)),
@@ -231,14 +234,15 @@ impl Investigator {
         let proposal = candidates(&case, finding, suspect, self.stage.incident.symptom, design);
         let mut fixes = Vec::new();
         for change in proposal.changes {
-            let Some((changed, row)) = change.apply(scenario, form.row) else { continue };
+            let changed = change.apply(scenario, form.row).filter(|(it, row)| it.conflict(*row).is_none());
+            let Some((changed, row)) = changed else { continue };
             let effect = self.effect(runs, &self.run(&changed, row)?, sighting);
             // Only the storage sees the order of writes. A client's check can pass these runs, and still come too early.
             let effect = effect.filter(|it| *it != Effect::Protects || matches!(change, Change::Fence(_)));
             fixes.extend(effect.map(|effect| Fix { change, effect }));
         }
         fixes.sort_by_key(|it| (it.effect, it.change.size()));
-        let fits = |it: &&Observation| it.sightings.iter().any(|it| self.misfit(*it).is_none());
+        let fits = |it: &&Observation| it.sightings.iter().any(|it| self.misfit(suspect, *it).is_none());
         Ok(Explanation {
             suspect,
             sighting,
@@ -276,16 +280,15 @@ impl Investigator {
             && other.to_ns.is_some_and(|ns| one.to_ns.is_none_or(|long| long / 2 > ns))
     }
 
-    fn misfit(&self, sighting: Sighting) -> Option<Misfit> {
-        let poll_ns = self.stage.design.parameters().retry().high.min(nanos(self.stage.probe.lease) / 4);
-        sighting.misfit(&self.stage.incident, poll_ns.unsigned_abs())
+    fn misfit(&self, suspect: Suspect, sighting: Sighting) -> Option<Misfit> {
+        sighting.misfit(suspect, &self.stage.incident, self.leeway)
     }
 
     /// Returns the sighting that fits the incident best, with its seed.
-    fn likest(&self, runs: &Runs) -> Option<(Sighting, u64)> {
+    fn likest(&self, suspect: Suspect, runs: &Runs) -> Option<(Sighting, u64)> {
         let all =
             runs.iter().zip(0..).flat_map(|(run, seed)| run.sightings.iter().map(move |it| (*it, seed)));
-        all.filter(|it| self.misfit(it.0).is_none()).min_by_key(|it| rank(it.0))
+        all.filter(|it| self.misfit(suspect, it.0).is_none()).min_by_key(|it| rank(it.0))
     }
 
     fn run(&self, scenario: &Scenario, row: Row) -> Result<Runs, ReviewError> {

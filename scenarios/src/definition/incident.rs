@@ -182,4 +182,9 @@ impl Suspect {
     pub(crate) fn needs_expiry(self) -> bool {
         matches!(self, Suspect::LongJob | Suspect::Deployment | Suspect::RenewalsFail | Suspect::Pause)
     }
+
+    /// Returns `true` if the second client's mistake can come any time before its grant, so that the jobs need not be close.
+    pub(crate) fn precedes_grant(self) -> bool {
+        matches!(self, Suspect::ReadBeforeLock | Suspect::OpenTransaction)
+    }
 }

@@ -21,6 +21,7 @@ use crate::definition::incident::{Incident, Suspect, Symptom};
 use crate::definition::scenario::{Row, Scenario};
 use crate::execution::liveness::allowance::timer;
 use crate::syntax::quantity::{Kind, MS, SECOND, Span, nanos, written_duration};
+use crate::verdict::incident::Leeway;
 
 /// The time for which a process or server that restarts is down.
 const RESTART_NS: i64 = SECOND;
@@ -75,6 +76,18 @@ impl Stage {
         let apart_max_ns = if is_steady { 3 * expiry_ns + 60 * SECOND } else { i64::MAX };
         let incident = Incident { apart_ns: incident.apart_ns.map(|ns| ns.min(apart_max_ns)), ..incident };
         Ok(Stage { design, probe, incident, expiry_ns, may_be_scheduled })
+    }
+
+    /// Returns the ways in which the timing of an incident can differ from that of its simulation.
+    pub fn leeway(&self) -> Leeway {
+        let (design, parameters) = (&self.design, self.design.parameters());
+        let renewal_ns = design.scenario.run_config(design.row, 0).renew_every().map(nanos);
+        let is_session = design.row.lock.profile().renews_session;
+        Leeway {
+            expiry_ns: self.expiry_ns.unsigned_abs(),
+            poll_ns: parameters.retry().high.min(nanos(self.probe.lease) / 4).unsigned_abs(),
+            age_at_grant_ns: renewal_ns.filter(|_| is_session).unwrap_or(0).unsigned_abs(),
+        }
     }
 
     /// Returns the forms of a cause. There is none if the design leaves no room for it.

@@ -43,6 +43,17 @@ pub enum Misfit {
     NeverEnds,
 }
 
+/// The ways in which a design's incidents can differ in their timing from a few simulated runs. All are in nanoseconds.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Leeway {
+    /// The time after which a silent holder loses the lock. Zero if it never does.
+    pub expiry_ns: u64,
+    /// The most by which a client that polls comes later than one that has just arrived.
+    pub poll_ns: u64,
+    /// The most of a lease that has passed at a grant. A session's lease runs from its last renewal.
+    pub age_at_grant_ns: u64,
+}
+
 impl Sighting {
     /// Returns each occurrence of a symptom in a simulated run. Unless `knows_work`, the first job can have had any length.
     pub(crate) fn all(
@@ -118,21 +129,43 @@ impl Sighting {
             (_, None) if incident.symptom.is_outage() && !incident.has_recovered => {
                 2 + u8::from(self.to_ns.is_some_and(|ns| ns < BRIEF_NS))
             }
-            _ => 2,
+            _ => 2 + u8::from(self.is_too_long_for(incident)),
         }
     }
 
-    /// Returns why this is not the incident, or `None` if it may be. A client that polls comes up to `poll_ns` later than
-    /// one that has just arrived.
-    pub(crate) fn misfit(self, incident: &Incident, poll_ns: u64) -> Option<Misfit> {
-        if incident.has_recovered && self.to_ns.is_none() {
+    /// Returns `true` if the outage lasts much longer than one that ended by itself. That does not rule it out, because the
+    /// time before any client wanted the lock goes unnoticed.
+    pub fn is_too_long_for(self, incident: &Incident) -> bool {
+        let seen_ns = incident.stuck_ns.filter(|_| incident.has_recovered);
+        self.to_ns.zip(seen_ns).is_some_and(|(own_ns, seen_ns)| own_ns / 2 > seen_ns.unsigned_abs())
+    }
+
+    /// Returns all timings that a cause can have, given that one of its runs had this one.
+    fn widened(self, suspect: Suspect, incident: &Incident, leeway: Leeway) -> Sighting {
+        let Leeway { expiry_ns, age_at_grant_ns, .. } = leeway;
+        match incident.symptom {
+            Symptom::LostUpdate | Symptom::RanTwice if suspect.precedes_grant() => {
+                Sighting { to_ns: None, ..self }
+            }
+            // Something else, such as a health check, can end a grant sooner, and does not depend on renewals.
+            _ if suspect.needs_expiry() && self.from_ns >= expiry_ns - expiry_ns / 10 => {
+                Sighting { from_ns: self.from_ns.saturating_sub(age_at_grant_ns), ..self }
+            }
+            _ => self,
+        }
+    }
+
+    /// Returns why this sighting of a cause is not the incident, or `None` if it may be.
+    pub(crate) fn misfit(self, suspect: Suspect, incident: &Incident, leeway: Leeway) -> Option<Misfit> {
+        let Sighting { from_ns, to_ns } = self.widened(suspect, incident, leeway);
+        if incident.has_recovered && to_ns.is_none() {
             return Some(Misfit::NeverEnds);
         }
         let seen_ns = incident.apart_ns.or(incident.stuck_ns)?.unsigned_abs();
         // People round, and count an outage from an earlier event.
         let error_ns = seen_ns / if incident.symptom.is_outage() { 4 } else { 10 } + SLACK_NS;
-        match self.to_ns {
-            _ if self.from_ns > seen_ns + error_ns + poll_ns => Some(Misfit::NeedsLonger(self.from_ns)),
+        match to_ns {
+            _ if from_ns > seen_ns + error_ns + leeway.poll_ns => Some(Misfit::NeedsLonger(from_ns)),
             Some(to_ns) if to_ns + error_ns < seen_ns => Some(Misfit::EndsSooner(to_ns)),
             _ => None,
         }

@@ -29,10 +29,11 @@ const FAILURES: [(&str, &str, &str); 5] = [
 ];
 
 /// Faults that are too small to matter, each with the words that would blame it.
-const DECOYS: [(&str, &str); 4] = [
+const DECOYS: [(&str, &str); 5] = [
     ("kind = 'slow-link', target = 'server', by = '1ms', duration = '30s'", "had a slow network"),
     ("kind = 'slow-disk', target = 'server', by = '1ms', duration = '30s'", "had a slow disk"),
     ("kind = 'clock-step', target = 'client-2', by = '1ms'", "clock was ahead"),
+    ("kind = 'clock-step', target = 'server', by = '1ms'", "clock ran ahead"),
     ("kind = 'cut', target = 'client-3', to = 'ledger', duration = '2ms'", "was partitioned"),
 ];
 
@@ -46,10 +47,10 @@ fn story(lock: &str, parameters: &str, faults: &[String], seed: u64) -> String {
     text(&tested(&scenario, scenario.rows()[0], seed), 100, false)
 }
 
-/// Returns the unwrapped *Blame* section of a run.
+/// Returns the unwrapped *Blame* section of a run, and the advice that follows it.
 fn blame(lock: &str, parameters: &str, faults: &[String], seed: u64) -> String {
     let story = story(lock, parameters, faults, seed);
-    unwrapped(story.split_once("\nBlame\n").unwrap().1.split("\n\n").next().unwrap())
+    unwrapped(story.split_once("\nBlame\n").unwrap().1)
 }
 
 proptest! {
@@ -121,6 +122,24 @@ fn a_small_clock_step_does_not_take_the_blame_from_a_long_pause() {
     let faults = [step, FAILURES[0].1].map(str::to_owned);
     let blame = blame("redis-naive", "clients = 2, jobs = 3, work = '4s'", &faults, 0);
     assert!(blame.contains("Cause: the pause") && !blame.contains("ended a tenure early"), "{blame}");
+}
+
+#[test]
+fn a_harmless_clock_step_does_not_change_the_advice() {
+    let step = "kind = 'clock-step', target = 'redis', by = '50ms', at = 'first-grant + 100ms'";
+    let advice = |faults: &[String]| {
+        let blame = blame("redis-unchecked", "clients = 2, jobs = 1, lease = '30s', work = '15s'", faults, 0);
+        blame.split_once("What would have helped").unwrap().1.split_once("Tested").unwrap().0.to_owned()
+    };
+    let faults = [FAILURES[2].1, step].map(str::to_owned);
+    assert_eq!(advice(&faults), advice(&faults[..1]));
+}
+
+#[test]
+fn a_release_after_failed_renewals_is_not_the_first_sign_of_the_loss() {
+    let busy = ["kind = 'busy', target = 'holder', at = 'first-grant + 2s', duration = '20s'".to_owned()];
+    let story = unwrapped(&story("etcd-unchecked", "clients = 2, jobs = 1, work = '25s'", &busy, 0));
+    assert!(story.contains("this confirms that it lost") && !story.contains("first sign"), "{story}");
 }
 
 /// With the fix, the run is over before the server is killed.

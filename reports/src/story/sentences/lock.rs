@@ -1,6 +1,6 @@
 //! Lines for a client's acquire, renew and release operations.
 
-use fencepost_checker::history::{Decider, EndCause, Entry, F, Hold, LockId, Op, WorkerId};
+use fencepost_checker::history::{Decider, EndCause, Entry, Event, F, Hold, LockId, Op, WorkerId};
 use fencepost_models::base::rpc::NoReply;
 use fencepost_models::catalogue::behaviour::Mistake;
 use fencepost_models::client::lock::ClientMisuse;
@@ -307,8 +307,14 @@ impl Narrator<'_> {
         let out_ns = sent_ns.map(|sent_ns| entry.time_ns.saturating_sub(sent_ns));
         let out_ns = out_ns.filter(|&out_ns| over_ns.is_some_and(|over_ns| over_ns >= out_ns));
         let late = out_ns.map(|out_ns| format!(", {} after it sent its {noun}", span(out_ns)));
+        let before =
+            self.plot.entries[..self.plot.entries.partition_point(|it| it.index < entry.index)].iter().rev();
+        let has_failed_renewal = before
+            .take_while(|it| status.ended.is_some_and(|(ended_ns, _)| it.time_ns >= ended_ns))
+            .any(|it| matches!(&it.event, Event::Fail(it) | Event::Info(it) if it.f == F::Renew && it.hold == op.hold));
         let sign = match status.work.is_warned {
             true => "only now does the writing task learn that the lock is lost",
+            false if has_failed_renewal => "this confirms that it lost the lock",
             false => "the first sign that it lost the lock",
         };
         Some(format!("{sign}{}", late.unwrap_or_default()))

@@ -26,7 +26,7 @@ const SOUND: [FenceMode; 2] = [FenceMode::ReadWrite, FenceMode::Cas];
 /// Diagnoses a correct holder that was late.
 pub(super) fn holder(case: &Case<'_>, finding: &Finding) -> Diagnosis {
     // If no fault delayed the holder, its own settings did.
-    let is_calm = case.run.is_some_and(|run| !run.result.struck.contains(&true));
+    let is_calm = case.run.is_some() && !case.needed_faults().contains(&true);
     let diagnosis = match case.is_lease(finding.lock) {
         true if is_calm && !renews(case) => outlast_the_work(case),
         false if is_calm => keep_session(case),

@@ -21,9 +21,7 @@ pub(super) fn service(case: &Case<'_>, finding: &Finding, fault: ServiceFault) -
     // Collecting them runs the simulation again.
     let notes = LazyCell::new(|| case.notes());
     let diagnosis = match fault {
-        ServiceFault::EarlyEnd(_) if finding.assumption == Some(Assumption::ClockDoesNotJump) => {
-            Diagnosis::new(Cause::ServerClock)
-        }
+        ServiceFault::EarlyEnd(_) if is_due_to_clock(case, finding) => Diagnosis::new(Cause::ServerClock),
         ServiceFault::EarlyEnd(EndCause::Forgotten) if is_session => {
             Diagnosis::new(Cause::SessionForgotten).with(corrected(case))
         }
@@ -64,6 +62,14 @@ pub(super) fn resource(case: &Case<'_>, finding: &Finding, fault: ResourceFault)
         ResourceFault::LostWrite => storage(),
         ResourceFault::ShowedThePast | ResourceFault::MadeUp => Diagnosis::new(blamed),
     }
+}
+
+/// Returns `true` if the server's clock ran ahead, unless experiments have shown every clock fault to be harmless.
+fn is_due_to_clock(case: &Case<'_>, finding: &Finding) -> bool {
+    let is_of_clock = |it: &Nemesis| matches!(it, Nemesis::ClockStep { .. } | Nemesis::ClockRate { .. });
+    let is_cleared = case.faults_until(finding.time_ns).any(is_of_clock)
+        && !case.suspects_until(finding.time_ns).any(is_of_clock);
+    finding.assumption == Some(Assumption::ClockDoesNotJump) && !is_cleared
 }
 
 /// Returns `true` if a failover cut the finding's older grant off on the shard to which it had moved.

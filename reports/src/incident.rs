@@ -7,7 +7,9 @@ use fencepost_models::catalogue::Library;
 use fencepost_models::client::lock::LockInfo;
 use fencepost_models::client::profile::Lifetime;
 use fencepost_scenarios::command_line::Program;
-use fencepost_scenarios::internal::incident::{Diagnosis, Effect, Explanation, Fix, Misfit, Suspect};
+use fencepost_scenarios::internal::incident::{
+    Diagnosis, Effect, Explanation, Fix, Misfit, Suspect, Symptom,
+};
 use fencepost_scenarios::internal::{own_name, replayable};
 use fencepost_scenarios::quantity::Kind;
 use fencepost_scenarios::trial::Change;
@@ -261,7 +263,7 @@ impl IncidentReport<'_> {
 
     /// States what the team has not said, and would narrow the diagnosis.
     fn assumed(&self) -> Vec<String> {
-        let Diagnosis { design, incident, lease_ns, .. } = self.diagnosis;
+        let Diagnosis { design, incident, lease_ns, ruled_out, .. } = self.diagnosis;
         let lock = design.row().lock;
         let lease = (*lease_ns > 0 && !design.sets("lease")).then(|| {
             let name = own_name(lock, "lease").unwrap_or("lease");
@@ -277,28 +279,35 @@ impl IncidentReport<'_> {
         let shutdown = (releases && !incident.symptom.is_outage()).then_some(
             "On SIGTERM, your job stops before the lock is released. If it goes on, every deployment can cause this.",
         );
+        let is_too_soon = ruled_out.iter().any(|it| matches!(it, (Suspect::Pause, Misfit::NeedsLonger(_))));
+        let prompt = is_too_soon
+            .then_some("The first client did not pause between its grant and the time that it logged.");
+        let everywhere = (incident.symptom == Symptom::NeverRuns).then_some(
+            "No process could run the job. If a live one kept the lock, also try --symptom stuck.",
+        );
         let servers = Vec::from_iter(caveats::server_defaults(design, *lease_ns > 0)).join(", ");
         let servers = (!servers.is_empty()).then(|| format!("Servers with {servers}."));
         let version = Library::of(lock).map(|it| {
             format!("Your version of the library has no bug that the modelled one ({}) lacks.", it.version)
         });
-        let all = Vec::from_iter(
-            lease
-                .as_deref()
-                .into_iter()
-                .chain(timing)
-                .chain(work)
-                .chain(shutdown)
-                .chain(servers.as_deref())
-                .chain(version.as_deref()),
-        );
+        let all = [
+            lease.as_deref(),
+            timing,
+            work,
+            shutdown,
+            prompt,
+            everywhere,
+            servers.as_deref(),
+            version.as_deref(),
+        ];
+        let all = Vec::from_iter(all.into_iter().flatten());
         Vec::from_iter((!all.is_empty()).then(|| all.join(" ")))
     }
 
     fn commands(&self) -> Vec<(&'static str, String)> {
         let (program, has_cause) = (self.program, !self.diagnosis.explanations.is_empty());
         let purpose = if has_cause {
-            "If none is confirmed, test your code with its library"
+            "If none is confirmed, look for a bug in the library or in your code"
         } else {
             "Test your code with its library"
         };

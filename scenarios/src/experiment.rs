@@ -3,6 +3,7 @@
 pub(crate) mod builder;
 pub(crate) mod ends;
 pub(crate) mod fitting;
+pub(crate) mod messages;
 pub(crate) mod probe;
 pub(crate) mod recurrence;
 pub(crate) mod server_loss;

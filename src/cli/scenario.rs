@@ -1,5 +1,6 @@
 //! `fencepost scenario`: runs a scenario over its seeds.
 
+use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::time::Instant;
 
@@ -362,20 +363,28 @@ pub(super) fn in_own_names(
         let pair = flag
             .split_once('=')
             .filter(|(key, _)| scenario.parameters.get(key.trim()).is_none_or(|it| it.known().is_some()));
-        match pair.and_then(|(key, value)| translate(locks, key.trim(), value)) {
-            Some(flags) => all.extend(flags.map_err(|why| anyhow::anyhow!("--set {flag}: {why}"))?),
-            None => all.push(flag.clone()),
+        let flags = pair.and_then(|(key, value)| translate(locks, key.trim(), value)).transpose();
+        let flags = flags.map_err(|why| anyhow::anyhow!("--set {flag}: {why}"))?;
+        all.extend(flags.unwrap_or_else(|| vec![flag.clone()]).into_iter().map(|it| (it, flag)));
+    }
+    refuse_repeats(all.iter().map(|(flag, typed)| (flag, *typed)))?;
+    Ok(all.into_iter().map(|it| it.0).collect())
+}
+
+/// Fails if two flags set one parameter. Each comes with the spelling that the user typed.
+fn refuse_repeats<'a>(flags: impl Iterator<Item = (&'a String, &'a String)>) -> anyhow::Result<()> {
+    let mut seen = BTreeMap::new();
+    for (flag, typed) in flags {
+        if let Some(other) = seen.insert(flag.split('=').next().unwrap_or_default().trim(), typed) {
+            bail!("--set {other} and --set {typed} set the same parameter: leave one of them out");
         }
     }
-    Ok(all)
+    Ok(())
 }
 
 pub(super) fn with_overrides(mut scenario: Scenario, set: &[String]) -> anyhow::Result<Scenario> {
-    for (index, flag) in set.iter().enumerate() {
-        let name = |flag: &str| flag.split('=').next().unwrap_or_default().trim().to_owned();
-        if let Some(other) = set[..index].iter().find(|it| name(it) == name(flag)) {
-            bail!("--set {other} and --set {flag} set the same parameter: leave one of them out");
-        }
+    refuse_repeats(set.iter().zip(set))?;
+    for flag in set {
         scenario.set(flag)?;
     }
     Ok(scenario)

@@ -63,6 +63,12 @@ fn the_timing_decides_between_causes() {
         ("--library curator-leader-latch --workload leader", "never-runs", "stops-competing", ""),
         (REDISSON, "ran-twice --apart 10s --set work=2s", "late-node", ""),
         (SHEDLOCK, "ran-twice --apart 3min --set lockAtLeastFor=PT2M --set work=1s", "late-node", ""),
+        (
+            "--library dynamodb-lock-client --set leaseDuration=1s --set heartbeatPeriod=200ms",
+            "stuck --set shouldSkipBlockingWait=true",
+            "skipped-release",
+            "",
+        ),
         ("--lock postgres-advisory", "stuck", "other-connection", ""),
         ("--lock postgres-advisory-pgbouncer", "stuck", "as-given", ""),
         ("--lock postgres-for-update", "lost-update", "read-before-lock", ""),
@@ -96,6 +102,9 @@ fn advice_names_the_setting_that_overrides_the_usual_one() {
     assert!(text.contains("(pass no leaseTime)") && text.contains("or leaseTime, if you pass it"), "{text}");
     let ambiguous = ["review", "--library", "redis-py", "--set", "timeout=5s", "--symptom", "stuck"];
     refused(&ambiguous, &["set Lock.timeout"]);
+    let both =
+        ["review", "--library", "redisson", "--set", "leaseTime=5s", "--set", "lockWatchdogTimeout=9000"];
+    refused(&both, &["--set leaseTime=5s and --set lockWatchdogTimeout=9000"]);
 }
 
 #[test]
@@ -215,6 +224,8 @@ fn a_cause_is_ruled_out_or_listed_only_with_reason() {
             "client-go --set ReleaseOnCancel=true --symptom two-holders --apart 1s",
             "your job stops before the lock is",
         ),
+        ("redisson --symptom two-holders --apart 200ms", "did not pause between its grant and"),
+        ("client-go --set owner_scope=shared --symptom two-holders", "Stop sharing one identity"),
         ("redis-py --set deployment=sentinel --symptom two-holders --apart 1s", "sentinel_down_after=30s"),
         (
             "shedlock-redis --set lockAtMostFor=PT10M --set work=15m --symptom two-holders --apart 5m",
@@ -228,6 +239,8 @@ fn a_cause_is_ruled_out_or_listed_only_with_reason() {
 
 #[test]
 fn a_timing_that_the_runs_happen_to_miss_rules_nothing_out() {
+    const HOURLY: &str = "shedlock-jdbc --set lockAtMostFor=10m --set work=1m --set fixedRate=1h";
+    const EVERY_SECOND: &str = "shedlock-redis --set lockAtMostFor=60s --set fixedRate=1s";
     for (flags, cause, list) in [
         // The session is renewed every 20 s, so its lease can end 40 s after a grant.
         ("etcd-concurrency --set work=58s --symptom two-holders --apart 42s", "pause", "causes"),
@@ -235,10 +248,69 @@ fn a_timing_that_the_runs_happen_to_miss_rules_nothing_out() {
         ("redisson --set work=28s --symptom two-holders --apart 22s", "pause", "ruled_out"),
         ("redisson --set work=2s --symptom lost-update --apart 10s", "read-before-lock", "causes"),
         ("redisson --set work=2s --symptom lost-update --apart 10s", "different-names", "ruled_out"),
+        (
+            &format!("{HOURLY} --set on_sigterm=release --symptom ran-twice --apart 20s"),
+            "deployment",
+            "causes",
+        ),
+        (&format!("{HOURLY} --symptom ran-twice --apart 20s"), "deployment", "ruled_out"),
+        // A job of 62 s deletes its successor's lock.
+        (
+            &format!("{EVERY_SECOND} --set work=10s..70s --symptom two-holders --apart 2s"),
+            "as-given",
+            "causes",
+        ),
+        ("redis-py --set timeout=60 --set work=1s..61s --symptom two-holders", "as-given", "causes"),
+        ("shedlock-jdbc --set work=10ms..20s --symptom ran-twice --apart 100ms", "late-node", "causes"),
+        ("redisson --set work=100ms..10min --symptom lost-update --apart 1s", "read-before-lock", "causes"),
+        // The driver's retries outlast a short partition.
+        ("dynamodb-lock-client --symptom stuck --stuck-for 1h", "stops-competing", "causes"),
     ] {
         let document = diagnosis(&format!("--library {flags}"));
         assert!(names(&document, list).contains(&cause), "{flags}: {:?}", names(&document, list));
     }
+}
+
+#[test]
+fn a_stalled_transaction_outlasts_the_lease_unless_the_server_ends_it() {
+    for (design, fits) in [
+        ("spring-jdbc --recovered", true),
+        ("spring-jdbc --set postgres_idle_timeout=30s", false),
+        ("shedlock-jdbc-db-time@mysql", true),
+        ("redisson", false),
+    ] {
+        let document = diagnosis(&format!("--library {design} --symptom stuck --stuck-for 15m"));
+        assert_eq!(names(&document, "causes").contains(&"stalled-transaction"), fits, "{design}");
+    }
+    // The stall comes before the first job, and still lasts until that timeout.
+    let document = diagnosis("--library shedlock-jdbc-db-time@mysql --symptom stuck --stuck-for 15m");
+    let changes = document["causes"][0]["tested_changes"].as_array().unwrap();
+    assert!(changes.len() == 1 && changes[0]["effect"] == "shortens", "{changes:?}");
+}
+
+#[test]
+fn a_quicker_handover_is_no_fix_for_a_second_run() {
+    let document = diagnosis("--library shedlock-jdbc --symptom ran-twice --after-deployment");
+    let causes = document["causes"].as_array().unwrap();
+    let fix = causes.iter().find(|it| it["cause"] == "deployment").unwrap()["fix"].as_str().unwrap();
+    assert!(fix.contains("safe to run twice"), "{fix}");
+}
+
+#[test]
+fn a_late_node_is_no_cause_if_punctual_ones_overlap_too() {
+    let flags = "--library shedlock-jdbc --set lockAtMostFor=1m --set work=5m --symptom two-holders";
+    assert_eq!(names(&diagnosis(&format!("{flags} --set fixedRate=45s")), "causes"), ["as-given"]);
+    let text = unwrapped(&review(&format!("{flags} --set fixedRate=1h --apart 2m")).stdout);
+    assert!(text.contains("while the first run goes on") && !text.contains("run had ended"), "{text}");
+}
+
+#[test]
+fn a_logged_renewal_reaches_the_diagnosis() {
+    let dir = scratch("logged-renewal");
+    let lines = ["00Z [a] got", "20Z [a] kept", "40Z [b] got", "45Z [a] left", "46Z [b] left"];
+    fs::write(dir.join("a.log"), lines.map(|it| format!("2026-03-02T09:00:{it}\n")).concat()).unwrap();
+    let ran = run_in(&dir, "check a.log --pattern (?<acquire>got)|(?<renew>kept)|(?<release>left) --ttl 30s");
+    assert!(ran.stdout.contains("--set renew=on"), "{}{}", ran.stdout, ran.stderr);
 }
 
 #[test]

@@ -13,6 +13,8 @@ pub struct Timing {
     pub lease_ns: Option<i64>,
     /// Whether the log's format shows when that lease began or ends. Otherwise it is assumed to begin with the acquire.
     pub is_lease_placed: bool,
+    /// Whether the log shows that the first holder renewed its lease.
+    pub is_renewed: bool,
     /// The length of the first hold in nanoseconds, if it was released.
     pub held_ns: Option<i64>,
     /// The place of the second grant relative to that lease, or `None` if the history does not show it.
@@ -66,6 +68,7 @@ pub fn timing(report: &Report) -> Option<Timing> {
             apart_ns,
             lease_ns: if is_late { usual_ns } else { lease_ns },
             is_lease_placed: report.library.is_some(),
+            is_renewed: older.is_renewed,
             held_ns,
             phase,
             library,

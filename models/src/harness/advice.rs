@@ -203,6 +203,7 @@ pub(crate) const CLIENTS: &[Advice] = &[
     Advice::on(&USER_TIMEOUT)
         .apply(&[(ANY, "set TCP_USER_TIMEOUT to {} in the driver, so that it leaves a dead connection")]),
     Advice::on(&OWNER_SCOPE)
+        .apply(&[("default", "stop sharing one identity between the holders of the lock")])
         .except("locks without an owner value, such as row, advisory and named locks", |lock| {
             is_held_by_session(lock) || lock.declared_profile().omits_owner
         }),

@@ -47,8 +47,9 @@ pub(super) fn noun(suspect: Suspect, of: &Diagnosis) -> &'static str {
         Suspect::StopsCompeting => "clients that stop competing",
         Suspect::OtherConnection => "an unlock on another connection",
         Suspect::UnbalancedReentry => "a missing unlock after re-entry",
-        Suspect::HostDies => "the death of the holder's host",
+        Suspect::HostDies => "the death of the holder's host during a job",
         Suspect::LostMessage => "a lost release or grant",
+        Suspect::StalledTransaction => "a client that stops inside the lock's transaction",
         Suspect::RenewalsFail => "a holder that is cut off",
         Suspect::Pause => "a paused holder",
         Suspect::ClientClock => "a client's wrong clock",
@@ -79,6 +80,11 @@ fn is_scheduled(of: &Diagnosis) -> bool {
 /// Returns `true` if the second client came well before the first one's lease could have ended.
 fn is_within_lease(it: &Explanation, of: &Diagnosis) -> bool {
     !of.incident.symptom.is_outage() && it.sighting.from_ns < of.lease_ns / 10 * 6
+}
+
+/// Returns `true` if the second client came before the first one's job had ended.
+fn meets_first_run(it: &Explanation) -> bool {
+    it.sighting.from_ns < it.scenario.parameters_of(it.row.lock).work().low.unsigned_abs()
 }
 
 /// Names the timer that takes the lock from a silent holder.
@@ -120,6 +126,9 @@ pub(super) fn explanation(it: &Explanation, of: &Diagnosis) -> String {
             return format!(
                 "Nothing renews {lease}, so another client gets the lock during a longer job{doubt}."
             );
+        }
+        Suspect::LateNode if meets_first_run(it) => {
+            "A node whose clock or scheduler is behind tries the lock after its lease has expired, while the first run goes on."
         }
         Suspect::LateNode => {
             "The lock does not record that the job has run. A node whose clock or scheduler is behind finds it free after \
@@ -198,6 +207,10 @@ fn of_outage(it: &Explanation, of: &Diagnosis) -> String {
         Suspect::HostDies => {
             return format!("The holder's host disappears without closing its connections.{keeper}");
         }
+        Suspect::StalledTransaction => {
+            "A client freezes before it commits its change to the lock's row, which then stays locked beyond the lease. If \
+             its host dies instead, that lasts until TCP gives up."
+        }
         Suspect::LongJob => "One job takes that long, and keeps the lock until it ends.",
         Suspect::LostMessage => {
             "A short network fault loses a release, or the response to an acquire, so a grant stays that no client uses."
@@ -237,6 +250,7 @@ pub(super) fn confirmation(it: &Explanation, of: &Diagnosis) -> String {
                 false => format!("{sign} longer than {}.", lease(it, of)),
             };
         }
+        Suspect::LateNode if meets_first_run(it) => "Compare the nodes' clocks and start times.",
         Suspect::LateNode => {
             "The first run had ended when the second began. Compare the nodes' clocks and start times."
         }
@@ -289,6 +303,9 @@ pub(super) fn confirmation(it: &Explanation, of: &Diagnosis) -> String {
         }
         Suspect::ClientClock => {
             "Compare the clocks and time zones of the clients with the times that the lock stores."
+        }
+        Suspect::StalledTransaction => {
+            "The clients' statements wait for a row lock, whose session is idle in a transaction."
         }
         Suspect::ServerClock => "The log of the lock server's time daemon shows a step.",
         Suspect::ServerRestart => {

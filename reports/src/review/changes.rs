@@ -140,7 +140,7 @@ pub(crate) fn cost(lock: &LockInfo, name: &str) -> Option<&'static str> {
         "on_sigterm" if profile.lifetime == Lifetime::Election => {
             "With client-go's ReleaseOnCancel, a leader that cannot renew also stops later, so protect the data with a fence."
         }
-        _ if profile.idle_setting.is_some_and(|it| it.name == name) => {
+        _ if !profile.lifetime.has_lease() && profile.idle_setting.is_some_and(|it| it.name == name) => {
             "A paused holder then loses the lock, so it should write in the session that holds it."
         }
         _ if profile.failover_setting.is_some_and(|it| it.0 == name) => {

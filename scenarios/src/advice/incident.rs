@@ -31,7 +31,9 @@ pub(crate) fn candidates(
     let mut attribution = is_own.then(|| Attribution::of(case, finding)).flatten().unwrap_or_default();
     attribution.settings.retain(|it| design.sets(&it.given.name));
     let case = &Case { attribution: Some(&attribution), ..*case };
-    let diagnosis = untested(case, finding).map(|it| it.0);
+    // A job can start twice without a finding. The changes that shorten that run's outage would not address this.
+    let diagnosis =
+        untested(case, finding).map(|it| it.0).filter(|_| finding.is_some() || symptom.is_outage());
     let mistake = design.mistake().filter(|_| is_own);
     let mechanism = mistake.map(Cause::Mistake).or(diagnosis.as_ref().map(|it| it.cause));
 
@@ -44,7 +46,9 @@ pub(crate) fn candidates(
         changes.extend(resets(case));
         changes.extend(match suspect {
             Suspect::LongJob | Suspect::AsGiven if !symptom.is_outage() => remedy::for_long_job(case),
-            Suspect::Deployment => vec![Change::Set("on_sigterm", "release".to_owned())],
+            Suspect::Deployment if symptom.is_outage() => {
+                vec![Change::Set("on_sigterm", "release".to_owned())]
+            }
             _ => Vec::new(),
         });
         changes.extend(

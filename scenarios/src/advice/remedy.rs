@@ -116,9 +116,7 @@ impl Remedy {
 
 /// Returns `true` if a fix adds changes to `smaller` that do not shorten the outage by another tenth.
 fn is_padded((fix, outage_ns): &(Change, u64), (smaller, smaller_ns): &(Change, u64)) -> bool {
-    smaller.parts().len() < fix.parts().len()
-        && smaller.parts().iter().all(|it| fix.parts().contains(it))
-        && *outage_ns >= smaller_ns / 10 * 9
+    fix.extends(smaller) && *outage_ns >= smaller_ns / 10 * 9
 }
 
 /// Diagnoses `finding`, or the stall if there is none, without testing a change.

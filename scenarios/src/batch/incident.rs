@@ -85,6 +85,17 @@ pub struct Fix {
     pub effect: Effect,
 }
 
+impl Fix {
+    /// Returns `true` if this fix adds changes to `smaller`, and achieves little or nothing more.
+    fn pads(&self, smaller: &Fix) -> bool {
+        self.change.extends(&smaller.change)
+            && match smaller.effect {
+                Effect::Shortens(ns) => self.effect >= Effect::Shortens(ns / 10 * 9),
+                effect => self.effect >= effect,
+            }
+    }
+}
+
 /// What a change achieves.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Effect {
@@ -184,7 +195,11 @@ impl Investigator {
         let (mut misfits, mut is_tested, mut is_masked) = (Vec::new(), false, false);
         let mut best: Option<(&Form, Runs, Sighting, u64)> = None;
         for form in &forms {
-            let runs = self.run(&form.scenario, form.row)?;
+            let mut runs = self.run(&form.scenario, form.row)?;
+            let is_own = |it: &Sighting| {
+                it.to_ns.zip(form.incidental_ns).is_none_or(|(ns, incidental)| ns > incidental)
+            };
+            runs.iter_mut().for_each(|it| it.sightings.retain(is_own));
             is_tested |= runs.iter().any(|it| it.is_tested);
             misfits
                 .extend(runs.iter().flat_map(|it| &it.sightings).filter_map(|it| self.misfit(suspect, *it)));
@@ -198,7 +213,11 @@ impl Investigator {
                 Some((own, _)) if !self.is_much_longer(sighting, own) => is_masked = true,
                 _ => best = Some((form, runs, sighting, seed)),
             }
-            if best.is_some() && !self.stage.incident.symptom.is_outage() {
+            // Only an outage that ends can be worse in another form.
+            if best
+                .as_ref()
+                .is_some_and(|it| !self.stage.incident.symptom.is_outage() || it.2.to_ns.is_none())
+            {
                 break;
             }
         }
@@ -241,6 +260,8 @@ impl Investigator {
             let effect = effect.filter(|it| *it != Effect::Protects || matches!(change, Change::Fence(_)));
             fixes.extend(effect.map(|effect| Fix { change, effect }));
         }
+        let all = fixes.clone();
+        fixes.retain(|fix| !all.iter().any(|other| fix.pads(other)));
         fixes.sort_by_key(|it| (it.effect, it.change.size()));
         let fits = |it: &&Observation| it.sightings.iter().any(|it| self.misfit(suspect, *it).is_none());
         Ok(Explanation {

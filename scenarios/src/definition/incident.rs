@@ -89,6 +89,7 @@ impl Incident {
                 StopsCompeting,
                 UnbalancedReentry,
                 LostMessage,
+                StalledTransaction,
                 ClientClock,
                 Failover,
                 ServerRestart,
@@ -103,6 +104,7 @@ impl Incident {
                 HostDies,
                 ClientClock,
                 LostMessage,
+                StalledTransaction,
                 Failover,
                 ServerRestart,
             ],
@@ -169,6 +171,7 @@ suspects! {
     UnbalancedReentry "unbalanced-reentry" "A re-entrant lock is released too few times."
     HostDies "host-dies" "The holder's host disappears."
     LostMessage "lost-message" "A release, or the response to an acquire, is lost."
+    StalledTransaction "stalled-transaction" "A client stops while it has locked the row of a lease."
     RenewalsFail "renewals-fail" "The holder cannot reach the lock service."
     Pause "pause" "The holder's process stops running for a while."
     ClientClock "client-clock" "A client's clock is wrong."

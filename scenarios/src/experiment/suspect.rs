@@ -14,6 +14,7 @@ use fencepost_sim::internal::system_fault;
 use super::Result;
 use super::builder::Builder;
 use super::fitting::scaled;
+use super::messages::responses;
 use super::probe::{GRACE, Probe};
 use crate::definition::design::{Design, Test, refusal, with_external_data};
 use crate::definition::fault::PAUSE;
@@ -25,6 +26,8 @@ use crate::verdict::incident::Leeway;
 
 /// The time for which a process or server that restarts is down.
 const RESTART_NS: i64 = SECOND;
+/// A network outage that outlasts the retries of any modelled driver.
+const LONG_PARTITION_NS: i64 = 300 * SECOND;
 /// The most ticks of one run.
 const TICKS_MAX: i64 = 20_000;
 /// The longest outage that is simulated to see whether it ends.
@@ -38,6 +41,14 @@ pub(crate) struct Form {
     pub row: Row,
     /// The same load without the cause, or `None` if the load is the cause.
     pub control: Option<Scenario>,
+    /// The longest outage that the form's faults explain without the cause, in nanoseconds.
+    pub incidental_ns: Option<u64>,
+}
+
+impl Form {
+    fn new(scenario: Scenario, row: Row, control: Option<Scenario>) -> Form {
+        Form { scenario, row, control, incidental_ns: None }
+    }
 }
 
 /// The clients' work in one experiment.
@@ -103,7 +114,7 @@ impl Stage {
         let (apart_ns, expiry_ns) = (self.incident.apart_ns, self.expiry_ns);
         let usual = self.load(self.work(apart_ns.map_or(0, |ns| ns + ns / 4).max(4 * SECOND)), 3);
         // A mistake at the handover shows when the first job ends, and may need many attempts.
-        let handover = self.load(self.work(apart_ns.map_or(SECOND, |ns| ns - ns / 10)), 8);
+        let handover = self.load(apart_ns.map_or(self.work(SECOND), |ns| self.work_near(ns - ns / 10)), 8);
         let longest = Load { work: Span::exactly(usual.work.high), ..usual };
         let contended = Load { late_ns: apart_ns.unwrap_or(longest.work.high / 2), ..longest };
         let soon = after_grant((contended.late_ns / 3).clamp(MS, 100 * MS));
@@ -113,10 +124,23 @@ impl Stage {
             late_ns: apart_ns.unwrap_or(0).max(expiry_ns + expiry_ns / 100 + 100 * MS),
             ..self.load(work, 1)
         };
-        let hits_holder =
-            |load, what: &FaultKind, at, ns| self.fault(load, what.clone(), role("holder"), at, Some(ns));
+        let hits_holder = |work, what: &FaultKind, at: Trigger, ns| {
+            // A scheduled client tries once, so only one that comes within the lease shows whether the lock is free by then.
+            let early = apart_ns.filter(|ns| self.is_scheduled() && *ns < expiry_ns);
+            let early = early.map(|late_ns| Load { late_ns, ..after_expiry(work) });
+            let form = |load| self.fault(load, what.clone(), role("holder"), at.clone(), Some(ns));
+            Vec::from_iter([after_expiry(work)].into_iter().chain(early).map(form))
+        };
         match suspect {
-            Suspect::AsGiven => [usual, handover].map(|it| self.plain(it)).to_vec(),
+            Suspect::AsGiven => {
+                // A few runs can miss the lengths that matter in a range: the longest, and one that ends just as the next
+                // holder loses the lock.
+                let Span { low, high } = usual.work;
+                let lengths = [high].into_iter().chain(apart_ns.map(|ns| expiry_ns + ns));
+                let rare =
+                    lengths.filter(|ns| low < *ns && *ns <= high).map(|ns| self.load(Span::exactly(ns), 3));
+                [usual, handover].into_iter().chain(rare).map(|it| self.plain(it)).collect()
+            }
             // If the team's own jobs are that long, the design fails as it is.
             Suspect::LongJob if expiry_ns > 0 && !(self.design.sets("work") && self.probe.is_outlasted()) => {
                 // Without a late node, the second run is that of a later tick.
@@ -127,12 +151,10 @@ impl Stage {
             }
             Suspect::LateNode if self.is_scheduled() => {
                 let late_ns = apart_ns.unwrap_or(2 * SECOND + 2 * self.work(0).high);
-                let load = self.load(self.work(late_ns / 4), 1);
-                vec![self.plain(Load {
-                    late_ns,
-                    tick_ns: load.tick_ns.max(2 * late_ns / SECOND * SECOND),
-                    ..load
-                })]
+                let load = self.load(self.work_near(late_ns / 4), 1);
+                let punctual = Load { tick_ns: load.tick_ns.max(2 * late_ns / SECOND * SECOND), ..load };
+                let control = self.scenario(self.design.row, punctual, &[], "");
+                vec![self.plain(Load { late_ns, ..punctual }).map(|it| Form { control, ..it })]
             }
             Suspect::LateNode => self.as_schedule().map_or(Vec::new(), |it| it.overlaps(suspect)),
             Suspect::SharedIdentity if self.design.can_share_identity() => {
@@ -147,9 +169,9 @@ impl Stage {
             }
             Suspect::OpenTransaction => vec![self.mistake(handover, "lock-in-transaction")],
             Suspect::Deployment => {
-                let load = after_expiry(self.work(4 * SECOND));
-                let at = after_grant((load.work.low / 2).clamp(1, 100 * MS));
-                vec![hits_holder(load, &FaultKind::Terminate, at, RESTART_NS)]
+                let work = self.work(4 * SECOND);
+                let at = after_grant((work.low / 2).clamp(1, 100 * MS));
+                hits_holder(work, &FaultKind::Terminate, at, RESTART_NS)
             }
             Suspect::CacheCleared if (FLUSH.is_of)(self.design.row.lock.family.aims) => {
                 vec![self.fault(contended, system_fault::kind(FLUSH.name), self.servers(), soon, None)]
@@ -159,13 +181,13 @@ impl Stage {
                 .to_vec(),
             Suspect::RenewalsFail if expiry_ns > 0 && (self.probe.renews || self.probe.lease.is_zero()) => {
                 let cut = FaultKind::Cut { to: all(SERVERS.name), both_ways: true };
-                vec![hits_holder(after_expiry(self.work(beyond_ns)), &cut, soon, beyond_ns)]
+                hits_holder(self.work(beyond_ns), &cut, soon, beyond_ns)
             }
             // The first point follows the last check, so that no check passes for a fix.
             Suspect::Pause if expiry_ns > 0 => ["before-write", "work"]
                 .map(|name| Trigger::Point { name: name.to_owned(), passing: 1 })
-                .map(|at| hits_holder(after_expiry(self.work(100 * MS)), &PAUSE, at, beyond_ns))
-                .to_vec(),
+                .map(|at| hits_holder(self.work(100 * MS), &PAUSE, at, beyond_ns))
+                .concat(),
             Suspect::ClientClock => {
                 let (step, load) =
                     (FaultKind::ClockStep { by_ns: beyond_ns }, Load { late_ns: 0, ..longest });
@@ -179,11 +201,8 @@ impl Stage {
                 let fitted = scaled(Test::Failover, &self.design, &self.probe, None)
                     .ok()
                     .filter(|it| !it.lacks_replica);
-                vec![fitted.map(|it| Form {
-                    scenario: it.scenario,
-                    row: self.design.row,
-                    control: self.scenario(self.design.row, usual, &[], ""),
-                })]
+                let row = self.design.row;
+                vec![fitted.map(|it| Form::new(it.scenario, row, self.scenario(row, usual, &[], "")))]
             }
             _ => Vec::new(),
         }
@@ -206,7 +225,7 @@ impl Stage {
                     "clients=8".to_owned()
                 };
                 let crowded = self.scenario(row, usual, &[], &clients);
-                vec![self.plain(usual), crowded.map(|scenario| Form { scenario, row, control: None })]
+                vec![self.plain(usual), crowded.map(|scenario| Form::new(scenario, row, None))]
             }
             // The library releases the lock, and the scheduler keeps calling it.
             (Suspect::SkippedRelease | Suspect::StopsCompeting, _) if is_scheduler(self.design.row.lock) => {
@@ -219,20 +238,28 @@ impl Stage {
             (Suspect::OtherConnection, _) => vec![self.mistake(usual, "release-on-other-connection")],
             (Suspect::UnbalancedReentry, _) => vec![self.mistake(usual, "unbalanced-reentry")],
             // A job that has not ended is a hang, and one that outlasts its lease holds nobody up.
-            (Suspect::LongJob, Some(ns)) if self.incident.has_recovered && ns <= self.longest_hold_ns() => {
+            (Suspect::LongJob, Some(ns)) if self.incident.has_recovered && self.can_hold_for(ns) => {
                 vec![self.plain(self.load(Span::exactly(ns.min(WAIT_MAX_NS)), 2))]
             }
+            (Suspect::StalledTransaction, _) => self.stalled_transactions(usual),
             (Suspect::StopsCompeting, _) => {
-                let lasts_ns = Some(self.expiry_ns.min(60 * SECOND) + 20 * SECOND + self.tick_ns(usual));
-                let outage = Fault {
-                    what: FaultKind::Isolate,
-                    target: all("client"),
-                    when: at_work.clone(),
-                    lasts_ns,
+                let form = |ns| {
+                    let (row, lasts_ns) = (self.design.row, Some(ns + self.tick_ns(usual)));
+                    let outage = [Fault {
+                        what: FaultKind::Isolate,
+                        target: all("client"),
+                        when: at_work.clone(),
+                        lasts_ns,
+                    }];
+                    let form = self.form(row, usual, &outage, "mistake=stop-competing give_up_after=2s")?;
+                    // If work resumes, some client has seen no failure, and so has not made the mistake.
+                    Some(Form {
+                        control: self.scenario(row, usual, &outage, ""),
+                        incidental_ns: Some(u64::MAX),
+                        ..form
+                    })
                 };
-                let (row, outage) = (self.design.row, [outage]);
-                let form = self.form(row, usual, &outage, "mistake=stop-competing give_up_after=2s");
-                vec![form.map(|it| Form { control: self.scenario(row, usual, &outage, ""), ..it })]
+                [self.expiry_ns.min(60 * SECOND) + 20 * SECOND, LONG_PARTITION_NS].map(form).to_vec()
             }
             (Suspect::LostMessage, _) => vec![
                 self.fault(usual, FaultKind::Isolate, role("holder"), at_event("release"), Some(blip_ns)),
@@ -264,9 +291,29 @@ impl Stage {
         }
     }
 
-    /// Returns the longest time for which a working client keeps the lock, give or take a reporter's rounding.
-    fn longest_hold_ns(&self) -> i64 {
-        if self.expiry_ns > 0 && !self.probe.renews { self.expiry_ns + self.expiry_ns / 4 } else { i64::MAX }
+    /// Pauses a client at each response of its operations, if the lease is kept in a database with sessions.
+    fn stalled_transactions(&self, load: Load) -> Vec<Option<Form>> {
+        let is_row = !self.probe.lease.is_zero() && self.design.row.lock.profile().idle_setting.is_some();
+        let Some(calm) = self.plain(load).filter(|_| is_row) else { return Vec::new() };
+        let lease_wait_ns =
+            self.expiry_ns + self.expiry_ns / 4 + 2 * self.tick_ns(load) + load.work.high + 5 * SECOND;
+        let Incident { has_recovered, stuck_ns, .. } = self.incident;
+        let lasts_ns = has_recovered.then(|| stuck_ns.unwrap_or(2 * lease_wait_ns).min(WAIT_MAX_NS));
+        let form = |(event, occurrence): (&str, i64)| {
+            let at = Trigger::Event { name: event.to_owned(), occurrence, after_ns: 0 };
+            let form = self.fault(load, PAUSE, role("client"), at, lasts_ns)?;
+            Some(Form { incidental_ns: Some(lease_wait_ns.unsigned_abs()), ..form })
+        };
+        responses(&calm.scenario.run_config(calm.row, 0)).0.into_iter().map(form).collect()
+    }
+
+    /// Returns `true` if a working client keeps the lock for `ns`, give or take a reporter's rounding.
+    fn can_hold_for(&self, ns: i64) -> bool {
+        !self.has_fixed_lease() || ns <= self.expiry_ns + self.expiry_ns / 4
+    }
+
+    fn has_fixed_lease(&self) -> bool {
+        self.expiry_ns > 0 && !self.probe.renews
     }
 
     fn is_scheduled(&self) -> bool {
@@ -282,11 +329,14 @@ impl Stage {
 
     /// Returns the team's job length, or else one of about `ns` that a lease without renewal outlasts.
     fn work(&self, ns: i64) -> Span {
-        let is_limited = self.longest_hold_ns() < i64::MAX;
-        match self.design.sets("work") {
-            true => self.design.parameters().work(),
-            false => Span::exactly(if is_limited { ns.min(self.expiry_ns / 5 * 4) } else { ns }.max(MS)),
-        }
+        if self.design.sets("work") { self.design.parameters().work() } else { self.work_near(ns) }
+    }
+
+    /// Returns a job length like [`work`](Self::work), but only the nearest one of the team's range.
+    fn work_near(&self, ns: i64) -> Span {
+        let ns = if self.has_fixed_lease() { ns.min(self.expiry_ns / 5 * 4) } else { ns }.max(MS);
+        let Span { low, high } = self.design.parameters().work();
+        Span::exactly(if self.design.sets("work") { ns.clamp(low, high) } else { ns })
     }
 
     fn load(&self, work: Span, jobs: i64) -> Load {
@@ -345,12 +395,12 @@ impl Stage {
     /// Stages a cause that is only a load.
     fn plain(&self, load: Load) -> Option<Form> {
         let row = self.design.row;
-        Some(Form { scenario: self.scenario(row, load, &[], "")?, row, control: None })
+        Some(Form::new(self.scenario(row, load, &[], "")?, row, None))
     }
 
     fn form(&self, row: Row, load: Load, faults: &[Fault], settings: &str) -> Option<Form> {
         let scenario = self.scenario(row, load, faults, settings)?;
-        Some(Form { scenario, row, control: Some(self.scenario(row, load, &[], "")?) })
+        Some(Form::new(scenario, row, Some(self.scenario(row, load, &[], "")?)))
     }
 
     /// Builds a scenario with two clients. Returns `None` if the lock lacks one of its targets or settings.

@@ -25,6 +25,11 @@ pub enum Change {
 }
 
 impl Change {
+    /// Returns `true` if this change has every part of `other`, and more.
+    pub(crate) fn extends(&self, other: &Change) -> bool {
+        other.parts().len() < self.parts().len() && other.parts().iter().all(|it| self.parts().contains(it))
+    }
+
     /// Returns the changed scenario and row, or `None` if the change is invalid or already in effect.
     pub fn apply(&self, scenario: &Scenario, row: Row) -> Option<(Scenario, Row)> {
         let (mut changed, mut new) = (scenario.clone(), row);

@@ -121,14 +121,13 @@ impl Sighting {
     /// holder loses the lock.
     pub(crate) fn precedence(self, suspect: Suspect, incident: &Incident, expiry_ns: u64) -> u8 {
         let is_at_expiry = |ns: u64| (expiry_ns - expiry_ns / 10..=expiry_ns + expiry_ns / 2).contains(&ns);
+        let is_brief = self.to_ns.is_some_and(|ns| ns < BRIEF_NS);
         match (incident.apart_ns.map(i64::unsigned_abs), incident.stuck_ns) {
+            // Few people report a wait that soon ends by itself, without saying how long it was.
+            (_, None) if is_brief && incident.symptom.is_outage() && !incident.has_recovered => 3,
             _ if suspect == Suspect::AsGiven => 0,
             // A second holder just after the expiry is hardly a coincidence.
             (Some(ns), _) if is_at_expiry(ns) && suspect.needs_expiry() && self.from_ns > 0 => 1,
-            // Few people report a wait that soon ends by itself, without saying how long it was.
-            (_, None) if incident.symptom.is_outage() && !incident.has_recovered => {
-                2 + u8::from(self.to_ns.is_some_and(|ns| ns < BRIEF_NS))
-            }
             _ => 2 + u8::from(self.is_too_long_for(incident)),
         }
     }
@@ -179,7 +178,10 @@ fn is_lost_update(finding: &Finding) -> bool {
 /// Returns the longest time in which no job started, if that is more than the usual time between two.
 fn outage(symptom: Symptom, case: &Case<'_>, config: &RunConfig) -> Option<Sighting> {
     let starts = case.entries.iter().filter(|it| matches!(it.event, Event::Begin(_)));
-    let starts = Vec::from_iter(starts.map(|it| it.time_ns));
+    // The wait for the first job is an outage like any other.
+    let first_request = case.entries.iter().find(|it| matches!(it.event, Event::Invoke(_)));
+    let mut starts = Vec::from_iter(starts.chain(first_request).map(|it| it.time_ns));
+    starts.sort_unstable();
     let is_scheduled = config.workload.pace == Pace::AtEachTick;
     let (usual_ns, end_ns) = match is_scheduled {
         true => (nanos(config.tick_every), nanos(config.tick_every * (config.jobs + 1))),

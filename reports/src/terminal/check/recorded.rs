@@ -240,10 +240,11 @@ pub fn next_step(report: &Report, program: &Program, view: View) -> String {
     let Some(it) = timing(report).filter(|_| !view.is_short) else { return String::new() };
     let written = |ns: i64| quantity::Kind::Duration.written((ns / 1_000_000).max(1) * 1_000_000);
     let lease = it.lease_ns.map(|ns| format!(" --set lease={}", written(rounded(ns))));
+    let renew = if it.is_renewed { " --set renew=on" } else { "" };
     let work = it.held_ns.map(|ns| format!(" --set work={}", written(ns)));
     let (library, apart) = (it.library.unwrap_or("NAME"), written(it.apart_ns));
     let command = format!(
-        "{program} review --library {library} --symptom two-holders --apart {apart}{}{}",
+        "{program} review --library {library} --symptom two-holders --apart {apart}{}{renew}{}",
         lease.unwrap_or_default(),
         work.unwrap_or_default()
     );

@@ -3,16 +3,15 @@
 //! Clients are interchangeable, and so are the polls of a waiter and the servers of a quorum. Only the first operation
 //! on each path therefore counts, and only some of its messages.
 
-use std::collections::BTreeMap;
-
 use fencepost_checker::history::{EndCause, Entry, Event, F, OpId};
-use fencepost_models::harness::messages::{MarkedMessage, run_listing_messages};
+use fencepost_models::harness::messages::run_listing_messages;
 use fencepost_models::harness::run::run_compact;
 use fencepost_sim::fault::{Fault, Trigger};
 
 use super::panic;
 use super::space::Space;
 use super::trial::{Knob, Trial};
+use crate::experiment::messages::by_operation;
 
 /// The exchanges that count at each end of an operation. Those in between are polls.
 const FIRST_EXCHANGES: usize = 2;
@@ -123,18 +122,6 @@ pub(super) fn work_until_renewal_ns(space: &Space, long: &Trial) -> Option<i64> 
     let first = |f| entries.iter().find(|it| matches!(&it.event, Event::Invoke(op) if op.f == f));
     let early_ns = first(F::Release)?.time_ns.checked_sub(first(F::Renew)?.time_ns)?;
     Some(long[Knob::Work].low - i64::try_from(early_ns).ok()?).filter(|ns| *ns > 0)
-}
-
-/// Returns the messages of each operation, with the triggers that fire at them.
-pub(crate) fn by_operation(messages: &[MarkedMessage]) -> BTreeMap<OpId, Vec<(Trigger, MarkedMessage)>> {
-    let (mut counts, mut operations) = (BTreeMap::new(), BTreeMap::<_, Vec<_>>::new());
-    for message in messages {
-        let count = counts.entry(message.event).or_insert(0);
-        *count += 1;
-        let when = Trigger::Event { name: message.event.to_owned(), occurrence: *count, after_ns: 0 };
-        operations.entry(message.op).or_default().push((when, *message));
-    }
-    operations
 }
 
 /// Returns the operations in order of completion, with what the history shows of their paths.

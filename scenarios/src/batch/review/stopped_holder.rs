@@ -4,22 +4,18 @@
 //! An operation of several requests can leave more behind than a lease. A transaction on a lease row, for example, keeps
 //! that row locked until the database ends the session.
 
-use fencepost_checker::history::{Event, F, FenceMode};
+use fencepost_checker::history::FenceMode;
 use fencepost_models::harness::config::RunConfig;
-use fencepost_models::harness::messages::run_listing_messages;
 use fencepost_models::workload::WORKLOADS;
 use fencepost_sim::fault::{FaultKind, Target, Trigger};
 
 use super::{Design, Failure, Outage, ReviewError};
-use crate::batch::hunt::paths::by_operation;
 use crate::definition::scenario::Row;
 use crate::execution::row::Example;
 use crate::experiment::builder::{Builder, after_first_grant, at_event, permanent};
+use crate::experiment::messages::responses;
 use crate::experiment::probe::Probe;
 use crate::syntax::quantity::{DURATION_MAX, SECOND, Span, nanos};
-
-/// The responses that are tried at the end of an operation. Earlier ones belong to attempts that failed.
-const RESPONSES_MAX: usize = 8;
 
 /// Returns a run in which a fault of this kind stops the holder during its job.
 pub(super) fn at_work(design: &Design, kind: &FaultKind) -> Result<Failure, ReviewError> {
@@ -76,29 +72,6 @@ pub(super) fn mid_operation(
         }
     }
     Ok(MidOperation { is_tested, worst })
-}
-
-/// Returns the event and the occurrence of each response in the first successful operation of each kind, and whether
-/// a release is among them. None succeeds if every job outlasts its lease.
-fn responses(config: &RunConfig) -> (Vec<(&'static str, i64)>, bool) {
-    let (output, messages) = run_listing_messages(config);
-    let first = |f| {
-        output.entries.iter().find_map(|entry| match &entry.event {
-            Event::Ok(op) if op.f == f => Some(op.op),
-            _ => None,
-        })
-    };
-    let operations = by_operation(&messages);
-    let responses = [F::Release, F::Renew, F::Acquire]
-        .into_iter()
-        .filter_map(|f| operations.get(&first(f)?))
-        .flat_map(|own| own.iter().filter(|(_, message)| !message.is_request).rev().take(RESPONSES_MAX))
-        .filter_map(|(trigger, response)| match trigger {
-            Trigger::Event { occurrence, .. } => Some((response.event, *occurrence)),
-            _ => None,
-        })
-        .collect();
-    (responses, first(F::Release).is_some())
 }
 
 fn stopped(design: &Design, kind: &FaultKind, role: &str, at: Trigger<Span>) -> Result<Failure, ReviewError> {

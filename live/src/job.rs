@@ -25,6 +25,7 @@ mod run;
 mod search;
 mod serial;
 mod servers;
+mod share;
 mod state;
 mod story;
 mod tables;

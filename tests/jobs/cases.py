@@ -315,6 +315,52 @@ def next_task() -> None:
         call({"task": task})
 
 
+def shared_queue() -> None:
+    """Two at once divide the tasks and both succeed, although a second serial run fails."""
+    task, count = "SELECT id FROM tasks WHERE state = 'new' ORDER BY id LIMIT 1 FOR UPDATE SKIP LOCKED", 0
+    while sql(f"UPDATE tasks SET state = 'done' WHERE id = ({task})"):
+        sql("UPDATE accounts SET balance = balance - 10 WHERE id = 1")
+        count += 1
+    sys.exit(0 if count else "There is no task.")
+
+
+def partial_booking() -> None:
+    """Needs every task, but ignores that its rival has taken some."""
+    if sql("SELECT state FROM tasks WHERE id = 3") != "new":
+        sys.exit("The tasks are taken.")
+    for task in (1, 2, 3):
+        sql("UPDATE tasks SET state = 'taken' WHERE id = %s AND state = 'new'", task)
+
+
+def saved_refusal() -> None:
+    """A double spend with as many writes as a serial run, because a refused run also saves the row."""
+    old = balance()
+    sql("UPDATE accounts SET balance = %s WHERE id = 1", old - 600 if old >= 600 else old)
+    sys.exit(0 if old >= 600 else "The balance is too low.")
+
+
+def stale_batch() -> None:
+    """Checks the row count of each claim, but has read the balance before it."""
+    for task in (1, 2):
+        old = balance()
+        if sql("UPDATE tasks SET state = 'done' WHERE id = %s AND state = 'new'", task):
+            debit(old)
+
+
+def mailed_secret() -> None:
+    """The first secret is mailed, and the second is stored."""
+    if not keys().exists("secret"):
+        keys().set("secret", OWNER)
+        call({"secret": OWNER}, {"Idempotency-Key": "welcome"})
+
+
+def traced_call() -> None:
+    """The bodies of its calls differ only in a value that is not stored."""
+    if not keys().exists("sent"):
+        call({"trace": OWNER}, {"Idempotency-Key": "welcome"})
+        keys().set("sent", "yes")
+
+
 def long_loop() -> None:
     for _ in range(150):
         sql("UPDATE accounts SET balance = balance - 2 WHERE id = 1")

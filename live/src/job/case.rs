@@ -12,6 +12,7 @@ use super::profile::Profile;
 use super::record::Record;
 use super::serial::{Order, Serial, States};
 use super::servers::Gap;
+use super::share::Share;
 use super::state::Rows;
 use super::trial::Trial;
 
@@ -40,6 +41,8 @@ pub(super) enum Doubt {
     RepeatedWork,
     /// Only counters are higher, IDs from a counter have a gap, or there is data that no serial run writes.
     Bookkeeping,
+    /// The data has a value that was sent only in a call that its idempotency key made the endpoint drop.
+    Undelivered,
 }
 
 /// A trial, prepared for comparisons.
@@ -102,14 +105,18 @@ impl<'c> Case<'c> {
         self.profile.lens.view(&serial.state, self.gap)
     }
 
+    /// Returns the instances of an order that stand for those of the trial.
+    fn turns<'s>(&self, order: &Order, states: &'s States) -> Vec<&'s Serial> {
+        (self.earlier..order.programs.len()).map(|it| &states[&order.prefix(it + 1)]).collect()
+    }
+
     pub(super) fn compare(&self, order: Order, left_out: Part, states: &States) -> Comparison {
         let (profile, state) = (self.profile, &states[&order].state);
         let expected = profile.lens.view(state, self.gap);
         let differences = with_direction(differences(&self.data, &expected), profile);
         let is_equal =
             differences.is_empty() || profile.lens.differ_by_rounding([&self.record.state, state], self.gap);
-        let turns =
-            Vec::from_iter((self.earlier..order.programs.len()).map(|it| &states[&order.prefix(it + 1)]));
+        let turns = self.turns(&order, states);
         let mut unmatched = self.writes.clone();
         for shape in turns.iter().flat_map(|it| writes(&Vec::from_iter(&it.exchanges), profile)) {
             if let Some(index) = unmatched.iter().position(|it| *it == shape) {
@@ -180,18 +187,8 @@ impl<'c> Case<'c> {
                 Verdict::Broken(differences)
             };
         }
-        if equal.successes < self.successes(Part::Required) {
-            // The calls count once, so they are idempotent. The rest of the work may be too.
-            let is_call = |it: &Exchange| it.server == Server::Http && self.profile.has_written(it);
-            let differences = self.unrefused(Part::Required, equal, states);
-            return if self.record.exchanges.iter().any(is_call) {
-                self.repetition(differences)
-            } else {
-                Verdict::Broken(differences)
-            };
-        }
         if equal.successes < self.successes(Part::Doubtful) {
-            return Verdict::Doubt(Doubt::SkippedWork, self.unrefused(Part::Doubtful, equal, states));
+            return self.weigh_unrefused(equal, others, states);
         }
         // If the result depends on which rival comes first, the other one's write has been replaced.
         let swapped = Order::of(&Vec::from_iter(equal.order.programs.iter().rev().copied()));
@@ -199,7 +196,35 @@ impl<'c> Case<'c> {
             Some(it) if !self.job.allows_skipped_work => {
                 Verdict::Doubt(Doubt::SkippedWork, it.differences.clone())
             }
+            _ if self.record.state.keeps_undelivered() && !self.job.allows_repeated_work => {
+                Verdict::Doubt(Doubt::Undelivered, Vec::new())
+            }
             _ => Verdict::Serial(Some(Caveat::Repeat)),
+        }
+    }
+
+    /// Decides a trial in which more instances succeed than in any order with the same data.
+    fn weigh_unrefused(&self, equal: &Comparison, others: &[&Comparison], states: &States) -> Verdict {
+        // An instance that is refused can write too, so the order with the most instances has all the writes.
+        let longest = others.iter().filter(|it| it.is_equal).max_by_key(|it| it.order.programs.len());
+        let share =
+            Share::of(self.record, &self.turns(&longest.unwrap_or(&equal).order, states), self.profile);
+        let has_done_all = equal.successes < self.successes(Part::Required);
+        let differences =
+            self.unrefused(if has_done_all { Part::Required } else { Part::Doubtful }, equal, states);
+        let is_call = |it: &Exchange| it.server == Server::Http && self.profile.has_written(it);
+        match (share, has_done_all) {
+            (Share::Repeated, false) if !self.job.allows_repeated_work => {
+                Verdict::Doubt(Doubt::RepeatedWork, differences)
+            }
+            (_, false) => Verdict::Doubt(Doubt::SkippedWork, differences),
+            (Share::Contested, _) if !self.job.allows_skipped_work => {
+                Verdict::Doubt(Doubt::SkippedWork, differences)
+            }
+            (Share::Divided | Share::Contested, _) if !self.job.has_rival() => Verdict::Serial(None),
+            // The calls count once, so they are idempotent. The rest of the work may be too.
+            _ if self.record.exchanges.iter().any(is_call) => self.repetition(differences),
+            _ => Verdict::Broken(differences),
         }
     }
 

@@ -10,6 +10,9 @@ use crate::proxy::connect;
 use crate::wire::http::{Parsed, Parser};
 use crate::wire::{Answer, Decoder, Request, Response, Role, Summary, uuid};
 
+/// The length of the shortest value that a mask can hide, a serial ID. A shorter one also occurs in the data by chance.
+const VALUE_MIN: usize = 7;
+
 /// A server on loopback. Dropping it closes its port.
 pub(super) struct Listening<T> {
     pub(super) port: u16,
@@ -48,16 +51,21 @@ impl<T> Drop for Listening<T> {
 pub(super) struct Effects {
     /// The method and path of each call that took effect, and its body.
     pub(super) calls: Vec<(String, String)>,
-    /// The response to the first call with each path and idempotency key.
-    responses: BTreeMap<(String, String), String>,
+    /// The values in repeated calls that the first call with their key lacked.
+    pub(super) undelivered: Vec<String>,
+    /// The body of the first call with each path and idempotency key, and the response to it.
+    responses: BTreeMap<(String, String), (String, String)>,
 }
 
 impl Effects {
     /// Applies a call, and returns the body of its response.
     fn apply(&mut self, call: Parsed) -> String {
         let key = call.idempotency_key.map(|key| (call.start.clone(), key));
-        if let Some(first) = key.as_ref().and_then(|key| self.responses.get(key)) {
-            return first.clone();
+        if let Some((first, response)) = key.as_ref().and_then(|key| self.responses.get(key)) {
+            let values = call.text.split(|it: char| !it.is_ascii_alphanumeric());
+            self.undelivered
+                .extend(values.filter(|it| it.len() >= VALUE_MIN && !first.contains(it)).map(str::to_owned));
+            return response.clone();
         }
         let target = format!("{} {}", call.method, call.start);
         match call.method.as_str() {
@@ -66,10 +74,10 @@ impl Effects {
             "PUT" | "DELETE" => self.calls.retain(|it| it.0 != target),
             _ => {}
         }
-        self.calls.push((target, call.text));
+        self.calls.push((target, call.text.clone()));
         let random = || u128::from(getrandom::u64().unwrap_or_default());
         let response = format!("{{\"id\": \"{}\"}}", uuid(random() << 64 | random()));
-        self.responses.extend(key.map(|key| (key, response.clone())));
+        self.responses.extend(key.map(|key| (key, (call.text, response.clone()))));
         response
     }
 }

@@ -98,11 +98,18 @@ impl Evidence<'_> {
                     !self.profile.writes.contains(it) || paths.any(|path| path.contains(&it.stop.shape))
                 };
                 later.iter().all(|it| self.profile.knows(it) && it.stop.shape != *shape && is_on_path(it))
-                    && (self.record.has_succeeded(instance)
+                    && (self.record.has_succeeded(instance) && !self.guards_write(shape)
                         || later.iter().any(|it| self.profile.has_written(it)))
             })
         };
         [A, B].into_iter().any(goes_on).then_some(Mistake::IgnoredRowCount)
+    }
+
+    /// Returns `true` if another write follows the last one of this shape when the job runs alone. An instance that leaves it
+    /// out has seen the row count.
+    fn guards_write(&self, shape: &str) -> bool {
+        let writes = Vec::from_iter(self.trace.exchanges.iter().filter(|it| self.profile.has_written(it)));
+        writes.iter().rposition(|it| it.stop.shape == shape).is_some_and(|index| index + 1 < writes.len())
     }
 
     fn misplaced_release(&self) -> Option<Mistake> {

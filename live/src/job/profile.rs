@@ -143,7 +143,7 @@ impl Profile {
         profile.learn_requests();
         if !profile.has_data(states) {
             let advice = "Prepare work for it with --schema or --setup, and pass the variable of each HTTP service that it \
-                          calls to --http. Locks, and keys that expire within 30 s, do not count as data.";
+                          calls to --http. Locks, keys that expire within 30 s, and what --ignore names do not count as data.";
             return Err(obstacle(
                 "The job changes no row or key and makes no call.",
                 advice,

@@ -283,6 +283,10 @@ fn explain(doubt: Doubt, differences: &[Difference]) -> String {
         Doubt::RepeatedWork => "Two instances did the same piece of work and left the data of one. If that sells or grants something \
                                 twice, it is a race. If the work is idempotent, add --allow repeated-work."
             .to_owned(),
+        Doubt::Undelivered => "Two instances sent different values under one idempotency key. The endpoint acted on the first, but the \
+                               job stored the other. Store the value only if there is none, and send the stored one. If the \
+                               difference is harmless, add --allow repeated-work."
+            .to_owned(),
         Doubt::Bookkeeping => format!(
             "If the data that differs matters, as a quota does, this is a race. If it is only a fencing token, an ID, a count of \
              attempts, a duration or a note of the conflict, add {}.",

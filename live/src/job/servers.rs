@@ -248,7 +248,9 @@ impl Servers {
         }
         (state.time, state.session_locks) = (now(), self.session_locks()?);
         for (variable, endpoint) in &self.endpoints {
-            for (target, body) in &lock(&endpoint.state).calls {
+            let effects = lock(&endpoint.state);
+            state.undelivered.extend_from_slice(&effects.undelivered);
+            for (target, body) in &effects.calls {
                 let name =
                     if self.endpoints.len() > 1 { format!("{target} at {variable}") } else { target.clone() };
                 let (place, key) =

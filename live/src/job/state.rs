@@ -89,4 +89,15 @@ pub(super) struct State {
     pub(super) lifetimes: BTreeMap<String, Duration>,
     /// The advisory and named locks, each with the peer port of its session.
     pub(super) session_locks: Vec<(String, u16)>,
+    /// The values that were sent under an idempotency key whose first call lacked them.
+    pub(super) undelivered: Vec<String>,
+}
+
+impl State {
+    /// Returns `true` if a row or a key has one of the undelivered values. Masks would hide a random one.
+    pub(super) fn keeps_undelivered(&self) -> bool {
+        let stored = self.rows.added().filter(|it| it.place.server != Server::Http);
+        let mut texts = stored.flat_map(|row| row.all_cells().map(|it| &it.1).chain([&row.place.name]));
+        texts.any(|text| self.undelivered.iter().any(|it| text.contains(it)))
+    }
 }

@@ -183,6 +183,20 @@ fn real_jobs_in_doubt_neither_pass_nor_fail() {
 }
 
 #[test]
+#[ignore = "needs Redis and PostgreSQL: .ci/full runs it"]
+fn real_jobs_that_divide_their_work_differ_from_those_that_repeat_it() {
+    let cases = [
+        ("shared_queue", "0"),
+        ("partial_booking", "5 order ignored-row-count"),
+        ("saved_refusal", "1 order no-lock"),
+        ("stale_batch", "1 order no-lock"),
+        ("mailed_secret", "5 order"),
+        ("traced_call", "0"),
+    ];
+    assert_cases("", &cases);
+}
+
+#[test]
 #[ignore = "needs Redis: .ci/full runs it"]
 fn real_jobs_that_count_down_from_a_missing_key_lose_an_update() {
     let sandbox = Sandbox::new("job-countdown");

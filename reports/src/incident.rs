@@ -248,7 +248,8 @@ impl IncidentReport<'_> {
                     format!("the second client then comes at least {} after the first", time(ns))
                 }
                 (_, Misfit::EndsSooner(ns)) if it.incident.symptom.is_outage() => {
-                    format!("work then resumes within {}", time(ns))
+                    let tick = if it.incident.assumes_schedule(&it.design) { ", unless the next scheduled run comes later" } else { "" };
+                    format!("work then resumes within {}{tick}", time(ns))
                 }
                 (_, Misfit::EndsSooner(ns)) => format!("the first job is then over within {}", time(ns)),
                 _ if it.design.row().lock.profile().lifetime == Lifetime::Connection => {
@@ -275,6 +276,9 @@ impl IncidentReport<'_> {
             _ => None,
         };
         let work = (!design.sets("work")).then_some("Jobs of any length (--set work=…).");
+        let schedule = incident
+            .assumes_schedule(design)
+            .then_some("A job that is scheduled often (--set tick_every=…).");
         let releases = design.parameters().get("on_sigterm").is_some_and(|it| it.span.high > 0);
         let shutdown = (releases && !incident.symptom.is_outage()).then_some(
             "On SIGTERM, your job stops before the lock is released. If it goes on, every deployment can cause this.",
@@ -294,6 +298,7 @@ impl IncidentReport<'_> {
             lease.as_deref(),
             timing,
             work,
+            schedule,
             shutdown,
             prompt,
             everywhere,

@@ -224,6 +224,13 @@ fn a_cause_is_ruled_out_or_listed_only_with_reason() {
             "client-go --set ReleaseOnCancel=true --symptom two-holders --apart 1s",
             "your job stops before the lock is",
         ),
+        ("shedlock-redis --symptom never-runs --stuck-for 2h", "unless the next scheduled run comes later"),
+        ("redisson --set work=5m --symptom stuck --stuck-for 4m", "while one of your jobs runs"),
+        ("shedlock-jdbc --set tick_every=1m --symptom never-runs --stuck-for 2h", "Synchronise the"),
+        (
+            "shedlock-redis --set lockAtMostFor=12h --set fixedRate=1s --symptom stuck --stuck-for 24h",
+            "resumes within 12.0 h",
+        ),
         ("redisson --symptom two-holders --apart 200ms", "did not pause between its grant and"),
         ("client-go --set owner_scope=shared --symptom two-holders", "Stop sharing one identity"),
         ("redis-py --set deployment=sentinel --symptom two-holders --apart 1s", "sentinel_down_after=30s"),
@@ -240,6 +247,8 @@ fn a_cause_is_ruled_out_or_listed_only_with_reason() {
 #[test]
 fn a_timing_that_the_runs_happen_to_miss_rules_nothing_out() {
     const HOURLY: &str = "shedlock-jdbc --set lockAtMostFor=10m --set work=1m --set fixedRate=1h";
+    const MISSED: &str = "--set lockAtMostFor=10m --set work=5s..2m --set tick_every=15m --symptom never-runs \
+                          --stuck-for 30m --recovered";
     const EVERY_SECOND: &str = "shedlock-redis --set lockAtMostFor=60s --set fixedRate=1s";
     for (flags, cause, list) in [
         // The session is renewed every 20 s, so its lease can end 40 s after a grant.
@@ -265,6 +274,10 @@ fn a_timing_that_the_runs_happen_to_miss_rules_nothing_out() {
         ("redisson --set work=100ms..10min --symptom lost-update --apart 1s", "read-before-lock", "causes"),
         // The driver's retries outlast a short partition.
         ("dynamodb-lock-client --symptom stuck --stuck-for 1h", "stops-competing", "causes"),
+        ("redisson --set work=10m --symptom never-runs --stuck-for 2h", "stops-competing", "causes"),
+        (&format!("shedlock-jdbc {MISSED}"), "client-clock", "causes"),
+        (&format!("shedlock-jdbc-db-time {MISSED}"), "client-clock", "no_effect"),
+        (&format!("shedlock-jdbc-db-time {MISSED}"), "stalled-transaction", "causes"),
     ] {
         let document = diagnosis(&format!("--library {flags}"));
         assert!(names(&document, list).contains(&cause), "{flags}: {:?}", names(&document, list));
@@ -286,6 +299,8 @@ fn a_stalled_transaction_outlasts_the_lease_unless_the_server_ends_it() {
     let document = diagnosis("--library shedlock-jdbc-db-time@mysql --symptom stuck --stuck-for 15m");
     let changes = document["causes"][0]["tested_changes"].as_array().unwrap();
     assert!(changes.len() == 1 && changes[0]["effect"] == "shortens", "{changes:?}");
+    let hours = document["causes"][0]["to_ns"].as_u64().map(|ns| (ns as f64 / 3.6e12).round());
+    assert_eq!(hours, Some(8.0), "the default wait_timeout ends it");
 }
 
 #[test]

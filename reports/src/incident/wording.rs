@@ -149,7 +149,8 @@ pub(super) fn explanation(it: &Explanation, of: &Diagnosis) -> String {
         Suspect::NoLock => "The job runs although the lock was refused, or was never requested.",
         Suspect::OpenTransaction if is_scheduled(of) || of.incident.symptom == Symptom::TwoHolders => {
             "The lock's statement joins an old transaction, in which the database's clock stands still, so the lease has \
-             already expired when it is granted."
+             already expired when it is granted. A provider that starts its own transaction, such as ShedLock's for \
+             JdbcTemplate, prevents this."
         }
         Suspect::RenewalsFail => {
             return format!("The holder cannot reach the lock service for longer than {lease}.");
@@ -183,6 +184,9 @@ fn as_given(it: &Explanation, of: &Diagnosis) -> String {
     let is_freed = matches!(it.mechanism, Some(Cause::NotRenewed { .. })) && is_within_lease(it, of);
     let chain = is_freed
         .then(|| "The late holder's release then frees the next holder's lock for a third.".to_owned());
+    let longest_ns = it.scenario.parameters_of(it.row.lock).work().high.unsigned_abs();
+    let is_busy = of.incident.symptom.is_outage() && it.sighting.to_ns.is_some_and(|ns| ns / 2 < longest_ns);
+    let cause = cause.or(is_busy.then(|| "The others wait while one of your jobs runs.".to_owned()));
     let parts =
         [Some("No fault or further mistake is needed.".to_owned()), cause, chain, needs("It", &it.settings)];
     Vec::from_iter(parts.into_iter().flatten()).join(" ")
@@ -214,6 +218,9 @@ fn of_outage(it: &Explanation, of: &Diagnosis) -> String {
         Suspect::LongJob => "One job takes that long, and keeps the lock until it ends.",
         Suspect::LostMessage => {
             "A short network fault loses a release, or the response to an acquire, so a grant stays that no client uses."
+        }
+        Suspect::ClientClock if is_scheduled(of) => {
+            "A node whose clock or time zone is ahead dates the lock in the future, so the others take it for one that is held."
         }
         Suspect::ClientClock => {
             "The clients' clocks are set back, so they take the lock for one that is still held."
@@ -322,6 +329,7 @@ pub(super) fn correction(suspect: Suspect) -> Option<&'static str> {
         Suspect::SharedIdentity => {
             "Give each process an identity of its own, such as its host name and a random suffix."
         }
+        Suspect::ClientClock => "Synchronise the clients' clocks, and give them all one time zone.",
         Suspect::NoLock => "Run the job only if the lock was granted, on every path that starts it.",
         Suspect::CacheCleared => {
             "Keep the lock on a Redis of its own, which is not flushed and does not evict."

@@ -19,7 +19,7 @@ use crate::experiment::suspect::{Form, Stage};
 use crate::file::change::Change;
 use crate::syntax::quantity::nanos;
 use crate::verdict::attribution::NeededSetting;
-use crate::verdict::incident::{Leeway, Misfit, Sighting};
+use crate::verdict::incident::{Leeway, Misfit, Sighting, ordinary_wait_ns};
 use crate::verdict::trial::Baseline;
 use crate::verdict::{Case, Cause};
 
@@ -213,11 +213,8 @@ impl Investigator {
                 Some((own, _)) if !self.is_much_longer(sighting, own) => is_masked = true,
                 _ => best = Some((form, runs, sighting, seed)),
             }
-            // Only an outage that ends can be worse in another form.
-            if best
-                .as_ref()
-                .is_some_and(|it| !self.stage.incident.symptom.is_outage() || it.2.to_ns.is_none())
-            {
+            // Forms with an incidental outage only try to provoke the cause. Others can make its outage longer.
+            if best.is_some() && (!self.stage.incident.symptom.is_outage() || form.incidental_ns.is_some()) {
                 break;
             }
         }
@@ -255,7 +252,12 @@ impl Investigator {
         for change in proposal.changes {
             let changed = change.apply(scenario, form.row).filter(|(it, row)| it.conflict(*row).is_none());
             let Some((changed, row)) = changed else { continue };
-            let effect = self.effect(runs, &self.run(&changed, row)?, sighting);
+            let effect = self.effect(runs, &self.run(&changed, row)?, sighting).map(|it| match it {
+                Effect::Prevents if self.stage.hides_brief_outages(&config) => {
+                    Effect::Shortens(ordinary_wait_ns(&config))
+                }
+                effect => effect,
+            });
             // Only the storage sees the order of writes. A client's check can pass these runs, and still come too early.
             let effect = effect.filter(|it| *it != Effect::Protects || matches!(change, Change::Fence(_)));
             fixes.extend(effect.map(|effect| Fix { change, effect }));

@@ -2,6 +2,9 @@
 
 use std::str::FromStr;
 
+use fencepost_models::workload::Pace;
+
+use crate::definition::design::Design;
 use crate::syntax::nearest::did_you_mean;
 
 /// What went wrong.
@@ -71,6 +74,11 @@ impl Incident {
     /// Creates an incident of which only the symptom is known.
     pub fn of(symptom: Symptom) -> Incident {
         Incident { symptom, apart_ns: None, stuck_ns: None, has_recovered: false, follows_deployment: false }
+    }
+
+    /// Returns `true` if the length of this outage depends on a schedule that the design does not give.
+    pub fn assumes_schedule(&self, design: &Design) -> bool {
+        self.symptom.is_outage() && design.row.workload.pace == Pace::AtEachTick && !design.sets("tick_every")
     }
 
     /// Returns the causes to test, the most ordinary first. One that only some designs are prone to precedes those that

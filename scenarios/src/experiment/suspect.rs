@@ -1,12 +1,15 @@
 //! Stages each possible cause of an incident for one design, aimed at the incident's timing.
 
+mod outage;
+
 use std::sync::atomic::AtomicBool;
 
 use fencepost_checker::history::FenceMode;
 use fencepost_models::base::aims::{PRIMARY, SERVERS};
 use fencepost_models::catalogue;
 use fencepost_models::client::lock::DataPlacement;
-use fencepost_models::internal::{FLUSH, is_scheduler};
+use fencepost_models::harness::config::RunConfig;
+use fencepost_models::internal::FLUSH;
 use fencepost_models::workload::{Harm, Pace, WORKLOADS, WorkloadInfo};
 use fencepost_sim::fault::{Fault, FaultKind, Share, Target, Trigger};
 use fencepost_sim::internal::system_fault;
@@ -14,7 +17,6 @@ use fencepost_sim::internal::system_fault;
 use super::Result;
 use super::builder::Builder;
 use super::fitting::scaled;
-use super::messages::responses;
 use super::probe::{GRACE, Probe};
 use crate::definition::design::{Design, Test, refusal, with_external_data};
 use crate::definition::fault::PAUSE;
@@ -26,8 +28,6 @@ use crate::verdict::incident::Leeway;
 
 /// The time for which a process or server that restarts is down.
 const RESTART_NS: i64 = SECOND;
-/// A network outage that outlasts the retries of any modelled driver.
-const LONG_PARTITION_NS: i64 = 300 * SECOND;
 /// The most ticks of one run.
 const TICKS_MAX: i64 = 20_000;
 /// The longest outage that is simulated to see whether it ends.
@@ -63,6 +63,7 @@ struct Load {
 }
 
 /// A design under the workload that can show an incident's symptom, and its timers.
+#[derive(Clone)]
 pub(crate) struct Stage {
     pub design: Design,
     pub probe: Probe,
@@ -72,6 +73,8 @@ pub(crate) struct Stage {
     pub expiry_ns: i64,
     /// Whether a job ran twice, and the design's workload does not say what starts a job.
     may_be_scheduled: bool,
+    /// The time after which the cause that is being staged ends by itself, in nanoseconds.
+    cause_ns: i64,
 }
 
 impl Stage {
@@ -86,7 +89,7 @@ impl Stage {
             && !design.sets("work");
         let apart_max_ns = if is_steady { 3 * expiry_ns + 60 * SECOND } else { i64::MAX };
         let incident = Incident { apart_ns: incident.apart_ns.map(|ns| ns.min(apart_max_ns)), ..incident };
-        Ok(Stage { design, probe, incident, expiry_ns, may_be_scheduled })
+        Ok(Stage { design, probe, incident, expiry_ns, may_be_scheduled, cause_ns: 0 })
     }
 
     /// Returns the ways in which the timing of an incident can differ from that of its simulation.
@@ -208,110 +211,6 @@ impl Stage {
         }
     }
 
-    /// Stages a cause of an outage.
-    fn outages(&self, suspect: Suspect) -> Vec<Option<Form>> {
-        let usual = self.load(self.work(SECOND), 6);
-        let at_work = after_grant((usual.work.low / 2).clamp(1, 100 * MS));
-        let hits = |target, what, ns| self.fault(usual, what, target, at_work.clone(), ns);
-        let at_event = |name: &str| Trigger::Event { name: name.to_owned(), occurrence: 1, after_ns: 0 };
-        let blip_ns = (self.expiry_ns / 2).clamp(SECOND, 20 * SECOND);
-        match (suspect, self.incident.stuck_ns) {
-            // A pooler shows its flaw only when two requests meet in it.
-            (Suspect::AsGiven, _) => {
-                let (row, design) = (self.design.row, &self.design);
-                let clients = if design.sets("clients") {
-                    design.parameters().flag("clients")
-                } else {
-                    "clients=8".to_owned()
-                };
-                let crowded = self.scenario(row, usual, &[], &clients);
-                vec![self.plain(usual), crowded.map(|scenario| Form::new(scenario, row, None))]
-            }
-            // The library releases the lock, and the scheduler keeps calling it.
-            (Suspect::SkippedRelease | Suspect::StopsCompeting, _) if is_scheduler(self.design.row.lock) => {
-                Vec::new()
-            }
-            (Suspect::Deployment, _) => vec![hits(role("holder"), FaultKind::Terminate, Some(RESTART_NS))],
-            (Suspect::HostDies, _) => vec![hits(role("holder"), FaultKind::PowerOff, None)],
-            (Suspect::SkippedRelease, _) => vec![self.mistake(usual, "skip-release")],
-            (Suspect::Hang, _) => vec![self.mistake(usual, "hang")],
-            (Suspect::OtherConnection, _) => vec![self.mistake(usual, "release-on-other-connection")],
-            (Suspect::UnbalancedReentry, _) => vec![self.mistake(usual, "unbalanced-reentry")],
-            // A job that has not ended is a hang, and one that outlasts its lease holds nobody up.
-            (Suspect::LongJob, Some(ns)) if self.incident.has_recovered && self.can_hold_for(ns) => {
-                vec![self.plain(self.load(Span::exactly(ns.min(WAIT_MAX_NS)), 2))]
-            }
-            (Suspect::StalledTransaction, _) => self.stalled_transactions(usual),
-            (Suspect::StopsCompeting, _) => {
-                let form = |ns| {
-                    let (row, lasts_ns) = (self.design.row, Some(ns + self.tick_ns(usual)));
-                    let outage = [Fault {
-                        what: FaultKind::Isolate,
-                        target: all("client"),
-                        when: at_work.clone(),
-                        lasts_ns,
-                    }];
-                    let form = self.form(row, usual, &outage, "mistake=stop-competing give_up_after=2s")?;
-                    // If work resumes, some client has seen no failure, and so has not made the mistake.
-                    Some(Form {
-                        control: self.scenario(row, usual, &outage, ""),
-                        incidental_ns: Some(u64::MAX),
-                        ..form
-                    })
-                };
-                [self.expiry_ns.min(60 * SECOND) + 20 * SECOND, LONG_PARTITION_NS].map(form).to_vec()
-            }
-            (Suspect::LostMessage, _) => vec![
-                self.fault(usual, FaultKind::Isolate, role("holder"), at_event("release"), Some(blip_ns)),
-                self.fault(
-                    usual,
-                    FaultKind::Isolate,
-                    role("waiter"),
-                    at_event("acquire-response"),
-                    Some(blip_ns),
-                ),
-            ],
-            (Suspect::ClientClock, stuck_ns) => {
-                // A lease that a fast clock has dated outlives its holder by that much.
-                let by_ns = stuck_ns
-                    .unwrap_or(0)
-                    .clamp(2 * self.expiry_ns + 60 * SECOND, WAIT_MAX_NS.max(3 * self.expiry_ns));
-                vec![
-                    hits(all("client"), FaultKind::ClockStep { by_ns: -by_ns }, None)
-                        .filter(|_| !self.is_scheduled()),
-                ]
-            }
-            (Suspect::Failover, _) if self.design.row.lock.profile().failover_setting.is_some() => {
-                vec![hits(self.servers(), FaultKind::PowerOff, None)]
-            }
-            (Suspect::ServerRestart, _) => [FaultKind::Kill, FaultKind::PowerOff]
-                .map(|what| hits(self.servers(), what, Some(RESTART_NS)))
-                .to_vec(),
-            _ => Vec::new(),
-        }
-    }
-
-    /// Pauses a client at each response of its operations, if the lease is kept in a database with sessions.
-    fn stalled_transactions(&self, load: Load) -> Vec<Option<Form>> {
-        let is_row = !self.probe.lease.is_zero() && self.design.row.lock.profile().idle_setting.is_some();
-        let Some(calm) = self.plain(load).filter(|_| is_row) else { return Vec::new() };
-        let lease_wait_ns =
-            self.expiry_ns + self.expiry_ns / 4 + 2 * self.tick_ns(load) + load.work.high + 5 * SECOND;
-        let Incident { has_recovered, stuck_ns, .. } = self.incident;
-        let lasts_ns = has_recovered.then(|| stuck_ns.unwrap_or(2 * lease_wait_ns).min(WAIT_MAX_NS));
-        let form = |(event, occurrence): (&str, i64)| {
-            let at = Trigger::Event { name: event.to_owned(), occurrence, after_ns: 0 };
-            let form = self.fault(load, PAUSE, role("client"), at, lasts_ns)?;
-            Some(Form { incidental_ns: Some(lease_wait_ns.unsigned_abs()), ..form })
-        };
-        responses(&calm.scenario.run_config(calm.row, 0)).0.into_iter().map(form).collect()
-    }
-
-    /// Returns `true` if a working client keeps the lock for `ns`, give or take a reporter's rounding.
-    fn can_hold_for(&self, ns: i64) -> bool {
-        !self.has_fixed_lease() || ns <= self.expiry_ns + self.expiry_ns / 4
-    }
-
     fn has_fixed_lease(&self) -> bool {
         self.expiry_ns > 0 && !self.probe.renews
     }
@@ -339,8 +238,12 @@ impl Stage {
         Span::exactly(if self.design.sets("work") { ns.clamp(low, high) } else { ns })
     }
 
+    fn least_hold_ns(&self) -> i64 {
+        self.design.parameters().get("lock_at_least").map_or(0, |it| it.span.high)
+    }
+
     fn load(&self, work: Span, jobs: i64) -> Load {
-        let rest_ns = self.design.parameters().get("lock_at_least").map_or(0, |it| it.span.high);
+        let rest_ns = self.least_hold_ns();
         let tick_ns = match self.incident.symptom.is_outage() {
             // Every tick runs unless something is wrong.
             true => (2 * (work.high + rest_ns)).max(self.wait_ns() / 500).max(self.expiry_ns / 20),
@@ -349,9 +252,26 @@ impl Stage {
         Load { work, jobs, late_ns: 0, tick_ns: tick_ns.max(SECOND) / SECOND * SECOND }
     }
 
+    /// Returns the interval of the team's schedule in nanoseconds, if it has given one.
+    fn given_tick_ns(&self) -> Option<i64> {
+        self.design
+            .parameters()
+            .get("tick_every")
+            .filter(|_| self.design.sets("tick_every"))
+            .map(|it| it.span.high)
+    }
+
     fn tick_ns(&self, load: Load) -> i64 {
-        let given = self.design.parameters().get("tick_every").filter(|_| self.design.sets("tick_every"));
-        if self.is_scheduled() { given.map_or(load.tick_ns, |it| it.span.high) } else { 0 }
+        // The ticks of a run must outlast the wait, or an outage that ends would seem endless.
+        let least_ns =
+            if self.incident.symptom.is_outage() { self.wait_ns() / (TICKS_MAX / 5) / MS * MS } else { 0 };
+        if self.is_scheduled() { self.given_tick_ns().map_or(load.tick_ns, |ns| ns.max(least_ns)) } else { 0 }
+    }
+
+    /// Returns `true` if a run is not on the team's schedule, so that it can miss an outage that the team would see.
+    pub fn hides_brief_outages(&self, config: &RunConfig) -> bool {
+        let is_own = self.given_tick_ns() == Some(nanos(config.tick_every));
+        self.incident.symptom.is_outage() && self.is_scheduled() && !is_own
     }
 
     /// Returns the time after which an outage counts as endless, in nanoseconds. Every timer has expired by then.
@@ -360,7 +280,7 @@ impl Stage {
         let keepalive = lock.profile().keepalive_setting.filter(|_| self.probe.lease.is_zero());
         let seen_ns = self.incident.stuck_ns.filter(|_| self.incident.has_recovered).unwrap_or(0);
         let timers_ns = 2 * self.expiry_ns + nanos(timer(&config, keepalive) + config.lock_at_least + GRACE);
-        timers_ns.max((seen_ns + seen_ns / 2).min(WAIT_MAX_NS))
+        (timers_ns + self.cause_ns).max((seen_ns + seen_ns / 2).min(WAIT_MAX_NS))
     }
 
     /// Returns the servers that must lose a grant for the lock to be free.

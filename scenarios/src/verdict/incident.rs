@@ -175,6 +175,13 @@ fn is_lost_update(finding: &Finding) -> bool {
     matches!(finding.kind, FindingKind::LostDebit | FindingKind::DestroyedUpdate)
 }
 
+/// Returns the longest time between two jobs that is no outage, in nanoseconds.
+pub(crate) fn ordinary_wait_ns(config: &RunConfig) -> u64 {
+    let usual =
+        if config.workload.pace == Pace::AtEachTick { config.tick_every } else { *config.retry.end() };
+    nanos(usual + usual / 2) + HANDOVER_NS
+}
+
 /// Returns the longest time in which no job started, if that is more than the usual time between two.
 fn outage(symptom: Symptom, case: &Case<'_>, config: &RunConfig) -> Option<Sighting> {
     let starts = case.entries.iter().filter(|it| matches!(it.event, Event::Begin(_)));
@@ -183,10 +190,7 @@ fn outage(symptom: Symptom, case: &Case<'_>, config: &RunConfig) -> Option<Sight
     let mut starts = Vec::from_iter(starts.chain(first_request).map(|it| it.time_ns));
     starts.sort_unstable();
     let is_scheduled = config.workload.pace == Pace::AtEachTick;
-    let (usual_ns, end_ns) = match is_scheduled {
-        true => (nanos(config.tick_every), nanos(config.tick_every * (config.jobs + 1))),
-        false => (nanos(*config.retry.end()), nanos(config.limit)),
-    };
+    let end_ns = nanos(if is_scheduled { config.tick_every * (config.jobs + 1) } else { config.limit });
     let has_work = is_scheduled
         || case.analysis.counts.jobs_finished + case.analysis.counts.jobs_unknown < config.planned_jobs();
     let tail_ns = if has_work { end_ns.saturating_sub(starts.last().copied().unwrap_or(0)) } else { 0 };
@@ -199,6 +203,5 @@ fn outage(symptom: Symptom, case: &Case<'_>, config: &RunConfig) -> Option<Sight
     let idle = case.liveness.filter(|_| symptom == Symptom::Stuck && case.fails_liveness());
     let idle_ns = idle.map_or(0, |it| it.longest_outage_ns());
     let longest_ns = starts.windows(2).map(|it| it[1] - it[0]).chain([tail_ns, idle_ns]).max()?;
-    (longest_ns > usual_ns + usual_ns / 2 + HANDOVER_NS)
-        .then_some(Sighting { from_ns: 0, to_ns: Some(longest_ns) })
+    (longest_ns > ordinary_wait_ns(config)).then_some(Sighting { from_ns: 0, to_ns: Some(longest_ns) })
 }

@@ -1,0 +1,3 @@
+module fencepost/protocol
+
+go 1.22

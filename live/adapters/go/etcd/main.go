@@ -25,6 +25,13 @@ const (
 	minWait = 500 * time.Millisecond
 )
 
+func newClient(setup protocol.Setup) (*clientv3.Client, error) {
+	// Until its first renewal, a session counts as alive for DialTimeout plus 1 s, whatever its TTL.
+	// The default of 5 s in all would outlast a short lease.
+	dialTimeout := max(time.Second, min(setup.Lease, 5*time.Second)-time.Second)
+	return clientv3.New(clientv3.Config{Endpoints: setup.Endpoints, DialTimeout: dialTimeout})
+}
+
 // newSession returns a session and its TTL in seconds. It requests the lease itself, because NewSession
 // has no timeout for that request and does not report that the server has raised a short TTL.
 func newSession(ctx context.Context, client *clientv3.Client, lease time.Duration) (*concurrency.Session, int64, error) {
@@ -169,7 +176,7 @@ func (c *candidate) Resign() error {
 func library() string { return "etcd client " + protocol.Version("go.etcd.io/etcd/client/v3") }
 
 func connectMutex(setup protocol.Setup) (protocol.Client, error) {
-	client, err := clientv3.NewFromURLs(setup.Endpoints)
+	client, err := newClient(setup)
 	if err != nil {
 		return protocol.Client{}, err
 	}
@@ -181,7 +188,7 @@ func connectMutex(setup protocol.Setup) (protocol.Client, error) {
 }
 
 func connectElection(setup protocol.Setup) (protocol.Client, error) {
-	client, err := clientv3.NewFromURLs(setup.Endpoints)
+	client, err := newClient(setup)
 	if err != nil {
 		return protocol.Client{}, err
 	}

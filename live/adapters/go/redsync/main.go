@@ -74,12 +74,15 @@ func connect(setup protocol.Setup) (protocol.Client, error) {
 		pools = append(pools, goredis.NewPool(client))
 	}
 	locks := redsync.New(pools...)
+	// Requests time out after 5 % of the lease, which is 400 ms by default. With a short lease,
+	// that would leave no time to reconnect and resend.
+	timeout := redsync.WithTimeoutFactor(max(0.05, min(0.2, 0.4/setup.Lease.Seconds())))
 	library := "redsync " + protocol.Version("github.com/go-redsync/redsync/v4")
 	return protocol.Client{
 		Features: protocol.Features{Library: library, Renews: false, Check: true, Extend: true, Threads: true, Names: true},
 		NewLock: func(name string) protocol.Lock {
 			// The wait of each acquire limits its attempts.
-			return lock{locks.NewMutex(name, redsync.WithTries(math.MaxInt)), setup}
+			return lock{locks.NewMutex(name, redsync.WithTries(math.MaxInt), timeout), setup}
 		},
 		Close: func() {
 			for _, client := range clients {

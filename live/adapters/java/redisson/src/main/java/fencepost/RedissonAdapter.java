@@ -9,6 +9,7 @@ import org.redisson.api.RFencedLock;
 import org.redisson.api.RLock;
 import org.redisson.api.RedissonClient;
 import org.redisson.config.Config;
+import org.redisson.config.ConstantDelay;
 
 /** The adapter for Redisson's {@link RLock} and {@link RFencedLock}, which its watchdog renews. */
 public final class RedissonAdapter implements Client {
@@ -21,7 +22,12 @@ public final class RedissonAdapter implements Client {
         config.setLockWatchdogTimeout(setup.lease().toMillis());
         // An audit runs many clients at once, and each would have 48 threads and 24 idle connections.
         config.setThreads(2).setNettyThreads(2);
-        config.useSingleServer().setAddress(setup.endpoints().get(0).toString()).setConnectionMinimumIdleSize(2);
+        config.useSingleServer()
+                .setAddress(setup.endpoints().get(0).toString())
+                .setConnectionMinimumIdleSize(2)
+                // The defaults, 3 s and 1 to 2 s, suit a lease of 30 s. One lost request would outlast a short one.
+                .setTimeout(Math.toIntExact(setup.lease().dividedBy(4).toMillis()))
+                .setRetryDelay(new ConstantDelay(setup.lease().dividedBy(10)));
         redisson = Redisson.create(config);
         // A read loads the classes that run commands before the first acquire, which is timed.
         redisson.getLock(setup.lock()).isLocked();

@@ -367,23 +367,17 @@ pub(super) fn in_own_names(
         let flags = flags.map_err(|why| anyhow::anyhow!("--set {flag}: {why}"))?;
         all.extend(flags.unwrap_or_else(|| vec![flag.clone()]).into_iter().map(|it| (it, flag)));
     }
-    refuse_repeats(all.iter().map(|(flag, typed)| (flag, *typed)))?;
-    Ok(all.into_iter().map(|it| it.0).collect())
-}
-
-/// Fails if two flags set one parameter. Each comes with the spelling that the user typed.
-fn refuse_repeats<'a>(flags: impl Iterator<Item = (&'a String, &'a String)>) -> anyhow::Result<()> {
     let mut seen = BTreeMap::new();
-    for (flag, typed) in flags {
+    for (flag, typed) in &all {
         if let Some(other) = seen.insert(flag.split('=').next().unwrap_or_default().trim(), typed) {
             bail!("--set {other} and --set {typed} set the same parameter: leave one of them out");
         }
     }
-    Ok(())
+    Ok(all.into_iter().map(|it| it.0).collect())
 }
 
+/// Applies the flags that [`in_own_names`] has returned.
 pub(super) fn with_overrides(mut scenario: Scenario, set: &[String]) -> anyhow::Result<Scenario> {
-    refuse_repeats(set.iter().zip(set))?;
     for flag in set {
         scenario.set(flag)?;
     }

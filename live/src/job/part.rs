@@ -27,6 +27,14 @@ pub(super) fn writes(exchanges: &[&Exchange], profile: &Profile) -> BTreeSet<Str
     committed(exchanges).filter(|it| profile.has_written(it)).map(|it| it.stop.shape.clone()).collect()
 }
 
+/// Returns the writes that have taken effect, and those that were rejected.
+pub(super) fn attempts<'e>(
+    exchanges: &[&'e Exchange],
+    profile: &Profile,
+) -> (Vec<&'e Exchange>, Vec<&'e Exchange>) {
+    committed(exchanges).filter(|it| profile.writes.contains(it)).partition(|it| profile.has_written(it))
+}
+
 impl Part {
     pub(super) fn of(
         program: Program,
@@ -34,8 +42,7 @@ impl Part {
         has_succeeded: bool,
         profile: &Profile,
     ) -> Part {
-        let attempts = Vec::from_iter(committed(exchanges).filter(|it| profile.writes.contains(it)));
-        let written = Vec::from_iter(attempts.iter().copied().filter(|it| profile.has_written(it)));
+        let (written, rejected) = attempts(exchanges, profile);
         let is_all_work = |shapes: BTreeSet<&String>| {
             let mut work = profile.work.iter().filter(|it| it.0 == program);
             work.any(|it| it.1.iter().all(|shape| shapes.contains(shape)))
@@ -50,7 +57,7 @@ impl Part {
         }
         match (is_all_work(written.iter().map(|it| &it.stop.shape).collect()), written.is_empty()) {
             (true, _) => Part::Required,
-            (false, true) if !is_all_work(attempts.iter().map(|it| &it.stop.shape).collect()) => {
+            (false, true) if !is_all_work(rejected.iter().map(|it| &it.stop.shape).collect()) => {
                 Part::Optional
             }
             (false, _) => Part::Doubtful,

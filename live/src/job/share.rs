@@ -2,8 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use super::exchange::Exchange;
-use super::part::committed;
+use super::part::attempts;
 use super::profile::Profile;
 use super::record::Record;
 use super::serial::Serial;
@@ -23,21 +22,16 @@ pub(super) enum Share {
 
 impl Share {
     pub(super) fn of(record: &Record, turns: &[&Serial], profile: &Profile) -> Share {
-        let attempts = |exchanges| {
-            let exchanges: Vec<&Exchange> = exchanges;
-            let writes = committed(&exchanges).filter(|it| profile.writes.contains(it));
-            writes.partition::<Vec<_>, _>(|it| profile.has_written(it))
-        };
         let (mut unmatched, mut usual_rejections, mut whole) = (BTreeMap::<_, i64>::new(), Vec::new(), 0);
         for turn in turns {
-            let (written, rejected) = attempts(turn.exchanges.iter().collect());
+            let (written, rejected) = attempts(&Vec::from_iter(&turn.exchanges), profile);
             written.iter().for_each(|it| *unmatched.entry(&it.stop.shape).or_default() += 1);
             usual_rejections.extend(rejected.iter().filter(|_| turn.has_succeeded).map(|it| &it.stop.shape));
             whole = whole.max(written.len());
         }
         let (mut largest, mut is_contested) = (0, false);
         for instance in 0..record.instances.len() {
-            let (written, rejected) = attempts(record.of(instance));
+            let (written, rejected) = attempts(&record.of(instance), profile);
             written.iter().for_each(|it| *unmatched.entry(&it.stop.shape).or_default() -= 1);
             is_contested |= rejected.iter().any(|it| !usual_rejections.contains(&&it.stop.shape));
             largest = largest.max(written.len());

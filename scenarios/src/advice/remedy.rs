@@ -114,9 +114,14 @@ impl Remedy {
     }
 }
 
-/// Returns `true` if a fix adds changes to `smaller` that do not shorten the outage by another tenth.
+/// Returns `true` if a fix adds changes to `smaller` that hardly shorten the outage.
 fn is_padded((fix, outage_ns): &(Change, u64), (smaller, smaller_ns): &(Change, u64)) -> bool {
-    fix.extends(smaller) && *outage_ns >= smaller_ns / 10 * 9
+    fix.extends(smaller) && *outage_ns >= worthwhile_ns(*smaller_ns)
+}
+
+/// Returns the length below which a further change must bring an outage to be worth making.
+pub(crate) fn worthwhile_ns(outage_ns: u64) -> u64 {
+    outage_ns / 10 * 9
 }
 
 /// Diagnoses `finding`, or the stall if there is none, without testing a change.

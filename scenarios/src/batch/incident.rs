@@ -10,6 +10,7 @@ use rayon::ThreadPool;
 use super::hunt::search::in_order;
 use super::review::{Design, ReviewError};
 use crate::advice::incident::candidates;
+use crate::advice::remedy::worthwhile_ns;
 use crate::definition::incident::{Incident, Suspect, Symptom};
 use crate::definition::scenario::{Row, Scenario};
 use crate::execution::exit::Exit;
@@ -90,7 +91,7 @@ impl Fix {
     fn pads(&self, smaller: &Fix) -> bool {
         self.change.extends(&smaller.change)
             && match smaller.effect {
-                Effect::Shortens(ns) => self.effect >= Effect::Shortens(ns / 10 * 9),
+                Effect::Shortens(ns) => self.effect >= Effect::Shortens(worthwhile_ns(ns)),
                 effect => self.effect >= effect,
             }
     }

@@ -51,9 +51,11 @@ async function main() {
       if (request.op === "setup") {
         client?.close();
         client = new Client(request);
-        Object.assign(response, { protocol: 1, library: `node-redlock ${version.replace(/^v/, "")}` });
+        Object.assign(response, { protocol: 1, extend: true, library: `node-redlock ${version.replace(/^v/, "")}` });
       } else if (request.op === "acquire") {
         Object.assign(response, { outcome: await client?.acquire(request.wait_ms) });
+      } else if (request.op === "extend" && client) {
+        client.lock = await client.lock?.extend(request.lease_ms);
       } else if (request.op === "release") {
         await client?.lock?.release();
       }

@@ -22,10 +22,12 @@ def main() -> None:
         try:
             if request["op"] == "setup":
                 lock = create_lock(request)
-                response.update(protocol=1, library=f"pottery {version('pottery')}")
+                response.update(protocol=1, library=f"pottery {version('pottery')}", extend=True)
             elif request["op"] == "acquire":
                 if not lock.acquire(timeout=request["wait_ms"] / 1000):
                     response.update(outcome="fail")
+            elif request["op"] == "extend":
+                lock.extend()
             elif request["op"] == "release":
                 lock.release()
         except PrimitiveError as error:

@@ -42,7 +42,8 @@ while (($line = fgets(STDIN)) !== false) {
             $factory = new LockFactory(new RedisStore($redis));
             // With autoRelease, discarding this lock at the next setup would call a server that may be gone.
             $lock = $factory->createLock($setup['lock'], $setup['lease_ms'] / 1000, autoRelease: false);
-            $response += ['protocol' => 1, 'library' => 'symfony/lock ' . ltrim($version, 'v'), 'check' => true];
+            $response += ['protocol' => 1, 'library' => 'symfony/lock ' . ltrim($version, 'v')];
+            $response += ['check' => true, 'extend' => true];
         }
         // Once it has failed to reconnect, phpredis leaves that to the application.
         if ($request['op'] !== 'ping' && !$redis->isConnected()) {
@@ -53,6 +54,8 @@ while (($line = fgets(STDIN)) !== false) {
             $response['outcome'] = acquire($lock, $request['wait_ms'], $setup['retry_ms']) ? 'ok' : 'fail';
         } elseif ($request['op'] === 'check') {
             $response['outcome'] = $lock->isAcquired() ? 'ok' : 'fail';
+        } elseif ($request['op'] === 'extend') {
+            $lock->refresh($request['lease_ms'] / 1000);
         } elseif ($request['op'] === 'release') {
             $lock->release();
         }

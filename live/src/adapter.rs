@@ -1,5 +1,7 @@
 //! Drives a lock library in a child process, through the protocol in `docs/adapters.md`.
 
+mod module;
+pub(crate) mod names;
 mod protocol;
 mod shipped;
 #[cfg(test)]
@@ -8,12 +10,11 @@ pub(crate) mod tests;
 mod transport;
 
 use std::process::Command;
-use std::time::Duration;
-
-use serde_json::json;
+use std::time::{Duration, Instant};
 
 use crate::process::{Result, START_TIMEOUT, printable};
-pub(crate) use protocol::{Grant, Ready, RequestOutcome, Setup};
+pub(crate) use module::Module;
+pub(crate) use protocol::{Event, Grant, Operation, Ready, RequestOutcome, Setup};
 use protocol::{Response, VERSION};
 pub use shipped::{SHIPPED, Shipped};
 use transport::Transport;
@@ -26,6 +27,8 @@ const RESPONSE_TIMEOUT: Duration = Duration::from_secs(15);
 pub(crate) enum Launch {
     /// An adapter that is embedded in this crate.
     Shipped(&'static Shipped),
+    /// An embedded adapter that has to be built first.
+    Module(&'static Module),
     /// A command for `sh -c`.
     Shell(String),
 }
@@ -41,6 +44,7 @@ impl Adapter {
     pub(crate) fn spawn(launch: &Launch) -> Result<Self> {
         let (name, command) = match launch {
             Launch::Shipped(shipped) => (shipped.name, shipped.command()?),
+            Launch::Module(module) => (module.name, module.command()?),
             Launch::Shell(line) => (line.as_str(), shell(line)),
         };
         let transport = Transport::spawn(&format!("adapter `{}`", printable(name)), command)?;
@@ -52,7 +56,7 @@ impl Adapter {
         let outcome = self.transport.request("setup", setup.fields(), START_TIMEOUT);
         let outcome = outcome.map_err(|error| match self.launch {
             Launch::Shipped(shipped) => shipped.diagnose(error, &self.transport.process.tail.text()),
-            Launch::Shell(_) => error,
+            Launch::Module(_) | Launch::Shell(_) => error,
         })?;
         let response = self.require_ok("setup", outcome)?;
         if response.protocol != Some(VERSION) {
@@ -60,35 +64,46 @@ impl Adapter {
                 format!("must respond to `setup` with \"protocol\": {VERSION}, the supported version");
             return Err(self.transport.process.fail(&problem));
         }
-        Ok(Ready {
-            library: response.library.as_deref().map(printable),
-            can_check: response.check == Some(true),
-        })
+        // Those of the previous run.
+        self.take_events();
+        Ok(response.ready())
+    }
+
+    /// Sends a request for one of the adapter's threads. Without a `lock`, it concerns that of `setup`.
+    pub(crate) fn perform(
+        &self,
+        operation: Operation,
+        thread: usize,
+        lock: Option<&str>,
+    ) -> Result<RequestOutcome<Grant>> {
+        let (op, fields) = operation.message(thread, lock);
+        let wait = if let Operation::Acquire(wait) = operation { wait } else { Duration::ZERO };
+        Ok(self.transport.request(op, fields, wait.saturating_add(RESPONSE_TIMEOUT))?.map(|it| it.grant()))
+    }
+
+    /// Returns the events since the last call, each with the time of its arrival.
+    pub(crate) fn take_events(&self) -> Vec<(Instant, Event)> {
+        self.transport.take_events()
     }
 
     /// Tries to acquire the lock for up to `wait`.
     pub(crate) fn acquire(&self, wait: Duration) -> Result<RequestOutcome<Grant>> {
-        let fields = json!({ "wait_ms": protocol::milliseconds(wait) });
-        let outcome = self.transport.request("acquire", fields, wait.saturating_add(RESPONSE_TIMEOUT))?;
-        Ok(outcome.map(|response| Grant {
-            token: response.token,
-            lease: response.lease_ms.map(Duration::from_millis),
-        }))
+        self.perform(Operation::Acquire(wait), 0, None)
     }
 
     /// Checks whether the library still claims the lock. Requires [`Ready::can_check`].
     pub(crate) fn check(&self) -> Result<RequestOutcome> {
-        self.call("check")
+        self.call(Operation::Check)
     }
 
     /// Releases the lock.
     pub(crate) fn release(&self) -> Result<RequestOutcome> {
-        self.call("release")
+        self.call(Operation::Release)
     }
 
     /// Waits until the adapter responds.
     pub(crate) fn ping(&self) -> Result<()> {
-        self.require_ok("ping", self.call("ping")?)
+        self.require_ok("ping", self.call(Operation::Ping)?)
     }
 
     /// Stops the adapter's processes with SIGSTOP. Paused time does not count towards a request's time limit.
@@ -106,8 +121,8 @@ impl Adapter {
         self.transport.process.kill();
     }
 
-    fn call(&self, op: &str) -> Result<RequestOutcome> {
-        Ok(self.transport.request(op, json!({}), RESPONSE_TIMEOUT)?.map(drop))
+    fn call(&self, operation: Operation) -> Result<RequestOutcome> {
+        Ok(self.perform(operation, 0, None)?.map(drop))
     }
 
     fn require_ok<T>(&self, op: &str, outcome: RequestOutcome<T>) -> Result<T> {

@@ -1,9 +1,10 @@
 //! Finds the defects of a lock library by injecting a fault at each of its requests in turn.
 
-// The layers, from the bottom: log and finding; profile; experiment; trial; script and invariants; outcome; card;
-// queue.
+// The layers, from the bottom: log and finding; profile; experiment; trial; script and invariants; outcome; coverage
+// and card; queue; session.
 mod behaviour;
 mod card;
+mod coverage;
 mod evidence;
 mod experiment;
 mod finding;
@@ -13,34 +14,27 @@ mod outcome;
 mod profile;
 mod queue;
 mod script;
+mod session;
 mod trial;
 
+use std::sync::Mutex;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Mutex, OnceLock};
-use std::thread;
 use std::time::Duration;
 
 use fencepost_scenarios::audit::{Audit, Check};
 
+use crate::adapter::{Launch, Module};
 use crate::error::Error;
 use crate::process::lock;
 use crate::server::Kind;
 use crate::subject::Subject;
-use crate::testbed::{POLL, Pool, cancellable};
+use crate::testbed::Pool;
 use experiment::Experiment;
 use finding::span;
-use log::{A, B, Phase};
-use outcome::ExperimentOutcome;
+use log::{CLIENTS, Phase};
 use profile::Profile;
-use queue::{Purpose, Queue};
-use trial::Trial;
-
-/// Shorter leases drown in scheduling delays. Longer ones outlast the time limit of an adapter's call.
-const LEASES: (Duration, Duration) = (Duration::from_millis(500), Duration::from_secs(5));
-/// The number of parallel experiments that remain on a busy machine.
-const PARALLEL_MIN: usize = 4;
-/// The largest number of requests in a trace.
-const TARGETS_MAX: usize = 60;
+use queue::Queue;
+use session::{LEASES, Session};
 
 /// An audit of one lock client.
 #[derive(Debug)]
@@ -73,6 +67,8 @@ impl Auditor {
             Some(Kind::Mysql) => (1, 2),
             // etcd grants no shorter lease.
             Some(Kind::Etcd) => (2, 2),
+            // Java's client waits for a second before it reconnects.
+            Some(Kind::ZooKeeper) => (2, 2),
             Some(kind @ (Kind::Sentinel | Kind::PostgresStandby)) => {
                 let single = if kind == Kind::Sentinel { Kind::Redis } else { Kind::Postgres };
                 return Err(Error::Refused(format!(
@@ -100,9 +96,10 @@ impl Auditor {
     pub fn run(&self, stop: &AtomicBool, progress: &(dyn Fn(u64, u64) + Sync)) -> Result<Audit, Error> {
         let mut audit = Audit::default();
         audit.server = self.subject.server.map(Kind::version).transpose()?;
+        let subject = self.built_subject(stop, &mut audit.notes)?;
         let mut session = Session {
-            subject: &self.subject,
-            pools: (0..self.parallel).map(|_| Pool::new(2, 0)).collect(),
+            subject: &subject,
+            pools: (0..self.parallel).map(|_| Pool::new(CLIENTS.len(), 0)).collect(),
             profile: Profile::new(self.subject.server, self.lease),
             queue: Mutex::new(Queue::new(self.processors)),
             stop,
@@ -119,16 +116,21 @@ impl Auditor {
         audit.adapter = self.subject.is_shipped().then(|| self.subject.name().to_owned());
         audit.server_kind = self.subject.server.map_or("none", Kind::name).to_owned();
         audit.results = Check::ALL.iter().map(|&check| card.result(check, profile, result.is_ok())).collect();
+        audit.is_election = profile.adapter.is_election;
+        audit.not_tried = coverage::not_tried(profile, card.has_waiting_threads());
         audit.trace = card.trace(profile);
         audit.behaviour = behaviour::measure(profile, &card.outcomes, &audit.results);
         audit.experiments = card.all().count() as u64;
         audit.adapter_errors = card.adapter_errors();
         audit.adapter_crashed = card.outcomes.iter().any(|it| it.has_crashed);
         if !profile.renews
+            && profile.adapter.renews.is_none()
+            && !card.has_futile_renewal()
             && profile.granted.is_some()
             && profile.targets.iter().any(|it| it.phase == Phase::Renew)
         {
-            let note = "The client sends requests while it holds the lock, but they do not keep it beyond one lease.";
+            let note = "The client sends requests while it holds the lock, but none tries to extend it. If it is meant \
+                        to renew, add \"renews\": true to the response to setup.";
             audit.notes.push(note.to_owned());
         }
         if card.has_confounded_restart() {
@@ -138,115 +140,20 @@ impl Auditor {
         }
         Ok(audit)
     }
-}
 
-/// The state of a running audit.
-struct Session<'a> {
-    subject: &'a Subject,
-    pools: Vec<Pool>,
-    profile: Profile,
-    queue: Mutex<Queue>,
-    stop: &'a AtomicBool,
-    progress: &'a (dyn Fn(u64, u64) + Sync),
-}
-
-impl Session<'_> {
-    fn run(&mut self) -> Result<(), Error> {
-        self.conduct(vec![Experiment::Cycle])?;
-        if let Some(cycle) = lock(&self.queue).card.last(&Experiment::Cycle) {
-            self.profile.can_check = cycle.ready.can_check;
-            self.profile.learn_cycle(&cycle.log, cycle.observations.finding(Check::Release).is_none());
+    /// Builds the library's module, if it has one. If that fails, a script of the same name stands in, with a note.
+    fn built_subject(&self, stop: &AtomicBool, notes: &mut Vec<String>) -> Result<Subject, Error> {
+        let mut subject = self.subject.clone();
+        let Some(module) = Module::named(subject.name()) else { return Ok(subject) };
+        match (module.build(stop), &subject.launch) {
+            _ if stop.load(Ordering::Relaxed) => return Err(Error::Interrupted),
+            (Ok(()), _) => subject.launch = Launch::Module(module),
+            (Err(error), Launch::Shipped(_)) => notes.push(format!(
+                "The library was audited through a command-line tool, because its own adapter could not be built: {}",
+                Vec::from_iter(error.to_string().lines().take(2)).join(" ")
+            )),
+            (Err(error), _) => return Err(error.into()),
         }
-        ensure_testable(&self.profile)?;
-        self.conduct(vec![Experiment::Overstay, Experiment::Kill(None)])?;
-        let mut queue = lock(&self.queue);
-        let log = |experiment| queue.card.last(&experiment).map(|outcome| &outcome.log).into_iter();
-        log(Experiment::Overstay).for_each(|log| self.profile.learn_renewals(log));
-        log(Experiment::Cycle).for_each(|log| self.profile.forget_coincidences(log));
-        log(Experiment::Overstay).for_each(|log| self.profile.learn_waiting(log));
-        log(Experiment::Kill(None)).for_each(|log| self.profile.learn_takeover(log));
-        ensure_testable(&self.profile)?;
-        queue.confirms = true;
-        drop(queue);
-        self.conduct(Experiment::plan(&self.profile))
+        Ok(subject)
     }
-
-    /// Runs experiments in parallel, and then whatever their outcomes call for.
-    fn conduct(&self, experiments: Vec<Experiment>) -> Result<(), Error> {
-        let pools = &self.pools[..if lock(&self.queue).confirms {
-            self.pools.len()
-        } else {
-            experiments.len().min(self.pools.len())
-        }];
-        lock(&self.queue).add(experiments);
-        let (error, cancelled) = (OnceLock::new(), AtomicBool::new(false));
-        let is_cancelled = || {
-            let is_over = self.stop.load(Ordering::Relaxed) || error.get().is_some();
-            cancelled.store(is_over, Ordering::Relaxed);
-            is_over
-        };
-        let work = |pool| self.work(pool, &cancelled).map_err(|cause| error.set(cause));
-        cancellable(pools, &is_cancelled, || {
-            thread::scope(|scope| pools.iter().for_each(|pool| drop(scope.spawn(|| drop(work(pool))))));
-        });
-        match error.into_inner() {
-            _ if self.stop.load(Ordering::Relaxed) => Err(Error::Interrupted),
-            error => error.map_or(Ok(()), Err),
-        }
-    }
-
-    fn work(&self, pool: &Pool, cancelled: &AtomicBool) -> Result<(), Error> {
-        while !cancelled.load(Ordering::Relaxed) && !lock(&self.queue).is_finished() {
-            let (job, (finished, planned)) = {
-                let mut queue = lock(&self.queue);
-                (queue.next(pool.is_running(A) && pool.is_running(B)), queue.progress())
-            };
-            (self.progress)(finished, planned);
-            let Some(job) = job else {
-                thread::sleep(POLL);
-                continue;
-            };
-            // State that an earlier experiment left in a process must not decide a check.
-            [A, B]
-                .into_iter()
-                .filter(|_| job.purpose != Purpose::First)
-                .for_each(|client| pool.discard(client));
-            let trial = Trial::start(self.subject, &self.profile, pool, cancelled);
-            lock(&self.queue).set_up(&job);
-            let outcome =
-                trial.map_err(Error::from).and_then(|trial| ExperimentOutcome::of(&job.experiment, trial));
-            // After a cancellation, errors and findings may come from killed adapters.
-            if !cancelled.load(Ordering::Relaxed) {
-                let (outcome, mut queue) = (outcome?, lock(&self.queue));
-                let is_late = outcome.is_late;
-                queue.finish(&job, outcome);
-                // A busy machine gets fewer experiments at once, rather than inconclusive ones.
-                if is_late && queue.running() >= PARALLEL_MIN {
-                    break;
-                }
-            }
-        }
-        Ok(())
-    }
-}
-
-fn ensure_testable(profile: &Profile) -> Result<(), Error> {
-    let has_requests = profile.targets.iter().any(|target| target.phase == Phase::Acquire);
-    let problem = if profile.server.is_some() && !has_requests {
-        "the client acquired the lock without sending a request to the servers\n\
-             connect only to the `endpoints` of `setup`, without TLS, or use --server none"
-            .to_owned()
-    } else if profile.lease() > LEASES.1 || profile.lifetime() > profile.lease() * 3 {
-        format!(
-            "the client obtained a lease of {} instead of {}, which the faults would not outlast\n\
-                 use the `lease_ms` of `setup`, which is in milliseconds",
-            span(profile.lifetime()),
-            span(profile.requested)
-        )
-    } else if profile.targets.len() + profile.takeover.len() > TARGETS_MAX {
-        format!("the client sends over {TARGETS_MAX} requests for one lock, the limit of an audit")
-    } else {
-        return Ok(());
-    };
-    Err(Error::Refused(problem))
 }

@@ -9,7 +9,7 @@ use std::time::{Duration, Instant};
 use fencepost_checker::history::CheckDepth;
 use fencepost_models::client::lock::{DataPlacement, LockInfo};
 
-use crate::adapter::{Adapter, Grant, RequestOutcome};
+use crate::adapter::{Adapter, Grant, Launch, RequestOutcome};
 use crate::error::Error;
 use crate::plan::Plan;
 use crate::server::Kind;
@@ -67,7 +67,12 @@ impl Plan {
     pub fn control(&self, stop: &AtomicBool) -> Result<Control, Error> {
         let pools = [Pool::new(2, 0)];
         let is_stopped = || stop.load(Ordering::Relaxed);
-        let control = cancellable(&pools, &is_stopped, || run(self, &pools[0]));
+        let control = cancellable(&pools, &is_stopped, || {
+            if let Launch::Module(module) = self.subject.launch {
+                module.build(stop)?;
+            }
+            run(self, &pools[0])
+        });
         if is_stopped() { Err(Error::Interrupted) } else { control }
     }
 }
@@ -80,6 +85,11 @@ fn run(plan: &Plan, pool: &Pool) -> Result<Control, Error> {
     let new_lock = || Testbed::new(plan, cluster.as_ref(), pool, lease);
     let (testbed, other_lock) = (&new_lock(), &new_lock());
     let ((first, ready), (second, _)) = (testbed.connect(0)?, other_lock.connect(1)?);
+    if ready.is_election {
+        let problem =
+            "this adapter is for a leader election, which cannot run a scenario\nuse `fencepost audit`";
+        return Err(Error::Refused(problem.to_owned()));
+    }
 
     let grant = must_acquire(testbed, &first, "a client could not acquire a free lock")?;
     if let Some(granted) = grant.lease.filter(|granted| *granted > lease * 5 / 4) {

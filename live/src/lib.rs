@@ -35,5 +35,6 @@ pub use subject::Subject;
 /// Items for the other crates of Fencepost. They are not offered to users, and change without notice.
 #[doc(hidden)]
 pub mod internal {
+    pub use crate::adapter::names::{AdapterInfo, adapter_for, adapters};
     pub use crate::job::audit_job;
 }

@@ -95,7 +95,7 @@ fn topology(plan: &Plan) -> &'static str {
         Some(Kind::Redlock) => " (5 nodes)",
         Some(Kind::Etcd) => " (3 members)",
         Some(Kind::PostgresStandby) => " (1 standby)",
-        Some(Kind::Redis | Kind::Valkey | Kind::Postgres | Kind::Mysql) | None => "",
+        Some(Kind::Redis | Kind::Valkey | Kind::Postgres | Kind::Mysql) | None | Some(Kind::ZooKeeper) => "",
     }
 }
 

@@ -52,6 +52,12 @@ impl Plan {
         filter: &RowFilter,
         lease: Option<Duration>,
     ) -> Result<Plan, Error> {
+        if let Some(kind) = subject.server.filter(|kind| !Kind::ALL.contains(kind)) {
+            let name = kind.name();
+            return Err(Error::Refused(format!(
+                "scenarios do not run on --server {name}\nuse `fencepost audit`"
+            )));
+        }
         let model = subject.model();
         let mut omitted = Vec::new();
         let faults = faults::select(scenario, &subject, &mut omitted)?;

@@ -2,6 +2,7 @@
 
 mod error;
 mod groups;
+pub(crate) mod java;
 #[cfg_attr(unix, path = "process/unix.rs")]
 #[cfg_attr(not(unix), path = "process/unsupported.rs")]
 pub(crate) mod os;

@@ -14,6 +14,7 @@ use std::time::{Duration, Instant};
 use crate::process::{background, lock};
 use crate::tap::Observer;
 use connection::Connection;
+pub(crate) use connection::Direction;
 
 /// One end of a link.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -132,6 +133,14 @@ impl Network {
     /// Closes the connections that `peer` has opened, and discards the bytes in flight.
     pub(crate) fn reset(&self, peer: Peer) {
         self.close(|connection| connection.is_from(peer));
+    }
+
+    /// Delivers what a tap has held back on single connections of `peer`.
+    pub(crate) fn end_delays(&self, peer: Peer, direction: Direction) {
+        let state = lock(&self.shared.state);
+        let connections = state.connections.iter().filter_map(Weak::upgrade);
+        connections.filter(|it| it.is_from(peer)).for_each(|it| it.end_delay(direction));
+        self.shared.changed.notify_all();
     }
 
     /// Returns an error if a proxy has dropped a connection by itself, for example for lack of file descriptors.

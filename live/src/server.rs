@@ -13,6 +13,7 @@ mod template;
 #[cfg(test)]
 #[cfg(unix)]
 pub(crate) mod tests;
+mod zookeeper;
 
 use std::io;
 use std::ops::Range;
@@ -21,7 +22,7 @@ use std::time::{Duration, Instant};
 
 use crate::process::{Context, Error, Process, Result, lock, os};
 pub(crate) use crate::proxy::Peer;
-use crate::proxy::{Listener, Network, Route, Source};
+use crate::proxy::{Direction, Listener, Network, Route, Source};
 use crate::tap::Tap;
 pub(crate) use config::{Config, Fault, Kind, Persistence};
 use node::Node;
@@ -253,8 +254,15 @@ impl Cluster {
         self.network.reset(Peer::Client(client));
     }
 
+    /// Lets the requests through that a tap has delayed. Their responses wait for [`reconnect`](Self::reconnect).
+    pub(crate) fn deliver_delayed_requests(&self, client: usize) {
+        self.network.end_delays(Peer::Client(client), Direction::Request);
+    }
+
     /// Reverts every cut between a client and the nodes, including those that a tap has made.
     pub(crate) fn reconnect(&self, client: usize) {
+        self.deliver_delayed_requests(client);
+        self.network.end_delays(Peer::Client(client), Direction::Response);
         for node in 0..self.nodes.len() {
             let (client, node) = (Peer::Client(client), Peer::Node(node));
             for (from, to) in [(node, client), (client, node)] {

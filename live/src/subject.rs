@@ -4,7 +4,8 @@ use fencepost_models::catalogue;
 use fencepost_models::client::lock::LockInfo;
 use fencepost_scenarios::nearest::did_you_mean;
 
-use crate::adapter::{Launch, SHIPPED};
+use crate::adapter::names::{adapter_for, adapters};
+use crate::adapter::{Launch, Module, SHIPPED};
 use crate::error::Error;
 use crate::server::Kind;
 
@@ -22,18 +23,26 @@ impl Subject {
     /// # Errors
     /// Fails if there is no such adapter, or if it does not support the server.
     pub fn library(name: &str, server: Option<&str>) -> Result<Subject, Error> {
-        let Some(shipped) = SHIPPED.iter().find(|it| it.name == name) else {
-            let problem = unknown("adapter for", name, SHIPPED.iter().map(|it| it.name).collect());
+        let script = SHIPPED.iter().find(|it| it.name == name).map(|it| (Launch::Shipped(it), it.servers));
+        let Some((launch, servers)) =
+            script.or(Module::named(name).map(|it| (Launch::Module(it), it.servers)))
+        else {
+            if let Some(other) = adapter_for(name) {
+                return Err(Error::Refused(format!(
+                    "{name} is only a model\nthe nearest configuration with an adapter is --library {other}"
+                )));
+            }
+            let problem = unknown("adapter for", name, adapters().into_keys().collect());
             return Err(Error::Refused(format!(
                 "{problem}\nto run another library, write an adapter (docs/adapters.md) and pass it with --client"
             )));
         };
-        let server = server.map_or(Ok(shipped.servers.first().copied()), server_named)?;
-        if !server.is_some_and(|kind| shipped.servers.contains(&kind)) {
-            let names: Vec<_> = shipped.servers.iter().map(|kind| kind.name()).collect();
+        let server = server.map_or(Ok(servers.first().copied()), server_named)?;
+        if !server.is_some_and(|kind| servers.contains(&kind)) {
+            let names: Vec<_> = servers.iter().map(|kind| kind.name()).collect();
             return Err(Error::Refused(format!("{name} runs only with --server {}", names.join(" or "))));
         }
-        Ok(Subject { launch: Launch::Shipped(shipped), server })
+        Ok(Subject { launch, server })
     }
 
     /// Selects the adapter that a shell command starts.
@@ -48,6 +57,7 @@ impl Subject {
     pub(crate) fn name(&self) -> &'static str {
         match self.launch {
             Launch::Shipped(shipped) => shipped.name,
+            Launch::Module(module) => module.name,
             Launch::Shell(_) => "your-client",
         }
     }
@@ -57,12 +67,12 @@ impl Subject {
     pub(crate) fn driver(&self) -> Option<&'static [(&'static str, &'static str)]> {
         match self.launch {
             Launch::Shipped(shipped) => shipped.driver,
-            Launch::Shell(_) => None,
+            Launch::Module(_) | Launch::Shell(_) => None,
         }
     }
 
     pub(crate) fn is_shipped(&self) -> bool {
-        matches!(self.launch, Launch::Shipped(_))
+        !matches!(self.launch, Launch::Shell(_))
     }
 
     /// Returns the simulated lock whose faults and parameters apply: the library's own model if that has these
@@ -75,6 +85,7 @@ impl Subject {
             Some(Kind::Mysql) => "mysql-get-lock-elsewhere",
             Some(Kind::Redlock) => "redlock",
             Some(Kind::Etcd) => "etcd",
+            Some(Kind::ZooKeeper) => "zookeeper",
             Some(Kind::Postgres) => "postgres-advisory-unchecked",
             Some(Kind::PostgresStandby) => "postgres-patroni-advisory",
         });
@@ -120,9 +131,10 @@ impl Subject {
 }
 
 fn server_named(name: &str) -> Result<Option<Kind>, Error> {
-    let kind = Kind::ALL.into_iter().find(|kind| kind.name() == name);
+    let kinds = || Kind::ALL.into_iter().chain([Kind::ZooKeeper]);
+    let kind = kinds().find(|kind| kind.name() == name);
     if kind.is_none() && name != "none" {
-        let names = Kind::ALL.into_iter().map(Kind::name).chain(["none"]).collect();
+        let names = kinds().map(Kind::name).chain(["none"]).collect();
         return Err(Error::Refused(unknown("server", name, names)));
     }
     Ok(kind)

@@ -10,7 +10,7 @@ use std::sync::{Condvar, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
 use crate::process::lock;
-use crate::wire::{Decoder, Request, Response, Role, Snapshot, Wire};
+use crate::wire::{Access, Decoder, Request, Response, Role, Snapshot, Wire};
 use view::View;
 pub(crate) use view::{Change, Effect};
 
@@ -19,7 +19,7 @@ const TURN: Duration = Duration::from_secs(2);
 /// The turn of a request that may be waiting for the next client.
 const BLOCKING_TURN: Duration = Duration::from_millis(100);
 
-/// The requests that a client sent in one piece. A fault cannot separate them.
+/// The requests that the proxy forwards in one piece.
 #[derive(Clone, Debug)]
 pub(crate) struct Exchange {
     pub(crate) client: usize,
@@ -30,6 +30,8 @@ pub(crate) struct Exchange {
     pub(crate) session: u16,
     pub(crate) requests: Vec<Request>,
     pub(crate) responses: Vec<Response>,
+    /// The commands that its scripts ran, if they are known.
+    pub(crate) script: Option<Vec<Request>>,
     pub(crate) sent: Instant,
     /// The time at which the server received the requests.
     pub(crate) delivered: Option<Instant>,
@@ -51,6 +53,16 @@ pub(crate) enum Interference {
     HoldRequest,
     /// The link is cut after the request arrives.
     HoldResponse,
+    /// The request waits, and then its response, while the client's other connections work.
+    DelayRequest,
+    /// The response waits, while the client's other connections work.
+    DelayResponse,
+}
+
+impl Interference {
+    pub(crate) fn precedes_request(self) -> bool {
+        matches!(self, Self::LoseRequest | Self::HoldRequest | Self::DelayRequest)
+    }
 }
 
 /// The part of a proxy that sees each request and response, and can delay or fault them. A connection is identified
@@ -61,6 +73,14 @@ pub(crate) trait Observer: Send + Sync {
 
     /// Records requests as they reach the proxy. Returns the index of their exchange, and its fault.
     fn arrive(&self, origin: (usize, usize, u16), requests: Vec<Request>) -> (usize, Option<Interference>);
+
+    /// Returns `true` if each request of a pipeline is to be an exchange of its own.
+    fn splits_pipelines(&self) -> bool {
+        false
+    }
+
+    /// Waits until the server has run a part of a pipeline, so that a fault of the next part cannot overtake it.
+    fn wait_for_part(&self, _index: usize) {}
 
     /// Waits for the turn of an exchange. The proxy must then forward it.
     fn begin(&self, index: usize);
@@ -146,6 +166,8 @@ impl Tap {
             let mut view = lock(&self.views[store]);
             // A request that has lost its turn must not be credited with the changes of the current one.
             if lock(&self.state).turns.get(&store).is_none_or(|turn| turn.0 == index) {
+                let script = exchange.has_script().then(|| self.wire.script_commands(exchange.node));
+                lock(&self.state).traffic.exchanges[index].script = script.flatten();
                 self.observe(&mut view, store, Some(index));
             }
         }
@@ -203,6 +225,7 @@ impl Observer for Tap {
             session,
             requests,
             responses,
+            script: None,
             sent,
             delivered: None,
             ended: None,
@@ -215,6 +238,18 @@ impl Observer for Tap {
         (state.traffic.exchanges.len() - 1, fault)
     }
 
+    fn splits_pipelines(&self) -> bool {
+        lock(&self.state).trigger.is_some()
+    }
+
+    fn wait_for_part(&self, index: usize) {
+        let is_running = |state: &mut State| {
+            let exchange = &state.traffic.exchanges[index];
+            exchange.ended.is_none() && !exchange.fault.is_some_and(Interference::precedes_request)
+        };
+        drop(self.turn_ended.wait_timeout_while(lock(&self.state), TURN, is_running));
+    }
+
     fn begin(&self, index: usize) {
         let exchange = self.with_traffic(|traffic| traffic.exchanges[index].clone());
         let store = exchange.store;
@@ -223,6 +258,9 @@ impl Observer for Tap {
             let turn = |length| (index, Instant::now() + length);
             self.wait_for_turn(store).turns.insert(store, turn(TURN * 2));
             self.observe(&mut lock(&self.views[store]), store, None);
+            if exchange.has_script() {
+                self.wire.record_scripts(exchange.node);
+            }
             lock(&self.state).turns.insert(store, turn(if may_block { BLOCKING_TURN } else { TURN }));
             self.turn_ended.notify_all();
         }
@@ -269,6 +307,10 @@ impl Exchange {
             && significant.all(|it| {
                 self.responses.iter().any(|response| response.id == it.id && response.is_preliminary)
             })
+    }
+
+    fn has_script(&self) -> bool {
+        self.significant().any(|it| it.access == Access::Script)
     }
 
     pub(crate) fn is_significant(&self) -> bool {

@@ -8,6 +8,7 @@ pub(crate) mod mysql;
 pub(crate) mod postgres;
 pub(crate) mod redis;
 pub(crate) mod sql;
+mod zookeeper;
 
 use std::collections::BTreeMap;
 use std::net::{Ipv4Addr, TcpStream};
@@ -19,6 +20,7 @@ pub(crate) use etcd::Etcd;
 pub(crate) use mysql::Mysql;
 pub(crate) use postgres::Postgres;
 pub(crate) use redis::Redis;
+pub(crate) use zookeeper::ZooKeeper;
 
 /// The protocol and the state of one cluster.
 pub(crate) trait Wire: Send + Sync {
@@ -28,6 +30,17 @@ pub(crate) trait Wire: Send + Sync {
     /// Reads everything that clients have stored or locked on a node, past the proxies. Returns `None` if the node
     /// does not respond. It runs twice for each request, so it must take about a millisecond.
     fn read(&self, node: usize) -> Option<Snapshot>;
+
+    /// Tries to remove the record with this name from a store. Only the next read shows whether that has worked.
+    fn remove(&self, node: usize, name: &str);
+
+    /// Starts recording the commands that scripts run on a node.
+    fn record_scripts(&self, _node: usize) {}
+
+    /// Ends the recording, and returns its commands, or `None` if they are unknown.
+    fn script_commands(&self, _node: usize) -> Option<Vec<Request>> {
+        None
+    }
 
     /// Returns `true` if all nodes have one state, or parts of one, which is then read from node 0.
     fn has_one_store(&self) -> bool {
@@ -53,9 +66,24 @@ pub(crate) trait Decoder: Send {
 
     /// Returns the responses that end in this chunk, at most one for each request.
     fn responses(&mut self, chunk: &[u8]) -> Vec<Response>;
+
+    /// Returns the places at which the last chunk of requests can be cut: a request's `id`, and the bytes after it.
+    fn boundaries(&self) -> &[(u64, usize)] {
+        &[]
+    }
+
+    /// Returns `true` if the server would already run a part of a request that has not ended.
+    fn has_partial_request(&self) -> bool {
+        false
+    }
+
+    /// Returns a stand-in, once, for each response that the server will not send to the requests up to `last_id`.
+    fn omitted_responses(&mut self, _last_id: u64) -> Vec<Response> {
+        Vec::new()
+    }
 }
 
-/// A request that gets a response.
+/// A request of a client.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Request {
     /// The number by which the response refers to it, unique on its connection.
@@ -65,6 +93,23 @@ pub(crate) struct Request {
     /// The part that is equal in every run of the same code, such as the command without its arguments.
     pub(crate) signature: String,
     pub(crate) role: Role,
+    pub(crate) access: Access,
+}
+
+/// The intent of a request, as far as the protocol shows it. Of several, the greatest stands for all.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Access {
+    /// It only tests the connection, or keeps its session alive.
+    Ping,
+    /// It changes nothing.
+    Read,
+    /// It asks for notifications.
+    Subscribe,
+    Other,
+    /// It stores a value or an expiry.
+    Store,
+    /// It runs a Redis script.
+    Script,
 }
 
 /// The relevance of a request to the lock.
@@ -89,6 +134,13 @@ pub(crate) struct Response {
     /// Whether the server ran nothing and expects the request in another form, as after `NOSCRIPT` or `MOVED`.
     pub(crate) is_preliminary: bool,
     pub(crate) summary: Summary,
+}
+
+impl Response {
+    /// Returns a response of which only the text is known.
+    fn plain(id: u64, text: String) -> Self {
+        Self { id, text, is_preliminary: false, summary: Summary::default() }
+    }
 }
 
 /// The meaning of a response, as far as the protocol shows it.

@@ -8,8 +8,8 @@ mod measured;
 mod outcome;
 
 use fencepost_scenarios::audit::{Audit, Check, CheckResult, Severity, Step};
-use fencepost_scenarios::escape;
-use fencepost_scenarios::internal::AuditServer;
+use fencepost_scenarios::internal::{AuditServer, is_election_check};
+use fencepost_scenarios::{Exit, escape};
 
 use crate::numbers::{counted, grouped};
 pub(crate) use conclusion::Conclusion;
@@ -18,8 +18,6 @@ pub use document::markdown;
 pub(crate) use document::{Cautions, ERRORS_TITLE};
 pub use json::json;
 pub(crate) use outcome::CheckOutcome;
-
-pub(crate) const CAST: &str = "Client A suffers the fault, and client B competes for the lock.";
 
 /// An audit in words. Each string is one line without control characters, which a format still has to escape.
 pub(crate) struct Card {
@@ -47,22 +45,27 @@ pub(crate) struct Line {
     pub(crate) explanation: String,
     /// The cells under [`STEP_HEADER`](crate::document::STEP_HEADER).
     pub(crate) evidence: Vec<[String; 4]>,
+    /// The sentence that introduces the actors of the evidence.
+    pub(crate) cast: &'static str,
 }
 
 impl Card {
     pub(crate) fn new(audit: &Audit) -> Card {
         let group = |severity, title| {
-            let results = audit.results.iter().filter(|it| it.check.severity() == severity);
+            let results = relevant(audit).filter(|it| it.check.severity() == severity);
             Group { title, lines: results.map(|it| Line::new(it, audit)).collect() }
         };
         Card {
             subject: subject(audit),
             conclusion: Conclusion::new(audit),
-            groups: vec![
+            groups: [
                 group(Severity::Safety, "Safety (a defect exits with 1)"),
                 group(Severity::Availability, "Availability (a defect exits with 3)"),
                 group(Severity::Caution, "Cautions (common weaknesses and limits of every lease; exit 0)"),
-            ],
+            ]
+            .into_iter()
+            .filter(|it| !it.lines.is_empty())
+            .collect(),
             trace: audit.trace.iter().map(cells).collect(),
             behaviour: measured::sentences(audit),
             errors: audit.adapter_errors.iter().map(|(text, count)| (*count, one_line(text))).collect(),
@@ -94,6 +97,11 @@ impl Line {
             outcome: CheckOutcome::of(result, audit),
             explanation: one_line(outcome::explanation(result, audit)),
             evidence: result.evidence.iter().map(cells).collect(),
+            cast: match result.evidence.iter().any(|it| it.actor == "fault") {
+                _ if audit.is_election => "Each letter stands for a candidate.",
+                true => "Client A suffers the fault, and client B competes for the lock.",
+                false => "Each letter stands for a client.",
+            },
         }
     }
 
@@ -131,6 +139,12 @@ impl Line {
     pub(crate) fn repair_label(&self) -> &'static str {
         if self.is_caution() { "Advice" } else { "Usual repair" }
     }
+}
+
+/// Returns the results without those of an election if the client is a lock, and the other way round.
+fn relevant(audit: &Audit) -> impl Iterator<Item = &CheckResult> {
+    let is_own = |it: &CheckResult| is_election_check(it.check) == audit.is_election;
+    audit.results.iter().filter(move |it| is_own(it) || it.exit() != Exit::AsExpected)
 }
 
 fn subject(audit: &Audit) -> String {

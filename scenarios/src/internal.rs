@@ -20,6 +20,7 @@ pub use crate::experiment::builder::Builder;
 pub use crate::experiment::recurrence::{expectations_with_search, nearby_runs};
 pub use crate::file::own_names::{own_name, settings_for, translate};
 pub use crate::verdict::attribution::{Attribution, NeededSetting};
+pub use crate::verdict::audit::checks::is_election_check;
 pub use crate::verdict::design::server_loss::{Fate, ServerLoss, Victim, replicated};
 pub use crate::verdict::run::{RunVerdict, exit_of_history, has_data};
 pub use crate::verdict::stall::disabled_node;

@@ -28,7 +28,7 @@ use progress::Progress;
 pub(super) struct Arguments {
     #[command(flatten)]
     subject: SubjectArguments,
-    /// The lease to request. A longer one tolerates a busier machine [default: 1s, or 2s on etcd]
+    /// The lease to request. A longer one tolerates a busier machine [default: 1s, or 2s on etcd and ZooKeeper]
     #[arg(long, value_name = "DURATION", value_parser = values::ttl)]
     lease: Option<i64>,
     /// Number of experiments at once [default: 2 to 6 per thread, on at most 4 threads]

@@ -2,6 +2,7 @@
 
 use clap::{Args, ValueEnum};
 use fencepost_live::Plan;
+use fencepost_live::internal::{adapter_for, adapters};
 use fencepost_models::base::aims::CLIENTS;
 use fencepost_models::catalogue::{self, ALIASES, FENCES, WORKLOADS};
 use fencepost_models::internal::is_unlocked;
@@ -125,8 +126,11 @@ fn libraries(listing: &mut Listing) {
         catalogue::libraries().iter().filter_map(|it| catalogue::library(it.lock.name)).map(|library| {
             let (lock, behaviour) = (library.lock, client::out_of_the_box(library).join(", "));
             let (requests, evidence) = (library.requests().phrases().join("; "), library.evidence());
+            let audit = adapter_for(lock.name)
+                .map(|it| format!(" To test the real one: audit --library {it}."))
+                .unwrap_or_default();
             let text = format!(
-                "{}: {behaviour}. Requests: {requests}. Not modelled: {}. {evidence}.",
+                "{}: {behaviour}. Requests: {requests}. Not modelled: {}. {evidence}.{audit}",
                 lock.summary, library.omits
             );
             Item::new(lock.name, text)
@@ -134,6 +138,14 @@ fn libraries(listing: &mut Listing) {
         });
     listing
         .add("Libraries: --library NAME (for other servers, see the parameter deployment)", items.collect());
+    let unmodelled = adapters().into_iter().filter(|(name, _)| catalogue::library(name).is_none());
+    let items = unmodelled.map(|(name, it)| {
+        Item::new(
+            name,
+            format!("{} on {}", if it.is_election { "a leader election" } else { "a lock" }, it.server),
+        )
+    });
+    listing.add("Libraries without a model: audit --library NAME", items.collect());
 }
 
 fn faults(listing: &mut Listing) {

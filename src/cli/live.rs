@@ -7,7 +7,7 @@ use anyhow::{Context, ensure};
 use clap::builder::PossibleValuesParser;
 use clap::{Args, value_parser};
 use fencepost_checker::digest;
-use fencepost_live::adapter::SHIPPED;
+use fencepost_live::internal::adapters;
 use fencepost_live::{Batch, Error, Plan, UNOBSERVED};
 use fencepost_reports::junit::live::junit;
 use fencepost_reports::numbers::counted;
@@ -76,13 +76,13 @@ pub(super) struct Arguments {
     save: Option<PathBuf>,
     /// Print the source of a shipped adapter, as a starting point for your own
     #[arg(long, value_name = "LIBRARY", exclusive = true, hide_possible_values = true,
-        value_parser = PossibleValuesParser::new(SHIPPED.iter().map(|it| it.name)))]
+        value_parser = PossibleValuesParser::new(adapters().into_keys()))]
     print_adapter: Option<String>,
 }
 
 pub(super) fn run(arguments: &Arguments, threads: usize, screen: &mut Screen) -> anyhow::Result<u8> {
-    if let Some(shipped) = SHIPPED.iter().find(|it| Some(it.name) == arguments.print_adapter.as_deref()) {
-        return screen.print_verbatim(shipped.source).map(|()| 0);
+    if let Some(adapter) = arguments.print_adapter.as_deref().and_then(|name| adapters().remove(name)) {
+        return screen.print_verbatim(adapter.source).map(|()| 0);
     }
     let scenario =
         load(arguments.scenario.as_deref().context("name a scenario")?, &arguments.set, &[], screen)?;

@@ -210,7 +210,12 @@ pub(super) fn summary_form(
 /// Validates the argument of `--library`, which then serves as a lock name.
 pub(super) fn library(name: &str) -> Result<String, String> {
     client::library_named(name).map(|library| library.lock.name.to_owned()).map_err(|why| {
-        if fencepost_live::Subject::library(name, None).is_err() {
+        let adapter = fencepost_live::internal::adapters().remove(name);
+        if adapter.is_some_and(|it| it.is_election) {
+            return format!(
+                "it is not modelled, but `fencepost audit --library {name}` tests the real election"
+            );
+        } else if adapter.is_none() {
             return why;
         }
         format!(

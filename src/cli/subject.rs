@@ -13,7 +13,7 @@ pub(super) struct SubjectArguments {
     #[arg(long, value_name = "COMMAND", requires = "server")]
     client: Option<String>,
     /// The servers to start: redis, valkey, redis-cluster, redlock, etcd, postgres, mysql, or none if the adapter brings
-    /// its own service. `live` also takes sentinel and postgres-standby [default: the library's usual one]
+    /// its own service. `audit` also takes zookeeper, and `live` sentinel and postgres-standby [default: the library's usual one]
     #[arg(long, value_name = "KIND")]
     pub(super) server: Option<String>,
 }

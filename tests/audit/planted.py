@@ -139,7 +139,7 @@ class MergedInTrace(Correct):
 
 
 class CountsCalls(Correct):
-    """Correct, but the audit cannot know that the counter is no part of the lock."""
+    """Correct. Its counter is no part of the lock."""
 
     def take(self) -> bool:
         self.redis.incr(self.key + ":calls")
@@ -148,6 +148,71 @@ class CountsCalls(Correct):
     def free(self, owner: str) -> bool:
         self.redis.incr(self.key + ":calls")
         return super().free(owner)
+
+
+class CountsAndDeletes(CountsCalls, PlainDel):
+    """The counter must not hide the defect."""
+
+
+class LateWatch(Correct):
+    """A stalled link ends its release with a timeout, so only a pause shows the defect."""
+
+    def free(self, owner: str) -> bool:
+        if self.redis.get(self.key) != owner:
+            return False
+        with self.redis.pipeline() as transaction:
+            transaction.watch(self.key)
+            transaction.multi()
+            return bool(transaction.delete(self.key).execute())
+
+
+class PipedExpire(Correct):
+    def take(self) -> bool:
+        pipeline = self.redis.pipeline(transaction=False).setnx(self.key, self.owner).pexpire(self.key, self.lease_ms)
+        return not self.redis.exists(self.key) and bool(pipeline.execute()[0])
+
+
+class SilentDel(Correct):
+    def free(self, owner: str) -> bool:
+        connection = self.redis.connection_pool.get_connection()
+        connection.send_packed_command(connection.pack_commands([("CLIENT", "REPLY", "SKIP"), ("DEL", self.key)]))
+        self.redis.connection_pool.release(connection)
+        return True
+
+
+class OnlyReads(Correct):
+    """Correct, and does not renew."""
+
+    def renew(self, owner: str) -> bool:
+        return bool(self.redis.eval(IF_OWNER + "return 1", 1, self.key, owner))
+
+
+class SameDeadline(Correct):
+    def renew(self, owner: str) -> bool:
+        script = IF_OWNER + "return redis.call('pexpire', KEYS[1], redis.call('pttl', KEYS[1]))"
+        return bool(self.redis.eval(script, 1, self.key, owner))
+
+
+class RenewsAsStranger(Correct):
+    """Its renewal stops at the owner check, and so cannot be told from a read."""
+
+    def renew(self, owner: str) -> bool:
+        return super().renew(owner.upper())
+
+
+class RenewalOutlivesRelease(Correct):
+    """A renewal that is in flight during the release schedules the next one, which revives the lock."""
+
+    def take(self) -> bool:
+        script = TAKE.replace("return 1", "redis.call('set', KEYS[1] .. ':last', ARGV[1]) return 1")
+        return bool(self.redis.eval(script, 1, self.key, self.owner, self.lease_ms))
+
+    def renew(self, owner: str) -> bool:
+        script = "if redis.call('get', KEYS[1] .. ':last') ~= ARGV[1] then return 0 end " + TAKE
+        stopped = self.stopped
+        is_held = bool(self.redis.eval(script, 1, self.key, owner, self.lease_ms))
+        stopped.clear()
+        return is_held
 
 
 class NoRelease(Correct):

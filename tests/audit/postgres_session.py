@@ -1,7 +1,8 @@
 """An advisory lock whose lease is `idle_session_timeout`, with the defect that the first argument names.
 
-correct  The check is a query without a timeout, on a session that the server may have ended.
-stacks   The check takes the lock again, so one release no longer frees it.
+correct    The check is a query without a timeout, on a session that the server may have ended.
+pipelined  Correct, and reads each result in a pipeline before its Sync.
+stacks     The check takes the lock again, so one release no longer frees it.
 """
 
 from __future__ import annotations
@@ -10,6 +11,7 @@ import json
 import os
 import sys
 import time
+from contextlib import nullcontext
 from typing import Any
 
 import psycopg
@@ -24,7 +26,8 @@ class Lock:
 
     def is_true(self, expression: str) -> bool:
         sent = time.monotonic()
-        row = self.session and self.session.execute(f"SELECT {expression}").fetchone()
+        with self.session.pipeline() if self.session and self.variant == "pipelined" else nullcontext():
+            row = self.session and self.session.execute(f"SELECT {expression}").fetchone()
         return bool(row == (True,) and time.monotonic() < sent + self.setup["lease_ms"] / 2000)
 
     def acquire(self, wait_ms: int) -> bool:
@@ -48,7 +51,7 @@ class Lock:
 
 def main() -> None:
     variant = sys.argv[1]
-    if variant not in ("correct", "stacks"):
+    if variant not in ("correct", "pipelined", "stacks"):
         sys.exit(__doc__)
     # PGHOSTADDR or PGSERVICE would redirect the connection to another server.
     for name in [name for name in os.environ if name.startswith("PG")]:

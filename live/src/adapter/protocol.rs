@@ -42,17 +42,70 @@ impl Setup {
 }
 
 /// Never returns 0, which many libraries take to mean "forever", nor more than a 32-bit timer holds.
-pub(super) fn milliseconds(duration: Duration) -> i32 {
+fn milliseconds(duration: Duration) -> i32 {
     i32::try_from(duration.as_millis()).unwrap_or(i32::MAX).max(1)
 }
 
 /// An adapter's description of itself.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Ready {
     /// The name and version of the library.
     pub(crate) library: Option<String>,
     /// Whether the adapter implements `check`.
     pub(crate) can_check: bool,
+    pub(crate) can_extend: bool,
+    pub(crate) has_threads: bool,
+    pub(crate) is_reentrant: bool,
+    pub(crate) has_names: bool,
+    /// Whether the library is meant to renew in the background, if the adapter says.
+    pub(crate) renews: Option<bool>,
+    pub(crate) is_election: bool,
+    /// An election's lease, or `None` if it is the requested one.
+    pub(crate) lease: Option<Duration>,
+}
+
+/// A request that follows `setup`.
+#[derive(Clone, Copy, Debug)]
+pub(crate) enum Operation {
+    /// An acquire that waits for at most this time.
+    Acquire(Duration),
+    Check,
+    /// A manual extension to this lease.
+    Extend(Duration),
+    Release,
+    Campaign,
+    Resign,
+    Ping,
+}
+
+impl Operation {
+    /// Returns the `op`, and the other fields. An adapter without threads or names never sees those fields.
+    pub(super) fn message(self, thread: usize, lock: Option<&str>) -> (&'static str, Value) {
+        let (op, mut fields) = match self {
+            Self::Acquire(wait) => ("acquire", json!({ "wait_ms": milliseconds(wait) })),
+            Self::Check => ("check", json!({})),
+            Self::Extend(lease) => ("extend", json!({ "lease_ms": milliseconds(lease) })),
+            Self::Release => ("release", json!({})),
+            Self::Campaign => ("campaign", json!({})),
+            Self::Resign => ("resign", json!({})),
+            Self::Ping => ("ping", json!({})),
+        };
+        if thread > 0 {
+            fields["thread"] = thread.into();
+        }
+        if let Some(lock) = lock {
+            fields["lock"] = lock.into();
+        }
+        (op, fields)
+    }
+}
+
+/// A candidate's report that it has started or stopped leading.
+#[derive(Clone, Copy, Debug, Deserialize, PartialEq, Eq)]
+#[serde(tag = "event", rename_all = "lowercase")]
+pub(crate) enum Event {
+    Started,
+    Stopped,
 }
 
 /// A successful acquisition.
@@ -93,17 +146,45 @@ pub(super) struct Response {
     outcome: String,
     error: Option<String>,
     pub(super) protocol: Option<u64>,
-    pub(super) library: Option<String>,
-    pub(super) check: Option<bool>,
-    pub(super) token: Option<u64>,
-    pub(super) lease_ms: Option<u64>,
+    library: Option<String>,
+    check: Option<bool>,
+    extend: Option<bool>,
+    threads: Option<bool>,
+    reentrant: Option<bool>,
+    names: Option<bool>,
+    renews: Option<bool>,
+    election: Option<bool>,
+    token: Option<u64>,
+    lease_ms: Option<u64>,
 }
 
 impl Response {
+    pub(super) fn ready(&self) -> Ready {
+        Ready {
+            library: self.library.as_deref().map(printable),
+            can_check: self.check == Some(true),
+            can_extend: self.extend == Some(true),
+            has_threads: self.threads == Some(true),
+            is_reentrant: self.reentrant == Some(true),
+            has_names: self.names == Some(true),
+            renews: self.renews,
+            is_election: self.election == Some(true),
+            lease: self.grant().lease,
+        }
+    }
+
+    pub(super) fn grant(&self) -> Grant {
+        Grant { token: self.token, lease: self.lease_ms.map(Duration::from_millis) }
+    }
+
     /// Parses the response to request `id`, or returns the reason why the line is not one.
     pub(super) fn parse(line: &[u8], id: u64) -> Result<RequestOutcome<Self>, String> {
         if !line.trim_ascii_start().starts_with(b"{") {
             return Err("expected a JSON object; logs belong on stderr".to_owned());
+        }
+        if serde_json::from_slice::<Value>(line).is_ok_and(|it| it.get("event").is_some()) {
+            return Err(r#"an event must be "started" or "stopped", once for each change and without an id"#
+                .to_owned());
         }
         let response: Self = serde_json::from_slice(line).map_err(|error| printable(&error.to_string()))?;
         if response.id != id {

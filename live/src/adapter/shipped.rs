@@ -52,10 +52,20 @@ const PHP: Interpreter = Interpreter {
     missing: &["Failed opening required", "\" not found", "PHP Redis extension"],
 };
 
-const ONE_REDIS: &[Kind] = &[Kind::Redis, Kind::Valkey];
-const REDLOCK: &[Kind] = &[Kind::Redlock, Kind::Redis, Kind::Valkey];
+pub(super) const ONE_REDIS: &[Kind] = &[Kind::Redis, Kind::Valkey];
+pub(super) const REDLOCK: &[Kind] = &[Kind::Redlock, Kind::Redis, Kind::Valkey];
 
-/// Every shipped adapter.
+/// An audit of `etcd-concurrency` prefers the Go module of that name, so this adapter also has a name of its own.
+const ETCDCTL: Shipped = Shipped {
+    name: "etcdctl",
+    servers: &[Kind::Etcd],
+    source: include_str!("../../adapters/etcdctl_lock.py"),
+    driver: None,
+    interpreter: PYTHON,
+    install: "apt install etcd-client   # or: brew install etcd",
+};
+
+/// Every shipped adapter that needs no build.
 pub static SHIPPED: &[Shipped] = &[
     Shipped {
         name: "redis-py",
@@ -81,14 +91,7 @@ pub static SHIPPED: &[Shipped] = &[
         interpreter: NODE,
         install: "npm install redlock@5.0.0-beta.2 ioredis@5",
     },
-    Shipped {
-        name: "etcd-concurrency",
-        servers: &[Kind::Etcd],
-        source: include_str!("../../adapters/etcdctl_lock.py"),
-        driver: Some(&[]),
-        interpreter: PYTHON,
-        install: "apt install etcd-client   # or: brew install etcd",
-    },
+    Shipped { name: "etcd-concurrency", driver: Some(&[]), ..ETCDCTL },
     Shipped {
         name: "psycopg",
         servers: &[Kind::Postgres, Kind::PostgresStandby],
@@ -201,6 +204,7 @@ pub static SHIPPED: &[Shipped] = &[
         interpreter: PHP,
         install: "apt install php-illuminate-cache php-illuminate-redis php-redis",
     },
+    ETCDCTL,
 ];
 
 impl Shipped {

@@ -3,7 +3,7 @@
 use std::time::Duration;
 use std::{fs, thread};
 
-use crate::adapter::{Adapter, Launch, RequestOutcome, Setup};
+use crate::adapter::{Adapter, Event, Launch, Operation, RequestOutcome, Setup};
 
 pub(crate) const READY: &str = r#"read -r _; echo '{"id":1,"outcome":"ok","protocol":1}'"#;
 
@@ -43,6 +43,8 @@ fn a_broken_adapter_gives_a_short_error_with_its_stderr() {
         ("cat /dev/zero", "flooded stdout"),
         ("yes clue >&2", "flooded stderr"),
         (r#"echo '{"id":9,"outcome":"ok"}'"#, "expected id 1, found 9"),
+        (r#"echo '{"event":"elected"}'"#, "an event must be"),
+        (r#"yes '{"event":"started"}'"#, "once for each change"),
         (r#"echo '{"id":1}'"#, "missing field `outcome`"),
         (r#"echo '{"id":1,"outcome":"yes"}'"#, "the outcome must be"),
         (r#"echo '{"id":1,"outcome":"ok","tokn":1}'"#, "unknown field `tokn`"),
@@ -54,6 +56,22 @@ fn a_broken_adapter_gives_a_short_error_with_its_stderr() {
         assert!(error.contains(expected) && error.contains("\n  | clue"), "{error}");
         assert!(error.len() < 1000 && !error.contains('\x1b'), "{error}");
     }
+}
+
+#[test]
+fn responses_reach_their_threads_in_any_order_and_around_events() {
+    let adapter = spawn(
+        r#"respond() {
+            id=${1#*'"id":'} thread=${1#*'"thread":'}
+            echo '{"outcome":"ok","id":'"${id%%[!0-9]*}"',"token":'"${thread%%[!0-9]*}"'}'
+        }
+        read -r first; read -r second; respond "$second"; echo '{"event":"started"}'; respond "$first"; read -r _"#,
+    );
+    let token = |thread| adapter.perform(Operation::Check, thread, None).unwrap().map(|it| it.token);
+    let tokens =
+        thread::scope(|scope| [1, 2].map(|it| scope.spawn(move || token(it))).map(|it| it.join().unwrap()));
+    assert_eq!(tokens, [1, 2].map(|it| RequestOutcome::Ok(Some(it))));
+    assert!(matches!(adapter.take_events()[..], [(_, Event::Started)]));
 }
 
 #[test]

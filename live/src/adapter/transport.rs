@@ -3,53 +3,67 @@
 use std::io::{self, BufRead, BufReader, PipeReader, PipeWriter, Read, Write};
 use std::process::{Command, Stdio};
 use std::sync::Mutex;
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::mpsc::{self, Receiver, RecvTimeoutError, Sender, SyncSender};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
+use serde::Deserialize;
 use serde_json::Value;
 
-use super::{RequestOutcome, Response};
+use super::{Event, RequestOutcome, Response};
 use crate::process::{Context, Process, Result, background, lock, poll, printable};
 
 const MAX_LINE_KIB: u64 = 64;
 /// The limit on stderr between two responses.
 const MAX_LOG_MIB: u64 = 16;
+/// The number of unread events beyond which one counts as an invalid response.
+const MAX_EVENTS: usize = 1000;
 const TICK: Duration = Duration::from_millis(50);
 
 pub(super) struct Transport {
     pub(super) process: Process,
-    channel: Mutex<Channel>,
+    channel: Channel,
+    last_id: AtomicU64,
+    /// The length of stderr at the last response.
+    logged_bytes: AtomicU64,
 }
 
 struct Channel {
     requests: Sender<String>,
-    responses: Receiver<Vec<u8>>,
-    last_id: u64,
-    /// The length of stderr at the last response.
-    logged_bytes: u64,
+    pending: Sender<Pending>,
+    events: Mutex<Receiver<(Instant, Event)>>,
 }
+
+/// The `id` of a request, and the way back for its response.
+type Pending = (u64, Sender<Vec<u8>>);
 
 impl Transport {
     pub(super) fn spawn(name: &str, command: Command) -> Result<Self> {
         let (channel, pipes) = Channel::open().context(format!("start {name}"))?;
-        Ok(Self { process: Process::spawn(name, command, Some(pipes))?, channel: Mutex::new(channel) })
+        let process = Process::spawn(name, command, Some(pipes))?;
+        Ok(Self { process, channel, last_id: 0.into(), logged_bytes: 0.into() })
     }
 
+    pub(super) fn take_events(&self) -> Vec<(Instant, Event)> {
+        lock(&self.channel.events).try_iter().take(MAX_EVENTS).collect()
+    }
+
+    /// Sends a request and waits for its response. Several threads may do so at once.
     pub(super) fn request(
         &self,
         op: &str,
         mut fields: Value,
         timeout: Duration,
     ) -> Result<RequestOutcome<Response>> {
-        let mut channel = lock(&self.channel);
-        channel.last_id += 1;
-        fields["id"] = channel.last_id.into();
+        let (id, (sender, response)) = (self.last_id.fetch_add(1, Ordering::Relaxed) + 1, mpsc::channel());
+        fields["id"] = id.into();
         fields["op"] = op.into();
         // If the adapter has exited, `receive` reports that.
-        let _ = channel.requests.send(format!("{fields}\n"));
-        let line = self.receive(&channel, op, timeout).map_err(|problem| self.process.fail(&problem))?;
-        channel.logged_bytes = self.process.tail.total();
-        Response::parse(&line, channel.last_id).map_err(|reason| {
+        let _ = self.channel.pending.send((id, sender));
+        let _ = self.channel.requests.send(format!("{fields}\n"));
+        let line = self.receive(&response, op, timeout).map_err(|problem| self.process.fail(&problem))?;
+        self.logged_bytes.store(self.process.tail.total(), Ordering::Relaxed);
+        Response::parse(&line, id).map_err(|reason| {
             let line = printable(&String::from_utf8_lossy(&line));
             self.process.fail(&format!("sent an invalid response to `{op}`: {reason}\n  > {line}"))
         })
@@ -57,19 +71,19 @@ impl Transport {
 
     fn receive(
         &self,
-        channel: &Channel,
+        response: &Receiver<Vec<u8>>,
         op: &str,
         timeout: Duration,
     ) -> std::result::Result<Vec<u8>, String> {
         let mut waited = Duration::ZERO;
         while waited < timeout {
-            if self.process.tail.total() - channel.logged_bytes > MAX_LOG_MIB << 20 {
+            if self.process.tail.total() > self.logged_bytes.load(Ordering::Relaxed) + (MAX_LOG_MIB << 20) {
                 return Err(format!(
                     "flooded stderr with over {MAX_LOG_MIB} MiB before it responded to `{op}`"
                 ));
             }
             let has_exited = self.process.reap().is_some();
-            match channel.responses.recv_timeout(TICK) {
+            match response.recv_timeout(TICK) {
                 Ok(line) if line.len() as u64 > MAX_LINE_KIB << 10 => {
                     return Err(format!(
                         "flooded stdout with a line of over {MAX_LINE_KIB} KiB during `{op}`"
@@ -98,10 +112,11 @@ impl Channel {
     /// Returns a channel, and the adapter's stdin and stdout.
     fn open() -> io::Result<(Self, (Stdio, Stdio))> {
         let ((stdin, to_adapter), (from_adapter, stdout)) = (io::pipe()?, io::pipe()?);
-        let ((requests, unsent), (received, responses)) = (mpsc::channel(), mpsc::sync_channel(0));
+        let ((requests, unsent), (pending, awaited)) = (mpsc::channel(), mpsc::channel());
+        let (reported, events) = mpsc::sync_channel(MAX_EVENTS);
         background(move || write_lines(to_adapter, &unsent))?;
-        background(move || read_lines(from_adapter, &received))?;
-        Ok((Self { requests, responses, last_id: 0, logged_bytes: 0 }, (stdin.into(), stdout.into())))
+        background(move || read_lines(from_adapter, &awaited, &reported))?;
+        Ok((Self { requests, pending, events: Mutex::new(events) }, (stdin.into(), stdout.into())))
     }
 }
 
@@ -109,14 +124,26 @@ fn write_lines(mut pipe: PipeWriter, lines: &Receiver<String>) {
     let _ = lines.iter().try_for_each(|line| pipe.write_all(line.as_bytes()));
 }
 
-fn read_lines(pipe: PipeReader, lines: &SyncSender<Vec<u8>>) {
-    let mut pipe = BufReader::new(pipe);
+/// Passes each response to its request. Any other line goes to the oldest request, which reports it.
+fn read_lines(pipe: PipeReader, awaited: &Receiver<Pending>, events: &SyncSender<(Instant, Event)>) {
+    let (mut pipe, mut pending) = (BufReader::new(pipe), Vec::new());
     loop {
         let mut line = Vec::new();
-        let length = pipe.by_ref().take((MAX_LINE_KIB << 10) + 1).read_until(b'\n', &mut line);
-        if !matches!(length, Ok(1..)) || lines.send(line).is_err() {
+        let Ok(1..) = pipe.by_ref().take((MAX_LINE_KIB << 10) + 1).read_until(b'\n', &mut line) else {
             return;
+        };
+        let message: Value = serde_json::from_slice(&line).unwrap_or_default();
+        let event = Event::deserialize(&message).ok().filter(|_| message["id"].is_null());
+        if event.is_some_and(|event| events.try_send((Instant::now(), event)).is_ok()) {
+            continue;
         }
+        if pending.is_empty() {
+            let Ok(request) = awaited.recv() else { return };
+            pending.push(request);
+        }
+        pending.extend(awaited.try_iter());
+        let index = pending.iter().position(|(id, _)| message["id"] == *id).unwrap_or(0);
+        let _ = pending.remove(index).1.send(line);
     }
 }
 

@@ -9,7 +9,10 @@ use super::log::{A, B, Log, Mark, Phase};
 use super::outcome::ExperimentOutcome;
 use super::profile::{Profile, RETRY, has_second_attempt, median, trace};
 use crate::tap::{Exchange, Interference};
-use crate::wire::Role;
+use crate::wire::{Access, Role};
+
+/// The number of intervals that show a period beside a subscription. Fewer can be waits for the end of a lease.
+const POLLS_OF_SUBSCRIBER: usize = 5;
 
 pub(super) fn measure(
     profile: &Profile,
@@ -19,7 +22,7 @@ pub(super) fn measure(
     let logs = |is_selected: fn(&Experiment) -> bool| {
         outcomes
             .iter()
-            .filter(move |it| is_selected(&it.experiment) && it.doubts.is_empty())
+            .filter(move |it| is_selected(&it.experiment) && it.observations.doubts.is_empty())
             .map(|it| &it.log)
     };
     let has_passed = |check| results.iter().any(|it| it.check == check && it.status == Status::Passed);
@@ -35,17 +38,23 @@ pub(super) fn measure(
     behaviour.renews = profile.renews;
     behaviour.renewal_period = profile.renewal_period;
     behaviour.retry_delay = logs(|it| *it == Experiment::Overstay).find_map(retry_delay);
+    behaviour.subscribes = logs(|it| *it == Experiment::Overstay).any(subscribes);
     behaviour.resends = lost.filter_map(resends).max();
     behaviour.request_timeout = held.filter_map(|log| request_timeout(log, profile)).min();
     behaviour.has_tokens = profile.has_tokens;
     behaviour.loss_detection = match () {
-        () if !has_passed(Check::LossReported) => LossDetection::None,
+        () if !profile.adapter.can_check || !has_passed(Check::LossReported) => LossDetection::None,
         () if profile.targets.iter().any(|target| target.phase == Phase::Check) => LossDetection::Server,
         () if has_passed(Check::LocalDeadline) => LossDetection::Deadline,
         () if profile.renews => LossDetection::Renewal,
         () => LossDetection::Server,
     };
     behaviour
+}
+
+fn subscribes(log: &Log) -> bool {
+    let exchanges = log.traffic.exchanges.iter().filter(|it| it.client == B);
+    exchanges.flat_map(|it| &it.requests).any(|it| it.access == Access::Subscribe)
 }
 
 fn retry_delay(log: &Log) -> Option<Duration> {
@@ -64,7 +73,9 @@ fn retry_delay(log: &Log) -> Option<Duration> {
     let mut gaps: Vec<_> = gaps.collect();
     let longest = gaps.iter().copied().max()?;
     gaps.retain(|gap| *gap > (longest / 10).min(Duration::from_millis(5)));
-    median(gaps.into_iter())
+    // A single interval is no period.
+    let least = if subscribes(log) { POLLS_OF_SUBSCRIBER } else { 2 };
+    median(gaps.iter().copied()).filter(|_| gaps.len() >= least)
 }
 
 /// Returns the faulted exchange, and the next one that A sent to the same server.
@@ -95,6 +106,10 @@ fn request_timeout(log: &Log, profile: &Profile) -> Option<Duration> {
         .find(|it| it.is_significant() && profile.phase(log, it) == Some(Phase::Release))
         .map(|it| it.sent);
     let returned = log.calls_of(A).find(|call| call.phase == Phase::Release)?.ended();
+    // A release need not wait for its last request.
+    if returned.is_some_and(|time| time < held.sent + profile.lease() / 25) {
+        return None;
+    }
     let gave_up = [held.abandoned, resent, returned]
         .into_iter()
         .flatten()

@@ -5,12 +5,11 @@ use std::time::Instant;
 
 use fencepost_scenarios::audit::{Check, CheckResult, Status, Step};
 
-use super::evidence;
-use super::experiment::Experiment;
+use super::experiment::{Experiment, Usage};
 use super::log::{A, B, Phase};
 use super::outcome::ExperimentOutcome;
 use super::profile::{Profile, trace};
-use crate::server::Kind;
+use super::{coverage, evidence};
 
 /// The outcomes so far.
 #[derive(Default)]
@@ -49,6 +48,18 @@ impl Card {
             && self.failing(Check::Restart).next().is_none()
     }
 
+    /// Returns `true` if a holder has lost its lock although it seemed to renew it.
+    pub(super) fn has_futile_renewal(&self) -> bool {
+        self.last(&Experiment::Overstay).is_some_and(|ExperimentOutcome { observations: it, .. }| {
+            it.finding(Check::Renewal).is_some() || it.doubts.iter().any(|doubt| doubt.0 == Check::Renewal)
+        })
+    }
+
+    pub(super) fn has_waiting_threads(&self) -> bool {
+        let outcome = self.last(&Experiment::Usage(Usage::WaitingThreads));
+        outcome.is_some_and(|it| it.observations.passed.contains(&Check::Waiters))
+    }
+
     /// Returns the repetition of an experiment that has now failed a check twice.
     pub(super) fn confirmation(&self, check: Check) -> Option<&ExperimentOutcome> {
         let failures = |outcome: &ExperimentOutcome| {
@@ -74,7 +85,7 @@ impl Card {
                 it.experiment != Experiment::RotatingMajority
                     || self.confirmation(Check::MinorityDown).is_none()
             })
-            .flat_map(|it| it.doubts.iter().map(move |doubt| (it, doubt)));
+            .flat_map(|it| it.observations.doubts.iter().map(move |doubt| (it, doubt)));
         let inconclusive = |explanation| CheckResult::new(check, Status::Inconclusive, explanation);
         let mut result = if let Some(outcome) = self.confirmation(check) {
             failure(check, Status::Failed, outcome, profile)
@@ -84,13 +95,15 @@ impl Card {
                 .explanation
                 .insert_str(0, "This happened once, but not when the experiment was repeated. ");
             result
+        } else if let Some(reason) = coverage::other_kind(check, profile) {
+            return CheckResult::new(check, Status::NotTested, reason.to_owned());
         } else if !is_complete {
             inconclusive("The audit was interrupted.".to_owned())
         } else if check == Check::Fencing {
             fencing(profile)
         } else if let Some((outcome, (_, reason))) = doubts.find(|(_, doubt)| doubt.0 == check) {
             inconclusive(format!("When {}, {reason}.", outcome.experiment.condition()))
-        } else if let Some(reason) = why_not_applicable(check, profile) {
+        } else if let Some(reason) = coverage::why_not_applicable(check, profile, self.has_futile_renewal()) {
             CheckResult::new(check, Status::NotTested, reason.to_owned())
         } else if experiments == 0 {
             inconclusive("No experiment reached the state that this check needs.".to_owned())
@@ -104,16 +117,22 @@ impl Card {
     /// Returns A's requests without a fault.
     pub(super) fn trace(&self, profile: &Profile) -> Vec<Step> {
         let mut steps = Vec::new();
-        for phase in [Phase::Acquire, Phase::Check, Phase::Renew, Phase::Release] {
-            let experiment = if phase == Phase::Renew { Experiment::Overstay } else { Experiment::Cycle };
+        for (phase, experiment) in [
+            (Phase::Acquire, Experiment::Cycle),
+            (Phase::Check, Experiment::Cycle),
+            (Phase::Renew, Experiment::Overstay),
+            (Phase::Extend, Experiment::Extension),
+            (Phase::Release, Experiment::Cycle),
+            (Phase::Campaign, Experiment::CALM_ELECTION),
+        ] {
             let Some(ExperimentOutcome { log, .. }) = self.last(&experiment) else { continue };
-            let handover = log.calls_of(B).next().filter(|_| phase != Phase::Renew);
+            let handover = log.calls_of(B).next().filter(|_| experiment == Experiment::Cycle);
             let mut exchanges = trace(log, A, phase, handover.map_or_else(Instant::now, |call| call.invoked));
             exchanges.retain(|exchange| !exchange.is_preliminary());
             let mut unlisted = profile.targets.iter().filter(|target| target.phase == phase).count();
             exchanges.retain(|exchange| {
                 // Renewals recur, and one of them is enough.
-                let is_needed = phase != Phase::Renew || unlisted > 0;
+                let is_needed = experiment == Experiment::Cycle || unlisted > 0;
                 unlisted = unlisted.saturating_sub(exchange.significant().count());
                 is_needed
             });
@@ -142,8 +161,14 @@ impl Card {
 fn failure(check: Check, status: Status, outcome: &ExperimentOutcome, profile: &Profile) -> CheckResult {
     let mut result = CheckResult::new(check, status, String::new());
     if let Some(finding) = outcome.observations.finding(check) {
-        result.explanation = format!("When {}, {}", outcome.experiment.condition(), finding.explanation);
-        result.evidence = evidence::proof(&outcome.log, profile, finding.at);
+        let condition = match (&outcome.experiment, check) {
+            (Experiment::Overstay, Check::ReleaseOwner | Check::RenewOwner | Check::LossReported) => {
+                "A's job outlasts its lease".to_owned()
+            }
+            (experiment, _) => experiment.condition(),
+        };
+        result.explanation = format!("When {condition}, {}", finding.explanation);
+        result.evidence = evidence::proof(&outcome.log, profile, finding);
     }
     result
 }
@@ -160,27 +185,4 @@ fn fencing(profile: &Profile) -> CheckResult {
     let explanation =
         format!("{limit}, and this client has no token by which a resource could reject the stale holder.");
     CheckResult::new(Check::Fencing, Status::Failed, explanation)
-}
-
-fn why_not_applicable(check: Check, profile: &Profile) -> Option<&'static str> {
-    use Check::*;
-    Some(match check {
-        Quorum | MinorityDown if profile.server != Some(Kind::Redlock) => "It applies only to Redlock.",
-        ScriptFlush if !profile.uses_redis() => "It applies only to Redis.",
-        TokenOrder if !profile.has_tokens => "The client has no tokens.",
-        LossReported | LocalDeadline if !profile.can_check => "The adapter has no check.",
-        RenewOwner | RenewLost | RenewalStops | RenewalRetry if !profile.renews => {
-            "The client does not renew."
-        }
-        AcquireOwner | RenewOwner | RenewLost | Restart | LateGrant | LocalDeadline | RenewalRetry
-        | OwnKey
-            if profile.server.is_none() =>
-        {
-            "It needs a server that Fencepost starts."
-        }
-        ReleaseOwner | LossReported | LateGrant | LocalDeadline if profile.granted.is_none() => {
-            "The lock has no lease."
-        }
-        _ => return None,
-    })
 }

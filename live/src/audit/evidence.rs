@@ -2,23 +2,33 @@
 
 use std::time::{Duration, Instant};
 
-use fencepost_scenarios::audit::Step;
+use fencepost_scenarios::audit::{Check, Step};
 
-use super::log::{Call, Log, Mark, Phase, name};
+use super::finding::Finding;
+use super::log::{A, Call, Log, Mark, Phase, name};
 use super::profile::Profile;
-use crate::adapter::RequestOutcome;
+use crate::adapter::{Event, RequestOutcome};
 use crate::process::printable;
 use crate::tap::{Change, Effect, Exchange, Interference};
+use crate::wire::{Access, Request};
 
 /// The number of steps that are kept from the start and from the end of a long proof.
 const KEPT: (usize, usize) = (8, 7);
 /// The time within which requests to several servers count as one step.
 const FAN_OUT: Duration = Duration::from_millis(100);
 
-/// Returns the events up to `end` that change the lock or belong to a fault, and the last refusal.
-pub(super) fn proof(log: &Log, profile: &Profile, end: Instant) -> Vec<Step> {
-    let writer = Writer { log, profile };
+/// Returns the events up to a finding that change the lock or belong to a fault, and the last refusal.
+pub(super) fn proof(log: &Log, profile: &Profile, finding: &Finding) -> Vec<Step> {
+    let (writer, end) = (Writer { log, profile }, finding.at);
     let mut steps = writer.faults();
+    steps.extend(log.events.iter().map(|&(time, client, event)| {
+        writer.step(
+            time,
+            name(client),
+            if event == Event::Started { "starts leading" } else { "stops leading" },
+            "",
+        )
+    }));
     let lapses = log.traffic.changes.iter().filter(|it| it.by.is_none() && profile.is_lock(log, it));
     steps.extend(lapses.filter_map(|change| writer.lapse(change)));
     // The last request of an acquire that is itself the failure shows what the client was told.
@@ -43,9 +53,12 @@ pub(super) fn proof(log: &Log, profile: &Profile, end: Instant) -> Vec<Step> {
         let is_last = exchange.ended.is_some_and(|it| it <= end && it + FAN_OUT * 5 > end)
             && writer.changes(index).next().is_some();
         is_faulted_call
+            || finding.check == Check::Renewal
+                && exchange.client == A
+                && log.phase(exchange).is_some_and(Phase::maintains)
             || deciding == Some(index)
             || writer.changes(index).any(|it| !is_routine(it))
-            || is_last && log.tenure_at(exchange.client, exchange.sent).is_none()
+            || is_last && log.events.is_empty() && log.tenure_at(exchange.client, exchange.sent).is_none()
     };
     let exchanges = log.traffic.exchanges.iter().enumerate().filter(|(index, it)| is_relevant(*index, it));
     steps.extend(exchanges.filter_map(|(index, _)| writer.request(index)));
@@ -61,7 +74,8 @@ pub(super) fn proof(log: &Log, profile: &Profile, end: Instant) -> Vec<Step> {
     // The requests of `setup` precede the start.
     steps.retain(|step| !step.time.is_zero() && log.started + step.time <= end);
     let last_success = ended.iter().filter(|call| call.is_ok()).filter_map(|call| call.ended()).max();
-    let mut steps = merged(steps, last_success.map_or(Duration::MAX, |time| time - log.started));
+    let fan_out = if log.traffic.exchanges.iter().any(|it| it.store > 0) { FAN_OUT } else { Duration::ZERO };
+    let mut steps = merged(steps, fan_out, last_success.map_or(Duration::MAX, |time| time - log.started));
     if steps.len() > KEPT.0 + KEPT.1 + 1 {
         let omitted = KEPT.0..steps.len() - KEPT.1;
         let gap = step(steps[KEPT.0].time, "", format!("({} steps omitted)", omitted.len()), String::new());
@@ -77,15 +91,15 @@ pub(super) fn requests(log: &Log, profile: &Profile, exchanges: &[&Exchange]) ->
     exchanges.iter().filter_map(index).filter_map(|index| Writer { log, profile }.request(index)).collect()
 }
 
-/// Sorts steps, and joins those that repeat on several servers, in a row, or in a loop that begins at `looping`.
-fn merged(mut steps: Vec<Step>, looping: Duration) -> Vec<Step> {
+/// Sorts steps, and joins those that repeat within `fan_out`, in a row, or in a loop that begins at `looping`.
+fn merged(mut steps: Vec<Step>, fan_out: Duration, looping: Duration) -> Vec<Step> {
     steps.sort_by_key(|step| step.time);
     let mut merged: Vec<(Step, usize)> = Vec::new();
     for step in steps {
         let last = merged.len().saturating_sub(1);
         let is_same = |(index, (it, _)): &(usize, &mut (Step, usize))| {
             (&it.actor, &it.action, &it.result) == (&step.actor, &step.action, &step.result)
-                && (*index == last || step.time < it.time + FAN_OUT || it.time > looping)
+                && (*index == last || step.time < it.time + fan_out || it.time > looping)
         };
         match merged.iter_mut().enumerate().rfind(is_same) {
             Some((_, (_, count))) => *count += 1,
@@ -139,8 +153,19 @@ impl Writer<'_> {
         changes.filter(move |change| change.by == Some(exchange) && self.profile.is_lock(self.log, change))
     }
 
+    /// Returns the requests of an exchange. A script is shown by the commands that it ran.
     fn text(exchange: &Exchange) -> String {
-        exchange.significant().map(|request| request.text.as_str()).collect::<Vec<_>>().join("; ")
+        let join =
+            |requests: Vec<&Request>| Vec::from_iter(requests.iter().map(|it| it.text.as_str())).join("; ");
+        let (scripts, others): (Vec<_>, Vec<_>) =
+            exchange.significant().partition(|it| it.access == Access::Script);
+        let script = match exchange.script.as_deref() {
+            _ if scripts.is_empty() => return join(others),
+            None | Some([]) => "a script".to_owned(),
+            Some(commands) => format!("script [{}]", join(commands.iter().collect())),
+        };
+        let (before, after) = others.into_iter().partition(|it| it.id < scripts[0].id);
+        Vec::from_iter([join(before), script, join(after)].into_iter().filter(|it| !it.is_empty())).join("; ")
     }
 
     fn request(&self, index: usize) -> Option<Step> {
@@ -178,17 +203,31 @@ impl Writer<'_> {
             RequestOutcome::Info(_) => "error".to_owned(),
         };
         let result = call.error().map_or(result.clone(), |error| format!("{result}: {error}"));
-        Some(self.step(*time, name(call.client), &format!("{} returns", call.phase.name()), &result))
+        let mut action = call.phase.name().to_owned();
+        action.extend(call.scope.suffix().map(|suffix| format!(" of {}{suffix}", self.log.lock)));
+        action.extend(self.log.has_threads(call.client).then(|| format!(" on thread {}", call.scope.thread)));
+        Some(self.step(*time, name(call.client), &format!("{action} returns"), &result))
     }
 
     fn faults(&self) -> Vec<Step> {
-        let is_killed = self.log.marked(Mark::Kill(super::log::A)).is_some();
+        let is_killed = self.log.marked(Mark::Kill(A)).is_some();
+        let is_paused = self.log.marked(Mark::Pause).is_some();
+        let is_at_request = self.log.traffic.exchanges.iter().any(|it| it.fault.is_some());
         let is_marked = self.log.marks.iter().any(|it| matches!(it.1, Mark::Unreachable(_)));
         let at_requests = self.log.traffic.exchanges.iter().filter(|_| !is_marked).filter_map(|exchange| {
             let request = Self::text(exchange);
             let (time, action) = match exchange.fault? {
                 Interference::LoseRequest => {
                     (exchange.sent, format!("A's connection closes before {request}"))
+                }
+                Interference::HoldRequest if is_paused => {
+                    (exchange.sent, format!("A is paused before {request}"))
+                }
+                Interference::DelayRequest => {
+                    (exchange.sent, format!("one connection of A stalls before {request}"))
+                }
+                Interference::DelayResponse => {
+                    (exchange.ended?, "that connection stalls before the response".to_owned())
                 }
                 Interference::HoldRequest => (exchange.sent, format!("A's link stalls before {request}")),
                 Interference::LoseResponse => {
@@ -201,7 +240,8 @@ impl Writer<'_> {
             };
             Some(self.step(time, "fault", &action, ""))
         });
-        let marks = self.log.marks.iter().map(|&(time, mark)| {
+        let marks = self.log.marks.iter().filter(|it| !(is_at_request && it.1 == Mark::Pause));
+        let marks = marks.map(|&(time, mark)| {
             let action = match mark {
                 Mark::Pause => "A is paused",
                 Mark::Resume => "A resumes",

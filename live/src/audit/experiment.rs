@@ -1,11 +1,16 @@
 //! The list of experiments.
 
+mod election;
+mod usage;
+
 use fencepost_scenarios::audit::Check;
 
-use super::log::Phase;
+use super::log::{CLIENTS, Phase};
 use super::profile::{Profile, Target};
 use crate::server::Kind;
 use crate::tap::Interference;
+pub(super) use election::{ElectionFault, Role};
+pub(super) use usage::Usage;
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum Experiment {
@@ -13,6 +18,21 @@ pub(super) enum Experiment {
     Cycle,
     /// A keeps the lock beyond its lease while B waits.
     Overstay,
+    /// A extends its lock by hand while B waits.
+    Extension,
+    /// The records with this pattern are removed while A holds the lock, to see whether they are part of it.
+    Removal(String),
+    /// A extends its lock by hand after B has taken it.
+    LateExtension(Rival),
+    /// A releases the lock while a request or response of its renewal is delayed.
+    ReleaseInRenewal {
+        target: Target,
+        delay: Interference,
+        acquires_again: bool,
+    },
+    Usage(Usage),
+    /// A is a candidate in this role.
+    Election(Role, ElectionFault),
     /// A is killed while it holds the lock or, with a target, once the server has run that request.
     Kill(Option<Target>),
     /// A's connection closes at a request.
@@ -49,6 +69,16 @@ pub(super) enum Outage {
     HoldAndReset(Target),
     /// A partition that begins at a request with which A takes over from a dead holder.
     HoldTakeover(Target),
+    /// A pause just before a request. Unlike a stalled link, it lets the call go on without a timeout.
+    PauseBefore(Target),
+    /// A pause just before a request that leads up to a takeover from a dead holder.
+    PauseTakeover(Target),
+}
+
+impl Outage {
+    pub(super) fn is_pause(&self) -> bool {
+        matches!(self, Self::Pause | Self::PauseBefore(_) | Self::PauseTakeover(_))
+    }
 }
 
 /// B's state when A's outage ends.
@@ -62,16 +92,40 @@ impl Experiment {
     /// A restart that also takes the lock from A.
     pub(super) const HELD_RESTART: Self = Self::Outage(Outage::Restart, Rival::Holds);
 
+    pub(super) const CALM_ELECTION: Self = Self::Election(Role::Leader, ElectionFault::None);
+
     /// Returns the experiments that follow the traces, the slowest first.
     pub(super) fn plan(profile: &Profile) -> Vec<Self> {
-        use Interference::{HoldRequest, HoldResponse, LoseRequest, LoseResponse};
+        use Interference::*;
+        if profile.adapter.is_election {
+            return election::plan(profile).into_iter().map(|(role, it)| Self::Election(role, it)).collect();
+        }
         let mut plan =
             Vec::from([Rival::Holds, Rival::HasReleased].map(|it| Self::Outage(Outage::Pause, it)));
+        plan.extend(Usage::plan(profile).map(Self::Usage));
+        if profile.extends() {
+            plan.extend([Rival::Holds, Rival::HasReleased].map(Self::LateExtension));
+        }
         let Some(kind) = profile.server else { return plan };
         plan.extend([Self::HELD_RESTART, Self::IdleRestart, Self::Outage(Outage::Partition, Rival::Holds)]);
         plan.extend(
             profile.takeover.iter().map(|it| Self::Outage(Outage::HoldTakeover(it.clone()), Rival::Holds)),
         );
+        let later =
+            profile.targets.windows(2).filter(|it| it[0].phase == it[1].phase && it[1].phase != Phase::Check);
+        let pauses = later.map(|it| Outage::PauseBefore(it[1].clone()));
+        for pause in pauses.chain(profile.before_takeover.iter().cloned().map(Outage::PauseTakeover)) {
+            let may_retake = matches!(&pause, Outage::PauseBefore(target) if target.phase.maintains());
+            plan.extend(may_retake.then(|| Self::Outage(pause.clone(), Rival::HasReleased)));
+            plan.push(Self::Outage(pause, Rival::Holds));
+        }
+        for target in profile.targets.iter().filter(|it| it.phase == Phase::Renew && profile.renews) {
+            for delay in [DelayRequest, DelayResponse] {
+                let race =
+                    |acquires_again| Self::ReleaseInRenewal { target: target.clone(), delay, acquires_again };
+                plan.extend([false, true].map(race));
+            }
+        }
         plan.push(Self::StaleWaiter(None));
         plan.extend(profile.waiting.iter().map(|it| Self::StaleWaiter(Some(it.clone()))));
         plan.extend((kind == Kind::Redlock && profile.has_tokens).then_some(Self::RotatingMajority));
@@ -95,7 +149,18 @@ impl Experiment {
     }
 
     pub(super) fn is_fault_free(&self) -> bool {
-        matches!(self, Self::Cycle | Self::Overstay)
+        matches!(
+            self,
+            Self::Cycle | Self::Overstay | Self::Extension | Self::Election(_, ElectionFault::None)
+        )
+    }
+
+    pub(super) fn clients(&self) -> usize {
+        match self {
+            Self::Usage(Usage::WaitingClients) => CLIENTS.len(),
+            Self::Election(_, ElectionFault::Withdrawal) => 3,
+            _ => 2,
+        }
     }
 
     /// Returns the check that cannot pass unless this experiment reaches its goal.
@@ -103,6 +168,12 @@ impl Experiment {
         match self {
             Self::Cycle => Check::Release,
             Self::Overstay | Self::StaleWaiter(_) => Check::Exclusion,
+            Self::Extension => Check::Renewal,
+            Self::Removal(_) => Check::AcquireOwner,
+            Self::LateExtension(_) => Check::LossReported,
+            Self::ReleaseInRenewal { .. } => Check::RenewalStops,
+            Self::Usage(usage) => usage.check(),
+            Self::Election(role, fault) => fault.check(*role),
             Self::Kill(_) => Check::Expiry,
             Self::Lose(..)
             | Self::Outage(Outage::Pause | Outage::Partition | Outage::PartialPartition, _) => {
@@ -110,7 +181,11 @@ impl Experiment {
             }
             Self::Outage(Outage::Restart, _) | Self::IdleRestart => Check::Restart,
             Self::Outage(
-                Outage::Hold(target, _) | Outage::HoldAndReset(target) | Outage::HoldTakeover(target),
+                Outage::Hold(target, _)
+                | Outage::HoldAndReset(target)
+                | Outage::HoldTakeover(target)
+                | Outage::PauseBefore(target)
+                | Outage::PauseTakeover(target),
                 _,
             ) => owner_check(target.phase),
             Self::Idle | Self::RotatingMajority => Check::TokenOrder,
@@ -123,6 +198,7 @@ impl Experiment {
     /// Returns the check that fails if a client no longer works after this experiment's fault.
     pub(super) fn recovery_check(&self) -> Check {
         match self.main_check() {
+            _ if matches!(self, Self::Election(..)) => Check::Rejoin,
             check @ (Check::Restart | Check::ScriptFlush) => check,
             _ => Check::Recovery,
         }
@@ -130,12 +206,22 @@ impl Experiment {
 
     /// Returns a clause that follows "when".
     pub(super) fn condition(&self) -> String {
-        let request = |target: &Target, fault| {
-            let is_response = matches!(fault, Interference::LoseResponse | Interference::HoldResponse);
-            format!("a {} of A's {}", if is_response { "response" } else { "request" }, target.phase.name())
-        };
         match self {
-            Self::Cycle | Self::Overstay => "there is no fault".to_owned(),
+            Self::Cycle | Self::Overstay | Self::Extension => "there is no fault".to_owned(),
+            Self::Removal(record) => format!("the record {record} is removed"),
+            Self::LateExtension(_) => "A extends its lock after the lease has ended".to_owned(),
+            Self::ReleaseInRenewal { target, delay, acquires_again } => {
+                let again = if *acquires_again { " and acquires it again" } else { "" };
+                format!("A releases the lock{again} while {} is in flight", request(target, *delay))
+            }
+            Self::Usage(usage) => usage.condition().to_owned(),
+            Self::Election(role, fault) => fault.condition(*role),
+            Self::Outage(Outage::PauseBefore(target), _) => {
+                format!("A is paused between two requests of its {}", target.phase.name())
+            }
+            Self::Outage(Outage::PauseTakeover(_), _) => {
+                "A is paused while it takes over from a dead holder".to_owned()
+            }
             Self::Kill(None) => "A is killed while it holds the lock".to_owned(),
             Self::Kill(Some(target)) => format!("A is killed during its {}", target.phase.name()),
             Self::Lose(target, fault) => format!("{} is lost", request(target, *fault)),
@@ -161,11 +247,20 @@ impl Experiment {
     }
 }
 
+fn request(target: &Target, fault: Interference) -> String {
+    format!(
+        "a {} of A's {}",
+        if fault.precedes_request() { "request" } else { "response" },
+        target.phase.name()
+    )
+}
+
 /// Returns the check that a request fails if it changes another client's lock.
 pub(super) fn owner_check(phase: Phase) -> Check {
     match phase {
         Phase::Acquire => Check::AcquireOwner,
-        Phase::Check | Phase::Renew => Check::RenewOwner,
+        Phase::Check | Phase::Renew | Phase::Extend => Check::RenewOwner,
+        Phase::Campaign | Phase::Resign => Check::OneLeader,
         Phase::Release => Check::ReleaseOwner,
     }
 }

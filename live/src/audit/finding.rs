@@ -10,6 +10,10 @@ pub(super) struct Observations {
     /// The checks that the experiment put to the test. A finding overrides an entry.
     pub(super) passed: BTreeSet<Check>,
     pub(super) findings: Vec<Finding>,
+    /// The checks that it should have decided but did not, with the reason.
+    pub(super) doubts: Vec<(Check, String)>,
+    /// Whether the lock has worked without the record that the experiment removed.
+    pub(super) is_record_unneeded: bool,
 }
 
 impl Observations {

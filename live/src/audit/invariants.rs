@@ -1,13 +1,14 @@
 //! The safety properties that hold in every experiment. A late machine cannot violate them: each rests on the order
 //! of events, or on a lease that certainly has not ended.
 
+mod renewal;
 mod waiter;
 
 use std::time::Instant;
 
 use fencepost_scenarios::audit::Check;
 
-use super::experiment::owner_check;
+use super::experiment::{Usage, owner_check};
 use super::finding::{Finding, Observations, span};
 use super::log::{A, B, Log, Mark, Phase, Tenure, name};
 use super::profile::Profile;
@@ -27,9 +28,20 @@ pub(super) fn judge(log: &Log, profile: &Profile, observations: &mut Observation
     }
     let tokens = judge.token_out_of_order(overlap.is_some());
     let late_grant = judge.late_grant().filter(|late| overlap.as_ref().is_none_or(|it| it.at != late.at));
-    let others = [overlap, retaken, tokens, late_grant];
+    let extension = judge.false_extension().filter(|_| intrusions.is_empty() && retaken.is_none());
+    let others = [overlap, retaken, extension, tokens, late_grant];
     observations.findings.extend(intrusions.into_iter().chain(others.into_iter().flatten()));
     observations.passed.extend(judge.tested());
+}
+
+/// Looks only for two holders. The server does not show which thread or lock name a request belongs to.
+pub(super) fn judge_usage(log: &Log, profile: &Profile, usage: Usage, observations: &mut Observations) {
+    let judge = Judge { log, profile, tenures: log.tenures() };
+    if let Some((first, second)) = judge.two_holders() {
+        let finding = Finding::proven(usage.exclusion_check(), second.granted, judge.describe(first, second));
+        // Whatever else has failed follows from it.
+        observations.findings = vec![finding];
+    }
 }
 
 struct Judge<'a> {
@@ -79,9 +91,7 @@ impl Judge<'_> {
             _ if change.owner != Some(victim.client) => return None,
             Effect::Deleted => "deletes",
             // A renewal of a row leaves its holder in place, so the harm does not show in the row.
-            Effect::Overwritten if matches!(self.log.phase(exchange), Some(Phase::Renew | Phase::Check)) => {
-                "changes"
-            }
+            Effect::Overwritten if self.log.phase(exchange).is_some_and(Phase::maintains) => "changes",
             Effect::Overwritten if !self.is_unharmed(victim, change) => "overwrites",
             // Whether a waiter keeps a dead holder's lock alive is a matter of availability.
             Effect::Extended if phase != Phase::Acquire => "extends",
@@ -90,14 +100,11 @@ impl Judge<'_> {
         };
         let [intruder, victim] = [exchange.client, victim.client].map(name);
         let mut explanation = format!("{intruder}'s {} {verb} the lock that {victim} holds.", phase.name());
-        // Only the author can tell a counter of calls from the counter of a semaphore.
-        let is_other_record = |other: &Change| other.name != change.name && !is_row_lock(&other.name);
+        let is_other_record = |other: &Change| {
+            other.name != change.name && other.seen > self.log.started && !is_row_lock(&other.name)
+        };
         if change.effect == Effect::Overwritten && self.lock_changes().any(is_other_record) {
-            explanation += &format!(
-                " The audit takes the changed record, {}, for part of the lock. If it holds only statistics, turn \
-                 them off in the adapter and audit again.",
-                self.log.generic(&change.name)
-            );
+            explanation += &format!(" The changed record is {}.", self.log.generic(&change.name));
         }
         Some(Finding::proven(owner_check(phase), change.seen, explanation))
     }
@@ -129,14 +136,25 @@ impl Judge<'_> {
         tenure.covers(time) && self.profile.is_valid(since, time) && !has_restarted && !has_lost_session
     }
 
-    fn overlap(&self) -> Option<Finding> {
+    fn two_holders(&self) -> Option<(&Tenure, &Tenure)> {
         let mut pairs =
             self.tenures.iter().flat_map(|second| self.tenures.iter().map(move |first| (first, second)));
-        let (first, second) = pairs.find(|(first, second)| {
-            first.client != second.client
+        pairs.find(|(first, second)| {
+            first.caller() != second.caller()
+                && first.scope.lock == second.scope.lock
                 && self.is_intact(first, second.granted)
                 && (!self.is_overtaken(second) || self.never_had_turn(second, first))
-        })?;
+        })
+    }
+
+    fn describe(&self, first: &Tenure, second: &Tenure) -> String {
+        let [holder, other] = [first, second].map(|it| self.log.name_of(it.caller()));
+        let after = span(second.granted - first.granted);
+        format!("{other} acquires the lock {after} after {holder}, whose lease has not ended.")
+    }
+
+    fn overlap(&self) -> Option<Finding> {
+        let (first, second) = self.two_holders()?;
         let [holder, other] = [first.client, second.client].map(name);
         let mut calls = self.log.calls_of(second.client).filter(|call| call.phase == Phase::Release);
         if self.log.traffic.exchanges.is_empty()
@@ -145,9 +163,7 @@ impl Judge<'_> {
             let explanation = format!("{other}'s late release frees the lock that {holder} holds.");
             return Some(Finding::proven(Check::ReleaseOwner, second.granted, explanation));
         }
-        let after = span(second.granted - first.granted);
-        let mut explanation =
-            format!("{other} acquires the lock {after} after {holder}, whose lease has not ended.");
+        let mut explanation = self.describe(first, second);
         if self.is_overtaken(second) {
             explanation += &format!(
                 " This is no late response: the server ran each request of {other}'s acquire while {holder} held the lock."
@@ -191,43 +207,6 @@ impl Judge<'_> {
             name(later.client)
         );
         Some(Finding::proven(Check::TokenOrder, earlier.granted.max(later.granted), explanation))
-    }
-
-    /// Returns A's tenure and the end of a tenure of B that lies within it.
-    fn interruption(&self) -> Option<(&Tenure, Instant)> {
-        let mut ends =
-            self.tenures.iter().filter(|it| it.client == B).filter_map(|it| Some((it.granted, it.ended?)));
-        ends.find_map(|(granted, ended)| {
-            Some((
-                self.tenures.iter().find(|it| it.client == A && it.covers(granted) && it.covers(ended))?,
-                ended,
-            ))
-        })
-    }
-
-    fn is_renewal(&self, exchange: &Exchange) -> bool {
-        self.profile.renews
-            && exchange.client == A
-            && self.profile.phase(self.log, exchange) == Some(Phase::Renew)
-    }
-
-    fn retaken_lock(&self) -> Option<Finding> {
-        let (tenure, since) = self.interruption()?;
-        let mut writes = self.lock_changes().filter(|it| it.effect.is_write());
-        // An acquire that returned at a quorum may reach its other servers only after a pause.
-        let was_held = |write: &Change| {
-            self.lock_changes().any(|it| it.node == write.node && it.owner == Some(A) && it.seen < since)
-        };
-        let is_retaken = |it: &&Change| it.seen > since && tenure.covers(it.seen) && was_held(it);
-        let retaken =
-            writes.find(|it| is_retaken(it) && self.exchange(it).is_some_and(|it| self.is_renewal(it)))?;
-        // A client that knows of the loss only leaves a lock behind.
-        let check = self.log.calls_of(A).rfind(|it| it.phase == Phase::Check && tenure.covers(it.invoked));
-        let explanation =
-            "B acquires and releases the lock. A's renewal then takes it again, so A misses the loss.";
-        check
-            .is_none_or(|it| it.is_ok())
-            .then(|| Finding::proven(Check::RenewLost, retaken.seen, explanation.to_owned()))
     }
 
     fn has_written_lock(&self, client: usize, before: Instant) -> bool {

@@ -3,19 +3,46 @@
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
-use crate::adapter::{Grant, RequestOutcome};
-use crate::tap::{Effect, Exchange, Traffic};
+use crate::adapter::{Event, Grant, RequestOutcome};
+use crate::tap::{Change, Effect, Exchange, Traffic};
 
 /// The client that suffers the fault.
 pub(super) const A: usize = 0;
 /// Its rival.
 pub(super) const B: usize = 1;
+pub(super) const C: usize = 2;
+/// The names of the clients. Only a queue of waiters needs more than two.
+pub(super) const CLIENTS: [&str; 4] = ["A", "B", "C", "D"];
 
 /// The time after a call during which a request still belongs to it. A Redlock client returns at the third response.
 const STRAGGLING: Duration = Duration::from_millis(50);
 
 pub(super) fn name(client: usize) -> &'static str {
-    ["A", "B"][client]
+    CLIENTS[client]
+}
+
+/// A thread of a client, and the index of a lock name.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) struct Scope {
+    pub(super) thread: usize,
+    pub(super) lock: usize,
+}
+
+impl Scope {
+    /// Returns the end of the lock's name, or `None` for the lock of `setup`.
+    pub(super) fn suffix(self) -> Option<String> {
+        (self.lock > 0).then(|| format!("-{}", self.lock + 1))
+    }
+}
+
+/// The origin of a call. A client's index stands for its first thread and the lock of `setup`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) struct Caller(pub(super) usize, pub(super) Scope);
+
+impl From<usize> for Caller {
+    fn from(client: usize) -> Self {
+        Self(client, Scope::default())
+    }
 }
 
 /// The purpose of a call or of a request. No call renews.
@@ -24,7 +51,11 @@ pub(super) enum Phase {
     Acquire,
     Check,
     Renew,
+    /// A renewal that the application asks for.
+    Extend,
     Release,
+    Campaign,
+    Resign,
 }
 
 impl Phase {
@@ -33,14 +64,23 @@ impl Phase {
             Self::Acquire => "acquire",
             Self::Check => "check",
             Self::Renew => "renewal",
+            Self::Extend => "extension",
             Self::Release => "release",
+            Self::Campaign => "campaign",
+            Self::Resign => "resignation",
         }
+    }
+
+    /// Returns `true` if its requests are meant for a lock that the client has and keeps.
+    pub(super) fn maintains(self) -> bool {
+        matches!(self, Self::Check | Self::Renew | Self::Extend)
     }
 }
 
 #[derive(Clone, Debug)]
 pub(super) struct Call {
     pub(super) client: usize,
+    pub(super) scope: Scope,
     pub(super) phase: Phase,
     pub(super) invoked: Instant,
     /// The time and outcome of the response. Only an acquire has a grant.
@@ -48,6 +88,10 @@ pub(super) struct Call {
 }
 
 impl Call {
+    pub(super) fn caller(&self) -> Caller {
+        Caller(self.client, self.scope)
+    }
+
     pub(super) fn is_ok(&self) -> bool {
         matches!(self.end, Some((_, RequestOutcome::Ok(_))))
     }
@@ -87,6 +131,7 @@ pub(super) enum Mark {
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Tenure {
     pub(super) client: usize,
+    pub(super) scope: Scope,
     pub(super) invoked: Instant,
     pub(super) granted: Instant,
     /// The time at which the client called `release` or was killed.
@@ -95,6 +140,10 @@ pub(super) struct Tenure {
 }
 
 impl Tenure {
+    pub(super) fn caller(&self) -> Caller {
+        Caller(self.client, self.scope)
+    }
+
     pub(super) fn covers(&self, time: Instant) -> bool {
         self.granted <= time && self.ended.is_none_or(|ended| time < ended)
     }
@@ -106,6 +155,8 @@ pub(super) struct Log {
     pub(super) lock: String,
     pub(super) calls: Vec<Call>,
     pub(super) marks: Vec<(Instant, Mark)>,
+    /// The reports of an election's candidates, in order for each.
+    pub(super) events: Vec<(Instant, usize, Event)>,
     /// Empty if the adapter brings its own service.
     pub(super) traffic: Traffic,
 }
@@ -117,6 +168,7 @@ impl Log {
             lock,
             calls: Vec::new(),
             marks: Vec::new(),
+            events: Vec::new(),
             traffic: Traffic::default(),
         }
     }
@@ -131,18 +183,38 @@ impl Log {
 
     /// Returns the tenures in the order of their calls.
     pub(super) fn tenures(&self) -> Vec<Tenure> {
-        let tenure = |&Call { client, invoked, ref end, .. }| {
-            let &Some((granted, RequestOutcome::Ok(Some(grant)))) = end else { return None };
-            let releases = self.calls_of(client).filter(|it| it.phase == Phase::Release).map(|it| it.invoked);
+        let tenure = |(index, call): (usize, &Call)| {
+            let &Some((granted, RequestOutcome::Ok(Some(grant)))) = &call.end else { return None };
+            let (&Call { client, scope, invoked, .. }, mut depth) = (call, 0);
+            // A release ends the innermost grant of a thread that has entered again.
+            let release = self.calls[index..].iter().filter(|it| it.caller() == call.caller()).find(|it| {
+                depth += i32::from(it.phase == Phase::Acquire && it.is_ok())
+                    - i32::from(it.phase == Phase::Release);
+                depth == 0
+            });
             let kills = self.marks.iter().filter(|it| it.1 == Mark::Kill(client)).map(|it| it.0);
-            let ended = releases.chain(kills).filter(|time| *time >= invoked).min();
-            Some(Tenure { client, invoked, granted, ended, grant })
+            let ended = kills.chain(release.map(|it| it.invoked)).filter(|time| *time >= invoked).min();
+            Some(Tenure { client, scope, invoked, granted, ended, grant })
         };
-        self.calls.iter().filter_map(tenure).collect()
+        self.calls.iter().enumerate().filter_map(tenure).collect()
     }
 
-    pub(super) fn tenure_at(&self, client: usize, time: Instant) -> Option<Tenure> {
-        self.tenures().into_iter().find(|tenure| tenure.client == client && tenure.covers(time))
+    pub(super) fn tenure_at(&self, caller: impl Into<Caller> + Copy, time: Instant) -> Option<Tenure> {
+        self.tenures().into_iter().find(|tenure| tenure.caller() == caller.into() && tenure.covers(time))
+    }
+
+    pub(super) fn has_threads(&self, client: usize) -> bool {
+        self.calls_of(client).any(|call| call.scope.thread > 0)
+    }
+
+    /// Returns a client's name, with the thread if it has several.
+    pub(super) fn name_of(&self, Caller(client, scope): Caller) -> String {
+        let thread = self.has_threads(client).then(|| format!("'s thread {}", scope.thread));
+        format!("{}{}", name(client), thread.unwrap_or_default())
+    }
+
+    pub(super) fn author(&self, change: &Change) -> Option<usize> {
+        Some(self.traffic.exchanges[change.by?].client)
     }
 
     /// Returns the purpose of a request as its timing suggests, or `None` before the client's first call.
@@ -166,9 +238,7 @@ impl Log {
             let latest = tenures.iter().filter(|it| it.granted <= change.seen).max_by_key(|it| it.granted);
             let holder = latest.filter(|it| it.covers(change.seen) && change.owner == Some(it.client));
             let intrudes = holder.zip(change.by.map(|index| &self.traffic.exchanges[index])).is_some_and(
-                |(holder, it)| {
-                    it.client != holder.client && matches!(self.phase(it), Some(Phase::Renew | Phase::Check))
-                },
+                |(holder, it)| it.client != holder.client && self.phase(it).is_some_and(Phase::maintains),
             );
             match change.effect {
                 Effect::Overwritten if intrudes => _ = kept.insert(record, (change.owner, change.written)),
@@ -178,6 +248,14 @@ impl Log {
         }
         self.traffic.changes = changes;
         self
+    }
+
+    /// Returns a record's name without identifiers and digests, so that it is the same in every experiment.
+    pub(super) fn pattern(&self, record: &str) -> String {
+        let is_digit = |c: &char| c.is_ascii_hexdigit() || *c == '-';
+        let letters = Vec::from_iter(self.generic(record).chars());
+        let runs = letters.chunk_by(|one, next| is_digit(one) && is_digit(next));
+        runs.flat_map(|run| if run.len() < 8 { run } else { &['*'] }).collect()
     }
 
     /// Replaces the lock's name and removes ports, which differ between experiments.

@@ -16,9 +16,8 @@ use super::{invariants, script};
 use crate::adapter::Ready;
 use crate::error::Error;
 use crate::process;
-use crate::tap::Effect;
 use crate::testbed::POLL;
-use crate::wire::{Role, is_row_lock};
+use crate::wire::Role;
 
 /// The results of one run of an experiment.
 pub(super) struct ExperimentOutcome {
@@ -26,8 +25,6 @@ pub(super) struct ExperimentOutcome {
     pub(super) log: Log,
     pub(super) ready: Ready,
     pub(super) observations: Observations,
-    /// The checks that this run should have decided but did not, with the reason.
-    pub(super) doubts: Vec<(Check, String)>,
     /// Whether the machine was too busy for the tightest time limits.
     pub(super) is_late: bool,
     /// Whether an adapter exited or broke the protocol.
@@ -38,18 +35,28 @@ impl ExperimentOutcome {
     /// # Errors
     /// Fails if a server fails, if the client does not work without a fault, or if the trial is cancelled.
     pub(super) fn of(experiment: &Experiment, mut trial: Trial<'_>) -> Result<Self, Error> {
-        process::lock(&trial.log).started = Instant::now();
+        trial.begin_proof();
         let (result, timer_lag) = with_lag(|| script::run(&mut trial, experiment));
-        let has_crashed = matches!(result, Err(Abort::Crashed(_)));
+        let has_crashed =
+            matches!(result, Err(Abort::Crashed(_))) && !matches!(experiment, Experiment::Removal(_));
         let doubt = result.map_or_else(|abort| judge_abort(abort, experiment, &mut trial), |()| Ok(None))?;
         trial.cluster.iter().try_for_each(|cluster| cluster.verify())?;
         let (log, mut observations) = (trial.current_log(), std::mem::take(&mut trial.observations));
-        invariants::judge(&log, trial.profile, &mut observations);
+        match experiment {
+            Experiment::Usage(usage) => {
+                invariants::judge_usage(&log, trial.profile, *usage, &mut observations)
+            }
+            // A removal breaks the lock on purpose, and an election has no grants.
+            Experiment::Removal(_) | Experiment::Election(..) => {}
+            _ => invariants::judge(&log, trial.profile, &mut observations),
+        }
         let has_stopped_servers =
             log.marks.iter().any(|it| matches!(it.1, Mark::Restart | Mark::KillServers(_)));
         let gap = (log.traffic.has_gap && !has_stopped_servers)
             .then(|| "the server's state could not be read".to_owned());
-        let doubts = doubt.into_iter().chain(gap).map(|reason| (experiment.main_check(), reason)).collect();
+        observations
+            .doubts
+            .extend(doubt.into_iter().chain(gap).map(|reason| (experiment.main_check(), reason)));
         let lag = timer_lag.max(request_lag(&log));
         let is_late = lag > trial.profile.lease() / 8;
         let mut outcome = Self {
@@ -57,7 +64,6 @@ impl ExperimentOutcome {
             log,
             ready: trial.ready.clone(),
             observations,
-            doubts,
             is_late,
             has_crashed,
         };
@@ -68,10 +74,10 @@ impl ExperimentOutcome {
     /// Turns the results that the machine's `lag` could explain into doubts.
     fn discount(&mut self, lag: Duration) {
         let reason = format!("the machine was {} late; lower --parallel or raise --lease", span(lag));
-        let Observations { passed, findings } = &mut self.observations;
+        let Observations { passed, findings, doubts, .. } = &mut self.observations;
         for finding in findings.extract_if(.., |it| it.tolerance.is_some_and(|it| lag > it)) {
             passed.remove(&finding.check);
-            self.doubts.push((finding.check, reason.clone()));
+            doubts.push((finding.check, reason.clone()));
         }
         let spoilt = match self.experiment {
             _ if !self.is_late => return,
@@ -81,7 +87,7 @@ impl ExperimentOutcome {
             Experiment::Overstay if self.log.tenures().len() > 1 => Check::RenewOwner,
             _ => return,
         };
-        self.doubts.push((spoilt, reason));
+        doubts.push((spoilt, reason));
     }
 }
 
@@ -95,6 +101,9 @@ fn judge_abort(
         Abort::Interrupted => Err(Error::Interrupted),
         Abort::FixedName => Err(Error::FixedName),
         Abort::Broken(error) => Err(error.into()),
+        // A client that stumbles over a missing record needs that record.
+        Abort::Crashed(_) | Abort::Hung(..) if matches!(experiment, Experiment::Removal(_)) => Ok(None),
+        Abort::NoLeader(problem) if experiment.is_fault_free() => Err(Error::NoGrant(problem)),
         Abort::Crashed(error) if experiment.is_fault_free() => Err(error.into()),
         Abort::Crashed(error) => Ok(Some(crash(&error))),
         Abort::NoGrant(error) => {
@@ -112,24 +121,30 @@ fn judge_abort(
                 )));
             }
             let check = experiment.recovery_check();
-            let cause = match client == B && has_row_lock(&trial.current_log(), A) {
-                true => " A's open transaction holds a row lock, which has no lease.",
-                false => "",
-            };
-            trial.fail_after_waiting(check, format!("{problem}, with the server in reach.{cause}"));
+            if client == B && has_open_transaction(&trial.current_log(), A) {
+                let cause = "A's open transaction holds a row lock, which has no lease. Use one statement in autocommit \
+                             mode, or let the server end idle transactions.";
+                trial.fail_after_waiting(check, format!("{problem}, with the server in reach. {cause}"));
+                // No rival can take the lock at this request, so there is no more to test.
+                return Ok(None);
+            }
+            trial.fail_after_waiting(check, format!("{problem}, with the server in reach."));
             // Otherwise `--allow recovery` would also accept the check that the hang kept from being tested.
             let has_reached_goal = process::lock(&trial.log).marked(Mark::Heal).is_some();
             Ok((check != experiment.main_check() && !has_reached_goal).then_some(problem))
         }
-        Abort::Missed(reason) => Ok(Some(reason)),
+        Abort::Missed(reason) | Abort::NoLeader(reason) => Ok(Some(reason)),
     }
 }
 
-fn has_row_lock(log: &Log, client: usize) -> bool {
-    let changes = log.traffic.changes.iter().filter(|it| is_row_lock(&it.name));
-    let latest = BTreeMap::from_iter(changes.map(|it| (&it.name, it)));
-    let is_own = |index: usize| log.traffic.exchanges[index].client == client;
-    latest.values().any(|it| it.effect == Effect::Created && it.by.is_some_and(is_own))
+/// Returns `true` if a client has an open transaction while the server keeps another client's request waiting. The
+/// lock on an uncommitted row is not among the records.
+fn has_open_transaction(log: &Log, client: usize) -> bool {
+    let (own, others): (Vec<_>, Vec<_>) = log.traffic.exchanges.iter().partition(|it| it.client == client);
+    let latest =
+        BTreeMap::from_iter(own.iter().filter_map(|it| Some((it.session, it.responses.last()?.summary))));
+    latest.values().any(|it| it.is_in_transaction)
+        && others.iter().any(|it| it.delivered.is_some() && it.ended.is_none())
 }
 
 /// Returns the longest delay of a request. The servers and the tap compete for the processor more than a timer does.
@@ -155,10 +170,7 @@ fn has_retried_first_acquire(log: &Log) -> bool {
 fn crash(error: &process::Error) -> String {
     let process::Error::Failed { problem, tail } = error else { return error.to_string() };
     let last = tail.last().map(|line| format!(" ({line})")).unwrap_or_default();
-    format!(
-        "{}{last}; an adapter must catch the library's errors",
-        problem.lines().next().unwrap_or_default()
-    )
+    format!("{}{last}", problem.lines().next().unwrap_or_default())
 }
 
 /// Runs `work`, and returns the longest delay of a timer meanwhile.

@@ -4,13 +4,17 @@ use std::collections::BTreeSet;
 use std::time::{Duration, Instant};
 
 use super::log::{A, B, Log, Phase};
+use crate::adapter::Ready;
 use crate::server::Kind;
 use crate::tap::{Change, Effect, Exchange};
+use crate::wire::{Access, Request, is_row_lock};
 
 /// The interval between attempts that the audit asks for.
 pub(super) const RETRY: Duration = Duration::from_millis(50);
 /// The allowance for a driver's own timers, such as its delay before it reconnects.
 const DRIVER_DELAY: Duration = Duration::from_secs(2);
+/// The number of requests before the removal of a dead holder's lock that can belong to the same attempt.
+const TAKEOVER_STEPS: usize = 3;
 
 /// A request of the fault-free trace.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -21,7 +25,7 @@ pub(super) struct Target {
     pub(super) occurrence: usize,
 }
 
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Default)]
 pub(super) struct Profile {
     pub(super) server: Option<Kind>,
     /// The lease that the audit asks for.
@@ -30,38 +34,33 @@ pub(super) struct Profile {
     pub(super) granted: Option<Duration>,
     /// The time to live that the server shows for a new lock, if any.
     pub(super) stored: Option<Duration>,
-    pub(super) can_check: bool,
+    pub(super) adapter: Ready,
     pub(super) has_tokens: bool,
     pub(super) is_release_effective: bool,
     pub(super) renews: bool,
     pub(super) renewal_period: Option<Duration>,
-    /// The requests of an acquire, a check, a renewal and a release.
+    /// The requests of an acquire, a check, a renewal, an extension and a release, or of a leader's campaign.
     pub(super) targets: Vec<Target>,
     /// The further requests with which a client removes the lock of a dead holder.
     pub(super) takeover: Vec<Target>,
-    /// The requests of an acquire, after its first, that a client also sends while the lock is held.
+    /// The further requests that lead up to those.
+    pub(super) before_takeover: Vec<Target>,
+    /// The requests of an acquire, after its first, that a client also sends while the lock is held, or those of a
+    /// follower's campaign.
     pub(super) waiting: Vec<Target>,
-    /// The records that clients write but that are not the lock, such as a counter of tokens.
-    bystanders: BTreeSet<String>,
+    /// The patterns of the records that do not decide who can acquire: those that a release leaves in place, such as
+    /// a counter of tokens, those that a grant does not need, and those whose removal has had no effect.
+    pub(super) bystanders: BTreeSet<String>,
 }
 
 impl Profile {
     pub(super) fn new(server: Option<Kind>, requested: Duration) -> Self {
-        Self {
-            server,
-            requested,
-            granted: Some(requested),
-            stored: None,
-            can_check: false,
-            has_tokens: false,
-            is_release_effective: false,
-            renews: false,
-            renewal_period: None,
-            targets: Vec::new(),
-            takeover: Vec::new(),
-            waiting: Vec::new(),
-            bystanders: BTreeSet::new(),
-        }
+        Self { server, requested, granted: Some(requested), ..Self::default() }
+    }
+
+    /// Returns `true` if the adapter can extend a lease by hand.
+    pub(super) fn extends(&self) -> bool {
+        self.adapter.can_extend && self.granted.is_some()
     }
 
     pub(super) fn uses_redis(&self) -> bool {
@@ -99,7 +98,26 @@ impl Profile {
     }
 
     pub(super) fn is_lock(&self, log: &Log, change: &Change) -> bool {
-        !self.bystanders.contains(&log.generic(&change.name))
+        self.bystanders.is_empty() || !self.bystanders.contains(&log.pattern(&change.name))
+    }
+
+    /// Returns the patterns of the records that may make up the lock, from a log in which B waits while A holds it.
+    pub(super) fn records(&self, log: &Log) -> BTreeSet<String> {
+        let tenures = log.tenures();
+        let end = tenures.first().map(|held| held.granted + self.lease() * 3 / 4);
+        let writes = log.traffic.changes.iter().filter(|it| {
+            // A waiter's own entry matters only to that waiter.
+            let is_entry = log.author(it) != Some(A) && it.effect == Effect::Created;
+            (Some(log.started)..end).contains(&Some(it.seen))
+                && it.effect.is_write()
+                && !is_entry
+                && !is_row_lock(&it.name)
+        });
+        writes.filter(|it| self.is_lock(log, it)).map(|it| log.pattern(&it.name)).collect()
+    }
+
+    pub(super) fn learn_lease(&mut self, reported: Option<Duration>) {
+        self.granted = Some(reported.unwrap_or(self.requested)).filter(|lease| !lease.is_zero());
     }
 
     /// Returns the purpose of a request. A renewal can coincide with any call, so its signature decides.
@@ -115,14 +133,14 @@ impl Profile {
     /// Learns from a log in which A acquires, checks and releases the lock, and then B acquires it.
     pub(super) fn learn_cycle(&mut self, log: &Log, is_release_effective: bool) {
         let Some(first) = log.tenures().first().copied() else { return };
-        self.granted = Some(first.grant.lease.unwrap_or(self.requested)).filter(|lease| !lease.is_zero());
+        self.learn_lease(first.grant.lease);
         (self.has_tokens, self.is_release_effective) = (first.grant.token.is_some(), is_release_effective);
         let end = log.calls_of(B).next().map_or_else(Instant::now, |call| call.invoked);
         let written_in = |phase| {
             let is_in_phase = move |index: usize| log.phase(&log.traffic.exchanges[index]) == Some(phase);
             log.traffic.changes.iter().filter(move |it| it.seen < end && it.by.is_some_and(is_in_phase))
         };
-        let names = |phase| BTreeSet::from_iter(written_in(phase).map(|change| log.generic(&change.name)));
+        let names = |phase| BTreeSet::from_iter(written_in(phase).map(|change| log.pattern(&change.name)));
         let (acquired, released) = (names(Phase::Acquire), names(Phase::Release));
         if !acquired.is_disjoint(&released) {
             self.bystanders = acquired.symmetric_difference(&released).cloned().collect();
@@ -161,6 +179,35 @@ impl Profile {
         self.targets.extend(all);
     }
 
+    /// Learns from a log in which A extends its lock once.
+    pub(super) fn learn_extension(&mut self, log: &Log) {
+        let mut exchanges = trace(log, A, Phase::Extend, Instant::now());
+        let is_work = |it: &&Exchange| it.significant().any(|request| request.access != Access::Ping);
+        if exchanges.iter().any(is_work) {
+            exchanges.retain(is_work);
+        }
+        let mut found = targets(Phase::Extend, &exchanges);
+        // A background renewal can fall into the call, but the extension may also use the same requests.
+        let is_renewal = |new: &Target| {
+            self.targets.iter().any(|it| it.phase == Phase::Renew && it.signature == new.signature)
+        };
+        let is_distinct = !found.iter().all(is_renewal);
+        found.retain(|it| !is_renewal(it) || !is_distinct && it.occurrence == 0);
+        self.targets.extend(found);
+    }
+
+    /// Learns from a log in which A leads, and then B, until each resigns.
+    pub(super) fn learn_election(&mut self, log: &Log) {
+        [self.targets, self.waiting] = [A, B].map(|client| {
+            let resignation = log.calls_of(client).find(|call| call.phase == Phase::Resign);
+            let end = resignation.map_or_else(Instant::now, |call| call.invoked);
+            let mut found = targets(Phase::Campaign, &trace(log, client, Phase::Campaign, end));
+            // A leader may renew with the request that has elected it.
+            found.retain(|it| it.occurrence <= usize::from(client == A));
+            found
+        });
+    }
+
     /// Drops the requests that are renewals of a session, and that fell into a call by chance.
     pub(super) fn forget_coincidences(&mut self, cycle: &Log) {
         let renewals: Vec<_> = self.targets.iter().filter(|it| it.phase == Phase::Renew).cloned().collect();
@@ -184,6 +231,7 @@ impl Profile {
         let Some(held) = log.tenures().first().copied() else { return };
         let lapse = self.validity().filter(|_| !self.renews).map(|validity| held.granted + validity);
         let end = lapse.or(held.ended).unwrap_or_else(Instant::now);
+        let end = log.calls_of(B).next().and_then(|first| first.ended()).map_or(end, |ended| ended.min(end));
         let refused = targets(Phase::Acquire, &trace(log, B, Phase::Acquire, end));
         let later = self.targets.iter().filter(|it| it.phase == Phase::Acquire).skip(1);
         self.waiting = later.filter(|it| refused.contains(it)).cloned().collect();
@@ -205,7 +253,10 @@ impl Profile {
         let removals: Vec<_> = exchanges.filter(|it| it.client == B && it.sent < taken.granted).collect();
         let mut takeover = targets(Phase::Acquire, &removals);
         takeover.retain(|it| it.occurrence == 0 && !is_known(it));
-        self.takeover = takeover;
+        let end = removals.first().filter(|_| !takeover.is_empty()).map_or(log.started, |it| it.sent);
+        let earlier = targets(Phase::Acquire, &trace(log, B, Phase::Acquire, end)).into_iter().rev();
+        let earlier = earlier.take(TAKEOVER_STEPS).filter(|it| it.occurrence == 0 && !is_known(it));
+        (self.takeover, self.before_takeover) = (takeover, earlier.collect());
     }
 }
 
@@ -229,8 +280,10 @@ pub(super) fn has_second_attempt(exchanges: &[&Exchange]) -> bool {
 fn targets(phase: Phase, exchanges: &[&Exchange]) -> Vec<Target> {
     let (mut targets, mut earlier) = (Vec::new(), Vec::new());
     for exchange in exchanges {
-        for signature in exchange.significant().map(|request| &request.signature) {
-            if !exchange.is_preliminary() {
+        for Request { signature, access, .. } in exchange.significant() {
+            // Whether a pool tests its connection during a call depends on timing.
+            let is_incidental = *access == Access::Ping && matches!(phase, Phase::Acquire | Phase::Release);
+            if !exchange.is_preliminary() && !is_incidental {
                 let occurrence = earlier.iter().filter(|other| **other == signature).count();
                 targets.push(Target { phase, signature: signature.clone(), occurrence });
             }

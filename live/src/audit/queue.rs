@@ -86,7 +86,7 @@ impl Queue {
             self.card.repetitions.push(outcome);
         } else {
             let retry = Job { purpose: Purpose::Retry, ..job.clone() };
-            if !outcome.doubts.is_empty()
+            if !outcome.observations.doubts.is_empty()
                 && self.started.iter().filter(|it| **it == retry).count() + 1 < ATTEMPTS
             {
                 self.waiting.push_back(retry);
@@ -106,7 +106,7 @@ impl Queue {
                 job.purpose == purpose
                     || matches!(job.purpose, Purpose::Confirm(_)) && failing.contains(&&job.experiment)
             });
-            if tries == ATTEMPTS || is_under_way || self.card.confirmation(check).is_some() {
+            if tries == ATTEMPTS * 2 || is_under_way || self.card.confirmation(check).is_some() {
                 continue;
             }
             // A restart that takes the lock is two faults in one, so any other experiment makes a clearer proof.
@@ -115,7 +115,16 @@ impl Queue {
             if candidates.is_empty() && unfinished().all(|job| job.purpose != Purpose::First) {
                 candidates = failing;
             }
-            if let Some(&experiment) = candidates.get(tries % candidates.len().max(1)) {
+            let runs = |experiment: &&Experiment| {
+                self.started
+                    .iter()
+                    .filter(|job| job.purpose == purpose && job.experiment == **experiment)
+                    .count()
+            };
+            // A chance failure that comes first must not use up the tries of a reliable one.
+            if let Some(experiment) =
+                candidates.into_iter().min_by_key(runs).filter(|it| tries < ATTEMPTS || runs(it) == 0)
+            {
                 self.waiting.push_front(Job { experiment: experiment.clone(), purpose });
             }
         }

@@ -1,9 +1,14 @@
 //! The steps of each experiment. A script judges only whether a client acts in time; `invariants` judges the rest.
 
 mod aftermath;
+mod election;
 mod faults;
 mod handover;
+mod removal;
+mod renewal;
 mod succession;
+mod usage;
+mod waiters;
 
 use std::time::{Duration, Instant};
 
@@ -18,8 +23,18 @@ use handover::hand_over;
 
 pub(super) fn run(trial: &mut Trial<'_>, experiment: &Experiment) -> Step {
     match experiment {
+        // Only the first `setup` shows that the adapter has no lock.
+        Experiment::Cycle if trial.ready.is_election => Ok(()),
         Experiment::Cycle => cycle(trial),
-        Experiment::Overstay => overstay(trial),
+        Experiment::Overstay => renewal::overstay(trial),
+        Experiment::Extension => renewal::extension(trial),
+        Experiment::LateExtension(rival) => renewal::late_extension(trial, *rival),
+        Experiment::ReleaseInRenewal { target, delay, acquires_again } => {
+            renewal::release_in_flight(trial, target, *delay, *acquires_again)
+        }
+        Experiment::Removal(pattern) => removal::run(trial, pattern),
+        Experiment::Usage(usage) => usage::run(trial, *usage),
+        Experiment::Election(role, fault) => election::run(trial, *role, fault),
         Experiment::Kill(target) => faults::kill(trial, target.as_ref()),
         Experiment::Lose(target, fault) => faults::lose(trial, target, *fault),
         Experiment::Outage(outage, rival) => faults::outage(trial, outage, *rival),
@@ -59,20 +74,6 @@ fn probe_other_name(trial: &mut Trial<'_>) -> Step {
     Ok(())
 }
 
-fn overstay(trial: &mut Trial<'_>) -> Step {
-    trial.must_acquire(A)?;
-    // One long call shows the library's own interval between attempts.
-    let window = trial.profile.lifetime() * 3 / 2;
-    let end = Instant::now() + window;
-    if trial.call(B, Phase::Acquire, window)?
-        || trial.acquire_within(B, end.saturating_duration_since(Instant::now()))?
-    {
-        aftermath::after_takeover(trial)?;
-    }
-    trial.let_go(A)?;
-    trial.let_go(B).map(drop)
-}
-
 fn idle(trial: &mut Trial<'_>) -> Step {
     trial.must_acquire(A)?;
     trial.let_go(A)?;
@@ -88,22 +89,17 @@ fn idle(trial: &mut Trial<'_>) -> Step {
 
 fn flush_scripts(trial: &mut Trial<'_>) -> Step {
     let (check, profile) = (Check::ScriptFlush, trial.profile);
-    let flush = |trial: &Trial<'_>| {
-        trial.mark(Mark::FlushScripts);
-        let is_done = trial.tap.iter().all(|tap| (0..tap.nodes()).all(|node| tap.wire.flush_scripts(node)));
-        if is_done { Ok(()) } else { Err(Abort::Missed("a server refused SCRIPT FLUSH".to_owned())) }
-    };
     // The client must have loaded each of its scripts.
     trial.must_acquire(A)?;
     trial.sleep(profile.renewal_period.unwrap_or_default() * 5 / 4)?;
     trial.let_go(A)?;
-    flush(trial)?;
+    trial.flush_scripts()?;
     if !aftermath::locks_again(trial, check)? {
         return Ok(());
     }
-    flush(trial)?;
+    trial.flush_scripts()?;
     if aftermath::keeps_renewing(trial, check)? && profile.is_release_effective {
-        flush(trial)?;
+        trial.flush_scripts()?;
         hand_over(trial, (A, B), check, false)?;
     }
     trial.let_go(A)?;

@@ -1,5 +1,6 @@
-//! The servers and the two clients of one experiment, and the steps that scripts are made of.
+//! The servers and the clients of one experiment, and the steps that scripts are made of.
 
+use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::mpsc::{self, Receiver, RecvTimeoutError};
 use std::sync::{Arc, Mutex};
@@ -9,9 +10,9 @@ use std::time::{Duration, Instant};
 use fencepost_scenarios::audit::Check;
 
 use super::finding::{Finding, Observations};
-use super::log::{A, B, Call, Log, Mark, Phase};
+use super::log::{A, B, CLIENTS, Call, Caller, Log, Mark, Phase};
 use super::profile::{Profile, RETRY};
-use crate::adapter::{Ready, Setup};
+use crate::adapter::{Adapter, Operation, Ready, Setup};
 use crate::process::{self, Context, background, lock};
 use crate::server::{Cluster, Config, Peer};
 use crate::subject::Subject;
@@ -34,6 +35,8 @@ pub(super) enum Abort {
     Missed(String),
     /// A client could not acquire a free lock before any fault. The text is its last error.
     NoGrant(String),
+    /// The only candidate of an election was not elected before any fault, as this text says.
+    NoLeader(String),
     /// Locks of different names exclude each other.
     FixedName,
     Interrupted,
@@ -57,8 +60,8 @@ pub(super) struct Trial<'a> {
     subject: &'a Subject,
     pub(super) pool: &'a Pool,
     stop: &'a AtomicBool,
-    /// The result of each client's unfinished call.
-    pending: [Option<Receiver<process::Result<()>>>; 2],
+    /// The result of each unfinished call.
+    pending: BTreeMap<Caller, Receiver<process::Result<()>>>,
 }
 
 impl<'a> Trial<'a> {
@@ -67,28 +70,29 @@ impl<'a> Trial<'a> {
         subject: &'a Subject,
         profile: &'a Profile,
         pool: &'a Pool,
+        clients: usize,
         stop: &'a AtomicBool,
     ) -> process::Result<Self> {
-        let cluster = subject.server.map(|kind| Cluster::start(&Config::new(kind, 2))).transpose()?;
+        let cluster = subject.server.map(|kind| Cluster::start(&Config::new(kind, clients))).transpose()?;
         let mut trial = Self {
             profile,
-            tap: cluster.as_ref().and_then(|cluster| cluster.tap(0..2, None)),
+            tap: cluster.as_ref().and_then(|cluster| cluster.tap(0..clients, None)),
             cluster,
-            ready: Ready { library: None, can_check: false },
+            ready: Ready::default(),
             observations: Observations::default(),
             log: Arc::new(Mutex::new(Log::new(unused_lock_name()))),
             subject,
             pool,
             stop,
-            pending: [None, None],
+            pending: BTreeMap::new(),
         };
-        let were_running = [A, B].map(|client| pool.is_running(client));
+        let were_running = Vec::from_iter((0..clients).map(|client| pool.is_running(client)));
         // Both interpreters start at once.
         pool.adapter(B, &subject.launch)?;
-        for client in [A, B] {
+        for (client, was_running) in were_running.into_iter().enumerate() {
             trial.ready = match trial.connect(client, "") {
                 // An adapter need not outlive the servers of its previous experiment.
-                Err(_) if were_running[client] && trial.ensure_running().is_ok() => {
+                Err(_) if was_running && trial.ensure_running().is_ok() => {
                     pool.discard(client);
                     trial.connect(client, "")?
                 }
@@ -101,7 +105,7 @@ impl<'a> Trial<'a> {
     /// Sets a client up for this experiment's lock or, with a `suffix`, for another one.
     pub(super) fn connect(&self, client: usize, suffix: &str) -> process::Result<Ready> {
         let name = lock(&self.log).lock.clone() + suffix;
-        self.pool.adapter(client, &self.subject.launch)?.setup(&Setup {
+        self.adapter(client)?.setup(&Setup {
             server: self.subject.server,
             endpoints: self.cluster.as_ref().map(|cluster| cluster.endpoints(client)).unwrap_or_default(),
             client,
@@ -111,20 +115,31 @@ impl<'a> Trial<'a> {
         })
     }
 
+    pub(super) fn adapter(&self, client: usize) -> process::Result<Arc<Adapter>> {
+        self.pool.adapter(client, &self.subject.launch)
+    }
+
     /// Invokes a call without waiting for it. Only an acquire uses `wait`.
-    pub(super) fn begin(&mut self, client: usize, phase: Phase, wait: Duration) -> Step {
-        self.finish(client)?;
-        let (adapter, log) = (self.pool.adapter(client, &self.subject.launch)?, Arc::clone(&self.log));
+    pub(super) fn begin(&mut self, caller: impl Into<Caller> + Copy, phase: Phase, wait: Duration) -> Step {
+        self.finish(caller)?;
+        let Caller(client, scope) = caller.into();
+        let operation = match phase {
+            Phase::Acquire => Operation::Acquire(wait),
+            Phase::Check => Operation::Check,
+            Phase::Extend | Phase::Renew => Operation::Extend(self.profile.requested),
+            Phase::Release => Operation::Release,
+            Phase::Campaign => Operation::Campaign,
+            Phase::Resign => Operation::Resign,
+        };
+        let (adapter, log) = (self.adapter(client)?, Arc::clone(&self.log));
+        let name = scope.suffix().map(|suffix| lock(&log).lock.clone() + &suffix);
         let index = lock(&log).calls.len();
-        lock(&log).calls.push(Call { client, phase, invoked: Instant::now(), end: None });
+        lock(&log).calls.push(Call { client, scope, phase, invoked: Instant::now(), end: None });
         let (sender, receiver) = mpsc::channel();
-        self.pending[client] = Some(receiver);
+        self.pending.insert(caller.into(), receiver);
         let call = move || {
-            let outcome = match phase {
-                Phase::Acquire => adapter.acquire(wait)?.map(Some),
-                Phase::Release => adapter.release()?.map(|()| None),
-                Phase::Check | Phase::Renew => adapter.check()?.map(|()| None),
-            };
+            let outcome = adapter.perform(operation, scope.thread, name.as_deref())?;
+            let outcome = outcome.map(|grant| (phase == Phase::Acquire).then_some(grant));
             lock(&log).calls[index].end = Some((Instant::now(), outcome));
             Ok(())
         };
@@ -132,46 +147,59 @@ impl<'a> Trial<'a> {
     }
 
     /// Returns `true` as soon as the client has no unfinished call, or `false` after `timeout`.
-    pub(super) fn is_done_within(&mut self, client: usize, timeout: Duration) -> Step<bool> {
-        let Some(pending) = &self.pending[client] else { return Ok(true) };
+    pub(super) fn is_done_within(
+        &mut self,
+        caller: impl Into<Caller> + Copy,
+        timeout: Duration,
+    ) -> Step<bool> {
+        let Some(pending) = self.pending.get(&caller.into()) else { return Ok(true) };
         let result = pending.recv_timeout(timeout);
         self.ensure_running()?;
         match result {
             Err(RecvTimeoutError::Timeout) => return Ok(false),
             Ok(Err(error)) => return Err(Abort::Crashed(error)),
-            _ => self.pending[client] = None,
+            _ => drop(self.pending.remove(&caller.into())),
         }
         Ok(true)
     }
 
     /// Waits for the client's unfinished call, if any.
-    pub(super) fn finish(&mut self, client: usize) -> Step {
-        if self.is_done_within(client, HANG)? {
+    pub(super) fn finish(&mut self, caller: impl Into<Caller> + Copy) -> Step {
+        if self.is_done_within(caller, HANG)? {
             return Ok(());
         }
-        Err(Abort::Hung(client, self.last_call(client).map_or(Phase::Acquire, |call| call.phase)))
+        Err(Abort::Hung(caller.into().0, self.last_call(caller).map_or(Phase::Acquire, |call| call.phase)))
     }
 
     /// Makes a call, and returns `true` if its outcome is `ok`.
-    pub(super) fn call(&mut self, client: usize, phase: Phase, wait: Duration) -> Step<bool> {
-        self.begin(client, phase, wait)?;
-        self.is_done_within(client, wait)?;
-        self.finish(client)?;
-        Ok(self.last_call(client).is_some_and(|call| call.is_ok()))
+    pub(super) fn call(
+        &mut self,
+        caller: impl Into<Caller> + Copy,
+        phase: Phase,
+        wait: Duration,
+    ) -> Step<bool> {
+        self.begin(caller, phase, wait)?;
+        self.is_done_within(caller, wait)?;
+        self.finish(caller)?;
+        Ok(self.last_call(caller).is_some_and(|call| call.is_ok()))
     }
 
-    pub(super) fn check(&mut self, client: usize) -> Step<bool> {
-        self.call(client, Phase::Check, Duration::ZERO)
+    pub(super) fn check(&mut self, caller: impl Into<Caller> + Copy) -> Step<bool> {
+        self.call(caller, Phase::Check, Duration::ZERO)
     }
 
     /// Releases the lock if the client believes that it holds it. Returns `false` if the release reports a failure.
-    pub(super) fn let_go(&mut self, client: usize) -> Step<bool> {
-        self.finish(client)?;
-        Ok(!self.holds(client) || self.call(client, Phase::Release, Duration::ZERO)?)
+    pub(super) fn let_go(&mut self, caller: impl Into<Caller> + Copy) -> Step<bool> {
+        self.finish(caller)?;
+        Ok(!self.holds(caller) || self.call(caller, Phase::Release, Duration::ZERO)?)
     }
 
     /// Tries to acquire the lock for `window`. The last attempt starts after it, so a slow machine cannot cut it short.
-    pub(super) fn acquire_within(&mut self, client: usize, window: Duration) -> Step<bool> {
+    pub(super) fn acquire_within(
+        &mut self,
+        caller: impl Into<Caller> + Copy,
+        window: Duration,
+    ) -> Step<bool> {
         let end = Instant::now() + window;
         loop {
             let left = end.saturating_duration_since(Instant::now());
@@ -182,50 +210,50 @@ impl<'a> Trial<'a> {
             } else {
                 left.clamp(POLL, quarter.max(POLL))
             };
-            if self.call(client, Phase::Acquire, wait)? || left.is_zero() {
-                return Ok(self.holds(client));
+            if self.call(caller, Phase::Acquire, wait)? || left.is_zero() {
+                return Ok(self.holds(caller));
             }
             self.sleep(POLL / 2)?;
         }
     }
 
     /// Acquires the lock before any fault.
-    pub(super) fn must_acquire(&mut self, client: usize) -> Step {
-        if self.acquire_within(client, self.profile.patience())? {
+    pub(super) fn must_acquire(&mut self, caller: impl Into<Caller> + Copy) -> Step {
+        if self.acquire_within(caller, self.profile.patience())? {
             return self.sleep(POLL);
         }
-        Err(Abort::NoGrant(self.last_error(client).unwrap_or_default()))
+        Err(Abort::NoGrant(self.last_error(caller).unwrap_or_default()))
     }
 
-    pub(super) fn holds(&self, client: usize) -> bool {
-        lock(&self.log).tenure_at(client, Instant::now()).is_some()
+    pub(super) fn holds(&self, caller: impl Into<Caller> + Copy) -> bool {
+        lock(&self.log).tenure_at(caller, Instant::now()).is_some()
     }
 
-    pub(super) fn last_call(&self, client: usize) -> Option<Call> {
-        lock(&self.log).calls_of(client).next_back().cloned()
+    pub(super) fn last_call(&self, caller: impl Into<Caller> + Copy) -> Option<Call> {
+        lock(&self.log).calls.iter().rfind(|call| call.caller() == caller.into()).cloned()
     }
 
-    pub(super) fn last_error(&self, client: usize) -> Option<String> {
-        let call = self.last_call(client)?;
+    pub(super) fn last_error(&self, caller: impl Into<Caller> + Copy) -> Option<String> {
+        let call = self.last_call(caller)?;
         Some(lock(&self.log).generic(call.error()?))
     }
 
     pub(super) fn pause(&self) -> Step {
-        self.pool.adapter(A, &self.subject.launch)?.pause();
+        self.adapter(A)?.pause();
         self.mark(Mark::Pause);
         Ok(())
     }
 
     pub(super) fn resume(&self) -> Step {
         self.mark(Mark::Resume);
-        self.pool.adapter(A, &self.subject.launch)?.resume();
+        self.adapter(A)?.resume();
         Ok(())
     }
 
     pub(super) fn kill(&mut self, client: usize) {
         self.mark(Mark::Kill(client));
         self.pool.discard(client);
-        self.pending[client] = None;
+        self.pending.retain(|caller, _| caller.0 != client);
     }
 
     pub(super) fn restart_servers(&self) -> Step {
@@ -234,6 +262,17 @@ impl<'a> Trial<'a> {
         (0..tap.nodes()).for_each(|node| cluster.kill(node));
         (0..tap.nodes()).try_for_each(|node| cluster.restart(node))?;
         Ok(cluster.wait_until_joined()?)
+    }
+
+    pub(super) fn flush_scripts(&self) -> Step {
+        self.mark(Mark::FlushScripts);
+        let is_done = self.tap.iter().all(|tap| (0..tap.nodes()).all(|node| tap.wire.flush_scripts(node)));
+        if is_done { Ok(()) } else { Err(Abort::Missed("a server refused SCRIPT FLUSH".to_owned())) }
+    }
+
+    pub(super) fn reset_connections(&self) {
+        self.mark(Mark::Reset);
+        self.cluster.iter().for_each(|cluster| cluster.reset(A));
     }
 
     /// Holds back everything between A and the servers, except the first `spared` ones.
@@ -254,6 +293,11 @@ impl<'a> Trial<'a> {
 
     pub(super) fn disarm(&self) {
         self.tap.iter().for_each(|tap| tap.set_trigger(None));
+    }
+
+    /// Leaves everything so far out of the evidence.
+    pub(super) fn begin_proof(&self) {
+        lock(&self.log).started = Instant::now();
     }
 
     pub(super) fn mark(&self, mark: Mark) {
@@ -311,8 +355,8 @@ impl Drop for Trial<'_> {
     fn drop(&mut self) {
         let log = lock(&self.log);
         let is_paused = log.marked(Mark::Pause).is_some() && log.marked(Mark::Resume).is_none();
-        for client in [A, B] {
-            if is_paused || self.pending[client].is_some() {
+        for client in 0..CLIENTS.len() {
+            if is_paused || client > B || self.pending.keys().any(|caller| caller.0 == client) {
                 self.pool.discard(client);
             }
         }

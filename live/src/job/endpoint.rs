@@ -8,7 +8,7 @@ use std::sync::{Arc, Mutex};
 use crate::process::{background, lock};
 use crate::proxy::connect;
 use crate::wire::http::{Parsed, Parser};
-use crate::wire::{Answer, Decoder, Request, Response, Role, Summary, uuid};
+use crate::wire::{Access, Answer, Decoder, Request, Response, Role, Summary, uuid};
 
 /// The length of the shortest value that a mask can hide, a serial ID. A shorter one also occurs in the data by chance.
 const VALUE_MIN: usize = 7;
@@ -119,7 +119,7 @@ impl Decoder for Calls {
             let key = call.idempotency_key.map(|it| format!(" (Idempotency-Key: {it})")).unwrap_or_default();
             let signature = format!("{} {}", call.method, call.start);
             let text = format!("{signature} {}{key}", call.text).trim_end().to_owned();
-            Request { id: self.last_id, text, signature, role: Role::Immediate }
+            Request { id: self.last_id, text, signature, role: Role::Immediate, access: Access::Other }
         };
         calls.into_iter().map(request).collect()
     }

@@ -129,7 +129,14 @@ impl Scale {
 fn recovers_slowly(fault: &Template, subject: &Subject) -> bool {
     match subject.server {
         _ if is_client(&fault.target) => false,
-        Some(Kind::Sentinel | Kind::RedisCluster | Kind::RedisShards | Kind::Redlock | Kind::Etcd) => true,
+        Some(
+            Kind::Sentinel
+            | Kind::RedisCluster
+            | Kind::RedisShards
+            | Kind::Redlock
+            | Kind::Etcd
+            | Kind::ZooKeeper,
+        ) => true,
         Some(Kind::Redis | Kind::Valkey | Kind::Postgres | Kind::Mysql) => {
             matches!(fault.what, FaultKind::Kill | FaultKind::PowerOff)
         }

@@ -5,9 +5,9 @@ use std::net::{Shutdown, TcpStream};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::mpsc::{Receiver, SyncSender, sync_channel};
 use std::sync::{Arc, OnceLock, PoisonError};
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
-use super::tapped::Tapped;
+use super::tapped::{Arrival, Part, Tapped};
 use super::{Peer, Route, Shared, Source, connect};
 use crate::process::{background, lock};
 use crate::tap::Interference;
@@ -15,6 +15,8 @@ use crate::tap::Interference;
 const CHUNK_BYTES: usize = 16 << 10;
 /// The number of held chunks at which the sender gets backpressure.
 const QUEUED_CHUNKS: usize = 256;
+/// The time for which the start of a request waits for its end, so that the server does not run it out of turn.
+const PARTIAL_REQUEST: Duration = Duration::from_millis(50);
 
 pub(super) struct Connection {
     caller: TcpStream,
@@ -25,11 +27,13 @@ pub(super) struct Connection {
     tapped: Option<Tapped>,
     /// Whether responses are discarded.
     is_muted: AtomicBool,
+    /// Whether each direction is held back on this connection alone.
+    is_delayed: [AtomicBool; 2],
     is_closed: AtomicBool,
 }
 
 #[derive(Clone, Copy)]
-enum Direction {
+pub(crate) enum Direction {
     Request,
     Response,
 }
@@ -38,8 +42,8 @@ struct Chunk {
     /// Empty at the end of the stream.
     bytes: Vec<u8>,
     due: Instant,
-    /// The exchange whose requests end in this chunk, and its fault.
-    exchange: Option<(usize, Option<Interference>)>,
+    /// The exchange whose requests end in this chunk.
+    arrival: Option<Arrival>,
 }
 
 impl Connection {
@@ -57,6 +61,7 @@ impl Connection {
             route: Arc::clone(route),
             shared: Arc::clone(shared),
             is_muted: AtomicBool::new(false),
+            is_delayed: Default::default(),
             is_closed: AtomicBool::new(false),
         });
         connection.identify(&[]);
@@ -96,51 +101,100 @@ impl Connection {
         let _ = self.server.shutdown(Shutdown::Both);
     }
 
+    pub(super) fn end_delay(&self, direction: Direction) {
+        self.is_delayed[direction as usize].store(false, Ordering::Relaxed);
+    }
+
     fn read(&self, direction: Direction, queue: &SyncSender<Chunk>) {
         let (mut stream, _) = direction.orient(&self.caller, &self.server);
-        let mut buffer = [0; CHUNK_BYTES];
+        let (mut buffer, mut partial) = ([0; CHUNK_BYTES], Vec::new());
         loop {
             let length = match stream.read(&mut buffer) {
                 Err(error) if error.kind() == io::ErrorKind::Interrupted => continue,
                 result => result.unwrap_or(0),
             };
-            let mut chunk = Chunk { bytes: buffer[..length].to_vec(), due: Instant::now(), exchange: None };
+            let mut bytes = buffer[..length].to_vec();
             match direction {
-                Direction::Request => self.identify(&chunk.bytes),
-                Direction::Response => self.rewrite(&mut chunk.bytes),
+                Direction::Request => self.identify(&bytes),
+                Direction::Response => self.rewrite(&mut bytes),
             }
-            if !self.inspect(direction, &mut chunk) {
-                return self.close();
-            }
-            if let Some(ends) = self.ends(direction) {
-                let mut state = lock(&self.shared.state);
-                let link = state.links.entry(ends).or_default();
-                link.last_sent = (length > 0).then_some(chunk.due).or(link.last_sent);
-                chunk.due += link.delay;
-            }
-            if queue.send(chunk).is_err() || length == 0 {
+            let is_open = match (&self.tapped, direction) {
+                (Some(tapped), Direction::Request) => {
+                    let mut parts = tapped.requests(&bytes);
+                    parts[0].0.splice(..0, partial.drain(..));
+                    let is_small = parts[0].0.len() < CHUNK_BYTES;
+                    if parts[0].1.is_empty()
+                        && is_small
+                        && tapped.has_partial_request()
+                        && self.caller_goes_on()
+                    {
+                        partial = parts.remove(0).0;
+                    }
+                    self.forward_requests(tapped, parts, queue)
+                }
+                (Some(tapped), Direction::Response) if !tapped.responses(&bytes) => return self.close(),
+                _ => self.forward(direction, bytes, None, queue),
+            };
+            if !is_open || length == 0 {
                 return;
             }
         }
     }
 
-    /// Shows a chunk to the tap, if there is one. Returns `false` if the connection is to be lost.
-    fn inspect(&self, direction: Direction, chunk: &mut Chunk) -> bool {
-        let Some(tapped) = &self.tapped else { return true };
-        if let Direction::Response = direction {
-            return !tapped.responses(&chunk.bytes).contains(&Interference::LoseResponse);
-        }
-        chunk.exchange = tapped.requests(&chunk.bytes);
-        match chunk.exchange.and_then(|(_, fault)| fault) {
-            Some(Interference::LoseRequest) => return false,
-            Some(Interference::LoseResponse) => self.is_muted.store(true, Ordering::Relaxed),
-            Some(Interference::HoldRequest) => {
-                [direction, Direction::Response].into_iter().for_each(|it| self.cut(it))
+    /// Waits briefly for more bytes from the caller, and returns `true` if there are any.
+    fn caller_goes_on(&self) -> bool {
+        let peeked =
+            self.caller.set_read_timeout(Some(PARTIAL_REQUEST)).and_then(|()| self.caller.peek(&mut [0]));
+        self.caller.set_read_timeout(None).is_ok() && matches!(peeked, Ok(1))
+    }
+
+    /// Queues the parts of a chunk with their faults. Returns `false` if the connection has ended.
+    fn forward_requests(&self, tapped: &Tapped, parts: Vec<Part>, queue: &SyncSender<Chunk>) -> bool {
+        use Direction::{Request, Response};
+        let mut arrival: Option<Arrival> = None;
+        for (bytes, requests) in parts {
+            if let Some(previous) = arrival.filter(|_| !self.is_cut(Request)) {
+                tapped.tap.wait_for_part(previous.index);
             }
-            Some(Interference::HoldResponse) => self.cut(Direction::Response),
-            None => {}
+            arrival = tapped.arrive(requests);
+            let delay = |direction| self.is_delayed[direction as usize].store(true, Ordering::Relaxed);
+            match arrival.and_then(|it| it.fault) {
+                Some(Interference::LoseRequest) => {
+                    self.close();
+                    return false;
+                }
+                Some(Interference::LoseResponse) => self.is_muted.store(true, Ordering::Relaxed),
+                Some(Interference::HoldRequest) => {
+                    [Request, Response].into_iter().for_each(|it| self.cut(it))
+                }
+                Some(Interference::HoldResponse) => self.cut(Response),
+                Some(Interference::DelayRequest) => [Request, Response].into_iter().for_each(delay),
+                Some(Interference::DelayResponse) => delay(Response),
+                None => {}
+            }
+            if !self.forward(Request, bytes, arrival, queue) {
+                return false;
+            }
         }
         true
+    }
+
+    /// Queues bytes with the link's delay. Returns `false` if the writer has ended.
+    fn forward(
+        &self,
+        direction: Direction,
+        bytes: Vec<u8>,
+        arrival: Option<Arrival>,
+        queue: &SyncSender<Chunk>,
+    ) -> bool {
+        let mut due = Instant::now();
+        if let Some(ends) = self.ends(direction) {
+            let mut state = lock(&self.shared.state);
+            let link = state.links.entry(ends).or_default();
+            link.last_sent = (!bytes.is_empty()).then_some(due).or(link.last_sent);
+            due += link.delay;
+        }
+        queue.send(Chunk { bytes, due, arrival }).is_ok()
     }
 
     fn is_cut(&self, direction: Direction) -> bool {
@@ -165,8 +219,9 @@ impl Connection {
             if matches!(direction, Direction::Response) && self.is_muted.load(Ordering::Relaxed) {
                 continue;
             }
-            if let (Some(tapped), Some((exchange, fault))) = (&self.tapped, chunk.exchange) {
-                tapped.tap.begin(exchange);
+            let observed = self.tapped.as_ref().zip(chunk.arrival);
+            if let Some((tapped, Arrival { index, fault, .. })) = observed {
+                tapped.tap.begin(index);
                 // A request that another fault held back may arrive after both have ended.
                 if fault == Some(Interference::HoldResponse) && self.is_cut(Direction::Response) {
                     self.cut(direction);
@@ -174,6 +229,9 @@ impl Connection {
             }
             if stream.write_all(&chunk.bytes).is_err() {
                 break;
+            }
+            if observed.is_some_and(|(tapped, arrival)| !tapped.end_unanswered(arrival)) {
+                self.close();
             }
         }
         let _ = stream.shutdown(Shutdown::Write);
@@ -188,7 +246,10 @@ impl Connection {
         let (state, _) = changed
             .wait_timeout_while(lock(state), delay, |_| is_open())
             .unwrap_or_else(PoisonError::into_inner);
-        drop(changed.wait_while(state, |state| is_open() && state.links.entry(ends).or_default().cuts > 0));
+        let is_delayed = || self.is_delayed[direction as usize].load(Ordering::Relaxed);
+        drop(changed.wait_while(state, |it| {
+            is_open() && (is_delayed() || it.links.entry(ends).or_default().cuts > 0)
+        }));
     }
 
     fn ends(&self, direction: Direction) -> Option<(Peer, Peer)> {

@@ -2,11 +2,27 @@
 
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex};
+use std::thread;
+use std::time::Duration;
 
 use super::{Peer, Route, Shared, Source};
 use crate::process::lock;
 use crate::tap::{Interference, Observer};
-use crate::wire::Decoder;
+use crate::wire::{Decoder, Request, Response, Role};
+
+/// The time for a server to run a request to which it sends no response.
+const SILENT_REQUEST: Duration = Duration::from_millis(5);
+
+/// A part of a chunk, and the requests that end in it.
+pub(super) type Part = (Vec<u8>, Vec<Request>);
+
+/// An exchange that has reached the proxy.
+#[derive(Clone, Copy)]
+pub(super) struct Arrival {
+    pub(super) index: usize,
+    pub(super) fault: Option<Interference>,
+    last_id: u64,
+}
 
 pub(super) struct Tapped {
     pub(super) tap: Arc<dyn Observer>,
@@ -27,28 +43,59 @@ impl Tapped {
         Some(Self { decoder, tap, client, node: route.node, session, is_disconnected })
     }
 
-    /// Returns the exchange whose requests end in `chunk`, and its fault. An empty chunk ends the stream.
-    pub(super) fn requests(&self, chunk: &[u8]) -> Option<(usize, Option<Interference>)> {
+    /// Decodes a chunk from the client, which is empty at the end of the stream. Returns at least one part.
+    pub(super) fn requests(&self, chunk: &[u8]) -> Vec<Part> {
         if chunk.is_empty() {
             self.tap.hang_up((self.node, self.session));
         }
-        let requests = lock(&self.decoder).requests(chunk);
-        let exchange =
-            (!requests.is_empty()).then(|| self.tap.arrive((self.client, self.node, self.session), requests));
+        let mut decoder = lock(&self.decoder);
+        let (mut requests, mut rest, mut parts) = (decoder.requests(chunk), chunk, Vec::new());
+        let is_significant = |it: &Request| it.role != Role::Chatter;
+        for &(id, following) in decoder.boundaries().iter().filter(|_| self.tap.splits_pipelines()) {
+            let count = requests.partition_point(|it| it.id <= id);
+            if is_significant(&requests[count - 1]) && requests[count..].iter().any(is_significant) {
+                let bytes;
+                (bytes, rest) = rest.split_at(rest.len() - following);
+                parts.push((bytes.to_vec(), requests.drain(..count).collect()));
+            }
+        }
+        parts.push((rest.to_vec(), requests));
+        parts
+    }
+
+    pub(super) fn has_partial_request(&self) -> bool {
+        lock(&self.decoder).has_partial_request()
+    }
+
+    /// Shows requests to the tap. Returns `None` if there are none.
+    pub(super) fn arrive(&self, requests: Vec<Request>) -> Option<Arrival> {
+        let last_id = requests.last()?.id;
+        let (index, fault) = self.tap.arrive((self.client, self.node, self.session), requests);
         // No response will come, so the exchange must not keep other requests from their turn.
         if self.is_disconnected.load(Ordering::SeqCst) {
             self.disconnect();
         }
-        exchange
+        Some(Arrival { index, fault, last_id })
     }
 
-    /// Returns the faults of the exchanges that `chunk` completes.
-    pub(super) fn responses(&self, chunk: &[u8]) -> Vec<Interference> {
+    /// Shows a chunk from the server to the tap. Returns `false` if the connection is to be lost.
+    pub(super) fn responses(&self, chunk: &[u8]) -> bool {
         let responses = lock(&self.decoder).responses(chunk);
-        responses
-            .into_iter()
-            .filter_map(|response| self.tap.respond((self.node, self.session), response))
-            .collect()
+        self.respond(responses)
+    }
+
+    /// Ends the forwarded requests that get no response. Returns `false` if the connection is to be lost.
+    pub(super) fn end_unanswered(&self, arrival: Arrival) -> bool {
+        let responses = lock(&self.decoder).omitted_responses(arrival.last_id);
+        if !responses.is_empty() {
+            thread::sleep(SILENT_REQUEST);
+        }
+        self.respond(responses)
+    }
+
+    fn respond(&self, responses: Vec<Response>) -> bool {
+        let faults = responses.into_iter().filter_map(|it| self.tap.respond((self.node, self.session), it));
+        !Vec::from_iter(faults).contains(&Interference::LoseResponse)
     }
 
     pub(super) fn disconnect(&self) {

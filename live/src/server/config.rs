@@ -32,6 +32,8 @@ pub(crate) enum Kind {
     PostgresStandby,
     /// One MySQL server.
     Mysql,
+    /// One ZooKeeper server, on which only an audit runs.
+    ZooKeeper,
 }
 
 /// A fault that only some kinds of cluster support.
@@ -44,7 +46,7 @@ pub(crate) enum Fault {
 }
 
 impl Kind {
-    /// Every kind that a user can select.
+    /// Every kind that can run a scenario.
     pub(crate) const ALL: [Self; 9] = [
         Self::Redis,
         Self::Valkey,
@@ -65,6 +67,7 @@ impl Kind {
             Self::Sentinel => "sentinel",
             Self::RedisCluster | Self::RedisShards => AuditServer::RedisCluster.name(),
             Self::Mysql => AuditServer::Mysql.name(),
+            Self::ZooKeeper => AuditServer::ZooKeeper.name(),
             Self::Redlock => AuditServer::Redlock.name(),
             Self::Etcd => AuditServer::Etcd.name(),
             Self::Postgres => AuditServer::Postgres.name(),
@@ -75,7 +78,7 @@ impl Kind {
     /// Returns the number of nodes that store locks. They have the lowest indices, starting with any primary.
     pub(crate) fn servers(self) -> usize {
         match self {
-            Self::Redis | Self::Valkey | Self::Postgres | Self::Mysql => 1,
+            Self::Redis | Self::Valkey | Self::Postgres | Self::Mysql | Self::ZooKeeper => 1,
             Self::PostgresStandby => 2,
             Self::Sentinel | Self::RedisShards | Self::Etcd => 3,
             Self::Redlock => 5,
@@ -104,7 +107,7 @@ impl Kind {
 
     /// Returns `true` if waiters queue on the server, so that a new attempt loses its place.
     pub(crate) fn has_queue(self) -> bool {
-        matches!(self, Self::Etcd | Self::Postgres | Self::PostgresStandby | Self::Mysql)
+        matches!(self, Self::Etcd | Self::Postgres | Self::PostgresStandby | Self::Mysql | Self::ZooKeeper)
     }
 
     /// Returns the installed product and its version, such as `Redis 7.0.15`.

@@ -9,6 +9,7 @@ use super::etcd::Etcd;
 use super::mysql::Mysql;
 use super::postgres::Postgres;
 use super::redis::Redis;
+use super::zookeeper::ZooKeeper;
 use super::{Cluster, Kind, Node};
 use crate::process::{Context, Result, run};
 use crate::wire::Wire;
@@ -58,6 +59,7 @@ pub(super) fn find(kind: Kind) -> Result<Box<dyn System>> {
         }
         Kind::Valkey => Box::new(Redis::find("valkey")?),
         Kind::Mysql => Box::new(Mysql::find()?),
+        Kind::ZooKeeper => Box::new(ZooKeeper::find()?),
         Kind::Etcd => Box::new(Etcd::find()?),
         Kind::Postgres | Kind::PostgresStandby => Box::new(Postgres::find()?),
     })

@@ -150,6 +150,7 @@ mod tests {
             session: client as u16,
             requests: Vec::new(),
             responses: Vec::new(),
+            script: None,
             sent: Instant::now(),
             delivered: None,
             ended: None,

@@ -36,6 +36,10 @@ impl Wire for Etcd {
         lock(&self.readers[node]).read()
     }
 
+    fn remove(&self, node: usize, name: &str) {
+        lock(&self.readers[node]).remove(name);
+    }
+
     fn has_one_store(&self) -> bool {
         true
     }

@@ -37,4 +37,8 @@ impl Wire for Mysql {
     fn read(&self, _: usize) -> Option<Snapshot> {
         lock(&self.0).read()
     }
+
+    fn remove(&self, _: usize, name: &str) {
+        lock(&self.0).remove(name);
+    }
 }

@@ -35,4 +35,8 @@ impl Wire for Postgres {
     fn read(&self, node: usize) -> Option<Snapshot> {
         lock(&self.readers[node]).read()
     }
+
+    fn remove(&self, node: usize, name: &str) {
+        lock(&self.readers[node]).remove(name);
+    }
 }

@@ -2,6 +2,7 @@
 
 mod decoder;
 mod frame;
+mod monitor;
 
 use std::io::{Read, Write};
 use std::net::TcpStream;
@@ -9,14 +10,15 @@ use std::ops::Range;
 use std::sync::Mutex;
 use std::time::Duration;
 
-use super::{Decoder, Record, Snapshot, Wire, connect};
+use super::{Decoder, Record, Request, Snapshot, Wire, connect};
 use crate::process::lock;
 pub(crate) use decoder::Resp;
 pub(crate) use frame::Frame;
+use monitor::Monitor;
 
 /// Returns the name, value, time to live and deadline of each record, in every database. One script sees one instant.
 /// A member of a collection is a record, because several clients may share the key.
-/// Redis 6 has no `PEXPIRETIME`, and a cluster only one database.
+/// With a second argument, it also removes the record of that name. Redis 6 has no `PEXPIRETIME`, and a cluster only one database.
 const READ_KEYS: &str = "
 local records = {}
 for db = 0, 15 do
@@ -30,6 +32,10 @@ for db = 0, 15 do
         local function add(member, value)
             local name = (db > 0 and 'db' .. db .. ' ' or '') .. key .. (member and ' ' .. member or '')
             records[#records + 1] = {name, value, ttl, deadline}
+            if name ~= ARGV[2] then return
+            elseif not member then redis.call('del', key)
+            elseif kind == 'list' then redis.call('lrem', key, 0, member)
+            else redis.call(({hash = 'hdel', zset = 'zrem', set = 'srem'})[kind], key, member) end
         end
         local function add_all(items, step)
             for i = 1, #items, step do add(items[i], step == 2 and items[i + 1] or '') end
@@ -56,6 +62,8 @@ return 0";
 pub(crate) struct Redis {
     /// The port of each node, and the open connection to it.
     nodes: Vec<(u16, Mutex<Option<TcpStream>>)>,
+    /// One for each node, or none if other runs share the servers, whose scripts it would mix in.
+    monitors: Vec<Mutex<Monitor>>,
     pattern: String,
     /// The hash slots of each primary of a cluster. These are the first nodes.
     shards: Vec<Range<u16>>,
@@ -65,12 +73,19 @@ impl Redis {
     /// With a `lock`, reads only the keys that contain its name.
     pub(crate) fn new(ports: impl Iterator<Item = u16>, lock: Option<&str>) -> Self {
         let pattern = lock.map_or_else(|| "*".to_owned(), |name| format!("*{name}*"));
-        Self { nodes: ports.map(|port| (port, Mutex::default())).collect(), pattern, shards: Vec::new() }
+        let nodes = Vec::from_iter(ports.map(|port| (port, Mutex::default())));
+        let monitors =
+            nodes.iter().filter(|_| lock.is_none()).map(|it| Mutex::new(Monitor::new(it.0))).collect();
+        Self { nodes, monitors, pattern, shards: Vec::new() }
     }
 
     /// Treats the nodes as a cluster, whose slots stay where they are.
     pub(crate) fn sharded(self, shards: Vec<Range<u16>>) -> Self {
         Self { shards, ..self }
+    }
+
+    fn nodes_of(&self, store: usize) -> Range<usize> {
+        if self.has_one_store() { 0..self.shards.len() } else { store..store + 1 }
     }
 
     fn read_node(&self, node: usize) -> Option<Snapshot> {
@@ -97,9 +112,22 @@ impl Wire for Redis {
     }
 
     fn read(&self, node: usize) -> Option<Snapshot> {
-        let nodes = if self.has_one_store() { 0..self.shards.len() } else { node..node + 1 };
-        let parts: Vec<_> = nodes.map(|node| self.read_node(node)).collect::<Option<_>>()?;
+        let parts: Vec<_> = self.nodes_of(node).map(|node| self.read_node(node)).collect::<Option<_>>()?;
         Some(parts.into_iter().flatten().collect())
+    }
+
+    fn remove(&self, node: usize, name: &str) {
+        for node in self.nodes_of(node) {
+            self.call(node, &["EVAL", READ_KEYS, "0", &self.pattern, name]);
+        }
+    }
+
+    fn record_scripts(&self, node: usize) {
+        self.monitors.get(node).into_iter().for_each(|it| lock(it).start());
+    }
+
+    fn script_commands(&self, node: usize) -> Option<Vec<Request>> {
+        lock(self.monitors.get(node)?).stop()
     }
 
     fn has_one_store(&self) -> bool {

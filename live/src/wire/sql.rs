@@ -5,7 +5,7 @@ mod token;
 
 use std::mem;
 
-use crate::wire::{Request, Role, shorten};
+use crate::wire::{Access, Request, Role, shorten};
 pub(super) use rows::{Session, Stored, Tables};
 use token::{Token, next_token};
 
@@ -115,6 +115,7 @@ impl Activity {
             text: condense(&join(|it| &it.text)),
             signature: join(|it| &it.signature),
             role: role.unwrap_or(Role::Chatter),
+            access: batch.iter().map(Statement::access).max().unwrap_or(Access::Read),
         }
     }
 
@@ -152,6 +153,19 @@ impl Statement {
     /// Describes a message of the protocol that has no SQL.
     pub(super) fn named(name: &str, kind: Kind) -> Self {
         Self { text: name.to_owned(), signature: name.to_owned(), kind }
+    }
+
+    fn access(&self) -> Access {
+        let signature = self.signature.to_lowercase();
+        match signature.split(' ').next() {
+            Some("listen") => Access::Subscribe,
+            _ if self.kind == Kind::Ping => Access::Ping,
+            _ if self.kind != Kind::Work => Access::Read,
+            Some("insert" | "merge" | "replace" | "update") => Access::Store,
+            // Without a table, it calls a function that may do anything.
+            Some("select") if signature.contains(" from ") => Access::Read,
+            _ => Access::Other,
+        }
     }
 }
 

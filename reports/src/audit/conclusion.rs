@@ -3,7 +3,7 @@
 use fencepost_scenarios::Exit;
 use fencepost_scenarios::audit::{Audit, CheckResult, Severity};
 
-use super::CheckOutcome;
+use super::{CheckOutcome, relevant};
 use crate::numbers::counted;
 use crate::signal::Signal;
 use crate::story::wording::enumeration;
@@ -24,7 +24,7 @@ impl Conclusion {
             let is_wanted = |it: &&CheckResult| {
                 CheckOutcome::of(it, audit) == outcome && severities.contains(&it.check.severity())
             };
-            Vec::from_iter(audit.results.iter().filter(is_wanted).map(|it| it.check.name().to_owned()))
+            Vec::from_iter(relevant(audit).filter(is_wanted).map(|it| it.check.name().to_owned()))
         };
         let defects = [Severity::Safety, Severity::Availability];
         let [safety, availability] = defects.map(|it| names(CheckOutcome::Defect, &[it]));
@@ -38,6 +38,12 @@ impl Conclusion {
                 let signal =
                     if safety.is_empty() && availability.is_empty() { Signal::Unknown } else { Signal::Fail };
                 (signal, "Interrupted: the audit is incomplete, so no check counts as passed.")
+            }
+            Exit::Safety if audit.is_election => {
+                (Signal::Fail, "This election has a defect that can admit a second leader.")
+            }
+            Exit::Liveness if audit.is_election => {
+                (Signal::Fail, "This election has a defect that can leave it without a leader.")
             }
             Exit::Safety => {
                 (Signal::Fail, "This client has a defect that can admit a second holder or defeat a fence.")
@@ -61,17 +67,25 @@ impl Conclusion {
         );
         if !undecided.is_empty() && !audit.interrupted {
             let advice = if audit.adapter_crashed {
-                "The adapter exited or broke the protocol under a fault: it must catch the library's errors and respond."
+                "The client exited or broke the protocol. The library may have ended the process, or the adapter may not \
+                 have handled an error."
             } else {
-                "On a busy machine, try a longer --lease or a lower --parallel."
+                "The reasons are below. On a busy machine, try a longer --lease or a lower --parallel."
             };
             reason.push(format!("Undecided: {}. {advice}", enumeration(&undecided)));
         }
         let mut scope = vec![extent(audit)];
         if matches!(signal, Signal::Pass | Signal::Warn) {
-            scope.push("That does not make the lock safe: a holder can still lose it unnoticed.".to_owned());
+            let limit = match audit.is_election {
+                true => "That does not rule out two leaders: a paused one can still be replaced unnoticed.",
+                false => "That does not make the lock safe: a holder can still lose it unnoticed.",
+            };
+            scope.push(limit.to_owned());
         }
         scope.extend((!untested.is_empty()).then(|| format!("Not tested: {}.", enumeration(&untested))));
+        scope.extend(
+            (!audit.not_tried.is_empty()).then(|| format!("Not tried: {}.", enumeration(&audit.not_tried))),
+        );
         Conclusion { signal, answer: answer.to_owned(), reason: reason.join(" "), scope: scope.join(" ") }
     }
 
@@ -85,6 +99,9 @@ fn extent(audit: &Audit) -> String {
     let experiments = counted(audit.experiments, "experiment");
     match audit.server {
         _ if audit.interrupted => format!("It stopped after {experiments}."),
+        Some(_) if audit.is_election => {
+            format!("The audit tried single faults on a leader and on a follower, in {experiments}.")
+        }
         Some(_) => format!("The audit tried single faults at each request, in {experiments}."),
         None => format!("The audit ran {experiments} on the adapter alone, and faulted no request."),
     }

@@ -48,6 +48,11 @@ impl DesignFile {
     /// Fails if no model covers the server, or if the audit ended before it had measured the client.
     pub fn new(audit: &Audit) -> Result<DesignFile, String> {
         let server = modelled_server(&audit.server_kind)?;
+        if audit.is_election {
+            return Err("no design was printed, because the audit does not measure an election's settings\n\
+                        start from the nearest one in `fencepost list libraries`"
+                .into());
+        }
         if !measured::is_measured(audit) {
             return Err(
                 "no design was printed, because the audit ended before it had measured the client".into()

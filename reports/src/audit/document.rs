@@ -2,7 +2,7 @@
 
 use fencepost_scenarios::audit::Audit;
 
-use super::{CAST, Card, CheckOutcome, Line};
+use super::{Card, CheckOutcome, Line};
 use crate::document::{Block, CheckRow, Section};
 use crate::render;
 use crate::signal::Label;
@@ -93,9 +93,9 @@ impl Line {
             _ if self.evidence.is_empty() => vec![explanation],
             Cautions::Explained if self.outcome == CheckOutcome::Caution => vec![explanation],
             Cautions::Collapsed if self.is_caution() => {
-                vec![explanation, Block::details("Evidence", CAST, vec![steps])]
+                vec![explanation, Block::details("Evidence", self.cast, vec![steps])]
             }
-            _ => vec![Block::text(format!("{} {CAST}", self.explanation)), steps],
+            _ => vec![Block::text(format!("{} {}", self.explanation, self.cast)), steps],
         };
         blocks.push(Block::led(format!("{}:", self.repair_label()), self.check.repair()));
         Block::Section(Section {

@@ -7,6 +7,9 @@ use fencepost_scenarios::audit::{Audit, LossDetection};
 use crate::story::wording::enumeration;
 
 pub(super) fn sentences(audit: &Audit) -> String {
+    if audit.is_election {
+        return format!("The audit asked for a lease of {}.", time(audit.behaviour.requested_lease));
+    }
     if !is_measured(audit) {
         return "The audit ended before it had measured the client's settings.".to_owned();
     }
@@ -20,7 +23,8 @@ pub(super) fn sentences(audit: &Audit) -> String {
         }
     };
     let token = if it.has_tokens { "a" } else { "no" };
-    let mut client = Vec::from_iter(it.retry_delay.map(|delay| format!("retries every {}", time(delay))));
+    let mut client = Vec::from_iter(it.subscribes.then(|| "waits for a notification".to_owned()));
+    client.extend(it.retry_delay.map(|delay| format!("retries every {}", time(delay))));
     client.extend(it.request_timeout.map(|timeout| format!("times out after {}", time(timeout))));
     client
         .extend(it.resends.map(|yes| if yes { "resends requests" } else { "resends no request" }.to_owned()));
@@ -38,7 +42,7 @@ pub(super) fn sentences(audit: &Audit) -> String {
 
 /// Returns `false` if the behaviour may still have its default values, which would read as measurements.
 pub(super) fn is_measured(audit: &Audit) -> bool {
-    !audit.interrupted && audit.experiments > 0
+    !audit.interrupted && audit.experiments > 0 && !audit.is_election
 }
 
 /// Formats a measured duration: `25 ms`, `1 s`, `1.25 s`.

@@ -4,7 +4,7 @@ use fencepost_scenarios::Exit;
 use fencepost_scenarios::audit::{Audit, Severity};
 use quick_junit::SerializeError;
 
-use crate::audit::{CAST, Card, CheckOutcome, Line};
+use crate::audit::{Card, CheckOutcome, Line};
 use crate::document::{Problem, TestStatus, TestSuite};
 use crate::render;
 use crate::render::terminal::steps;
@@ -51,7 +51,7 @@ fn status(line: &Line, is_decisive: bool) -> TestStatus {
 
 fn failure(line: &Line) -> TestStatus {
     let mut description = vec![line.explanation.clone()];
-    description.extend((!line.evidence.is_empty()).then(|| CAST.to_owned()));
+    description.extend((!line.evidence.is_empty()).then(|| line.cast.to_owned()));
     description.extend(steps(&line.evidence, WIDTH));
     description.push(format!("{}: {}", line.repair_label(), line.check.repair()));
     let kind = if line.check.severity() == Severity::Safety { "safety" } else { "availability" };

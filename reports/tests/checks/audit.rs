@@ -8,6 +8,7 @@ use fencepost_reports::junit::audit::junit;
 use fencepost_reports::page::audit::page;
 use fencepost_reports::terminal::audit::{text, verbose};
 use fencepost_scenarios::audit::{Audit, Check, Status};
+use fencepost_scenarios::internal::is_election_check;
 use insta::assert_snapshot;
 use serde_json::Value;
 
@@ -42,7 +43,8 @@ fn junit_status(audit: &Audit, case: &str) -> String {
 fn a_clean_card_is_short_and_states_its_limits() {
     let card = text(&clean(), 80, false);
     assert_snapshot!(card);
-    assert!(card.lines().count() <= 40, "{card}");
+    let rows = Check::ALL.iter().filter(|it| !is_election_check(**it)).count();
+    assert!(card.lines().count() <= rows + 20, "{card}");
     assert_every_format_says(&clean(), "That does not make the lock safe");
     assert_every_format_says(&clean(), "Not tested: token-order and quorum.");
 }
@@ -195,7 +197,10 @@ fn a_crash_of_the_adapter_is_not_blamed_on_the_machine() {
     set(&mut audit, Check::Recovery, Status::Inconclusive, "When a request is lost, the adapter exited.");
     assert_every_format_says(&audit, "On a busy machine");
     audit.adapter_crashed = true;
-    assert_every_format_says(&audit, "Undecided: recovery. The adapter exited");
+    assert_every_format_says(
+        &audit,
+        "Undecided: recovery. The client exited or broke the protocol. The library may",
+    );
     assert!(formats(&audit).iter().all(|it| !unwrapped(it).contains("busy machine")));
 }
 
@@ -204,4 +209,23 @@ fn the_title_of_a_redlock_card_counts_the_servers() {
     let mut audit = clean();
     audit.server_kind = "redlock".to_owned();
     assert!(text(&audit, 200, false).lines().next().unwrap().ends_with(", five servers"));
+}
+
+#[test]
+fn an_elections_card_has_only_its_own_checks_and_what_was_not_tried() {
+    let mut audit = clean();
+    (audit.is_election, audit.not_tried) = (true, vec!["a failover".into()]);
+    set(&mut audit, Check::StepDown, Status::Failed, "Both lead.");
+    assert_every_format_says(&audit, "can admit a second leader.");
+    assert_every_format_says(&audit, "Not tried: a failover.");
+    let card = text(&audit, 80, false);
+    assert!(card.contains("rejoin") && !card.contains("quorum") && !card.contains("token"), "{card}");
+}
+
+#[test]
+fn no_client_suffers_a_fault_that_the_evidence_does_not_have() {
+    let mut audit = broken();
+    assert!(markdown(&audit).contains("suffers the fault"));
+    audit.results.iter_mut().for_each(|it| it.evidence.retain(|step| step.actor != "fault"));
+    assert!(formats(&audit).iter().all(|it| !unwrapped(it).contains("suffers")));
 }

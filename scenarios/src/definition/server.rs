@@ -17,6 +17,8 @@ pub enum AuditServer {
     Postgres,
     /// One MySQL server.
     Mysql,
+    /// One ZooKeeper server.
+    ZooKeeper,
 }
 
 impl AuditServer {
@@ -30,6 +32,7 @@ impl AuditServer {
             Self::Etcd => "etcd",
             Self::Postgres => "postgres",
             Self::Mysql => "mysql",
+            Self::ZooKeeper => "zookeeper",
         }
     }
 
@@ -43,6 +46,7 @@ impl AuditServer {
             Self::Etcd,
             Self::Postgres,
             Self::Mysql,
+            Self::ZooKeeper,
         ];
         all.into_iter().find(|it| it.name() == name)
     }

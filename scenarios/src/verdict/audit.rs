@@ -1,6 +1,6 @@
 //! The report card of a real lock library, as `fencepost audit` measures it.
 
-mod checks;
+pub(crate) mod checks;
 
 use std::time::Duration;
 
@@ -19,6 +19,8 @@ pub struct Audit {
     pub server_kind: String,
     /// The server's product and version, or `None` if the adapter brings its own service.
     pub server: Option<String>,
+    /// Whether the client is a leader election. The checks of a lock are then not tested, and otherwise only those are.
+    pub is_election: bool,
     /// One result for each of [`Check::ALL`], in that order.
     pub results: Vec<CheckResult>,
     /// The requests of a fault-free acquire, renewal and release.
@@ -31,6 +33,8 @@ pub struct Audit {
     pub adapter_errors: Vec<(String, u64)>,
     /// Whether the adapter exited or broke the protocol under a fault.
     pub adapter_crashed: bool,
+    /// The uses and faults that no experiment covered and no check is named after, as noun phrases.
+    pub not_tried: Vec<String>,
     /// Sentences that qualify the results.
     pub notes: Vec<String>,
     /// Whether a signal ended the audit early.
@@ -114,7 +118,7 @@ pub enum Status {
 pub struct Step {
     /// The time since the start of the experiment.
     pub time: Duration,
-    /// `A` for the client that suffers the fault, `B` for its rival, `server`, or `fault`.
+    /// `A` for the client that suffers the fault, `B` to `D` for its rivals, `server`, or `fault`.
     pub actor: String,
     /// The call, request or fault, such as `acquire` or `DEL {lock}`. The lock's name is written `{lock}`.
     pub action: String,
@@ -138,6 +142,8 @@ pub struct Behaviour {
     pub renewal_period: Option<Duration>,
     /// The median interval between a waiter's attempts. `None` if it waits without polling.
     pub retry_delay: Option<Duration>,
+    /// Whether a waiter asks the server to notify it.
+    pub subscribes: bool,
     /// Whether the driver sends a request again after its connection fails.
     pub resends: Option<bool>,
     /// The time after which the client gives up on a request. `None` if it waits for longer than a lease.

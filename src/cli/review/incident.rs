@@ -101,7 +101,7 @@ pub(super) fn run(
     drop(spinner);
 
     let (program, library) = (screen.program.clone(), design.row().lock.client_name());
-    let adapter = fencepost_live::Subject::library(library, None).is_ok().then_some(library);
+    let adapter = fencepost_live::internal::adapter_for(library);
     let report = IncidentReport { diagnosis: &diagnosis, program: &program, adapter };
     outputs.write(Flag::Markdown, screen, || report.markdown());
     outputs.write(Flag::Json, screen, || report.json());

@@ -1,4 +1,4 @@
-//! Audits of correct and defective locks on PostgreSQL, MySQL, Redis Cluster and etcd.
+//! Audits of correct and defective locks on PostgreSQL, MySQL, Redis Cluster, etcd and ZooKeeper.
 
 use std::process::Command;
 use std::sync::{Mutex, PoisonError};
@@ -124,8 +124,7 @@ fn real_etcd_mutex_fails_only_where_a_waiter_ignores_its_expired_key() {
     // Version 3.4 has the defect of etcd-io/etcd#11456.
     let version = Command::new("etcdctl").arg("version").output().unwrap().stdout;
     let is_affected = String::from_utf8_lossy(&version).contains("version: 3.4.");
-    let card =
-        audit("etcd", "etcd-concurrency", if is_affected { &["exclusion", "token-order"] } else { &[] });
+    let card = audit("etcd", "etcdctl", if is_affected { &["exclusion", "token-order"] } else { &[] });
     assert_eq!(card["behaviour"]["renews"], true);
 }
 
@@ -187,6 +186,14 @@ fn real_mysql_select_before_an_update_is_found() {
 fn real_mysql_hang_behind_a_stalled_transaction_is_explained() {
     let card = card("mysql", "mysql_lease.py open-transaction", 3);
     assert_says(&card["checks"].to_string(), &["A's open transaction holds a row lock"]);
+    assert!(
+        card["checks"]
+            .as_array()
+            .unwrap()
+            .iter()
+            .all(|it| it["status"] != "inconclusive" || it["severity"] == "caution"),
+        "{card:#}"
+    );
 }
 
 #[test]
@@ -201,4 +208,22 @@ fn real_cluster_clients_are_not_accused_of_their_redirections() {
 fn real_cluster_deletion_after_a_redirection_is_found() {
     let card = audit("redis-cluster", "redis_redirected.py plain-del", &["release-owner"]);
     assert_blames(&card, "release-owner", "DEL lock:{lock}");
+}
+
+#[test]
+#[ignore = "needs PostgreSQL and psycopg: .ci/full runs it"]
+fn real_postgres_statement_that_runs_before_its_sync_is_seen() {
+    let card = audit("postgres", "postgres_session.py pipelined", &[]);
+    assert_says(
+        &card["trace"].to_string(),
+        &["t (SELECT 1); takes the lock", "t (SELECT 1); deletes its lock"],
+    );
+}
+
+#[test]
+#[ignore = "needs ZooKeeper and kazoo: .ci/full runs it"]
+fn real_zookeeper_deletion_of_another_sessions_znode_is_found() {
+    audit("zookeeper", "zookeeper_lock.py correct", &[]);
+    let card = audit("zookeeper", "zookeeper_lock.py unchecked-release", &["release-owner"]);
+    assert_blames(&card, "release-owner", "delete /{lock}");
 }

@@ -37,6 +37,36 @@ const PLANTED: &[(&str, &[&str])] = &[
     ("own-key", &["own-key"]),
     ("careless", &["fencing", "late-grant", "local-deadline", "renewal-retry"]),
     ("needs-every-server", &["minority-down"]),
+    ("counts-and-deletes", &["release-owner"]),
+    ("late-watch", &["release-owner"]),
+    ("silent-del", &["release-owner"]),
+    ("piped-expire", &["expiry"]),
+    ("same-deadline", &["renewal"]),
+    ("renewal-outlives-release", &["renewal-stops"]),
+];
+
+/// The variants of `tests/audit/shared_client.py`, whose defects need the optional requests.
+const SHARED: &[(&str, &[&str])] = &[
+    ("correct", &[]),
+    ("blind-extend", &["renew-owner"]),
+    ("extend-retakes", &["renew-lost"]),
+    ("extend-hides-refusal", &["loss-reported"]),
+    ("extends-in-seconds", &["exclusion", "renewal"]),
+    ("shared-owner", &["threads"]),
+    ("inner-release-stops-renewal", &["reentry"]),
+    ("one-renewal-per-thread", &["names"]),
+    ("one-listener", &["waiters"]),
+];
+
+/// The variants of `tests/audit/election.py`.
+const ELECTIONS: &[(&str, &[&str])] = &[
+    ("correct", &[]),
+    ("get-set", &["one-leader"]),
+    ("follower-deletes", &["one-leader", "step-down"]),
+    ("no-timeout", &["step-down"]),
+    ("follower-extends", &["succession"]),
+    ("quits-after-loss", &["rejoin"]),
+    ("follower-quits-after-error", &["rejoin"]),
 ];
 
 /// Returns the checks with a status, without the cautions unless `with_cautions`.
@@ -80,10 +110,22 @@ fn planted(sandbox: &Sandbox, variant: &str) -> Command {
     command
 }
 
+#[track_caller]
+fn assert_variant(script: &str, variant: &str, expected: &[&str]) -> Value {
+    let sandbox = Sandbox::new(&format!("{script}-{variant}"));
+    let mut command = sandbox.command("audit --server redis");
+    command.env("PLANTED", concat!(env!("CARGO_MANIFEST_DIR"), "/tests/audit"));
+    command.args(["--client", &format!("python3 \"$PLANTED\"/{script}.py {variant}")]);
+    assert_audit(&sandbox, command, expected)
+}
+
 #[test]
 fn every_check_has_a_planted_defect_and_a_line_in_the_manual() {
     for name in Check::ALL.iter().map(|check| check.name()) {
-        assert!(PLANTED.iter().any(|(_, checks)| checks.contains(&name)), "{name}");
+        assert!(
+            [PLANTED, SHARED, ELECTIONS].concat().iter().any(|(_, checks)| checks.contains(&name)),
+            "{name}"
+        );
         assert!(include_str!("../../../docs/audit.md").contains(&format!("| `{name}` |")), "{name}");
     }
 }
@@ -93,7 +135,11 @@ fn every_check_has_a_planted_defect_and_a_line_in_the_manual() {
 fn real_audit_passes_a_correct_client() {
     let card = assert_planted("correct", &[]);
     assert_eq!(named(&card, "failed", true), ["fencing"]);
-    assert_eq!(named(&card, "not-tested", true), ["token-order", "quorum", "minority-down"]);
+    let untested =
+        "token-order quorum minority-down threads reentry names one-leader step-down succession rejoin";
+    assert_eq!(named(&card, "not-tested", true).join(" "), untested);
+    assert_eq!(card["not_tried"][0], "a manual extension");
+    assert_says(&card["trace"].to_string(), &["release: script [GET {lock}; DEL {lock}]"]);
 }
 
 #[test]
@@ -107,10 +153,34 @@ fn real_audit_proves_that_get_and_del_is_not_atomic() {
 
 #[test]
 #[ignore = "needs Redis and redis-py: .ci/full runs it"]
-fn real_finding_on_one_of_several_records_names_that_record() {
-    let sandbox = Sandbox::new("counts-calls");
-    let card = sandbox.json(planted(&sandbox, "counts-calls"), 1);
-    assert_says(&card["checks"].to_string(), &["the changed record, {lock}:calls, for part of the lock"]);
+fn real_optional_requests_find_their_planted_defects() {
+    for (variant, expected) in SHARED {
+        assert_variant("shared_client", variant, expected);
+    }
+}
+
+#[test]
+#[ignore = "needs Redis and redis-py: .ci/full runs it"]
+fn real_elections_fail_the_checks_of_their_planted_defects() {
+    for (variant, expected) in ELECTIONS {
+        assert_variant("election", variant, expected);
+    }
+}
+
+#[test]
+#[ignore = "needs Redis and redis-py: .ci/full runs it"]
+fn real_wait_on_a_subscription_is_no_retry_period() {
+    let behaviour = &assert_variant("shared_client", "manual", &[])["behaviour"];
+    assert!(behaviour["subscribes"] == true && behaviour["retry_delay_ns"].is_null(), "{behaviour}");
+}
+
+#[test]
+#[ignore = "needs Redis and redis-py: .ci/full runs it"]
+fn real_refused_renewal_is_undecided_but_a_read_is_no_renewal() {
+    let sandbox = Sandbox::new("renews-as-stranger");
+    let card = sandbox.json(planted(&sandbox, "renews-as-stranger"), 5);
+    assert_eq!(named(&card, "inconclusive", false), ["renewal"]);
+    assert!(named(&assert_planted("only-reads", &[]), "not-tested", false).contains(&"renewal"));
 }
 
 #[test]
@@ -144,6 +214,7 @@ fn real_unusual_but_correct_clients_are_not_accused() {
     assert!(named(&assert_planted("redlock", &[]), "passed", true).contains(&"quorum"));
     assert_planted("sequential-redlock", &[]);
     assert_planted("semaphore", &[]);
+    assert_planted("counts-calls", &[]);
 }
 
 #[test]
@@ -165,8 +236,16 @@ fn real_audit_without_a_server_runs_the_checks_that_need_only_the_adapter() {
         command
     };
     let card = assert_audit(&sandbox, audit(""), &[]);
-    let passed =
-        ["exclusion", "release-owner", "loss-reported", "token-order", "release", "expiry", "recovery"];
+    let passed = [
+        "exclusion",
+        "release-owner",
+        "loss-reported",
+        "token-order",
+        "release",
+        "expiry",
+        "recovery",
+        "waiters",
+    ];
     assert_eq!(named(&card, "passed", false), passed);
     assert_audit(&sandbox, audit("releases-any"), &["release-owner"]);
     assert_audit(&sandbox, audit("no-lease"), &["expiry"]);

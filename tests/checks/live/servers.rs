@@ -40,8 +40,14 @@ fn real_redis_pause_loses_debits_but_none_with_cas() {
 #[ignore = "needs all servers: .ci/full runs it"]
 fn real_pauses_break_every_shipped_library_without_root() {
     const NOBODY: u32 = 65534;
-    const RENEWING: [&str; 5] =
-        ["etcd-concurrency", "python-redis-lock", "sesamecare-redlock", "redis-semaphore", "node-etcd3"];
+    const RENEWING: [&str; 6] = [
+        "etcd-concurrency",
+        "etcdctl",
+        "python-redis-lock",
+        "sesamecare-redlock",
+        "redis-semaphore",
+        "node-etcd3",
+    ];
     let sandbox = Sandbox::new("unprivileged");
     fs::copy(env!("CARGO_BIN_EXE_fencepost"), sandbox.path("fencepost")).unwrap();
     for library in fencepost_live::adapter::SHIPPED.iter().map(|it| it.name) {

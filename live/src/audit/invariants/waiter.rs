@@ -3,7 +3,7 @@
 use super::Judge;
 use crate::audit::log::{Phase, Tenure};
 use crate::tap::{Change, Effect, Exchange};
-use crate::wire::{Request, Role};
+use crate::wire::{Access, Request, Role};
 
 impl Judge<'_> {
     /// Returns `true` if the lock was another client's at every request of an acquire, including one after the grant
@@ -56,6 +56,5 @@ impl Judge<'_> {
 
 /// Returns `true` if the server can tell the client of its turn later, without another request.
 fn invites_events(request: &Request) -> bool {
-    let text = request.text.to_lowercase();
-    request.role == Role::MayBlock || text.contains("subscribe") || text.starts_with("listen")
+    request.role == Role::MayBlock || request.access == Access::Subscribe
 }

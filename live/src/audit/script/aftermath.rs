@@ -5,7 +5,7 @@ use std::time::{Duration, Instant};
 use fencepost_scenarios::audit::Check;
 
 use crate::audit::finding::span;
-use crate::audit::log::{A, B, Log};
+use crate::audit::log::{A, B, Caller, Log};
 use crate::audit::trial::{Abort, Step, Trial};
 use crate::tap::{Change, Effect, Exchange};
 use crate::testbed::POLL;
@@ -20,7 +20,7 @@ pub(super) fn after_takeover(trial: &mut Trial<'_>) -> Step {
         // A check that fails at first can succeed again after a renewal.
         trial.sleep(profile.renewal_period.map_or(profile.lease() / 2, |period| period * 5 / 4))?;
     }
-    if has_lost && profile.can_check {
+    if has_lost && profile.adapter.can_check {
         let end = started + profile.lease() * 3 / 2;
         loop {
             let is_last = Instant::now() > end;
@@ -40,6 +40,8 @@ pub(super) fn after_takeover(trial: &mut Trial<'_>) -> Step {
     }
     trial.let_go(A)?;
     if trial.holds(B) {
+        // A release may return before its request is sent, which must not pass for one of the acquire.
+        trial.sleep(POLL)?;
         trial.acquire_within(A, Duration::ZERO)?;
     }
     Ok(())
@@ -72,7 +74,7 @@ pub(super) fn lock_is_freed(trial: &mut Trial<'_>, check: Check) -> Step<bool> {
     }
     let (log, blocked) =
         (trial.current_log(), format!("B cannot acquire the lock for {}", span(started.elapsed())));
-    let author = |change: &Change| change.by.map(|index| log.traffic.exchanges[index].client);
+    let author = |change: &Change| log.author(change);
     let is_recent = |change: &Change| change.seen.elapsed() < trial.profile.lifetime();
     match remaining_lock(trial, &log) {
         Some(last) if is_recent(last) && author(last) == Some(A) => {
@@ -109,8 +111,7 @@ pub(super) fn locks_again(trial: &mut Trial<'_>, check: Check) -> Step<bool> {
         return Ok(true);
     }
     let log = trial.current_log();
-    let last =
-        remaining_lock(trial, &log).and_then(|change| change.by).map(|by| log.traffic.exchanges[by].client);
+    let last = remaining_lock(trial, &log).and_then(|change| log.author(change));
     // A lock that B's release has left is the concern of another check.
     if last != Some(B) || trial.profile.is_release_effective {
         let waited = span(started.elapsed());
@@ -159,6 +160,6 @@ fn remaining_lock<'a>(trial: &Trial<'_>, log: &'a Log) -> Option<&'a Change> {
     last.find(|it| !matches!(it.effect, Effect::Deleted | Effect::Expired) && trial.profile.is_lock(log, it))
 }
 
-pub(super) fn last_error(trial: &Trial<'_>, client: usize) -> String {
-    trial.last_error(client).map(|error| format!(" ({error})")).unwrap_or_default()
+pub(super) fn last_error(trial: &Trial<'_>, caller: impl Into<Caller> + Copy) -> String {
+    trial.last_error(caller).map(|error| format!(" ({error})")).unwrap_or_default()
 }

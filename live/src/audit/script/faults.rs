@@ -14,6 +14,7 @@ use crate::audit::profile::Target;
 use crate::audit::trial::{Abort, Step, Trial};
 use crate::process::lock;
 use crate::tap::{Effect, Exchange, Interference, Traffic};
+use crate::testbed::POLL;
 use crate::wire::Role;
 
 /// The time for a client to send the same request to its other servers.
@@ -65,7 +66,7 @@ fn retry_over_own_key(trial: &mut Trial<'_>, lost: Instant) -> Step {
     let mut changes =
         trial.current_log().traffic.changes.into_iter().filter(|it| trial.profile.is_lock(&log, it));
     if !is_held || changes.any(|change| change.effect == Effect::Expired) {
-        let explanation = "A is refused by its own lock, which blocks every client until it expires.";
+        let explanation = "A misses its own grant, which blocks every client until it expires.";
         trial.fail(Check::OwnKey, explanation.to_owned());
     }
     trial.pass(Check::OwnKey);
@@ -84,7 +85,7 @@ pub(super) fn outage(trial: &mut Trial<'_>, outage: &Outage, rival: Rival) -> St
     let taken = Instant::now();
     // A's deadline may lie a little after the server's, and an extension of B's lock must be large enough to see.
     trial.sleep(profile.lease() / 20)?;
-    if is_taken && !matches!(outage, Outage::Pause | Outage::Restart) {
+    if is_taken && !outage.is_pause() && *outage != Outage::Restart {
         check_beyond_deadline(trial)?;
     }
     if rival == Rival::HasReleased {
@@ -96,7 +97,7 @@ pub(super) fn outage(trial: &mut Trial<'_>, outage: &Outage, rival: Rival) -> St
     }
     // A client that counts its lease from the response believes again in a lease that ended long ago.
     if is_taken
-        && matches!(outage, Outage::Hold(target, Interference::HoldResponse) if target.phase == Phase::Renew)
+        && matches!(outage, Outage::Hold(target, Interference::HoldResponse) if target.phase.maintains())
     {
         trial.sleep(FAN_OUT)?;
         check_beyond_deadline(trial)?;
@@ -137,21 +138,23 @@ pub(super) fn idle_restart(trial: &mut Trial<'_>) -> Step {
 fn begin_outage(trial: &mut Trial<'_>, outage: &Outage) -> Step {
     match outage {
         Outage::Hold(target, fault) => reach(trial, target, *fault)?,
-        Outage::HoldAndReset(target) => reach(trial, target, Interference::HoldRequest)?,
-        Outage::HoldTakeover(target) => {
+        Outage::HoldAndReset(target) | Outage::PauseBefore(target) => {
+            reach(trial, target, Interference::HoldRequest)?
+        }
+        Outage::HoldTakeover(target) | Outage::PauseTakeover(target) => {
             trial.must_acquire(B)?;
             trial.kill(B);
+            trial.connect(B, "")?;
             arm(trial, target, Interference::HoldRequest);
             trial.begin(A, Phase::Acquire, trial.profile.patience())?;
             wait_for_fault(trial)?;
-            trial.connect(B, "")?;
         }
         Outage::Pause | Outage::Partition | Outage::PartialPartition | Outage::Restart => {
             trial.must_acquire(A)?
         }
     }
     match outage {
-        Outage::Pause => trial.pause()?,
+        _ if outage.is_pause() => trial.pause()?,
         Outage::Restart => trial.restart_servers()?,
         // A client that asks its servers in turn must get to those that it reaches.
         Outage::PartialPartition => trial.partition(2),
@@ -168,28 +171,35 @@ fn end_outage(trial: &mut Trial<'_>, outage: &Outage) -> Step {
     match outage {
         Outage::Pause => trial.resume(),
         Outage::Restart => Ok(()),
-        _ => {
-            let healed = Instant::now();
-            if let (Outage::HoldAndReset(_), Some(cluster)) = (outage, &trial.cluster) {
-                trial.mark(Mark::Reset);
-                cluster.reset(A);
-            }
-            trial.mark(Mark::Heal);
-            trial.heal();
-            let is_due = |it: &&Exchange| it.client == A && it.sent < healed && it.is_significant();
-            let is_over = |it: &Exchange| {
-                let may_block = it.requests.iter().any(|request| request.role == Role::MayBlock);
-                it.ended.is_some() || may_block && it.delivered.is_some_and(|time| time.elapsed() > FAN_OUT)
-            };
-            trial
-                .wait_for(trial.profile.lease(), |it| it.exchanges.iter().filter(is_due).all(is_over))
-                .map(drop)
+        // A finds the response when it wakes, as if it had only just sent the request.
+        Outage::PauseBefore(_) | Outage::PauseTakeover(_) => {
+            deliver(trial, Mark::Resume)?;
+            trial.sleep(POLL)?;
+            trial.adapter(A)?.resume();
+            Ok(())
         }
+        Outage::HoldAndReset(_) => {
+            trial.reset_connections();
+            deliver(trial, Mark::Heal)
+        }
+        _ => deliver(trial, Mark::Heal),
     }
 }
 
+fn deliver(trial: &Trial<'_>, mark: Mark) -> Step {
+    let healed = Instant::now();
+    trial.mark(mark);
+    trial.heal();
+    let is_due = |it: &&Exchange| it.client == A && it.sent < healed && it.is_significant();
+    let is_over = |it: &Exchange| {
+        let may_block = it.requests.iter().any(|request| request.role == Role::MayBlock);
+        it.ended.is_some() || may_block && it.delivered.is_some_and(|time| time.elapsed() > FAN_OUT)
+    };
+    trial.wait_for(trial.profile.lease(), |it| it.exchanges.iter().filter(is_due).all(is_over)).map(drop)
+}
+
 fn check_beyond_deadline(trial: &mut Trial<'_>) -> Step {
-    if !(trial.profile.can_check && trial.is_done_within(A, Duration::ZERO)? && trial.holds(A)) {
+    if !(trial.profile.adapter.can_check && trial.is_done_within(A, Duration::ZERO)? && trial.holds(A)) {
         return Ok(());
     }
     trial.begin(A, Phase::Check, Duration::ZERO)?;
@@ -205,7 +215,7 @@ fn check_beyond_deadline(trial: &mut Trial<'_>) -> Step {
 }
 
 /// Runs A until `fault` strikes at the target. A's call may be unfinished.
-fn reach(trial: &mut Trial<'_>, target: &Target, fault: Interference) -> Step {
+pub(super) fn reach(trial: &mut Trial<'_>, target: &Target, fault: Interference) -> Step {
     arm(trial, target, fault);
     match target.phase {
         Phase::Acquire if trial.profile.has_queue() => {
@@ -213,7 +223,7 @@ fn reach(trial: &mut Trial<'_>, target: &Target, fault: Interference) -> Step {
         }
         Phase::Acquire => trial.begin(A, target.phase, trial.profile.lease() / 4)?,
         Phase::Renew | Phase::Check => trial.must_acquire(A)?,
-        Phase::Release => {
+        _ => {
             trial.must_acquire(A)?;
             trial.begin(A, target.phase, Duration::ZERO)?;
         }
@@ -238,11 +248,14 @@ pub(super) fn arm(trial: &Trial<'_>, target: &Target, fault: Interference) {
     }
 }
 
+pub(super) fn has_struck(traffic: &Traffic) -> bool {
+    traffic
+        .exchanges
+        .iter()
+        .any(|it| it.fault.is_some_and(|fault| fault.precedes_request() || it.ended.is_some()))
+}
+
 pub(super) fn wait_for_fault(trial: &Trial<'_>) -> Step {
-    let has_struck = |traffic: &Traffic| {
-        let is_done = |it: &Exchange| it.fault == Some(Interference::HoldRequest) || it.ended.is_some();
-        traffic.exchanges.iter().any(|exchange| exchange.fault.is_some() && is_done(exchange))
-    };
     let patience = trial.profile.patience();
     if !trial.wait_for(patience, has_struck)? {
         return Err(Abort::Missed(format!(

@@ -1,7 +1,7 @@
 //! The methods of etcd's API, and short forms of their messages.
 
 use super::message::{Field, Message};
-use crate::wire::{Request, Response, Role, Summary, shorten};
+use crate::wire::{Access, Request, Response, Role, shorten};
 
 /// The characters shown of a key, and of an error.
 const KEY_WIDTH: usize = 96;
@@ -78,7 +78,13 @@ impl Method {
         let is_cancellation = self.name == "Watch" && message.get(CREATE_WATCH).is_none();
         let role = if is_cancellation { Role::Chatter } else { self.role };
         let text = format!("{} {subject}", self.name).trim_end().to_owned();
-        Request { id, text, signature: self.name.clone(), role }
+        let access = match self.name.as_str() {
+            "Range" | "LeaseTimeToLive" | "Leader" => Access::Read,
+            "Watch" | "Observe" => Access::Subscribe,
+            "Put" | "LeaseKeepAlive" => Access::Store,
+            _ => Access::Other,
+        };
+        Request { id, text, signature: self.name.clone(), role, access }
     }
 
     pub(super) fn response(&self, id: u64, message: Message) -> Response {
@@ -93,16 +99,11 @@ impl Method {
             "Lock" => shorten(&message.text((2, "key")), KEY_WIDTH),
             _ => "OK".to_owned(),
         };
-        Response { id, text, is_preliminary: false, summary: Summary::default() }
+        Response::plain(id, text)
     }
 }
 
 /// Returns the response to a request that ended without a message.
 pub(super) fn failure(id: u64, reason: &str) -> Response {
-    Response {
-        id,
-        text: shorten(&format!("error: {reason}"), ERROR_WIDTH),
-        is_preliminary: false,
-        summary: Summary::default(),
-    }
+    Response::plain(id, shorten(&format!("error: {reason}"), ERROR_WIDTH))
 }

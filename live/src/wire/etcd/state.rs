@@ -5,6 +5,8 @@ use std::io::{Read, Write};
 use std::net::TcpStream;
 use std::time::{Duration, Instant};
 
+use base64::Engine;
+use base64::engine::general_purpose::STANDARD;
 use serde_json::{Value, json};
 
 use super::message::Message;
@@ -38,6 +40,10 @@ impl Reader {
             .take()
             .and_then(|kept| self.read_with(kept))
             .or_else(|| self.read_with(Client::connect(self.port)?))
+    }
+
+    pub(super) fn remove(&mut self, key: &str) -> Option<()> {
+        self.client.as_mut()?.post("kv/deleterange", &json!({ "key": STANDARD.encode(key) })).map(drop)
     }
 
     fn read_with(&mut self, mut client: Client) -> Option<Snapshot> {

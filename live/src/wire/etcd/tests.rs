@@ -120,4 +120,6 @@ fn real_etcd_shows_the_keys_that_another_member_has_written() {
     assert_eq!(wire.read(0), None);
     cluster.restart(0).unwrap();
     eventually("a read after the restart", || wire.read(0).is_some_and(|state| state.len() == 2));
+    wire.remove(0, "job/a");
+    assert_eq!(Vec::from_iter(wire.read(0).unwrap().into_keys()), ["job/b"]);
 }

@@ -54,6 +54,19 @@ impl Reader {
         })
     }
 
+    pub(super) fn remove(&mut self, name: &str) -> Option<()> {
+        let (table, key) = name.split_once(" row ")?;
+        let value = &self.tables.rows(table).iter().find(|row| row.key == key)?.value;
+        let value = value.replace('\\', "\\\\").replace('\'', "''");
+        // A row lock outlasts the timeout of this connection, which must not be the reader's.
+        let (mut client, table) = (Client::connect(self.port, &self.user)?, quoted(table));
+        client.query(SETTINGS).ok()?;
+        let columns = client.query(&format!("SHOW COLUMNS FROM {table}")).ok()?.rows;
+        let columns = Vec::from_iter(columns.iter().map(|it| format!("IFNULL({}, 'NULL')", quoted(&it[0]))));
+        let row = format!("CONCAT_WS(',', {})", columns.join(", "));
+        client.query(&format!("DELETE FROM {table} WHERE {row} = '{value}'")).ok().map(drop)
+    }
+
     fn read_with(&mut self, mut client: Client) -> Option<Snapshot> {
         let (mut snapshot, locks) = (Snapshot::new(), client.query(LOCKS).ok()?.rows);
         for row in &locks {
@@ -85,7 +98,7 @@ impl Reader {
 
     /// Reads a table again. If a client locks it against readers, the old rows stay.
     fn refresh(&mut self, client: &mut Client, table: &str) -> Option<()> {
-        let sql = format!("SELECT /*+ MAX_EXECUTION_TIME(500) */ * FROM `{}`", table.replace('`', "``"));
+        let sql = format!("SELECT /*+ MAX_EXECUTION_TIME(500) */ * FROM {}", quoted(table));
         let result = match client.query(&sql) {
             Ok(result) => result,
             Err(Failure::Refused(code, _)) if UNAVAILABLE.contains(&code) => return Some(()),
@@ -100,4 +113,8 @@ impl Reader {
         self.tables.replace(table, result.rows.iter().map(stored).collect(), has_key);
         Some(())
     }
+}
+
+fn quoted(identifier: &str) -> String {
+    format!("`{}`", identifier.replace('`', "``"))
 }

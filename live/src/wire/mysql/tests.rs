@@ -125,4 +125,6 @@ fn real_mysql_shows_named_row_and_table_locks_without_waiting_for_them() {
     assert_eq!(wire.read(0), None);
     cluster.restart(0).unwrap();
     assert_eq!(state(), ["a`b row a = 2,a", "bare row #1 = NULL"]);
+    wire.remove(0, "bare row #1");
+    assert_eq!(state(), ["a`b row a = 2,a"]);
 }

@@ -1,4 +1,4 @@
-//! Pairs each `Query` or `Sync` with its `ReadyForQuery`.
+//! Pairs each `Query` or `Sync` with its `ReadyForQuery`, and the statements before a `Flush` with their results.
 
 use std::collections::{HashMap, VecDeque};
 use std::mem;
@@ -24,10 +24,17 @@ pub(crate) struct Connection {
     portals: HashMap<String, (String, Vec<Option<String>>)>,
     /// The statements that were executed since the last request.
     batch: Vec<Statement>,
+    /// The number of `Execute` messages among them.
+    executions: usize,
+    /// Whether statements have been flushed, whose implicit transaction the next `Sync` commits.
+    has_flushed_work: bool,
+    boundaries: Vec<(u64, usize)>,
     activity: Activity,
     last_id: u64,
-    /// The requests that await `ReadyForQuery`, with the type of their last message. The start-up has no identifier.
-    pending: VecDeque<(Option<u64>, u8)>,
+    /// The requests that await a response. The start-up has no identifier.
+    pending: VecDeque<(Option<u64>, Ending)>,
+    /// Whether a flushed statement has failed, so that the server skips everything up to the next `Sync`.
+    is_skipping: bool,
     /// Whether the next `Sync` replaces one that the server ignored during `COPY`.
     repeats_sync: bool,
     first_value: Option<String>,
@@ -35,9 +42,19 @@ pub(crate) struct Connection {
     summary: Summary,
 }
 
+/// The last message of a request.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Ending {
+    Query,
+    Sync,
+    /// A `Flush` after this many executions. No `ReadyForQuery` follows their results.
+    Flush(usize),
+}
+
 impl Decoder for Connection {
     fn requests(&mut self, chunk: &[u8]) -> Vec<Request> {
         let mut requests = Vec::new();
+        self.boundaries.clear();
         self.is_broken = self.is_broken || self.decode_sent(chunk, &mut requests).is_err();
         requests
     }
@@ -47,6 +64,27 @@ impl Decoder for Connection {
         self.is_broken = self.is_broken || self.decode_received(chunk, &mut responses).is_err();
         responses
     }
+
+    fn boundaries(&self) -> &[(u64, usize)] {
+        &self.boundaries
+    }
+
+    fn has_partial_request(&self) -> bool {
+        self.executions > 0 && !self.is_broken
+    }
+
+    fn omitted_responses(&mut self, last_id: u64) -> Vec<Response> {
+        let mut skipped = Vec::new();
+        while let Some(&(Some(id), Ending::Flush(_))) = self.pending.front()
+            && self.is_skipping
+            && id <= last_id
+        {
+            self.pending.pop_front();
+            let summary = Summary { answer: Answer::Error, is_in_transaction: true, is_row_count: false };
+            skipped.push(Response { summary, ..Response::plain(id, "skipped".to_owned()) });
+        }
+        skipped
+    }
 }
 
 impl Connection {
@@ -54,9 +92,14 @@ impl Connection {
         self.sent.extend(chunk);
         while let Some((kind, body)) = take(&mut self.sent, self.has_started)? {
             self.note_sent(kind, Fields(&body)).ok_or(Malformed)?;
-            if matches!(kind, b'Q' | b'F') || kind == b'S' && !mem::take(&mut self.repeats_sync) {
-                requests.push(self.finish_request(kind));
-            }
+            self.executions += usize::from(kind == b'E');
+            let ending = match kind {
+                b'Q' | b'F' => Ending::Query,
+                b'S' if !mem::take(&mut self.repeats_sync) => Ending::Sync,
+                b'H' if self.executions > 0 => Ending::Flush(self.executions),
+                _ => continue,
+            };
+            requests.push(self.finish_request(ending));
         }
         Ok(())
     }
@@ -66,7 +109,7 @@ impl Connection {
             0 if NEGOTIATIONS.contains(&fields.i32()?) => self.negotiations += 1,
             0 => {
                 self.has_started = true;
-                self.pending.push_back((None, kind));
+                self.pending.push_back((None, Ending::Query));
             }
             b'Q' => self.batch.extend(statements(&fields.string()?, &[])),
             b'F' => self.batch.extend(statements(&format!("CALL function_{}", fields.i32()?), &[])),
@@ -97,11 +140,18 @@ impl Connection {
         Some(())
     }
 
-    fn finish_request(&mut self, kind: u8) -> Request {
-        self.last_id += 1;
-        self.pending.push_back((Some(self.last_id), kind));
+    fn finish_request(&mut self, ending: Ending) -> Request {
+        (self.last_id, self.executions) = (self.last_id + 1, 0);
+        self.pending.push_back((Some(self.last_id), ending));
         if self.batch.is_empty() {
-            self.batch.push(Statement::named("Sync", Kind::Setup));
+            self.batch
+                .push(Statement::named("Sync", if self.has_flushed_work { Kind::End } else { Kind::Setup }));
+        }
+        if let Ending::Flush(_) = ending {
+            self.has_flushed_work |= self.batch.iter().any(|it| it.kind == Kind::Work);
+        } else {
+            self.has_flushed_work = false;
+            self.boundaries.push((self.last_id, self.sent.len()));
         }
         self.activity.request(self.last_id, &mem::take(&mut self.batch))
     }
@@ -116,11 +166,18 @@ impl Connection {
             }
         }
         while let Some((kind, body)) = take(&mut self.received, true)? {
-            if self.note_received(kind, &body).ok_or(Malformed)? {
+            responses.extend(self.omitted_responses(u64::MAX));
+            let is_final = self.note_received(kind, &body).ok_or(Malformed)?;
+            let ends_flush = matches!(
+                self.pending.front(),
+                Some(&(_, Ending::Flush(count))) if kind == b'E' || self.results.len() >= count
+            );
+            if is_final || ends_flush {
+                self.is_skipping = ends_flush && kind == b'E';
                 let results = mem::take(&mut self.results);
                 let text = if results.is_empty() { "ready".to_owned() } else { results.join("; ") };
                 let summary = Summary {
-                    is_in_transaction: matches!(body[..], [b'T' | b'E']),
+                    is_in_transaction: !is_final || matches!(body[..], [b'T' | b'E']),
                     ..mem::take(&mut self.summary)
                 };
                 if let Some((Some(id), _)) = self.pending.pop_front() {
@@ -165,7 +222,8 @@ impl Connection {
                 // The server closes the connection instead of becoming ready.
                 return Some(matches!(severity.as_str(), "FATAL" | "PANIC"));
             }
-            b'G' => self.repeats_sync = matches!(self.pending.front(), Some((_, b'S'))),
+            b'G' => self.repeats_sync = matches!(self.pending.front(), Some((_, Ending::Sync))),
+            b'I' => self.results.push("ready".to_owned()),
             _ => {}
         }
         Some(kind == b'Z')

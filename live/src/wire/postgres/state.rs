@@ -62,6 +62,14 @@ impl Reader {
         })
     }
 
+    pub(super) fn remove(&mut self, name: &str) -> Option<()> {
+        let ((shown, key), client) = (name.split_once(" row ")?, self.client.as_mut()?);
+        let table = client.query("EXECUTE tables").ok()?.into_iter().find(|row| row[1] == shown)?.remove(0);
+        let value = self.tables.rows(&table).iter().find(|row| row.key == key)?.value.replace('\'', "''");
+        let delete = format!("DELETE FROM ONLY {table} t WHERE ROW(t.*)::text = '{value}'");
+        client.query(&format!("SET LOCAL lock_timeout = 50; {delete}")).ok().map(drop)
+    }
+
     fn read_with(&mut self, mut client: Client) -> Option<Snapshot> {
         let (locks, tables): (Vec<Row>, Vec<Row>) =
             client.query("EXECUTE locks; EXECUTE tables").ok()?.into_iter().partition(|row| row.len() == 5);

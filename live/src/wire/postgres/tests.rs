@@ -45,6 +45,38 @@ fn asyncpgs_statement_is_followed_from_its_preparation() {
 }
 
 #[test]
+fn a_flush_ends_a_request_and_an_error_skips_the_rest_of_its_pipeline() {
+    let message = |kind: u8, body: &str| {
+        [&[kind][..], &(body.len() as u32 + 4).to_be_bytes(), body.as_bytes()].concat()
+    };
+    let flushed = |sql: &str| {
+        let parse = message(b'P', &format!("\0{sql}\0\0\0"));
+        (
+            true,
+            [parse, message(b'B', &"\0".repeat(8)), message(b'E', &"\0".repeat(5)), message(b'H', "")]
+                .concat(),
+        )
+    };
+    let mut pipeline = chunks(include_str!("asyncpg.capture"));
+    pipeline.extend([
+        flushed("DELETE FROM a"),
+        (false, message(b'C', "DELETE 1\0")),
+        flushed("DELETE FROM b"),
+        flushed("DELETE FROM c"),
+        (false, message(b'E', "SERROR\0Mno b\0\0")),
+        (true, message(b'S', "")),
+        (false, message(b'Z', "I")),
+    ]);
+    let expected = [
+        "MayBlock: DELETE FROM a -> DELETE 1",
+        "MayBlock: DELETE FROM b -> ERROR: no b",
+        "MayBlock: DELETE FROM c -> skipped",
+        "Immediate: Sync -> ready",
+    ];
+    assert_eq!(transcript(&offline(), &pipeline)[2..], expected);
+}
+
+#[test]
 fn nothing_is_decoded_after_encryption_starts_or_bytes_are_malformed() {
     let recorded = chunks(include_str!("asyncpg.capture"));
     assert_eq!(recorded[1], (false, b"N".to_vec()));
@@ -181,6 +213,7 @@ fn real_postgres_rows_keep_their_names_when_they_are_updated() {
         server.state(),
         ["bare row #1 = (b,job1)", "bare row #2 = (b,job2)", "keyed row job = (a,job)"]
     );
-    run("DELETE FROM bare WHERE name = 'job1'; DROP TABLE keyed");
+    server.wire.remove(0, "bare row #1");
+    run("DROP TABLE keyed");
     assert_eq!(server.state(), ["bare row #2 = (b,job2)"]);
 }

@@ -7,7 +7,7 @@ use std::ops::Range;
 use redis_protocol::redis_keyslot;
 
 use super::frame::Frame;
-use crate::wire::{Decoder, Request, Response, Role, Summary};
+use crate::wire::{Access, Decoder, Request, Response, Role, Summary};
 
 const CHATTER: &[&str] = &[
     "ASKING",
@@ -52,6 +52,45 @@ const KEY_FIRST: &[&str] = &[
     "HSET", "INCR", "LPOP", "LPUSH", "LREM", "PERSIST", "PEXPIRE", "PSETEX", "PTTL", "RPOP", "RPUSH", "SADD",
     "SET", "SREM", "TTL", "UNLINK", "WATCH", "ZADD", "ZCARD", "ZRANGE", "ZRANK", "ZREM", "ZSCORE",
 ];
+const READS: &[&str] = &[
+    "EXISTS",
+    "EXPIRETIME",
+    "GET",
+    "HEXISTS",
+    "HGET",
+    "HGETALL",
+    "HMGET",
+    "LINDEX",
+    "LLEN",
+    "LRANGE",
+    "MGET",
+    "PEXPIRETIME",
+    "PTTL",
+    "SISMEMBER",
+    "TIME",
+    "TTL",
+    "TYPE",
+    "WATCH",
+    "ZCARD",
+    "ZRANGE",
+    "ZRANK",
+    "ZSCORE",
+];
+const STORES: &[&str] = &[
+    "EXPIRE",
+    "EXPIREAT",
+    "GETEX",
+    "GETSET",
+    "HMSET",
+    "HSET",
+    "PEXPIRE",
+    "PEXPIREAT",
+    "PSETEX",
+    "SET",
+    "SETEX",
+    "SETNX",
+    "ZADD",
+];
 /// The errors after which a client sends the same command again, in another form or to another node.
 const PRELIMINARY: [&str; 3] = ["NOSCRIPT", "MOVED", "ASK"];
 
@@ -64,12 +103,25 @@ pub(crate) struct Resp {
     last_id: u64,
     /// The requests that await a response, oldest first.
     pending: VecDeque<u64>,
+    /// The requests to which the server sends no response of their own.
+    unanswered: Vec<u64>,
+    replies: Replies,
+    boundaries: Vec<(u64, usize)>,
     /// The commands since `MULTI`.
     transaction: Option<Vec<Request>>,
     is_transaction_misdirected: bool,
     /// Whether RESP2 arrays can be messages of a subscription.
     has_subscribed: bool,
     is_lost: bool,
+}
+
+/// The mode that `CLIENT REPLY` sets.
+#[derive(Clone, Copy, Default, PartialEq, Eq)]
+enum Replies {
+    #[default]
+    On,
+    Off,
+    SkipNext,
 }
 
 impl Resp {
@@ -104,12 +156,15 @@ impl Resp {
     fn request(&mut self, words: &[String]) -> Option<Request> {
         let (name, arguments) = words.split_first()?;
         let name = name.to_ascii_uppercase();
-        if name.ends_with("SUBSCRIBE") {
-            self.has_subscribed = true;
-            return None;
-        }
         self.last_id += 1;
-        self.pending.push_back(self.last_id);
+        // A subscription is confirmed by a message for each channel.
+        let is_subscription = name.ends_with("SUBSCRIBE");
+        self.has_subscribed |= is_subscription;
+        match self.advance_replies(&name, arguments) && !is_subscription {
+            true => self.pending.push_back(self.last_id),
+            false => self.unanswered.push(self.last_id),
+        }
+        self.boundaries.push((self.last_id, self.sent.len()));
         let mut request = describe(self.last_id, &name, arguments);
         if self.is_misdirected(&name, arguments) {
             request.role = Role::Chatter;
@@ -130,6 +185,7 @@ impl Resp {
                     String::from_iter(queued.iter().map(|it| it.text.clone() + "; "))
                 );
                 request.signature.extend(queued.iter().map(|it| format!(" {}", it.signature)));
+                request.access = queued.iter().map(|it| it.access).max().unwrap_or(Access::Read);
             }
             (_, Some(queued)) => {
                 queued.push(request.clone());
@@ -138,6 +194,23 @@ impl Resp {
             _ => {}
         }
         Some(request)
+    }
+
+    /// Applies a command to the reply mode. Returns `true` if the server responds to that command.
+    fn advance_replies(&mut self, name: &str, arguments: &[String]) -> bool {
+        let mode = match (name, arguments) {
+            ("CLIENT", [what, mode]) if what.eq_ignore_ascii_case("reply") => mode.to_ascii_uppercase(),
+            _ => String::new(),
+        };
+        let is_answered;
+        (self.replies, is_answered) = match (mode.as_str(), self.replies) {
+            ("ON", _) => (Replies::On, true),
+            (_, Replies::Off) if name == "RESET" => (Replies::On, true),
+            ("OFF", _) | (_, Replies::Off) => (Replies::Off, false),
+            ("SKIP", _) => (Replies::SkipNext, false),
+            (_, replies) => (Replies::On, replies == Replies::On),
+        };
+        is_answered
     }
 
     fn is_unsolicited(&self, frame: &Frame) -> bool {
@@ -154,6 +227,7 @@ impl Resp {
 impl Decoder for Resp {
     fn requests(&mut self, chunk: &[u8]) -> Vec<Request> {
         let mut requests = Vec::new();
+        self.boundaries.clear();
         self.sent.extend(chunk.iter().filter(|_| !self.is_lost));
         while let Some(words) = self.next_command() {
             requests.extend(self.request(&words));
@@ -178,13 +252,22 @@ impl Decoder for Resp {
         }
         responses
     }
+
+    fn boundaries(&self) -> &[(u64, usize)] {
+        &self.boundaries
+    }
+
+    fn omitted_responses(&mut self, last_id: u64) -> Vec<Response> {
+        let due = self.unanswered.extract_if(.., |id| *id <= last_id);
+        due.map(|id| Response::plain(id, "no response".to_owned())).collect()
+    }
 }
 
 fn is_script(name: &str) -> bool {
     name.starts_with("EVAL") || name.starts_with("FCALL")
 }
 
-fn describe(id: u64, name: &str, arguments: &[String]) -> Request {
+pub(super) fn describe(id: u64, name: &str, arguments: &[String]) -> Request {
     let mut signature = name.to_owned();
     let mut words = vec![name];
     match arguments {
@@ -198,11 +281,18 @@ fn describe(id: u64, name: &str, arguments: &[String]) -> Request {
         _ => words.extend(arguments.iter().map(String::as_str)),
     }
     let role = match name {
-        _ if CHATTER.contains(&name) => Role::Chatter,
+        _ if CHATTER.contains(&name) || name.ends_with("SUBSCRIBE") => Role::Chatter,
         _ if BLOCKING.contains(&name) => Role::MayBlock,
         _ => Role::Immediate,
     };
-    Request { id, text: words.join(" "), signature, role }
+    let access = match name {
+        "SUBSCRIBE" | "PSUBSCRIBE" | "SSUBSCRIBE" => Access::Subscribe,
+        _ if is_script(name) => Access::Script,
+        _ if READS.contains(&name) => Access::Read,
+        _ if STORES.contains(&name) => Access::Store,
+        _ => Access::Other,
+    };
+    Request { id, text: words.join(" "), signature, role, access }
 }
 
 #[cfg(test)]
@@ -222,8 +312,9 @@ mod tests {
         let decode = |size: usize| {
             let mut decoder = Resp::default();
             let requests: Vec<_> = sent.as_bytes().chunks(size).flat_map(|it| decoder.requests(it)).collect();
-            let responses: Vec<_> =
-                received.as_bytes().chunks(size).flat_map(|it| decoder.responses(it)).collect();
+            let mut responses = decoder.omitted_responses(u64::MAX);
+            responses.extend(received.as_bytes().chunks(size).flat_map(|it| decoder.responses(it)));
+            responses.sort_by_key(|it| it.id);
             assert_eq!(requests.len(), responses.len());
             let pairs = requests.iter().zip(&responses).filter(|(request, _)| request.role != Role::Chatter);
             pairs
@@ -256,6 +347,15 @@ mod tests {
             let push = |name: &str| format!("{kind}3\r\n${}\r\n{name}\r\n$1\r\nc\r\n:1\r\n", name.len());
             assert_eq!(pairs(&sent, &(push("subscribe") + &push("message") + "$1\r\nv\r\n")), ["GET k → v"]);
         }
+    }
+
+    #[test]
+    fn a_suppressed_response_does_not_shift_the_others() {
+        let [skip, off, on] = ["client reply skip", "CLIENT REPLY OFF", "CLIENT REPLY ON"];
+        let sent = encode(&[skip, "DEL a", "DEL b", off, skip, "DEL c", "DEL d", on, "DEL e"]);
+        let expected =
+            ["DEL a → no response", "DEL b → 1", "DEL c → no response", "DEL d → no response", "DEL e → 0"];
+        assert_eq!(pairs(&sent, ":1\r\n+OK\r\n:0\r\n"), expected);
     }
 
     #[test]

@@ -25,6 +25,9 @@ const REDIS_PY: Source = ("https://github.com/redis/redis-py", "8.2.1");
 const SHEDLOCK: Source = ("https://github.com/lukas-krecan/ShedLock", "2495b1406, 2026-08-21");
 const SPRING: Source = ("https://github.com/spring-projects/spring-integration", "f369e899dd, 2026-08-20");
 
+/// The evidence for a library whose row `.ci/libraries.jsonl` confirms.
+const AUDITED: &str = "fencepost audit (docs/libraries.md)";
+
 pub(super) fn all() -> Vec<Library> {
     [redis::all(), redlock::all(), consensus::all(), sql::all(), dynamodb::all()]
         .into_iter()

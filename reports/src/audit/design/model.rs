@@ -71,6 +71,8 @@ const REDLOCK: &[Model] = &[
 
 const ETCD: &[Model] = &[plain("etcd")];
 
+const ZOOKEEPER: &[Model] = &[plain("zookeeper")];
+
 const POSTGRES: &[Model] = &[
     leaseless(failing("postgres-flag", &[Expiry])),
     Model { applies: is_session_lock, ..plain("postgres-advisory-elsewhere") },
@@ -100,6 +102,7 @@ fn table(server: AuditServer) -> &'static [Model] {
         AuditServer::Etcd => ETCD,
         AuditServer::Postgres => POSTGRES,
         AuditServer::Mysql => MYSQL,
+        AuditServer::ZooKeeper => ZOOKEEPER,
     }
 }
 

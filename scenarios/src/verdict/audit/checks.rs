@@ -22,7 +22,7 @@ macro_rules! checks {
         }
 
         impl Check {
-            /// Every check, by severity.
+            /// Every check. New ones are added at the end.
             pub const ALL: &[Check] = &[$(Check::$variant),*];
 
             /// Returns the name used by `--allow` and in every output.
@@ -86,7 +86,8 @@ checks! {
     "Set the lease in the same atomic step as the lock, check its unit in every request, and do not let a waiter extend it."
 
     RenewalStops "renewal-stops" Availability "Renewal stops when the client lets go"
-    "Stop renewing before sending the release, whatever its result, and after an acquire that fails."
+    "Stop renewing before sending the release, whatever its result, and after an acquire that fails. A renewal \
+     that is in flight must not schedule another."
 
     Recovery "recovery" Availability "A client can lock again after a fault"
     "Reset the lock object on every path: after a lost lease, a failed renewal and a failed release."
@@ -102,7 +103,7 @@ checks! {
 
     LateGrant "late-grant" Caution "A grant that arrives too late is refused"
     "Measure the time since the request was sent, and fail if it exceeds the lease. A request timeout well \
-     below the lease does the same."
+     below the lease covers a slow link, but not a pause."
 
     LocalDeadline "local-deadline" Caution "A partitioned holder gives up in time"
     "Keep a local deadline of one lease after the last successful request was sent, and check it."
@@ -116,6 +117,39 @@ checks! {
 
     MinorityDown "minority-down" Caution "A majority of servers is enough"
     "Count an unreachable server as one refusal, and ask all servers at once, with a timeout well below the lease."
+
+    Renewal "renewal" Safety "Renewals keep a running holder's lock"
+    "Check the renewal's key, owner and unit, count the new lease from the time of the renewal, and renew well \
+     before the lease ends. The late result of an earlier grant's renewal must not stop that of a new one."
+
+    Threads "threads" Safety "Threads of one client exclude each other"
+    "Keep the owner and the renewal with each grant or thread, not in a field of a shared object. Until then, give \
+     each thread its own lock object and owner."
+
+    Reentry "reentry" Safety "Re-entry does not cost a holder its lock"
+    "Count a thread's grants. Free the lock and stop its renewal only at the last release."
+
+    Names "names" Safety "Locks of different names are independent"
+    "Keep the owner and the renewal for each name. Do not end a shared session while it has other locks."
+
+    Waiters "waiters" Availability "Every waiter is served"
+    "Try again after subscribing, pass a wake-up on when a waiter gives up, and wait no longer than the holder's \
+     lease before the next attempt."
+
+    OneLeader "one-leader" Safety "No candidate starts beside a working leader"
+    "Claim, renew and give up the leadership in atomic steps that compare the owner. A candidate that has waited \
+     must confirm that its own entry still exists."
+
+    StepDown "step-down" Safety "A leader that is cut off stops in time"
+    "Stop when a renewal is refused, and by a timer of its own well before the lease ends, counted from when the \
+     last successful renewal was sent."
+
+    Succession "succession" Availability "A dead or resigned leader is replaced"
+    "Give the leadership a lease, stop renewing it on resigning, and let candidates notice its expiry."
+
+    Rejoin "rejoin" Availability "Every candidate competes again after a fault"
+    "Run the campaign in a loop that survives errors and the loss of leadership, and open a new session or watch \
+     when the old one ends."
 }
 
 impl Check {
@@ -123,4 +157,9 @@ impl Check {
     pub fn named(name: &str) -> Option<Check> {
         Check::ALL.iter().copied().find(|check| check.name() == name)
     }
+}
+
+/// Returns `true` if a check concerns a leader election, and `false` if it concerns a lock.
+pub fn is_election_check(check: Check) -> bool {
+    matches!(check, Check::OneLeader | Check::StepDown | Check::Succession | Check::Rejoin)
 }

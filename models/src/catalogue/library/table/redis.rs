@@ -6,7 +6,7 @@ use super::drivers::{
     GO_REDIS, LETTUCE, LETTUCE_CONNECTION, LETTUCE_KEEPALIVE, REDIS_PY_DRIVER, REDISSON_DRIVER,
     STACK_EXCHANGE, STACK_EXCHANGE_CONNECTION,
 };
-use super::{Library, REDIS_PY, REDISSON, SPRING, names, on, on_shedlock};
+use super::{AUDITED, Library, REDIS_PY, REDISSON, SPRING, names, on, on_shedlock};
 use crate::base::policy::{FailedRenewal, OwnerScope, UnansweredAcquire, Variation};
 use crate::harness::config::RunConfig;
 use crate::harness::requests::USER_TIMEOUT;
@@ -15,9 +15,11 @@ pub(super) fn all() -> Vec<Library> {
     vec![
         redisson("redis")
             .named("redisson", "Redisson RLock.lock() (Java)")
+            .measured(AUDITED)
             .replicated_as("redisson-sentinel"),
         redisson("redis")
             .named("redisson-fenced", "Redisson RFencedLock.lockAndGetToken() (Java)")
+            .measured(AUDITED)
             .has_tokens(),
         redisson("redis-token-apart")
             .named("redisson-get-token", "Redisson RFencedLock.lock(), then getToken(), which is a separate GET (Java)")
@@ -40,13 +42,16 @@ pub(super) fn all() -> Vec<Library> {
             .omits("blocking_timeout"),
         shedlock("redis-plain-del")
             .named("shedlock-redis", "ShedLock on Redis through Lettuce, which releases with a plain DEL (Java)")
+            .measured(AUDITED)
             // It renews with `SET XX`, which succeeds whatever the key holds.
             .owner(OwnerScope::Shared)
             .corrected_by("shedlock-redis-safe-update"),
         shedlock("redis")
-            .named("shedlock-redis-safe-update", "ShedLock on Redis through Lettuce, with safeUpdate (Java)"),
+            .named("shedlock-redis-safe-update", "ShedLock on Redis through Lettuce, with safeUpdate (Java)")
+            .measured(AUDITED),
         through_lettuce(on("redis", SPRING)).calls_settings(names::SPRING_REDIS)
             .named("spring-redis", "Spring Integration RedisLockRegistry through Lettuce (Java)")
+            .measured(AUDITED)
             .reentrant()
             .lease_s(60)
             .default_ms("retry", 100, 100)
@@ -86,7 +91,9 @@ fn redisson(base: &str) -> Library {
         .owner(OwnerScope::Thread)
         .awaits_replica()
         .omits(
-"re-entrance other than mistake=unbalanced-reentry, waiting by pub/sub, WAITAOF, and WAIT after a renewal or release")
+            "re-entrance other than mistake=unbalanced-reentry, waiting by pub/sub, WAITAOF, WAIT after a renewal or \
+             release, and a late response that stops the next grant's renewal",
+        )
 }
 
 fn redis_py(base: &str) -> Library {

@@ -2,12 +2,10 @@ package fencepost;
 
 import com.zaxxer.hikari.HikariDataSource;
 import io.lettuce.core.RedisClient;
-import java.io.IOException;
 import java.net.URI;
 import java.time.Duration;
 import java.util.Map;
 import java.util.Optional;
-import java.util.Properties;
 import net.javacrumbs.shedlock.core.ClockProvider;
 import net.javacrumbs.shedlock.core.LockConfiguration;
 import net.javacrumbs.shedlock.core.LockProvider;
@@ -18,7 +16,6 @@ import org.springframework.jdbc.core.JdbcTemplate;
 
 /** The adapter for ShedLock's JdbcTemplate and Lettuce providers. The lease is {@code lockAtMostFor}. */
 public final class ShedLockAdapter implements Client {
-    private static final String POM = "/META-INF/maven/net.javacrumbs.shedlock/shedlock-core/pom.properties";
     private static final String TABLE = """
             CREATE TABLE IF NOT EXISTS shedlock (
                 name VARCHAR(64) PRIMARY KEY,
@@ -29,16 +26,11 @@ public final class ShedLockAdapter implements Client {
     private final Setup setup;
     private final LockProvider provider;
     private final Runnable disconnect;
-    private final Properties pom = new Properties();
 
-    private ShedLockAdapter(Setup setup, LockProvider provider, Runnable disconnect) throws IOException {
+    private ShedLockAdapter(Setup setup, LockProvider provider, Runnable disconnect) {
         this.setup = setup;
         this.provider = provider;
         this.disconnect = disconnect;
-        // ShedLock's manifest has no version.
-        try (var stream = LockProvider.class.getResourceAsStream(POM)) {
-            pom.load(stream);
-        }
         // Keeps class loading out of the first acquire, which is timed.
         tryLock(setup.lock() + "-warm-up-" + setup.client(), Duration.ofMinutes(1)).ifPresent(SimpleLock::unlock);
     }
@@ -54,7 +46,7 @@ public final class ShedLockAdapter implements Client {
         });
     }
 
-    private static Client jdbc(Setup setup, boolean dbTime) throws IOException {
+    private static Client jdbc(Setup setup, boolean dbTime) {
         HikariDataSource pool = openDatabase(setup.endpoints().get(0));
         var configuration = JdbcTemplateLockProvider.Configuration.builder()
                 .withJdbcTemplate(new JdbcTemplate(pool))
@@ -66,7 +58,7 @@ public final class ShedLockAdapter implements Client {
         return new ShedLockAdapter(setup, new JdbcTemplateLockProvider(configuration.build()), pool::close);
     }
 
-    private static Client redis(Setup setup, boolean safeUpdate) throws IOException {
+    private static Client redis(Setup setup, boolean safeUpdate) {
         var redis = RedisClient.create(setup.endpoints().get(0).toString());
         var provider = new LettuceLockProvider(redis.connect(), "default", safeUpdate);
         return new ShedLockAdapter(setup, provider, redis::shutdown);
@@ -87,7 +79,7 @@ public final class ShedLockAdapter implements Client {
 
     @Override
     public String library() {
-        return "ShedLock " + pom.getProperty("version");
+        return "ShedLock " + Client.version("net.javacrumbs.shedlock", "shedlock-core");
     }
 
     @Override

@@ -1,0 +1,79 @@
+//! The experiments on a leader election.
+
+use fencepost_scenarios::audit::Check;
+
+use super::request;
+use crate::audit::profile::{Profile, Target};
+use crate::tap::Interference;
+
+/// A's role before the fault. B has the other one.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(in crate::audit) enum Role {
+    Leader,
+    Follower,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(in crate::audit) enum ElectionFault {
+    None,
+    /// B campaigns while this request of A is briefly delayed.
+    Race(Target),
+    /// B resigns while it waits between A and a third candidate.
+    Withdrawal,
+    Kill,
+    Pause,
+    /// A partition that begins after this many tenths of a lease. Every other one ends with a reset of A's connections.
+    Partition(u32),
+    Lose(Target, Interference),
+    Restart,
+    FlushScripts,
+}
+
+pub(super) fn plan(profile: &Profile) -> Vec<(Role, ElectionFault)> {
+    use Role::{Follower, Leader};
+    let mut plan =
+        vec![(Leader, ElectionFault::Pause), (Follower, ElectionFault::Pause), (Leader, ElectionFault::Kill)];
+    plan.push((Leader, ElectionFault::Withdrawal));
+    if profile.server.is_none() {
+        return plan;
+    }
+    plan.push((Leader, ElectionFault::Restart));
+    plan.extend(profile.uses_redis().then_some((Leader, ElectionFault::FlushScripts)));
+    for (role, targets) in [(Leader, &profile.targets), (Follower, &profile.waiting)] {
+        // Whether a leader stops in time can depend on the point at which the partition meets its timers.
+        plan.extend(
+            (0..if role == Leader { 6 } else { 2 }).map(|tenths| (role, ElectionFault::Partition(tenths))),
+        );
+        for loss in [Interference::LoseRequest, Interference::LoseResponse] {
+            plan.extend(targets.iter().map(|it| (role, ElectionFault::Lose(it.clone(), loss))));
+        }
+    }
+    plan.extend(profile.targets.iter().skip(1).map(|it| (Leader, ElectionFault::Race(it.clone()))));
+    plan
+}
+
+impl ElectionFault {
+    pub(super) fn check(&self, role: Role) -> Check {
+        match self {
+            Self::None | Self::Race(_) | Self::Withdrawal => Check::OneLeader,
+            Self::Kill => Check::Succession,
+            Self::Partition(_) if role == Role::Leader => Check::StepDown,
+            _ => Check::Rejoin,
+        }
+    }
+
+    pub(super) fn condition(&self, role: Role) -> String {
+        let victim = if role == Role::Leader { "the leader A" } else { "the follower A" };
+        match self {
+            Self::None => "there is no fault".to_owned(),
+            Self::Race(_) => "both candidates campaign at once".to_owned(),
+            Self::Withdrawal => "one of two followers resigns".to_owned(),
+            Self::Kill => format!("{victim} is killed"),
+            Self::Pause => format!("{victim} is paused beyond its lease"),
+            Self::Partition(_) => format!("{victim} is partitioned beyond its lease"),
+            Self::Lose(target, loss) => format!("{} is lost", request(target, *loss)),
+            Self::Restart => "the server restarts".to_owned(),
+            Self::FlushScripts => "the server's script cache is flushed".to_owned(),
+        }
+    }
+}

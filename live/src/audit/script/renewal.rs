@@ -1,0 +1,165 @@
+//! The experiments on renewals and manual extensions.
+
+use std::time::{Duration, Instant};
+
+use fencepost_scenarios::audit::Check;
+
+use super::aftermath::{self, last_error};
+use super::faults::reach;
+use crate::audit::experiment::Rival;
+use crate::audit::finding::{Finding, span};
+use crate::audit::log::{A, B, Log, Mark, Phase};
+use crate::audit::profile::{Target, trace};
+use crate::audit::trial::{Abort, Step, Trial};
+use crate::tap::{Exchange, Interference};
+use crate::wire::{Access, Answer, Request};
+
+pub(super) fn overstay(trial: &mut Trial<'_>) -> Step {
+    trial.must_acquire(A)?;
+    // One long call shows the library's own interval between attempts.
+    let (held, window) = (Instant::now(), trial.profile.lifetime() * 3 / 2);
+    if trial.call(B, Phase::Acquire, window)?
+        || trial.acquire_within(B, window.saturating_sub(held.elapsed()))?
+    {
+        judge_lapse(trial, held);
+        aftermath::after_takeover(trial)?;
+    } else {
+        trial.pass(Check::Renewal);
+    }
+    trial.let_go(A)?;
+    trial.let_go(B).map(drop)
+}
+
+/// The purpose of a holder's background request.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum Intent {
+    Unrelated,
+    Unclear,
+    Renewal,
+}
+
+/// Tells a renewal without effect from a client that does not renew, once B has taken a running holder's lock.
+fn judge_lapse(trial: &mut Trial<'_>, held: Instant) {
+    let (log, now) = (trial.current_log(), Instant::now());
+    let intent = trace(&log, A, Phase::Renew, now).into_iter().map(|it| intent(&log, it, held)).max();
+    let lost = format!("B acquires the lock after {}", span(now - held));
+    match (trial.profile.adapter.renews, intent) {
+        // A grant within the lease fails `exclusion`.
+        _ if trial.profile.is_valid(held, now + trial.profile.lease() / 4) => {}
+        (Some(false), _) | (None, None | Some(Intent::Unrelated)) => {}
+        (_, Some(Intent::Renewal)) => {
+            trial.fail(Check::Renewal, format!("{lost}, although A sends renewals."))
+        }
+        (Some(true), _) => {
+            trial.fail(Check::Renewal, format!("{lost}, although the adapter says that A renews it."))
+        }
+        (None, Some(Intent::Unclear)) => {
+            let reason = "a holder's requests do not keep its lock, and may be meant to. Add \"renews\": true or false \
+                          to the response to setup";
+            trial.observations.doubts.push((Check::Renewal, reason.to_owned()));
+        }
+    }
+}
+
+fn intent(log: &Log, exchange: &Exchange, held: Instant) -> Intent {
+    let granted = || log.traffic.changes.iter().filter(|it| it.seen < held);
+    // A record's name begins with its key or table.
+    let names_lock = |request: &Request| {
+        granted()
+            .any(|record| request.text.split(' ').any(|word| record.name.split(' ').next() == Some(word)))
+    };
+    // A script that only reads may have stopped at an owner check.
+    let is_refused = exchange.responses.iter().any(|it| it.summary.answer != Answer::Yes);
+    let of = |request: &Request| match request.access {
+        Access::Ping | Access::Read | Access::Subscribe => Intent::Unrelated,
+        Access::Script if exchange.is_preliminary() || exchange.script.is_some() && !is_refused => {
+            Intent::Unrelated
+        }
+        Access::Store if names_lock(request) => Intent::Renewal,
+        _ => Intent::Unclear,
+    };
+    exchange.significant().chain(exchange.script.iter().flatten()).map(of).max().unwrap_or(Intent::Unrelated)
+}
+
+pub(super) fn extension(trial: &mut Trial<'_>) -> Step {
+    let (profile, lease) = (trial.profile, trial.profile.lease());
+    trial.must_acquire(A)?;
+    trial.sleep(lease * 11 / 20)?;
+    let extended = Instant::now();
+    if !trial.call(A, Phase::Extend, Duration::ZERO)? {
+        return Err(Abort::Missed(format!(
+            "A's extension of a lock that it holds fails{}",
+            last_error(trial, A)
+        )));
+    }
+    // B comes after the end of the first lease, and well before that of the second.
+    trial.sleep((lease * 11 / 20).saturating_sub(extended.elapsed()))?;
+    if trial.call(B, Phase::Acquire, lease / 5)? {
+        if extended.elapsed() > profile.lease() * 9 / 10 {
+            return Err(Abort::Missed("B's acquire outlasted the extended lease".to_owned()));
+        }
+        let (lease, after) = (span(profile.requested), span(extended.elapsed()));
+        let explanation = format!("A extends its lease to {lease}, but B acquires the lock {after} later.");
+        trial.observations.findings.push(Finding::proven(Check::Renewal, Instant::now(), explanation));
+    }
+    trial.pass(Check::Renewal);
+    trial.let_go(B)?;
+    trial.let_go(A).map(drop)
+}
+
+/// Lets B take the lock that A holds. That needs a pause only if A renews.
+pub(super) fn outlast_lease(trial: &mut Trial<'_>, rival: Rival) -> Step {
+    let profile = trial.profile;
+    if profile.renews {
+        trial.pause()?;
+    }
+    if !trial.acquire_within(B, profile.patience())? {
+        return Err(Abort::Missed("A's lock did not expire".to_owned()));
+    }
+    // An extension of B's lock must be large enough to see.
+    trial.sleep(profile.lease() / 20)?;
+    if rival == Rival::HasReleased {
+        trial.let_go(B)?;
+    }
+    if profile.renews { trial.resume() } else { Ok(()) }
+}
+
+pub(super) fn late_extension(trial: &mut Trial<'_>, rival: Rival) -> Step {
+    trial.must_acquire(A)?;
+    outlast_lease(trial, rival)?;
+    trial.call(A, Phase::Extend, Duration::ZERO)?;
+    trial.pass(Check::LossReported);
+    aftermath::recover(trial, Check::Recovery).map(drop)
+}
+
+/// The delay is short, so that neither the lease nor a usual timeout ends.
+pub(super) fn release_in_flight(
+    trial: &mut Trial<'_>,
+    target: &Target,
+    delay: Interference,
+    acquires_again: bool,
+) -> Step {
+    let lease = trial.profile.lease();
+    reach(trial, target, delay)?;
+    trial.begin(A, Phase::Release, Duration::ZERO)?;
+    // A release may wait for the renewal, or share its connection.
+    if trial.is_done_within(A, lease / 10)? && acquires_again {
+        // The renewal finds no lock, and A hears of that only once it holds the lock again.
+        trial.cluster.iter().for_each(|cluster| cluster.deliver_delayed_requests(A));
+        trial.wait_for(lease / 10, |it| {
+            it.exchanges.iter().all(|it| it.fault.is_none() || it.ended.is_some())
+        })?;
+        trial.begin(A, Phase::Acquire, lease / 4)?;
+        trial.is_done_within(A, lease / 10)?;
+    }
+    trial.mark(Mark::Heal);
+    trial.heal();
+    trial.finish(A)?;
+    if !acquires_again {
+        // A grant to B would end a renewal that has outlived the release.
+        trial.sleep(trial.profile.renewal_period.unwrap_or(lease / 2) * 3 / 2)?;
+    } else if trial.holds(A) || trial.acquire_within(A, lease / 4)? {
+        aftermath::keeps_renewing(trial, Check::Renewal)?;
+    }
+    aftermath::recover(trial, Check::Recovery).map(drop)
+}

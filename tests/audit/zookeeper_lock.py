@@ -1,0 +1,62 @@
+"""A lock that is one ephemeral znode, with the defect that the first argument names.
+
+correct            A release closes the session, which removes only its own znode.
+unchecked-release  A release deletes the znode, whoever owns it.
+"""
+
+from __future__ import annotations
+
+import json
+import sys
+import time
+from typing import Any
+from urllib.parse import urlsplit
+
+from kazoo.client import KazooClient  # type: ignore[import-untyped]
+from kazoo.exceptions import NodeExistsError  # type: ignore[import-untyped]
+
+
+class Lock:
+    def __init__(self, setup: dict[str, Any]) -> None:
+        self.path, self.retry = "/" + setup["lock"], setup["retry_ms"] / 1000
+        self.client = KazooClient(urlsplit(setup["endpoints"][0]).netloc, timeout=setup["lease_ms"] / 1000)
+
+    def acquire(self, deadline: float) -> bool:
+        self.client.start()
+        while True:
+            try:
+                return bool(self.client.create(self.path, ephemeral=True))
+            except NodeExistsError:
+                if time.monotonic() > deadline:
+                    return False
+                time.sleep(self.retry)
+
+    def release(self) -> None:
+        if sys.argv[1] == "unchecked-release":
+            self.client.retry(self.client.delete, self.path)
+        self.client.stop()
+
+
+def main() -> None:
+    lock: Lock | None = None
+    for request in map(json.loads, sys.stdin):
+        response = {"id": request["id"], "outcome": "ok"}
+        if request["op"] == "setup" or not lock:
+            if lock:
+                lock.client.stop()
+            lock = Lock(request)
+            response.update(protocol=1, library=f"ephemeral znode ({sys.argv[1]})")
+        try:
+            if request["op"] == "acquire" and not lock.acquire(time.monotonic() + request["wait_ms"] / 1000):
+                response.update(outcome="fail")
+            elif request["op"] == "release":
+                lock.release()
+        except Exception as error:
+            # The session may own a znode that the client does not know of.
+            lock.client.stop()
+            response.update(outcome="info", error=repr(error))
+        print(json.dumps(response), flush=True)
+
+
+if __name__ == "__main__":
+    main()

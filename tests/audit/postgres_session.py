@@ -1,7 +1,8 @@
 """An advisory lock whose lease is `idle_session_timeout`, with the defect that the first argument names.
 
 correct    The check is a query without a timeout, on a session that the server may have ended.
-pipelined  Correct, and reads each result in a pipeline before its Sync.
+pipelined  Correct, and reads each result in a pipeline before its Sync. It has no lease, because the Flush with
+           which psycopg ends a pipeline stops the server's idle timer.
 stacks     The check takes the lock again, so one release no longer frees it.
 """
 
@@ -22,16 +23,17 @@ TAKE = "pg_try_advisory_lock(1)"
 class Lock:
     def __init__(self, setup: dict[str, Any], variant: str) -> None:
         self.setup, self.variant = setup, variant
+        self.lease_ms: int = 0 if variant == "pipelined" else setup["lease_ms"]
         self.session: psycopg.Connection | None = None
 
     def is_true(self, expression: str) -> bool:
         sent = time.monotonic()
         with self.session.pipeline() if self.session and self.variant == "pipelined" else nullcontext():
             row = self.session and self.session.execute(f"SELECT {expression}").fetchone()
-        return bool(row == (True,) and time.monotonic() < sent + self.setup["lease_ms"] / 2000)
+        return bool(row == (True,) and (not self.lease_ms or time.monotonic() < sent + self.lease_ms / 2000))
 
     def acquire(self, wait_ms: int) -> bool:
-        deadline, options = time.monotonic() + wait_ms / 1000, f"-c idle_session_timeout={self.setup['lease_ms']}"
+        deadline, options = time.monotonic() + wait_ms / 1000, f"-c idle_session_timeout={self.lease_ms}"
         if self.session:
             self.session.close()
         self.session = psycopg.connect(self.setup["endpoints"][0], autocommit=True, connect_timeout=2, options=options)
@@ -67,6 +69,8 @@ def main() -> None:
                 lock.acquire(request["wait_ms"]) if request["op"] == "acquire" else getattr(lock, request["op"])()
             ):
                 response.update(outcome="fail")
+            elif request["op"] == "acquire":
+                response.update(lease_ms=lock.lease_ms)
         except psycopg.Error as error:
             response.update(outcome="info", error=str(error))
         print(json.dumps(response), flush=True)

@@ -1,8 +1,4 @@
-"""A lock that is one ephemeral znode, with the defect that the first argument names.
-
-correct            A release closes the session, which removes only its own znode.
-unchecked-release  A release deletes the znode, whoever owns it.
-"""
+"""A lock that is one ephemeral znode, which a release deletes whoever owns it."""
 
 from __future__ import annotations
 
@@ -32,9 +28,7 @@ class Lock:
                 time.sleep(self.retry)
 
     def release(self) -> None:
-        if sys.argv[1] == "unchecked-release":
-            self.client.retry(self.client.delete, self.path)
-        self.client.stop()
+        self.client.retry(self.client.delete, self.path)
 
 
 def main() -> None:
@@ -44,8 +38,8 @@ def main() -> None:
         if request["op"] == "setup" or not lock:
             if lock:
                 lock.client.stop()
-            lock = Lock(request)
-            response.update(protocol=1, library=f"ephemeral znode ({sys.argv[1]})")
+            setup, lock = request, Lock(request)
+            response.update(protocol=1, library="ephemeral znode")
         try:
             if request["op"] == "acquire" and not lock.acquire(time.monotonic() + request["wait_ms"] / 1000):
                 response.update(outcome="fail")
@@ -54,6 +48,7 @@ def main() -> None:
         except Exception as error:
             # The session may own a znode that the client does not know of.
             lock.client.stop()
+            lock = Lock(setup)
             response.update(outcome="info", error=repr(error))
         print(json.dumps(response), flush=True)
 

@@ -158,7 +158,12 @@ impl Profile {
         let tenures = log.tenures();
         let Some(held) = tenures.first() else { return };
         let end = held.ended.unwrap_or_else(Instant::now);
-        self.renews = self.granted.is_some() && !tenures.iter().any(|it| it.client == B && it.granted < end);
+        // A lock that outlasts its lease without any request is not renewed: it does not expire.
+        let is_active = self.server.is_none()
+            || log.traffic.exchanges.iter().any(|it| it.client == A && log.phase(it) == Some(Phase::Renew));
+        self.renews = is_active
+            && self.granted.is_some()
+            && !tenures.iter().any(|it| it.client == B && it.granted < end);
         let renewals = trace(log, A, Phase::Renew, end);
         let mut bursts = renewals.chunk_by(|one, next| next.sent < one.sent + self.lease() / 20);
         let Some(first) = bursts.next() else { return };

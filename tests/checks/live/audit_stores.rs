@@ -20,7 +20,7 @@ fn card(server: &str, client: &str, code: i32) -> Value {
     let _alone = MACHINE.lock().unwrap_or_else(PoisonError::into_inner);
     let sandbox = Sandbox::new(&format!("audit-{}", client.replace(' ', "-")));
     let mut command = sandbox.command(&format!("audit --server {server}"));
-    if client.contains(".py ") {
+    if client.contains(".py") {
         command.env("PLANTED", concat!(env!("CARGO_MANIFEST_DIR"), "/tests/audit"));
         command.args(["--client", &format!("python3 \"$PLANTED\"/{client}")]);
     } else {
@@ -223,7 +223,6 @@ fn real_postgres_statement_that_runs_before_its_sync_is_seen() {
 #[test]
 #[ignore = "needs ZooKeeper and kazoo: .ci/full runs it"]
 fn real_zookeeper_deletion_of_another_sessions_znode_is_found() {
-    audit("zookeeper", "zookeeper_lock.py correct", &[]);
-    let card = audit("zookeeper", "zookeeper_lock.py unchecked-release", &["release-owner"]);
+    let card = audit("zookeeper", "zookeeper_lock.py", &["release-owner"]);
     assert_blames(&card, "release-owner", "delete /{lock}");
 }

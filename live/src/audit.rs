@@ -84,6 +84,9 @@ impl Auditor {
             let (low, high) = (span(LEASES.0), span(LEASES.1));
             return Err(Error::Refused(format!("an audit needs a lease of {low} to {high}\nchange --lease")));
         }
+        // Starting more virtual machines would take longer than their experiments.
+        let is_java = matches!(subject.launch, Launch::Module(module) if module.is_java());
+        let per_processor = if is_java { per_processor.min(3) } else { per_processor };
         let parallel = parallel.unwrap_or(processors.min(4) * per_processor).max(1);
         Ok(Self { subject, lease, parallel, processors: processors.max(1) })
     }

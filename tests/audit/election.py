@@ -93,6 +93,12 @@ class NoTimeout(Correct):
     timeout_share = 100
 
 
+class LongTimeout(Correct):
+    """Stops within a lease of its last response, but not of its last request."""
+
+    timeout_share = 0.7
+
+
 class FollowerExtends(Correct):
     def claim(self) -> bool:
         script = "redis.call('pexpire', KEYS[1], ARGV[2])" + CLAIM

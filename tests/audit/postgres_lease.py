@@ -1,6 +1,7 @@
 """A lease in a PostgreSQL table, with the defect that the first argument names.
 
 correct             Every statement checks and changes the row atomically.
+counts-refusals     Correct, although a refused client raises the token in the holder's row.
 unchecked-release   The release clears the row, whoever owns it.
 select-then-update  The acquisition reads the row, then writes it unconditionally.
 unchecked-renewal   A thread extends the row, whoever owns it.
@@ -50,7 +51,10 @@ class Lease:
 
     def take(self) -> tuple[int, ...] | None:
         if self.variant != "select-then-update":
-            return self.run(f"{TAKE} {IS_FREE} RETURNING token").fetchone()
+            row = self.run(f"{TAKE} {IS_FREE} RETURNING token").fetchone()
+            if not row and self.variant == "counts-refusals":
+                self.run("UPDATE leases SET token = token + 1 WHERE name = %(name)s")
+            return row
         if self.run(f"SELECT token FROM leases WHERE name = %(name)s {IS_FREE}").fetchone():
             return self.run(f"{TAKE} RETURNING token").fetchone()
         return None
@@ -90,7 +94,7 @@ class Lease:
 
 def main() -> None:
     variant = sys.argv[1]
-    if variant not in ("correct", "unchecked-release", "select-then-update", "unchecked-renewal"):
+    if variant not in ("correct", "counts-refusals", "unchecked-release", "select-then-update", "unchecked-renewal"):
         sys.exit(__doc__)
     # PGHOSTADDR or PGSERVICE would redirect the connection to another server.
     for name in [name for name in os.environ if name.startswith("PG")]:

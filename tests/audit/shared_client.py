@@ -106,6 +106,34 @@ class ExtendsInSeconds(Manual):
         return super().extend(grant, lease_ms // 1000)
 
 
+class ExtendsLatestName(Manual):
+    def extend(self, grant: Grant, lease_ms: int) -> bool:
+        return super().extend(list(self.grants.values())[-1], lease_ms)
+
+
+class ExtendStopsRenewal(Correct):
+    def extend(self, grant: Grant, lease_ms: int) -> bool:
+        grant.stopped.set()
+        return super().extend(grant, lease_ms)
+
+
+class KeepsNotes(Manual):
+    """Correct, although every client writes and deletes keys beside the lock."""
+
+    def wait(self, name: str, timeout: float) -> None:
+        self.redis.set(name + ":waiter", os.getpid())
+        super().wait(name, timeout)
+
+    def extend(self, grant: Grant, lease_ms: int) -> bool:
+        self.redis.incr(grant.name + ":extensions")
+        return super().extend(grant, lease_ms)
+
+    def release(self, name: str, thread: int) -> bool:
+        is_freed = super().release(name, thread)
+        self.redis.delete(name + ":waiter")
+        return is_freed
+
+
 class SharedOwner(Manual):
     """A release uses the owner of the latest grant to any thread."""
 

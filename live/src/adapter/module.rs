@@ -103,6 +103,10 @@ impl Module {
         MODULES.iter().find(|module| module.name == name)
     }
 
+    pub(crate) fn is_java(&self) -> bool {
+        matches!(self.language, Language::Java { .. })
+    }
+
     /// Returns the main source file, which is the last one of its directory.
     pub(crate) fn source(&self) -> &'static str {
         let own = self.files().iter().rfind(|(path, _)| Path::new(path).starts_with(self.directory));

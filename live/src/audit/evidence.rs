@@ -67,13 +67,17 @@ pub(super) fn proof(log: &Log, profile: &Profile, finding: &Finding) -> Vec<Step
     for (index, call) in ended.iter().enumerate() {
         let is_last = index + 1 == ended.len();
         let is_polling = call.phase == Phase::Check
-            || call.phase == Phase::Acquire && !call.is_ok() && call.error().is_none();
+            || call.phase == Phase::Acquire
+                && !call.is_ok()
+                && call.error().is_none()
+                && call.scope.thread == 0;
         let is_conclusion = is_last && call.ended() >= end.checked_sub(FAN_OUT);
         steps.extend(writer.call(call).filter(|_| is_conclusion || !is_polling));
     }
     // The requests of `setup` precede the start.
     steps.retain(|step| !step.time.is_zero() && log.started + step.time <= end);
-    let last_success = ended.iter().filter(|call| call.is_ok()).filter_map(|call| call.ended()).max();
+    let successes = ended.iter().filter(|call| call.is_ok()).filter_map(|call| call.ended());
+    let last_success = successes.chain(log.events.iter().map(|event| event.0)).max();
     let fan_out = if log.traffic.exchanges.iter().any(|it| it.store > 0) { FAN_OUT } else { Duration::ZERO };
     let mut steps = merged(steps, fan_out, last_success.map_or(Duration::MAX, |time| time - log.started));
     if steps.len() > KEPT.0 + KEPT.1 + 1 {
@@ -176,7 +180,11 @@ impl Writer<'_> {
         let mut parts: Vec<_> = responses.map(|response| response.text.clone()).collect();
         // A request that waited for the lock belongs after the event that freed it.
         let time = self.changes(index).map(|change| change.seen).min().unwrap_or(time);
-        for change in self.changes(index) {
+        let is_granting = matches!(self.log.phase(exchange), Some(Phase::Acquire | Phase::Campaign));
+        let is_usual = |it: &Change| self.profile.granted_records.contains(&self.log.pattern(&it.name));
+        for change in
+            self.changes(index).filter(|it| it.effect != Effect::Created || is_granting || is_usual(it))
+        {
             let effect = describe(change, exchange.client);
             parts.extend((!parts.contains(&effect)).then_some(effect));
         }
@@ -247,6 +255,7 @@ impl Writer<'_> {
                 Mark::Resume => "A resumes",
                 Mark::Kill(client) => &format!("{} is killed", name(client)),
                 Mark::Partition => "A's link stalls",
+                Mark::PartitionRequests => "the response arrives, but A's requests no longer do",
                 Mark::Reset => "A's connections are reset",
                 Mark::Heal => "A's link recovers",
                 Mark::Restart => "the server restarts",

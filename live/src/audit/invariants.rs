@@ -1,6 +1,7 @@
 //! The safety properties that hold in every experiment. A late machine cannot violate them: each rests on the order
 //! of events, or on a lease that certainly has not ended.
 
+mod intrusion;
 mod renewal;
 mod waiter;
 
@@ -12,8 +13,7 @@ use super::experiment::{Usage, owner_check};
 use super::finding::{Finding, Observations, span};
 use super::log::{A, B, Log, Mark, Phase, Tenure, name};
 use super::profile::Profile;
-use crate::tap::{Change, Effect, Exchange, Interference};
-use crate::wire::is_row_lock;
+use crate::tap::{Change, Exchange, Interference};
 
 pub(super) fn judge(log: &Log, profile: &Profile, observations: &mut Observations) {
     let judge = Judge { log, profile, tenures: log.tenures() };
@@ -80,45 +80,6 @@ impl Judge<'_> {
     fn rival(&self, client: usize, time: Instant, since: Option<Instant>) -> Option<&Tenure> {
         let mut rivals = self.tenures.iter().filter(|it| it.client != client && it.covers(time));
         rivals.find(|it| self.profile.is_valid(since.map_or(it.granted, |since| since.max(it.granted)), time))
-    }
-
-    /// Returns a finding if a request changed the lock of a holder whose lease had not ended.
-    fn intrusion(&self, change: &Change) -> Option<Finding> {
-        let exchange = self.exchange(change).filter(|_| self.profile.is_lock(self.log, change))?;
-        let victim = self.rival(exchange.client, change.seen, Some(change.written))?;
-        let phase = self.profile.phase(self.log, exchange)?;
-        let verb = match change.effect {
-            _ if change.owner != Some(victim.client) => return None,
-            Effect::Deleted => "deletes",
-            // A renewal of a row leaves its holder in place, so the harm does not show in the row.
-            Effect::Overwritten if self.log.phase(exchange).is_some_and(Phase::maintains) => "changes",
-            Effect::Overwritten if !self.is_unharmed(victim, change) => "overwrites",
-            // Whether a waiter keeps a dead holder's lock alive is a matter of availability.
-            Effect::Extended if phase != Phase::Acquire => "extends",
-            Effect::Shortened if phase != Phase::Acquire => "shortens",
-            _ => return None,
-        };
-        let [intruder, victim] = [exchange.client, victim.client].map(name);
-        let mut explanation = format!("{intruder}'s {} {verb} the lock that {victim} holds.", phase.name());
-        let is_other_record = |other: &Change| {
-            other.name != change.name && other.seen > self.log.started && !is_row_lock(&other.name)
-        };
-        if change.effect == Effect::Overwritten && self.lock_changes().any(is_other_record) {
-            explanation += &format!(" The changed record is {}.", self.log.generic(&change.name));
-        }
-        Some(Finding::proven(owner_check(phase), change.seen, explanation))
-    }
-
-    /// Returns `true` if a holder kept a record that another client wrote, such as a row that also counts waiters.
-    fn is_unharmed(&self, holder: &Tenure, write: &Change) -> bool {
-        let Some(ended) = holder.ended else { return false };
-        let is_alone = self.tenures.iter().all(|it| it.client == holder.client || !holder.covers(it.granted));
-        let mut later = self
-            .lock_changes()
-            .filter(|it| it.seen > ended && (it.node, &it.name) == (write.node, &write.name));
-        let is_release =
-            |it: &Exchange| it.client == holder.client && self.log.phase(it) == Some(Phase::Release);
-        is_alone && later.next().and_then(|change| self.exchange(change)).is_some_and(is_release)
     }
 
     /// Returns `true` if nothing but a defect can have ended a tenure by `time`.

@@ -117,6 +117,8 @@ pub(super) enum Mark {
     Resume,
     Kill(usize),
     Partition,
+    /// Only responses still get through.
+    PartitionRequests,
     Reset,
     Heal,
     Restart,

@@ -48,6 +48,8 @@ pub(super) struct Profile {
     /// The requests of an acquire, after its first, that a client also sends while the lock is held, or those of a
     /// follower's campaign.
     pub(super) waiting: Vec<Target>,
+    /// The patterns of the records that the grant of a free lock writes.
+    pub(super) granted_records: BTreeSet<String>,
     /// The patterns of the records that do not decide who can acquire: those that a release leaves in place, such as
     /// a counter of tokens, those that a grant does not need, and those whose removal has had no effect.
     pub(super) bystanders: BTreeSet<String>,
@@ -79,6 +81,11 @@ impl Profile {
     /// Returns the time for which a lock that is not renewed can block others.
     pub(super) fn lifetime(&self) -> Duration {
         self.lease().max(self.stored.unwrap_or_default())
+    }
+
+    /// Returns the time for which A holds the lock before it extends it: just over half of the lease.
+    pub(super) fn extension_delay(&self) -> Duration {
+        self.lease() * 11 / 20
     }
 
     /// Returns the time within which a client must obtain a lock that no other client wants.
@@ -145,6 +152,7 @@ impl Profile {
         if !acquired.is_disjoint(&released) {
             self.bystanders = acquired.symmetric_difference(&released).cloned().collect();
         }
+        self.granted_records = acquired;
         let stored =
             written_in(Phase::Acquire).filter(|it| self.is_lock(log, it)).filter_map(|it| it.remaining);
         self.stored = stored.min();

@@ -285,6 +285,17 @@ impl<'a> Trial<'a> {
         }
     }
 
+    /// Delivers the responses that a fault has held back, and holds back A's requests.
+    pub(super) fn partition_requests(&self) {
+        self.disarm();
+        self.mark(Mark::PartitionRequests);
+        let (Some(cluster), Some(tap)) = (&self.cluster, &self.tap) else { return };
+        for node in (0..tap.nodes()).map(Peer::Node) {
+            cluster.cut(Peer::Client(A), node);
+            cluster.heal(node, Peer::Client(A));
+        }
+    }
+
     /// Delivers everything that was held back.
     pub(super) fn heal(&self) {
         self.disarm();

@@ -33,7 +33,7 @@ pub(super) fn sentences(audit: &Audit) -> String {
             LossDetection::Renewal => "detects a loss when a renewal fails",
             LossDetection::Deadline => "detects a loss by a local deadline",
             LossDetection::Server => "detects a loss by a request to the server",
-            _ => "reports no loss through its adapter",
+            _ => "has no check that reports a loss",
         }
         .to_owned(),
     );

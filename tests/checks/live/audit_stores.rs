@@ -69,6 +69,7 @@ fn real_postgres_advisory_lock_passes_its_audit() {
 #[ignore = "needs PostgreSQL and psycopg: .ci/full runs it"]
 fn real_postgres_lease_table_passes_its_audit() {
     audit("postgres", "postgres_lease.py correct", &[]);
+    audit("postgres", "postgres_lease.py counts-refusals", &[]);
 }
 
 #[test]

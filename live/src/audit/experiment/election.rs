@@ -24,6 +24,8 @@ pub(in crate::audit) enum ElectionFault {
     Pause,
     /// A partition that begins after this many tenths of a lease. Every other one ends with a reset of A's connections.
     Partition(u32),
+    /// The response to this request takes half a lease, and no later request of A arrives.
+    SlowResponse(Target),
     Lose(Target, Interference),
     Restart,
     FlushScripts,
@@ -48,6 +50,7 @@ pub(super) fn plan(profile: &Profile) -> Vec<(Role, ElectionFault)> {
             plan.extend(targets.iter().map(|it| (role, ElectionFault::Lose(it.clone(), loss))));
         }
     }
+    plan.extend(profile.targets.iter().map(|it| (Leader, ElectionFault::SlowResponse(it.clone()))));
     plan.extend(profile.targets.iter().skip(1).map(|it| (Leader, ElectionFault::Race(it.clone()))));
     plan
 }
@@ -57,7 +60,7 @@ impl ElectionFault {
         match self {
             Self::None | Self::Race(_) | Self::Withdrawal => Check::OneLeader,
             Self::Kill => Check::Succession,
-            Self::Partition(_) if role == Role::Leader => Check::StepDown,
+            Self::Partition(_) | Self::SlowResponse(_) if role == Role::Leader => Check::StepDown,
             _ => Check::Rejoin,
         }
     }
@@ -71,6 +74,7 @@ impl ElectionFault {
             Self::Kill => format!("{victim} is killed"),
             Self::Pause => format!("{victim} is paused beyond its lease"),
             Self::Partition(_) => format!("{victim} is partitioned beyond its lease"),
+            Self::SlowResponse(_) => format!("{victim} gets a slow response and is then partitioned"),
             Self::Lose(target, loss) => format!("{} is lost", request(target, *loss)),
             Self::Restart => "the server restarts".to_owned(),
             Self::FlushScripts => "the server's script cache is flushed".to_owned(),

@@ -11,6 +11,8 @@ pub(in crate::audit) enum Usage {
     Reentry,
     /// A holds three locks, and releases the one with this index.
     Names(usize),
+    /// A extends a lock by hand that it also renews, or beside another lock.
+    Extension,
     WaitingClients,
     WaitingThreads,
 }
@@ -23,6 +25,7 @@ impl Usage {
             (Self::WaitingThreads, adapter.has_threads),
             (Self::SecondThread, adapter.has_threads),
             (Self::StaleThread, adapter.has_threads && profile.granted.is_some()),
+            (Self::Extension, profile.extends() && (profile.renews || adapter.has_names)),
             (Self::Reentry, adapter.is_reentrant),
             (Self::Names(0), adapter.has_names),
             (Self::Names(2), adapter.has_names),
@@ -41,6 +44,7 @@ impl Usage {
     pub(in crate::audit) fn exclusion_check(self) -> Check {
         match self {
             Self::SecondThread | Self::StaleThread | Self::WaitingThreads => Check::Threads,
+            Self::Extension => Check::Renewal,
             Self::Reentry => Check::Reentry,
             Self::Names(_) => Check::Names,
             Self::WaitingClients => Check::Exclusion,
@@ -53,6 +57,7 @@ impl Usage {
             Self::StaleThread => {
                 "one thread of A outlasts its lease, and releases after another has acquired the lock"
             }
+            Self::Extension => "A extends one of its locks by hand",
             Self::Reentry => "A acquires the lock twice and then releases it",
             Self::Names(_) => "A holds three locks and releases them one by one",
             Self::WaitingClients => "several clients wait and one gives up",

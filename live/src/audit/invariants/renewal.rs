@@ -34,7 +34,9 @@ impl Judge<'_> {
         let was_held = |write: &Change| {
             self.lock_changes().any(|it| it.node == write.node && it.owner == Some(A) && it.seen < since)
         };
-        let is_retaken = |it: &&Change| it.seen > since && tenure.covers(it.seen) && was_held(it);
+        let is_retaken = |it: &&Change| {
+            it.seen > since && tenure.covers(it.seen) && was_held(it) && self.is_part_of(tenure, it)
+        };
         let retaken =
             writes.find(|it| is_retaken(it) && self.exchange(it).is_some_and(|it| self.is_renewal(it)))?;
         // A client that knows of the loss only leaves a lock behind.

@@ -8,20 +8,24 @@ use fencepost_scenarios::audit::Check;
 
 use super::aftermath::last_error;
 use super::faults::{arm, has_struck};
+use crate::adapter::Event;
 use crate::audit::experiment::{ElectionFault, Role};
 use crate::audit::finding::{Finding, span};
 use crate::audit::log::{A, B, C, Mark, Phase, name};
 use crate::audit::profile::Target;
 use crate::audit::trial::{Abort, HANG, Step, Trial};
 use crate::process::lock;
-use crate::tap::Interference;
+use crate::tap::{Exchange, Interference};
 use crate::testbed::POLL;
 use terms::{overlaps, terms};
 
 pub(super) fn run(trial: &mut Trial<'_>, role: Role, fault: &ElectionFault) -> Step {
     let mut election = Election { lease: trial.profile.lease(), trial, excused_until: None };
     let result = election.conduct(role, fault);
-    election.judge_overlaps(matches!(fault, ElectionFault::Partition(_) | ElectionFault::Lose(..)));
+    election.judge_overlaps(matches!(
+        fault,
+        ElectionFault::Partition(_) | ElectionFault::SlowResponse(_) | ElectionFault::Lose(..)
+    ));
     result?;
     // A candidate that has exited must not pass for one that does not compete.
     for client in [A, B, C].into_iter().filter(|it| trial.pool.is_running(*it)) {
@@ -45,6 +49,7 @@ impl Election<'_, '_> {
         match fault {
             ElectionFault::Race(target) => return self.race(target),
             ElectionFault::Lose(target, loss) => return self.lose(role, target, *loss),
+            ElectionFault::SlowResponse(target) => return self.slow_response(target),
             _ => self.establish(role)?,
         }
         match fault {
@@ -83,7 +88,17 @@ impl Election<'_, '_> {
                 "the only candidate sent no \"started\" event for {waited}"
             )));
         }
-        self.campaign(other(leader))?;
+        self.follow(other(leader))
+    }
+
+    /// Lets a new candidate campaign, and waits until it has taken its place. Its first request can take a while.
+    fn follow(&mut self, client: usize) -> Step {
+        let since = Instant::now();
+        self.campaign(client)?;
+        let is_own = |it: &Exchange| it.client == client && it.is_significant() && it.delivered > Some(since);
+        if self.trial.tap.is_some() {
+            self.trial.wait_for(self.trial.profile.patience(), |it| it.exchanges.iter().any(is_own))?;
+        }
         self.watch(self.lease / 2)
     }
 
@@ -99,8 +114,7 @@ impl Election<'_, '_> {
     }
 
     fn withdraw(&mut self) -> Step {
-        self.campaign(C)?;
-        self.watch(self.lease / 2)?;
+        self.follow(C)?;
         self.trial.call(B, Phase::Resign, Duration::ZERO)?;
         self.watch(self.lease)?;
         self.trial.call(A, Phase::Resign, Duration::ZERO)?;
@@ -137,6 +151,19 @@ impl Election<'_, '_> {
             self.excuse(self.lease / 4);
         }
         self.recover()
+    }
+
+    fn slow_response(&mut self, target: &Target) -> Step {
+        arm(self.trial, target, Interference::HoldResponse);
+        self.trial.begin(A, Phase::Campaign, Duration::ZERO)?;
+        self.trial.wait_for(self.trial.profile.patience(), has_struck)?;
+        self.trial.begin(B, Phase::Campaign, Duration::ZERO)?;
+        self.watch(self.lease / 2)?;
+        self.trial.partition_requests();
+        self.watch(self.lease / 4)?;
+        self.wait_for(self.trial.profile.patience(), |leads| !leads[A])?;
+        self.trial.heal();
+        [A, B].into_iter().try_for_each(|client| self.trial.finish(client))
     }
 
     fn partition(&mut self, role: Role, tenths: u32) -> Step {
@@ -230,10 +257,12 @@ impl Election<'_, '_> {
             return;
         };
         let [later, earlier] = [term.client, earlier].map(name);
+        let has_stopped = lock(&self.trial.log).events.iter().any(|it| it.2 == Event::Stopped);
+        let silence = if has_stopped { "" } else { " No \"stopped\" event came in this experiment." };
         let finding = Finding {
             check: if was_cut_off && term.client == B { Check::StepDown } else { Check::OneLeader },
             explanation: format!(
-                "{later} starts to lead before {earlier} has stopped. Both lead for {}.",
+                "{later} starts to lead before {earlier} has stopped. Both lead for {}.{silence}",
                 span(length)
             ),
             at: term.started + length,

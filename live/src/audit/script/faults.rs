@@ -225,6 +225,10 @@ pub(super) fn reach(trial: &mut Trial<'_>, target: &Target, fault: Interference)
         Phase::Renew | Phase::Check => trial.must_acquire(A)?,
         _ => {
             trial.must_acquire(A)?;
+            // As in the trace, where a renewal may have loaded the extension's script.
+            if target.phase == Phase::Extend && trial.profile.renews {
+                trial.sleep(trial.profile.extension_delay())?;
+            }
             trial.begin(A, target.phase, Duration::ZERO)?;
         }
     }

@@ -82,18 +82,27 @@ fn intent(log: &Log, exchange: &Exchange, held: Instant) -> Intent {
 }
 
 pub(super) fn extension(trial: &mut Trial<'_>) -> Step {
-    let (profile, lease) = (trial.profile, trial.profile.lease());
     trial.must_acquire(A)?;
-    trial.sleep(lease * 11 / 20)?;
-    let extended = Instant::now();
-    if !trial.call(A, Phase::Extend, Duration::ZERO)? {
-        return Err(Abort::Missed(format!(
-            "A's extension of a lock that it holds fails{}",
-            last_error(trial, A)
-        )));
+    outlast_by_extension(trial, Instant::now())?;
+    trial.let_go(B)?;
+    trial.let_go(A).map(drop)
+}
+
+fn must_extend(trial: &mut Trial<'_>) -> Step {
+    if trial.call(A, Phase::Extend, Duration::ZERO)? {
+        return Ok(());
     }
+    Err(Abort::Missed(format!("A's extension of a lock that it holds fails{}", last_error(trial, A))))
+}
+
+/// Requires that one extension keep A's lock beyond the lease that began at `held`.
+pub(super) fn outlast_by_extension(trial: &mut Trial<'_>, held: Instant) -> Step {
+    let (profile, lease) = (trial.profile, trial.profile.lease());
+    trial.sleep(profile.extension_delay().saturating_sub(held.elapsed()))?;
+    let extended = Instant::now();
+    must_extend(trial)?;
     // B comes after the end of the first lease, and well before that of the second.
-    trial.sleep((lease * 11 / 20).saturating_sub(extended.elapsed()))?;
+    trial.sleep(profile.extension_delay().saturating_sub(extended.elapsed()))?;
     if trial.call(B, Phase::Acquire, lease / 5)? {
         if extended.elapsed() > profile.lease() * 9 / 10 {
             return Err(Abort::Missed("B's acquire outlasted the extended lease".to_owned()));
@@ -103,8 +112,7 @@ pub(super) fn extension(trial: &mut Trial<'_>) -> Step {
         trial.observations.findings.push(Finding::proven(Check::Renewal, Instant::now(), explanation));
     }
     trial.pass(Check::Renewal);
-    trial.let_go(B)?;
-    trial.let_go(A).map(drop)
+    Ok(())
 }
 
 /// Lets B take the lock that A holds. That needs a pause only if A renews.
@@ -126,6 +134,8 @@ pub(super) fn outlast_lease(trial: &mut Trial<'_>, rival: Rival) -> Step {
 
 pub(super) fn late_extension(trial: &mut Trial<'_>, rival: Rival) -> Step {
     trial.must_acquire(A)?;
+    // A refusal proves nothing if every extension is refused.
+    must_extend(trial)?;
     outlast_lease(trial, rival)?;
     trial.call(A, Phase::Extend, Duration::ZERO)?;
     trial.pass(Check::LossReported);

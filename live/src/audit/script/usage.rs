@@ -5,7 +5,7 @@ use std::time::{Duration, Instant};
 use fencepost_scenarios::audit::Check;
 
 use super::aftermath::last_error;
-use super::renewal::outlast_lease;
+use super::renewal::{outlast_by_extension, outlast_lease};
 use super::waiters;
 use crate::audit::experiment::{Rival, Usage};
 use crate::audit::finding::span;
@@ -24,6 +24,7 @@ pub(super) fn run(trial: &mut Trial<'_>, usage: Usage) -> Step {
     match usage {
         Usage::SecondThread => second_thread(trial),
         Usage::StaleThread => stale_thread(trial),
+        Usage::Extension => extension(trial),
         Usage::Reentry => reentry(trial),
         Usage::Names(released) => names(trial, released),
         Usage::WaitingClients => waiters::clients(trial),
@@ -82,9 +83,34 @@ fn reentry(trial: &mut Trial<'_>) -> Step {
     Ok(())
 }
 
+/// Lets A, which holds the lock of `setup`, acquire further ones up to `count`.
+fn hold_names(trial: &mut Trial<'_>, count: usize) -> Step<Vec<Caller>> {
+    let holders = Vec::from_iter((0..count).map(|lock| Caller(A, Scope { thread: 0, lock })));
+    for &holder in &holders[1..] {
+        if !trial.call(holder, Phase::Acquire, trial.profile.lease() / 4)? {
+            let error = last_error(trial, holder);
+            return Err(Abort::Missed(format!(
+                "A is refused a second name{error}, as if the adapter ignored `lock`"
+            )));
+        }
+    }
+    Ok(holders)
+}
+
+fn extension(trial: &mut Trial<'_>) -> Step {
+    trial.must_acquire(A)?;
+    let held = Instant::now();
+    let holders = hold_names(trial, if trial.profile.adapter.has_names { 2 } else { 1 })?;
+    outlast_by_extension(trial, held)?;
+    if trial.profile.renews && !trial.holds(B) {
+        keeps_all(trial, &holders, Check::Renewal)?;
+    }
+    Ok(())
+}
+
 fn names(trial: &mut Trial<'_>, released: usize) -> Step {
-    let mut holders = Vec::from_iter((0..3).map(|lock| Caller(A, Scope { thread: 0, lock })));
-    holders.iter().try_for_each(|holder| trial.must_acquire(*holder))?;
+    trial.must_acquire(A)?;
+    let mut holders = hold_names(trial, 3)?;
     frees(trial, holders.remove(released))?;
     if keeps_all(trial, &holders, Check::Names)? {
         holders.into_iter().try_for_each(|holder| frees(trial, holder))?;

@@ -22,6 +22,10 @@ fn what_cannot_run_is_refused_with_the_reason() {
         ("gc-pause --library etcd-concurrency --lease 2500ms", "whole seconds"),
         ("gc-pause --library pymysql --lease 1500ms", "whole seconds"),
         ("gc-pause --library pymysql", "mysql-server"),
+        ("gc-pause --library curator", "do not run on --server zookeeper"),
+        ("gc-pause --library redisson-sentinel", "with an adapter is --library redisson"),
+        ("gc-pause --library redisson", "install maven"),
+        ("gc-pause --library redsync", "go was not found"),
         ("clock-step --library etcd-concurrency", "libfaketime"),
         ("lying-disk --library redis-py", "`lying-fsync` needs"),
         ("lock-in-a-cache --library redis-py", "redis_maxmemory"),
@@ -34,9 +38,20 @@ fn what_cannot_run_is_refused_with_the_reason() {
         ("failover --server none --client true", "controls neither the service"),
     ] {
         let mut command = sandbox.command(&format!("live {line}"));
-        command.env("PATH", sandbox.path("tmp"));
+        command.env("PATH", sandbox.path("tmp")).env("XDG_CACHE_HOME", sandbox.path("cache"));
         assert_says(&sandbox.run(command, 2).stderr, &[reason]);
     }
+}
+
+#[test]
+fn a_failed_build_says_what_it_needs_and_is_not_cached() {
+    let sandbox = Sandbox::new("failed-build");
+    // The shell refuses Maven's arguments.
+    std::os::unix::fs::symlink("/bin/sh", sandbox.path("mvn")).unwrap();
+    let mut command = sandbox.command("live gc-pause --library redisson");
+    command.env("PATH", &sandbox.0).env("XDG_CACHE_HOME", sandbox.path("cache"));
+    assert_says(&sandbox.run(command, 2).stderr, &["the adapter for redisson failed", "Maven Central"]);
+    assert_eq!(sandbox.path("cache/fencepost").read_dir().unwrap().count(), 0);
 }
 
 #[test]

@@ -144,7 +144,6 @@ fn begin_outage(trial: &mut Trial<'_>, outage: &Outage) -> Step {
         Outage::HoldTakeover(target) | Outage::PauseTakeover(target) => {
             trial.must_acquire(B)?;
             trial.kill(B);
-            trial.connect(B, "")?;
             arm(trial, target, Interference::HoldRequest);
             trial.begin(A, Phase::Acquire, trial.profile.patience())?;
             wait_for_fault(trial)?;
@@ -160,8 +159,10 @@ fn begin_outage(trial: &mut Trial<'_>, outage: &Outage) -> Step {
         Outage::PartialPartition => trial.partition(2),
         _ => trial.partition(0),
     }
-    if matches!(outage, Outage::Partition | Outage::PartialPartition) {
-        trial.mark(Mark::Partition);
+    match outage {
+        Outage::Partition | Outage::PartialPartition => trial.mark(Mark::Partition),
+        Outage::HoldTakeover(_) | Outage::PauseTakeover(_) => drop(trial.connect(B, "")?),
+        _ => {}
     }
     Ok(())
 }

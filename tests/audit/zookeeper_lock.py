@@ -15,7 +15,9 @@ from kazoo.exceptions import NodeExistsError  # type: ignore[import-untyped]
 class Lock:
     def __init__(self, setup: dict[str, Any]) -> None:
         self.path, self.retry = "/" + setup["lock"], setup["retry_ms"] / 1000
-        self.client = KazooClient(urlsplit(setup["endpoints"][0]).netloc, timeout=setup["lease_ms"] / 1000)
+        # By default, the delay between attempts doubles for as long as the server is down.
+        address, retry = urlsplit(setup["endpoints"][0]).netloc, {"max_tries": -1, "max_delay": 0.2}
+        self.client = KazooClient(address, timeout=setup["lease_ms"] / 1000, connection_retry=retry)
 
     def acquire(self, deadline: float) -> bool:
         self.client.start()

@@ -58,11 +58,13 @@ fn subscribes(log: &Log) -> bool {
 }
 
 fn retry_delay(log: &Log) -> Option<Duration> {
-    let end = log.calls_of(B).next()?.ended().unwrap_or_else(Instant::now);
+    let call = log.calls_of(B).next()?;
+    let end = call.ended().unwrap_or_else(Instant::now);
     let attempts = trace(log, B, Phase::Acquire, end);
     let has_waited = |it: &&Exchange| {
         let took = it.ended.unwrap_or(end).saturating_duration_since(it.sent);
-        took > RETRY * 2 && it.requests.iter().any(|request| request.role == Role::MayBlock)
+        // A busy machine also makes a statement slow, but not for a large part of the wait.
+        took > (end - call.invoked) / 4 && it.requests.iter().any(|request| request.role == Role::MayBlock)
     };
     if attempts.iter().any(has_waited) || !has_second_attempt(&attempts) {
         return None;

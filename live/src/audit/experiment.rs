@@ -209,7 +209,7 @@ impl Experiment {
         match self {
             Self::Cycle | Self::Overstay | Self::Extension => "there is no fault".to_owned(),
             Self::Removal(record) => format!("the record {record} is removed"),
-            Self::LateExtension(_) => "A extends its lock after the lease has ended".to_owned(),
+            Self::LateExtension(_) => "A extends its lock, once in time and once too late".to_owned(),
             Self::ReleaseInRenewal { target, delay, acquires_again } => {
                 let again = if *acquires_again { " and acquires it again" } else { "" };
                 format!("A releases the lock{again} while {} is in flight", request(target, *delay))

@@ -38,7 +38,10 @@ pub(super) fn judge(log: &Log, profile: &Profile, observations: &mut Observation
 pub(super) fn judge_usage(log: &Log, profile: &Profile, usage: Usage, observations: &mut Observations) {
     let judge = Judge { log, profile, tenures: log.tenures() };
     if let Some((first, second)) = judge.two_holders() {
-        let finding = Finding::proven(usage.exclusion_check(), second.granted, judge.describe(first, second));
+        // Waiters can hit by chance the race that a delayed request shows for certain.
+        let is_race = judge.overwrites_grant(first, second) || judge.overwrites_grant(second, first);
+        let check = if is_race { Check::AcquireOwner } else { usage.exclusion_check() };
+        let finding = Finding::proven(check, second.granted, judge.describe(first, second));
         // Whatever else has failed follows from it.
         observations.findings = vec![finding];
     }

@@ -226,7 +226,10 @@ impl Profile {
         let renewals: Vec<_> = self.targets.iter().filter(|it| it.phase == Phase::Renew).cloned().collect();
         let is_effective = |signature: &String| {
             let writes = cycle.traffic.changes.iter().filter(|change| change.effect != Effect::Extended);
-            let mut exchanges = writes.filter_map(|change| Some(&cycle.traffic.exchanges[change.by?]));
+            let exchanges = writes.filter_map(|change| Some(&cycle.traffic.exchanges[change.by?]));
+            // A renewal can arrive in one piece with the release, whose effect is not its own.
+            let mut exchanges = exchanges
+                .filter(|it| cycle.phase(it) != Some(Phase::Release) || it.significant().count() == 1);
             exchanges.any(|exchange| exchange.significant().any(|request| request.signature == *signature))
         };
         // A renewal of several requests may share one, such as a `GET`, with a release.

@@ -59,6 +59,17 @@ impl Judge<'_> {
         rivals.next().is_none() && own.and_then(|change| self.exchange(change)).is_some_and(is_release)
     }
 
+    /// Returns `true` if the acquire of one client replaced what the acquire of another had just written.
+    pub(super) fn overwrites_grant(&self, intruder: &Tenure, victim: &Tenure) -> bool {
+        self.lock_changes()
+            .filter(|it| it.effect == Effect::Overwritten && intruder.client != victim.client)
+            .any(|it| {
+                (self.log.author(it), it.owner) == (Some(intruder.client), Some(victim.client))
+                    && (intruder.invoked..intruder.granted).contains(&it.seen)
+                    && (victim.invoked..victim.granted).contains(&it.written)
+            })
+    }
+
     /// Returns `false` for a record that only a waiter or a renewal writes, since a grant excludes others without it.
     pub(super) fn is_part_of(&self, tenure: &Tenure, change: &Change) -> bool {
         let usual = &self.profile.granted_records - &self.profile.bystanders;

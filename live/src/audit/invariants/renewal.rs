@@ -51,10 +51,10 @@ impl Judge<'_> {
     }
 
     pub(super) fn false_extension(&self) -> Option<Finding> {
-        let call = self.log.calls_of(A).find(|call| call.phase == Phase::Extend && call.is_ok())?;
+        let call = self.log.calls_of(A).rfind(|call| call.phase == Phase::Extend && call.is_ok())?;
         let since = self.log.tenure_at(A, call.invoked)?.granted;
         self.tenures.iter().find(|it| it.client == B && (since..call.invoked).contains(&it.granted))?;
-        let explanation = "the extension succeeds, although B has acquired the lock in between.";
+        let explanation = "the late extension succeeds, although B has acquired the lock in between.";
         Some(Finding::proven(Check::LossReported, call.ended()?, explanation.to_owned()))
     }
 }

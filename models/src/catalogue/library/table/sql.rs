@@ -23,7 +23,10 @@ pub(super) fn all() -> Vec<Library> {
             .varies(Variation::SingleUpdate)
             .unanswered_acquire(UnansweredAcquire::Resumed)
             .owner(OwnerScope::Process)
-            .omits("databases other than PostgreSQL and MySQL, the deletion of the row on release, the row lock of a client that stalls before COMMIT, and the in-process mutex"),
+            .omits(
+                "databases other than PostgreSQL and MySQL, the deletion of the row on release, repeating a release \
+                 whose transaction fails, the row lock of a client that stalls before COMMIT, and the in-process mutex",
+            ),
     ]
 }
 
@@ -35,6 +38,7 @@ fn shedlock(base: &str) -> Library {
         .omits(
             "your own lockAtMostFor, which has no default (set lease); instances that share a host name, unless \
              owner_scope=shared; databases other than PostgreSQL and MySQL; the row lock of a client that stalls \
-             before COMMIT; and skipping a locked task, except in workload tick",
+             before COMMIT; repeating a release whose transaction fails; and skipping a locked task, except in \
+             workload tick",
         )
 }

@@ -54,8 +54,11 @@ public final class SpringIntegrationAdapter implements Client {
             default -> throw new IllegalArgumentException("unknown library: " + library);
         };
         // Keeps connecting and class loading out of the first acquire, which is timed.
-        DistributedLock warmUp = registry.obtain(setup.lock() + "-warm-up-" + setup.client());
+        String name = setup.lock() + "-warm-up-" + setup.client();
+        DistributedLock warmUp = registry.obtain(name);
         warmUp.lock(Duration.ofMinutes(1));
+        // The first renewal follows a grant at once, so the loading of its script could fall into any call.
+        registry.renewLock(name, Duration.ofMinutes(1));
         warmUp.unlock();
         if (renews) {
             var scheduler = new ThreadPoolTaskScheduler();

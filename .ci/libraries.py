@@ -1,28 +1,26 @@
-"""Audits every shipped adapter and rewrites docs/libraries.md. `.ci/full libraries` installs what this needs.
+"""Audits shipped adapters and rewrites docs/libraries.md. `.ci/full libraries modules` installs what this needs.
 
-Usage: python3 .ci/libraries.py PATH_OF_FENCEPOST DIRECTORY_FOR_REPORT_CARDS
+Usage: python3 .ci/libraries.py PATH_OF_FENCEPOST DIRECTORY_FOR_REPORT_CARDS LIBRARY_OR_LANGUAGE...
+
+The other adapters keep their results in .ci/libraries.jsonl.
 """
 
 from __future__ import annotations
 
-import contextlib
 import json
 import re
-import socket
 import subprocess
 import sys
-import tempfile
-import time
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterable
 from pathlib import Path
 from string import Template
 from typing import Any
 
 import tomllib
+from reproduce import REPRODUCTIONS, reproduce
 
 ROOT = Path(__file__).resolve().parent.parent
-REPRODUCTIONS = ROOT / "docs/reproductions"
-INTERPRETERS = {".py": "python3", ".cjs": "node", ".php": "php"}
+RESULTS = ROOT / ".ci/libraries.jsonl"
 INCONCLUSIVE = 5
 Record = dict[str, Any]
 
@@ -38,32 +36,6 @@ def languages(fencepost: str) -> dict[str, str]:
     return documented
 
 
-@contextlib.contextmanager
-def redis_server() -> Iterator[int]:
-    with socket.create_server(("127.0.0.1", 0)) as probe:
-        port = probe.getsockname()[1]
-    command = ["redis-server", "--bind", "127.0.0.1", "--port", str(port), "--save", "", "--loglevel", "warning"]
-    with tempfile.TemporaryDirectory() as directory, subprocess.Popen(command, cwd=directory) as server:
-        try:
-            while server.poll() is None:
-                with contextlib.suppress(ConnectionRefusedError), socket.create_connection(("127.0.0.1", port)):
-                    break
-                time.sleep(0.05)
-            else:
-                sys.exit("redis-server did not start")
-            yield port
-        finally:
-            server.terminate()
-
-
-def reproduce(defects: list[Record]) -> None:
-    with redis_server() as port:
-        for script in (REPRODUCTIONS / defect["script"] for defect in defects):
-            print(f"-- {script.name}", flush=True)
-            if subprocess.run([INTERPRETERS[script.suffix], script, str(port)], timeout=120).returncode:
-                sys.exit(f"{script.name} does not reproduce its defect")
-
-
 def audit(fencepost: str, library: str, directory: Path) -> Record:
     # A busy machine can leave a check undecided.
     for _ in range(2):
@@ -72,11 +44,25 @@ def audit(fencepost: str, library: str, directory: Path) -> Record:
         if ran.returncode not in (0, 1, 3, INCONCLUSIVE):
             sys.exit(f"the audit of {library} ended with exit code {ran.returncode}")
         card: Record = json.loads(ran.stdout)
+        card["statuses"] = {it["name"]: it["status"] for it in card["checks"]}
         if not is_undecided(card):
             break
     (directory / f"{library}.json").write_text(ran.stdout)
     print(f"-- {card['library']}: {card['conclusion']}", flush=True)
     return card
+
+
+def stored(checks: list[Record]) -> dict[str, Record]:
+    """Return the stored results, as cards with the given checks."""
+    cards = [json.loads(line) for line in RESULTS.read_text().splitlines()]
+    for card in cards:
+        card["checks"] = [{**it, "status": card["statuses"].get(it["name"], "not-tested")} for it in checks]
+    return {card["adapter"]: card for card in cards}
+
+
+def store(cards: Iterable[Record]) -> None:
+    fields = ["adapter", "library", "server", "server_kind", "election", "statuses", "behaviour"]
+    RESULTS.write_text("".join(json.dumps({it: card[it] for it in fields}) + "\n" for card in cards))
 
 
 def is_undecided(card: Record) -> bool:
@@ -89,7 +75,7 @@ def failures(card: Record) -> list[str]:
 
 def disagreements(cards: list[Record], defects: list[Record]) -> list[str]:
     found = {(card["adapter"], check) for card in cards for check in failures(card)}
-    known = {(defect["library"], check) for defect in defects for check in defect["checks"]}
+    known = {(name, check) for defect in defects for name in defect["libraries"] for check in defect["checks"]}
     return [f"{name} fails {check}, which has no reproduction" for name, check in sorted(found - known)] + [
         f"{name} does not fail {check}, although that reproduces" for name, check in sorted(known - found)
     ]
@@ -99,59 +85,74 @@ def table(header: list[str], rows: Iterable[list[str]]) -> str:
     return "\n".join(f"| {' | '.join(row)} |" for row in [header, ["---"] * len(header), *rows])
 
 
-def matrix(cards: list[Record], severity: str) -> str:
-    failed = "caution" if severity == "caution" else "**FAIL**"
+def matrix(cards: list[Record], *severities: str) -> str:
+    failed = "caution" if "caution" in severities else "**FAIL**"
     words = {"passed": "pass", "failed": failed, "not-tested": "n/a", "inconclusive": "inconclusive"}
-    rows = {card["adapter"]: [it for it in card["checks"] if it["severity"] == severity] for card in cards}
+    tested = [it for card in cards for it in card["checks"] if it["status"] != "not-tested"]
+    shown = {it["name"] for it in tested if it["severity"] in severities}
+    rows = {card["adapter"]: [it for it in card["checks"] if it["name"] in shown] for card in cards}
     checks = next(iter(rows.values()))
     legend = "\n".join(f"- `{check['name']}`: {check['claim']}." for check in checks)
     cells = ([name, *(words[check["status"]] for check in row)] for name, row in rows.items())
     return f"{table(['Library', *(check['name'] for check in checks)], cells)}\n\n{legend}"
 
 
-def verdict(card: Record) -> str:
-    if failed := failures(card):
-        return ", ".join(f"**{name}**" for name in failed)
-    return "inconclusive" if is_undecided(card) else "none found"
+def verdict(card: Record, defects: list[Record]) -> str:
+    parts = [f"**{name}**" for name in failures(card)]
+    if any(card["adapter"] in it["libraries"] and not it["checks"] for it in defects):
+        parts.append("one that the audit misses")
+    return ", ".join(parts) or ("inconclusive" if is_undecided(card) else "none found")
 
 
 def describe(defect: Record, card: Record) -> str:
-    checks = ", ".join(f"`{name}`" for name in defect["checks"])
+    names, checks = (", ".join(f"`{name}`" for name in defect[field]) for field in ("libraries", "checks"))
+    result = f"Fails {checks} in {names}." if checks else f"The audit of {names} misses this defect."
     link = f"[{defect['script']}](reproductions/{defect['script']})"
-    return f"### {card['library']}\n\n**{defect['title']}.**\n{defect['text']}\n\nFails {checks}. Reproduction: {link}."
+    return f"### {card['library']}: {defect['title']}\n\n{defect['text']}\n\n{result} Reproduction: {link}."
 
 
 def page(cards: list[Record], language: dict[str, str], defects: list[Record]) -> str:
     by_name = {card["adapter"]: card for card in cards}
+    locks, elections = ([it for it in cards if it["election"] == kind] for kind in (False, True))
     rows = (
         [
             f"`{name}`",
             it["library"],
             language[name],
             it["server"] + (", five servers" * (it["server_kind"] == "redlock")),
-            verdict(it),
+            verdict(it, defects),
         ]
         for name, it in by_name.items()
     )
     return Template((ROOT / ".ci/libraries.md").read_text()).substitute(
-        {severity: matrix(cards, severity) for severity in ("safety", "availability", "caution")},
+        {severity: matrix(locks, severity) for severity in ("safety", "availability", "caution")},
+        elections=matrix(elections, "safety", "availability"),
         total=len(cards),
         affected=sum(bool(failures(card)) for card in cards),
         summary=table(["`--library`", "Version", "Language", "Server", "Defects"], rows),
-        defects="\n\n".join(describe(defect, by_name[defect["library"]]) for defect in defects),
+        defects="\n\n".join(describe(defect, by_name[defect["libraries"][0]]) for defect in defects),
     )
 
 
-def main(fencepost: str, directory: Path) -> None:
+def main(fencepost: str, directory: Path, selection: list[str]) -> None:
     directory.mkdir(parents=True, exist_ok=True)
     language = languages(fencepost)
     defects = tomllib.loads((REPRODUCTIONS / "defects.toml").read_text())["defect"]
-    reproduce(defects)
-    cards = [audit(fencepost, library, directory) for library in language]
+    if not selection or not set(selection) <= {*language, *language.values()}:
+        sys.exit(__doc__)
+    selected = [name for name in language if name in selection or language[name] in selection]
+    for name in selected:
+        card = audit(fencepost, name, directory)
+        known = {**stored(card["checks"]), name: card}
+        cards = [known[it] for it in language if it in known]
+        store(cards)
+    for defect in defects:
+        if set(defect["libraries"]) & set(selected):
+            reproduce(defect)
     if problems := disagreements(cards, defects):
         sys.exit("\n".join([*problems, f"read the evidence in {directory}, then update docs/reproductions"]))
     (ROOT / "docs/libraries.md").write_text(page(cards, language, defects))
 
 
 if __name__ == "__main__":
-    main(sys.argv[1], Path(sys.argv[2]))
+    main(sys.argv[1], Path(sys.argv[2]), sys.argv[3:])

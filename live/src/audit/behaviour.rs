@@ -66,7 +66,10 @@ fn retry_delay(log: &Log) -> Option<Duration> {
         // A busy machine also makes a statement slow, but not for a large part of the wait.
         took > (end - call.invoked) / 4 && it.requests.iter().any(|request| request.role == Role::MayBlock)
     };
-    if attempts.iter().any(has_waited) || !has_second_attempt(&attempts) {
+    // The first attempt may differ, for example by creating the row. A subscriber's later requests can be renewals.
+    let polls = has_second_attempt(&attempts)
+        || !subscribes(log) && has_second_attempt(&attempts[attempts.len() / 2..]);
+    if attempts.iter().any(has_waited) || !polls {
         return None;
     }
     // An attempt may take several requests, which follow each other at once.

@@ -1,60 +1,67 @@
-//! Holds the table of libraries in the models to what `fencepost audit` measures on the real ones.
+//! Holds the table of libraries in the models to what `fencepost audit` has measured on the real ones.
+//! `.ci/full libraries modules` measures them again.
 
 use std::ops::RangeInclusive;
 use std::time::Duration;
 
 use fencepost::checker::history::{CheckDepth, FenceMode};
-use fencepost::models::base::policy::{Reconnect, Resends, Timeout};
+use fencepost::models::base::policy::{OwnerScope, Reconnect, Resends, Timeout};
 use fencepost::models::catalogue::{self, Library, WORKLOADS, behaviour};
 use fencepost::models::harness::config::RunConfig;
 use fencepost::scenarios::Row;
 use fencepost::scenarios::review::Design;
-use fencepost_live::adapter::{SHIPPED, Shipped};
+use fencepost_live::adapter::SHIPPED;
+use fencepost_live::internal::adapters;
 use serde_json::{Value, json};
 
-use super::Sandbox;
-use crate::support::Ran;
-
 #[test]
-#[ignore = "needs all servers: .ci/full runs it"]
-fn real_libraries_behave_as_their_models_say() {
-    let pairs = Vec::from_iter(SHIPPED.iter().filter_map(|it| Some((it, catalogue::library(it.name)?))));
-    assert!(pairs.len() >= 4, "an adapter is paired with its model by name");
-    let mut contradictions = Vec::new();
-    for (shipped, library) in pairs {
-        let measured = measure(shipped);
-        let found = compare(shipped, &model(shipped, library), &measured);
-        contradictions.extend(found.into_iter().map(|it| format!("{}: {it}", shipped.name)));
+fn libraries_behave_as_their_models_say() {
+    let stored =
+        std::fs::read_to_string(concat!(env!("CARGO_MANIFEST_DIR"), "/.ci/libraries.jsonl")).unwrap();
+    let cards = Vec::from_iter(stored.lines().map(|it| serde_json::from_str::<Value>(it).unwrap()));
+    let (mut contradictions, mut compared) = (Vec::new(), 0);
+    for (name, adapter) in adapters() {
+        let card =
+            cards.iter().find(|it| it["adapter"] == name).unwrap_or_else(|| panic!("{name} has never run"));
+        assert_eq!(card["election"], adapter.is_election, "{name}");
+        let Some(library) = catalogue::library(name) else { continue };
+        let driver = SHIPPED.iter().find(|it| it.name == name).and_then(|it| it.driver);
+        let model = model(driver, library);
+        let (check, is_sound) = match adapter.is_election {
+            true => ("step-down", model.check() != CheckDepth::None),
+            false => ("release-owner", model.request_policy().owner != OwnerScope::Shared),
+        };
+        assert_eq!(card["statuses"][check], if is_sound { "passed" } else { "failed" }, "{name}: {check}");
+        if !adapter.is_election {
+            let found = compare(adapter.source, driver.is_some(), &model, library.omits, card);
+            contradictions.extend(found.into_iter().map(|it| format!("{name}: {it}")));
+        }
+        compared += 1;
     }
+    assert!(compared >= 16, "an adapter is paired with its model by name");
     assert!(contradictions.is_empty(), "{}", contradictions.join("\n"));
 }
 
-fn measure(shipped: &Shipped) -> Value {
-    let sandbox = Sandbox::new(&format!("table-{}", shipped.name));
-    let ran =
-        Ran::of(sandbox.command(&format!("audit --library {} --json -", shipped.name)).output().unwrap());
-    sandbox.assert_clean();
-    // The measurements do not depend on the verdict.
-    assert!([0, 1, 3, 5].contains(&ran.code), "{}: {}", shipped.name, ran.stderr);
-    serde_json::from_str::<Value>(&ran.stdout).unwrap()["behaviour"].take()
-}
-
 /// Returns the library's model, with the driver settings of its adapter.
-fn model(shipped: &Shipped, library: &'static Library) -> RunConfig {
+fn model(driver: Option<&[(&str, &str)]>, library: &'static Library) -> RunConfig {
     let mut scenario = Design::defaults();
-    for (name, value) in shipped.driver.unwrap_or_default() {
+    for (name, value) in driver.unwrap_or_default() {
         scenario.set(&format!("{name}={value}")).unwrap();
     }
     scenario.run_config(Row { lock: &library.lock, fence: FenceMode::Off, workload: &WORKLOADS[0] }, 0)
 }
 
-/// Returns each measurement that contradicts the model.
-fn compare(shipped: &Shipped, model: &RunConfig, measured: &Value) -> Vec<String> {
+/// Returns each measurement that contradicts the model, together with what the model says that it `omits`.
+fn compare(source: &str, has_driver: bool, model: &RunConfig, omits: &str, card: &Value) -> Vec<String> {
+    let measured = &card["behaviour"];
     let time = |field: &str| measured[field].as_u64().map(Duration::from_nanos);
     let lease = time("requested_lease_ns").unwrap();
     let exactly = |it: Duration| it..=it;
     let policy = model.request_policy();
-    let resends = policy.resends != Resends::Never || matches!(policy.reconnect, Reconnect::Replays(_));
+    // The audit measures this on a release.
+    let resends = !matches!(policy.resends, Resends::Never | Resends::Renewals(..))
+        || matches!(policy.reconnect, Reconnect::Replays(_))
+        || omits.contains("repeating a release");
 
     let mut found = Vec::new();
     let flags =
@@ -62,7 +69,9 @@ fn compare(shipped: &Shipped, model: &RunConfig, measured: &Value) -> Vec<String
     for (field, expected) in flags.into_iter().filter(|(field, it)| measured[field] != json!(it)) {
         found.push(format!("{field} is {}, but {expected} in the table", measured[field]));
     }
-    if (measured["loss_detection"] == "none") != (model.check() == CheckDepth::None) {
+    // A model leaves out a check that the application has to ask for, as an adapter with `check` does.
+    let checks = model.check() != CheckDepth::None || card["statuses"]["local-deadline"] != "not-tested";
+    if (measured["loss_detection"] != "none") != checks {
         found.push(format!(
             "loss_detection is {}, but {:?} in the table",
             measured["loss_detection"],
@@ -77,8 +86,11 @@ fn compare(shipped: &Shipped, model: &RunConfig, measured: &Value) -> Vec<String
     let retry = match model.lock.profile().renews_session {
         // The waiters of a session lock watch a key.
         true => None,
+        false if measured["subscribes"] == true && omits.contains("waiting by pub/sub") => None,
         // This adapter replaces the library's default.
-        false if shipped.source.contains("retry_ms") => time("requested_retry_ns").map(exactly),
+        false if ["retry_ms", "setup.retry"].iter().any(|it| source.to_lowercase().contains(it)) => {
+            time("requested_retry_ns").map(exactly)
+        }
         // The delay is part of the base lock's protocol, so the table says only that the client polls.
         false if behaviour::has_own_retry_delay(model.lock) => Some(Duration::ZERO..=lease),
         false => Some(model.retry.clone()),
@@ -90,7 +102,7 @@ fn compare(shipped: &Shipped, model: &RunConfig, measured: &Value) -> Vec<String
     ];
     match policy.timeout {
         // Such an adapter sets a timeout of its own, which the table does not have.
-        _ if shipped.driver.is_none() => {}
+        _ if !has_driver => {}
         // A client that keeps its connection shows a timeout only by its next attempt.
         Timeout::After(it) => {
             let latest = it + time("retry_delay_ns").unwrap_or_default();

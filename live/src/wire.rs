@@ -94,6 +94,23 @@ pub(crate) struct Request {
     pub(crate) signature: String,
     pub(crate) role: Role,
     pub(crate) access: Access,
+    /// The keys or tables in which it stores something, or the first key of its script, as far as they are known.
+    pub(crate) keys: Vec<String>,
+}
+
+/// Returns requests on one line. Their scripts are shown by the `commands` that they ran, if those are known.
+pub(crate) fn shown<'a>(requests: impl Iterator<Item = &'a Request>, commands: Option<&[Request]>) -> String {
+    let join =
+        |requests: Vec<&Request>| Vec::from_iter(requests.iter().map(|it| it.text.as_str())).join("; ");
+    let (scripts, others): (Vec<_>, Vec<_>) = requests.partition(|it| it.access == Access::Script);
+    let Some(first) = scripts.first() else { return join(others) };
+    let script = match (commands.unwrap_or_default(), first.keys.first()) {
+        ([], None) => "a script".to_owned(),
+        ([], Some(key)) => format!("a script on {key}"),
+        (commands, _) => format!("script [{}]", join(commands.iter().collect())),
+    };
+    let (before, after) = others.into_iter().partition(|it| it.id < first.id);
+    Vec::from_iter([join(before), script, join(after)].into_iter().filter(|it| !it.is_empty())).join("; ")
 }
 
 /// The intent of a request, as far as the protocol shows it. Of several, the greatest stands for all.

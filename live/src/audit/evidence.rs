@@ -10,7 +10,7 @@ use super::profile::Profile;
 use crate::adapter::{Event, RequestOutcome};
 use crate::process::printable;
 use crate::tap::{Change, Effect, Exchange, Interference};
-use crate::wire::{Access, Request};
+use crate::wire;
 
 /// The number of steps that are kept from the start and from the end of a long proof.
 const KEPT: (usize, usize) = (8, 7);
@@ -157,19 +157,8 @@ impl Writer<'_> {
         changes.filter(move |change| change.by == Some(exchange) && self.profile.is_lock(self.log, change))
     }
 
-    /// Returns the requests of an exchange. A script is shown by the commands that it ran.
     fn text(exchange: &Exchange) -> String {
-        let join =
-            |requests: Vec<&Request>| Vec::from_iter(requests.iter().map(|it| it.text.as_str())).join("; ");
-        let (scripts, others): (Vec<_>, Vec<_>) =
-            exchange.significant().partition(|it| it.access == Access::Script);
-        let script = match exchange.script.as_deref() {
-            _ if scripts.is_empty() => return join(others),
-            None | Some([]) => "a script".to_owned(),
-            Some(commands) => format!("script [{}]", join(commands.iter().collect())),
-        };
-        let (before, after) = others.into_iter().partition(|it| it.id < scripts[0].id);
-        Vec::from_iter([join(before), script, join(after)].into_iter().filter(|it| !it.is_empty())).join("; ")
+        wire::shown(exchange.significant(), exchange.script.as_deref())
     }
 
     fn request(&self, index: usize) -> Option<Step> {

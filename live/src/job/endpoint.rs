@@ -119,7 +119,14 @@ impl Decoder for Calls {
             let key = call.idempotency_key.map(|it| format!(" (Idempotency-Key: {it})")).unwrap_or_default();
             let signature = format!("{} {}", call.method, call.start);
             let text = format!("{signature} {}{key}", call.text).trim_end().to_owned();
-            Request { id: self.last_id, text, signature, role: Role::Immediate, access: Access::Other }
+            Request {
+                id: self.last_id,
+                text,
+                signature,
+                role: Role::Immediate,
+                access: Access::Other,
+                keys: Vec::new(),
+            }
         };
         calls.into_iter().map(request).collect()
     }

@@ -7,7 +7,9 @@ use fencepost_scenarios::storage::Storage;
 
 use super::endpoint;
 use super::mask::{Mask, pattern};
-use crate::wire::{self, Answer, Decoder, Request, Response, Role, Summary};
+use crate::wire::{self, Access, Answer, Decoder, Request, Response, Role, Summary};
+
+const REQUEST_WIDTH: usize = 400;
 
 /// A kind of server that a job can use.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -63,6 +65,10 @@ pub(super) struct Exchange {
     pub(super) text: String,
     /// The text without what changes in each attempt, such as a time or a random owner.
     pub(super) attempt: String,
+    /// The requests, if one of them runs a script.
+    scripted: Vec<Request>,
+    /// The text for a reader, in which a script is replaced by what it did.
+    pub(super) shown: String,
     /// Whether the server may make it wait for another client.
     pub(super) may_block: bool,
     /// The requests that still lack a response.
@@ -106,7 +112,8 @@ impl Exchange {
             Server::Http => pattern(&request.signature),
             Server::Postgres | Server::Mysql => request.signature.to_lowercase(),
         };
-        let text = Vec::from_iter(requests.iter().map(|it| shorten(&it.text, 400))).join("; ");
+        let text = Vec::from_iter(requests.iter().map(|it| shorten(&it.text, REQUEST_WIDTH))).join("; ");
+        let has_script = requests.iter().any(|it| it.access == Access::Script);
         Exchange {
             instance,
             server,
@@ -114,6 +121,12 @@ impl Exchange {
             session,
             stop: Stop { shape: Vec::from_iter(requests.iter().map(shape)).join("; "), occurrence: 0 },
             attempt: Mask::new().text(&text),
+            scripted: if has_script { requests.to_vec() } else { Vec::new() },
+            shown: if has_script {
+                shorten(&wire::shown(requests.iter(), None), REQUEST_WIDTH)
+            } else {
+                text.clone()
+            },
             text,
             may_block: requests.iter().any(|it| it.role == Role::MayBlock) || server.is_database(),
             awaited: requests.iter().map(|it| it.id).collect(),
@@ -134,6 +147,14 @@ impl Exchange {
         self.summary.merge(response.summary);
         self.is_preliminary |= response.is_preliminary;
         self.ended = self.awaited.is_empty().then(Instant::now);
+    }
+
+    pub(super) fn has_script(&self) -> bool {
+        !self.scripted.is_empty()
+    }
+
+    pub(super) fn show_script(&mut self, commands: &[Request]) {
+        self.shown = shorten(&wire::shown(self.scripted.iter(), Some(commands)), REQUEST_WIDTH);
     }
 
     /// Records that the connection has ended before the response.

@@ -8,6 +8,7 @@ use super::exchange::{Exchange, Server, Stop, is_relevant};
 use super::timers::Timers;
 use crate::process::lock;
 use crate::tap::{Interference, Observer};
+use crate::wire::redis::Monitor;
 use crate::wire::{Decoder, Request, Response};
 
 /// The number of clients, each of which has its own proxies.
@@ -20,6 +21,7 @@ pub(super) struct Gate {
     /// The server behind each node of the network.
     servers: Vec<Server>,
     pub(super) timers: Arc<Timers>,
+    monitor: Mutex<Monitor>,
     log: Mutex<Log>,
     changed: Condvar,
 }
@@ -48,8 +50,9 @@ pub(super) struct Log {
 }
 
 impl Gate {
-    pub(super) fn new(servers: Vec<Server>) -> Gate {
-        Gate { servers, timers: Arc::default(), log: Mutex::default(), changed: Condvar::new() }
+    pub(super) fn new(servers: Vec<Server>, redis_port: u16) -> Gate {
+        let monitor = Mutex::new(Monitor::new(redis_port));
+        Gate { servers, timers: Arc::default(), monitor, log: Mutex::default(), changed: Condvar::new() }
     }
 
     pub(super) fn log(&self) -> MutexGuard<'_, Log> {
@@ -68,6 +71,7 @@ impl Gate {
         let mut log = self.log();
         (log.is_gating, log.offset) = (false, log.offset + log.exchanges.len());
         log.open.clear();
+        lock(&self.monitor).stop();
         self.changed.notify_all();
         std::mem::take(&mut log.exchanges)
     }
@@ -139,7 +143,15 @@ impl Observer for Gate {
             let exchange = index.checked_sub(log.offset).and_then(|index| log.exchanges.get(index));
             exchange.is_some_and(Exchange::is_held)
         };
-        drop(self.changed.wait_while(self.log(), is_held).unwrap_or_else(PoisonError::into_inner));
+        let log = self.changed.wait_while(self.log(), is_held).unwrap_or_else(PoisonError::into_inner);
+        let runs_script =
+            |at: &&usize| log.exchanges[**at].has_script() && log.exchanges[**at].is_in_flight();
+        match Vec::from_iter(log.open.iter().filter(runs_script))[..] {
+            [only] if log.offset + only == index => lock(&self.monitor).start(),
+            // Redis does not say which of two scripts ran a command.
+            [_, _, ..] => drop(lock(&self.monitor).stop()),
+            _ => {}
+        }
     }
 
     fn respond(&self, connection: (usize, u16), response: Response) -> Option<Interference> {
@@ -147,6 +159,12 @@ impl Observer for Gate {
         self.log().update(connection, |it| {
             if it.awaited.contains(&response.id) {
                 it.receive(&response);
+                if it.has_script()
+                    && it.ended.is_some()
+                    && let Some(commands) = lock(&self.monitor).stop()
+                {
+                    it.show_script(&commands);
+                }
                 is_lost = it.is_doomed && it.ended.is_some();
             }
         });

@@ -112,7 +112,7 @@ impl Servers {
             |name: &String| Ok((name.clone(), Listening::start(endpoint::serve).context("open a port")?));
         let kinds = [Server::Redis, database].into_iter().chain(job.endpoints.iter().map(|_| Server::Http));
         let mut servers = Servers {
-            gate: Arc::new(Gate::new(kinds.collect())),
+            gate: Arc::new(Gate::new(kinds.collect(), backends[0].port())),
             network: Network::default(),
             ports: Vec::new(),
             database,

@@ -30,7 +30,7 @@ fn request(exchange: &Exchange, profile: &Profile) -> Event {
         _ => EventKind::Request,
     };
     let lost = if exchange.is_doomed { " (this response is lost)" } else { "" };
-    event(exchange.instance, exchange.text.clone(), format!("{}{lost}", exchange.response), kind)
+    event(exchange.instance, exchange.shown.clone(), format!("{}{lost}", exchange.response), kind)
 }
 
 /// Returns the first requests of an instance that runs alone.
@@ -111,7 +111,7 @@ fn timed(events: Vec<(Instant, Event)>) -> Vec<Event> {
 
 /// Shows the attempts of an instance that polls only once.
 fn folded(events: Vec<Event>, record: &Record) -> Vec<Event> {
-    let attempts = BTreeMap::from_iter(record.exchanges.iter().map(|it| (&it.text, &it.attempt)));
+    let attempts = BTreeMap::from_iter(record.exchanges.iter().map(|it| (&it.shown, &it.attempt)));
     let attempt = |it: &Event| {
         attempts.get(&it.action).filter(|_| it.kind == EventKind::Request).map(|text| (it.instance, *text))
     };

@@ -164,7 +164,7 @@ impl Script<'_, '_> {
     fn interleave(&mut self, index: usize) -> Result<bool, Abort> {
         let (paused, held) = (Instant::now(), self.run.next_request(A));
         self.run.pause(A);
-        self.run.note(Fault::Pause(held.map(|it| it.text).unwrap_or_default()));
+        self.run.note(Fault::Pause(held.map(|it| it.shown).unwrap_or_default()));
         let condition = self.schedule.condition;
         match condition {
             Condition::Expiry => {

@@ -14,7 +14,7 @@ use super::{Decoder, Record, Request, Snapshot, Wire, connect};
 use crate::process::lock;
 pub(crate) use decoder::Resp;
 pub(crate) use frame::Frame;
-use monitor::Monitor;
+pub(crate) use monitor::Monitor;
 
 /// Returns the name, value, time to live and deadline of each record, in every database. One script sees one instant.
 /// A member of a collection is a record, because several clients may share the key.

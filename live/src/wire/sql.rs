@@ -116,6 +116,7 @@ impl Activity {
             signature: join(|it| &it.signature),
             role: role.unwrap_or(Role::Chatter),
             access: batch.iter().map(Statement::access).max().unwrap_or(Access::Read),
+            keys: batch.iter().filter_map(Statement::stored_table).collect(),
         }
     }
 
@@ -153,6 +154,11 @@ impl Statement {
     /// Describes a message of the protocol that has no SQL.
     pub(super) fn named(name: &str, kind: Kind) -> Self {
         Self { text: name.to_owned(), signature: name.to_owned(), kind }
+    }
+
+    fn stored_table(&self) -> Option<String> {
+        let table = self.signature.split(' ').skip(1).find(|word| !word.eq_ignore_ascii_case("into"))?;
+        (self.access() == Access::Store).then(|| table.trim_matches(['"', '`']).to_owned())
     }
 
     fn access(&self) -> Access {

@@ -84,7 +84,8 @@ impl Method {
             "Put" | "LeaseKeepAlive" => Access::Store,
             _ => Access::Other,
         };
-        Request { id, text, signature: self.name.clone(), role, access }
+        let keys = Vec::from_iter((self.name == "Put").then(|| message.text(KEY)));
+        Request { id, text, signature: self.name.clone(), role, access, keys }
     }
 
     pub(super) fn response(&self, id: u64, message: Message) -> Response {

@@ -186,6 +186,7 @@ impl Resp {
                 );
                 request.signature.extend(queued.iter().map(|it| format!(" {}", it.signature)));
                 request.access = queued.iter().map(|it| it.access).max().unwrap_or(Access::Read);
+                request.keys = queued.into_iter().flat_map(|it| it.keys).collect();
             }
             (_, Some(queued)) => {
                 queued.push(request.clone());
@@ -292,7 +293,12 @@ pub(super) fn describe(id: u64, name: &str, arguments: &[String]) -> Request {
         _ if STORES.contains(&name) => Access::Store,
         _ => Access::Other,
     };
-    Request { id, text: words.join(" "), signature, role, access }
+    let keys = match (access, arguments) {
+        (Access::Store, [key, ..]) => vec![key.clone()],
+        (Access::Script, [_, count, key, ..]) if count != "0" => vec![key.clone()],
+        _ => Vec::new(),
+    };
+    Request { id, text: words.join(" "), signature, role, access, keys }
 }
 
 #[cfg(test)]

@@ -6,18 +6,18 @@ use std::net::TcpStream;
 use super::decoder::describe;
 use crate::wire::{Request, connect};
 
-pub(super) struct Monitor {
+pub(crate) struct Monitor {
     port: u16,
     idle: Option<BufReader<TcpStream>>,
     recording: Option<BufReader<TcpStream>>,
 }
 
 impl Monitor {
-    pub(super) fn new(port: u16) -> Self {
+    pub(crate) fn new(port: u16) -> Self {
         Self { port, idle: None, recording: None }
     }
 
-    pub(super) fn start(&mut self) {
+    pub(crate) fn start(&mut self) {
         let monitor = |mut connection: BufReader<TcpStream>| {
             connection.get_mut().write_all(b"MONITOR\r\n").ok()?;
             ((&mut connection).lines().next()?.ok()? == "+OK").then_some(connection)
@@ -27,7 +27,7 @@ impl Monitor {
             self.idle.take().and_then(monitor).or_else(|| monitor(BufReader::new(connect(self.port)?)));
     }
 
-    pub(super) fn stop(&mut self) -> Option<Vec<Request>> {
+    pub(crate) fn stop(&mut self) -> Option<Vec<Request>> {
         let (mut connection, mut commands) = (self.recording.take()?, Vec::new());
         connection.get_mut().write_all(b"RESET\r\n").ok()?;
         loop {

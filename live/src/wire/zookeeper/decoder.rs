@@ -90,7 +90,8 @@ impl Connection {
         self.boundaries.push((self.last_id, self.sent.len()));
         let watch = if access == Access::Subscribe { " with a watch" } else { "" };
         let text = format!("{name} {path}{watch}").trim_end().to_owned();
-        Some(Request { id: self.last_id, text, signature: name.to_owned(), role, access })
+        let keys = Vec::from_iter((access == Access::Store).then_some(path));
+        Some(Request { id: self.last_id, text, signature: name.to_owned(), role, access, keys })
     }
 
     /// Returns `None` for the handshake and for the event of a watch.

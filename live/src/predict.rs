@@ -24,7 +24,7 @@ pub(crate) fn compare(
 ) -> Result<(), RunError> {
     let model = plan.subject.model();
     let Some(driver) = plan.subject.driver() else {
-        measurement.notes.push(format!("No model is compared: {} has none.", plan.subject.name()));
+        measurement.notes.push("No model is compared: none has the settings of this adapter.".to_owned());
         return Ok(());
     };
     if let Some((name, _)) = driver.iter().find(|(name, _)| catalogue::is_taken_over(name)) {

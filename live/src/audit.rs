@@ -1,6 +1,6 @@
 //! Finds the defects of a lock library by injecting a fault at each of its requests in turn.
 
-// The layers, from the bottom: log and finding; profile; experiment; trial; script and invariants; outcome; coverage
+// The layers, from the bottom: log and finding; profile; experiment; trial; invariants; script; outcome; coverage
 // and card; queue; session.
 mod behaviour;
 mod card;

@@ -139,6 +139,11 @@ impl Tap {
         if self.wire.has_one_store() { 0 } else { node }
     }
 
+    /// Returns one node of each store.
+    pub(crate) fn stores(&self) -> impl Iterator<Item = usize> {
+        (0..self.nodes()).filter(|&node| self.store(node) == node)
+    }
+
     pub(crate) fn set_trigger(&self, trigger: Option<Trigger>) {
         lock(&self.state).trigger = trigger;
     }

@@ -8,6 +8,7 @@ import os
 import sys
 import threading
 import uuid
+from pathlib import Path
 from typing import Any
 
 from redis import Redis, RedisError
@@ -87,6 +88,16 @@ class FollowerDeletes(Correct):
     def resign(self) -> None:
         self.stop()
         self.redis.delete(self.key)
+
+
+class RegistersOnce(Correct):
+    """Sends one request only in the first campaign of all, so that no fault can hit it."""
+
+    def claim(self) -> bool:
+        if not (registered := Path("registered")).exists():
+            registered.touch()
+            self.redis.sadd(self.key + ":candidates", self.owner)
+        return super().claim()
 
 
 class NoTimeout(Correct):

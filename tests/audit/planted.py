@@ -187,6 +187,25 @@ class OnlyReads(Correct):
         return bool(self.redis.eval(IF_OWNER + "return 1", 1, self.key, owner))
 
 
+class NotesProgress(OnlyReads):
+    """Correct, and does not renew. Its acquire, its background thread and its release all write a status."""
+
+    def note(self) -> None:
+        self.redis.set(self.key + ":status", time.time())
+
+    def take(self) -> bool:
+        self.note()
+        return super().take()
+
+    def renew(self, owner: str) -> bool:
+        self.note()
+        return super().renew(owner)
+
+    def free(self, owner: str) -> bool:
+        self.note()
+        return super().free(owner)
+
+
 class SameDeadline(Correct):
     def renew(self, owner: str) -> bool:
         script = IF_OWNER + "return redis.call('pexpire', KEYS[1], redis.call('pttl', KEYS[1]))"

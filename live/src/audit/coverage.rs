@@ -59,6 +59,7 @@ pub(super) fn not_tried(profile: &Profile, has_waiting_threads: bool) -> Vec<Str
     let adapter = &profile.adapter;
     let left_out = [
         ("a manual extension", !adapter.is_election && !adapter.can_extend && profile.granted.is_some()),
+        ("a manual extension without renewals", profile.extends() && profile.renews),
         ("threads that wait at once", !adapter.is_election && adapter.has_threads && !has_waiting_threads),
         ("an error response", true),
         ("two faults at once", true),

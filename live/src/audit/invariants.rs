@@ -47,6 +47,10 @@ pub(super) fn judge_usage(log: &Log, profile: &Profile, usage: Usage, observatio
     }
 }
 
+pub(super) fn has_two_holders(log: &Log, profile: &Profile) -> bool {
+    Judge { log, profile, tenures: log.tenures() }.two_holders().is_some()
+}
+
 struct Judge<'a> {
     log: &'a Log,
     profile: &'a Profile,

@@ -338,8 +338,7 @@ impl<'a> Trial<'a> {
     pub(super) fn current_log(&self) -> Log {
         let mut traffic = Traffic::default();
         if let (Some(tap), Some(cluster)) = (&self.tap, &self.cluster) {
-            let stores = (0..tap.nodes()).filter(|&node| tap.store(node) == node && cluster.is_running(node));
-            stores.for_each(|node| drop(tap.refresh(node)));
+            tap.stores().filter(|&node| cluster.is_running(node)).for_each(|node| drop(tap.refresh(node)));
             traffic = tap.with_traffic(Clone::clone);
         }
         let log = lock(&self.log).clone();

@@ -51,7 +51,8 @@ impl Tapped {
         let mut decoder = lock(&self.decoder);
         let (mut requests, mut rest, mut parts) = (decoder.requests(chunk), chunk, Vec::new());
         let is_significant = |it: &Request| it.role != Role::Chatter;
-        for &(id, following) in decoder.boundaries().iter().filter(|_| self.tap.splits_pipelines()) {
+        let boundaries = if self.tap.splits_pipelines() { decoder.boundaries() } else { &[] };
+        for &(id, following) in boundaries {
             let count = requests.partition_point(|it| it.id <= id);
             if is_significant(&requests[count - 1]) && requests[count..].iter().any(is_significant) {
                 let bytes;

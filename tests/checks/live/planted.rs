@@ -117,10 +117,14 @@ fn planted(sandbox: &Sandbox, variant: &str) -> Command {
 #[track_caller]
 fn assert_variant(script: &str, variant: &str, expected: &[&str]) -> Value {
     let sandbox = Sandbox::new(&format!("{script}-{variant}"));
+    assert_audit(&sandbox, variant_of(&sandbox, script, variant), expected)
+}
+
+fn variant_of(sandbox: &Sandbox, script: &str, variant: &str) -> Command {
     let mut command = sandbox.command("audit --server redis");
     command.env("PLANTED", concat!(env!("CARGO_MANIFEST_DIR"), "/tests/audit"));
     command.args(["--client", &format!("python3 \"$PLANTED\"/{script}.py {variant}")]);
-    assert_audit(&sandbox, command, expected)
+    command
 }
 
 #[test]
@@ -173,6 +177,14 @@ fn real_elections_fail_the_checks_of_their_planted_defects() {
 
 #[test]
 #[ignore = "needs Redis and redis-py: .ci/full runs it"]
+fn real_election_fault_that_never_fires_is_no_pass() {
+    let sandbox = Sandbox::new("election-missed");
+    let card = sandbox.json(variant_of(&sandbox, "election", "registers-once"), 5);
+    assert_eq!(named(&card, "inconclusive", false), ["step-down", "rejoin"]);
+}
+
+#[test]
+#[ignore = "needs Redis and redis-py: .ci/full runs it"]
 fn real_wait_on_a_subscription_is_no_retry_period() {
     let behaviour = &assert_variant("shared_client", "manual", &[])["behaviour"];
     assert!(behaviour["subscribes"] == true && behaviour["retry_delay_ns"].is_null(), "{behaviour}");
@@ -180,10 +192,12 @@ fn real_wait_on_a_subscription_is_no_retry_period() {
 
 #[test]
 #[ignore = "needs Redis and redis-py: .ci/full runs it"]
-fn real_refused_renewal_is_undecided_but_a_read_is_no_renewal() {
-    let sandbox = Sandbox::new("renews-as-stranger");
-    let card = sandbox.json(planted(&sandbox, "renews-as-stranger"), 5);
-    assert_eq!(named(&card, "inconclusive", false), ["renewal"]);
+fn real_refused_renewal_or_other_write_is_undecided_but_a_read_is_no_renewal() {
+    for variant in ["renews-as-stranger", "notes-progress"] {
+        let sandbox = Sandbox::new(variant);
+        let card = sandbox.json(planted(&sandbox, variant), 5);
+        assert_eq!(named(&card, "inconclusive", false), ["renewal"]);
+    }
     assert!(named(&assert_planted("only-reads", &[]), "not-tested", false).contains(&"renewal"));
 }
 

@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 use fencepost_scenarios::audit::Check;
 
 use super::aftermath::last_error;
-use super::faults::{arm, has_struck};
+use super::faults::{FAN_OUT, arm, has_struck, wait_for_fault};
 use crate::adapter::Event;
 use crate::audit::experiment::{ElectionFault, Role};
 use crate::audit::finding::{Finding, span};
@@ -15,7 +15,7 @@ use crate::audit::log::{A, B, C, Mark, Phase, name};
 use crate::audit::profile::Target;
 use crate::audit::trial::{Abort, HANG, Step, Trial};
 use crate::process::lock;
-use crate::tap::{Exchange, Interference};
+use crate::tap::{Exchange, Interference, Traffic};
 use crate::testbed::POLL;
 use terms::{overlaps, terms};
 
@@ -95,11 +95,29 @@ impl Election<'_, '_> {
     fn follow(&mut self, client: usize) -> Step {
         let since = Instant::now();
         self.campaign(client)?;
-        let is_own = |it: &Exchange| it.client == client && it.is_significant() && it.delivered > Some(since);
-        if self.trial.tap.is_some() {
-            self.trial.wait_for(self.trial.profile.patience(), |it| it.exchanges.iter().any(is_own))?;
-        }
+        self.must_be_heard(client, since, self.patience())?;
         self.watch(self.lease / 2)
+    }
+
+    /// A candidate that has not reached the server has had no chance to become a second leader.
+    fn must_be_heard(&self, client: usize, since: Instant, timeout: Duration) -> Step {
+        let is_own = |it: &Exchange| it.client == client && it.is_significant() && it.delivered > Some(since);
+        if self.trial.tap.is_none()
+            || self.wait_for(timeout, |leads| {
+                leads[client] || self.has_seen(|it| it.exchanges.iter().any(is_own))
+            })?
+        {
+            return Ok(());
+        }
+        Err(Abort::Missed(format!(
+            "{} sent no request within {} of `campaign`",
+            name(client),
+            span(since.elapsed())
+        )))
+    }
+
+    fn has_seen(&self, is_met: impl Fn(&Traffic) -> bool) -> bool {
+        self.trial.tap.as_ref().is_some_and(|tap| tap.with_traffic(is_met))
     }
 
     fn take_turns(&mut self) -> Step {
@@ -124,10 +142,14 @@ impl Election<'_, '_> {
     fn race(&mut self, target: &Target) -> Step {
         arm(self.trial, target, Interference::DelayRequest);
         self.trial.begin(A, Phase::Campaign, Duration::ZERO)?;
-        self.trial.wait_for(self.lease, has_struck)?;
+        self.wait_for(self.patience(), |leads| leads[A] || self.has_seen(has_struck))?;
         // A later request is a renewal.
         if !self.leaders()?[A] {
+            wait_for_fault(self.trial)?;
+            let since = Instant::now();
             self.trial.begin(B, Phase::Campaign, Duration::ZERO)?;
+            // A longer delay could cost A a lease that it already has.
+            self.must_be_heard(B, since, self.lease / 2)?;
             self.wait_for(self.lease / 5, |leads| leads[B])?;
         }
         self.trial.mark(Mark::Heal);
@@ -150,17 +172,20 @@ impl Election<'_, '_> {
             // A session's lock ends with its connection, before the leader can know.
             self.excuse(self.lease / 4);
         }
-        self.recover()
+        self.recover()?;
+        wait_for_fault(self.trial)
     }
 
     fn slow_response(&mut self, target: &Target) -> Step {
         arm(self.trial, target, Interference::HoldResponse);
         self.trial.begin(A, Phase::Campaign, Duration::ZERO)?;
-        self.trial.wait_for(self.trial.profile.patience(), has_struck)?;
+        wait_for_fault(self.trial)?;
+        let since = Instant::now();
         self.trial.begin(B, Phase::Campaign, Duration::ZERO)?;
-        self.watch(self.lease / 2)?;
+        self.watch((self.lease / 2).saturating_sub(FAN_OUT))?;
         self.trial.partition_requests();
         self.watch(self.lease / 4)?;
+        self.must_be_heard(B, since, self.lease / 4)?;
         self.wait_for(self.trial.profile.patience(), |leads| !leads[A])?;
         self.trial.heal();
         [A, B].into_iter().try_for_each(|client| self.trial.finish(client))

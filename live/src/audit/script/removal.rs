@@ -41,9 +41,8 @@ fn is_refused(trial: &mut Trial<'_>, client: usize) -> Step<bool> {
 fn remove(trial: &Trial<'_>, pattern: &str) -> bool {
     let (Some(tap), log) = (&trial.tap, lock(&trial.log).clone()) else { return false };
     let matching = || {
-        let stores = (0..tap.nodes()).filter(|&node| tap.store(node) == node);
         let records =
-            stores.flat_map(|node| tap.refresh(node).into_iter().flatten().map(move |it| (node, it.0)));
+            tap.stores().flat_map(|node| tap.refresh(node).into_iter().flatten().map(move |it| (node, it.0)));
         Vec::from_iter(records.filter(|(_, name)| log.pattern(name) == pattern))
     };
     let found = matching();

@@ -8,10 +8,11 @@ use super::aftermath::{self, last_error};
 use super::faults::reach;
 use crate::audit::experiment::Rival;
 use crate::audit::finding::{Finding, span};
+use crate::audit::invariants;
 use crate::audit::log::{A, B, Log, Mark, Phase};
-use crate::audit::profile::{Target, trace};
+use crate::audit::profile::{Profile, Target, trace};
 use crate::audit::trial::{Abort, Step, Trial};
-use crate::tap::{Exchange, Interference};
+use crate::tap::{Change, Exchange, Interference};
 use crate::wire::{Access, Answer, Request};
 
 pub(super) fn overstay(trial: &mut Trial<'_>) -> Step {
@@ -41,11 +42,12 @@ enum Intent {
 /// Tells a renewal without effect from a client that does not renew, once B has taken a running holder's lock.
 fn judge_lapse(trial: &mut Trial<'_>, held: Instant) {
     let (log, now) = (trial.current_log(), Instant::now());
-    let intent = trace(&log, A, Phase::Renew, now).into_iter().map(|it| intent(&log, it, held)).max();
+    let intent =
+        trace(&log, A, Phase::Renew, now).into_iter().map(|it| intent(&log, trial.profile, it, held)).max();
     let lost = format!("B acquires the lock after {}", span(now - held));
     match (trial.profile.adapter.renews, intent) {
-        // A grant within the lease fails `exclusion`.
-        _ if trial.profile.is_valid(held, now + trial.profile.lease() / 4) => {}
+        // A grant within the lease fails another check.
+        _ if invariants::has_two_holders(&log, trial.profile) => {}
         (Some(false), _) | (None, None | Some(Intent::Unrelated)) => {}
         (_, Some(Intent::Renewal)) => {
             trial.fail(Check::Renewal, format!("{lost}, although A sends renewals."))
@@ -61,13 +63,16 @@ fn judge_lapse(trial: &mut Trial<'_>, held: Instant) {
     }
 }
 
-fn intent(log: &Log, exchange: &Exchange, held: Instant) -> Intent {
-    let granted = || log.traffic.changes.iter().filter(|it| it.seen < held);
+fn intent(log: &Log, profile: &Profile, exchange: &Exchange, held: Instant) -> Intent {
+    let changes = || log.traffic.changes.iter();
+    let granted = || changes().filter(|it| it.seen < held && profile.is_lock(log, it));
+    let is_own = |it: &&Change| it.by.is_some_and(|by| std::ptr::eq(&log.traffic.exchanges[by], exchange));
+    let (to_lock, beside): (Vec<_>, Vec<_>) =
+        changes().filter(is_own).partition(|own| granted().any(|it| it.name == own.name));
+    // The lock's hash or table can hold other things too, such as the job's progress.
+    let writes_beside_lock = to_lock.is_empty() && !beside.is_empty();
     // A record's name begins with its key or table.
-    let names_lock = |request: &Request| {
-        granted()
-            .any(|record| request.text.split(' ').any(|word| record.name.split(' ').next() == Some(word)))
-    };
+    let is_lock = |key: &String| granted().any(|record| record.name.split(' ').next() == Some(key));
     // A script that only reads may have stopped at an owner check.
     let is_refused = exchange.responses.iter().any(|it| it.summary.answer != Answer::Yes);
     let of = |request: &Request| match request.access {
@@ -75,7 +80,7 @@ fn intent(log: &Log, exchange: &Exchange, held: Instant) -> Intent {
         Access::Script if exchange.is_preliminary() || exchange.script.is_some() && !is_refused => {
             Intent::Unrelated
         }
-        Access::Store if names_lock(request) => Intent::Renewal,
+        Access::Store if request.keys.iter().any(is_lock) && !writes_beside_lock => Intent::Renewal,
         _ => Intent::Unclear,
     };
     exchange.significant().chain(exchange.script.iter().flatten()).map(of).max().unwrap_or(Intent::Unrelated)

@@ -120,12 +120,19 @@ impl Auditor {
         audit.server_kind = self.subject.server.map_or("none", Kind::name).to_owned();
         audit.results = Check::ALL.iter().map(|&check| card.result(check, profile, result.is_ok())).collect();
         audit.is_election = profile.adapter.is_election;
-        audit.not_tried = coverage::not_tried(profile, card.has_waiting_threads());
+        audit.not_tried =
+            coverage::not_tried(profile, card.has_waiting_threads(), card.survives_errors() == Some(true));
+        if card.survives_errors() == Some(false) {
+            let note = "The client exited or broke the protocol after an error response, so that fault was not tested. \
+                        The library may have ended the process, or the adapter may not have handled the error.";
+            audit.notes.push(note.to_owned());
+        }
         audit.trace = card.trace(profile);
         audit.behaviour = behaviour::measure(profile, &card.outcomes, &audit.results);
         audit.experiments = card.all().count() as u64;
         audit.adapter_errors = card.adapter_errors();
-        audit.adapter_crashed = card.outcomes.iter().any(|it| it.has_crashed);
+        audit.adapter_crashed =
+            card.outcomes.iter().any(|it| it.has_crashed && !it.observations.doubts.is_empty());
         if !profile.renews
             && profile.adapter.renews.is_none()
             && !card.has_futile_renewal()

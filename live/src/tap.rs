@@ -10,7 +10,7 @@ use std::sync::{Condvar, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
 use crate::process::lock;
-use crate::wire::{Access, Decoder, Request, Response, Role, Snapshot, Wire};
+use crate::wire::{Access, Answer, Decoder, Request, Response, Role, Snapshot, Wire};
 use view::View;
 pub(crate) use view::{Change, Effect};
 
@@ -312,6 +312,11 @@ impl Exchange {
             && significant.all(|it| {
                 self.responses.iter().any(|response| response.id == it.id && response.is_preliminary)
             })
+    }
+
+    pub(crate) fn has_error(&self) -> bool {
+        self.is_significant()
+            && self.responses.iter().any(|it| it.summary.answer == Answer::Error && !it.is_preliminary)
     }
 
     fn has_script(&self) -> bool {

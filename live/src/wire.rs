@@ -52,6 +52,11 @@ pub(crate) trait Wire: Send + Sync {
         false
     }
 
+    /// Makes a node respond to each write with an error, or ends that. Returns `false` if it cannot.
+    fn refuse_writes(&self, _node: usize, _refuses: bool) -> bool {
+        false
+    }
+
     /// Empties a node's script cache. Returns `false` if it has none, or does not respond.
     fn flush_scripts(&self, _node: usize) -> bool {
         false

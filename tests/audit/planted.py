@@ -12,7 +12,7 @@ from pathlib import Path
 from typing import Any
 from urllib.parse import urlsplit
 
-from redis import ConnectionError, Redis, RedisError, WatchError
+from redis import ConnectionError, Redis, RedisError, ResponseError, WatchError
 from redis.backoff import NoBackoff
 from redis.retry import Retry
 
@@ -472,6 +472,33 @@ class StopsRenewalLast(Correct):
         is_freed = self.free(owner)
         self.stopped.set()
         return is_freed
+
+
+class Resends(Correct):
+    """Correct. Its driver hides every lost request, so only an error response makes a call fail."""
+
+    timeout_share = 100
+
+    def connect(self, endpoint: str) -> Redis:
+        client = super().connect(endpoint)
+        client.set_retry(Retry(NoBackoff(), 3))
+        return client
+
+
+class ResendsAndStopsRenewalLast(Resends, StopsRenewalLast):
+    pass
+
+
+class ResendsAndFailsOpen(Resends, ErrorIsGrant):
+    pass
+
+
+class ExitsAtErrorResponse(Correct):
+    def take(self) -> bool:
+        try:
+            return super().take()
+        except ResponseError as error:
+            sys.exit(str(error))
 
 
 class BusyAfterLoss(Correct):

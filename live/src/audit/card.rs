@@ -60,6 +60,14 @@ impl Card {
         outcome.is_some_and(|it| it.observations.passed.contains(&Check::Waiters))
     }
 
+    /// Returns whether the client went on after error responses, or `None` if it got none.
+    pub(super) fn survives_errors(&self) -> Option<bool> {
+        self.all()
+            .filter(|it| matches!(it.experiment, Experiment::Refusal(_)))
+            .map(|it| !it.has_crashed)
+            .min()
+    }
+
     /// Returns the repetition of an experiment that has now failed a check twice.
     pub(super) fn confirmation(&self, check: Check) -> Option<&ExperimentOutcome> {
         let failures = |outcome: &ExperimentOutcome| {

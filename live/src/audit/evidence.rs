@@ -53,6 +53,7 @@ pub(super) fn proof(log: &Log, profile: &Profile, finding: &Finding) -> Vec<Step
         let is_last = exchange.ended.is_some_and(|it| it <= end && it + FAN_OUT * 5 > end)
             && writer.changes(index).next().is_some();
         is_faulted_call
+            || log.marked(Mark::RefuseWrites(true)).is_some() && exchange.has_error()
             || finding.check == Check::Renewal
                 && exchange.client == A
                 && log.phase(exchange).is_some_and(Phase::maintains)
@@ -248,6 +249,8 @@ impl Writer<'_> {
                 Mark::Reset => "A's connections are reset",
                 Mark::Heal => "A's link recovers",
                 Mark::Restart => "the server restarts",
+                Mark::RefuseWrites(true) => "the server starts to refuse writes",
+                Mark::RefuseWrites(false) => "the server accepts writes again",
                 Mark::KillServers(count) => &format!("{count} of the 5 servers are killed"),
                 Mark::Unreachable([one, other]) => {
                     &format!("only servers {} and {} are unreachable", one + 1, other + 1)

@@ -37,6 +37,8 @@ pub(super) enum Experiment {
     Kill(Option<Target>),
     /// A's connection closes at a request.
     Lose(Target, Interference),
+    /// The servers respond to the writes of this phase with errors.
+    Refusal(Phase),
     /// B takes the lock while A is out of touch.
     Outage(Outage, Rival),
     /// A waits for B's lock and is paused or, with a target, delayed at that request. B releases the lock and acquires
@@ -126,6 +128,11 @@ impl Experiment {
                 plan.extend([false, true].map(race));
             }
         }
+        let refused =
+            [Phase::Acquire, Phase::Release].into_iter().chain(profile.renews.then_some(Phase::Renew));
+        plan.extend(
+            refused.filter(|_| profile.uses_redis() && profile.is_release_effective).map(Self::Refusal),
+        );
         plan.push(Self::StaleWaiter(None));
         plan.extend(profile.waiting.iter().map(|it| Self::StaleWaiter(Some(it.clone()))));
         plan.extend((kind == Kind::Redlock && profile.has_tokens).then_some(Self::RotatingMajority));
@@ -176,6 +183,7 @@ impl Experiment {
             Self::Election(role, fault) => fault.check(*role),
             Self::Kill(_) => Check::Expiry,
             Self::Lose(..)
+            | Self::Refusal(_)
             | Self::Outage(Outage::Pause | Outage::Partition | Outage::PartialPartition, _) => {
                 Check::Recovery
             }
@@ -225,6 +233,7 @@ impl Experiment {
             Self::Kill(None) => "A is killed while it holds the lock".to_owned(),
             Self::Kill(Some(target)) => format!("A is killed during its {}", target.phase.name()),
             Self::Lose(target, fault) => format!("{} is lost", request(target, *fault)),
+            Self::Refusal(phase) => format!("A's {} gets an error response", phase.name()),
             Self::Outage(Outage::Pause, _) => "A is paused beyond its lease".to_owned(),
             Self::Outage(Outage::Partition, _) => "A is partitioned beyond its lease".to_owned(),
             Self::Outage(Outage::PartialPartition, _) => "A is cut off from 3 of the 5 servers".to_owned(),

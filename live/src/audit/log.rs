@@ -126,6 +126,8 @@ pub(super) enum Mark {
     /// Every request to these two servers is lost, until the next such mark.
     Unreachable([usize; 2]),
     FlushScripts,
+    /// The servers begin or cease to respond to each write with an error.
+    RefuseWrites(bool),
     ExpireAll,
 }
 

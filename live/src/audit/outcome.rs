@@ -37,8 +37,7 @@ impl ExperimentOutcome {
     pub(super) fn of(experiment: &Experiment, mut trial: Trial<'_>) -> Result<Self, Error> {
         trial.begin_proof();
         let (result, timer_lag) = with_lag(|| script::run(&mut trial, experiment));
-        let has_crashed =
-            matches!(result, Err(Abort::Crashed(_))) && !matches!(experiment, Experiment::Removal(_));
+        let has_crashed = matches!(result, Err(Abort::Crashed(_)));
         let doubt = result.map_or_else(|abort| judge_abort(abort, experiment, &mut trial), |()| Ok(None))?;
         trial.cluster.iter().try_for_each(|cluster| cluster.verify())?;
         let (log, mut observations) = (trial.current_log(), std::mem::take(&mut trial.observations));
@@ -103,6 +102,8 @@ fn judge_abort(
         Abort::Broken(error) => Err(error.into()),
         // A client that stumbles over a missing record needs that record.
         Abort::Crashed(_) | Abort::Hung(..) if matches!(experiment, Experiment::Removal(_)) => Ok(None),
+        // An adapter has to survive only timeouts and lost connections. The card lists this fault as not tried.
+        Abort::Crashed(_) if matches!(experiment, Experiment::Refusal(_)) => Ok(None),
         Abort::NoLeader(problem) if experiment.is_fault_free() => Err(Error::NoGrant(problem)),
         Abort::Crashed(error) if experiment.is_fault_free() => Err(error.into()),
         Abort::Crashed(error) => Ok(Some(crash(&error))),

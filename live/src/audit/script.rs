@@ -4,6 +4,7 @@ mod aftermath;
 mod election;
 mod faults;
 mod handover;
+mod refusal;
 mod removal;
 mod renewal;
 mod succession;
@@ -38,6 +39,7 @@ pub(super) fn run(trial: &mut Trial<'_>, experiment: &Experiment) -> Step {
         Experiment::Kill(target) => faults::kill(trial, target.as_ref()),
         Experiment::Lose(target, fault) => faults::lose(trial, target, *fault),
         Experiment::Outage(outage, rival) => faults::outage(trial, outage, *rival),
+        Experiment::Refusal(phase) => refusal::run(trial, *phase),
         Experiment::IdleRestart => faults::idle_restart(trial),
         Experiment::StaleWaiter(target) => succession::stale_waiter(trial, target.as_ref()),
         Experiment::RotatingMajority => succession::rotating_majority(trial),

@@ -270,6 +270,13 @@ impl<'a> Trial<'a> {
         if is_done { Ok(()) } else { Err(Abort::Missed("a server refused SCRIPT FLUSH".to_owned())) }
     }
 
+    pub(super) fn refuse_writes(&self, refuses: bool) -> Step {
+        self.mark(Mark::RefuseWrites(refuses));
+        let is_done =
+            self.tap.iter().all(|tap| (0..tap.nodes()).all(|node| tap.wire.refuse_writes(node, refuses)));
+        if is_done { Ok(()) } else { Err(Abort::Missed("a server refused CONFIG SET".to_owned())) }
+    }
+
     pub(super) fn reset_connections(&self) {
         self.mark(Mark::Reset);
         self.cluster.iter().for_each(|cluster| cluster.reset(A));

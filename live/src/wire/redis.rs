@@ -138,6 +138,12 @@ impl Wire for Redis {
         matches!(self.call(node, &["EVAL", EXPIRE_ALL, "0"]), Some(Frame::Number(_)))
     }
 
+    fn refuse_writes(&self, node: usize, refuses: bool) -> bool {
+        // An audit's servers have no replicas.
+        let command = ["CONFIG", "SET", "min-replicas-to-write", if refuses { "1" } else { "0" }];
+        matches!(self.call(node, &command), Some(Frame::Text(_)))
+    }
+
     fn flush_scripts(&self, node: usize) -> bool {
         matches!(self.call(node, &["SCRIPT", "FLUSH"]), Some(Frame::Text(_)))
     }

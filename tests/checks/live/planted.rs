@@ -40,6 +40,8 @@ const PLANTED: &[(&str, &[&str])] = &[
     ("counts-and-deletes", &["release-owner"]),
     ("late-watch", &["release-owner"]),
     ("silent-del", &["release-owner"]),
+    ("resends-and-fails-open", &["exclusion"]),
+    ("resends-and-stops-renewal-last", &["renewal-stops"]),
     ("piped-expire", &["expiry"]),
     ("same-deadline", &["renewal"]),
     ("renewal-outlives-release", &["renewal-stops"]),
@@ -181,6 +183,14 @@ fn real_election_fault_that_never_fires_is_no_pass() {
     let sandbox = Sandbox::new("election-missed");
     let card = sandbox.json(variant_of(&sandbox, "election", "registers-once"), 5);
     assert_eq!(named(&card, "inconclusive", false), ["step-down", "rejoin"]);
+}
+
+#[test]
+#[ignore = "needs Redis and redis-py: .ci/full runs it"]
+fn real_adapter_need_not_survive_an_error_response() {
+    let card = assert_planted("exits-at-error-response", &[]);
+    assert_says(&card["not_tried"].to_string(), &["an error response"]);
+    assert_says(&card["notes"].to_string(), &["that fault was not tested"]);
 }
 
 #[test]

@@ -1,0 +1,36 @@
+//! Takes a library down its error paths. A driver that resends a lost request keeps other faults from reaching them.
+
+use std::time::Duration;
+
+use fencepost_scenarios::audit::Check;
+
+use super::aftermath;
+use super::faults::FAN_OUT;
+use crate::audit::log::{A, B, Phase};
+use crate::audit::trial::{Abort, Step, Trial};
+use crate::tap::Exchange;
+
+pub(super) fn run(trial: &mut Trial<'_>, phase: Phase) -> Step {
+    let profile = trial.profile;
+    if phase != Phase::Acquire {
+        trial.must_acquire(A)?;
+    }
+    trial.refuse_writes(true)?;
+    if phase == Phase::Renew {
+        trial.sleep(profile.lifetime())?;
+    } else {
+        trial.begin(A, phase, FAN_OUT)?;
+    }
+    if !trial.wait_for(profile.patience(), |it| it.exchanges.iter().any(Exchange::has_error))? {
+        return Err(Abort::Missed("the client sent no write that the server could refuse".to_owned()));
+    }
+    // A client may retry for as long as the errors last.
+    trial.is_done_within(A, profile.lease() / 4)?;
+    trial.refuse_writes(false)?;
+    trial.finish(A)?;
+    // A may have taken the error for a grant, or for a renewal.
+    if trial.holds(A) && trial.acquire_within(B, Duration::ZERO)? {
+        aftermath::after_takeover(trial)?;
+    }
+    aftermath::recover(trial, Check::Recovery).map(drop)
+}

@@ -7,6 +7,7 @@ import json
 import os
 import sys
 import threading
+import time
 import uuid
 from pathlib import Path
 from typing import Any
@@ -88,6 +89,36 @@ class FollowerDeletes(Correct):
     def resign(self) -> None:
         self.stop()
         self.redis.delete(self.key)
+
+
+class PlainDel(Correct):
+    def resign(self) -> None:
+        self.stop()
+        with contextlib.suppress(RedisError):
+            self.redis.delete(self.key)
+
+
+class GetDel(Correct):
+    def resign(self) -> None:
+        self.stop()
+        with contextlib.suppress(RedisError):
+            if self.redis.get(self.key) == self.owner:
+                self.redis.delete(self.key)
+
+
+class StopsLast(Correct):
+    def resign(self) -> None:
+        self.resigned.set()
+        self.thread.join()
+        with contextlib.suppress(RedisError):
+            self.redis.eval(FREE, 1, self.key, self.owner)
+        time.sleep(self.lease_ms * 0.7 / 1000)
+        self.report(False)
+
+
+class RenewsAnyOwner(Correct):
+    def claim(self) -> bool:
+        return bool(self.redis.pexpire(self.key, self.lease_ms)) if self.leads else super().claim()
 
 
 class RegistersOnce(Correct):

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import contextlib
 import json
 import sys
 import threading
@@ -210,6 +211,13 @@ class SameDeadline(Correct):
     def renew(self, owner: str) -> bool:
         script = IF_OWNER + "return redis.call('pexpire', KEYS[1], redis.call('pttl', KEYS[1]))"
         return bool(self.redis.eval(script, 1, self.key, owner))
+
+
+class RenewsOnce(Correct):
+    def watch(self, owner: str, stopped: threading.Event) -> None:
+        if not stopped.wait(self.lease * 0.7):
+            with contextlib.suppress(RedisError):
+                self.renew(owner)
 
 
 class RenewsAsStranger(Correct):

@@ -156,6 +156,28 @@ class OneRenewalPerThread(Correct):
         return super().release(name, thread)
 
 
+class LossStopsEveryRenewal(Correct):
+    def watch(self, grant: Grant) -> None:
+        while not grant.stopped.wait(self.lease_ms / 3000):
+            with contextlib.suppress(RedisError):
+                if not self.extend(grant, self.lease_ms):
+                    for other in list(self.grants.values()):
+                        if other.name != grant.name and not grant.stopped.is_set():
+                            other.stopped.set()
+
+
+class QueueWithoutExpiry(Manual):
+    """New clients give way to those that wait, even to dead ones."""
+
+    def acquire(self, name: str, thread: int, deadline: float) -> bool:
+        return not self.redis.scard(name + ":waiters") and super().acquire(name, thread, deadline)
+
+    def wait(self, name: str, timeout: float) -> None:
+        self.redis.sadd(name + ":waiters", os.getpid())
+        super().wait(name, timeout)
+        self.redis.srem(name + ":waiters", os.getpid())
+
+
 class OneListener(Correct):
     """Only one thread of a process hears of a release, and does not pass that on."""
 

@@ -255,6 +255,7 @@ impl Writer<'_> {
                 Mark::Unreachable([one, other]) => {
                     &format!("only servers {} and {} are unreachable", one + 1, other + 1)
                 }
+                Mark::Eviction => "the server evicts A's second lock",
                 Mark::ExpireAll => "every key with an expiry expires",
                 Mark::FlushScripts => "SCRIPT FLUSH",
             };

@@ -18,6 +18,8 @@ pub(super) enum Experiment {
     Cycle,
     /// A keeps the lock beyond its lease while B waits.
     Overstay,
+    /// A keeps the lock for longer than one renewal can last.
+    LongHold,
     /// A extends its lock by hand while B waits.
     Extension,
     /// The records with this pattern are removed while A holds the lock, to see whether they are part of it.
@@ -44,6 +46,8 @@ pub(super) enum Experiment {
     /// A waits for B's lock and is paused or, with a target, delayed at that request. B releases the lock and acquires
     /// it again.
     StaleWaiter(Option<Target>),
+    /// A is killed while it waits for B's lock.
+    DeadWaiter,
     /// Successive grants reach different majorities of five servers.
     RotatingMajority,
     /// The servers restart while no client holds the lock, so that none has a loss to recover from.
@@ -105,6 +109,7 @@ impl Experiment {
         let mut plan =
             Vec::from([Rival::Holds, Rival::HasReleased].map(|it| Self::Outage(Outage::Pause, it)));
         plan.extend(Usage::plan(profile).map(Self::Usage));
+        plan.extend(profile.renews.then_some(Self::LongHold));
         if profile.extends() {
             plan.extend([Rival::Holds, Rival::HasReleased].map(Self::LateExtension));
         }
@@ -151,6 +156,7 @@ impl Experiment {
         }
         // These cost an adapter process, whose successor would have to start.
         plan.extend(targets().map(|target| Self::Kill(Some(target))));
+        plan.extend(profile.is_release_effective.then_some(Self::DeadWaiter));
         plan.extend([2, 3].map(Self::ServersDown).into_iter().filter(|_| kind == Kind::Redlock));
         plan
     }
@@ -175,13 +181,15 @@ impl Experiment {
         match self {
             Self::Cycle => Check::Release,
             Self::Overstay | Self::StaleWaiter(_) => Check::Exclusion,
-            Self::Extension => Check::Renewal,
+            Self::LongHold | Self::Extension | Self::ReleaseInRenewal { acquires_again: true, .. } => {
+                Check::Renewal
+            }
             Self::Removal(_) => Check::AcquireOwner,
             Self::LateExtension(_) => Check::LossReported,
             Self::ReleaseInRenewal { .. } => Check::RenewalStops,
             Self::Usage(usage) => usage.check(),
             Self::Election(role, fault) => fault.check(*role),
-            Self::Kill(_) => Check::Expiry,
+            Self::Kill(_) | Self::DeadWaiter => Check::Expiry,
             Self::Lose(..)
             | Self::Refusal(_)
             | Self::Outage(Outage::Pause | Outage::Partition | Outage::PartialPartition, _) => {
@@ -216,6 +224,8 @@ impl Experiment {
     pub(super) fn condition(&self) -> String {
         match self {
             Self::Cycle | Self::Overstay | Self::Extension => "there is no fault".to_owned(),
+            Self::LongHold => "A holds the lock for over two leases".to_owned(),
+            Self::DeadWaiter => "A is killed while it waits for the lock".to_owned(),
             Self::Removal(record) => format!("the record {record} is removed"),
             Self::LateExtension(_) => "A extends its lock, once in time and once too late".to_owned(),
             Self::ReleaseInRenewal { target, delay, acquires_again } => {

@@ -129,6 +129,8 @@ pub(super) enum Mark {
     /// The servers begin or cease to respond to each write with an error.
     RefuseWrites(bool),
     ExpireAll,
+    /// The records of A's second lock are removed.
+    Eviction,
 }
 
 /// The time during which a client believes that it holds the lock.

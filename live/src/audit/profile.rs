@@ -48,6 +48,8 @@ pub(super) struct Profile {
     /// The requests of an acquire, after its first, that a client also sends while the lock is held, or those of a
     /// follower's campaign.
     pub(super) waiting: Vec<Target>,
+    /// The request with which a leader that resigns frees its place.
+    pub(super) resignation: Option<Target>,
     /// The patterns of the records that the grant of a free lock writes.
     pub(super) granted_records: BTreeSet<String>,
     /// The patterns of the records that do not decide who can acquire: those that a release leaves in place, such as
@@ -219,6 +221,13 @@ impl Profile {
             found.retain(|it| it.occurrence <= usize::from(client == A));
             found
         });
+        let frees =
+            |it: &&Change| it.owner == Some(A) && matches!(it.effect, Effect::Deleted | Effect::Overwritten);
+        let changes = log.traffic.changes.iter().filter(frees);
+        let freeing = Vec::from_iter(changes.filter_map(|it| Some(log.traffic.exchanges[it.by?].sent)));
+        let requests = trace(log, A, Phase::Resign, Instant::now());
+        let count = requests.iter().rposition(|it| freeing.contains(&it.sent)).map_or(0, |index| index + 1);
+        self.resignation = targets(Phase::Resign, &requests[..count]).pop();
     }
 
     /// Drops the requests that are renewals of a session, and that fell into a call by chance.

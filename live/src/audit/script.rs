@@ -28,6 +28,7 @@ pub(super) fn run(trial: &mut Trial<'_>, experiment: &Experiment) -> Step {
         Experiment::Cycle if trial.ready.is_election => Ok(()),
         Experiment::Cycle => cycle(trial),
         Experiment::Overstay => renewal::overstay(trial),
+        Experiment::LongHold => renewal::long_hold(trial),
         Experiment::Extension => renewal::extension(trial),
         Experiment::LateExtension(rival) => renewal::late_extension(trial, *rival),
         Experiment::ReleaseInRenewal { target, delay, acquires_again } => {
@@ -42,6 +43,7 @@ pub(super) fn run(trial: &mut Trial<'_>, experiment: &Experiment) -> Step {
         Experiment::Refusal(phase) => refusal::run(trial, *phase),
         Experiment::IdleRestart => faults::idle_restart(trial),
         Experiment::StaleWaiter(target) => succession::stale_waiter(trial, target.as_ref()),
+        Experiment::DeadWaiter => waiters::dead(trial),
         Experiment::RotatingMajority => succession::rotating_majority(trial),
         Experiment::Idle => idle(trial),
         Experiment::FlushScripts => flush_scripts(trial),
@@ -81,10 +83,7 @@ fn idle(trial: &mut Trial<'_>) -> Step {
     trial.let_go(A)?;
     // A counter may start again from the time in seconds.
     trial.sleep(Duration::from_secs(2))?;
-    trial.mark(Mark::ExpireAll);
-    if !trial.tap.iter().all(|tap| (0..tap.nodes()).all(|node| tap.wire.expire_all(node))) {
-        return Err(Abort::Missed("a server did not respond".to_owned()));
-    }
+    trial.expire_all()?;
     trial.must_acquire(B)?;
     trial.let_go(B).map(drop)
 }

@@ -16,8 +16,9 @@ use crate::adapter::{Adapter, Operation, Ready, Setup};
 use crate::process::{self, Context, background, lock};
 use crate::server::{Cluster, Config, Peer};
 use crate::subject::Subject;
-use crate::tap::{Tap, Traffic};
+use crate::tap::{Exchange, Tap, Traffic};
 use crate::testbed::{POLL, Pool, unused_lock_name};
+use crate::wire::Wire;
 
 /// The time beyond its `wait_ms` after which a call on a healthy link counts as hung.
 pub(super) const HANG: Duration = Duration::from_secs(10);
@@ -265,16 +266,25 @@ impl<'a> Trial<'a> {
     }
 
     pub(super) fn flush_scripts(&self) -> Step {
-        self.mark(Mark::FlushScripts);
-        let is_done = self.tap.iter().all(|tap| (0..tap.nodes()).all(|node| tap.wire.flush_scripts(node)));
-        if is_done { Ok(()) } else { Err(Abort::Missed("a server refused SCRIPT FLUSH".to_owned())) }
+        self.on_servers(Mark::FlushScripts, |wire, node| wire.flush_scripts(node))
     }
 
     pub(super) fn refuse_writes(&self, refuses: bool) -> Step {
-        self.mark(Mark::RefuseWrites(refuses));
-        let is_done =
-            self.tap.iter().all(|tap| (0..tap.nodes()).all(|node| tap.wire.refuse_writes(node, refuses)));
-        if is_done { Ok(()) } else { Err(Abort::Missed("a server refused CONFIG SET".to_owned())) }
+        self.on_servers(Mark::RefuseWrites(refuses), |wire, node| wire.refuse_writes(node, refuses))
+    }
+
+    pub(super) fn expire_all(&self) -> Step {
+        self.on_servers(Mark::ExpireAll, |wire, node| wire.expire_all(node))
+    }
+
+    fn on_servers(&self, mark: Mark, inject: impl Fn(&dyn Wire, usize) -> bool) -> Step {
+        self.mark(mark);
+        let is_done = self.tap.iter().all(|tap| (0..tap.nodes()).all(|node| inject(&*tap.wire, node)));
+        if is_done {
+            Ok(())
+        } else {
+            Err(Abort::Missed("a server did not accept the fault's command".to_owned()))
+        }
     }
 
     pub(super) fn reset_connections(&self) {
@@ -335,6 +345,18 @@ impl<'a> Trial<'a> {
             thread::sleep(left.min(POLL / 2));
         }
         Ok(true)
+    }
+
+    /// Returns `true` as soon as a server has run a request that a client sent after `since`.
+    pub(super) fn is_served_within(&self, client: usize, since: Instant, timeout: Duration) -> Step<bool> {
+        let is_served = |it: &Exchange| {
+            it.client == client
+                && it.sent > since
+                && it.is_significant()
+                && it.ended.is_some()
+                && !it.is_preliminary()
+        };
+        self.wait_for(timeout, |it| it.exchanges.iter().any(is_served))
     }
 
     fn ensure_running(&self) -> Step {

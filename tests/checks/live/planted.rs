@@ -43,6 +43,7 @@ const PLANTED: &[(&str, &[&str])] = &[
     ("resends-and-fails-open", &["exclusion"]),
     ("resends-and-stops-renewal-last", &["renewal-stops"]),
     ("piped-expire", &["expiry"]),
+    ("renews-once", &["renewal"]),
     ("same-deadline", &["renewal"]),
     ("renewal-outlives-release", &["renewal-stops"]),
 ];
@@ -60,6 +61,8 @@ const SHARED: &[(&str, &[&str])] = &[
     ("shared-owner", &["threads"]),
     ("inner-release-stops-renewal", &["reentry"]),
     ("one-renewal-per-thread", &["names"]),
+    ("loss-stops-every-renewal", &["names"]),
+    ("queue-without-expiry", &["expiry"]),
     ("one-listener", &["waiters"]),
 ];
 
@@ -68,6 +71,10 @@ const ELECTIONS: &[(&str, &[&str])] = &[
     ("correct", &[]),
     ("get-set", &["one-leader"]),
     ("follower-deletes", &["one-leader", "step-down"]),
+    ("plain-del", &["one-leader"]),
+    ("get-del", &["one-leader"]),
+    ("stops-last", &["one-leader"]),
+    ("renews-any-owner", &["step-down"]),
     ("long-timeout", &["step-down"]),
     ("no-timeout", &["step-down"]),
     ("follower-extends", &["succession"]),

@@ -20,6 +20,12 @@ pub(in crate::audit) enum ElectionFault {
     Race(Target),
     /// B resigns while it waits between A and a third candidate.
     Withdrawal,
+    /// A resigns and campaigns again, as a follower.
+    Return,
+    /// This request of A's resignation arrives after B has been elected, and A then campaigns again.
+    LateResignation(Target),
+    /// Redis loses its keys, and B is the first to notice.
+    Eviction,
     Kill,
     Pause,
     /// A partition that begins after this many tenths of a lease. Every other one ends with a reset of A's connections.
@@ -35,12 +41,15 @@ pub(super) fn plan(profile: &Profile) -> Vec<(Role, ElectionFault)> {
     use Role::{Follower, Leader};
     let mut plan =
         vec![(Leader, ElectionFault::Pause), (Follower, ElectionFault::Pause), (Leader, ElectionFault::Kill)];
-    plan.push((Leader, ElectionFault::Withdrawal));
+    plan.extend([(Leader, ElectionFault::Withdrawal), (Follower, ElectionFault::Return)]);
     if profile.server.is_none() {
         return plan;
     }
     plan.push((Leader, ElectionFault::Restart));
-    plan.extend(profile.uses_redis().then_some((Leader, ElectionFault::FlushScripts)));
+    if profile.uses_redis() {
+        plan.extend([(Leader, ElectionFault::FlushScripts), (Leader, ElectionFault::Eviction)]);
+    }
+    plan.extend(profile.resignation.clone().map(|it| (Leader, ElectionFault::LateResignation(it))));
     for (role, targets) in [(Leader, &profile.targets), (Follower, &profile.waiting)] {
         // Whether a leader stops in time can depend on the point at which the partition meets its timers.
         plan.extend(
@@ -58,7 +67,10 @@ pub(super) fn plan(profile: &Profile) -> Vec<(Role, ElectionFault)> {
 impl ElectionFault {
     pub(super) fn check(&self, role: Role) -> Check {
         match self {
-            Self::None | Self::Race(_) | Self::Withdrawal => Check::OneLeader,
+            Self::None | Self::Race(_) | Self::Withdrawal | Self::Return | Self::LateResignation(_) => {
+                Check::OneLeader
+            }
+            Self::Eviction => Check::StepDown,
             Self::Kill => Check::Succession,
             Self::Partition(_) | Self::SlowResponse(_) if role == Role::Leader => Check::StepDown,
             _ => Check::Rejoin,
@@ -71,6 +83,9 @@ impl ElectionFault {
             Self::None => "there is no fault".to_owned(),
             Self::Race(_) => "both candidates campaign at once".to_owned(),
             Self::Withdrawal => "one of two followers resigns".to_owned(),
+            Self::Return => format!("{victim} resigns and campaigns again"),
+            Self::LateResignation(_) => "a request of A's resignation is delayed".to_owned(),
+            Self::Eviction => "the server evicts the leader's key".to_owned(),
             Self::Kill => format!("{victim} is killed"),
             Self::Pause => format!("{victim} is paused beyond its lease"),
             Self::Partition(_) => format!("{victim} is partitioned beyond its lease"),

@@ -11,6 +11,8 @@ pub(in crate::audit) enum Usage {
     Reentry,
     /// A holds three locks, and releases the one with this index.
     Names(usize),
+    /// The server loses one of two locks that A renews.
+    LostName,
     /// A extends a lock by hand that it also renews, or beside another lock.
     Extension,
     WaitingClients,
@@ -27,6 +29,7 @@ impl Usage {
             (Self::StaleThread, adapter.has_threads && profile.granted.is_some()),
             (Self::Extension, profile.extends() && (profile.renews || adapter.has_names)),
             (Self::Reentry, adapter.is_reentrant),
+            (Self::LostName, adapter.has_names && profile.renews && profile.uses_redis()),
             (Self::Names(0), adapter.has_names),
             (Self::Names(2), adapter.has_names),
         ];
@@ -46,7 +49,7 @@ impl Usage {
             Self::SecondThread | Self::StaleThread | Self::WaitingThreads => Check::Threads,
             Self::Extension => Check::Renewal,
             Self::Reentry => Check::Reentry,
-            Self::Names(_) => Check::Names,
+            Self::Names(_) | Self::LostName => Check::Names,
             Self::WaitingClients => Check::Exclusion,
         }
     }
@@ -60,6 +63,7 @@ impl Usage {
             Self::Extension => "A extends one of its locks by hand",
             Self::Reentry => "A acquires the lock twice and then releases it",
             Self::Names(_) => "A holds three locks and releases them one by one",
+            Self::LostName => "the server evicts one of A's two locks",
             Self::WaitingClients => "several clients wait and one gives up",
             Self::WaitingThreads => "several threads wait and one gives up",
         }

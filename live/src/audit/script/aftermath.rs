@@ -7,7 +7,7 @@ use fencepost_scenarios::audit::Check;
 use crate::audit::finding::span;
 use crate::audit::log::{A, B, Caller, Log};
 use crate::audit::trial::{Abort, Step, Trial};
-use crate::tap::{Change, Effect, Exchange};
+use crate::tap::{Change, Effect};
 use crate::testbed::POLL;
 
 /// Lets A go on after B has acquired the lock: it renews, checks, releases, and tries to acquire the lock again.
@@ -132,16 +132,7 @@ pub(super) fn keeps_renewing(trial: &mut Trial<'_>, check: Check) -> Step<bool> 
     let is_lost = trial.acquire_within(B, lifetime * 5 / 4)?;
     if is_lost {
         // Some libraries renew so late that a small delay loses the lock, with or without a fault.
-        let is_renewal = |it: &Exchange| {
-            it.client == A
-                && it.sent > started
-                && it.is_significant()
-                && it.ended.is_some()
-                && !it.is_preliminary()
-        };
-        if check != Check::RenewalRetry
-            && trial.wait_for(lifetime / 2, |it| it.exchanges.iter().any(is_renewal))?
-        {
+        if check != Check::RenewalRetry && trial.is_served_within(A, started, lifetime / 2)? {
             return Err(Abort::Missed("A still renewed, but too late to keep the lock".to_owned()));
         }
         trial.fail(check, "A no longer renews the lock in time, and B acquires it.".to_owned());

@@ -1,5 +1,6 @@
 //! The experiments on a leader election.
 
+mod resignation;
 mod terms;
 
 use std::time::{Duration, Instant};
@@ -71,7 +72,10 @@ impl Election<'_, '_> {
                 self.excuse(self.lease * 3 / 2);
             }
             ElectionFault::FlushScripts => self.trial.flush_scripts()?,
+            ElectionFault::Eviction => self.evict()?,
             ElectionFault::Withdrawal => return self.withdraw(),
+            ElectionFault::Return => return self.leave_and_return(),
+            ElectionFault::LateResignation(target) => return self.resign_late(target),
             _ => return self.take_turns(),
         }
         self.recover()
@@ -118,25 +122,6 @@ impl Election<'_, '_> {
 
     fn has_seen(&self, is_met: impl Fn(&Traffic) -> bool) -> bool {
         self.trial.tap.as_ref().is_some_and(|tap| tap.with_traffic(is_met))
-    }
-
-    fn take_turns(&mut self) -> Step {
-        self.watch(self.lease * 2)?;
-        self.trial.pass(Check::OneLeader);
-        if self.hand_over(A, Check::Succession)? {
-            self.campaign(A)?;
-            self.watch(self.lease * 3 / 2)?;
-            self.hand_over(B, Check::Succession)?;
-        }
-        Ok(())
-    }
-
-    fn withdraw(&mut self) -> Step {
-        self.follow(C)?;
-        self.trial.call(B, Phase::Resign, Duration::ZERO)?;
-        self.watch(self.lease)?;
-        self.trial.call(A, Phase::Resign, Duration::ZERO)?;
-        self.must_lead(C, Check::Succession, "A's resignation").map(drop)
     }
 
     fn race(&mut self, target: &Target) -> Step {
@@ -209,6 +194,24 @@ impl Election<'_, '_> {
         self.trial.mark(Mark::Heal);
         self.trial.heal();
         Ok(())
+    }
+
+    /// Unlike a restart, this is over before A's own deadline, so only a renewal can tell A that B has replaced it.
+    fn evict(&mut self) -> Step {
+        self.wait_for_renewal(A)?;
+        self.trial.partition(0);
+        self.trial.mark(Mark::Partition);
+        self.trial.expire_all()?;
+        self.wait_for(self.lease / 2, |leads| leads[B])?;
+        self.trial.mark(Mark::Heal);
+        self.trial.heal();
+        self.excuse(self.lease * 3 / 2);
+        Ok(())
+    }
+
+    /// Waits for a leader's next renewal, after which it takes longest to notice a loss. A session may have none.
+    fn wait_for_renewal(&self, leader: usize) -> Step {
+        self.trial.is_served_within(leader, Instant::now(), self.lease).map(drop)
     }
 
     /// Waits until A's lease has ended, and B has begun a new term if it can.

@@ -1,6 +1,6 @@
 //! Takes a library down its error paths. A driver that resends a lost request keeps other faults from reaching them.
 
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use fencepost_scenarios::audit::Check;
 
@@ -8,7 +8,6 @@ use super::aftermath;
 use super::faults::FAN_OUT;
 use crate::audit::log::{A, B, Phase};
 use crate::audit::trial::{Abort, Step, Trial};
-use crate::tap::Exchange;
 
 pub(super) fn run(trial: &mut Trial<'_>, phase: Phase) -> Step {
     let profile = trial.profile;
@@ -16,16 +15,18 @@ pub(super) fn run(trial: &mut Trial<'_>, phase: Phase) -> Step {
         trial.must_acquire(A)?;
     }
     trial.refuse_writes(true)?;
+    let since = Instant::now();
     if phase == Phase::Renew {
         trial.sleep(profile.lifetime())?;
     } else {
         trial.begin(A, phase, FAN_OUT)?;
     }
-    if !trial.wait_for(profile.patience(), |it| it.exchanges.iter().any(Exchange::has_error))? {
-        return Err(Abort::Missed("the client sent no write that the server could refuse".to_owned()));
+    // A script may hide the error from its response.
+    if !trial.is_served_within(A, since, profile.patience())? {
+        return Err(Abort::Missed("the client sent no request that the server could refuse".to_owned()));
     }
     // A client may retry for as long as the errors last.
-    trial.is_done_within(A, profile.lease() / 4)?;
+    trial.is_done_within(A, profile.lease() / 2)?;
     trial.refuse_writes(false)?;
     trial.finish(A)?;
     // A may have taken the error for a grant, or for a renewal.

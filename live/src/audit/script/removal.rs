@@ -16,15 +16,16 @@ pub(super) fn run(trial: &mut Trial<'_>, pattern: &str) -> Step {
     // Only a refusal or a renewal may write the record.
     let was_refused = is_refused(trial, B)?;
     let log = lock(&trial.log).clone();
-    let exists = |it: &Traffic| it.changes.iter().any(|change| log.pattern(&change.name) == pattern);
+    let matches = |name: &str| log.pattern(name) == pattern;
+    let exists = |it: &Traffic| it.changes.iter().any(|change| matches(&change.name));
     trial.wait_for(profile.renewal_period.unwrap_or_default() * 5 / 4, exists)?;
-    let is_released = was_refused && remove(trial, pattern) && is_refused(trial, B)? && trial.let_go(A)?;
+    let is_released = was_refused && remove(trial, matches) && is_refused(trial, B)? && trial.let_go(A)?;
     if !is_released && !profile.renews && profile.granted.is_some_and(|lease| held.elapsed() > lease) {
         return Err(Abort::Missed("the machine was too slow to finish within A's lease".to_owned()));
     }
     if is_released && trial.acquire_within(B, Duration::ZERO)? {
         trial.kill(B);
-        remove(trial, pattern);
+        remove(trial, matches);
         trial.observations.is_record_unneeded = trial.acquire_within(A, profile.patience())?;
     }
     trial.let_go(A)?;
@@ -37,13 +38,13 @@ fn is_refused(trial: &mut Trial<'_>, client: usize) -> Step<bool> {
     Ok(trial.last_call(client).is_some_and(|call| matches!(call.end, Some((_, RequestOutcome::Fail(_))))))
 }
 
-/// Returns `true` if a record had this pattern, and none has now.
-fn remove(trial: &Trial<'_>, pattern: &str) -> bool {
-    let (Some(tap), log) = (&trial.tap, lock(&trial.log).clone()) else { return false };
+/// Removes the records whose names match. Returns `true` if there was one, and none is left.
+pub(super) fn remove(trial: &Trial<'_>, matches: impl Fn(&str) -> bool) -> bool {
+    let Some(tap) = &trial.tap else { return false };
     let matching = || {
         let records =
             tap.stores().flat_map(|node| tap.refresh(node).into_iter().flatten().map(move |it| (node, it.0)));
-        Vec::from_iter(records.filter(|(_, name)| log.pattern(name) == pattern))
+        Vec::from_iter(records.filter(|(_, name)| matches(name)))
     };
     let found = matching();
     found.iter().for_each(|(node, name)| tap.wire.remove(*node, name));

@@ -12,7 +12,7 @@ use crate::audit::invariants;
 use crate::audit::log::{A, B, Log, Mark, Phase};
 use crate::audit::profile::{Profile, Target, trace};
 use crate::audit::trial::{Abort, Step, Trial};
-use crate::tap::{Change, Exchange, Interference};
+use crate::tap::{Change, Exchange, Interference, Traffic};
 use crate::wire::{Access, Answer, Request};
 
 pub(super) fn overstay(trial: &mut Trial<'_>) -> Step {
@@ -29,6 +29,15 @@ pub(super) fn overstay(trial: &mut Trial<'_>) -> Step {
     }
     trial.let_go(A)?;
     trial.let_go(B).map(drop)
+}
+
+pub(super) fn long_hold(trial: &mut Trial<'_>) -> Step {
+    trial.must_acquire(A)?;
+    if aftermath::keeps_renewing(trial, Check::Renewal)? {
+        aftermath::keeps_renewing(trial, Check::Renewal)?;
+    }
+    trial.let_go(B)?;
+    trial.let_go(A).map(drop)
 }
 
 /// The purpose of a holder's background request.
@@ -56,8 +65,8 @@ fn judge_lapse(trial: &mut Trial<'_>, held: Instant) {
             trial.fail(Check::Renewal, format!("{lost}, although the adapter says that A renews it."))
         }
         (None, Some(Intent::Unclear)) => {
-            let reason = "a holder's requests do not keep its lock, and may be meant to. Add \"renews\": true or false \
-                          to the response to setup";
+            let reason = "A loses its lock while it sends requests that may be failed renewals; --verbose lists them. \
+                          Add \"renews\": true or false to the response to setup";
             trial.observations.doubts.push((Check::Renewal, reason.to_owned()));
         }
     }
@@ -155,17 +164,24 @@ pub(super) fn release_in_flight(
     acquires_again: bool,
 ) -> Step {
     let lease = trial.profile.lease();
+    // A first release may have to load code or a script, for which the delay leaves no time.
+    trial.must_acquire(A)?;
+    trial.let_go(A)?;
+    trial.begin_proof();
     reach(trial, target, delay)?;
-    trial.begin(A, Phase::Release, Duration::ZERO)?;
-    // A release may wait for the renewal, or share its connection.
-    if trial.is_done_within(A, lease / 10)? && acquires_again {
+    let delayed = Instant::now();
+    if overtakes(trial, Phase::Release)? && acquires_again {
         // The renewal finds no lock, and A hears of that only once it holds the lock again.
         trial.cluster.iter().for_each(|cluster| cluster.deliver_delayed_requests(A));
-        trial.wait_for(lease / 10, |it| {
+        trial.wait_for(lease / 4, |it| {
             it.exchanges.iter().all(|it| it.fault.is_none() || it.ended.is_some())
         })?;
-        trial.begin(A, Phase::Acquire, lease / 4)?;
-        trial.is_done_within(A, lease / 10)?;
+        if overtakes(trial, Phase::Acquire)?
+            && trial.wait_for(Duration::ZERO, |it| has_timed_out(it, delayed + lease / 10))?
+        {
+            let reason = "the machine was too slow to finish before the renewal's timeout; raise --lease";
+            trial.observations.doubts.push((Check::Renewal, reason.to_owned()));
+        }
     }
     trial.mark(Mark::Heal);
     trial.heal();
@@ -177,4 +193,19 @@ pub(super) fn release_in_flight(
         aftermath::keeps_renewing(trial, Check::Renewal)?;
     }
     aftermath::recover(trial, Check::Recovery).map(drop)
+}
+
+/// Begins a call of A, and returns `true` if it ends. It may instead wait for the renewal, or share its connection.
+fn overtakes(trial: &mut Trial<'_>, phase: Phase) -> Step<bool> {
+    let quarter = trial.profile.lease() / 4;
+    trial.begin(A, phase, quarter)?;
+    trial.is_done_within(A, quarter)
+}
+
+/// Returns `true` if A gave up its delayed request after `since`, although its other requests were getting through.
+/// Before then, its release may have cancelled it.
+fn has_timed_out(traffic: &Traffic, since: Instant) -> bool {
+    let mut requests = traffic.exchanges.iter().filter(|it| it.client == A && it.is_significant());
+    let abandoned = requests.find(|it| it.fault.is_some()).and_then(|it| it.abandoned);
+    abandoned > Some(since) && requests.any(|it| it.ended.is_some() && it.ended < abandoned)
 }

@@ -3,6 +3,7 @@
 use std::time::{Duration, Instant};
 
 use super::faults::{FAN_OUT, arm, wait_for_fault};
+use super::waiters::begin_waiting;
 use crate::audit::log::{A, B, Mark, Phase};
 use crate::audit::profile::Target;
 use crate::audit::trial::{Abort, Step, Trial};
@@ -18,17 +19,14 @@ pub(super) fn stale_waiter(trial: &mut Trial<'_>, target: Option<&Target>) -> St
     let profile = trial.profile;
     trial.must_acquire(B)?;
     let held = Instant::now();
-    target.into_iter().for_each(|target| arm(trial, target, Interference::HoldRequest));
-    trial.begin(A, Phase::Acquire, profile.patience() + profile.lifetime())?;
-    if target.is_some() {
+    let wait = profile.patience() + profile.lifetime();
+    if let Some(target) = target {
+        arm(trial, target, Interference::HoldRequest);
+        trial.begin(A, Phase::Acquire, wait)?;
         wait_for_fault(trial)?;
         trial.partition(0);
     } else {
-        let is_attempt = |it: &Exchange| it.client == A && it.sent > held && it.is_significant();
-        if !trial.wait_for(profile.lease() / 2, |it| it.exchanges.iter().any(is_attempt))? {
-            return Err(Abort::Missed("A sent no request within half of B's lease".to_owned()));
-        }
-        trial.sleep(profile.lease() / 8)?;
+        begin_waiting(trial, wait)?;
         trial.pause()?;
     }
     if !profile.is_valid(held, Instant::now()) {

@@ -6,10 +6,10 @@ use fencepost_scenarios::audit::Check;
 
 use super::aftermath::last_error;
 use super::renewal::{outlast_by_extension, outlast_lease};
-use super::waiters;
+use super::{removal, waiters};
 use crate::audit::experiment::{Rival, Usage};
 use crate::audit::finding::span;
-use crate::audit::log::{A, B, Caller, Phase, Scope};
+use crate::audit::log::{A, B, Caller, Mark, Phase, Scope};
 use crate::audit::trial::{Abort, Step, Trial};
 use crate::process::lock;
 use crate::testbed::POLL;
@@ -27,6 +27,7 @@ pub(super) fn run(trial: &mut Trial<'_>, usage: Usage) -> Step {
         Usage::Extension => extension(trial),
         Usage::Reentry => reentry(trial),
         Usage::Names(released) => names(trial, released),
+        Usage::LostName => lost_name(trial),
         Usage::WaitingClients => waiters::clients(trial),
         Usage::WaitingThreads => waiters::threads(trial),
     }
@@ -116,6 +117,19 @@ fn names(trial: &mut Trial<'_>, released: usize) -> Step {
         holders.into_iter().try_for_each(|holder| frees(trial, holder))?;
     }
     Ok(())
+}
+
+fn lost_name(trial: &mut Trial<'_>) -> Step {
+    trial.must_acquire(A)?;
+    let known = trial.current_log().traffic.changes;
+    hold_names(trial, 2)?;
+    trial.mark(Mark::Eviction);
+    if !removal::remove(trial, |name| known.iter().all(|it| it.name != name)) {
+        return Err(Abort::Missed("the second lock had no key of its own to evict".to_owned()));
+    }
+    // The next renewal meets the loss, and may be the last.
+    trial.sleep(trial.profile.renewal_period.unwrap_or_default())?;
+    keeps_all(trial, &[A.into()], Check::Names).map(drop)
 }
 
 fn rival_of(holder: Caller) -> Caller {

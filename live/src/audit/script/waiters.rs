@@ -9,6 +9,7 @@ use crate::audit::finding::span;
 use crate::audit::log::{A, B, CLIENTS, Caller, Phase, Scope};
 use crate::audit::trial::{Abort, HANG, Step, Trial};
 use crate::process::lock;
+use crate::tap::Exchange;
 use crate::testbed::POLL;
 
 /// A waiter that timed out would try again, and so hide a lost wake-up.
@@ -24,6 +25,36 @@ pub(super) fn threads(trial: &mut Trial<'_>) -> Step {
         return Ok(());
     }
     serve(trial, [(B, 0), (B, 1), (A, 1), (B, 2), (A, 2), (B, 3)].map(thread).into())
+}
+
+/// A dead waiter must not keep its place in a queue.
+pub(super) fn dead(trial: &mut Trial<'_>) -> Step {
+    let (lease, patience) = (trial.profile.lease(), trial.profile.patience());
+    trial.must_acquire(B)?;
+    // An entry may be meant to last as long as the wait.
+    begin_waiting(trial, lease)?;
+    trial.kill(A);
+    trial.let_go(B)?;
+    // A queue's timeout need not shrink with the lease.
+    if !trial.acquire_within(B, HANG.max(patience))? {
+        let (waited, error) = (span(HANG.max(patience)), last_error(trial, B));
+        trial.fail_after_waiting(
+            Check::Expiry,
+            format!("B releases it, and then cannot acquire it for {waited}{error}."),
+        );
+    }
+    trial.let_go(B).map(drop)
+}
+
+/// Begins an acquire of A while B holds the lock, and gives it the time to take its place.
+pub(super) fn begin_waiting(trial: &mut Trial<'_>, wait: Duration) -> Step {
+    let (lease, since) = (trial.profile.lease(), Instant::now());
+    trial.begin(A, Phase::Acquire, wait)?;
+    let is_attempt = |it: &Exchange| it.client == A && it.sent > since && it.is_significant();
+    if !trial.wait_for(lease / 2, |it| it.exchanges.iter().any(is_attempt))? {
+        return Err(Abort::Missed("A sent no request within half of B's lease".to_owned()));
+    }
+    trial.sleep(lease / 8)
 }
 
 /// Returns `false` if the adapter handles one request at a time, so that a waiter would block the holder's release.

@@ -83,7 +83,8 @@ checks! {
     "Check the release's key, owner and script arguments, and report its errors."
 
     Expiry "expiry" Availability "The lock of a dead client expires"
-    "Set the lease in the same atomic step as the lock, check its unit in every request, and do not let a waiter extend it."
+    "Set the lease in the same atomic step as the lock, check its unit in every request, and do not let a waiter \
+     extend it. A place in a queue needs an expiry too."
 
     RenewalStops "renewal-stops" Availability "Renewal stops when the client lets go"
     "Stop renewing before sending the release, whatever its result, and after an acquire that fails. A renewal \
@@ -120,13 +121,13 @@ checks! {
 
     Renewal "renewal" Safety "Renewals keep a running holder's lock"
     "Check the renewal's key, owner and unit, count the new lease from the time of the renewal, and renew well \
-     before the lease ends. The late result of an earlier grant's renewal must not stop that of a new one."
+     before each lease ends. The late result of an earlier grant's renewal must not stop that of a new one."
 
     Threads "threads" Safety "Threads of one client exclude each other"
     "Keep the owner and the renewal with each grant or thread, not in a field of a shared object. Until then, give \
      each thread its own lock object and owner."
 
-    Reentry "reentry" Safety "Re-entry does not cost a holder its lock"
+    Reentry "reentry" Safety "A holder keeps a lock that it re-enters"
     "Count a thread's grants. Free the lock and stop its renewal only at the last release."
 
     Names "names" Safety "Locks of different names are independent"
@@ -138,11 +139,11 @@ checks! {
 
     OneLeader "one-leader" Safety "No candidate starts beside a working leader"
     "Claim, renew and give up the leadership in atomic steps that compare the owner. A candidate that has waited \
-     must confirm that its own entry still exists."
+     must confirm that its own entry still exists. Stop the leader's work before resigning."
 
-    StepDown "step-down" Safety "A leader that is cut off stops in time"
-    "Stop when a renewal is refused, and by a timer of its own well before the lease ends, counted from when the \
-     last successful renewal was sent."
+    StepDown "step-down" Safety "A replaced leader stops in time"
+    "Compare the owner in each renewal. Stop when one is refused, and by a timer of its own well before the lease \
+     ends, counted from when the last successful renewal was sent."
 
     Succession "succession" Availability "A dead or resigned leader is replaced"
     "Give the leadership a lease, stop renewing it on resigning, and let candidates notice its expiry."

@@ -41,6 +41,18 @@ pub(super) fn overlaps(terms: &[Term], now: Instant) -> impl Iterator<Item = (Te
     })
 }
 
+/// Returns each resigning leader that reported its stop after another had started, when it did, and how much later.
+pub(super) fn late_stops(log: &Log) -> impl Iterator<Item = (usize, Instant, Duration)> {
+    log.calls.iter().filter(|it| it.phase == Phase::Resign).filter_map(|call| {
+        let later = || log.events.iter().filter(|it| it.0 > call.invoked);
+        let stopped = later().find(|it| it.1 == call.client).filter(|it| it.2 == Event::Stopped)?.0;
+        let started = later().find(|it| it.1 != call.client && it.2 == Event::Started)?.0;
+        // A new campaign may begin by reporting that it does not lead.
+        let is_own = log.calls_of(call.client).all(|it| it.invoked <= call.invoked || it.invoked > stopped);
+        Some((call.client, stopped, stopped.checked_duration_since(started).filter(|_| is_own)?))
+    })
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

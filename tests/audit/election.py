@@ -116,9 +116,26 @@ class StopsLast(Correct):
         self.report(False)
 
 
+class ReportsAfterResigning(Correct):
+    def stop(self) -> None:
+        self.resigned.set()
+        self.report(False)
+
+
 class RenewsAnyOwner(Correct):
     def claim(self) -> bool:
         return bool(self.redis.pexpire(self.key, self.lease_ms)) if self.leads else super().claim()
+
+
+class Drains(Correct):
+    """Correct. It renews by a request of its own, and is slow to resign."""
+
+    def claim(self) -> bool:
+        return bool(self.redis.eval(CLAIM + " " * self.leads, 1, self.key, self.owner, self.lease_ms))
+
+    def resign(self) -> None:
+        super().resign()
+        time.sleep(self.lease_ms / 2000)
 
 
 class RegistersOnce(Correct):

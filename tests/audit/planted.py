@@ -220,6 +220,12 @@ class RenewsOnce(Correct):
                 self.renew(owner)
 
 
+class RenewalAdds(Correct):
+    def renew(self, owner: str) -> bool:
+        script = IF_OWNER + "return redis.call('pexpire', KEYS[1], redis.call('pttl', KEYS[1]) + ARGV[2])"
+        return bool(self.redis.eval(script, 1, self.key, owner, self.lease_ms))
+
+
 class RenewsAsStranger(Correct):
     """Its renewal stops at the owner check, and so cannot be told from a read."""
 

@@ -31,6 +31,7 @@ class Grant:
 
 class Correct:
     renews = True
+    checks = False
 
     def __init__(self, setup: dict[str, Any]) -> None:
         self.lock: str = setup["lock"]
@@ -72,6 +73,9 @@ class Correct:
             return True
         self.grants.pop((name, thread)).stopped.set()
         return bool(self.redis.eval(FREE, 1, name, grant.owner))
+
+    def check(self, grant: Grant) -> bool:
+        return bool(self.redis.get(grant.name) == grant.owner.encode())
 
     def stop_renewals(self) -> None:
         for grant in list(self.grants.values()):
@@ -166,6 +170,13 @@ class LossStopsEveryRenewal(Correct):
                             other.stopped.set()
 
 
+class ChecksAnyName(Correct):
+    checks = True
+
+    def check(self, grant: Grant) -> bool:
+        return any(Correct.check(self, it) for it in list(self.grants.values()))
+
+
 class QueueWithoutExpiry(Manual):
     """New clients give way to those that wait, even to dead ones."""
 
@@ -202,6 +213,8 @@ def call(client: Correct, request: dict[str, Any]) -> None:
             is_done = client.acquire(name, thread, time.monotonic() + request["wait_ms"] / 1000)
         elif request["op"] == "extend":
             is_done = client.extend(client.grants[name, thread], request["lease_ms"])
+        elif request["op"] == "check":
+            is_done = client.check(client.grants[name, thread])
         elif request["op"] == "release":
             is_done = client.release(name, thread)
         respond(request, outcome="ok" if is_done else "fail")
@@ -212,7 +225,7 @@ def call(client: Correct, request: dict[str, Any]) -> None:
 def main() -> None:
     kind: type[Correct] = globals()[sys.argv[1].title().replace("-", "")]
     threads: dict[int, ThreadPoolExecutor] = defaultdict(lambda: ThreadPoolExecutor(1))
-    offers = dict.fromkeys(["extend", "threads", "reentrant", "names"], True)
+    offers = dict.fromkeys(["extend", "threads", "reentrant", "names"], True) | {"check": kind.checks}
     client: Correct | None = None
     for request in map(json.loads, sys.stdin):
         if request["op"] == "setup":

@@ -49,7 +49,9 @@ pub(super) fn proof(log: &Log, profile: &Profile, finding: &Finding) -> Vec<Step
                 && is_near
                 && log.phase(other) == log.phase(exchange)
         });
-        let is_routine = |it: &Change| it.effect == Effect::Extended && it.owner == Some(exchange.client);
+        let is_routine = |it: &Change| {
+            it.effect == Effect::Extended && it.owner == Some(exchange.client) && it.remaining.is_some()
+        };
         let is_last = exchange.ended.is_some_and(|it| it <= end && it + FAN_OUT * 5 > end)
             && writer.changes(index).next().is_some();
         is_faulted_call

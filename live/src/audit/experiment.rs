@@ -18,7 +18,7 @@ pub(super) enum Experiment {
     Cycle,
     /// A keeps the lock beyond its lease while B waits.
     Overstay,
-    /// A keeps the lock for longer than one renewal can last.
+    /// A keeps the lock for longer than one renewal can last, and is then killed.
     LongHold,
     /// A extends its lock by hand while B waits.
     Extension,

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::time::{Duration, Instant};
 
 use super::log::{A, B, Log, Phase};
-use crate::adapter::Ready;
+use crate::adapter::{Event, Ready};
 use crate::server::Kind;
 use crate::tap::{Change, Effect, Exchange};
 use crate::wire::{Access, Request, is_row_lock};
@@ -215,7 +215,10 @@ impl Profile {
     pub(super) fn learn_election(&mut self, log: &Log) {
         [self.targets, self.waiting] = [A, B].map(|client| {
             let resignation = log.calls_of(client).find(|call| call.phase == Phase::Resign);
-            let end = resignation.map_or_else(Instant::now, |call| call.invoked);
+            // B's later requests are those of a leader, which A's cover.
+            let elected = log.events.iter().find(|it| client == B && (it.1, it.2) == (B, Event::Started));
+            let end =
+                elected.map(|it| it.0).or(resignation.map(|it| it.invoked)).unwrap_or_else(Instant::now);
             let mut found = targets(Phase::Campaign, &trace(log, client, Phase::Campaign, end));
             // A leader may renew with the request that has elected it.
             found.retain(|it| it.occurrence <= usize::from(client == A));

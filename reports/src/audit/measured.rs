@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use fencepost_scenarios::audit::{Audit, LossDetection};
+use fencepost_scenarios::audit::{Audit, Check, LossDetection, Status};
 
 use crate::story::wording::enumeration;
 
@@ -28,11 +28,14 @@ pub(super) fn sentences(audit: &Audit) -> String {
     client.extend(it.request_timeout.map(|timeout| format!("times out after {}", time(timeout))));
     client
         .extend(it.resends.map(|yes| if yes { "resends requests" } else { "resends no request" }.to_owned()));
+    let is_undecided =
+        audit.results.iter().any(|it| (it.check, it.status) == (Check::LossReported, Status::Inconclusive));
     client.push(
         match it.loss_detection {
             LossDetection::Renewal => "detects a loss when a renewal fails",
             LossDetection::Deadline => "detects a loss by a local deadline",
             LossDetection::Server => "detects a loss by a request to the server",
+            _ if is_undecided => "may or may not detect a loss",
             _ => "has no check that reports a loss",
         }
         .to_owned(),

@@ -44,6 +44,7 @@ const PLANTED: &[(&str, &[&str])] = &[
     ("resends-and-stops-renewal-last", &["renewal-stops"]),
     ("piped-expire", &["expiry"]),
     ("renews-once", &["renewal"]),
+    ("renewal-adds", &["expiry"]),
     ("same-deadline", &["renewal"]),
     ("renewal-outlives-release", &["renewal-stops"]),
 ];
@@ -63,6 +64,7 @@ const SHARED: &[(&str, &[&str])] = &[
     ("one-renewal-per-thread", &["names"]),
     ("loss-stops-every-renewal", &["names"]),
     ("queue-without-expiry", &["expiry"]),
+    ("checks-any-name", &["loss-reported"]),
     ("one-listener", &["waiters"]),
 ];
 
@@ -73,6 +75,8 @@ const ELECTIONS: &[(&str, &[&str])] = &[
     ("follower-deletes", &["one-leader", "step-down"]),
     ("plain-del", &["one-leader"]),
     ("get-del", &["one-leader"]),
+    ("drains", &[]),
+    ("reports-after-resigning", &["one-leader"]),
     ("stops-last", &["one-leader"]),
     ("renews-any-owner", &["step-down"]),
     ("long-timeout", &["step-down"]),

@@ -24,6 +24,8 @@ pub(in crate::audit) enum ElectionFault {
     Return,
     /// This request of A's resignation arrives after B has been elected, and A then campaigns again.
     LateResignation(Target),
+    /// A resigns while the response to this request, its latest renewal, is briefly delayed.
+    ResignationInFlight(Target),
     /// Redis loses its keys, and B is the first to notice.
     Eviction,
     Kill,
@@ -50,6 +52,7 @@ pub(super) fn plan(profile: &Profile) -> Vec<(Role, ElectionFault)> {
         plan.extend([(Leader, ElectionFault::FlushScripts), (Leader, ElectionFault::Eviction)]);
     }
     plan.extend(profile.resignation.clone().map(|it| (Leader, ElectionFault::LateResignation(it))));
+    plan.extend(profile.targets.last().map(|it| (Leader, ElectionFault::ResignationInFlight(it.clone()))));
     for (role, targets) in [(Leader, &profile.targets), (Follower, &profile.waiting)] {
         // Whether a leader stops in time can depend on the point at which the partition meets its timers.
         plan.extend(
@@ -67,9 +70,12 @@ pub(super) fn plan(profile: &Profile) -> Vec<(Role, ElectionFault)> {
 impl ElectionFault {
     pub(super) fn check(&self, role: Role) -> Check {
         match self {
-            Self::None | Self::Race(_) | Self::Withdrawal | Self::Return | Self::LateResignation(_) => {
-                Check::OneLeader
-            }
+            Self::None
+            | Self::Race(_)
+            | Self::Withdrawal
+            | Self::Return
+            | Self::LateResignation(_)
+            | Self::ResignationInFlight(_) => Check::OneLeader,
             Self::Eviction => Check::StepDown,
             Self::Kill => Check::Succession,
             Self::Partition(_) | Self::SlowResponse(_) if role == Role::Leader => Check::StepDown,
@@ -85,6 +91,7 @@ impl ElectionFault {
             Self::Withdrawal => "one of two followers resigns".to_owned(),
             Self::Return => format!("{victim} resigns and campaigns again"),
             Self::LateResignation(_) => "a request of A's resignation is delayed".to_owned(),
+            Self::ResignationInFlight(_) => "A resigns while a response is in flight".to_owned(),
             Self::Eviction => "the server evicts the leader's key".to_owned(),
             Self::Kill => format!("{victim} is killed"),
             Self::Pause => format!("{victim} is paused beyond its lease"),

@@ -51,6 +51,7 @@ impl Election<'_, '_> {
             ElectionFault::Race(target) => return self.race(target),
             ElectionFault::Lose(target, loss) => return self.lose(role, target, *loss),
             ElectionFault::SlowResponse(target) => return self.slow_response(target),
+            ElectionFault::ResignationInFlight(target) => return self.resign_in_flight(target),
             _ => self.establish(role)?,
         }
         match fault {

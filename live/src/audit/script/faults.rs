@@ -268,7 +268,14 @@ pub(super) fn wait_for_fault(trial: &Trial<'_>) -> Step {
             span(patience)
         )));
     }
-    if trial.wait_for(FAN_OUT, |traffic| {
+    // A brief delay has no time to spare, unless the request has other servers to reach.
+    let is_brief =
+        |it: &Exchange| matches!(it.fault, Some(Interference::DelayRequest | Interference::DelayResponse));
+    let hurries = trial
+        .tap
+        .iter()
+        .all(|tap| tap.nodes() == 1 && tap.with_traffic(|it| it.exchanges.iter().any(is_brief)));
+    if trial.wait_for(if hurries { Duration::ZERO } else { FAN_OUT }, |traffic| {
         traffic.exchanges.iter().any(|it| it.fault.is_some() && it.is_preliminary())
     })? {
         return Err(Abort::Missed("the fault hit a request that the server did not run".to_owned()));

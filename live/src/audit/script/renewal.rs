@@ -12,7 +12,8 @@ use crate::audit::invariants;
 use crate::audit::log::{A, B, Log, Mark, Phase};
 use crate::audit::profile::{Profile, Target, trace};
 use crate::audit::trial::{Abort, Step, Trial};
-use crate::tap::{Change, Exchange, Interference, Traffic};
+use crate::tap::{Change, Exchange, Interference};
+use crate::testbed::POLL;
 use crate::wire::{Access, Answer, Request};
 
 pub(super) fn overstay(trial: &mut Trial<'_>) -> Step {
@@ -33,8 +34,11 @@ pub(super) fn overstay(trial: &mut Trial<'_>) -> Step {
 
 pub(super) fn long_hold(trial: &mut Trial<'_>) -> Step {
     trial.must_acquire(A)?;
-    if aftermath::keeps_renewing(trial, Check::Renewal)? {
-        aftermath::keeps_renewing(trial, Check::Renewal)?;
+    if aftermath::keeps_renewing(trial, Check::Renewal)? && aftermath::keeps_renewing(trial, Check::Renewal)?
+    {
+        // Each renewal may have added a lease to the remaining time.
+        trial.kill(A);
+        aftermath::lock_is_freed(trial, Check::Expiry)?;
     }
     trial.let_go(B)?;
     trial.let_go(A).map(drop)
@@ -169,22 +173,21 @@ pub(super) fn release_in_flight(
     trial.let_go(A)?;
     trial.begin_proof();
     reach(trial, target, delay)?;
-    let delayed = Instant::now();
     if overtakes(trial, Phase::Release)? && acquires_again {
         // The renewal finds no lock, and A hears of that only once it holds the lock again.
         trial.cluster.iter().for_each(|cluster| cluster.deliver_delayed_requests(A));
         trial.wait_for(lease / 4, |it| {
             it.exchanges.iter().all(|it| it.fault.is_none() || it.ended.is_some())
         })?;
-        if overtakes(trial, Phase::Acquire)?
-            && trial.wait_for(Duration::ZERO, |it| has_timed_out(it, delayed + lease / 10))?
-        {
-            let reason = "the machine was too slow to finish before the renewal's timeout; raise --lease";
-            trial.observations.doubts.push((Check::Renewal, reason.to_owned()));
-        }
+        overtakes(trial, Phase::Acquire)?;
     }
     trial.mark(Mark::Heal);
     trial.heal();
+    if acquires_again && was_too_slow(&trial.current_log(), trial.profile) {
+        let reason =
+            "those calls took so long that the renewal may have timed out; lower --parallel or raise --lease";
+        trial.observations.doubts.push((Check::Renewal, reason.to_owned()));
+    }
     trial.finish(A)?;
     if !acquires_again {
         // A grant to B would end a renewal that has outlived the release.
@@ -202,10 +205,14 @@ fn overtakes(trial: &mut Trial<'_>, phase: Phase) -> Step<bool> {
     trial.is_done_within(A, quarter)
 }
 
-/// Returns `true` if A gave up its delayed request after `since`, although its other requests were getting through.
-/// Before then, its release may have cancelled it.
-fn has_timed_out(traffic: &Traffic, since: Instant) -> bool {
-    let mut requests = traffic.exchanges.iter().filter(|it| it.client == A && it.is_significant());
-    let abandoned = requests.find(|it| it.fault.is_some()).and_then(|it| it.abandoned);
-    abandoned > Some(since) && requests.any(|it| it.ended.is_some() && it.ended < abandoned)
+/// Returns `true` if A's calls overtook its delayed renewal, but only after a usual timeout. A client that keeps its
+/// connection does not show that timeout, and ignores the response that the experiment is about.
+fn was_too_slow(log: &Log, profile: &Profile) -> bool {
+    let mut requests = log.traffic.exchanges.iter().filter(|it| it.client == A && it.is_significant());
+    let Some(delayed) = requests.find(|it| it.fault.is_some()) else { return false };
+    // A release may cancel the renewal, or wait for its timeout.
+    let released = log.calls_of(A).rfind(|it| it.phase == Phase::Release).and_then(|it| it.ended());
+    let late = Some(delayed.sent + profile.lease() / 5)..log.marked(Mark::Heal);
+    delayed.abandoned.is_none_or(|time| released.is_some_and(|it| it + POLL < time))
+        && requests.any(|it| late.contains(&it.ended) && profile.phase(log, it) != Some(Phase::Renew))
 }

@@ -122,14 +122,25 @@ fn names(trial: &mut Trial<'_>, released: usize) -> Step {
 fn lost_name(trial: &mut Trial<'_>) -> Step {
     trial.must_acquire(A)?;
     let known = trial.current_log().traffic.changes;
-    hold_names(trial, 2)?;
+    let (lost, evicted) = (hold_names(trial, 2)?[1], Instant::now());
     trial.mark(Mark::Eviction);
     if !removal::remove(trial, |name| known.iter().all(|it| it.name != name)) {
         return Err(Abort::Missed("the second lock had no key of its own to evict".to_owned()));
     }
     // The next renewal meets the loss, and may be the last.
     trial.sleep(trial.profile.renewal_period.unwrap_or_default())?;
-    keeps_all(trial, &[A.into()], Check::Names).map(drop)
+    if keeps_all(trial, &[A.into()], Check::Names)?
+        && trial.profile.adapter.can_check
+        && trial.acquire_within(rival_of(lost), Duration::ZERO)?
+        && trial.check(lost)?
+    {
+        let after = span(evicted.elapsed());
+        trial.fail_after_waiting(
+            Check::LossReported,
+            format!("A's check of that lock still succeeds {after} later, while B holds it."),
+        );
+    }
+    Ok(())
 }
 
 fn rival_of(holder: Caller) -> Caller {

@@ -57,6 +57,25 @@ impl Election<'_, '_> {
         Ok(())
     }
 
+    /// The late response must not make A a leader again.
+    pub(super) fn resign_in_flight(&mut self, target: &Target) -> Step {
+        arm(self.trial, target, Interference::DelayResponse);
+        self.trial.begin(A, Phase::Campaign, Duration::ZERO)?;
+        wait_for_fault(self.trial)?;
+        // An application cannot resign while its campaign waits for that response.
+        if !self.trial.is_done_within(A, self.lease / 10)? {
+            self.trial.heal();
+        }
+        self.trial.begin(A, Phase::Resign, Duration::ZERO)?;
+        self.trial.is_done_within(A, self.lease / 10)?;
+        self.trial.mark(Mark::Heal);
+        self.trial.heal();
+        self.trial.finish(A)?;
+        self.campaign(B)?;
+        self.must_lead(B, Check::Succession, "A's resignation")?;
+        self.watch(self.lease / 2)
+    }
+
     pub(super) fn resign_late(&mut self, target: &Target) -> Step {
         arm(self.trial, target, Interference::HoldRequest);
         self.trial.begin(A, Phase::Resign, Duration::ZERO)?;

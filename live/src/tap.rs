@@ -266,8 +266,13 @@ impl Observer for Tap {
             if exchange.has_script() {
                 self.wire.record_scripts(exchange.node);
             }
-            lock(&self.state).turns.insert(store, turn(if may_block { BLOCKING_TURN } else { TURN }));
+            let mut state = lock(&self.state);
             self.turn_ended.notify_all();
+            // Its connection may have closed meanwhile, so that no response will end its turn.
+            if state.traffic.exchanges[index].ended.is_some() {
+                return state.turns.retain(|_, turn| turn.0 != index);
+            }
+            state.turns.insert(store, turn(if may_block { BLOCKING_TURN } else { TURN }));
         }
         lock(&self.state).traffic.exchanges[index].delivered = Some(Instant::now());
     }
@@ -325,5 +330,46 @@ impl Exchange {
 
     pub(crate) fn is_significant(&self) -> bool {
         self.significant().next().is_some()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::sync::{Arc, Barrier};
+    use std::thread;
+
+    use super::*;
+    use crate::wire::redis::Resp;
+
+    /// A server whose state is read between two meetings at a barrier.
+    struct SlowServer(Arc<Barrier>);
+
+    impl Wire for SlowServer {
+        fn decoder(&self, _: usize) -> Box<dyn Decoder> {
+            Box::<Resp>::default()
+        }
+
+        fn read(&self, _: usize) -> Option<Snapshot> {
+            self.0.wait();
+            self.0.wait();
+            Some(Snapshot::new())
+        }
+
+        fn remove(&self, _: usize, _: &str) {}
+    }
+
+    #[test]
+    fn a_request_whose_connection_closes_before_its_turn_does_not_stall_the_others() {
+        let barrier = Arc::new(Barrier::new(2));
+        let tap = Tap::new(Box::new(SlowServer(barrier.clone())), 1);
+        let (index, _) = tap.arrive((0, 0, 9), Resp::default().requests(b"*2\r\n$3\r\nDEL\r\n$1\r\nk\r\n"));
+        thread::scope(|scope| {
+            scope.spawn(|| tap.begin(index));
+            barrier.wait();
+            tap.disconnect((0, 9));
+            barrier.wait();
+        });
+        assert!(lock(&tap.state).turns.is_empty());
+        assert_eq!(tap.with_traffic(|it| it.exchanges[index].delivered), None);
     }
 }

@@ -1,5 +1,6 @@
 //! Measures a client's settings from the logs of its experiments.
 
+use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
 use fencepost_scenarios::audit::{Behaviour, Check, CheckResult, LossDetection, Status};
@@ -72,10 +73,13 @@ fn retry_delay(log: &Log) -> Option<Duration> {
     if attempts.iter().any(has_waited) || !polls {
         return None;
     }
-    // An attempt may take several requests, which follow each other at once.
-    let gaps =
-        attempts.windows(2).map(|pair| pair[1].sent.saturating_duration_since(pair[0].ended.unwrap_or(end)));
-    let mut gaps: Vec<_> = gaps.collect();
+    // An attempt may take several requests. A busy machine delays them all, but the client sleeps before only one.
+    let mut gaps_before = BTreeMap::<_, Vec<_>>::new();
+    for pair in attempts.windows(2) {
+        let gap = pair[1].sent.saturating_duration_since(pair[0].ended.unwrap_or(end));
+        gaps_before.entry(pair[1].significant().next().map(|it| &it.signature)).or_default().push(gap);
+    }
+    let mut gaps = gaps_before.into_values().max_by_key(|gaps| gaps.iter().sum::<Duration>())?;
     let longest = gaps.iter().copied().max()?;
     gaps.retain(|gap| *gap > (longest / 10).min(Duration::from_millis(5)));
     // A single interval is no period.

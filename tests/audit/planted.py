@@ -188,6 +188,18 @@ class OnlyReads(Correct):
         return bool(self.redis.eval(IF_OWNER + "return 1", 1, self.key, owner))
 
 
+class ReadsOften(OnlyReads):
+    """Correct. Its reads go on, and fail, once the lease has ended."""
+
+    def __init__(self, setup: dict[str, Any]) -> None:
+        super().__init__({**setup, "retry_ms": setup["lease_ms"] * 0.3})
+
+    def watch(self, owner: str, stopped: threading.Event) -> None:
+        while not stopped.wait(self.lease / 15):
+            with contextlib.suppress(RedisError):
+                self.renew(owner)
+
+
 class NotesProgress(OnlyReads):
     """Correct, and does not renew. Its acquire, its background thread and its release all write a status."""
 

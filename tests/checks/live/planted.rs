@@ -219,7 +219,9 @@ fn real_refused_renewal_or_other_write_is_undecided_but_a_read_is_no_renewal() {
         let card = sandbox.json(planted(&sandbox, variant), 5);
         assert_eq!(named(&card, "inconclusive", false), ["renewal"]);
     }
-    assert!(named(&assert_planted("only-reads", &[]), "not-tested", false).contains(&"renewal"));
+    for variant in ["only-reads", "reads-often"] {
+        assert!(named(&assert_planted(variant, &[]), "not-tested", false).contains(&"renewal"));
+    }
 }
 
 #[test]

@@ -86,13 +86,18 @@ fn intent(log: &Log, profile: &Profile, exchange: &Exchange, held: Instant) -> I
     let writes_beside_lock = to_lock.is_empty() && !beside.is_empty();
     // A record's name begins with its key or table.
     let is_lock = |key: &String| granted().any(|record| record.name.split(' ').next() == Some(key));
-    // A script that only reads may have stopped at an owner check.
-    let is_refused = exchange.responses.iter().any(|it| it.summary.answer != Answer::Yes);
+    // A script that only reads may have stopped at an owner check, unless it has also been seen to succeed.
+    let has_succeeded = |script: &Request| {
+        let mut runs =
+            log.traffic.exchanges.iter().filter(|it| it.client == A && it.sent > held && it.script.is_some());
+        runs.any(|run| {
+            run.significant().any(|it| it.signature == script.signature)
+                && run.responses.iter().all(|it| it.summary.answer == Answer::Yes)
+        })
+    };
     let of = |request: &Request| match request.access {
         Access::Ping | Access::Read | Access::Subscribe => Intent::Unrelated,
-        Access::Script if exchange.is_preliminary() || exchange.script.is_some() && !is_refused => {
-            Intent::Unrelated
-        }
+        Access::Script if exchange.is_preliminary() || has_succeeded(request) => Intent::Unrelated,
         Access::Store if request.keys.iter().any(is_lock) && !writes_beside_lock => Intent::Renewal,
         _ => Intent::Unclear,
     };

@@ -52,11 +52,10 @@ fn audit(server: &str, client: &str, defects: &[&str]) -> Value {
 #[track_caller]
 fn assert_blames(card: &Value, check: &str, request: &str) {
     let check = card["checks"].as_array().unwrap().iter().find(|it| it["name"] == check).unwrap();
-    let mut steps = check["evidence"].as_array().unwrap().iter();
-    assert!(
-        steps.any(|it| it["actor"] == "A" && it["action"].as_str().unwrap().starts_with(request)),
-        "{check:#}"
-    );
+    let steps = check["evidence"].as_array().unwrap().iter().filter(|it| it["actor"] == "A");
+    // A ping can arrive in one piece with the request.
+    let mut requests = steps.flat_map(|it| it["action"].as_str().unwrap().split("; "));
+    assert!(requests.any(|it| it.starts_with(request)), "{check:#}");
 }
 
 #[test]

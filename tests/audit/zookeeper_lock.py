@@ -18,9 +18,13 @@ class Lock:
         # By default, the delay between attempts doubles for as long as the server is down.
         address, retry = urlsplit(setup["endpoints"][0]).netloc, {"max_tries": -1, "max_delay": 0.2}
         self.client = KazooClient(address, timeout=setup["lease_ms"] / 1000, connection_retry=retry)
+        self.is_started = False
 
     def acquire(self, deadline: float) -> bool:
-        self.client.start()
+        # A second start blocks for 10 s if the client is reconnecting.
+        if not self.is_started:
+            self.client.start()
+            self.is_started = True
         while True:
             try:
                 return bool(self.client.create(self.path, ephemeral=True))

@@ -1,5 +1,5 @@
-//! Measures how many runs `hunt` needs to find the defect of each deliberately buggy lock, and writes the table in
-//! `docs/detection.md`. With lock names as arguments, it measures only those and writes nothing.
+//! Measures how many runs `hunt` needs to find the defect of each deliberately buggy lock, and writes
+//! `docs/data/hunt.csv`. With lock names as arguments, it measures only those and writes nothing.
 //!
 //! Every lock gets the same hunts for defects, which see its sibling at most as a control. A reported counterexample shows the defect if its
 //! anomaly and cause recur on the lock and never occur on the sibling.
@@ -103,7 +103,7 @@ fn find_defect(hunts: &mut [(Hunt, Report)], sibling: &str) -> Option<String> {
             extend(hunt, &mut until_found, finding.source_trial() + 1);
             let fence = &report.settings.fence;
             let (runs, faults) = (until_found.coverage.runs, finding.counterexample.faults.len());
-            return Some(format!("{fence} | {runs} | {faults} | {}; {}", finding.anomaly, finding.cause));
+            return Some(format!("true,{fence},{runs},{faults},\"{}; {}\"", finding.anomaly, finding.cause));
         }
     }
     None
@@ -134,24 +134,19 @@ fn main() -> Result<(), Box<dyn Error>> {
         sizes.extend(
             hunts.iter().flat_map(|(_, report)| &report.findings).map(|it| it.counterexample.faults.len()),
         );
-        let row = format!("| `{lock}` | `{sibling}` | {} |", cells.as_deref().unwrap_or("**missed** | | |"));
+        let row = format!("{lock},{sibling},{}", cells.as_deref().unwrap_or("false,,,,"));
         println!("{row}");
         rows.push(row);
     }
     let small = sizes.iter().filter(|faults| **faults <= 3).count();
-    let summary = format!(
+    println!(
         "The defect was found in {found} of {} locks. Of all {} findings, {small} shrank to three faults or fewer.",
         rows.len(),
         sizes.len()
     );
-    println!("{summary}");
     if only.is_empty() {
-        let head = "| Lock | Sibling | Fence | Runs | Faults | Finding |\n|---|---|---|--:|--:|---|";
-        let (path, marker) =
-            (concat!(env!("CARGO_MANIFEST_DIR"), "/../docs/detection.md"), "<!-- cargo bench-hunt -->");
-        let text = fs::read_to_string(path)?;
-        let (before, _) = text.split_once(marker).ok_or("docs/detection.md has no marker")?;
-        fs::write(path, format!("{before}{marker}\n\n{summary}\n\n{head}\n{}\n", rows.join("\n")))?;
+        let path = concat!(env!("CARGO_MANIFEST_DIR"), "/../docs/data/hunt.csv");
+        fs::write(path, format!("lock,sibling,found,fence,runs,faults,finding\n{}\n", rows.join("\n")))?;
     }
     Ok(())
 }

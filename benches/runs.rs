@@ -1,4 +1,4 @@
-//! Scenario throughput. `cargo bench-runs` rewrites the tables and charts of `docs/performance.md`.
+//! Scenario throughput. `cargo bench-runs` rewrites its files in `docs/data/` and `docs/charts/`.
 //!
 //! A run simulates one seed of one row and checks the resulting history.
 
@@ -60,12 +60,10 @@ fn families() -> Result<(), Box<dyn Error>> {
         lines.push((all / runs, name, rows.len(), SEEDS as f64 / all, timing::median(share)));
     }
     lines.sort_by(|one, other| one.0.total_cmp(&other.0));
-    let mut table = "| family | rows | seeds/s | runs/s | time per run | share spent checking |\n\
-                     |---|--:|--:|--:|--:|--:|\n"
-        .to_owned();
+    let mut table = "family,rows,seeds_per_second,runs_per_second,ms_per_run,checking_percent\n".to_owned();
     for (run, name, rows, seeds, checking) in lines {
         let (runs, ms, percent) = (1.0 / run, run * 1e3, checking * 100.0);
-        table += &format!("| {name} | {rows} | {seeds:.0} | {runs:.0} | {ms:.2} ms | {percent:.0} % |\n");
+        table += &format!("{name},{rows},{seeds:.0},{runs:.0},{ms:.2},{percent:.0}\n");
     }
     println!("gc-pause, 1 thread\n\n{table}");
     chart::write_table("families", &table)
@@ -73,7 +71,7 @@ fn families() -> Result<(), Box<dyn Error>> {
 
 /// Measures the time that the linearizability check adds to each headline scenario, as a ratio within one run.
 fn linearizability_overhead() -> Result<(), Box<dyn Error>> {
-    let mut table = "| scenario | added run time |\n|---|--:|\n".to_owned();
+    let mut table = "scenario,added_time_percent\n".to_owned();
     for builtin in &builtin::all()[..4] {
         let scenario = builtin.scenario()?;
         let (mut base, mut added) = (0.0, 0.0);
@@ -86,7 +84,7 @@ fn linearizability_overhead() -> Result<(), Box<dyn Error>> {
                 });
             }
         }
-        table += &format!("| `{}` | {:.1} % |\n", builtin.name, 100.0 * added / base);
+        table += &format!("{},{:.1}\n", builtin.name, 100.0 * added / base);
     }
     println!("linearizability check\n\n{table}");
     chart::write_table("linearizability", &table)
@@ -129,7 +127,7 @@ fn etcd() -> Result<(), Box<dyn Error>> {
         .map(|servers| Box::new(move || Size { servers, ..Size::USUAL }.cost_ms()) as Box<dyn Fn() -> f64>);
     let costs = timing::medians(ROUNDS, &runs);
     let [three, five] = [costs[0], costs[1]].map(|cost| 1e3 / cost);
-    let table = format!("| servers | runs/s |\n|--:|--:|\n| 3 | {three:.0} |\n| 5 | {five:.0} |\n");
+    let table = format!("servers,runs_per_second\n3,{three:.0}\n5,{five:.0}\n");
     println!("60 s of a lock on etcd\n\n{table}");
     chart::write_table("etcd", &table)
 }
@@ -187,8 +185,7 @@ fn timed_run(lock: &str, workload: &str, scale: &Scale, value: u32) -> Box<dyn F
 
 /// Measures how the time of a run grows with its work, and fails if a ratio exceeds its limit.
 fn scaling() -> Result<(), Box<dyn Error>> {
-    let mut table =
-        "| lock | workload | growth | time | ratio | limit |\n|---|---|---|--:|--:|--:|\n".to_owned();
+    let mut table = "lock,workload,parameter,from,to,from_ms,to_ms,ratio,limit\n".to_owned();
     let mut is_within_limits = true;
     for (lock, workload, scale) in SCALED {
         let times = timing::medians(ROUNDS, &scale.values.map(|it| timed_run(lock, workload, scale, it)));
@@ -196,9 +193,8 @@ fn scaling() -> Result<(), Box<dyn Error>> {
         let (short, long) = (times[0] * 1e3, times[1] * 1e3);
         let ratio = long / short;
         is_within_limits &= ratio <= *limit;
-        table += &format!(
-            "| `{lock}` | {workload} | {few} to {many} {parameter} | {short:.0} to {long:.0} ms | {ratio:.1} | {limit} |\n"
-        );
+        table +=
+            &format!("{lock},{workload},{parameter},{few},{many},{short:.0},{long:.0},{ratio:.1},{limit}\n");
     }
     println!("{table}");
     chart::write_table("scaling", &table)?;
@@ -207,7 +203,7 @@ fn scaling() -> Result<(), Box<dyn Error>> {
 
 /// Measures how the time of a review grows with the lease, and fails if an hour takes more than twice as long as 30 s.
 fn leases() -> Result<(), Box<dyn Error>> {
-    println!("| design | 30 s | 1 h | 24 h | 1 h to 30 s |\n|---|--:|--:|--:|--:|");
+    let mut table = "design,seconds_at_30s,seconds_at_1h,seconds_at_24h,ratio_1h_to_30s\n".to_owned();
     let mut is_within_limit = true;
     for (key, name) in [
         ("library", "redisson"),
@@ -230,8 +226,10 @@ fn leases() -> Result<(), Box<dyn Error>> {
             unreachable!()
         };
         is_within_limit &= long <= 2.0 * short;
-        println!("| `{name}` | {short:.1} s | {long:.1} s | {day:.1} s | {:.1} |", long / short);
+        table += &format!("{name},{short:.1},{long:.1},{day:.1},{:.1}\n", long / short);
     }
+    println!("{table}");
+    chart::write_table("leases", &table)?;
     if is_within_limit { Ok(()) } else { Err("a ratio exceeds its limit".into()) }
 }
 

@@ -1,5 +1,5 @@
-//! Simulator throughput. `cargo speed` runs every part and rewrites the tables and charts of
-//! `docs/performance.md`; `cargo speed peers`, `features` or `growth` runs one part.
+//! Simulator throughput. `cargo speed` runs every part and rewrites its files in `docs/data/` and
+//! `docs/charts/`; `cargo speed peers`, `features` or `growth` runs one part.
 //!
 //! The alias sets `--cfg madsim`. Without it, the peer comparison omits madsim and is only printed.
 

@@ -83,16 +83,14 @@ pub fn measure() -> Result<(), Box<dyn Error>> {
     let seconds = timing::medians(ROUNDS, &runs);
     let rates: Vec<f64> =
         entries.iter().zip(seconds).map(|(entry, seconds)| entry.number / seconds).collect();
-    let mut table =
-        "| workload | engine | per second | time each | fencepost is |\n|---|---|--:|--:|--:|\n".to_owned();
+    let mut table = "workload,engine,per_second,time_each,fencepost_speedup\n".to_owned();
     for (Entry { job, by, unit, .. }, rate) in entries.iter().zip(&rates) {
         let ours = entries.iter().position(|ours| ours.job == *job && ours.by == "fencepost");
         let times = match ours {
-            Some(ours) if *by != "fencepost" => format!("{:.1} × as fast", rates[ours] / rate),
+            Some(ours) if *by != "fencepost" => format!("{:.1}", rates[ours] / rate),
             _ => String::new(),
         };
-        table +=
-            &format!("| {job} | {by} | {} {unit} | {} | {times} |\n", thousands(*rate), time(1.0 / rate));
+        table += &format!("\"{job}\",{by},{} {unit},{},{times}\n", thousands(*rate), time(1.0 / rate));
     }
     print!("{table}");
     if cfg!(madsim) { chart::write_table("peers", &table) } else { Ok(()) }

@@ -30,14 +30,9 @@ fn docs() -> PathBuf {
     root.expect("a bench runs in its workspace").join("docs")
 }
 
-/// Puts a table into `docs/performance.md`, in place of the last one of this name.
+/// Writes a table, which is already CSV, to `docs/data/NAME.csv`.
 pub fn write_table(name: &str, table: &str) -> Result<(), Box<dyn Error>> {
-    let file = docs().join("performance.md");
-    let text = fs::read_to_string(&file)?;
-    let [begin, end] = ["begin", "end"].map(|it| format!("<!-- {it} {name} -->"));
-    let (before, rest) = text.split_once(&begin).ok_or_else(|| format!("there is no {begin}"))?;
-    let (_, after) = rest.split_once(&end).ok_or_else(|| format!("there is no {end}"))?;
-    fs::write(&file, format!("{before}{begin}\n{table}{end}{after}"))?;
+    fs::write(docs().join(format!("data/{name}.csv")), table)?;
     Ok(())
 }
 

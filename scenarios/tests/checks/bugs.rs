@@ -1,9 +1,9 @@
-//! Reproduces publicly reported lock bugs, one scenario file each, and lists them in docs/bugs.md.
+//! Reproduces publicly reported lock bugs, one scenario file each, and lists them in docs/data/bugs.csv.
 //!
 //! Each system has a directory. A file's name starts with the bug's number, its first line cites the reports, and its
 //! title is the symptom.
 //!
-//! `FENCEPOST_WRITE_DOCS=1 cargo test -p fencepost-scenarios bugs` regenerates docs/bugs.md.
+//! `FENCEPOST_WRITE_DOCS=1 cargo test -p fencepost-scenarios bugs` regenerates that list and the counts in docs/bugs.md.
 
 #[path = "../bugs/consul/unreproduced.rs"]
 mod consul;
@@ -33,13 +33,10 @@ use fencepost_scenarios::verdict::Phase;
 
 use crate::support::{failed_expectations, run_all};
 
-/// A lock service, with its section of the page.
+/// A lock service, with its row of the page.
 struct System {
     directory: &'static str,
-    /// The section heading.
     name: &'static str,
-    /// Completes the phrase "N bugs in …".
-    scope: &'static str,
     unreproduced: &'static [Unreproduced],
 }
 
@@ -47,66 +44,16 @@ struct System {
 type Unreproduced = (u32, &'static str, &'static str, &'static str);
 
 const SYSTEMS: &[System] = &[
-    System {
-        directory: "redis",
-        name: "Redis",
-        scope: "Redis and its lock libraries",
-        unreproduced: redis::UNREPRODUCED,
-    },
-    System {
-        directory: "redis-cluster",
-        name: "Redis Cluster",
-        scope: "Redis Cluster and its lock clients",
-        unreproduced: redis_cluster::UNREPRODUCED,
-    },
-    System {
-        directory: "redis-managed",
-        name: "Managed Redis",
-        scope: "programs that use ElastiCache",
-        unreproduced: redis_managed::UNREPRODUCED,
-    },
-    System {
-        directory: "zookeeper",
-        name: "ZooKeeper",
-        scope: "ZooKeeper and Curator's lock",
-        unreproduced: zookeeper::UNREPRODUCED,
-    },
-    System {
-        directory: "etcd",
-        name: "etcd",
-        scope: "etcd and its locks and elections",
-        unreproduced: etcd::UNREPRODUCED,
-    },
-    System {
-        directory: "consul",
-        name: "Consul",
-        scope: "Consul's locks and the programs that use them",
-        unreproduced: consul::UNREPRODUCED,
-    },
-    System {
-        directory: "kubernetes",
-        name: "Kubernetes",
-        scope: "Kubernetes leader election and the controllers that use it",
-        unreproduced: kubernetes::UNREPRODUCED,
-    },
-    System {
-        directory: "dynamodb",
-        name: "DynamoDB",
-        scope: "lock clients for DynamoDB",
-        unreproduced: dynamodb::UNREPRODUCED,
-    },
-    System {
-        directory: "postgres",
-        name: "PostgreSQL",
-        scope: "programs that keep locks in PostgreSQL or a similar database",
-        unreproduced: postgres::UNREPRODUCED,
-    },
-    System {
-        directory: "mysql",
-        name: "MySQL",
-        scope: "programs that keep locks in MySQL",
-        unreproduced: &[],
-    },
+    System { directory: "redis", name: "Redis", unreproduced: redis::UNREPRODUCED },
+    System { directory: "redis-cluster", name: "Redis Cluster", unreproduced: redis_cluster::UNREPRODUCED },
+    System { directory: "redis-managed", name: "Managed Redis", unreproduced: redis_managed::UNREPRODUCED },
+    System { directory: "zookeeper", name: "ZooKeeper", unreproduced: zookeeper::UNREPRODUCED },
+    System { directory: "etcd", name: "etcd", unreproduced: etcd::UNREPRODUCED },
+    System { directory: "consul", name: "Consul", unreproduced: consul::UNREPRODUCED },
+    System { directory: "kubernetes", name: "Kubernetes", unreproduced: kubernetes::UNREPRODUCED },
+    System { directory: "dynamodb", name: "DynamoDB", unreproduced: dynamodb::UNREPRODUCED },
+    System { directory: "postgres", name: "PostgreSQL", unreproduced: postgres::UNREPRODUCED },
+    System { directory: "mysql", name: "MySQL", unreproduced: &[] },
 ];
 
 /// A bug that a scenario reproduces.
@@ -189,45 +136,44 @@ fn each_bug_is_compared_with_its_fix_if_it_has_one() {
     }
 }
 
-/// Renders a Markdown table.
-fn table(head: [&str; 3], rows: impl Iterator<Item = [String; 3]>) -> String {
-    let line = |cells: [&str; 3]| format!("| {} |\n", cells.join(" | "));
-    let rows = rows.map(|row| line([&row[0], &row[1], &row[2]]));
-    line(head) + "|---|---|---|\n" + &rows.collect::<String>()
+/// Renders every bug as a row of CSV.
+fn list() -> String {
+    let mut csv = "system,number,symptom,source,scenario,why_not_reproduced\n".to_owned();
+    for system in SYSTEMS {
+        let mut add = |number: u32, cells: [&str; 4]| {
+            let quoted = cells.map(|cell| format!("\"{}\"", cell.replace('"', "\"\"")));
+            csv += &format!("{},{number},{}\n", system.name, quoted.join(","));
+        };
+        for (number, Bug { file, reports, scenario }) in bugs(system) {
+            add(number, [&scenario.title(), &reports, &format!("scenarios/tests/bugs/{file}"), ""]);
+        }
+        for &(number, symptom, reports, reason) in system.unreproduced {
+            add(number, [symptom, reports, "", reason]);
+        }
+    }
+    csv
 }
 
-fn section(system: &System) -> String {
-    let (bugs, System { name, scope, unreproduced, .. }) = (bugs(system), system);
-    let reproduced = bugs.iter().map(|(number, bug)| {
-        let Bug { file, reports, scenario } = bug;
-        let link = format!("[{number}](../scenarios/tests/bugs/{file})");
-        [link, scenario.title(), reports.clone()]
-    });
-    let (all, reproduced_count) = (bugs.len() + unreproduced.len(), bugs.len());
-    let rows = unreproduced.iter().map(|(number, what, reports, why)| {
-        [number.to_string(), format!("{what} ({reports})"), (*why).to_owned()]
-    });
-    let rest = match unreproduced.is_empty() {
-        true => String::new(),
-        false => format!("\nNot reproduced:\n\n{}", table(["Bug", "Symptom", "Reason"], rows)),
-    };
-    format!(
-        "## {name}\n\n{all} bugs in {scope}, of which {reproduced_count} are reproduced.\n\n{}{rest}",
-        table(["Bug", "Symptom", "Source"], reproduced),
-    )
-}
-
+/// Returns docs/bugs.md with the current counts.
 fn page() -> String {
-    let sections: Vec<String> = SYSTEMS.iter().map(section).collect();
-    format!(
-        "# Public lock bugs\n\n\
-         Publicly reported bugs and design flaws, plus a few measured on real servers. Each reproduction is a scenario file\n\
-         that runs with the tests. It models the reported schedule and, where one exists, the client or fence that fixes the\n\
-         bug. It does not run the library's code. To run one:\n\n\
-         ```text\nfencepost scenario scenarios/tests/bugs/{}\n```\n\n{}",
-        bugs(&SYSTEMS[0])[&2].file,
-        sections.join("\n"),
-    )
+    const MARKER: &str = "<!-- counts -->\n";
+    let mut table = "| System | Reproduced | Not reproduced |\n|---|--:|--:|\n".to_owned();
+    let (mut all_reproduced, mut all) = (0, 0);
+    for system in SYSTEMS {
+        let (reproduced, others) = (bugs(system).len(), system.unreproduced.len());
+        table += &format!("| {} | {reproduced} | {others} |\n", system.name);
+        all_reproduced += reproduced;
+        all += reproduced + others;
+    }
+    let page = fs::read_to_string(root().join("docs/bugs.md")).unwrap();
+    assert!(page.contains(&bugs(&SYSTEMS[0])[&2].file), "the page's example must name an existing file");
+    let [before, _, after] = page.split(MARKER).collect::<Vec<_>>()[..] else {
+        panic!("{MARKER} must occur twice")
+    };
+    let counts = format!(
+        "\nThe models reproduce {all_reproduced} of {all} collected bugs and design flaws.\n\n{table}\n"
+    );
+    [before, &counts, after].join(MARKER)
 }
 
 #[test]
@@ -238,9 +184,11 @@ fn page_lists_every_bug() {
         numbers.sort();
         assert!(numbers.iter().copied().eq(1..=numbers.len() as u32), "{}: {numbers:?}", system.name);
     }
-    let (path, page) = (root().join("docs/bugs.md"), page());
-    if env::var_os("FENCEPOST_WRITE_DOCS").is_some() {
-        fs::write(&path, &page).unwrap();
+    for (name, wanted) in [("docs/bugs.md", page()), ("docs/data/bugs.csv", list())] {
+        let path = root().join(name);
+        if env::var_os("FENCEPOST_WRITE_DOCS").is_some() {
+            fs::write(&path, &wanted).unwrap();
+        }
+        assert!(fs::read_to_string(path).unwrap_or_default() == wanted, "{name}: set FENCEPOST_WRITE_DOCS=1");
     }
-    assert!(fs::read_to_string(path).unwrap_or_default() == page, "docs/bugs.md: set FENCEPOST_WRITE_DOCS=1");
 }

@@ -298,7 +298,7 @@ fn a_lock_and_its_ledger_are_reported_together() {
 
 #[test]
 fn the_documented_native_history_is_valid() {
-    let manual = include_str!("../../docs/history-formats.md");
+    let manual = include_str!("../../docs/checking.md");
     let example = manual.rsplit_once("```json\n").unwrap().1.split_once("```").unwrap().0;
     let (code, text) = check_edn("documented", example, &[]);
     assert!(code == 0 && text.contains("1 completed operation, 0 findings; kept: exclusion"), "{text}");

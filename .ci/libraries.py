@@ -1,8 +1,8 @@
-"""Audits shipped adapters and rewrites docs/libraries.md. `.ci/full libraries modules` installs what this needs.
+"""Audits shipped adapters and rewrites docs/libraries.md and docs/data/libraries.csv.
 
 Usage: python3 .ci/libraries.py PATH_OF_FENCEPOST DIRECTORY_FOR_REPORT_CARDS LIBRARY_OR_LANGUAGE...
 
-The other adapters keep their results in .ci/libraries.jsonl.
+`.ci/full libraries modules` installs what this needs. The other adapters keep their results in .ci/libraries.jsonl.
 """
 
 from __future__ import annotations
@@ -28,7 +28,8 @@ Record = dict[str, Any]
 def languages(fencepost: str) -> dict[str, str]:
     """Return the language of each shipped adapter from the manual, which must list them all."""
     section = (ROOT / "docs/adapters.md").read_text().partition("## Shipped adapters")[2]
-    documented = dict(re.findall(r"^\| `(\w[\w-]*)` \| (\w+) \|", section, re.MULTILINE))
+    rows = re.findall(r"^\| (\w+) \| (.+) \|$", section, re.MULTILINE)
+    documented = {name: language for language, names in rows for name in re.findall(r"`([a-z][\w-]*)`", names)}
     refusal = subprocess.run([fencepost, "audit", "--library", "?"], capture_output=True, text=True).stderr
     listed = re.search(r"available:((?:\s*[\w-]+,)*\s*[\w-]+)", refusal)
     if not listed or set(listed[1].replace(",", " ").split()) != set(documented):
@@ -85,23 +86,25 @@ def table(header: list[str], rows: Iterable[list[str]]) -> str:
     return "\n".join(f"| {' | '.join(row)} |" for row in [header, ["---"] * len(header), *rows])
 
 
-def matrix(cards: list[Record], *severities: str) -> str:
-    failed = "caution" if "caution" in severities else "**FAIL**"
-    words = {"passed": "pass", "failed": failed, "not-tested": "n/a", "inconclusive": "inconclusive"}
-    tested = [it for card in cards for it in card["checks"] if it["status"] != "not-tested"]
-    shown = {it["name"] for it in tested if it["severity"] in severities}
-    rows = {card["adapter"]: [it for it in card["checks"] if it["name"] in shown] for card in cards}
-    checks = next(iter(rows.values()))
-    legend = "\n".join(f"- `{check['name']}`: {check['claim']}." for check in checks)
-    cells = ([name, *(words[check["status"]] for check in row)] for name, row in rows.items())
-    return f"{table(['Library', *(check['name'] for check in checks)], cells)}\n\n{legend}"
+def cell(check: Record) -> str:
+    status: str = check["status"]
+    return "caution" if (status, check["severity"]) == ("failed", "caution") else status
+
+
+def matrix(cards: list[Record]) -> str:
+    """Return the result of every check of every library, as CSV."""
+    header = ["library", *(check["name"] for check in cards[0]["checks"])]
+    rows = ([card["adapter"], *map(cell, card["checks"])] for card in cards)
+    return "".join(",".join(row) + "\n" for row in [header, *rows])
 
 
 def verdict(card: Record, defects: list[Record]) -> str:
     parts = [f"**{name}**" for name in failures(card)]
     if any(card["adapter"] in it["libraries"] and not it["checks"] for it in defects):
         parts.append("one that the audit misses")
-    return ", ".join(parts) or ("inconclusive" if is_undecided(card) else "none found")
+    found = ", ".join(parts) or ("inconclusive" if is_undecided(card) else "none found")
+    undecided = ", ".join(it["name"] for it in card["checks"] if it["status"] == "inconclusive")
+    return f"{found} ({undecided} inconclusive)" if undecided else found
 
 
 def describe(defect: Record, card: Record) -> str:
@@ -113,7 +116,6 @@ def describe(defect: Record, card: Record) -> str:
 
 def page(cards: list[Record], language: dict[str, str], defects: list[Record]) -> str:
     by_name = {card["adapter"]: card for card in cards}
-    locks, elections = ([it for it in cards if it["election"] == kind] for kind in (False, True))
     rows = (
         [
             f"`{name}`",
@@ -125,8 +127,6 @@ def page(cards: list[Record], language: dict[str, str], defects: list[Record]) -
         for name, it in by_name.items()
     )
     return Template((ROOT / ".ci/libraries.md").read_text()).substitute(
-        {severity: matrix(locks, severity) for severity in ("safety", "availability", "caution")},
-        elections=matrix(elections, "safety", "availability"),
         total=len(cards),
         affected=sum(bool(failures(card)) for card in cards),
         summary=table(["`--library`", "Version", "Language", "Server", "Defects"], rows),
@@ -152,6 +152,7 @@ def main(fencepost: str, directory: Path, selection: list[str]) -> None:
     if problems := disagreements(cards, defects):
         sys.exit("\n".join([*problems, f"read the evidence in {directory}, then update docs/reproductions"]))
     (ROOT / "docs/libraries.md").write_text(page(cards, language, defects))
+    (ROOT / "docs/data/libraries.csv").write_text(matrix(cards))
 
 
 if __name__ == "__main__":

@@ -1,6 +1,6 @@
 //! The recipes agree with `Storage::fences`, with their files and with `docs/storage.md`.
 //!
-//! `FENCEPOST_WRITE_DOCS=1 cargo test -p fencepost-reports --lib recipe` regenerates the page.
+//! `FENCEPOST_WRITE_DOCS=1 cargo test -p fencepost-reports --lib recipe` regenerates the code on the page.
 
 use std::path::{Path, PathBuf};
 use std::{env, fs};
@@ -20,10 +20,10 @@ fn recipes(storage: Storage) -> Vec<Recipe> {
     fences.chain(locks.map(|name| Recipe::lock(catalogue::lock(name).unwrap()).unwrap())).collect()
 }
 
-fn markdown(recipe: &Recipe, level: usize) -> String {
+fn markdown(recipe: &Recipe) -> String {
     crate::render::markdown::render(
         &[vec![Block::Title(recipe.title.clone())], recipe.document()].concat(),
-        level,
+        1,
     )
 }
 
@@ -69,7 +69,7 @@ fn only_postgres_mysql_and_redis_claim_a_real_server() {
 #[test]
 fn every_recipe_limits_its_retries_and_recognises_a_missing_account() {
     for recipe in Storage::ALL.iter().flat_map(|&storage| recipes(storage)) {
-        let text = markdown(&recipe, 1);
+        let text = markdown(&recipe);
         assert!(
             text.contains("after 5 tries")
                 && text.replace("that does", "does").contains("account does not exist"),
@@ -88,23 +88,48 @@ fn prose_needs_no_escaping_in_markdown() {
     }
 }
 
+/// The files of `recipes/postgres` in each SQL block of the page.
+const SQL_BLOCKS: &[&[&str]] = &[
+    &["debits"],
+    &["version-schema", "version-read", "version-write"],
+    &["token-schema"],
+    &["token-read"],
+    &["token-write"],
+    &["key-write"],
+    &["row-lock-read"],
+    &["advisory-lock-read"],
+    &["lock-write"],
+];
+
+fn with_current_sql(page: &str) -> String {
+    const OPENING: &str = "```sql\n";
+    let read = |name: &&str| fs::read_to_string(path(&format!("recipes/postgres/{name}.sql"))).unwrap();
+    let mut parts: Vec<String> = page.split(OPENING).map(str::to_owned).collect();
+    assert_eq!(parts.len() - 1, SQL_BLOCKS.len(), "SQL_BLOCKS must list every block");
+    for (part, names) in parts[1..].iter_mut().zip(SQL_BLOCKS) {
+        let end = part.find("```").unwrap();
+        part.replace_range(..end, &Vec::from_iter(names.iter().map(read)).join("\n"));
+    }
+    parts.join(OPENING)
+}
+
 #[test]
-fn the_page_shows_every_recipe() {
-    const MARKER: &str = "<!-- recipes -->";
-    let mut generated = "\n".to_owned();
-    for &storage in Storage::ALL {
-        generated += &format!("\n## Recipes for {}\n", storage.title());
-        generated.extend(recipes(storage).iter().map(|recipe| format!("\n{}", markdown(recipe, 3))));
-    }
-    generated += "\n";
+fn the_page_shows_or_links_the_code_of_every_recipe() {
     let page = fs::read_to_string(path("../docs/storage.md")).unwrap();
-    let mut parts: Vec<&str> = page.split(MARKER).collect();
+    let current = with_current_sql(&page);
     if env::var_os("FENCEPOST_WRITE_DOCS").is_some() {
-        parts[1] = &generated;
-        fs::write(path("../docs/storage.md"), parts.join(MARKER)).unwrap();
+        fs::write(path("../docs/storage.md"), &current).unwrap();
+    } else {
+        assert!(page == current, "run `FENCEPOST_WRITE_DOCS=1 cargo test -p fencepost-reports --lib recipe`");
     }
-    assert!(
-        parts[1] == generated,
-        "run `FENCEPOST_WRITE_DOCS=1 cargo test -p fencepost-reports --lib recipe`"
-    );
+    for &storage in Storage::ALL {
+        for file in fs::read_dir(path("recipes").join(storage.name())).unwrap() {
+            let name = format!("recipes/{}/{}", storage.name(), file.unwrap().file_name().to_string_lossy());
+            let expected = match storage {
+                Storage::Postgres => fs::read_to_string(path(&name)).unwrap(),
+                _ => format!("](../reports/{name})"),
+            };
+            assert!(current.contains(&expected), "docs/storage.md lacks {name}");
+        }
+    }
 }

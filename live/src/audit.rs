@@ -120,9 +120,8 @@ impl Auditor {
         audit.server_kind = self.subject.server.map_or("none", Kind::name).to_owned();
         audit.results = Check::ALL.iter().map(|&check| card.result(check, profile, result.is_ok())).collect();
         audit.is_election = profile.adapter.is_election;
-        audit.not_tried =
-            coverage::not_tried(profile, card.has_waiting_threads(), card.survives_errors() == Some(true));
-        if card.survives_errors() == Some(false) {
+        audit.not_tried = card.not_tried(profile);
+        if card.has_crashed_at_error() {
             let note = "The client exited or broke the protocol after an error response, so that fault was not tested. \
                         The library may have ended the process, or the adapter may not have handled the error.";
             audit.notes.push(note.to_owned());

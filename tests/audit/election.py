@@ -148,6 +148,13 @@ class RegistersOnce(Correct):
         return super().claim()
 
 
+class NeverFrees(Correct):
+    """Correct. It lets its lease expire, so there is no resignation to delay."""
+
+    def resign(self) -> None:
+        self.stop()
+
+
 class NoTimeout(Correct):
     timeout_share = 100
 

@@ -5,7 +5,7 @@ use std::time::Instant;
 
 use fencepost_scenarios::audit::{Check, CheckResult, Status, Step};
 
-use super::experiment::{Experiment, Usage};
+use super::experiment::{ElectionFault, Experiment, Usage};
 use super::log::{A, B, Phase};
 use super::outcome::ExperimentOutcome;
 use super::profile::{Profile, trace};
@@ -55,17 +55,45 @@ impl Card {
         })
     }
 
-    pub(super) fn has_waiting_threads(&self) -> bool {
+    fn has_waiting_threads(&self) -> bool {
         let outcome = self.last(&Experiment::Usage(Usage::WaitingThreads));
         outcome.is_some_and(|it| it.observations.passed.contains(&Check::Waiters))
     }
 
-    /// Returns whether the client went on after error responses, or `None` if it got none.
-    pub(super) fn survives_errors(&self) -> Option<bool> {
-        self.all()
-            .filter(|it| matches!(it.experiment, Experiment::Refusal(_)))
-            .map(|it| !it.has_crashed)
-            .min()
+    /// Returns `true` if a client exited or broke the protocol after an error response.
+    pub(super) fn has_crashed_at_error(&self) -> bool {
+        self.all().any(|it| matches!(it.experiment, Experiment::Refusal(_)) && it.has_crashed)
+    }
+
+    /// Returns `true` if there was such an experiment, and each one put the client to the test.
+    fn has_tried(&self, is_selected: fn(&Experiment) -> bool) -> bool {
+        let runs = self.all().filter(|it| is_selected(&it.experiment));
+        runs.map(|it| !it.has_crashed && !it.observations.is_fault_futile).min().unwrap_or(false)
+    }
+
+    /// Returns what is left out although no check is named after it.
+    pub(super) fn not_tried(&self, profile: &Profile) -> Vec<String> {
+        use ElectionFault::{Eviction, LateResignation};
+        use Experiment::{Election, Refusal};
+        let (adapter, is_election) = (&profile.adapter, profile.adapter.is_election);
+        let left_out = [
+            ("a manual extension", !is_election && !adapter.can_extend && profile.granted.is_some()),
+            ("a manual extension without renewals", profile.extends() && profile.renews),
+            ("threads that wait at once", !is_election && adapter.has_threads && !self.has_waiting_threads()),
+            (
+                "a takeover after an eviction",
+                is_election && !self.has_tried(|it| matches!(it, Election(_, Eviction))),
+            ),
+            (
+                "a resignation that arrives after a takeover",
+                is_election && !self.has_tried(|it| matches!(it, Election(_, LateResignation(_)))),
+            ),
+            ("an error response", !self.has_tried(|it| matches!(it, Refusal(_)))),
+            ("two faults at once", true),
+            ("a failover", true),
+            ("a clock step", true),
+        ];
+        left_out.into_iter().filter(|it| it.1).map(|it| it.0.to_owned()).collect()
     }
 
     /// Returns the repetition of an experiment that has now failed a check twice.

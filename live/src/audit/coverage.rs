@@ -53,18 +53,3 @@ pub(super) fn why_not_applicable(
         _ => return None,
     })
 }
-
-/// Returns what is left out although no check is named after it.
-pub(super) fn not_tried(profile: &Profile, has_waiting_threads: bool, has_errors: bool) -> Vec<String> {
-    let adapter = &profile.adapter;
-    let left_out = [
-        ("a manual extension", !adapter.is_election && !adapter.can_extend && profile.granted.is_some()),
-        ("a manual extension without renewals", profile.extends() && profile.renews),
-        ("threads that wait at once", !adapter.is_election && adapter.has_threads && !has_waiting_threads),
-        ("an error response", !has_errors),
-        ("two faults at once", true),
-        ("a failover", true),
-        ("a clock step", true),
-    ];
-    left_out.into_iter().filter(|it| it.1).map(|it| it.0.to_owned()).collect()
-}

@@ -14,6 +14,8 @@ pub(super) struct Observations {
     pub(super) doubts: Vec<(Check, String)>,
     /// Whether the lock has worked without the record that the experiment removed.
     pub(super) is_record_unneeded: bool,
+    /// Whether the fault came to nothing, as it may with a correct client. The card then lists it as not tried.
+    pub(super) is_fault_futile: bool,
 }
 
 impl Observations {

@@ -224,10 +224,7 @@ impl Profile {
             found.retain(|it| it.occurrence <= usize::from(client == A));
             found
         });
-        let frees =
-            |it: &&Change| it.owner == Some(A) && matches!(it.effect, Effect::Deleted | Effect::Overwritten);
-        let changes = log.traffic.changes.iter().filter(frees);
-        let freeing = Vec::from_iter(changes.filter_map(|it| Some(log.traffic.exchanges[it.by?].sent)));
+        let freeing = Vec::from_iter(removals(log).map(|it| it.sent));
         let requests = trace(log, A, Phase::Resign, Instant::now());
         let count = requests.iter().rposition(|it| freeing.contains(&it.sent)).map_or(0, |index| index + 1);
         self.resignation = targets(Phase::Resign, &requests[..count]).pop();
@@ -273,12 +270,7 @@ impl Profile {
                 self.targets.iter().filter(|it| matches!(it.phase, Phase::Acquire | Phase::Renew));
             known.any(|it| it.signature == new.signature)
         };
-        let removes = |change: &&Change| {
-            change.owner == Some(A) && matches!(change.effect, Effect::Deleted | Effect::Overwritten)
-        };
-        let exchanges =
-            log.traffic.changes.iter().filter(removes).filter_map(|it| Some(&log.traffic.exchanges[it.by?]));
-        let removals: Vec<_> = exchanges.filter(|it| it.client == B && it.sent < taken.granted).collect();
+        let removals: Vec<_> = removals(log).filter(|it| it.client == B && it.sent < taken.granted).collect();
         let mut takeover = targets(Phase::Acquire, &removals);
         takeover.retain(|it| it.occurrence == 0 && !is_known(it));
         let end = removals.first().filter(|_| !takeover.is_empty()).map_or(log.started, |it| it.sent);
@@ -286,6 +278,13 @@ impl Profile {
         let earlier = earlier.take(TAKEOVER_STEPS).filter(|it| it.occurrence == 0 && !is_known(it));
         (self.takeover, self.before_takeover) = (takeover, earlier.collect());
     }
+}
+
+/// Returns the exchanges that have deleted or overwritten a record of A.
+fn removals(log: &Log) -> impl Iterator<Item = &Exchange> {
+    let removes =
+        |it: &&Change| it.owner == Some(A) && matches!(it.effect, Effect::Deleted | Effect::Overwritten);
+    log.traffic.changes.iter().filter(removes).filter_map(|it| Some(&log.traffic.exchanges[it.by?]))
 }
 
 /// Returns a client's exchanges of one phase, before `end`, on the node that received the most.

@@ -336,10 +336,14 @@ impl<'a> Trial<'a> {
         self.wait_for(duration, |_| false).map(drop)
     }
 
+    pub(super) fn has_seen(&self, is_met: impl Fn(&Traffic) -> bool) -> bool {
+        self.tap.as_ref().is_some_and(|tap| tap.with_traffic(is_met))
+    }
+
     /// Returns `true` as soon as the traffic meets a condition, or `false` after `timeout`.
     pub(super) fn wait_for(&self, timeout: Duration, is_met: impl Fn(&Traffic) -> bool) -> Step<bool> {
         let end = Instant::now() + timeout;
-        while !self.tap.as_ref().is_some_and(|tap| tap.with_traffic(&is_met)) {
+        while !self.has_seen(&is_met) {
             self.ensure_running()?;
             let Some(left) = end.checked_duration_since(Instant::now()) else { return Ok(false) };
             thread::sleep(left.min(POLL / 2));

@@ -1,6 +1,6 @@
 //! Turns the record of a run into the few steps that a reader needs.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::time::{Duration, Instant};
 
 use fencepost_scenarios::internal::job::{Event, EventKind};
@@ -67,9 +67,13 @@ pub(super) fn events(record: &Record, profile: &Profile) -> Vec<Event> {
             events.push((
                 granted,
                 Event { result: "waits".to_owned(), kind: EventKind::Request, ..step.clone() },
+                Some(&exchange.attempt),
             ));
         }
-        events.extend(if has_waited { exchange.ended } else { Some(granted) }.map(|time| (time, step)));
+        events.extend(
+            if has_waited { exchange.ended } else { Some(granted) }
+                .map(|time| (time, step, Some(&exchange.attempt))),
+        );
     }
     for (time, fault) in &record.faults {
         let (action, kind) = match fault {
@@ -85,7 +89,7 @@ pub(super) fn events(record: &Record, profile: &Profile) -> Vec<Event> {
             Fault::SessionEnd => ("loses the session that holds its lock".to_owned(), EventKind::Loss),
             Fault::Resume => ("resumes".to_owned(), EventKind::Fault),
         };
-        events.push((*time, event(A, action, String::new(), kind)));
+        events.push((*time, event(A, action, String::new(), kind), None));
     }
     for (instance, (ending, time)) in
         record.instances.iter().enumerate().filter_map(|(index, it)| Some((index, it.1.as_ref()?)))
@@ -95,10 +99,10 @@ pub(super) fn events(record: &Record, profile: &Profile) -> Vec<Event> {
         } else {
             ending.describe()
         };
-        events.push((*time, event(instance, action, String::new(), EventKind::Exit)));
+        events.push((*time, event(instance, action, String::new(), EventKind::Exit), None));
     }
     events.sort_by_key(|it| it.0);
-    shortened(folded(timed(events), record))
+    shortened(timed(folded(events)))
 }
 
 fn timed(events: Vec<(Instant, Event)>) -> Vec<Event> {
@@ -110,24 +114,20 @@ fn timed(events: Vec<(Instant, Event)>) -> Vec<Event> {
 }
 
 /// Shows the attempts of an instance that polls only once.
-fn folded(events: Vec<Event>, record: &Record) -> Vec<Event> {
-    let attempts = BTreeMap::from_iter(record.exchanges.iter().map(|it| (&it.shown, &it.attempt)));
-    let attempt = |it: &Event| {
-        attempts.get(&it.action).filter(|_| it.kind == EventKind::Request).map(|text| (it.instance, *text))
-    };
-    let mut kept = Vec::<(Event, usize)>::new();
-    for event in events {
-        match kept.last_mut().filter(|last| attempt(&event).is_some() && attempt(&last.0) == attempt(&event))
-        {
-            Some((_, count)) => *count += 1,
-            None => kept.push((event, 1)),
+fn folded(events: Vec<(Instant, Event, Option<&String>)>) -> Vec<(Instant, Event)> {
+    let polls = events.chunk_by(|(_, first, attempt), (_, second, next)| {
+        attempt == next
+            && first.instance == second.instance
+            && [first, second].iter().all(|it| it.kind == EventKind::Request)
+    });
+    let counted = polls.map(|poll| {
+        let (time, mut event, _) = poll[0].clone();
+        if poll.len() > 1 {
+            event.result += &format!(" ({} times)", poll.len());
         }
-    }
-    let counted = |(event, count): (Event, usize)| match count {
-        1 => event,
-        _ => Event { result: format!("{} ({count} times)", event.result), ..event },
-    };
-    kept.into_iter().map(counted).collect()
+        (time, event)
+    });
+    counted.collect()
 }
 
 fn shortened(events: Vec<Event>) -> Vec<Event> {

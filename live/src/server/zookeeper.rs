@@ -33,7 +33,11 @@ pub(super) struct ZooKeeper {
 impl ZooKeeper {
     pub(super) fn find() -> Result<Self> {
         let class_path = match env::var_os("ZOOKEEPER_HOME").and_then(|it| std::path::absolute(it).ok()) {
-            Some(home) => home.join("lib/*").into(),
+            Some(home) if home.join("lib").is_dir() => home.join("lib/*").into(),
+            Some(home) => {
+                let install = "export ZOOKEEPER_HOME=DIR   # an unpacked binary release".to_owned();
+                return Err(Error::Missing { name: home.join("lib").display().to_string(), install });
+            }
             None if Path::new(DEBIAN_JAR).is_file() => format!("{DEBIAN_LOGGER}:{DEBIAN_JAR}").into(),
             None => {
                 let install = "apt install zookeeper   # or set ZOOKEEPER_HOME to an unpacked release";

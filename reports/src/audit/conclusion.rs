@@ -70,7 +70,7 @@ impl Conclusion {
                 "The client exited or broke the protocol. The library may have ended the process, or the adapter may not \
                  have handled an error."
             } else {
-                "The reasons are below. On a busy machine, try a longer --lease or a lower --parallel."
+                "The reasons are below."
             };
             reason.push(format!("Undecided: {}. {advice}", enumeration(&undecided)));
         }

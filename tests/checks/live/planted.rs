@@ -198,6 +198,14 @@ fn real_election_fault_that_never_fires_is_no_pass() {
 
 #[test]
 #[ignore = "needs Redis and redis-py: .ci/full runs it"]
+fn real_election_lists_the_fault_that_it_could_not_arrange() {
+    let first = |variant| assert_variant("election", variant, &[])["not_tried"][0].clone();
+    assert_eq!(first("never-frees"), "a resignation that arrives after a takeover");
+    assert_eq!(first("correct"), "an error response");
+}
+
+#[test]
+#[ignore = "needs Redis and redis-py: .ci/full runs it"]
 fn real_adapter_need_not_survive_an_error_response() {
     let card = assert_planted("exits-at-error-response", &[]);
     assert_says(&card["not_tried"].to_string(), &["an error response"]);

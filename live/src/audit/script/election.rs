@@ -16,7 +16,7 @@ use crate::audit::log::{A, B, C, Mark, Phase, name};
 use crate::audit::profile::Target;
 use crate::audit::trial::{Abort, HANG, Step, Trial};
 use crate::process::lock;
-use crate::tap::{Exchange, Interference, Traffic};
+use crate::tap::{Exchange, Interference};
 use crate::testbed::POLL;
 use terms::{overlaps, terms};
 
@@ -109,7 +109,7 @@ impl Election<'_, '_> {
         let is_own = |it: &Exchange| it.client == client && it.is_significant() && it.delivered > Some(since);
         if self.trial.tap.is_none()
             || self.wait_for(timeout, |leads| {
-                leads[client] || self.has_seen(|it| it.exchanges.iter().any(is_own))
+                leads[client] || self.trial.has_seen(|it| it.exchanges.iter().any(is_own))
             })?
         {
             return Ok(());
@@ -121,14 +121,10 @@ impl Election<'_, '_> {
         )))
     }
 
-    fn has_seen(&self, is_met: impl Fn(&Traffic) -> bool) -> bool {
-        self.trial.tap.as_ref().is_some_and(|tap| tap.with_traffic(is_met))
-    }
-
     fn race(&mut self, target: &Target) -> Step {
         arm(self.trial, target, Interference::DelayRequest);
         self.trial.begin(A, Phase::Campaign, Duration::ZERO)?;
-        self.wait_for(self.patience(), |leads| leads[A] || self.has_seen(has_struck))?;
+        self.wait_for(self.patience(), |leads| leads[A] || self.trial.has_seen(has_struck))?;
         // A later request is a renewal.
         if !self.leaders()?[A] {
             wait_for_fault(self.trial)?;
@@ -203,7 +199,7 @@ impl Election<'_, '_> {
         self.trial.partition(0);
         self.trial.mark(Mark::Partition);
         self.trial.expire_all()?;
-        self.wait_for(self.lease / 2, |leads| leads[B])?;
+        self.trial.observations.is_fault_futile = !self.wait_for(self.lease / 2, |leads| leads[B])?;
         self.trial.mark(Mark::Heal);
         self.trial.heal();
         self.excuse(self.lease * 3 / 2);

@@ -93,7 +93,9 @@ pub(super) fn outage(trial: &mut Trial<'_>, outage: &Outage, rival: Rival) -> St
     }
     end_outage(trial, outage)?;
     if trial.holds(B) && !profile.renews && !profile.is_valid(taken, Instant::now()) {
-        return Err(Abort::Missed("the machine was too slow to end the fault within B's lease".to_owned()));
+        return Err(Abort::Missed(
+            "the machine was too slow to end the fault within B's lease; raise --lease".to_owned(),
+        ));
     }
     // A client that counts its lease from the response believes again in a lease that ended long ago.
     if is_taken
@@ -264,7 +266,7 @@ pub(super) fn wait_for_fault(trial: &Trial<'_>) -> Step {
     let patience = trial.profile.patience();
     if !trial.wait_for(patience, has_struck)? {
         return Err(Abort::Missed(format!(
-            "the client did not repeat a traced request within {}",
+            "the request to fault did not come within {}; --verbose lists the requests that came without a fault",
             span(patience)
         )));
     }

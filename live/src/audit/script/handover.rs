@@ -62,7 +62,7 @@ impl Release {
             tenure.and_then(|it| it.grant.lease).filter(|it| !it.is_zero()).unwrap_or(trial.profile.lease());
         if tenure.is_some_and(|it| started > it.granted + lease / 4) && !trial.profile.renews {
             return Err(Abort::Missed(
-                "the machine was too slow to release the lock within its lease".to_owned(),
+                "the machine was too slow to release the lock within its lease; raise --lease".to_owned(),
             ));
         }
         Ok(Self { failure, has_effect, lease })

@@ -8,6 +8,7 @@ use super::aftermath;
 use super::faults::FAN_OUT;
 use crate::audit::log::{A, B, Phase};
 use crate::audit::trial::{Abort, Step, Trial};
+use crate::wire::Access;
 
 pub(super) fn run(trial: &mut Trial<'_>, phase: Phase) -> Step {
     let profile = trial.profile;
@@ -27,6 +28,13 @@ pub(super) fn run(trial: &mut Trial<'_>, phase: Phase) -> Step {
     }
     // A client may retry for as long as the errors last.
     trial.is_done_within(A, profile.lease() / 2)?;
+    trial.observations.is_fault_futile = !trial.has_seen(|traffic| {
+        let served =
+            traffic.exchanges.iter().filter(|it| it.client == A && it.sent > since && it.ended.is_some());
+        served
+            .flat_map(|it| it.significant())
+            .any(|it| matches!(it.access, Access::Store | Access::Script | Access::Other))
+    });
     trial.refuse_writes(false)?;
     trial.finish(A)?;
     // A may have taken the error for a grant, or for a renewal.

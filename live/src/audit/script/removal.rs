@@ -21,7 +21,9 @@ pub(super) fn run(trial: &mut Trial<'_>, pattern: &str) -> Step {
     trial.wait_for(profile.renewal_period.unwrap_or_default() * 5 / 4, exists)?;
     let is_released = was_refused && remove(trial, matches) && is_refused(trial, B)? && trial.let_go(A)?;
     if !is_released && !profile.renews && profile.granted.is_some_and(|lease| held.elapsed() > lease) {
-        return Err(Abort::Missed("the machine was too slow to finish within A's lease".to_owned()));
+        return Err(Abort::Missed(
+            "the machine was too slow to finish within A's lease; raise --lease".to_owned(),
+        ));
     }
     if is_released && trial.acquire_within(B, Duration::ZERO)? {
         trial.kill(B);

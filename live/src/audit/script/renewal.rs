@@ -97,7 +97,11 @@ fn intent(log: &Log, profile: &Profile, exchange: &Exchange, held: Instant) -> I
     };
     let of = |request: &Request| match request.access {
         Access::Ping | Access::Read | Access::Subscribe => Intent::Unrelated,
-        Access::Script if exchange.is_preliminary() || has_succeeded(request) => Intent::Unrelated,
+        Access::Script
+            if exchange.is_preliminary() || exchange.script.is_some() && has_succeeded(request) =>
+        {
+            Intent::Unrelated
+        }
         Access::Store if request.keys.iter().any(is_lock) && !writes_beside_lock => Intent::Renewal,
         _ => Intent::Unclear,
     };

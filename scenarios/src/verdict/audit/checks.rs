@@ -137,7 +137,7 @@ checks! {
     "Try again after subscribing, pass a wake-up on when a waiter gives up, and wait no longer than the holder's \
      lease before the next attempt."
 
-    OneLeader "one-leader" Safety "No candidate starts beside a working leader"
+    OneLeader "one-leader" Safety "A candidate waits while the leader works"
     "Claim, renew and give up the leadership in atomic steps that compare the owner. A candidate that has waited \
      must confirm that its own entry still exists. Stop the leader's work before resigning."
 

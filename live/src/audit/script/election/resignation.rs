@@ -81,7 +81,8 @@ impl Election<'_, '_> {
         self.trial.begin(A, Phase::Resign, Duration::ZERO)?;
         wait_for_fault(self.trial)?;
         self.trial.partition(0);
-        self.wait_for(self.trial.profile.patience(), |leads| leads[B])?;
+        self.trial.observations.is_fault_futile =
+            !self.wait_for(self.trial.profile.patience(), |leads| leads[B])?;
         self.wait_for_renewal(B)?;
         self.trial.mark(Mark::Heal);
         self.trial.heal();

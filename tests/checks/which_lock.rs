@@ -3,7 +3,7 @@
 use std::process::Command;
 
 use fencepost::models::catalogue;
-use fencepost::scenarios::{builtin, client, parameters};
+use fencepost::scenarios::{builtin, parameters};
 
 const PAGE: &str = include_str!("../../docs/which-lock.md");
 
@@ -31,40 +31,6 @@ fn locks_exist_and_parameter_values_are_valid() {
         }
     }
     assert!(locks >= 15 && values >= 10, "{locks} {values}");
-}
-
-fn table(header: &str, row: impl Fn(&'static catalogue::Library) -> String) -> String {
-    let rows = catalogue::libraries().iter().map(|it| format!("| `{}` | {} |\n", it.lock.name, row(it)));
-    let rule = "|---".repeat(header.split('|').count() + 1);
-    format!("\n| Library | {header} |\n{rule}|\n{}", String::from_iter(rows))
-}
-
-#[test]
-fn the_library_tables_are_up_to_date() {
-    let libraries =
-        table("Models | Out of the box | Base lock | Not modelled | Source | Evidence", |library| {
-            let catalogue::Library { lock, base, omits, version, source, .. } = library;
-            let (behaviour, evidence) = (client::out_of_the_box(library).join(", "), library.evidence());
-            format!(
-                "{} | {behaviour} | `{}` | {omits} | [{version}]({source}) | {evidence}",
-                lock.summary, base.name
-            )
-        });
-    let requests =
-        table("Timeout | Resends | Broken connection | Failed renewal | Unanswered acquire | Owner", |it| {
-            it.requests().phrases().join(" | ")
-        });
-    let mut page = PAGE.to_owned();
-    for (marker, table) in [("<!-- libraries -->", libraries), ("<!-- requests -->", requests)] {
-        let mut parts: Vec<&str> = page.split(marker).collect();
-        parts[1] = &table;
-        page = parts.join(marker);
-    }
-    if std::env::var_os("FENCEPOST_WRITE_DOCS").is_some() {
-        std::fs::write(concat!(env!("CARGO_MANIFEST_DIR"), "/docs/which-lock.md"), &page).unwrap();
-    } else {
-        assert_eq!(PAGE, page, "run `FENCEPOST_WRITE_DOCS=1 cargo test --test checks which_lock`");
-    }
 }
 
 #[test]

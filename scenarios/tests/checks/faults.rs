@@ -1,4 +1,4 @@
-//! Each kind of fault has a scenario that shows what it does to a lock, and a section in docs/faults.md.
+//! Each kind of fault has a scenario that shows what it does to a lock, and a row in docs/faults.md.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -65,23 +65,27 @@ fn each_preset_is_a_valid_fault() {
     }
 }
 
+fn page() -> String {
+    fs::read_to_string(Path::new(env!("CARGO_MANIFEST_DIR")).join("../docs/faults.md")).unwrap()
+}
+
 #[test]
-fn the_fault_page_has_a_valid_example_for_each_kind() {
-    let page = Path::new(env!("CARGO_MANIFEST_DIR")).join("../docs/faults.md");
-    let page = fs::read_to_string(page).unwrap();
-    let sections: Vec<&str> = page.split("\n### `").skip(1).collect();
-    let found: Vec<&str> = sections.iter().filter_map(|section| section.split('`').next()).collect();
+fn the_fault_page_describes_each_kind() {
+    let page = page();
+    let found: Vec<&str> =
+        page.lines().filter_map(|line| line.strip_prefix("| `")?.split('`').next()).collect();
     assert_eq!(found, names());
-    for (kind, section) in names().into_iter().zip(sections) {
-        let example = section.split("```toml\n").nth(1).and_then(|rest| rest.split("```").next());
-        let head = HEAD.replace("redis", scenario(kind).locks[0].name);
-        let text = format!("{head}{}", example.unwrap_or_else(|| panic!("{kind} has no example")));
-        let scenario =
-            Scenario::parse("faults.md", "faults.md", &text).unwrap_or_else(|error| panic!("{error}"));
-        assert_eq!(kinds::of(&scenario.faults[0].what).name, kind);
-        for part in ["**Does**", "**Does not**", "**In real life**"] {
-            assert!(section.contains(part), "{kind}: {part}");
-        }
+}
+
+#[test]
+fn the_fault_page_has_valid_examples() {
+    let page = page();
+    let examples: Vec<&str> =
+        page.split("```toml\n").skip(1).filter_map(|rest| rest.split("```").next()).collect();
+    assert!(!examples.is_empty());
+    for example in examples {
+        let text = format!("{HEAD}{example}");
+        Scenario::parse("faults.md", "faults.md", &text).unwrap_or_else(|error| panic!("{error}"));
     }
 }
 

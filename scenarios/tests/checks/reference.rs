@@ -1,26 +1,23 @@
-//! The pages on scenario files and `docs/scenario-file.schema.json` agree with the key tables.
+//! `docs/scenario-files.md` and `docs/scenario-file.schema.json` agree with the key tables.
 //!
 //! `FENCEPOST_WRITE_DOCS=1 cargo test -p fencepost-scenarios reference` regenerates them.
 
-mod page;
 mod schema;
 
+use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 use std::{env, fs};
 
+use fencepost_scenarios::fault::keys::{EVENT_KEYS, POINT_KEYS};
+use fencepost_scenarios::fault::kinds;
+use fencepost_scenarios::keys::HEAD;
 use fencepost_scenarios::runner::{Options, run_scenario};
 use fencepost_scenarios::selection::Selection;
 use fencepost_scenarios::{Exit, Scenario, builtin, judge};
 use serde_json::Value;
 
-const PAGES: [&str; 5] = [
-    "scenario-files.md",
-    "scenario-files/rows.md",
-    "scenario-files/parameters.md",
-    "scenario-files/faults.md",
-    "scenario-files/expectations.md",
-];
-const MARK: &str = "<!-- from the tables: ";
+const PAGE: &str = "scenario-files.md";
+const MARK: &str = "<!-- from the tables: aliases -->";
 const END: &str = "<!-- end -->";
 
 fn docs(name: &str) -> PathBuf {
@@ -42,29 +39,21 @@ fn check(name: &str, wanted: &str) {
     assert!(found == wanted, "docs/{name}: set FENCEPOST_WRITE_DOCS=1 to regenerate it");
 }
 
-fn page_text(name: &str) -> String {
-    fs::read_to_string(docs(name)).expect("the page is there")
+fn page_text() -> String {
+    fs::read_to_string(docs(PAGE)).expect("the page is there")
 }
 
 #[test]
-fn the_pages_show_the_tables() {
-    let mut parts = page::parts();
-    for file in PAGES {
-        let old = page_text(file);
-        let mut pieces = old.split(MARK);
-        let mut text = pieces.next().unwrap_or_default().to_owned();
-        for piece in pieces {
-            let (name, rest) = piece.split_once(" -->\n").expect("a mark ends");
-            let (_, rest) = rest.split_once(END).expect("a part ends");
-            let index = parts.iter().position(|(it, _)| *it == name);
-            let (name, part) =
-                parts.remove(index.unwrap_or_else(|| panic!("`{name}` is there twice, or unknown")));
-            text += &format!("{MARK}{name} -->\n\n{part}\n{END}{rest}");
-        }
-        check(file, &text);
-    }
-    let left: Vec<&str> = parts.iter().map(|(name, _)| *name).collect();
-    assert_eq!(left, [""; 0], "these parts have no place in any page");
+fn the_page_lists_every_key_alias() {
+    let keys =
+        [HEAD, POINT_KEYS, EVENT_KEYS].concat().into_iter().chain(kinds::all().flat_map(|it| it.keys()));
+    let rows: BTreeSet<_> =
+        keys.filter_map(|key| Some(format!("| `{}` | `{}` |\n", key.name, key.alias()?))).collect();
+    let rows = String::from_iter(rows);
+    let page = page_text();
+    let (before, rest) = page.split_once(MARK).expect("the table begins");
+    let (_, after) = rest.split_once(END).expect("the table ends");
+    check(PAGE, &format!("{before}{MARK}\n\n| key | alias |\n|---|---|\n{rows}\n{END}{after}"));
 }
 
 #[test]
@@ -73,10 +62,10 @@ fn the_schema_matches_the_tables() {
     check("scenario-file.schema.json", &format!("{text}\n"));
 }
 
-/// Returns the examples in the pages that are complete files.
+/// Returns the examples in the page that are complete files.
 fn examples() -> Vec<String> {
-    let pages = PAGES.map(page_text).concat();
-    let blocks = pages.split("```toml\n").skip(1).map(|rest| rest.split("```").next().unwrap_or_default());
+    let page = page_text();
+    let blocks = page.split("```toml\n").skip(1).map(|rest| rest.split("```").next().unwrap_or_default());
     blocks.filter(|block| block.contains("format = 1")).map(str::to_owned).collect()
 }
 

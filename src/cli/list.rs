@@ -1,184 +1,114 @@
-//! `fencepost list`: the names that flags and scenario files accept.
+//! `fencepost list`: an index of the names that flags and scenario files accept, one topic, or one name.
 
-use clap::{Args, ValueEnum};
-use fencepost_live::Plan;
-use fencepost_live::internal::{adapter_for, adapters};
-use fencepost_models::base::aims::CLIENTS;
-use fencepost_models::catalogue::{self, ALIASES, FENCES, WORKLOADS};
-use fencepost_models::internal::is_unlocked;
+mod topics;
+
+use std::ffi::OsStr;
+
+use anyhow::bail;
+use clap::builder::{NonEmptyStringValueParser, PossibleValue, TypedValueParser};
+use clap::{Arg, Args, Command, ValueEnum};
+use fencepost_reports::numbers::wrapped;
 use fencepost_reports::terminal::listing::{Item, Listing};
-use fencepost_scenarios::fault::kinds::{self, FaultKindInfo};
-use fencepost_scenarios::fault::presets::{self, Preset};
-use fencepost_scenarios::fault::scene::{PARTS, Scene, shown};
-use fencepost_scenarios::parameters::{KnownParameter, all_known};
-use fencepost_scenarios::{Scenario, builtin, client};
+use fencepost_scenarios::nearest::did_you_mean;
+use fencepost_scenarios::{Scenario, builtin};
 
 use super::screen::Screen;
+use topics::{Entry, Group, Topic};
+
+/// The number of names that the index shows of each topic.
+const EXAMPLES: usize = 4;
 
 #[derive(Debug, Args)]
 pub(super) struct Arguments {
-    /// Category to list [default: all]
-    #[arg(value_enum)]
-    category: Option<Category>,
+    /// One of these topics, any name in one, or a part of a name [default: an index]
+    #[arg(value_name = "TOPIC|NAME", value_parser = TopicOrName)]
+    query: Option<String>,
+    /// Print the details of every name
+    #[arg(long, short)]
+    verbose: bool,
 }
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
-enum Category {
-    /// Built-in scenarios, by system
-    Scenarios,
-    /// Locks and their client variants, by system
-    Locks,
-    /// Lock libraries, with their behaviour out of the box
-    Libraries,
-    /// Fault kinds, targets and triggers for scenario files
-    Faults,
-    /// Workloads and the fence modes of their resource
-    Fences,
-    /// Scenario parameters, with their defaults and bounds
-    Parameters,
+/// Accepts any name, and offers the topics in the help and for completion.
+#[derive(Clone)]
+struct TopicOrName;
+
+impl TypedValueParser for TopicOrName {
+    type Value = String;
+
+    fn parse_ref(&self, command: &Command, arg: Option<&Arg>, value: &OsStr) -> Result<String, clap::Error> {
+        NonEmptyStringValueParser::new().parse_ref(command, arg, value)
+    }
+
+    fn possible_values(&self) -> Option<Box<dyn Iterator<Item = PossibleValue> + '_>> {
+        Some(Box::new(topics().map(|it| it.1)))
+    }
+}
+
+fn topics() -> impl Iterator<Item = (Topic, PossibleValue)> {
+    Topic::value_variants().iter().filter_map(|it| Some((*it, it.to_possible_value()?)))
 }
 
 pub(super) fn run(arguments: &Arguments, screen: &mut Screen) -> anyhow::Result<u8> {
-    let mut listing = Listing::default();
-    let wanted = |category| arguments.category.is_none_or(|it| it == category);
     let builtins = builtin::all().iter().map(|it| it.scenario()).collect::<Result<Vec<_>, _>>()?;
-    // The built-in list opens with the headline scenarios, each of which compares several systems.
-    let (headline, others) = builtins.split_at(builtins.iter().take_while(|it| system(it).is_none()).count());
-    if wanted(Category::Scenarios) {
-        scenarios(&mut listing, headline, others);
+    let all = || Vec::from_iter(topics().flat_map(|it| it.0.groups(&builtins)));
+    let query = arguments.query.as_deref().map(str::to_lowercase);
+    let groups = match &query {
+        None if arguments.verbose => all(),
+        None => vec![index(&builtins)],
+        Some(query) => match Topic::from_str(query, false) {
+            Ok(topic) => topic.groups(&builtins),
+            Err(_) => matching(all(), query)?,
+        },
+    };
+    let is_detailed = |it: &Entry| arguments.verbose || query.as_ref().is_none_or(|query| *query == it.name);
+    let mut listing = Listing::default();
+    for Group { heading, entries, .. } in groups.iter().filter(|it| !it.entries.is_empty()) {
+        let item = |it: &Entry| match Item::new(&it.name, &it.summary) {
+            item if is_detailed(it) && !it.details.is_empty() => item.with_facts(it.details.join("\n")),
+            item => item,
+        };
+        listing.add(heading, entries.iter().map(item).collect());
     }
-    if wanted(Category::Locks) {
-        locks(&mut listing, headline);
+    let mut text = listing.text(screen.width, screen.colour);
+    let is_brief = query.is_none() || !groups.iter().flat_map(|it| &it.entries).all(is_detailed);
+    if is_brief && !arguments.verbose && !screen.is_quiet() {
+        let hint =
+            format!("`{} list NAME` describes one name, or finds those that contain it.", screen.program);
+        text += &format!("\n{}\n", wrapped(&hint, screen.width, "", ""));
     }
-    if wanted(Category::Libraries) {
-        libraries(&mut listing);
-    }
-    if wanted(Category::Fences) {
-        let items = WORKLOADS.iter().map(|it| Item::new(it.name, it.summary)).collect();
-        listing.add("Workloads: --workload NAME", items);
-        let items = FENCES.iter().map(|it| Item::new(it.name, it.summary)).collect();
-        listing.add("Fence modes of the resource: --fence NAME", items);
-    }
-    if wanted(Category::Faults) {
-        faults(&mut listing);
-    }
-    if wanted(Category::Parameters) {
-        listing.add("Parameters: NAME = VALUE under [parameters], or --set NAME=VALUE", parameters());
-    }
-    screen.print(&listing.text(screen.width, screen.colour))?;
+    screen.print(&text)?;
     Ok(0)
 }
 
-/// Returns the family of a scenario's locks, ignoring the unlocked baseline, or `None` if there are several.
-fn system(scenario: &Scenario) -> Option<&'static str> {
-    let mut families = scenario.locks.iter().filter(|lock| !is_unlocked(lock)).map(|lock| lock.family.name);
-    let first = families.next()?;
-    families.all(|family| family == first).then_some(first)
-}
-
-fn scenarios(listing: &mut Listing, headline: &[Scenario], others: &[Scenario]) {
-    let item = |scenario: &Scenario| {
-        let item = Item::new(&scenario.name, scenario.title());
-        live_servers(scenario).into_iter().fold(item, |item, it| item.with_facts(format!("live: {it}")))
-    };
-    listing.add("Headline scenarios: fencepost scenario NAME", headline.iter().map(item).collect());
-    for family in catalogue::families().map(|family| Some(family.name)).chain([None]) {
-        let items: Vec<Item> = others.iter().filter(|it| system(it) == family).map(item).collect();
-        if !items.is_empty() {
-            listing.add(&format!("Scenarios for {}", family.unwrap_or("several systems")), items);
+fn index(builtins: &[Scenario]) -> Group {
+    let entries = topics().map(|(topic, value)| {
+        let names =
+            Vec::from_iter(topic.groups(builtins).into_iter().flat_map(|it| it.entries).map(|it| it.name));
+        let (first, rest) = names.split_at(EXAMPLES.min(names.len()));
+        Entry {
+            name: value.get_name().to_owned(),
+            summary: format!("{}:", value.get_help().unwrap_or_default()),
+            details: vec![format!("{} and {} more", first.join(", "), rest.len())],
         }
-    }
-    let legend = "Those marked `live` also run on real servers: fencepost live NAME --server KIND";
-    listing.add(legend, Vec::new());
-}
-
-/// Names the values of `--server` with which `fencepost live` accepts a scenario, if there are any.
-fn live_servers(scenario: &Scenario) -> Option<String> {
-    let servers = Plan::servers_for(scenario);
-    let [yes, no] =
-        [true, false].map(|runs| Vec::from_iter(servers.iter().filter(|it| it.1 == runs).map(|it| it.0)));
-    match (yes.len(), no.len()) {
-        (0, _) => None,
-        (_, 0) => Some("any server".to_owned()),
-        (more, fewer) if more > fewer => Some(format!("any server except {}", no.join(", "))),
-        _ => Some(yes.join(", ")),
-    }
-}
-
-/// Adds a group for each family, starting with the locks that the headline scenarios use.
-fn locks(listing: &mut Listing, headline: &[Scenario]) {
-    listing.add("Locks: --lock NAME, or --lock 'FAMILY*' for a whole family", Vec::new());
-    let mut locks = catalogue::locks();
-    locks.sort_by_key(|lock| !headline.iter().any(|scenario| scenario.locks.contains(lock)));
-    for family in catalogue::families() {
-        let mut items = Vec::new();
-        for lock in locks.iter().filter(|lock| lock.family == family) {
-            items.push(Item::new(lock.name, lock.summary));
-            let aliases = ALIASES.iter().filter(|(_, name)| *name == lock.name);
-            items.extend(aliases.map(|(alias, name)| Item::new(*alias, format!("an alias of {name}"))));
-        }
-        listing.add(&format!("Lock family {}", family.name), items);
-    }
-}
-
-fn libraries(listing: &mut Listing) {
-    let items =
-        catalogue::libraries().iter().filter_map(|it| catalogue::library(it.lock.name)).map(|library| {
-            let (lock, behaviour) = (library.lock, client::out_of_the_box(library).join(", "));
-            let (requests, evidence) = (library.requests().phrases().join("; "), library.evidence());
-            let audit = adapter_for(lock.name)
-                .map(|it| format!(" To test the real one: audit --library {it}."))
-                .unwrap_or_default();
-            let text = format!(
-                "{}: {behaviour}. Requests: {requests}. Not modelled: {}. {evidence}.{audit}",
-                lock.summary, library.omits
-            );
-            Item::new(lock.name, text)
-                .with_facts(format!("version {} of {}", library.version, library.source))
-        });
-    listing
-        .add("Libraries: --library NAME (for other servers, see the parameter deployment)", items.collect());
-    let unmodelled = adapters().into_iter().filter(|(name, _)| catalogue::library(name).is_none());
-    let items = unmodelled.map(|(name, it)| {
-        Item::new(
-            name,
-            format!("{} on {}", if it.is_election { "a leader election" } else { "a lock" }, it.server),
-        )
     });
-    listing.add("Libraries without a model: audit --library NAME", items.collect());
+    Group { heading: "Topics: list TOPIC".to_owned(), family: None, entries: entries.collect() }
 }
 
-fn faults(listing: &mut Listing) {
-    let kind = |kind: &FaultKindInfo| Item::new(kind.name, kind.meaning);
-    listing.add("Faults: kind = \"NAME\" in a scenario file", kinds::all().map(kind).collect());
-    let preset = |preset: &Preset| Item::new(preset.name, preset.meaning);
-    listing.add("Fault presets: preset = \"NAME\"", presets::all().map(preset).collect());
-    let scene = Scene::everything();
-    let roles = scene.roles().into_iter().map(|it| Item::new(it.name, it.meaning)).collect();
-    listing.add("Targets: roles, resolved when the fault begins", roles);
-    let client = CLIENTS.all.expect("the clients have a role");
-    let parts = PARTS.iter().map(|part| Item::new(part.of(&client), part.meaning)).collect();
-    listing.add("Targets: subsets of a role, such as the clients", parts);
-    let nodes = scene.nodes().into_iter().map(|it| Item::new(shown(&it), it.meaning)).collect();
-    listing.add("Targets: nodes", nodes);
-    let points = scene.points().into_iter().map(|it| Item::new(it.name, it.meaning)).collect();
-    listing.add("Triggers: at = { point = \"NAME\", occurrence = 1 }", points);
-    let events = scene.events().into_iter().map(|(name, meaning)| Item::new(name, meaning)).collect();
-    listing.add("Triggers: at = \"first-NAME + 50ms\"", events);
-}
-
-fn parameters() -> Vec<Item> {
-    let item = |known: &KnownParameter| {
-        let drawn = known.drawn.in_words();
-        let owner = known.belongs_to().map_or_else(String::new, |it| format!(" · {it}"));
-        let (default, values) = (known.default, known.kind.within(known.allowed));
-        let facts = format!("default {default} · {values} · drawn {drawn}{owner}");
-        let meaning = if known.detail.is_empty() {
-            known.meaning.to_owned()
-        } else {
-            format!("{}. {}", known.meaning, known.detail)
-        };
-        Item::new(known.name, meaning).with_facts(facts)
+/// Keeps the entries and the lock family with this name or, if there are none, the entries that mention it.
+fn matching(mut groups: Vec<Group>, query: &str) -> anyhow::Result<Vec<Group>> {
+    let name = query.trim_end_matches('*');
+    let tests: [&dyn Fn(Option<&str>, &Entry) -> bool; 3] = [
+        &|family, it| it.name == query || family == Some(name),
+        &|_, it| it.name.contains(name),
+        &|_, it| it.summary.to_lowercase().contains(name),
+    ];
+    let entries = || groups.iter().flat_map(|group| group.entries.iter().map(|it| (group.family, it)));
+    let Some(is_wanted) = tests.iter().find(|test| entries().any(|(family, it)| test(family, it))) else {
+        let topics = Vec::from_iter(topics().map(|it| it.1));
+        let names = topics.iter().map(PossibleValue::get_name).chain(entries().map(|it| it.1.name.as_str()));
+        let nearest = did_you_mean(name, names).map(|it| format!(": {it}")).unwrap_or_default();
+        bail!("there is no topic or name `{query}`{nearest}\n`fencepost list` shows the topics");
     };
-    all_known().into_iter().map(item).collect()
+    groups.iter_mut().for_each(|group| group.entries.retain(|it| is_wanted(group.family, it)));
+    Ok(groups)
 }

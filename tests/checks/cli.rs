@@ -20,9 +20,16 @@ fn no_command_prints_the_introduction() {
 
 #[test]
 fn list_shows_everything_that_has_a_name() {
-    let ran = fencepost(&["list"]);
+    let ran = fencepost(&["list", "--verbose"]);
     assert_eq!(ran.code, 0);
     insta::assert_snapshot!(ran.stdout);
+}
+
+#[test]
+fn list_prints_an_index_and_looks_up_names() {
+    let queries = [&[][..], &["Redisson"], &["shedlock-j"], &["redlock*"], &["partition"], &["lease"]];
+    insta::assert_snapshot!(queries.map(|it| fencepost(&[&["list"], it].concat()).stdout).join("\n=====\n"));
+    refused(&["list", "redison"], &["did you mean `redisson`"]);
 }
 
 #[test]
@@ -43,7 +50,7 @@ fn list_groups_every_scenario_and_lock_once_with_the_headline_ones_first() {
     for lock in fencepost::models::catalogue::locks() {
         let groups = text.split("\n\n").filter(|group| names(group).contains(&lock.name));
         let headings: Vec<&str> = groups.filter_map(|group| group.lines().next()).collect();
-        assert_eq!(headings, [format!("Lock family {}", lock.family.name)]);
+        assert_eq!(headings, [format!("Lock family {}: --lock NAME", lock.family.name)]);
     }
 }
 

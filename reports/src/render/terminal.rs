@@ -121,7 +121,9 @@ impl Screen {
         let names = groups.iter().flat_map(|(_, entries)| entries).map(|it| it.name.chars().count());
         let column = names.max().unwrap_or(0) + 2;
         let indent = " ".repeat(column + 2);
-        let options = textwrap::Options::new(self.width.max(indent.len() + DESCRIPTION_WIDTH_MIN));
+        let options = textwrap::Options::new(self.width.max(indent.len() + DESCRIPTION_WIDTH_MIN))
+            // A name must stay whole, so that it can be copied.
+            .word_splitter(textwrap::WordSplitter::NoHyphenation);
         for (index, (title, entries)) in groups.iter().enumerate() {
             self.lines.extend((index > 0).then(String::new));
             self.lines.push(self.paint.strong(title));

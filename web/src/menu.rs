@@ -14,16 +14,37 @@ use crate::challenge::CHALLENGES;
 use crate::play::Run;
 use crate::setup::{self, AT_MS, DURATION_MS, Fault, LEASE_MS, STEP_MS, Setup, WRITE};
 
-/// Returns the locks, followed by the libraries.
+/// The lock that stands for each of the main systems at the top of the menu.
+const MAIN: [&str; 11] = [
+    "redis",
+    "redis-sentinel",
+    "redlock",
+    "etcd",
+    "zookeeper",
+    "consul",
+    "kubernetes",
+    "postgres-lease",
+    "postgres-for-update",
+    "mysql-get-lock",
+    "dynamodb",
+];
+
+/// Returns the main locks, then the libraries, and then the other variants of each family.
 pub(crate) fn locks() -> impl Iterator<Item = &'static LockInfo> {
-    catalogue::locks().into_iter().chain(catalogue::libraries().iter().map(|it| &it.lock))
+    let (main, variants): (Vec<_>, Vec<_>) =
+        catalogue::locks().into_iter().partition(|it| MAIN.contains(&it.name));
+    main.into_iter().chain(catalogue::libraries().iter().map(|it| &it.lock)).chain(variants)
 }
 
 pub(crate) fn catalogue() -> Value {
     let first = Setup::new("redis", "off");
     let (scenario, row) = first.scenario().expect("it is built in");
     let locks = locks().map(|lock| {
-        let group = if Library::of(lock).is_some() { "libraries" } else { lock.family.name };
+        let group = match Library::of(lock) {
+ Some(_) => "Libraries".to_owned(),
+ None if MAIN.contains(&lock.name) => "Main systems".to_owned(),
+ None => format!("Variants: {}", lock.family.name),
+};
         json!({
             "name": lock.name, "group": group, "family": lock.family.name, "summary": lock.summary,
             "fences": fences(&scenario, Row { lock, ..row }), "keeps_ledger": lock.data != DataPlacement::Elsewhere,

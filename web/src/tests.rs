@@ -17,7 +17,7 @@ use crate::{menu, respond};
 const MS: u64 = 1_000_000;
 
 fn one_of_each_family() -> impl Iterator<Item = &'static LockInfo> {
-    catalogue::families().flat_map(|family| menu::locks().find(|it| it.family == family))
+    catalogue::families().flat_map(|family| catalogue::locks().into_iter().find(|it| it.family == family))
 }
 
 fn response(request: &Value) -> Value {
@@ -42,6 +42,14 @@ fn fault(kind: &str, node: &str, at: i64, duration: i64) -> Value {
 
 fn clock_step(node: &str, at: i64) -> Value {
     json!({ "kind": "clock-step", "node": node, "at": at, "by": 16_000 })
+}
+
+#[test]
+fn the_menu_opens_with_the_main_systems() {
+    let menu = menu::catalogue();
+    let main = menu["locks"].as_array().unwrap().iter().take_while(|it| it["group"] == "Main systems");
+    let names = Vec::from_iter(main.map(|it| it["name"].as_str().unwrap()));
+    assert_eq!((&names[..4], names.len()), (&["redis", "redis-sentinel", "redlock", "etcd"][..], 11));
 }
 
 #[test]

@@ -2,7 +2,7 @@
 (() => {
   const all = (what, where = document) => [...where.querySelectorAll(what)];
   const steps = all('.steps li');
-  const pictures = all('svg.picture').map((svg) => ({
+  const pictures = all('svg.picture:not(.lead *)').map((svg) => ({
     svg, marks: all('[data-a]', svg),
     from: +svg.dataset.from, to: +svg.dataset.to, left: +svg.dataset.left, right: +svg.dataset.right,
   }));

@@ -8,7 +8,9 @@ use fencepost_scenarios::command_line::{self, Program};
 use fencepost_scenarios::trial::{Baseline, Change, Goal, Outcome};
 use fencepost_scenarios::{Example, Liveness, SeedResult, Verdict, runner, verdict};
 
-use super::exhibit::{Exhibit, Run};
+use super::exhibit::{Exhibit, Run, outcome};
+use super::parts::Badge;
+use super::picture::escaped;
 use super::shrink::Case;
 use super::{decided, messages};
 use crate::cluster::{self, Cluster};
@@ -112,11 +114,26 @@ impl<'a> Simulation<'a> {
         let finding = example.finding.and(self.story.subject()).map(|it| it.number);
         let command = command_line::replay(program, scenario, *row, Example { finding, ..*example });
         let mut exhibit = Exhibit::new(self.run(), &self.story, cluster, window, id, command);
-        if let Some(trouble) = self.lack_of_progress() {
-            exhibit.stage.outcome.signal = exhibit.stage.outcome.signal.min(Signal::Warn);
-            exhibit.stage.outcome.text += trouble;
-        }
+        exhibit.stage.outcome = self.outcome();
         exhibit
+    }
+
+    /// Draws a small figure for the top of a page.
+    pub(super) fn preview(&self) -> String {
+        let (lock, outcome) = (escaped(self.case.row.lock.name), self.outcome());
+        let timeline = self.run().history().sketch(&self.story, "preview");
+        format!(
+            "<figure><figcaption><b>One run of {lock}, as given</b> {outcome}</figcaption>{timeline}</figure>"
+        )
+    }
+
+    fn outcome(&self) -> Badge {
+        let mut outcome = outcome(&self.result.analysis);
+        if let Some(trouble) = self.lack_of_progress() {
+            outcome.signal = outcome.signal.min(Signal::Warn);
+            outcome.text += trouble;
+        }
+        outcome
     }
 
     fn lack_of_progress(&self) -> Option<&'static str> {

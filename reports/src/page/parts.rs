@@ -43,27 +43,27 @@ impl Frame {
 
 /// Renders a page that consists of a headline and a document.
 pub(crate) fn document(title: String, headline: Headline, blocks: &[Block]) -> String {
-    with_footer(title, headline, blocks, None)
+    Page::new(title, headline, blocks).to_string()
 }
 
-/// Renders a [`document`] with a caveat in its footer.
-pub(super) fn with_footer(
+#[derive(Template)]
+#[template(path = "document.html")]
+pub(super) struct Page {
     title: String,
     headline: Headline,
-    blocks: &[Block],
-    caveat: Option<&str>,
-) -> String {
-    #[derive(Template)]
-    #[template(path = "document.html")]
-    struct Page<'a> {
-        title: String,
-        headline: Headline,
-        body: String,
-        caveat: Option<&'a str>,
-        frame: Frame,
+    /// A figure beside the headline, as HTML.
+    pub(super) preview: Option<String>,
+    body: String,
+    /// A sentence for the footer.
+    pub(super) caveat: Option<&'static str>,
+    frame: Frame,
+}
+
+impl Page {
+    pub(super) fn new(title: String, headline: Headline, blocks: &[Block]) -> Page {
+        let (body, frame) = (render::html::render(blocks), Frame::new(super::SCRIPT));
+        Page { title, headline, preview: None, body, caveat: None, frame }
     }
-    Page { title, headline, body: render::html::render(blocks), caveat, frame: Frame::new(super::SCRIPT) }
-        .to_string()
 }
 
 /// The top of a page: a question and its answer.

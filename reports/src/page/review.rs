@@ -6,19 +6,28 @@ use fencepost_scenarios::command_line::Program;
 use fencepost_scenarios::review::{self, Failure, Review};
 
 use super::pair::{Pair, Simulation};
-use super::parts::{Headline, document};
+use super::parts::{Headline, Page};
 use super::shrink::Case;
 use crate::document::Block;
-use crate::review::{Sizing, Summary, answer, changes};
+use crate::review::{Sizing, Summary, answer, changes, table};
 
 /// Renders a review.
 pub fn page(summary: &Summary<'_>) -> String {
     let mut blocks = Vec::from(summary.results());
     blocks.extend(summary.sizing.map(leases));
-    blocks
-        .push(summary.designs(|review, number| Vec::from_iter(failing_run(review, number, summary.program))));
+    let chosen = review::recommended(summary.reviews).unwrap_or(&summary.reviews[0]);
+    let mut preview = None;
+    blocks.push(summary.designs(|review, number| {
+        let (section, figure) = failing_run(review, number, summary.program).unzip();
+        if std::ptr::eq(review, chosen) {
+            preview = figure.flatten();
+        }
+        Vec::from_iter(section)
+    }));
+    let mut page = Page::new(format!("Review: {}", summary.title()), headline(summary, chosen), &blocks);
+    page.preview = preview;
     // A flag must stay usable when it is copied.
-    document(format!("Review: {}", summary.title()), headline(summary), &blocks).replace('\u{a0}', " ")
+    page.to_string().replace('\u{a0}', " ")
 }
 
 fn leases(sizing: &Sizing) -> Block {
@@ -40,8 +49,7 @@ fn leases(sizing: &Sizing) -> Block {
     sizing.section(blocks)
 }
 
-fn headline(summary: &Summary<'_>) -> Headline {
-    let chosen = review::recommended(summary.reviews).unwrap_or(&summary.reviews[0]);
+fn headline(summary: &Summary<'_>, chosen: &Review) -> Headline {
     let lease = summary.sizing.and_then(|sizing| {
         let index = summary.reviews.iter().position(|it| std::ptr::eq(it, chosen))?;
         let (design, risks) = sizing.curves.get(index)?;
@@ -52,6 +60,9 @@ fn headline(summary: &Summary<'_>) -> Headline {
         [only] => (verdict(only), answer::fix(only).map(|it| format!("Fix: {it}")).unwrap_or_default()),
         _ => summary.choice(),
     };
+    let pause = table::tested_pause(&chosen.original)
+        .map(|it| format!("The test of {} paused the holder for {it}.", chosen.original.design.name()));
+    let limit = "The runs are simulated and aimed at each fault. Clean runs are evidence, not proof.";
     Headline {
         kind: "Design review".to_owned(),
         title: summary.title(),
@@ -59,9 +70,7 @@ fn headline(summary: &Summary<'_>) -> Headline {
         signal: summary.signal(),
         answer,
         reason: reason + &lease.unwrap_or_default(),
-        notes: vec![
-            "The runs are simulated and aimed at each fault. Clean runs are evidence, not proof.".to_owned(),
-        ],
+        notes: pause.into_iter().chain([limit.to_owned()]).collect(),
     }
 }
 
@@ -69,17 +78,18 @@ fn verdict(review: &Review) -> String {
     format!("{}. {}", answer::status(&review.original).text, answer::problem(&review.original))
 }
 
-/// Returns the section with a failing run of a design above the same run with its fix, if any run failed.
-fn failing_run(review: &Review, number: usize, program: &Program) -> Option<Block> {
+/// Returns the section with a failing run of a design above the same run with its fix, and a preview of that run.
+fn failing_run(review: &Review, number: usize, program: &Program) -> Option<(Block, Option<String>)> {
     let Failure { scenario, row, example, .. } = review.original.failures().next()?;
     let file = (!scenario.is_builtin()).then(|| Block::scenario_file(&scenario.argument, &scenario.source));
     let case = Case { scenario, row, example };
     let case = if file.is_some() { case } else { case.shrunk() };
     // The run's own advice may be a change that the review rejected.
     let fix = review.fix.as_ref().map_or(&[][..], |it| &it.changes);
-    let pair = Simulation::of(&case).map(|it| it.pair(fix, |_| false, &format!("r{number}"), program));
+    let simulation = Simulation::of(&case);
+    let pair = simulation.as_ref().map(|it| it.pair(fix, |_| false, &format!("r{number}"), program));
     let remedy = review.fix.iter().map(|fix| changes::instructions(&review.original, fix)).collect();
     let figure = pair.map(|pair| Block::Figure(Pair { remedy, ..pair }.to_string()));
     let blocks = Vec::from_iter(figure.into_iter().chain(file));
-    (!blocks.is_empty()).then(|| Block::section("A failing run", blocks))
+    (!blocks.is_empty()).then(|| (Block::section("A failing run", blocks), simulation.map(|it| it.preview())))
 }

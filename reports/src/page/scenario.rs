@@ -6,7 +6,7 @@ use fencepost_scenarios::{Results, Scenario};
 
 use super::comparison::Comparison;
 use super::examples::{Illustration, illustrate};
-use super::parts::{Headline, with_footer};
+use super::parts::{Headline, Page};
 use super::rows;
 use crate::conclusion::decision::Decision;
 use crate::conclusion::standing;
@@ -82,7 +82,9 @@ pub fn page(scenario: &Scenario, results: &Results, program: &Program) -> String
     blocks.extend(measurement.and_then(|it| rows::beside_model(&it.comparisons)));
     blocks.push(appendix(scenario, results, &all, program));
     let caveat = "The locks are models, not the products: docs/which-lock.md lists what they omit.";
-    with_footer(headline.title.clone(), headline, &blocks, measurement.is_none().then_some(caveat))
+    let mut page = Page::new(headline.title.clone(), headline, &blocks);
+    page.caveat = measurement.is_none().then_some(caveat);
+    page.to_string()
 }
 
 /// Returns the tab and the section of one lock.

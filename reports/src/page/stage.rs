@@ -85,14 +85,10 @@ impl Stage {
         window: Option<Span>,
         id: &str,
     ) -> Stage {
-        let History { header, entries, analysis } = history;
+        let History { header, analysis, .. } = history;
         let window = window.unwrap_or_else(|| history.window(story));
         let Span { from_ns, to_ns } = window;
-        let mut scene = Scene::within(header, entries, analysis, from_ns, to_ns);
-        if scene.overlaps.is_empty() {
-            scene.outage = history.outage(window);
-        }
-        scene.add_reads(header, entries);
+        let mut scene = history.scene(window);
         scene.add_leaders(header, cluster.map_or(&[], |it| &it.samples));
         let frames = [if cluster.is_some() { BESIDE } else { WIDE }, NARROW];
         let steps = story.steps().iter().filter(|it| (from_ns..=to_ns).contains(&it.time_ns));
@@ -137,6 +133,21 @@ impl History<'_> {
             }
         };
         Span { from_ns, to_ns }
+    }
+
+    fn scene(&self, window: Span) -> Scene {
+        let mut scene = Scene::within(self.header, self.entries, self.analysis, window.from_ns, window.to_ns);
+        if scene.overlaps.is_empty() {
+            scene.outage = self.outage(window);
+        }
+        scene.add_reads(self.header, self.entries);
+        scene
+    }
+
+    /// Draws the period of the story in half of a page's width, with its legend and without controls.
+    pub(super) fn sketch(&self, story: &Story, id: &str) -> String {
+        let scene = self.scene(self.window(story));
+        [BESIDE, NARROW].map(|frame| picture::draw(&scene, frame, id)).join("\n") + &legend(&scene)
     }
 
     /// Returns the longest outage, if it fills a visible part of the window.

@@ -56,7 +56,7 @@ impl Summary<'_> {
     }
 
     /// Returns everything on each design, the best first. `example` returns the blocks that show one of its failing runs.
-    pub(crate) fn designs(&self, example: impl Fn(&Review, usize) -> Vec<Block>) -> Block {
+    pub(crate) fn designs(&self, mut example: impl FnMut(&Review, usize) -> Vec<Block>) -> Block {
         let section = |(review, number): (&Review, usize)| {
             let details = self.details(review, example(review, number));
             // The answer for a single design is at the top.

@@ -10,7 +10,7 @@ use fencepost_scenarios::review::{
 use fencepost_scenarios::verdict::Claim;
 
 use super::{Summary, exact, unbroken};
-use crate::numbers::long_time;
+use crate::numbers::{long_time, with_units};
 use crate::signal::{Label, Signal};
 
 /// The columns of a table with one design in each row.
@@ -251,7 +251,16 @@ pub(crate) fn outages(of: &Assessment) -> [String; 3] {
 
 /// Describes the lease, the client's behaviour, the team's other settings and the fence.
 pub(crate) fn description(assessment: &Assessment) -> String {
-    describe(&assessment.design, assessment.lease_ns as i64)
+    let pause = tested_pause(assessment).map(|it| format!(" Tested with pauses of {it}."));
+    describe(&assessment.design, assessment.lease_ns as i64) + &pause.unwrap_or_default()
+}
+
+/// Returns the length of the pause, which is fitted to the design, or `None` if no holder was paused.
+pub(crate) fn tested_pause(assessment: &Assessment) -> Option<String> {
+    let has_fired = |it: &FaultTest| it.result.faults.iter().any(|fault| fault.runs > 0);
+    let test = assessment.faults.iter().find(|it| internal::test_of(it) == Test::Pause && has_fired(it))?;
+    let pause = test.scenario.parameters_of(test.result.row.lock).get("pause")?;
+    Some(with_units(&pause.span.in_prose(Kind::Duration)))
 }
 
 /// Returns the [`description`] of a design whose service grants a lease of `granted_ns`.

@@ -31,7 +31,7 @@ mod welcome;
 use std::io::ErrorKind;
 use std::process::ExitCode;
 
-use clap::{Args, CommandFactory, Parser, Subcommand};
+use clap::{Args, CommandFactory, FromArgMatches, Parser, Subcommand};
 use fencepost_models::catalogue::Catalogue;
 use fencepost_scenarios::Exit;
 use fencepost_scenarios::runner::RunError;
@@ -39,9 +39,8 @@ use fencepost_sim::EngineKind;
 
 use screen::{ClosedPipe, ColorMode, Screen};
 
-/// Simulate distributed locks under faults and check them for mutual exclusion and linearizability.
 #[derive(Debug, Parser)]
-#[command(name = "fencepost", version, max_term_width = 100, after_help = EXIT_CODES)]
+#[command(name = "fencepost", version, about = welcome::ABOUT, max_term_width = 100, after_help = EXIT_CODES)]
 struct Cli {
     #[command(subcommand)]
     command: Option<Command>,
@@ -57,7 +56,7 @@ Exit codes:
   3    only liveness expectations or availability checks failed
   5    inconclusive
   70   internal error
-  130  interrupted by Ctrl-C, SIGTERM or SIGHUP; partial results are printed";
+  130  interrupted by Ctrl-C, SIGTERM or SIGHUP";
 
 /// Flags shared by all commands.
 #[derive(Clone, Copy, Debug, Args)]
@@ -86,15 +85,15 @@ impl Common {
 enum Command {
     /// Run a scenario over its seeds and summarize the anomalies
     Scenario(scenario::Arguments),
-    /// Test a design against the main faults, say how to fix it, and size its lease
+    /// Test a design and say how to fix it, or find the causes of a symptom
     Review(review::Arguments),
-    /// Search for faults that break a lock, and shrink them to small scenarios
+    /// Search for the faults that break a lock
     Hunt(hunt::Arguments),
     /// Run a scenario on real servers, with a real lock library
     Live(live::Arguments),
     /// Test your own job or a real lock library, by faulting each of its requests
     Audit(audit::Arguments),
-    /// List scenarios, locks, fences, faults and parameters
+    /// Look up scenarios, locks, libraries, faults and settings
     List(list::Arguments),
     /// Narrate one run step by step
     Replay(replay::Arguments),
@@ -102,7 +101,7 @@ enum Command {
     Report(report::Arguments),
     /// Learn how locks fail, in interactive lessons
     Teach(teach::Arguments),
-    /// Check a recorded history for linearizability and print a counterexample
+    /// Find overlapping holders in logs, or check a recorded history for linearizability
     Check(check::Arguments),
     /// Compare typical locks under each class of fault
     Matrix(matrix::Arguments),
@@ -133,7 +132,8 @@ pub fn run(catalogue: Catalogue) -> ExitCode {
         );
         return ExitCode::from(Exit::BadInput.code());
     }
-    let cli = match Cli::try_parse() {
+    let definition = welcome::with_questions(Cli::command(), &Screen::new(ColorMode::Auto, false));
+    let cli = match definition.try_get_matches().and_then(|it| Cli::from_arg_matches(&it)) {
         Ok(cli) => cli,
         // A usage error quotes the arguments.
         Err(error) if error.use_stderr() => {

@@ -18,6 +18,7 @@ mod document;
 mod fitness;
 pub mod github;
 mod grouping;
+mod headline;
 mod hunt;
 mod incident;
 mod injected;
@@ -38,6 +39,7 @@ mod scene;
 mod signal;
 pub mod story;
 pub mod terminal;
+mod unit;
 
 #[doc(hidden)]
 #[allow(deprecated)]
@@ -48,6 +50,7 @@ pub use compat::{listing, narration, paint, suite, summary};
 pub mod internal {
     use fencepost_checker::{Analysis, Finding};
 
+    pub use crate::headline::first_screen;
     pub use crate::incident::IncidentReport;
     pub use crate::job::JobCard;
     pub use crate::terminal::check::recorded::next_step;

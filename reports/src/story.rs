@@ -30,6 +30,7 @@ mod setting;
 pub(crate) mod stall;
 mod state;
 mod summary;
+pub(crate) mod synopsis;
 pub(crate) mod wording;
 
 use fencepost_checker::analysis::Line;

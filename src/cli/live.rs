@@ -22,6 +22,7 @@ use fencepost_scenarios::{Exit, Results, Scenario, json};
 
 use super::interrupt::{self, INTERRUPTED};
 use super::output::{Flag, Outputs};
+use super::program;
 use super::progress::Progress;
 use super::scenario::{file, load, summary_form};
 use super::screen::Screen;
@@ -30,7 +31,7 @@ use super::values;
 
 #[derive(Debug, Args)]
 pub(super) struct Arguments {
-    /// A built-in scenario (see `fencepost list`), or the path of a scenario file; `-` reads it from stdin
+    /// A built-in scenario (see `fencepost list scenarios`), or the path of a scenario file; `-` reads it from stdin
     #[arg(value_name = "NAME|FILE.toml", required_unless_present = "print_adapter")]
     scenario: Option<String>,
     #[command(flatten)]
@@ -171,10 +172,10 @@ fn publish(
     outputs.write(Flag::Json, screen, || {
         json::document(scenario, results, false, failures, exit, program).text()
     });
-    outputs.try_write(Flag::Junit, screen, || junit(scenario, results, judgement, program));
+    outputs.try_write(Flag::Junit, screen, || junit(scenario, results, judgement, &program::shared()));
     outputs.save(|dir| save(scenario, dir, outputs));
     if results.runs() > 0 {
-        outputs.write(Flag::Report, screen, || page(scenario, results, program));
+        outputs.write(Flag::Report, screen, || page(scenario, results, &program::shared()));
         let view = View { width: screen.width, colour: screen.colour, took: None, program };
         outputs.print(screen, |it| summary_form(arguments.verbose, it)(scenario, results, judgement, view));
     }

@@ -12,6 +12,7 @@ use fencepost_scenarios::runner::Options;
 
 use super::interrupt;
 use super::output::{Flag, NO_INPUTS, Outputs};
+use super::program;
 use super::screen::Screen;
 use super::{scenario, values};
 
@@ -62,7 +63,7 @@ pub(super) fn run(arguments: &Arguments, threads: usize, screen: &mut Screen) ->
     let program = screen.program.clone();
     let duplicates_max = arguments.duplicates;
     outputs.write(Flag::Json, screen, || Document::of(&matrix, duplicates_max, &program).text());
-    outputs.write(Flag::Report, screen, || page(&matrix, duplicates_max, &program));
+    outputs.write(Flag::Report, screen, || page(&matrix, duplicates_max, &program::shared()));
     let evidence = || matrix.searches().flat_map(|search| &search.evidence);
     evidence().for_each(|it| outputs.save_file(&it.file, &it.counterexample.scenario));
     let view = View { width: screen.width, colour: screen.colour, duplicates_max, program: &program };

@@ -6,8 +6,17 @@ use std::path::{Path, PathBuf};
 use fencepost_scenarios::command_line::Program;
 
 pub(super) fn started() -> Program {
+    named(|path| path)
+}
+
+/// Returns the program for a report that others will read, which must not contain its author's path.
+pub(super) fn shared() -> Program {
+    named(|path| path.rsplit('/').next().unwrap_or(path))
+}
+
+fn named(name: fn(&str) -> &str) -> Program {
     let argv0 = env::args_os().next().and_then(|word| word.into_string().ok()).unwrap_or_default();
-    if is_cargo_run(&argv0) { Program::cargo_run() } else { Program::named(&argv0) }
+    if is_cargo_run(&argv0) { Program::cargo_run() } else { Program::named(name(&argv0)) }
 }
 
 /// Returns `true` if Cargo started the program and `cargo run` would work in the current directory.

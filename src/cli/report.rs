@@ -13,6 +13,7 @@ use fencepost_scenarios::Exit;
 use fencepost_scenarios::saved::{SavedRun, history_of};
 
 use super::output::{Flag, Outputs};
+use super::program;
 use super::screen::Screen;
 
 #[derive(Debug, Args)]
@@ -39,8 +40,13 @@ pub(super) fn run(arguments: &Arguments, screen: &mut Screen) -> anyhow::Result<
         let file = File::open(&path).with_context(context)?;
         let (header, entries) = jsonl::read_compact(BufReader::new(file)).with_context(context)?;
         let analysis = analyse(&header, &entries).with_context(context)?;
-        let part =
-            Part::saved((number, &name), &labels, workload, (&header, &entries, analysis), &screen.program);
+        let part = Part::saved(
+            (number, &name),
+            &labels,
+            workload,
+            (&header, &entries, analysis),
+            &program::shared(),
+        );
         parts.push(part.with_notes(&SavedRun::measurement_notes(run)?));
     }
     outputs.write(Flag::Output, screen, || page(parts));

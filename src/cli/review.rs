@@ -26,6 +26,7 @@ use fencepost_scenarios::{Exit, Scenario, SetError};
 use indicatif::{ProgressBar, ProgressFinish};
 
 use super::output::{Flag, Outputs};
+use super::program;
 use super::screen::Screen;
 use super::{interrupt, scenario, suite};
 use incident::IncidentArguments;
@@ -164,13 +165,17 @@ pub(super) fn run(arguments: &Arguments, threads: usize, screen: &mut Screen) ->
     };
 
     let sizing = observed.and_then(|(pauses, usage)| Sizing::new(pauses, usage, curves));
-    let program = screen.program.clone();
-    let no_scenarios = Report { program: program.clone(), seeds: None, outcomes: Vec::new() };
+    let programs = [screen.program.clone(), program::shared()];
+    let no_scenarios = Report { program: program::shared(), seeds: None, outcomes: Vec::new() };
     suite::publish(&no_scenarios, &outcomes, arguments.github, &outputs, screen);
-    let Some(summary) = Summary::new(&reviews, sizing.as_ref(), &program) else { return Ok(exit.code()) };
-    outputs.write(Flag::Markdown, screen, || summary.markdown());
+    let [Some(summary), Some(shared)] =
+        programs.each_ref().map(|it| Summary::new(&reviews, sizing.as_ref(), it))
+    else {
+        return Ok(exit.code());
+    };
+    outputs.write(Flag::Markdown, screen, || shared.markdown());
     outputs.write(Flag::Json, screen, || summary.json(exit));
-    outputs.write(Flag::Report, screen, || page::review::page(&summary));
+    outputs.write(Flag::Report, screen, || page::review::page(&shared));
     if let Some(dir) = outputs.save_dir() {
         let files = summary.files();
         files.iter().for_each(|(name, text)| outputs.save_file(name, text));

@@ -10,6 +10,7 @@ use fencepost_checker::digest;
 use fencepost_models::catalogue;
 use fencepost_models::client::lock::LockInfo;
 use fencepost_models::harness::run;
+use fencepost_reports::internal::first_screen;
 use fencepost_reports::numbers::{grouped, wrapped};
 use fencepost_reports::page::page;
 use fencepost_reports::terminal::pace::Work;
@@ -30,12 +31,13 @@ use fencepost_sim::EngineKind;
 
 use super::interrupt;
 use super::output::{Flag, Outputs};
+use super::program;
 use super::screen::Screen;
 use super::{values, vary};
 
 #[derive(Debug, Args)]
 pub(super) struct Arguments {
-    /// A built-in scenario (see `fencepost list`), or the path of a scenario file; `-` reads it from stdin
+    /// A built-in scenario (see `fencepost list scenarios`), or the path of a scenario file; `-` reads it from stdin
     #[arg(value_name = "NAME|FILE.toml")]
     scenario: String,
     /// Run seeds 0 to N-1 [default: the scenario's seed count]
@@ -50,6 +52,10 @@ pub(super) struct Arguments {
     /// violated, 5 if inconclusive
     #[arg(long, value_name = "COUNT=N", value_delimiter = ',')]
     require: Vec<String>,
+    /// Print the table of every lock and fence in place of a headline scenario's story, as any flag does that changes
+    /// the runs
+    #[arg(long, conflicts_with_all = ["vary", "print", "print_config"])]
+    all: bool,
     /// Also print the scenario's description, every row with its confidence intervals, and its variants
     #[arg(long, short, conflicts_with_all = ["quiet", "vary", "print", "print_config"])]
     verbose: bool,
@@ -169,12 +175,20 @@ pub(super) fn run(arguments: &Arguments, threads: usize, screen: &mut Screen) ->
         json::document(&scenario, &results, judged, &failures, exit, &program).text()
     });
     if results.runs() > 0 {
-        outputs.write(Flag::Report, screen, || page(&scenario, &results, &program));
+        outputs.write(Flag::Report, screen, || page(&scenario, &results, &program::shared()));
     }
     outputs.save(|dir| save(&scenario, &selection, &results, dir, &outputs));
     let exit = outputs.finish(exit, screen, |screen| {
         let took = Some((took, options.threads_for(selection.runs())));
         let view = View { width: screen.width, colour: screen.colour, took, program: &program };
+        let is_first_look = is_compared && !arguments.all && !arguments.verbose && required.is_empty();
+        if is_first_look
+            && exit == Exit::AsExpected
+            && selection == Selection::all(&scenario)
+            && let Some(text) = first_screen(&scenario, &results, &options, view)
+        {
+            return text;
+        }
         let judgement = Judgement { judged, required: &required, failures: &failures };
         let text = summary_form(arguments.verbose, screen);
         let comparison =

@@ -19,6 +19,7 @@ use fencepost_scenarios::{Exit, folder};
 
 use super::interrupt;
 use super::output::{Flag, Outputs};
+use super::program;
 use super::screen::Screen;
 use super::{input, scenario, values};
 
@@ -80,8 +81,9 @@ pub(super) fn run(arguments: &Arguments, threads: usize, screen: &mut Screen) ->
         }
         reviewed.push(outcome);
     }
+    outputs.write(Flag::Json, screen, || Document::of_whole(report.with(&reviewed), part.as_ref()).text());
+    report.program = program::shared();
     let (whole, all) = (report.with(&reviewed), report.outcomes.len() + reviewed.len());
-    outputs.write(Flag::Json, screen, || Document::of_whole(whole, part.as_ref()).text());
     publish(&report, &reviewed, arguments.github, &outputs, screen);
     let scope = arguments.shard.map(|shard| format!("Shard {shard} covers {all} of {files} files.\n"));
     let exit = outputs.finish(whole.exit(), screen, |_| {

@@ -15,6 +15,7 @@ use fencepost_scenarios::{Exit, Results, Row, Scenario};
 
 use super::interrupt;
 use super::output::{Flag, Outputs};
+use super::program;
 use super::scenario::print_notes;
 use super::screen::Screen;
 
@@ -49,7 +50,7 @@ pub(super) fn run(
     let program = screen.program.clone();
     let view = View { width: screen.width, colour: screen.colour, took: None, program: &program };
     outputs.try_write(Flag::Csv, screen, || report::sweep_csv(&sweep, &results));
-    outputs.write(Flag::Report, screen, || page(&sweep, &results, &program));
+    outputs.write(Flag::Report, screen, || page(&sweep, &results, &program::shared()));
     let exits = results.iter().zip(&failures).map(|(results, failures)| judge::exit(results, failures));
     let exit = exits.fold(Exit::AsExpected, Exit::and);
     let mut exit =

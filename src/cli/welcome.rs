@@ -1,41 +1,105 @@
-//! The introduction that `fencepost` prints without a command.
+//! The user's four questions, which organise `--help` and the introduction that `fencepost` prints without a command.
 
 use std::fmt::Write;
 
+use clap::Command;
 use fencepost_reports::numbers::wrapped;
+use fencepost_reports::terminal::listing::{Item, Listing};
 use fencepost_reports::terminal::paint::Paint;
+use fencepost_reports::terminal::story::command_lines;
 
 use super::screen::Screen;
 
-const TAGLINE: &str = "fencepost: shows when a distributed lock admits two holders, and what that costs.";
-const DESCRIPTION: &str = "It simulates a lock, its clients and a shared resource, injects faults such as pauses \
-    and clock steps, and checks each history for mutual exclusion, linearizability and lost or double debits, \
-    with and without fencing tokens.";
+struct Question {
+    text: &'static str,
+    /// A command that answers it, and what that does.
+    example: (&'static str, &'static str),
+    /// The subcommands that answer it, each with a flag that selects its mode, and its summary.
+    commands: &'static [(&'static str, &'static str, &'static str)],
+}
 
-const COMMANDS: [(&str, &str); 8] = [
-    ("scenario gc-pause", "compare locks under a long GC pause"),
-    ("replay gc-pause", "narrate one failing run step by step"),
-    ("review --lock redis", "find what breaks a design, and a fix"),
-    ("hunt --lock redis", "search for unscripted failures"),
-    ("audit --library redis-py", "find defects in a real lock library"),
-    ("teach", "learn how locks fail, in short lessons"),
-    ("matrix", "compare locks under each fault class"),
-    ("list", "list scenarios, locks and faults"),
+const QUESTIONS: [Question; 4] = [
+    Question {
+        text: "How do locks fail?",
+        example: ("scenario gc-pause", "Watch a paused holder lose data, and see what prevents it."),
+        commands: &[
+            ("scenario", "", "Simulate a fault, and compare locks and fences under it"),
+            ("replay", "", "Narrate one run step by step"),
+            ("teach", "", "Take a short interactive lesson"),
+        ],
+    },
+    Question {
+        text: "Is my design safe?",
+        example: (
+            "review --library redisson --storage postgres",
+            "Simulate your library and settings, and get a tested fix.",
+        ),
+        commands: &[("review", "", "Simulate your library and settings, and get a tested fix")],
+    },
+    Question {
+        text: "Why did mine fail?",
+        example: (
+            "review --library shedlock-jdbc --symptom ran-twice --apart 300ms",
+            "List the causes that fit what you saw.",
+        ),
+        commands: &[
+            ("review", " --symptom", "List the causes that fit what you saw"),
+            ("check", "", "Find overlapping holders in logs or a recorded history"),
+        ],
+    },
+    Question {
+        text: "Is my code or library right?",
+        example: (
+            "audit --job 'python3 job.py' --schema schema.sql",
+            "Race two copies of your job on temporary servers.",
+        ),
+        commands: &[
+            ("audit", " --job", "Race two copies of your job on temporary servers"),
+            ("audit", " --library", "Inject a fault at each request of a real lock library"),
+        ],
+    },
 ];
 
+pub(super) const ABOUT: &str =
+    "Fencepost shows when a distributed lock admits two holders, and what that costs.";
+
 pub(super) fn run(screen: &mut Screen) -> anyhow::Result<u8> {
-    let paint = Paint::new(screen.colour);
-    let paragraph = |text: &str| wrapped(text, screen.width, "", "") + "\n\n";
-    let mut text = paragraph(TAGLINE).replacen("fencepost", &paint.strong("fencepost"), 1);
-    text += &paragraph(DESCRIPTION);
-    text += "Commands to try:\n\n";
-    let column = COMMANDS.iter().map(|(command, _)| command.len()).max().unwrap_or_default();
-    for (command, summary) in COMMANDS {
-        let gap = " ".repeat(column - command.len());
-        let command = paint.strong(&format!("{} {command}", screen.program));
-        let _ = writeln!(text, "  {command}{gap}   {summary}");
+    let (paint, program) = (Paint::new(screen.colour), &screen.program);
+    let paragraph = |text: &str| wrapped(text, screen.width, "", "") + "\n";
+    let mut text = paragraph(ABOUT);
+    for Question { text: question, example: (command, purpose), .. } in QUESTIONS {
+        let command = command_lines(&format!("{program} {command}"), screen.width);
+        write!(text, "\n{}{command}", paragraph(&format!("{} {purpose}", paint.strong(question))))?;
     }
-    let _ = writeln!(text, "\n`{} help` explains all commands.", screen.program);
+    text += "\n";
+    text += &paragraph(&format!("`{program} list` names the scenarios and libraries."));
+    text += &paragraph(&format!("`{program} help` explains all commands."));
     screen.print(&text)?;
     Ok(0)
+}
+
+/// Makes the help list the commands by question, and the specialist ones after them.
+pub(super) fn with_questions(cli: Command, screen: &Screen) -> Command {
+    let mut listing = Listing::default();
+    for Question { text, commands, .. } in QUESTIONS {
+        listing.add(
+            text,
+            commands
+                .iter()
+                .map(|(name, flag, summary)| Item::new([*name, flag].concat(), *summary))
+                .collect(),
+        );
+    }
+    let is_listed = |name: &str| QUESTIONS.iter().flat_map(|it| it.commands).any(|it| it.0 == name);
+    let others = cli.get_subcommands().filter(|it| !is_listed(it.get_name()));
+    let item = |it: &Command| Item::new(it.get_name(), it.get_about().unwrap_or_default().to_string());
+    listing.add(
+        "Other commands:",
+        others.map(item).chain([Item::new("help", "Describe a command and its flags")]).collect(),
+    );
+    let (commands, options) =
+        (listing.text(screen.width, screen.colour), Paint::new(screen.colour).strong("Options:"));
+    cli.help_template(format!(
+        "{{about}}\n\n{{usage-heading}} {{usage}}\n\n{commands}\n{options}\n{{options}}{{after-help}}"
+    ))
 }

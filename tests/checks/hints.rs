@@ -67,14 +67,26 @@ fn replay_hints_use_the_invoked_name() {
 }
 
 #[test]
+fn reports_to_share_do_not_contain_the_path_of_the_program() {
+    let dir = installed("shared");
+    let path = format!("{}/fencepost", dir.display());
+    for command in [
+        &format!("{ONE_ROW} --report a.out"),
+        "scenario gc-pause --lock redis --seeds 2 --vary pause=15s,20s --report a.out",
+        "review --lock redis --fence cas --report a.out --markdown b.out",
+        "review --lock redis --symptom two-holders --report a.out --markdown b.out",
+        "matrix --lock redis --seeds 2 --report a.out",
+    ] {
+        let reports = shell(&dir, &format!("rm -f *.out; '{path}' {command} >/dev/null; cat *.out")).stdout;
+        assert!(reports.contains(">fencepost ") && !reports.contains(&path), "{command}");
+    }
+}
+
+#[test]
 fn introduction_suite_and_errors_use_the_invoked_name() {
     let dir = installed("screens");
     let first = shell(&dir, "./fencepost").stdout;
-    for line in [
-        "  ./fencepost scenario gc-pause          compare",
-        "  ./fencepost list                       list",
-        "`./fencepost help`",
-    ] {
+    for line in ["  ./fencepost scenario gc-pause\n", "`./fencepost list`", "`./fencepost help`"] {
         assert!(first.contains(line), "{line:?} is missing in\n{first}");
     }
     let error = shell(&dir, "./fencepost scenario gc-pauze").stderr;

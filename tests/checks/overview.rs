@@ -34,20 +34,45 @@ fn assert_one_screen(text: &str) {
 #[test]
 fn the_headline_scenarios_meet_their_expectations_on_one_screen() {
     for name in ["gc-pause", "clock-step", "failover", "lost-fsync"] {
-        let ran = run(&format!("scenario {name}"));
+        let file = scratch("headline").join("all.json");
+        let ran = fencepost(&["scenario", name, "--json", file.to_str().unwrap()]);
         assert_eq!(ran.code, 0, "{}", ran.stdout);
         assert_one_screen(&ran.stdout);
-        for system in ["redis", "redlock", "etcd", "postgres"] {
-            assert!(ran.stdout.contains(&format!("\n{system}")), "{name} lacks {system}");
-        }
+        insta::assert_snapshot!(name, ran.stdout);
+        let all: Value = serde_json::from_str(&fs::read_to_string(file).unwrap()).unwrap();
+        assert_eq!(
+            all["rows"].as_array().unwrap().len(),
+            builtin::find(name).unwrap().scenario().unwrap().rows().len()
+        );
+
+        let between = |start, end| ran.stdout.split_once(start).unwrap().1.split_once(end).unwrap().0;
+        let replay = between("cargo run -- ", "\n");
+        let loss = format!("{} is LOST", between("outdated copy: ", " is LOST"));
+        assert!(one_line(&run(replay).stdout).contains(&loss), "{replay}: {loss}");
+
+        let (lock, runs) = (between("--lock ", "\n"), between("\nIn ", " runs each"));
+        let rows = rows(&format!("scenario {name} --lock {lock} --workload ledger --seeds {runs}"));
+        let lost = [0, 2, 3].map(|index| rows[index]["lost_debits"].to_string()).join(" ");
+        assert!(one_line(between("\nRedis", "\n")).ends_with(&lost), "{name}: {lost}");
     }
+}
+
+#[test]
+fn locks_with_different_numbers_of_runs_are_compared_per_run() {
+    let command = "scenario clock-step --lock redis --lock redlock --fence off";
+    let text = one_line(&run(command).stdout);
+    for (row, runs) in rows(command).iter().zip([300.0, 50.0]) {
+        let [holders, lost] = ["double_holders", "lost_debits"].map(|it| row[it].as_f64().unwrap() / runs);
+        assert!(text.contains(&format!(" {runs} {holders:.2} {lost:.2} ")), "{text}");
+    }
+    assert!(text.contains("means per run"), "{text}");
 }
 
 #[test]
 #[ignore = "slow: .ci/full runs it"]
 fn every_scenario_fits_one_screen_and_explains_its_clean_rows() {
     for builtin in builtin::all() {
-        assert_one_screen(&run(&format!("scenario {}", builtin.name)).stdout);
+        assert_one_screen(&run(&format!("scenario {} --all", builtin.name)).stdout);
     }
 }
 

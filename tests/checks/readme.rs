@@ -26,16 +26,6 @@ const SETUP: [&str; 7] = [
     "python3 -m venv ",
 ];
 
-/// The inline commands that exit with 1. A command in a block states its exit code in a comment.
-const FAILING_INLINE: [&str; 6] = [
-    "fencepost review --library shedlock-jdbc --symptom ran-twice --apart 300ms",
-    "fencepost audit --job 'python3 examples/job/broken.py' --schema examples/job/schema.sql",
-    "fencepost review --library redisson --storage postgres --report review.html",
-    "fencepost hunt --lock redis-sentinel --fence read-write",
-    "fencepost check examples/shedlock --merge --require double_holders=0",
-    "fencepost audit --library redis-lock",
-];
-
 /// Guards the pages, because several tests update different blocks of the same one.
 static PAGES: Mutex<()> = Mutex::new(());
 
@@ -63,11 +53,7 @@ impl Example {
     fn tier(&self, page: &str) -> Tier {
         match self.arguments().split(' ').next() {
             Some("audit" | "live") => Tier::RealServers,
-            Some("scenario" | "review" | "hunt")
-                if page == "README.md" && !self.line.starts_with(CARGO_RUN) =>
-            {
-                Tier::Slow
-            }
+            Some("review") if page == "README.md" => Tier::Slow,
             _ => Tier::Fast,
         }
     }
@@ -83,7 +69,8 @@ impl Example {
     }
 }
 
-/// Returns the lines of a page's `sh` blocks and its inline `fencepost` commands, in order.
+/// Returns the lines of a page's `sh` blocks and its inline `fencepost` commands, in order. A line states an exit code
+/// other than 0 in a comment.
 fn examples(text: &str) -> Vec<Example> {
     let one_line = |command: &str| Vec::from_iter(command.split_whitespace()).join(" ");
     let mut examples = Vec::new();
@@ -91,7 +78,7 @@ fn examples(text: &str) -> Vec<Example> {
         if index % 2 == 0 {
             let spans = part.split('`').skip(1).step_by(2).map(one_line);
             for line in spans.filter(|span| span.starts_with("fencepost ") || span.starts_with(CARGO_RUN)) {
-                examples.push(Example { code: FAILING_INLINE.contains(&line.as_str()).into(), line });
+                examples.push(Example { code: 0, line });
             }
         } else if let Some(script) = part.strip_prefix("sh\n") {
             for line in script.replace("\\\n", "").lines() {
@@ -213,7 +200,7 @@ fn readme_and_guide_show_what_the_program_prints() {
 }
 
 #[test]
-#[ignore = "runs a full scenario, two reviews and a hunt"]
+#[ignore = "runs two reviews"]
 fn slow_commands_exit_as_documented() {
     run_examples(Tier::Slow);
 }
@@ -226,13 +213,10 @@ fn real_commands_print_what_is_shown() {
 
 #[test]
 fn reference_shows_what_the_program_prints() {
-    for (page, count) in [("docs/matrix.md", 1), ("docs/results.md", 4)] {
-        let text = read(page);
-        assert_eq!(blocks(&text).len(), count);
-        for block in blocks(&text) {
-            block.check(page, &printed(block.arguments), Tier::Fast);
-        }
-    }
+    let page = "docs/matrix.md";
+    let text = read(page);
+    assert_eq!(blocks(&text).len(), 1);
+    blocks(&text).iter().for_each(|block| block.check(page, &printed(block.arguments), Tier::Fast));
 }
 
 #[test]
@@ -303,8 +287,16 @@ fn links_between_documents_resolve() {
     assert!(seen >= 10, "{seen}");
 }
 
+/// Messages of the program, and of its releases, send users to these pages.
 #[test]
-fn readme_timeline_is_up_to_date() {
+fn the_pages_that_the_program_names_exist() {
+    for page in "adapters custom-locks jobs libraries storage validation which-lock".split(' ') {
+        assert!(read(format!("docs/{page}.md")).starts_with("# "), "{page}");
+    }
+}
+
+#[test]
+fn guide_timeline_is_up_to_date() {
     let file = Path::new(ROOT).join("docs/images/gc-pause.svg");
     let new = Path::new(env!("CARGO_TARGET_TMPDIR")).join("gc-pause.svg");
     let command = "replay gc-pause --seed 2 --lock redis --fence write --workload ledger --quiet --svg";

@@ -3,7 +3,7 @@
 mod client;
 mod condition;
 mod data;
-mod fault;
+pub(super) mod fault;
 mod fence;
 mod lock;
 mod network;

@@ -10,6 +10,7 @@ use crate::document::{Block, Row};
 use crate::numbers::{counted, grouped, rate};
 use crate::signal::Label;
 use crate::terminal::notes::Notes;
+use crate::unit::Unit;
 
 /// Minimum terminal width for the stale-write columns.
 const WIDE: usize = 112;
@@ -22,21 +23,26 @@ pub(crate) fn table(
     notes: &Notes,
     width: usize,
 ) -> Block {
-    let wide = width >= WIDE;
+    // The unit of the stale writes, if there is room for them.
+    let stale = (width >= WIDE).then(|| Unit::of(rows.iter().copied()));
     let harm = Count::harm_of(workload);
     let mut header = vec!["fence", "double holders", harm_title(harm), "verdict", "blame"];
-    if wide {
-        header.splice(3..3, ["stale accepted", "stale rejected"]);
-    }
+    header.splice(
+        3..3,
+        stale.into_iter().flat_map(|unit| match unit {
+            Unit::Total => ["stale accepted", "stale rejected"],
+            Unit::PerRun => ["stale accepted/run", "rejected/run"],
+        }),
+    );
     let of_lock = |rows: &[&RowResult]| {
         let mut heading = Some(format!("{}, {}", rows[0].row.lock.name, counted(rows[0].seeds, "seed")));
-        let cells = rows.iter().map(|row| cells(row, verdicts.basis(row.row), harm, notes, wide));
+        let cells = rows.iter().map(|row| cells(row, verdicts.basis(row.row), harm, notes, stale));
         Vec::from_iter(cells.map(|cells| Row { cells, heading: heading.take(), ..Row::default() }))
     };
     Block::table(workload.name, &header, rows.chunk_by(|a, b| a.row.lock == b.row.lock).flat_map(of_lock))
 }
 
-fn cells(row: &RowResult, basis: Basis, harm: Count, notes: &Notes, wide: bool) -> Vec<Label> {
+fn cells(row: &RowResult, basis: Basis, harm: Count, notes: &Notes, stale: Option<Unit>) -> Vec<Label> {
     let Label { text, signal } = label(basis);
     let mut cells = vec![
         fence_name(row.row.fence).into(),
@@ -45,10 +51,11 @@ fn cells(row: &RowResult, basis: Basis, harm: Count, notes: &Notes, wide: bool) 
         Label::new(text + &notes.marks(row, basis), signal),
         blame(row).into(),
     ];
-    if wide {
+    if let Some(unit) = stale {
         cells.splice(
             3..3,
-            [Count::StaleAccepted, Count::StaleRejected].map(|it| grouped(row.tally(it).total).into()),
+            [Count::StaleAccepted, Count::StaleRejected]
+                .map(|it| unit.format(row.tally(it).total, row.seeds).into()),
         );
     }
     cells

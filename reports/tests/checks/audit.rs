@@ -195,7 +195,7 @@ fn user_text_stays_text() {
 fn a_crash_of_the_adapter_is_not_blamed_on_the_machine() {
     let mut audit = clean();
     set(&mut audit, Check::Recovery, Status::Inconclusive, "When a request is lost, the adapter exited.");
-    assert_every_format_says(&audit, "On a busy machine");
+    assert_every_format_says(&audit, "Undecided: recovery. The reasons are below.");
     audit.adapter_crashed = true;
     assert_every_format_says(
         &audit,

@@ -131,11 +131,12 @@ pub(super) fn run(arguments: &super::Arguments, screen: &mut Screen) -> anyhow::
             return Ok(error.exit());
         }
     };
-    let command = format!("{} audit {}", program::started(), job::arguments(own.file.as_deref(), &settings));
-    let card = JobCard { audit: &audit, command };
+    let flags = job::arguments(own.file.as_deref(), &settings);
+    let [card, shared] = [program::started(), program::shared()]
+        .map(|program| JobCard { audit: &audit, command: format!("{program} audit {flags}") });
     outputs.write(Flag::Json, screen, || card.json());
-    outputs.try_write(Flag::Junit, screen, || card.junit());
-    outputs.write(Flag::Markdown, screen, || card.markdown());
-    outputs.write(Flag::Report, screen, || card.page());
+    outputs.try_write(Flag::Junit, screen, || shared.junit());
+    outputs.write(Flag::Markdown, screen, || shared.markdown());
+    outputs.write(Flag::Report, screen, || shared.page());
     Ok(outputs.finish(audit.exit(), screen, |it| card.text(arguments.verbose, it.width, it.colour)))
 }

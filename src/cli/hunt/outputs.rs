@@ -8,6 +8,7 @@ use fencepost_scenarios::Exit;
 use fencepost_scenarios::hunt::Report;
 
 use crate::cli::output::{Flag, Outputs};
+use crate::cli::program;
 use crate::cli::screen::Screen;
 
 #[derive(Debug, Args)]
@@ -57,7 +58,7 @@ pub(in crate::cli) fn publish(report: &Report, outputs: &Outputs, screen: &mut S
     save_findings(report, outputs);
     outputs.write(Flag::Json, screen, || report.text());
     outputs.try_write(Flag::Junit, screen, || junit::hunt::junit(report));
-    outputs.write(Flag::Report, screen, || page::hunt::page(report, save, &program));
+    outputs.write(Flag::Report, screen, || page::hunt::page(report, save, &program::shared()));
     outputs
         .finish(report.exit(), screen, |it| terminal::hunt::text(report, save, &program, it.width, it.colour))
 }

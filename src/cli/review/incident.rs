@@ -15,6 +15,7 @@ use indicatif::{ProgressBar, ProgressFinish};
 use super::{Arguments, pauses};
 use crate::cli::interrupt;
 use crate::cli::output::{Flag, Outputs};
+use crate::cli::program;
 use crate::cli::screen::Screen;
 
 /// The longest time that a team can report, in nanoseconds.
@@ -103,9 +104,10 @@ pub(super) fn run(
     let (program, library) = (screen.program.clone(), design.row().lock.client_name());
     let adapter = fencepost_live::internal::adapter_for(library);
     let report = IncidentReport { diagnosis: &diagnosis, program: &program, adapter };
-    outputs.write(Flag::Markdown, screen, || report.markdown());
+    let shared = IncidentReport { program: &program::shared(), ..report };
+    outputs.write(Flag::Markdown, screen, || shared.markdown());
     outputs.write(Flag::Json, screen, || report.json());
-    outputs.write(Flag::Report, screen, || report.page());
+    outputs.write(Flag::Report, screen, || shared.page());
     if let Some(dir) = outputs.save_dir() {
         let files = report.files();
         files.iter().for_each(|(name, text)| outputs.save_file(name, text));

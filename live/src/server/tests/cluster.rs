@@ -112,7 +112,7 @@ fn sorted(mut times: Vec<Duration>) -> Vec<Duration> {
     times
 }
 
-/// Prints a row of `docs/validation.md`, and requires the real median to be within the model's range.
+/// Prints the times behind `docs/validation.md`, and requires the real median to be within the model's range.
 #[track_caller]
 fn assert_agrees(what: &str, real: &[Duration], model: &[Duration]) {
     let summary = |times: &[Duration]| {

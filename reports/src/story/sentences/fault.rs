@@ -233,7 +233,7 @@ impl Narrator<'_> {
     }
 }
 
-fn cause(kind: StopKind) -> &'static str {
+pub(in crate::story) fn cause(kind: StopKind) -> &'static str {
     match kind {
         StopKind::Gc => "by garbage collection",
         StopKind::Sigstop => "by a signal (SIGSTOP)",

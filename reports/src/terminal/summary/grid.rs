@@ -11,6 +11,7 @@ use crate::document::{Column, Grid};
 use crate::grouping::{blame_names, blamed, group, is_service_suspected};
 use crate::numbers::grouped;
 use crate::signal::{Label, Signal};
+use crate::unit::Unit;
 
 const UNPROVEN: &str = "0*";
 const UNKNOWN: &str = "?";
@@ -26,12 +27,15 @@ pub(super) fn grid(results: &Results, verdicts: &Verdicts<'_>, workload: &Worklo
         is_used
             .then(|| Column::new(title, cells.into_iter().map(|cell| cell.unwrap_or(NOT_APPLICABLE.into()))))
     };
+    let unit = Unit::of(&results.rows);
     let runs = Column::new("runs", locks.iter().map(|(_, rows)| grouped(rows[0].seeds)));
-    let holders =
-        [column("off", &|rows| holders(rows, false)), column("fenced", &|rows| holders(rows, true))];
+    let holders = [
+        column("off", &|rows| holders(rows, false, unit)),
+        column("fenced", &|rows| holders(rows, true, unit)),
+    ];
     let debits = workload
         .fences()
-        .filter_map(|fence| column(fence_name(fence), &|rows| debits(rows, verdicts, fence)));
+        .filter_map(|fence| column(fence_name(fence), &|rows| debits(rows, verdicts, fence, unit)));
     Grid {
         title: workload.name.to_owned(),
         names: Column::new("lock", locks.iter().map(|(name, _)| *name)),
@@ -44,26 +48,30 @@ pub(super) fn grid(results: &Results, verdicts: &Verdicts<'_>, workload: &Worklo
     }
 }
 
-fn anomalies(count: u64) -> Label {
-    Label::new(grouped(count), (count > 0).then_some(Signal::Fail))
+fn anomalies(count: u64, row: &RowResult, unit: Unit) -> Label {
+    Label::new(unit.format(count, row.seeds), (count > 0).then_some(Signal::Fail))
 }
 
 /// Returns the double holders without a fence, or with the fence that had the most. Rows share their seeds, so a sum
 /// would count each schedule several times.
-fn holders(rows: &[&RowResult], fenced: bool) -> Option<Label> {
+fn holders(rows: &[&RowResult], fenced: bool, unit: Unit) -> Option<Label> {
     let count = |row: &RowResult| row.tally(Count::DoubleHolders).total;
     let is_unknown = |row: &RowResult| row.exclusion() == Verdict::Unknown;
     let rows = rows.iter().filter(|row| (row.row.fence != FenceMode::Off) == fenced);
     let worst = rows.max_by_key(|row| (count(row), is_unknown(row)))?;
-    Some(if is_unknown(worst) { Label::new(UNKNOWN, Signal::Unknown) } else { anomalies(count(worst)) })
+    Some(if is_unknown(worst) {
+        Label::new(UNKNOWN, Signal::Unknown)
+    } else {
+        anomalies(count(worst), worst, unit)
+    })
 }
 
-fn debits(rows: &[&RowResult], verdicts: &Verdicts<'_>, fence: FenceMode) -> Option<Label> {
+fn debits(rows: &[&RowResult], verdicts: &Verdicts<'_>, fence: FenceMode, unit: Unit) -> Option<Label> {
     let row = rows.iter().find(|row| row.row.fence == fence)?;
     Some(match verdicts.basis(row.row).claim() {
         Claim::NotTested => Label::new(UNKNOWN, Signal::Unknown),
         Claim::NoneSeen => Label::new(UNPROVEN, Signal::Unknown),
-        _ => anomalies(wrong_debits(row)),
+        _ => anomalies(wrong_debits(row), row, unit),
     })
 }
 
@@ -92,9 +100,14 @@ pub(super) fn legend(results: &Results, workloads: &[&WorkloadInfo], grids: &[Gr
         "A fence makes the storage check {}.",
         either(&Vec::from_iter(checks.iter().map(String::as_str)))
     );
+    let figures = match (Unit::of(&results.rows), has_faults) {
+        (Unit::Total, true) => "Counts are totals over runs aimed at the fault.",
+        (Unit::Total, false) => "Counts are totals over all runs.",
+        (Unit::PerRun, true) => "Figures are means per run aimed at the fault.",
+        (Unit::PerRun, false) => "Figures are means per run.",
+    };
     let entries = [
-        (has_faults, "Counts are totals over runs aimed at the fault."),
-        (!has_faults, "Counts are totals over all runs."),
+        (true, figures),
         (fences != [FenceMode::Off], &checks),
         (has_mark(UNPROVEN), "A\u{a0}0* is not guaranteed."),
         (has_mark(UNKNOWN), "A\u{a0}? was not tested."),

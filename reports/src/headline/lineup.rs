@@ -1,0 +1,92 @@
+//! The headline scenarios, and the systems that each one compares on its first screen.
+
+use fencepost_scenarios::{Scenario, builtin};
+
+/// What a headline scenario shows of its results.
+pub(super) struct Lineup {
+    pub(super) scenario: &'static str,
+    /// The title and the lock of each row. The first one provides the story.
+    pub(super) systems: [(&'static str, &'static str); 5],
+    /// The settings without which a row would accuse its system unfairly.
+    pub(super) conditions: &'static str,
+    /// What a database needs so as not to lose commits to this fault: in words, and as the setting that a test tries.
+    pub(super) durability: Option<(&'static str, &'static str)>,
+}
+
+const SYSTEMS: [(&str, &str); 5] = [
+    ("Redis", "redis"),
+    ("Redlock", "redlock"),
+    ("Raft (etcd)", "etcd"),
+    ("PostgreSQL lease table", "postgres-lease"),
+    ("PostgreSQL FOR UPDATE", "postgres-for-update"),
+];
+
+pub(super) const LINEUPS: [Lineup; 4] = [
+    Lineup {
+        scenario: "gc-pause",
+        systems: SYSTEMS,
+        conditions: "A holder renews its lock while it runs, but cannot during a pause.",
+        durability: None,
+    },
+    Lineup {
+        scenario: "clock-step",
+        systems: SYSTEMS,
+        conditions: "Redlock's holder has a bare majority of the servers.",
+        durability: None,
+    },
+    Lineup {
+        scenario: "failover",
+        systems: [
+            ("Redis Sentinel", "redis-sentinel"),
+            SYSTEMS[1],
+            SYSTEMS[2],
+            (SYSTEMS[3].0, "postgres-patroni-lease"),
+            (SYSTEMS[4].0, "postgres-patroni-for-update"),
+        ],
+        conditions: "Redis and PostgreSQL replicate asynchronously. Redlock's holder has a bare \
+                     majority, and one of its servers restarts empty.",
+        durability: Some(("synchronous replication", "patroni_synchronous_mode=on")),
+    },
+    Lineup {
+        scenario: "lost-fsync",
+        systems: SYSTEMS,
+        conditions: "Redis syncs once a second, Redlock's holder has a bare majority, and PostgreSQL has \
+                     synchronous_commit=off, which is not its default.",
+        durability: Some(("synchronous_commit=on", "postgres_synchronous_commit=on")),
+    },
+];
+
+impl Lineup {
+    /// Returns `None` for any other scenario, including an edited copy, for which the conditions may not hold.
+    pub(super) fn of(scenario: &Scenario) -> Option<&'static Lineup> {
+        let is_same =
+            |it: &&Lineup| builtin::find(it.scenario).is_some_and(|it| it.source == scenario.source);
+        LINEUPS.iter().find(is_same).filter(|_| !scenario.is_modified())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use fencepost_scenarios::Verdict;
+    use fencepost_scenarios::runner::{Options, run_scenario};
+    use fencepost_scenarios::selection::{RowFilter, Selection};
+
+    use super::*;
+
+    #[test]
+    fn the_advised_durability_saves_the_commits() {
+        for lineup in &LINEUPS {
+            let Some((_, setting)) = lineup.durability else { continue };
+            let (locks, fences) = (vec![lineup.systems[4].1.to_owned()], vec!["off".to_owned()]);
+            let filter = RowFilter { locks, fences, ..RowFilter::default() };
+            let data = |it: &Scenario| {
+                let selection = Selection::of(it, &filter).unwrap();
+                run_scenario(it, &selection, &Options::default(), &|| {}).unwrap().rows[0].data()
+            };
+            let mut scenario = builtin::find(lineup.scenario).unwrap().scenario().unwrap();
+            assert_eq!(data(&scenario), Verdict::Fail);
+            scenario.set(setting).unwrap();
+            assert_eq!(data(&scenario), Verdict::Pass, "{setting}");
+        }
+    }
+}

@@ -128,6 +128,7 @@ class ClusterView {
       tier.classList.toggle('crowded', cards.length > ClusterView.#ROOMY_MAX);
       const isInside = (/** @type {number} */ node) => cards.includes(this.#cards[node]);
       tier.classList.toggle('meshed', data.messages.some((it) => it.from !== it.to && isInside(it.from) && isInside(it.to)));
+      if (cards.length === 5 && tier.matches('.servers:not(.meshed)')) this.#map.classList.add('can-split');
       this.#map.append(tier);
     }
     this.#truncated = data.truncated ?? Infinity;

@@ -116,6 +116,20 @@ fn challenges_are_solved_by_cutting_a_link_and_by_timing_on_a_phone() {
 }
 
 #[test]
+fn redlock_and_the_legends_are_legible_on_a_phone() {
+    let page = Playground::open(&fragment(&late_write("redlock")));
+    page.resize(390, 844);
+    let least = |selector: &str, value: &str| {
+        let script =
+            format!("return Math.min(...[...document.querySelectorAll('{selector}')].map((it) => {value}))");
+        page.run(&script).as_f64().unwrap()
+    };
+    assert!(least(".servers .node", "it.offsetWidth") > 100.0);
+    assert!(least(".legend", "parseFloat(getComputedStyle(it).fontSize)") >= 14.0);
+    assert_eq!(page.run("return document.documentElement.scrollWidth"), 390);
+}
+
+#[test]
 fn every_lock_and_library_has_the_native_digest() {
     let page = Playground::open("");
     let locks = catalogue::locks().into_iter().chain(catalogue::libraries().iter().map(|it| &it.lock));

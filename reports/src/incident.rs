@@ -135,7 +135,7 @@ impl IncidentReport<'_> {
             ),
             ("Ruled out", self.ruled_out()),
             (
-                "Hidden",
+                "Undecided",
                 sentence(
                     names(&mut it.masked.iter().copied()),
                     ". The symptom recurs without these, for a reason above.",
@@ -209,7 +209,9 @@ impl IncidentReport<'_> {
                 )
             }
             Change::Set("lock_at_least", _) => {
-                format!("{action} (a longer time must stay below the lease and the job's interval)")
+                format!(
+                    "{action} (which covers only this delay: choose more, but less than the lease and the job's interval)"
+                )
             }
             _ => action,
         }

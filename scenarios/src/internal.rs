@@ -13,7 +13,7 @@ use crate::{Row, Scenario};
 
 pub use crate::advice::remedy::cure::cure;
 pub use crate::batch::review::design::default_workload;
-pub use crate::batch::review::diagnosis::{DataHarm, LockDefect, data_harm, lock_defect};
+pub use crate::batch::review::diagnosis::{DataHarm, LockDefect, cause_of, data_harm, lock_defect};
 pub use crate::definition::design::Test;
 pub use crate::definition::server::AuditServer;
 pub use crate::experiment::builder::Builder;

@@ -69,6 +69,8 @@ fn the_timing_decides_between_causes() {
             "skipped-release",
             "",
         ),
+        ("--lock postgres-advisory", "ran-twice --apart 50ms --set work=3min", "pooler", ""),
+        ("--lock redis-naive --set lease=1h", "ran-twice --apart 5h --set work=20min", "late-node", ""),
         ("--lock postgres-advisory", "stuck", "other-connection", ""),
         ("--lock postgres-advisory-pgbouncer", "stuck", "as-given", ""),
         ("--lock postgres-for-update", "lost-update", "read-before-lock", ""),

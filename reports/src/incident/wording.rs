@@ -38,6 +38,7 @@ pub(super) fn noun(suspect: Suspect, of: &Diagnosis) -> &'static str {
         Suspect::Deployment => "a deployment that stops the holder",
         Suspect::CacheCleared => "a flushed or evicted lock",
         Suspect::SharedIdentity => "a shared identity",
+        Suspect::Pooler => "a connection pooler",
         Suspect::DifferentNames => "different lock names",
         Suspect::NoLock => "code that runs without the lock",
         Suspect::ReadBeforeLock => "a read before the lock",
@@ -128,7 +129,7 @@ pub(super) fn explanation(it: &Explanation, of: &Diagnosis) -> String {
             );
         }
         Suspect::LateNode if meets_first_run(it) => {
-            "A node whose clock or scheduler is behind tries the lock after its lease has expired, while the first run goes on."
+            "A node whose clock or scheduler is behind gets the lock while the first run goes on."
         }
         Suspect::LateNode => {
             "The lock does not record that the job has run. A node whose clock or scheduler is behind finds it free after \
@@ -145,6 +146,9 @@ pub(super) fn explanation(it: &Explanation, of: &Diagnosis) -> String {
         }
         Suspect::DifferentNames => {
             "The clients do not use the same lock: its name, prefix, database or server differs."
+        }
+        Suspect::Pooler => {
+            "A pooler such as PgBouncer passes the session that holds the lock to another client, which is then granted it too."
         }
         Suspect::NoLock => "The job runs although the lock was refused, or was never requested.",
         Suspect::OpenTransaction if is_scheduled(of) || of.incident.symptom == Symptom::TwoHolders => {
@@ -257,9 +261,9 @@ pub(super) fn confirmation(it: &Explanation, of: &Diagnosis) -> String {
                 false => format!("{sign} longer than {}.", lease(it, of)),
             };
         }
-        Suspect::LateNode if meets_first_run(it) => "Compare the nodes' clocks and start times.",
+        Suspect::LateNode if meets_first_run(it) => "Compare the nodes' clocks, time zones and start times.",
         Suspect::LateNode => {
-            "The first run had ended when the second began. Compare the nodes' clocks and start times."
+            "The first run had ended when the second began. Compare the nodes' clocks, time zones and start times."
         }
         Suspect::Deployment if is_outage => {
             "The lock's owner is a process that no longer exists, and it dates from the rollout."
@@ -293,6 +297,9 @@ pub(super) fn confirmation(it: &Explanation, of: &Diagnosis) -> String {
         }
         Suspect::SkippedRelease => {
             "The lock's owner is alive, but no thread is in the job, and its last run ended with an error."
+        }
+        Suspect::Pooler => {
+            "Your database address is that of a pooler in transaction mode, as many hosted ones are."
         }
         Suspect::Hang => "A thread dump of the lock's owner shows the job waiting in one call.",
         Suspect::StopsCompeting => {

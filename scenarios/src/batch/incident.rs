@@ -167,7 +167,10 @@ impl Diagnosis {
             diagnosis.harmless.retain(|it| *it != Suspect::ClientClock);
         }
         let expiry_ns = investigator.leeway.expiry_ns;
-        diagnosis.explanations.sort_by_key(|it| it.sighting.precedence(it.suspect, &incident, expiry_ns));
+        let work_ns = design.sets("work").then(|| design.parameters().work().high.unsigned_abs());
+        diagnosis
+            .explanations
+            .sort_by_key(|it| it.sighting.precedence(it.suspect, &incident, expiry_ns, work_ns));
         Ok(diagnosis)
     }
 

@@ -121,6 +121,7 @@ impl Incident {
                 LongJob,
                 LateNode,
                 SharedIdentity,
+                Pooler,
                 ClientClock,
                 ReadBeforeLock,
                 OpenTransaction,
@@ -168,6 +169,7 @@ suspects! {
     Deployment "deployment" "SIGTERM stops the holder during its job."
     CacheCleared "cache-cleared" "The lock's key is flushed or evicted."
     SharedIdentity "shared-identity" "All clients have one owner value."
+    Pooler "pooler" "A connection pooler shares the session that holds the lock."
     DifferentNames "different-names" "One client uses another lock."
     NoLock "no-lock" "The job runs whether or not it has the lock."
     ReadBeforeLock "read-before-lock" "The data is read before the acquire."

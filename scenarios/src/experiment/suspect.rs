@@ -8,6 +8,7 @@ use fencepost_checker::history::FenceMode;
 use fencepost_models::base::aims::{PRIMARY, SERVERS};
 use fencepost_models::catalogue;
 use fencepost_models::client::lock::DataPlacement;
+use fencepost_models::client::profile::{Lifetime, Profile};
 use fencepost_models::harness::config::RunConfig;
 use fencepost_models::internal::FLUSH;
 use fencepost_models::workload::{Harm, Pace, WORKLOADS, WorkloadInfo};
@@ -163,6 +164,7 @@ impl Stage {
             Suspect::SharedIdentity if self.design.can_share_identity() => {
                 vec![self.form(self.design.row, usual, &[], "owner_scope=shared")]
             }
+            Suspect::Pooler => self.behind_pooler().map_or(Vec::new(), |it| it.overlaps(Suspect::AsGiven)),
             Suspect::DifferentNames => vec![self.mistake(usual, "different-names")],
             Suspect::NoLock => vec![self.mistake(usual, "ignore-failed-try")],
             Suspect::ReadBeforeLock => vec![self.mistake(handover, "read-before-lock")],
@@ -224,6 +226,17 @@ impl Stage {
         let workload = catalogue::workload("tick").filter(|_| self.may_be_scheduled)?;
         let design = Design { row: with_workload(self.design.row, workload), ..self.design.clone() };
         Some(Stage { design, probe: self.probe.clone(), may_be_scheduled: false, ..*self })
+    }
+
+    /// Returns this design with a pooler that the team may not have thought of, if its lock belongs to a session.
+    fn behind_pooler(&self) -> Option<Stage> {
+        let own = self.design.row.lock.profile();
+        let is_exposed = own.lifetime == Lifetime::Connection && !own.has_pooler;
+        let is_pooled =
+            |it: Profile| it.has_pooler && (it.storage, it.lifetime) == (own.storage, own.lifetime);
+        let lock = catalogue::built_in_locks().find(|it| is_exposed && is_pooled(it.profile()))?;
+        let design = Design { row: Row { lock, ..self.design.row }, ..self.design.clone() };
+        Some(Stage { design, probe: self.probe.clone(), ..*self })
     }
 
     /// Returns the team's job length, or else one of about `ns` that a lease without renewal outlasts.

@@ -118,8 +118,14 @@ impl Sighting {
     }
 
     /// Returns a key by which the timing overrides the usual order of causes. `expiry_ns` is the time after which a silent
-    /// holder loses the lock.
-    pub(crate) fn precedence(self, suspect: Suspect, incident: &Incident, expiry_ns: u64) -> u8 {
+    /// holder loses the lock, and `work_ns` the team's longest job, if it has said.
+    pub(crate) fn precedence(
+        self,
+        suspect: Suspect,
+        incident: &Incident,
+        expiry_ns: u64,
+        work_ns: Option<u64>,
+    ) -> u8 {
         let is_at_expiry = |ns: u64| (expiry_ns - expiry_ns / 10..=expiry_ns + expiry_ns / 2).contains(&ns);
         let is_brief = self.to_ns.is_some_and(|ns| ns < BRIEF_NS);
         match (incident.apart_ns.map(i64::unsigned_abs), incident.stuck_ns) {
@@ -128,6 +134,8 @@ impl Sighting {
             _ if suspect == Suspect::AsGiven => 0,
             // A second holder just after the expiry is hardly a coincidence.
             (Some(ns), _) if is_at_expiry(ns) && suspect.needs_expiry() && self.from_ns > 0 => 1,
+            // A job that takes several times as long as the team's longest is not ordinary.
+            (Some(ns), _) if suspect == Suspect::LongJob && work_ns.is_some_and(|work| ns / 3 > work) => 3,
             _ => 2 + u8::from(self.is_too_long_for(incident)),
         }
     }

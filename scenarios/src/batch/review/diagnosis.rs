@@ -48,7 +48,8 @@ pub fn lock_defect(assessment: &Assessment) -> Option<LockDefect<'_>> {
     })
 }
 
-fn cause_of(assessment: &Assessment, it: &Counterexample) -> Option<Cause> {
+/// Diagnoses a run that the search of a review has found.
+pub fn cause_of(assessment: &Assessment, it: &Counterexample) -> Option<Cause> {
     let (scenario, row) = (it.parse("counterexample").ok()?, assessment.design.row());
     let failure = Failure { scenario, row, example: Example { seed: it.seed, finding: it.finding } };
     failure.diagnosed(|case| {

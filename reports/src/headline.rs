@@ -25,8 +25,8 @@ const TOKEN: FenceMode = FenceMode::ReadWrite;
 const VERSION: FenceMode = FenceMode::Cas;
 const FENCES: [(&str, FenceMode); 3] = [("no fence", FenceMode::Off), ("token", TOKEN), ("version", VERSION)];
 
-const FENCES_DEFINED: &str = "A fence is a check by which the storage rejects such a write. It compares either a \
-    token, which increases with each grant of the lock, or the data's version.";
+const FENCES_DEFINED: &str = "A fence is a check by which the storage rejects a stale write. It compares the data's \
+    version, or a token: a number that the lock server raises for each holder.";
 
 /// One row of the table.
 struct System<'a> {
@@ -136,11 +136,11 @@ fn table(systems: &[System<'_>], runs: u64) -> Block {
         };
         Column::new(title, systems.iter().map(cell))
     };
-    let holders = [("no fence", &[FenceMode::Off][..]), ("fenced", &[TOKEN, VERSION])]
+    let holders = [("no fence", &[FenceMode::Off][..]), ("any fence", &[TOKEN, VERSION])]
         .map(|(title, fences)| column(title, fences, Count::DoubleHolders, Signal::Warn));
     let debits = FENCES.map(|(title, fence)| column(title, &[fence], Count::LostDebits, Signal::Fail));
     Block::Grid(Grid {
-        title: format!("In {runs} runs each"),
+        title: format!("Totals of {runs} runs each"),
         names: Column::new("", systems.iter().map(|it| it.title)),
         groups: vec![("double holders", holders.into()), ("lost debits", debits.into())],
         remarks: Column::new("", systems.iter().map(|_| "")),
@@ -166,7 +166,7 @@ fn conclusion(scenario: &Scenario, lineup: &Lineup, systems: &[System<'_>]) -> O
                 format!("{title} withstands this fault: {}.", scenario.explanation_of(verdict.lock)?.reason)
             }
             Standing::Unprotected if verdict.has_lost_commits() => format!(
-                "With {title}, the ledger is on the failed server, and no fence restores its lost commits. That takes {}.",
+                "Only {title} has the ledger on the failed server here. Whatever the lock or fence, data on that server needs {}.",
                 lineup.durability?.0
             ),
             _ => return None,

@@ -94,21 +94,25 @@ fn index(builtins: &[Scenario]) -> Group {
     Group { heading: "Topics: list TOPIC".to_owned(), family: None, entries: entries.collect() }
 }
 
-/// Keeps the entries and the lock family with this name or, if there are none, the entries that mention it.
+/// Keeps the lock family of this name, or else the names or the summaries that contain it. An exact match comes first.
 fn matching(mut groups: Vec<Group>, query: &str) -> anyhow::Result<Vec<Group>> {
     let name = query.trim_end_matches('*');
-    let tests: [&dyn Fn(Option<&str>, &Entry) -> bool; 3] = [
-        &|family, it| it.name == query || family == Some(name),
-        &|_, it| it.name.contains(name),
-        &|_, it| it.summary.to_lowercase().contains(name),
-    ];
+    let tests: [&dyn Fn(Option<&str>, &Entry) -> bool; 3] =
+        [&|family, _| family == Some(name), &|_, it| it.name.contains(name), &|_, it| {
+            it.summary.to_lowercase().contains(name)
+        }];
     let entries = || groups.iter().flat_map(|group| group.entries.iter().map(|it| (group.family, it)));
     let Some(is_wanted) = tests.iter().find(|test| entries().any(|(family, it)| test(family, it))) else {
         let topics = Vec::from_iter(topics().map(|it| it.1));
         let names = topics.iter().map(PossibleValue::get_name).chain(entries().map(|it| it.1.name.as_str()));
         let nearest = did_you_mean(name, names).map(|it| format!(": {it}")).unwrap_or_default();
-        bail!("there is no topic or name `{query}`{nearest}\n`fencepost list` shows the topics");
+        bail!(
+            "there is no topic or name `{query}`{nearest}\n`fencepost list` shows the topics, and docs/which-lock.md the nearest model of your lock"
+        );
     };
-    groups.iter_mut().for_each(|group| group.entries.retain(|it| is_wanted(group.family, it)));
+    groups
+        .iter_mut()
+        .for_each(|group| group.entries.retain(|it| it.name == query || is_wanted(group.family, it)));
+    groups.sort_by_key(|group| group.entries.iter().all(|it| it.name != query));
     Ok(groups)
 }

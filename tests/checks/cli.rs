@@ -27,7 +27,7 @@ fn list_shows_everything_that_has_a_name() {
 
 #[test]
 fn list_prints_an_index_and_looks_up_names() {
-    let queries = [&[][..], &["Redisson"], &["shedlock-j"], &["redlock*"], &["partition"], &["lease"]];
+    let queries = [&[][..], &["Redisson"], &["shedlock-j"], &["redlock*"], &["partition"], &["pgbouncer"]];
     insta::assert_snapshot!(queries.map(|it| fencepost(&[&["list"], it].concat()).stdout).join("\n=====\n"));
     refused(&["list", "redison"], &["did you mean `redisson`"]);
 }

@@ -50,7 +50,7 @@ fn the_headline_scenarios_meet_their_expectations_on_one_screen() {
         let loss = format!("{} is LOST", between("outdated copy: ", " is LOST"));
         assert!(one_line(&run(replay).stdout).contains(&loss), "{replay}: {loss}");
 
-        let (lock, runs) = (between("--lock ", "\n"), between("\nIn ", " runs each"));
+        let (lock, runs) = (between("--lock ", "\n"), between("\nTotals of ", " runs each"));
         let rows = rows(&format!("scenario {name} --lock {lock} --workload ledger --seeds {runs}"));
         let lost = [0, 2, 3].map(|index| rows[index]["lost_debits"].to_string()).join(" ");
         assert!(one_line(between("\nRedis", "\n")).ends_with(&lost), "{name}: {lost}");

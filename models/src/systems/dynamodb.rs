@@ -4,7 +4,7 @@
 //! a waiter replaces an item whose RVN has not changed for a lease on its own monotonic clock.
 //!
 //! This model follows the library's source and AWS's documentation, and has not been compared with the real service.
-//! `docs/dynamodb.md` lists what it assumes and omits.
+//! `docs/which-lock.md` lists what it assumes and omits.
 
 mod client;
 mod table;

@@ -25,13 +25,13 @@ pub(super) const LINEUPS: [Lineup; 4] = [
     Lineup {
         scenario: "gc-pause",
         systems: SYSTEMS,
-        conditions: "A holder renews its lock while it runs, but cannot during a pause.",
+        conditions: "A paused holder cannot renew its lease, and each client that then takes the lock is a double holder.",
         durability: None,
     },
     Lineup {
         scenario: "clock-step",
         systems: SYSTEMS,
-        conditions: "Redlock's holder has a bare majority of the servers.",
+        conditions: "Redlock's holder has locked only 3 of its 5 servers.",
         durability: None,
     },
     Lineup {
@@ -43,14 +43,14 @@ pub(super) const LINEUPS: [Lineup; 4] = [
             (SYSTEMS[3].0, "postgres-patroni-lease"),
             (SYSTEMS[4].0, "postgres-patroni-for-update"),
         ],
-        conditions: "Redis and PostgreSQL replicate asynchronously. Redlock's holder has a bare \
-                     majority, and one of its servers restarts empty.",
+        conditions: "Redis and PostgreSQL replicate asynchronously. Redlock's holder has locked 3 of 5 servers, and one \
+                     of those restarts empty.",
         durability: Some(("synchronous replication", "patroni_synchronous_mode=on")),
     },
     Lineup {
         scenario: "lost-fsync",
         systems: SYSTEMS,
-        conditions: "Redis syncs once a second, Redlock's holder has a bare majority, and PostgreSQL has \
+        conditions: "Redis syncs once a second. Redlock's holder has locked 3 of 5 servers. PostgreSQL has \
                      synchronous_commit=off, which is not its default.",
         durability: Some(("synchronous_commit=on", "postgres_synchronous_commit=on")),
     },

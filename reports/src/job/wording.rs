@@ -294,5 +294,9 @@ pub(super) fn coverage(audit: &JobAudit) -> String {
     };
     let excluded = (!audit.excluded.is_empty())
         .then(|| format!(" Left out as a lock, short-lived or ignored: {}.", list(&audit.excluded)));
-    format!("{requests} Compared: {}.{}", list(&audit.compared), excluded.unwrap_or_default())
+    let api = match audit.job.endpoints.is_empty() {
+        true => "",
+        false => " Your API is assumed to ignore a call that repeats an Idempotency-Key.",
+    };
+    format!("{requests} Compared: {}.{}{api}", list(&audit.compared), excluded.unwrap_or_default())
 }

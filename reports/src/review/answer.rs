@@ -223,7 +223,8 @@ fn corruption(it: &Assessment) -> String {
     let mut failed = it.faults_with(Outcome::Corrupted);
     let Some(first) = failed.next() else {
         let found = it.counterexamples().find(|(_, example)| example.error.is_none());
-        let what = match found.map(|(_, example)| example) {
+        let found = found.map(|(_, example)| example);
+        let what = match found {
             Some(example) if example.faults.is_empty() => {
                 let work =
                     example.parse("counterexample").map(|it| it.parameters.work().written(Kind::Duration));
@@ -236,7 +237,14 @@ fn corruption(it: &Assessment) -> String {
             ),
             None => String::new(),
         };
-        return format!("A search found that the data is corrupted{what}.");
+        // The fault alone does not suggest this, since it need not touch the holder or its lease.
+        let why = match found.and_then(|example| internal::cause_of(it, example)) {
+            Some(Cause::RepeatedTick { .. }) => {
+                " A node that is late, or whose clock is behind, runs a finished job again."
+            }
+            _ => "",
+        };
+        return format!("A search found that the data is corrupted{what}.{why}");
     };
     let cause = match first.blame {
         // A crash can also make holders overlap, but that is not what loses the update.

@@ -53,7 +53,7 @@ impl Synopsis {
         steps.push(step(overwrite, &before.cast.worker(apply.worker), harm, Emphasis::Harm));
         let writer = after.cast.worker(refuse.worker);
         let rejects = format!("REJECTS {writer}'s write: {}", reason(refuse)?);
-        let succeeds = "starts over and succeeds, so no debit is lost".to_owned();
+        let succeeds = "redoes its job, side effects and all; no debit is lost".to_owned();
         let fenced = vec![
             step(rejection, &after.cast.resource(Some(refuse.resource)), rejects, Emphasis::Averted),
             step(retry, &writer, succeeds, Emphasis::Plain),
@@ -92,7 +92,8 @@ fn steps_before(plot: &Plot<'_>, [older, newer]: [Hold; 2], end: &Entry) -> Opti
     let first = plot.cast.worker(plot.worker_of(older)?);
     let entry_at = |index| &plot.entries[plot.entries.partition_point(|it| it.index < index)];
     // The server's grant dates this step, since a fault can come before the client hears of it.
-    let takes = format!("takes the lock for {}, then reads the ledger", span(plot.cast.lock(None)?.ttl_ns));
+    let takes =
+        format!("takes the lock for {} (a lease), then reads the ledger", span(plot.cast.lock(None)?.ttl_ns));
     let mut steps = vec![step(entry_at(start), &first, takes, Emphasis::Plain)];
     for line in Narrator::of(plot).lines.into_iter().filter(|it| (start..end.index).contains(&it.step.index))
     {

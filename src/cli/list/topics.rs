@@ -6,11 +6,10 @@ use fencepost_live::internal::{adapter_for, adapters};
 use fencepost_models::base::aims::CLIENTS;
 use fencepost_models::catalogue::{self, ALIASES, FENCES, WORKLOADS};
 use fencepost_models::client::lock::LockInfo;
-use fencepost_models::internal::is_unlocked;
+use fencepost_models::internal::{Notation, is_unlocked, own_names};
 use fencepost_scenarios::fault::kinds::{self, CAUSES, End, FaultKindInfo, SHAPES};
 use fencepost_scenarios::fault::presets;
 use fencepost_scenarios::fault::scene::{PARTS, Scene, shown};
-use fencepost_scenarios::internal::own_name;
 use fencepost_scenarios::keys::{Absent, Key, Value};
 use fencepost_scenarios::parameters::{KnownParameter, all_known};
 use fencepost_scenarios::{Scenario, client, fence_name};
@@ -141,10 +140,10 @@ fn locks(headline: &[Scenario]) -> Vec<Group> {
 fn libraries() -> Vec<Group> {
     let modelled =
         catalogue::libraries().iter().filter_map(|it| catalogue::library(it.lock.name)).map(|it| {
-            let own_names = all_known()
-                .into_iter()
-                .filter_map(|known| Some(format!("{} ({})", own_name(&it.lock, known.name)?, known.name)));
-            let settings = Vec::from_iter(own_names).join(", ");
+            let names =
+                own_names(&it.lock).iter().filter(|it| !matches!(it.notation, Notation::Unmodelled(_)));
+            let settings =
+                Vec::from_iter(names.map(|it| format!("{} ({})", it.name, it.parameter))).join(", ");
             entry(it.lock.name, it.lock.summary)
                 .with((!settings.is_empty()).then(|| format!("Its own names for --set: {settings}.")))
                 .with([
@@ -237,6 +236,6 @@ fn parameter(known: &KnownParameter) -> Entry {
     let (values, drawn) = (known.kind.within(known.allowed), known.drawn.in_words());
     entry(known.name, format!("{} (default: {})", known.meaning, known.default))
         .with((!known.detail.is_empty()).then(|| known.detail.to_owned()))
-        .with([format!("Values: {values}, drawn {drawn}.")])
+        .with([format!("Its value ({values}) is drawn {drawn}.")])
         .with(known.belongs_to().map(|owner| format!("Applies to: {owner}.")))
 }

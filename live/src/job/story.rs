@@ -159,3 +159,16 @@ fn shortened(events: Vec<Event>) -> Vec<Event> {
     }
     story
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn requests_that_only_look_alike_are_not_folded() {
+        let attempts = ["EVAL a", "EVAL a", "EVAL b"].map(str::to_owned);
+        let step = event(A, "script [GET lock]".to_owned(), "0".to_owned(), EventKind::Request);
+        let story = folded(attempts.iter().map(|it| (Instant::now(), step.clone(), Some(it))).collect());
+        assert_eq!(Vec::from_iter(story.iter().map(|it| &it.1.result)), ["0 (2 times)", "0"]);
+    }
+}

@@ -24,14 +24,19 @@ fn browser_the_page_leads_with_the_decision_and_shows_each_fix() {
 
     let browser = browser();
     browser.open(&page, "");
-    for (width, height) in [(390, 844), (1440, 900)] {
+    for (width, height, last) in [(390, 844, ".lead .picture.narrow"), (1440, 900, ".heat")] {
         browser.resize(width, height);
         let fits = format!(
-            "return document.querySelector('.heat').getBoundingClientRect().bottom <= {height} \
+            "return document.querySelector('{last}').getBoundingClientRect().bottom <= {height} \
              && document.documentElement.scrollWidth <= {width}"
         );
         assert_eq!(browser.run(&fits), true, "{width}");
     }
+    let is_beside = "const box = (it) => document.querySelector(it).getBoundingClientRect(); \
+                     return box('.lead .picture.wide').left >= box('.decision').right";
+    assert_eq!(browser.run(is_beside), true);
+    assert!(browser.visible(".lead figcaption")[0].contains("lost debit"));
+    assert!(browser.visible(".decision")[0].contains("paused the holder for 8 to 20 s"));
     browser.click(".heat a[href='#design-2']");
     browser.wait_for("!document.getElementById('design-1').offsetParent");
     assert!(browser.visible(".panel h2")[0].starts_with("a design without a lock"), "it ranks last");

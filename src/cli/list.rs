@@ -97,7 +97,8 @@ fn index(builtins: &[Scenario]) -> Group {
 /// Keeps the lock family of this name, or else the names or the summaries that contain it. An exact match comes first.
 fn matching(mut groups: Vec<Group>, query: &str) -> anyhow::Result<Vec<Group>> {
     let name = query.trim_end_matches('*');
-    let tests: [&dyn Fn(Option<&str>, &Entry) -> bool; 3] =
+    type Test<'a> = &'a dyn Fn(Option<&str>, &Entry) -> bool;
+    let tests: [Test<'_>; 3] =
         [&|family, _| family == Some(name), &|_, it| it.name.contains(name), &|_, it| {
             it.summary.to_lowercase().contains(name)
         }];

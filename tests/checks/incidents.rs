@@ -90,6 +90,14 @@ fn the_timing_decides_between_causes() {
 }
 
 #[test]
+fn a_pooler_is_not_blamed_for_what_happens_without_it() {
+    let design = "--lock postgres-advisory-elsewhere --set postgres_idle_timeout=10s --set work=3min";
+    let document = diagnosis(&format!("{design} --symptom two-holders"));
+    assert_eq!(names(&document, "causes")[0], "as-given");
+    assert!(names(&document, "hidden").contains(&"pooler"), "{document}");
+}
+
+#[test]
 fn a_job_of_unknown_length_rules_nothing_out_by_ending() {
     let document = diagnosis("--library redis-py --set timeout=30 --symptom two-holders --apart 28s");
     let causes = names(&document, "causes");

@@ -211,7 +211,7 @@ impl Investigator {
             if best.as_ref().is_some_and(|it| rank(it.2) <= rank(sighting)) {
                 continue;
             }
-            let control = form.control.as_ref().map(|it| self.run(it, form.row)).transpose()?;
+            let control = form.control.as_ref().map(|it| self.run(it, form.control_row)).transpose()?;
             match control.and_then(|it| self.likest(suspect, &it)) {
                 // An outage that the cause makes much longer is still its doing.
                 Some((own, _)) if !self.is_much_longer(sighting, own) => is_masked = true,

@@ -42,13 +42,15 @@ pub(crate) struct Form {
     pub row: Row,
     /// The same load without the cause, or `None` if the load is the cause.
     pub control: Option<Scenario>,
+    /// The row of the control, which differs from `row` if the cause is a change of lock.
+    pub control_row: Row,
     /// The longest outage that the form's faults explain without the cause, in nanoseconds.
     pub incidental_ns: Option<u64>,
 }
 
 impl Form {
     fn new(scenario: Scenario, row: Row, control: Option<Scenario>) -> Form {
-        Form { scenario, row, control, incidental_ns: None }
+        Form { scenario, row, control, control_row: row, incidental_ns: None }
     }
 }
 
@@ -164,7 +166,15 @@ impl Stage {
             Suspect::SharedIdentity if self.design.can_share_identity() => {
                 vec![self.form(self.design.row, usual, &[], "owner_scope=shared")]
             }
-            Suspect::Pooler => self.behind_pooler().map_or(Vec::new(), |it| it.overlaps(Suspect::AsGiven)),
+            Suspect::Pooler => {
+                let pooled = self.behind_pooler();
+                let form = |load| {
+                    let form = pooled.as_ref()?.plain(load)?;
+                    let direct = self.plain(load)?;
+                    Some(Form { control: Some(direct.scenario), control_row: direct.row, ..form })
+                };
+                [usual, handover].map(form).to_vec()
+            }
             Suspect::DifferentNames => vec![self.mistake(usual, "different-names")],
             Suspect::NoLock => vec![self.mistake(usual, "ignore-failed-try")],
             Suspect::ReadBeforeLock => vec![self.mistake(handover, "read-before-lock")],

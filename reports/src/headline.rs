@@ -42,17 +42,21 @@ impl System<'_> {
         self.sample.iter().find(|it| it.row.fence == fence)
     }
 
-    /// Returns `true` if the counts need no caveat: every failure shows, and every zero is a guarantee.
+    /// Returns `true` if the counts need no caveat: every fault fires, every failure shows, and every zero is a
+    /// guarantee.
     fn is_plain(&self) -> bool {
         self.sample.iter().all(|it| {
             let shown = if it.tally(Count::LostDebits).total > 0 { Claim::Fails } else { Claim::Withstands };
-            self.verdict.basis(it.row.fence).claim() == shown && it.linearizability.ledger.unknown == 0
+            self.verdict.basis(it.row.fence).claim() == shown
+                && it.faults.iter().all(|fault| !fault.applies || fault.runs == it.seeds)
+                && it.linearizability.ledger.unknown + it.linearizability.lock.unknown == 0
         })
     }
 }
 
 /// Renders the first screen from all runs of a headline scenario that has met its expectations. Returns `None` for
-/// another scenario, and for results that need the marks and caveats of the full table.
+/// another scenario, for results that need the marks and caveats of the full table, and if a repeated run does not
+/// finish. `results` is complete in each case, so the caller can show that table.
 pub fn first_screen(
     scenario: &Scenario,
     results: &Results,
@@ -65,7 +69,7 @@ pub fn first_screen(
     let row = systems[0].row(FenceMode::Off)?.row;
     let (check, fence) = FENCES.into_iter().find(|it| systems[0].verdict.supports(it.1))?;
     let stories = (0..runs).filter_map(|seed| Some((seed, synopsis(scenario, row, fence, seed)?)));
-    let (seed, story) = stories.min_by_key(|(_, it)| (!it.is_stale_write, it.unfenced.len()))?;
+    let (seed, story) = stories.min_by_key(|(_, it)| it.unfenced.len())?;
 
     let setting = format!(
         "Clients take a lock, read a ledger, and write it back with one more debit. This is one simulated run, with \
@@ -180,8 +184,14 @@ fn linearizability(systems: &[System<'_>]) -> Block {
         systems.iter().filter_map(|it| it.row(fence)).map(|it| it.linearizability.ledger.illegal).sum()
     });
     let runs: u64 = systems.iter().map(|it| it.sample[0].seeds).sum();
+    let service: u64 = systems
+        .iter()
+        .filter_map(|it| it.row(FenceMode::Off))
+        .map(|it| it.linearizability.lock.illegal)
+        .sum();
     Block::line(format!(
         "The ledger was not linearizable (no serial order explains what clients saw) in {unfenced} of {runs} runs \
-         without a fence, and in {fenced} with a version check."
+         without a fence, and in {fenced} with a version check. The lock service itself broke linearizability in \
+         {service} of the runs without a fence."
     ))
 }

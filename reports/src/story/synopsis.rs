@@ -19,8 +19,6 @@ pub(crate) struct Synopsis {
     pub(crate) unfenced: Vec<Step>,
     /// The rejection of a write, at which the runs part, and its retry.
     pub(crate) fenced: Vec<Step>,
-    /// Whether the write that loses the debit is the first holder's, which is the easier case to follow.
-    pub(crate) is_stale_write: bool,
 }
 
 impl Synopsis {
@@ -43,7 +41,7 @@ impl Synopsis {
             writes(&after).find(|it| it.1.worker == refuse.worker && it.2.invoice == rejected.invoice)?;
 
         let mut steps = steps_before(&before, holds, overwrite)?;
-        // A fence takes time, so only the events are the same.
+        // These sentences are printed once, so they must be true of both runs. The times differ, since a fence is not free.
         let events =
             |steps: &[Step]| Vec::from_iter(steps.iter().map(|it| [it.actor.clone(), it.text.clone()]));
         if !events(&steps).starts_with(&events(&steps_before(&after, holds, rejection)?)) {
@@ -58,7 +56,7 @@ impl Synopsis {
             step(rejection, &after.cast.resource(Some(refuse.resource)), rejects, Emphasis::Averted),
             step(retry, &writer, succeeds, Emphasis::Plain),
         ];
-        Some(Synopsis { unfenced: steps, fenced, is_stale_write: apply.hold == older })
+        Some(Synopsis { unfenced: steps, fenced })
     }
 }
 

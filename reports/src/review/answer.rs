@@ -208,7 +208,7 @@ pub(crate) fn at_rest(cause: Cause) -> Option<String> {
         Cause::SessionEnded => "The session that holds the lock ends during a job.",
         Cause::Takeover => "A client takes over a lock that has not expired.",
         Cause::RepeatedTick { .. } => {
-            "A client that is late, or whose clock is behind, finds the lock free and runs a finished job again."
+            "A client that obtains the lock after the first run has ended runs the same scheduled job again."
         }
         Cause::ShortTimeout(name) => return Some(format!("A round trip takes longer than {name}.")),
         Cause::Blamed(blame @ Blame::ClientBug { .. }) => {
@@ -237,10 +237,14 @@ fn corruption(it: &Assessment) -> String {
             ),
             None => String::new(),
         };
-        // The fault alone does not suggest this, since it need not touch the holder or its lease.
-        let cause = found.and_then(|example| internal::cause_of(it, example));
-        let why = cause.filter(|it| matches!(it, Cause::RepeatedTick { .. })).and_then(at_rest);
-        let why = why.map(|it| format!(" {it}")).unwrap_or_default();
+        // The fault alone does not suggest this, since it need not touch the holder or its lease. `at_rest` has
+        // other words, because without a fault no node is late.
+        let why = match found.and_then(|example| internal::cause_of(it, example)) {
+            Some(Cause::RepeatedTick { .. }) => {
+                " A node that is late, or whose clock is behind, runs a finished job again."
+            }
+            _ => "",
+        };
         return format!("A search found that the data is corrupted{what}.{why}");
     };
     let cause = match first.blame {

@@ -205,7 +205,7 @@ impl IncidentReport<'_> {
         match change {
             Change::Set("lease", _) if is_longer => {
                 format!(
-                    "{action} (twice the simulated job; a longer job breaks it again, and a crash blocks the lock for as long)"
+                    "{action} (twice the longest job; a longer one breaks it again, and a crash blocks the lock for as long)"
                 )
             }
             Change::Set("lock_at_least", _) => {

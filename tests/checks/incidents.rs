@@ -98,6 +98,37 @@ fn a_pooler_is_not_blamed_for_what_happens_without_it() {
 }
 
 #[test]
+fn an_idle_connection_is_a_cause_only_if_the_lock_ends_with_it_during_a_job() {
+    for (design, fits) in [
+        ("--lock postgres-advisory --set work=20min..40min --apart 15min", true),
+        ("--lock postgres-advisory", true),
+        ("--lock mysql-get-lock --apart 15min", true),
+        ("--lock postgres-advisory --set work=5s", false),
+        ("--lock postgres-flag --set work=2min", false),
+        ("--lock postgres-lease --set work=2min", false),
+    ] {
+        let document = diagnosis(&format!("{design} --symptom ran-twice"));
+        assert_eq!(names(&document, "causes").contains(&"idle-connection"), fits, "{design}");
+    }
+}
+
+#[test]
+fn every_suggested_timer_outlasts_the_longest_job() {
+    for (design, timer) in [
+        ("--lock postgres-advisory --set postgres_idle_timeout=6min", "--set postgres_idle_timeout="),
+        ("--lock redis-naive --set lease=6min", "--set lease="),
+    ] {
+        let document =
+            diagnosis(&format!("{design} --set work=20min..40min --symptom ran-twice --apart 15min"));
+        assert!(!names(&document, "causes").contains(&"long-job"), "these jobs are not unusually long");
+        let causes = document["causes"].as_array().unwrap();
+        let fixes = String::from_iter(causes.iter().map(|it| it["tested_changes"].to_string()));
+        let values = Vec::from_iter(fixes.split(timer).skip(1).filter(|it| !it.starts_with('0')));
+        assert!(!values.is_empty() && values.iter().all(|it| it.starts_with("4800s")), "{fixes}");
+    }
+}
+
+#[test]
 fn a_job_of_unknown_length_rules_nothing_out_by_ending() {
     let document = diagnosis("--library redis-py --set timeout=30 --symptom two-holders --apart 28s");
     let causes = names(&document, "causes");

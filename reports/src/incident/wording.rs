@@ -39,6 +39,7 @@ pub(super) fn noun(suspect: Suspect, of: &Diagnosis) -> &'static str {
         Suspect::CacheCleared => "a flushed or evicted lock",
         Suspect::SharedIdentity => "a shared identity",
         Suspect::Pooler => "a connection pooler",
+        Suspect::IdleConnection => "a connection that is closed while idle",
         Suspect::DifferentNames => "different lock names",
         Suspect::NoLock => "code that runs without the lock",
         Suspect::ReadBeforeLock => "a read before the lock",
@@ -149,6 +150,9 @@ pub(super) fn explanation(it: &Explanation, of: &Diagnosis) -> String {
         }
         Suspect::Pooler => {
             "A pooler such as PgBouncer passes the session that holds the lock to another client, which is then granted it too."
+        }
+        Suspect::IdleConnection => {
+            "A load balancer, proxy or firewall closes the lock's connection during the job, which releases the lock."
         }
         Suspect::NoLock => "The job runs although the lock was refused, or was never requested.",
         Suspect::OpenTransaction if is_scheduled(of) || of.incident.symptom == Symptom::TwoHolders => {
@@ -301,6 +305,9 @@ pub(super) fn confirmation(it: &Explanation, of: &Diagnosis) -> String {
         Suspect::Pooler => {
             "Your database address is that of a pooler in transaction mode, as many hosted ones are."
         }
+        Suspect::IdleConnection => {
+            "The database logged a lost connection during the first run, whose unlock then failed."
+        }
         Suspect::Hang => "A thread dump of the lock's owner shows the job waiting in one call.",
         Suspect::StopsCompeting => {
             "The lock is free or expired, and no process has asked for it since an error or a lost lock in its log."
@@ -337,6 +344,9 @@ pub(super) fn correction(suspect: Suspect) -> Option<&'static str> {
             "Give each process an identity of its own, such as its host name and a random suffix."
         }
         Suspect::ClientClock => "Synchronise the clients' clocks, and give them all one time zone.",
+        Suspect::IdleConnection => {
+            "Raise every idle timeout between the job and the database above your longest job."
+        }
         Suspect::NoLock => "Run the job only if the lock was granted, on every path that starts it.",
         Suspect::CacheCleared => {
             "Keep the lock on a Redis of its own, which is not flushed and does not evict."

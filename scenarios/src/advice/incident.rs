@@ -1,5 +1,7 @@
 //! Proposes the changes to test on a cause that has reproduced an incident.
 
+use std::time::Duration;
+
 use fencepost_checker::Finding;
 
 use super::remedy::{self, Cause, resets, untested};
@@ -54,6 +56,13 @@ pub(crate) fn candidates(
         changes.extend(
             design.available_fences().into_iter().filter(|_| !symptom.is_outage()).map(Change::Fence),
         );
+    }
+    // The database's timeout only stands in for that of a proxy, so changing it would not help.
+    changes.retain(|it| suspect != Suspect::IdleConnection || matches!(it, Change::Fence(_)));
+    // A cause may have been staged with the team's shortest job.
+    if design.sets("work") {
+        let longest = Duration::from_nanos(design.parameters().work().high.unsigned_abs());
+        changes = changes.into_iter().map(|it| remedy::for_longest_job(it, case, longest)).collect();
     }
     Proposal { mechanism, settings: attribution.settings.clone(), changes: distinct(changes) }
 }

@@ -122,6 +122,7 @@ impl Incident {
                 LateNode,
                 SharedIdentity,
                 Pooler,
+                IdleConnection,
                 ClientClock,
                 ReadBeforeLock,
                 OpenTransaction,
@@ -170,6 +171,7 @@ suspects! {
     CacheCleared "cache-cleared" "The lock's key is flushed or evicted."
     SharedIdentity "shared-identity" "All clients have one owner value."
     Pooler "pooler" "A connection pooler shares the session that holds the lock."
+    IdleConnection "idle-connection" "A proxy closes the idle connection that holds the lock."
     DifferentNames "different-names" "One client uses another lock."
     NoLock "no-lock" "The job runs whether or not it has the lock."
     ReadBeforeLock "read-before-lock" "The data is read before the acquire."

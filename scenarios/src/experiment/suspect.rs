@@ -29,6 +29,8 @@ use crate::verdict::incident::Leeway;
 
 /// The time for which a process or server that restarts is down.
 const RESTART_NS: i64 = SECOND;
+/// The shortest idle timeout that a proxy is assumed to have.
+const IDLE_MIN_NS: i64 = 30 * SECOND;
 /// The most ticks of one run.
 const TICKS_MAX: i64 = 20_000;
 /// The longest outage that is simulated to see whether it ends.
@@ -148,7 +150,7 @@ impl Stage {
                 [usual, handover].into_iter().chain(rare).map(|it| self.plain(it)).collect()
             }
             // If the team's own jobs are that long, the design fails as it is.
-            Suspect::LongJob if expiry_ns > 0 && !(self.design.sets("work") && self.probe.is_outlasted()) => {
+            Suspect::LongJob if expiry_ns > 0 && !(self.design.sets("work") && self.is_outlasted()) => {
                 // Without a late node, the second run is that of a later tick.
                 let late = after_expiry(Span::exactly(beyond_ns));
                 let next_tick = self.load(Span::exactly(beyond_ns + self.tick_ns(late)), 1);
@@ -174,6 +176,20 @@ impl Stage {
                     Some(Form { control: Some(direct.scenario), control_row: direct.row, ..form })
                 };
                 [usual, handover].map(form).to_vec()
+            }
+            // Whoever closes the connection, the server ends its session, so the server's own timeout can stage this.
+            Suspect::IdleConnection if self.probe.lease.is_zero() => {
+                let idle_ns = (contended.late_ns / 2 / SECOND * SECOND).max(IDLE_MIN_NS);
+                let work = Span::exactly(self.work(longest.work.high.max(2 * idle_ns)).high);
+                let load = Load { late_ns: contended.late_ns.max(idle_ns + SECOND), ..self.load(work, 1) };
+                let setting = self
+                    .design
+                    .row
+                    .lock
+                    .profile()
+                    .idle_setting
+                    .map(|it| format!("{}={}", it.name, written_duration(idle_ns)));
+                vec![setting.and_then(|it| self.form(self.design.row, load, &[], &it))]
             }
             Suspect::DifferentNames => vec![self.mistake(usual, "different-names")],
             Suspect::NoLock => vec![self.mistake(usual, "ignore-failed-try")],
@@ -221,6 +237,12 @@ impl Stage {
             }
             _ => Vec::new(),
         }
+    }
+
+    /// Returns `true` if a job can outlast a lease that is not renewed, or the idle timeout of a lock without a lease.
+    fn is_outlasted(&self) -> bool {
+        self.probe.is_outlasted()
+            || self.probe.lease.is_zero() && self.expiry_ns <= self.design.parameters().work().high
     }
 
     fn has_fixed_lease(&self) -> bool {

@@ -184,14 +184,23 @@ fn linearizability(systems: &[System<'_>]) -> Block {
         systems.iter().filter_map(|it| it.row(fence)).map(|it| it.linearizability.ledger.illegal).sum()
     });
     let runs: u64 = systems.iter().map(|it| it.sample[0].seeds).sum();
-    let service: u64 = systems
-        .iter()
-        .filter_map(|it| it.row(FenceMode::Off))
-        .map(|it| it.linearizability.lock.illegal)
-        .sum();
+    let titles = |fence, is_wanted: fn(&RowResult) -> bool| {
+        let wanted = systems.iter().filter(|it| it.row(fence).is_some_and(is_wanted));
+        Vec::from_iter(wanted.map(|it| it.title.to_owned()))
+    };
+    let exceptions = match &titles(VERSION, |it| it.linearizability.ledger.illegal > 0)[..] {
+        [] => String::new(),
+        some => format!(" (all on {})", enumeration(some)),
+    };
+    let locks = match &titles(FenceMode::Off, |it| it.linearizability.lock.illegal == 0)[..] {
+        [] => "No lock stayed linearizable.".to_owned(),
+        all if all.len() == systems.len() => {
+            "Every lock server stayed linearizable, which does not stop a stale holder.".to_owned()
+        }
+        some => format!("The lock stayed linearizable only on {}.", enumeration(some)),
+    };
     Block::line(format!(
         "The ledger was not linearizable (no serial order explains what clients saw) in {unfenced} of {runs} runs \
-         without a fence, and in {fenced} with a version check. The lock service itself broke linearizability in \
-         {service} of the runs without a fence."
+         without a fence, and in {fenced} with a version check{exceptions}. {locks}"
     ))
 }

@@ -288,7 +288,7 @@ pub(super) fn coverage(audit: &JobAudit) -> String {
             )
         }
         (all, _) => format!(
-            "The audit saw {}, and only the code that the prepared data reaches.",
+            "The audit saw {}, and only the races that the prepared data allows.",
             counted(all as u64, "request")
         ),
     };

@@ -32,7 +32,9 @@ pub(crate) fn candidates(
     let is_own = suspect == Suspect::AsGiven;
     let mut attribution = is_own.then(|| Attribution::of(case, finding)).flatten().unwrap_or_default();
     attribution.settings.retain(|it| design.sets(&it.given.name));
-    let case = &Case { attribution: Some(&attribution), ..*case };
+    let declared_work =
+        design.sets("work").then(|| Duration::from_nanos(design.parameters().work().high.unsigned_abs()));
+    let case = &Case { attribution: Some(&attribution), declared_work, ..*case };
     // A job can start twice without a finding. The changes that shorten that run's outage would not address this.
     let diagnosis =
         untested(case, finding).map(|it| it.0).filter(|_| finding.is_some() || symptom.is_outage());
@@ -41,7 +43,9 @@ pub(crate) fn candidates(
 
     let mut changes = Vec::from_iter(mistake.map(|_| no_mistake()));
     // The cure for a mistake is its correction, which the control has tested. Anything else would only hide it.
-    if is_own || case.mistake() == design.mistake() {
+    let is_added_mistake = !is_own && case.mistake() != design.mistake();
+    // The database's timeout only stands in for that of a proxy, so changing a setting would not help.
+    if !is_added_mistake && suspect != Suspect::IdleConnection {
         changes.extend(
             diagnosis.into_iter().flat_map(|it| it.candidates).filter(|it| !matches!(it, Change::Fence(_))),
         );
@@ -53,16 +57,9 @@ pub(crate) fn candidates(
             }
             _ => Vec::new(),
         });
-        changes.extend(
-            design.available_fences().into_iter().filter(|_| !symptom.is_outage()).map(Change::Fence),
-        );
     }
-    // The database's timeout only stands in for that of a proxy, so changing it would not help.
-    changes.retain(|it| suspect != Suspect::IdleConnection || matches!(it, Change::Fence(_)));
-    // A cause may have been staged with the team's shortest job.
-    if design.sets("work") {
-        let longest = Duration::from_nanos(design.parameters().work().high.unsigned_abs());
-        changes = changes.into_iter().map(|it| remedy::for_longest_job(it, case, longest)).collect();
+    if !is_added_mistake && !symptom.is_outage() {
+        changes.extend(design.available_fences().into_iter().map(Change::Fence));
     }
     Proposal { mechanism, settings: attribution.settings.clone(), changes: distinct(changes) }
 }

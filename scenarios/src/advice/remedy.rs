@@ -26,7 +26,6 @@ use crate::verdict::trial::{Baseline, Goal, Outcome};
 use crate::verdict::{Case, Stall, sound_fences};
 
 pub use cause::Cause;
-pub(crate) use client::for_longest_job;
 
 /// The cause of a failure, and the changes that address it.
 #[derive(Clone, Debug, PartialEq, Eq)]

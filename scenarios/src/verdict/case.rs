@@ -1,5 +1,7 @@
 //! One run, and the facts about it from which a cause is diagnosed.
 
+use std::time::Duration;
+
 use fencepost_checker::analysis::{Availability, Outage};
 use fencepost_checker::finding::{Blame, ClientBug, FindingKind};
 use fencepost_checker::history::{EndCause, Entry, Event, F, Header, Lock, LockId, Nemesis, NodeId, OpId};
@@ -43,6 +45,8 @@ pub struct Case<'a> {
     pub liveness: Option<Liveness>,
     /// The causes of the failure that is being explained, if experiments have found them.
     pub(crate) attribution: Option<&'a Attribution>,
+    /// The longest job that the team declared, which an experiment may have replaced with a shorter one.
+    pub(crate) declared_work: Option<Duration>,
 }
 
 impl<'a> Case<'a> {
@@ -66,6 +70,7 @@ impl<'a> Case<'a> {
             availability,
             liveness: None,
             attribution: None,
+            declared_work: None,
         }
     }
 
@@ -75,7 +80,17 @@ impl<'a> Case<'a> {
         let liveness = Liveness::of(run.config, output, analysis);
         let availability = liveness.availability;
         let (run, liveness) = (Some(run), Some(liveness));
-        Case { workload, header, entries, analysis, run, availability, liveness, attribution: None }
+        Case {
+            workload,
+            header,
+            entries,
+            analysis,
+            run,
+            availability,
+            liveness,
+            attribution: None,
+            declared_work: None,
+        }
     }
 
     /// Returns the finding with this 1-based number, or else the most severe one, together with its number.
@@ -95,6 +110,11 @@ impl<'a> Case<'a> {
             let length_ns = if is_unlocked(it) { length_ns(it).unwrap_or(u64::MAX) } else { 0 };
             (severity(it.kind), length_ns, it.time_ns, it.index)
         })
+    }
+
+    /// Returns the longest job that a proposed timer must outlast, or `None` if only the history is known.
+    pub(crate) fn longest_job(&self) -> Option<Duration> {
+        Some(self.declared_work.unwrap_or_default().max(*self.run?.config.work.end()))
     }
 
     /// Returns `true` if the run is known to be a liveness failure.

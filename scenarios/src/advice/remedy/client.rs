@@ -1,7 +1,5 @@
 //! Causes in a client, and the changes that address them.
 
-use std::time::Duration;
-
 use std::collections::BTreeMap;
 
 use fencepost_checker::finding::{ClientBug, FindingKind};
@@ -184,16 +182,5 @@ pub(super) fn outlast_the_work(case: &Case<'_>) -> Diagnosis {
 
 /// Proposes twice the longest work, rounded up to seconds, for the parameter `name`.
 pub(super) fn beyond_work(case: &Case<'_>, name: &'static str) -> Option<Change> {
-    Some(beyond(*case.run?.config.work.end(), name))
-}
-
-fn beyond(work: Duration, name: &'static str) -> Change {
-    Change::Set(name, format!("{}s", work.as_millis().div_ceil(500).max(1)))
-}
-
-/// Raises a timer that was chosen to outlast the run's jobs, so that it also outlasts one of length `longest`.
-pub(crate) fn for_longest_job(change: Change, case: &Case<'_>, longest: Duration) -> Change {
-    let mut timers = ["lease"].into_iter().chain(case.idle_setting());
-    let name = timers.find(|name| beyond_work(case, name).as_ref() == Some(&change));
-    name.zip(case.run).map_or(change, |(name, run)| beyond(longest.max(*run.config.work.end()), name))
+    Some(Change::Set(name, format!("{}s", case.longest_job()?.as_millis().div_ceil(500).max(1))))
 }

@@ -99,16 +99,18 @@ fn a_pooler_is_not_blamed_for_what_happens_without_it() {
 
 #[test]
 fn an_idle_connection_is_a_cause_only_if_the_lock_ends_with_it_during_a_job() {
-    for (design, fits) in [
-        ("--lock postgres-advisory --set work=20min..40min --apart 15min", true),
-        ("--lock postgres-advisory", true),
-        ("--lock mysql-get-lock --apart 15min", true),
-        ("--lock postgres-advisory --set work=5s", false),
-        ("--lock postgres-flag --set work=2min", false),
-        ("--lock postgres-lease --set work=2min", false),
+    for (design, expected) in [
+        ("--lock postgres-advisory --set work=20min..40min --apart 15min", Some("causes")),
+        ("--lock postgres-advisory", Some("causes")),
+        ("--lock mysql-get-lock --apart 15min", Some("causes")),
+        ("--lock postgres-advisory --set work=5s", Some("no_effect")),
+        ("--lock postgres-flag --set work=2min", Some("no_effect")),
+        // A lease does not depend on a connection, so the cause is not tried.
+        ("--lock postgres-lease --set work=2min", None),
     ] {
         let document = diagnosis(&format!("{design} --symptom ran-twice"));
-        assert_eq!(names(&document, "causes").contains(&"idle-connection"), fits, "{design}");
+        let lists_it = |list: &&str| names(&document, list).contains(&"idle-connection");
+        assert_eq!(["causes", "no_effect"].into_iter().find(lists_it), expected, "{design}");
     }
 }
 

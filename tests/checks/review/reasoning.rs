@@ -160,6 +160,16 @@ fn clock_skew_is_named_as_the_cause_and_its_whole_range_is_covered() {
 }
 
 #[test]
+fn a_repeated_job_is_not_blamed_on_clocks_that_agree() {
+    let flags = "--library dynamodb-lock-client --workload tick --set dynamodb_skip_blocking_wait=off \
+                 --set clock_offset=0s --set tick_every=1min --set work=1s..3s";
+    let (ran, json) = run("review-no-skew", &words(flags));
+    assert_eq!((ran.code, &json["reviews"][0]["original"]["defects"][0]), (1, &json!("fails-without-fault")));
+    assert!(text(&ran).contains("Even with no fault"), "{}", ran.stdout);
+    assert!(!text(&ran).contains("clock is behind"), "{}", ran.stdout);
+}
+
+#[test]
 #[ignore = "slow: .ci/full runs it"]
 fn a_failover_close_to_the_limit_is_not_a_pass() {
     // Seed 173 of this failover takes 61.3 s, and none of the first 20 takes 60 s.

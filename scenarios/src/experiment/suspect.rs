@@ -177,7 +177,7 @@ impl Stage {
                 };
                 [usual, handover].map(form).to_vec()
             }
-            // Whoever closes the connection, the server ends its session, so its own timeout can simulate this.
+            // The server's idle timeout simulates the proxy: both close the connection and end its session.
             Suspect::IdleConnection if self.probe.lease.is_zero() => {
                 let idle_ns = (contended.late_ns / 2 / SECOND * SECOND).max(IDLE_MIN_NS);
                 let work = Span::exactly(self.work(longest.work.high.max(2 * idle_ns)).high);

@@ -122,6 +122,16 @@ pub fn ignores(design: &Design, name: &str) -> bool {
     design.scenario.why_ignored(design.row.lock, name).is_some()
 }
 
+/// Returns the same kind of lock behind a connection pooler, if this one belongs to a session and has none.
+pub fn behind_pooler(lock: &LockInfo) -> Option<&'static LockInfo> {
+    crate::definition::design::behind_pooler(lock)
+}
+
+/// Returns the lock to review instead, if the design's settings describe a pooler that its lock does not simulate.
+pub fn omitted_pooler(design: &Design) -> Option<&'static LockInfo> {
+    design.omitted_pooler()
+}
+
 /// Returns `true` if the design's clients mark the lock with an owner value, which two of them could share.
 pub fn can_share_identity(design: &Design) -> bool {
     design.can_share_identity()

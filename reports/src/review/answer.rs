@@ -295,7 +295,18 @@ fn gaps(it: &Assessment) -> Vec<String> {
         "In the failover test, runs ended before the outage did. Raise jobs, give_up_after or limit."
             .to_owned()
     });
-    untested.chain(unmeasured).chain(it.design.durability_fixes().map(|_| lossy_storage(it))).collect()
+    let pooler = internal::omitted_pooler(&it.design).map(|lock| {
+        format!(
+            "Your pooler shares the session that holds the lock, but these runs had no pooler. Review --lock {} instead.",
+            lock.name
+        )
+    });
+    pooler
+        .into_iter()
+        .chain(untested)
+        .chain(unmeasured)
+        .chain(it.design.durability_fixes().map(|_| lossy_storage(it)))
+        .collect()
 }
 
 /// Returns a sentence with a leading space that states what a design's results depend on, or nothing.

@@ -88,7 +88,10 @@ fn assumed(review: &Review) -> Option<String> {
         Some(format!("{name}={}{longer}", design.parameters().get(name)?.written))
     });
     let defaults = Vec::from_iter(own.chain(server_defaults(design, has_lease)));
-    (!defaults.is_empty()).then(|| defaults.join(", ") + " (see --set).")
+    let defaults = (!defaults.is_empty()).then(|| defaults.join(", ") + " (see --set).");
+    let pooler = internal::behind_pooler(review.best().design.row().lock)
+        .map(|it| format!("No pooler shares the lock's session; otherwise review {}.", it.name));
+    defaults.into_iter().chain(pooler).reduce(|first, second| format!("{first} {second}"))
 }
 
 /// Returns the settings of the servers that decide the results, and that the team has not given.

@@ -12,7 +12,8 @@ use fencepost_checker::Finding;
 use fencepost_checker::finding::{Blame, FindingKind};
 use fencepost_checker::history::{FenceMode, TokenOrigin};
 use fencepost_models::catalogue;
-use fencepost_models::internal::advice::Hazard;
+use fencepost_models::client::profile::Lifetime;
+use fencepost_models::internal::advice::{self, Hazard};
 use fencepost_models::internal::{FLUSH, Note};
 use fencepost_models::resources::fence;
 use fencepost_models::workload::Harm;
@@ -151,7 +152,11 @@ pub(crate) fn resets(case: &Case<'_>) -> Vec<Change> {
             ("default", "off") => "on",
             (default, _) => default,
         };
-        Some(Change::Set(known.name, value.to_owned()))
+        // A shared session ends an outage only because the lock then excludes no one, which one run need not show.
+        let safe = advice::named(known.name).and_then(|it| it.safe_values(Hazard::SharedSession));
+        let is_session_lock = case.run?.config.lock.profile().lifetime == Lifetime::Connection;
+        let breaks_lock = is_session_lock && safe.is_some_and(|safe| !safe.contains(&value));
+        (!breaks_lock).then(|| Change::Set(known.name, value.to_owned()))
     };
     case.attribution.iter().flat_map(|it| &it.settings).filter_map(reset).collect()
 }

@@ -4,6 +4,7 @@ use fencepost_models::base::policy::OwnerScope;
 use fencepost_models::catalogue::behaviour::{Mistake, has_lease};
 use fencepost_models::catalogue::{self, is_addressable};
 use fencepost_models::client::lock::{DataPlacement, LockInfo};
+use fencepost_models::client::profile::{Lifetime, Profile};
 use fencepost_models::internal::granted_lease_ns;
 
 use crate::definition::parameters::{Origin, Parameter, Parameters};
@@ -188,6 +189,14 @@ pub(crate) fn with_external_data(lock: &LockInfo) -> Option<&'static LockInfo> {
     catalogue::built_in_locks()
         .filter(|it| it.family == lock.family && it.data == DataPlacement::Elsewhere)
         .find(|it| it.profile().lifetime == lock.profile().lifetime)
+}
+
+/// Returns the same kind of lock behind a connection pooler, if this one belongs to a session and has none.
+pub(crate) fn behind_pooler(lock: &LockInfo) -> Option<&'static LockInfo> {
+    let own = lock.profile();
+    let is_exposed = own.lifetime == Lifetime::Connection && !own.has_pooler;
+    let is_pooled = |it: Profile| it.has_pooler && (it.storage, it.lifetime) == (own.storage, own.lifetime);
+    catalogue::built_in_locks().find(|it| is_exposed && is_pooled(it.profile()))
 }
 
 /// Returns why a setting has no effect on a lock, or `None` if it applies.

@@ -178,6 +178,7 @@ impl<'a> Evidence<'a> {
         let has_long_outage = self.outages().any(|(_, it)| design.is_exceeded_by(it));
         let write_loss = design.write_loss();
         let is_untested = write_loss == Some(WriteLoss::Unavoidable)
+            || design.omitted_pooler().is_some()
             || self.any(|it| matches!(it, Outcome::Inconclusive(_)))
             || self.has_unmeasured_outage() && !has_long_outage
             || matches!(searched.hunt, None | Some(Exit::Inconclusive | Exit::Interrupted))

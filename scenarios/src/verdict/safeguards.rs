@@ -5,7 +5,7 @@ use fencepost_models::catalogue;
 use fencepost_models::client::lock::LockInfo;
 use fencepost_models::internal::advice::{self, Hazard};
 
-use crate::definition::design::Design;
+use crate::definition::design::{Design, behind_pooler};
 use crate::definition::parameters::{Parameter, Parameters};
 
 /// The settings of one lock, as a defence against hazards.
@@ -93,6 +93,12 @@ impl Design {
         }
         hazards.retain(|hazard| safeguards.is_exposed_to(*hazard));
         (!hazards.is_empty()).then_some(WriteLoss::Settings(hazards))
+    }
+
+    /// Returns the lock that simulates a pooler, if the team has set one to share the session of a lock that has none.
+    pub(crate) fn omitted_pooler(&self) -> Option<&'static LockInfo> {
+        let mut sharing = self.safeguards().unsafe_settings(Hazard::SharedSession);
+        sharing.find(|(name, _)| self.sets(name)).and_then(|_| behind_pooler(self.row.lock))
     }
 
     /// Returns the retries that this fence does not make harmless.

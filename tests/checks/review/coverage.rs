@@ -186,3 +186,26 @@ fn a_setting_without_effect_is_marked() {
     let (_, text, _) = reviewed("ignored-setting", "--lock postgres-for-update --set owner_scope=shared");
     assert_has(&text, &["owner_scope=shared (no effect)"]);
 }
+
+#[test]
+fn a_session_lock_does_not_pass_without_the_pooler_that_its_settings_describe() {
+    for (lock, mode, expected) in
+        [("advisory", "transaction", 5), ("advisory", "session", 0), ("advisory-xact", "transaction", 0)]
+    {
+        let flags = format!("--lock postgres-{lock} --set pgbouncer_pool_mode={mode}");
+        let (code, text, _) = reviewed("omitted-pooler", &flags);
+        assert_eq!(
+            (code, text.contains("postgres-advisory-pgbouncer")),
+            (expected, lock == "advisory"),
+            "{text}"
+        );
+    }
+}
+
+#[test]
+fn an_outage_is_not_shortened_by_sharing_the_session_of_the_lock() {
+    let flags = "--lock postgres-advisory-pgbouncer --fence cas --set pgbouncer_pool_mode=session";
+    let (code, text, _) = reviewed("session-pooling", flags);
+    assert_has(&text, &["To shorten that", "Review that change"]);
+    assert!(code == 0 && !text.contains("pool_mode=transaction"), "{text}");
+}

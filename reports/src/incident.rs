@@ -6,6 +6,7 @@ mod wording;
 use fencepost_models::catalogue::Library;
 use fencepost_models::client::lock::LockInfo;
 use fencepost_models::client::profile::Lifetime;
+use fencepost_models::workload::Pace;
 use fencepost_scenarios::command_line::Program;
 use fencepost_scenarios::internal::incident::{
     Diagnosis, Effect, Explanation, Fix, Misfit, Suspect, Symptom,
@@ -172,8 +173,9 @@ impl IncidentReport<'_> {
         let lock = self.diagnosis.design.row().lock;
         let correction =
             wording::correction(it.suspect).map(|text| format!("{text} With that, it did not recur."));
+        let premise = self.premise(it).map(|it| format!(", provided that {it}")).unwrap_or_default();
         let effect = |effect| match effect {
-            Effect::Prevents => "That prevented it in every run.".to_owned(),
+            Effect::Prevents => format!("That prevented it in every run{premise}."),
             Effect::Shortens(ns) => format!("No job then waited for more than {}.", time(ns)),
             Effect::Protects => "It then still happens, but the data stayed correct in every run.".to_owned(),
         };
@@ -199,6 +201,15 @@ impl IncidentReport<'_> {
         if all.is_empty() { wording::last_resort(it, self.diagnosis) } else { all.join(" ") }
     }
 
+    /// States what kept the simulated clients from running a job one after the other, which no lock prevents.
+    fn premise(&self, it: &Explanation) -> Option<&'static str> {
+        let Diagnosis { design, incident, .. } = self.diagnosis;
+        incident.may_follow_wait(design).then_some(match it.row.workload.pace {
+            Pace::AtEachTick => "a client skips the job if the lock is taken, instead of waiting",
+            _ => "each holder first checks whether the job is already done",
+        })
+    }
+
     fn action(&self, lock: &LockInfo, change: &Change) -> String {
         let (action, is_longer) =
             (changes::action(lock, change), !self.diagnosis.incident.symptom.is_outage());
@@ -209,8 +220,9 @@ impl IncidentReport<'_> {
                 )
             }
             Change::Set("lock_at_least", _) => {
+                let lease = if self.diagnosis.lease_ns > 0 { "the lease and " } else { "" };
                 format!(
-                    "{action} (which covers only this delay: choose more, but less than the lease and the job's interval)"
+                    "{action} (which covers only this delay: choose more, but less than {lease}the job's interval)"
                 )
             }
             _ => action,
@@ -253,7 +265,9 @@ impl IncidentReport<'_> {
                     let tick = if it.incident.assumes_schedule(&it.design) { ", unless the next scheduled run comes later" } else { "" };
                     format!("work then resumes within {}{tick}", time(ns))
                 }
-                (_, Misfit::EndsSooner(ns)) => format!("the first job is then over within {}", time(ns)),
+                (_, Misfit::EndsSooner(ns)) => {
+                    format!("the first job is then over within {}. If it ran longer that time, raise work", time(ns))
+                }
                 _ if it.design.row().lock.profile().lifetime == Lifetime::Connection => {
                     "the outage then lasts until the connection closes. If your pool replaces old connections, these fit too".to_owned()
                 }
@@ -285,6 +299,9 @@ impl IncidentReport<'_> {
         let shutdown = (releases && !incident.symptom.is_outage()).then_some(
             "On SIGTERM, your job stops before the lock is released. If it goes on, every deployment can cause this.",
         );
+        let once = incident
+            .may_follow_wait(design)
+            .then_some("With each fix, a client that waits for the lock skips a job that is already done.");
         let is_too_soon = ruled_out.iter().any(|it| matches!(it, (Suspect::Pause, Misfit::NeedsLonger(_))));
         let prompt = is_too_soon
             .then_some("The first client did not pause between its grant and the time that it logged.");
@@ -302,6 +319,7 @@ impl IncidentReport<'_> {
             work,
             schedule,
             shutdown,
+            once,
             prompt,
             everywhere,
             servers.as_deref(),

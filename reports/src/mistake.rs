@@ -33,6 +33,9 @@ pub(crate) fn cause(mistake: Mistake) -> &'static str {
         Mistake::StopCompeting => {
             "A client never asks for the lock again after it has lost it or an acquire has failed."
         }
+        Mistake::NoDoneCheck => {
+            "The second client waits for the lock, and then runs the job without checking whether it is already done."
+        }
         _ => "The application uses the lock wrongly.",
     }
 }
@@ -65,6 +68,9 @@ pub(crate) fn correction(mistake: Mistake) -> &'static str {
         }
         Mistake::StopCompeting => {
             "Compete in a loop that survives errors, or exit so that the process is restarted."
+        }
+        Mistake::NoDoneCheck => {
+            "Record each finished job before releasing the lock, and check that record after acquiring it."
         }
         _ => "Correct that use.",
     }

@@ -115,6 +115,58 @@ fn an_idle_connection_is_a_cause_only_if_the_lock_ends_with_it_during_a_job() {
 }
 
 #[test]
+fn a_waiting_client_repeats_the_job_when_the_first_one_releases() {
+    const REDIS_PY: &str = "--library redis-py --set lease=14min";
+    for (design, flags, expected) in [
+        (REDIS_PY, "--set work=7min --apart 7min", Some("causes")),
+        (REDIS_PY, "--set work=7min --set tick_every=24h --apart 7min", Some("causes")),
+        (REDIS_PY, "--set work=1min..830s --apart 825s", Some("causes")),
+        (REDIS_PY, "--set work=1min --set lock_at_least=9min --apart 9min", Some("causes")),
+        (REDIS_PY, "--set work=7min --apart 2min", Some("ruled_out")),
+        ("--library redisson", "--fence cas --apart 20s", Some("causes")),
+        ("--lock postgres-advisory", "--set work=7min --apart 7min", Some("causes")),
+        // ShedLock never waits.
+        ("--library shedlock-jdbc", "--set work=7s --apart 7s", None),
+    ] {
+        let document = diagnosis(&format!("{design} {flags} --symptom ran-twice"));
+        let lists_it = |list: &&str| names(&document, list).contains(&"no-done-check");
+        assert_eq!(["causes", "ruled_out"].into_iter().find(lists_it), expected, "{design} {flags}");
+    }
+}
+
+#[test]
+fn a_longer_lease_alone_is_not_said_to_prevent_a_second_run() {
+    for (design, ending) in [
+        ("redis-py", "checks whether the job is already done."),
+        ("redis-py --set tick_every=6min", "instead of waiting."),
+        ("shedlock-jdbc --set tick_every=6min", "prevented it in every run."),
+    ] {
+        let document =
+            diagnosis(&format!("--library {design} --set lease=5min --set work=7min --symptom ran-twice"));
+        let fix = document["causes"][0]["fix"].as_str().unwrap();
+        assert!(fix.contains(ending), "{design}: {fix}");
+    }
+}
+
+#[test]
+fn a_deployment_needs_no_expiry_if_the_shutdown_may_release_the_lock() {
+    for (flags, is_first, fits) in [
+        ("redis-py --apart 3min --after-deployment", true, true),
+        ("redis-py --apart 15min --after-deployment", true, true),
+        ("redis-py --apart 3min", false, true),
+        ("redis-py --set on_sigterm=exit --apart 3min --after-deployment", false, false),
+        ("shedlock-redis --apart 3min --after-deployment", true, true),
+        ("shedlock-jdbc --set tick_every=24h --apart 3min --after-deployment", true, true),
+        ("shedlock-jdbc --set tick_every=24h --set lockAtLeastFor=5min --apart 3min", false, false),
+    ] {
+        let document =
+            diagnosis(&format!("--library {flags} --set lease=30min --set work=10min --symptom ran-twice"));
+        let causes = names(&document, "causes");
+        assert_eq!((causes[0] == "deployment", causes.contains(&"deployment")), (is_first, fits), "{flags}");
+    }
+}
+
+#[test]
 fn every_suggested_timer_outlasts_the_longest_job() {
     for (design, timer) in [
         ("--lock postgres-advisory --set postgres_idle_timeout=6min", "--set postgres_idle_timeout="),
@@ -181,7 +233,13 @@ fn each_saved_cause_replays() {
     let dir = scratch("saved-causes");
     let run = |arguments: &str| run_in(&dir, arguments);
     assert_eq!(run("review --library redisson --symptom lost-update --save .").code, 1);
-    for (file, words) in [("cache-cleared.toml", "is flushed"), ("read-before-lock.toml", "mistake=none")] {
+    assert_eq!(run("review --library redisson --symptom ran-twice --save twice").code, 1);
+    fs::rename(dir.join("twice/no-done-check.toml"), dir.join("no-done-check.toml")).unwrap();
+    for (file, words) in [
+        ("no-done-check.toml", "but ignores that"),
+        ("cache-cleared.toml", "is flushed"),
+        ("read-before-lock.toml", "mistake=none"),
+    ] {
         let text = fs::read_to_string(dir.join(file)).unwrap();
         let replay = run(text.lines().next().unwrap().strip_prefix("# fencepost ").unwrap());
         assert!(replay.code == 0 && replay.stdout.contains(words), "{}{}", replay.stdout, replay.stderr);
@@ -305,7 +363,11 @@ fn a_timing_that_the_runs_happen_to_miss_rules_nothing_out() {
             "deployment",
             "causes",
         ),
-        (&format!("{HOURLY} --symptom ran-twice --apart 20s"), "deployment", "ruled_out"),
+        (
+            &format!("{HOURLY} --set on_sigterm=exit --symptom ran-twice --apart 20s"),
+            "deployment",
+            "ruled_out",
+        ),
         // A job of 62 s deletes its successor's lock.
         (
             &format!("{EVERY_SECOND} --set work=10s..70s --symptom two-holders --apart 2s"),

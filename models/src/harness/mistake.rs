@@ -23,6 +23,7 @@ pub const MISTAKE: Setting = Setting::choice(
         "skip-release",
         "hang",
         "stop-competing",
+        "no-done-check",
     ],
     "a mistake in the application's use of the lock",
 );
@@ -55,11 +56,13 @@ pub enum Mistake {
     Hang,
     /// A client never asks for the lock again once it has lost it or an acquire has failed (apache/curator#594).
     StopCompeting,
+    /// A client that has waited for the lock runs the job, even if the previous holder has already done it.
+    NoDoneCheck,
 }
 
 impl Mistake {
     /// In the order of the values of [`MISTAKE`].
-    const ALL: [Mistake; 10] = [
+    const ALL: [Mistake; 11] = [
         Mistake::ReleaseBeforeCommit,
         Mistake::IgnoreFailedTry,
         Mistake::ReleaseOnOtherConnection,
@@ -70,6 +73,7 @@ impl Mistake {
         Mistake::SkipRelease,
         Mistake::Hang,
         Mistake::StopCompeting,
+        Mistake::NoDoneCheck,
     ];
 
     /// Returns `true` if the data is read before the lock is acquired.
@@ -127,6 +131,11 @@ impl RunConfig {
             matches!(mistake, Mistake::DifferentNames | Mistake::Hang | Mistake::StopCompeting);
         let is_scheduled = pace == Pace::AtEachTick;
         Some(match mistake {
+            Mistake::NoDoneCheck
+                if pace != Pace::OneAfterTheOther || is_leader || !self.workload.shares_jobs =>
+            {
+                "only the workload invoice makes the chosen mistake"
+            }
             _ if suits_leader && is_leader => return None,
             _ if pace == Pace::FromAList || is_leader => match suits_leader {
                 true => "only the workloads ledger, invoice, tick and leader make the chosen mistake",

@@ -240,7 +240,8 @@ impl Worker {
             },
         };
         if checks_first {
-            if response.as_ref().is_some_and(|response| steps.is_done(response, &self.journal)) {
+            let is_done = response.as_ref().is_some_and(|response| steps.is_done(response, &self.journal));
+            if is_done && self.mistake != Some(Mistake::NoDoneCheck) {
                 return Ok(());
             }
             self.begin(held, job);

@@ -1,6 +1,7 @@
 //! The words for each possible cause of an incident: what it is, how to confirm it, and how to remove it.
 
 use fencepost_models::catalogue::behaviour::Mistake;
+use fencepost_models::internal::releases_on_sigterm;
 use fencepost_models::workload::Pace;
 use fencepost_scenarios::internal::incident::{Diagnosis, Explanation, Incident, Suspect, Symptom};
 use fencepost_scenarios::verdict::Cause;
@@ -35,6 +36,7 @@ pub(super) fn noun(suspect: Suspect, of: &Diagnosis) -> &'static str {
         Suspect::LongJob if of.lease_ns > 0 => "a job that outlasts the lease",
         Suspect::LongJob => "a job that outlasts its session",
         Suspect::LateNode => "a node that starts the job late",
+        Suspect::NoDoneCheck => "a waiting client that repeats the job",
         Suspect::Deployment => "a deployment that stops the holder",
         Suspect::CacheCleared => "a flushed or evicted lock",
         Suspect::SharedIdentity => "a shared identity",
@@ -68,6 +70,7 @@ fn mistake_of(suspect: Suspect) -> Option<Mistake> {
         Suspect::OpenTransaction => Mistake::LockInTransaction,
         Suspect::SkippedRelease => Mistake::SkipRelease,
         Suspect::Hang => Mistake::Hang,
+        Suspect::NoDoneCheck => Mistake::NoDoneCheck,
         Suspect::StopsCompeting => Mistake::StopCompeting,
         Suspect::OtherConnection => Mistake::ReleaseOnOtherConnection,
         Suspect::UnbalancedReentry => Mistake::UnbalancedReentry,
@@ -135,6 +138,10 @@ pub(super) fn explanation(it: &Explanation, of: &Diagnosis) -> String {
         Suspect::LateNode => {
             "The lock does not record that the job has run. A node whose clock or scheduler is behind finds it free after \
              the first run, and runs the job again."
+        }
+        Suspect::Deployment if releases_on_sigterm(&it.scenario.run_config(it.row, it.seed)) => {
+            "The holder is stopped in the middle of the job. Its shutdown releases the lock, as a finally block does, and \
+             the next holder starts the job again."
         }
         Suspect::Deployment => {
             "The holder is stopped in the middle of the job, and the next holder starts it again."
@@ -268,6 +275,9 @@ pub(super) fn confirmation(it: &Explanation, of: &Diagnosis) -> String {
         Suspect::LateNode if meets_first_run(it) => "Compare the nodes' clocks, time zones and start times.",
         Suspect::LateNode => {
             "The first run had ended when the second began. Compare the nodes' clocks, time zones and start times."
+        }
+        Suspect::NoDoneCheck => {
+            "The second run began just as the first ended, and your acquire blocks or retries."
         }
         Suspect::Deployment if is_outage => {
             "The lock's owner is a process that no longer exists, and it dates from the rollout."

@@ -2,6 +2,7 @@
 
 use std::str::FromStr;
 
+use fencepost_models::internal::is_scheduler;
 use fencepost_models::workload::Pace;
 
 use crate::definition::design::Design;
@@ -81,6 +82,11 @@ impl Incident {
         self.symptom.is_outage() && design.row.workload.pace == Pace::AtEachTick && !design.sets("tick_every")
     }
 
+    /// Returns `true` if a job ran twice under a lock for which a client can wait. A scheduler's lock is only ever tried.
+    pub fn may_follow_wait(&self, design: &Design) -> bool {
+        self.symptom == Symptom::RanTwice && !is_scheduler(design.row.lock)
+    }
+
     /// Returns the causes to test, the most ordinary first. One that only some designs are prone to precedes those that
     /// any design has.
     pub(crate) fn suspects(&self) -> Vec<Suspect> {
@@ -120,6 +126,7 @@ impl Incident {
                 AsGiven,
                 LongJob,
                 LateNode,
+                NoDoneCheck,
                 SharedIdentity,
                 Pooler,
                 IdleConnection,
@@ -167,6 +174,7 @@ suspects! {
     AsGiven "as-given" "The design fails with no fault and no further mistake."
     LongJob "long-job" "A job takes much longer than usual."
     LateNode "late-node" "One node starts a scheduled job late."
+    NoDoneCheck "no-done-check" "A client waits for the lock, and then repeats the finished job."
     Deployment "deployment" "SIGTERM stops the holder during its job."
     CacheCleared "cache-cleared" "The lock's key is flushed or evicted."
     SharedIdentity "shared-identity" "All clients have one owner value."

@@ -8,7 +8,6 @@ use fencepost_checker::history::FenceMode;
 use fencepost_models::base::aims::{PRIMARY, SERVERS};
 use fencepost_models::catalogue;
 use fencepost_models::client::lock::DataPlacement;
-use fencepost_models::client::profile::{Lifetime, Profile};
 use fencepost_models::harness::config::RunConfig;
 use fencepost_models::internal::FLUSH;
 use fencepost_models::workload::{Harm, Pace, WORKLOADS, WorkloadInfo};
@@ -19,7 +18,7 @@ use super::Result;
 use super::builder::Builder;
 use super::fitting::scaled;
 use super::probe::{GRACE, Probe};
-use crate::definition::design::{Design, Test, refusal, with_external_data};
+use crate::definition::design::{Design, Test, behind_pooler, refusal, with_external_data};
 use crate::definition::fault::PAUSE;
 use crate::definition::incident::{Incident, Suspect, Symptom};
 use crate::definition::scenario::{Row, Scenario};
@@ -65,6 +64,13 @@ struct Load {
     late_ns: i64,
     /// The interval of a schedule that the team has not set, in nanoseconds.
     tick_ns: i64,
+}
+
+impl Load {
+    /// Delays the second client, on a schedule whose next tick does not take the lock first.
+    fn late_by(self, late_ns: i64) -> Load {
+        Load { late_ns, tick_ns: self.tick_ns.max(2 * late_ns / SECOND * SECOND), ..self }
+    }
 }
 
 /// A design under the workload that can show an incident's symptom, and its timers.
@@ -132,11 +138,12 @@ impl Stage {
             late_ns: apart_ns.unwrap_or(0).max(expiry_ns + expiry_ns / 100 + 100 * MS),
             ..self.load(work, 1)
         };
-        let hits_holder = |work, what: &FaultKind, at: Trigger, ns| {
+        let hits_holder = |work, what: &FaultKind, at: Trigger, ns, settings: &str| {
             // A scheduled client tries once, so only one that comes within the lease shows whether the lock is free by then.
             let early = apart_ns.filter(|ns| self.is_scheduled() && *ns < expiry_ns);
-            let early = early.map(|late_ns| Load { late_ns, ..after_expiry(work) });
-            let form = |load| self.fault(load, what.clone(), role("holder"), at.clone(), Some(ns));
+            let early = early.map(|late_ns| after_expiry(work).late_by(late_ns));
+            let faults = [Fault { what: what.clone(), target: role("holder"), when: at, lasts_ns: Some(ns) }];
+            let form = |load| self.form(self.design.row, load, &faults, settings);
             Vec::from_iter([after_expiry(work)].into_iter().chain(early).map(form))
         };
         match suspect {
@@ -159,17 +166,24 @@ impl Stage {
             }
             Suspect::LateNode if self.is_scheduled() => {
                 let late_ns = apart_ns.unwrap_or(2 * SECOND + 2 * self.work(0).high);
-                let load = self.load(self.work_near(late_ns / 4), 1);
-                let punctual = Load { tick_ns: load.tick_ns.max(2 * late_ns / SECOND * SECOND), ..load };
-                let control = self.scenario(self.design.row, punctual, &[], "");
-                vec![self.plain(Load { late_ns, ..punctual }).map(|it| Form { control, ..it })]
+                let load = self.load(self.work_near(late_ns / 4), 1).late_by(late_ns);
+                let control = self.scenario(self.design.row, Load { late_ns: 0, ..load }, &[], "");
+                vec![self.plain(load).map(|it| Form { control, ..it })]
             }
             Suspect::LateNode => self.as_schedule().map_or(Vec::new(), |it| it.overlaps(suspect)),
+            Suspect::NoDoneCheck if self.incident.may_follow_wait(&self.design) => {
+                // The simulated schedule never waits for the lock, but the team's may.
+                let waiting = self.with_row(with_workload(self.design.row, invoice()));
+                let Span { low, high } = if self.design.sets("work") { usual.work } else { handover.work };
+                let held_ns = apart_ns.unwrap_or(low).clamp(low, high).max(self.least_hold_ns());
+                vec![waiting.mistake(self.load(Span::exactly(held_ns), 1), "no-done-check")]
+            }
             Suspect::SharedIdentity if self.design.can_share_identity() => {
                 vec![self.form(self.design.row, usual, &[], "owner_scope=shared")]
             }
             Suspect::Pooler => {
-                let pooled = self.behind_pooler();
+                let row = self.design.row;
+                let pooled = behind_pooler(row.lock).map(|lock| self.with_row(Row { lock, ..row }));
                 let form = |load| {
                     let form = pooled.as_ref()?.plain(load)?;
                     let direct = self.plain(load)?;
@@ -202,7 +216,15 @@ impl Stage {
             Suspect::Deployment => {
                 let work = self.work(4 * SECOND);
                 let at = after_grant((work.low / 2).clamp(1, 100 * MS));
-                hits_holder(work, &FaultKind::Terminate, at, RESTART_NS)
+                // Unless the team has said otherwise, its shutdown may release the lock, so that no lease has to expire.
+                // A real release would still keep the lock for `lock_at_least`.
+                let may_release = self.incident.symptom == Symptom::RanTwice
+                    && !self.design.sets("on_sigterm")
+                    && apart_ns.is_none_or(|ns| ns + ns / 10 >= self.least_hold_ns());
+                let shutdowns = [""].into_iter().chain(may_release.then_some("on_sigterm=release"));
+                shutdowns
+                    .flat_map(|it| hits_holder(work, &FaultKind::Terminate, at.clone(), RESTART_NS, it))
+                    .collect()
             }
             Suspect::CacheCleared if (FLUSH.is_of)(self.design.row.lock.family.aims) => {
                 vec![self.fault(contended, system_fault::kind(FLUSH.name), self.servers(), soon, None)]
@@ -212,12 +234,12 @@ impl Stage {
                 .to_vec(),
             Suspect::RenewalsFail if expiry_ns > 0 && (self.probe.renews || self.probe.lease.is_zero()) => {
                 let cut = FaultKind::Cut { to: all(SERVERS.name), both_ways: true };
-                hits_holder(self.work(beyond_ns), &cut, soon, beyond_ns)
+                hits_holder(self.work(beyond_ns), &cut, soon, beyond_ns, "")
             }
             // The first point follows the last check, so that no check passes for a fix.
             Suspect::Pause if expiry_ns > 0 => ["before-write", "work"]
                 .map(|name| Trigger::Point { name: name.to_owned(), passing: 1 })
-                .map(|at| hits_holder(self.work(100 * MS), &PAUSE, at, beyond_ns))
+                .map(|at| hits_holder(self.work(100 * MS), &PAUSE, at, beyond_ns, ""))
                 .concat(),
             Suspect::ClientClock => {
                 let (step, load) =
@@ -256,19 +278,11 @@ impl Stage {
     /// Returns this design as a scheduled job, if a job ran twice and the team has not said that its jobs are recorded.
     fn as_schedule(&self) -> Option<Stage> {
         let workload = catalogue::workload("tick").filter(|_| self.may_be_scheduled)?;
-        let design = Design { row: with_workload(self.design.row, workload), ..self.design.clone() };
-        Some(Stage { design, probe: self.probe.clone(), may_be_scheduled: false, ..*self })
+        Some(self.with_row(with_workload(self.design.row, workload)))
     }
 
-    /// Returns this design with a pooler that the team may not have thought of, if its lock belongs to a session.
-    fn behind_pooler(&self) -> Option<Stage> {
-        let own = self.design.row.lock.profile();
-        let is_exposed = own.lifetime == Lifetime::Connection && !own.has_pooler;
-        let is_pooled =
-            |it: Profile| it.has_pooler && (it.storage, it.lifetime) == (own.storage, own.lifetime);
-        let lock = catalogue::built_in_locks().find(|it| is_exposed && is_pooled(it.profile()))?;
-        let design = Design { row: Row { lock, ..self.design.row }, ..self.design.clone() };
-        Some(Stage { design, probe: self.probe.clone(), ..*self })
+    fn with_row(&self, row: Row) -> Stage {
+        Stage { design: Design { row, ..self.design.clone() }, probe: self.probe.clone(), ..*self }
     }
 
     /// Returns the team's job length, or else one of about `ns` that a lease without renewal outlasts.
@@ -425,9 +439,13 @@ fn row_for(row: Row, symptom: Symptom) -> Row {
         };
     let other = match symptom {
         Symptom::TwoHolders | Symptom::LostUpdate => &WORKLOADS[0],
-        _ => catalogue::workload("invoice").expect("the workload is built in"),
+        _ => invoice(),
     };
     with_workload(row, if is_suitable { own } else { other })
+}
+
+fn invoice() -> &'static WorkloadInfo {
+    catalogue::workload("invoice").expect("the workload is built in")
 }
 
 fn with_workload(row: Row, workload: &'static WorkloadInfo) -> Row {

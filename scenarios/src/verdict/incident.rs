@@ -127,6 +127,7 @@ impl Sighting {
         work_ns: Option<u64>,
     ) -> u8 {
         let is_at_expiry = |ns: u64| (expiry_ns - expiry_ns / 10..=expiry_ns + expiry_ns / 2).contains(&ns);
+        let is_released = incident.symptom == Symptom::RanTwice && self.from_ns < expiry_ns - expiry_ns / 10;
         let is_brief = self.to_ns.is_some_and(|ns| ns < BRIEF_NS);
         match (incident.apart_ns.map(i64::unsigned_abs), incident.stuck_ns) {
             // Few people report a wait that soon ends by itself, without saying how long it was.
@@ -134,6 +135,8 @@ impl Sighting {
             _ if suspect == Suspect::AsGiven => 0,
             // A second holder just after the expiry is hardly a coincidence.
             (Some(ns), _) if is_at_expiry(ns) && suspect.needs_expiry() && self.from_ns > 0 => 1,
+            // A shutdown that releases the lock fits any timing, which is then no evidence of one.
+            _ if suspect == Suspect::Deployment && is_released && !incident.follows_deployment => 3,
             // A job that takes several times as long as the team's longest is not ordinary.
             (Some(ns), _) if suspect == Suspect::LongJob && work_ns.is_some_and(|work| ns / 3 > work) => 3,
             _ => 2 + u8::from(self.is_too_long_for(incident)),
@@ -153,6 +156,10 @@ impl Sighting {
         match incident.symptom {
             Symptom::LostUpdate | Symptom::RanTwice if suspect.precedes_grant() => {
                 Sighting { to_ns: None, ..self }
+            }
+            // The job stays unfinished, whether or not its holder released the lock.
+            Symptom::RanTwice if suspect == Suspect::Deployment && self.to_ns.is_some() => {
+                Sighting { to_ns: None, ..self }.widened(suspect, incident, leeway)
             }
             // Something else, such as a health check, can end a grant sooner, and does not depend on renewals.
             _ if suspect.needs_expiry() && self.from_ns >= expiry_ns - expiry_ns / 10 => {

@@ -1,6 +1,7 @@
 //! Lines for ordinary reads, writes and charges. See `fence` for stale and rejected ones.
 
 use fencepost_checker::history::{Apply, EndCause, Entry, F, Op, OpId, Record, Recover, ResourceId, Value};
+use fencepost_models::catalogue::behaviour::Mistake;
 use fencepost_models::client::lock::DataPlacement;
 use fencepost_models::workload::Words;
 
@@ -36,6 +37,12 @@ impl Narrator<'_> {
             }
             Some(Value::Charged(charged)) if charged.debits.is_empty() => {
                 format!("checks{shows} whether {job}\u{a0}{} is {done}: no", charged.invoice)
+            }
+            Some(Value::Charged(charged)) if self.plot.case.mistake() == Some(Mistake::NoDoneCheck) => {
+                format!(
+                    "reads the {ledger}{shows}, but ignores that {job}\u{a0}{} is {done}",
+                    charged.invoice
+                )
             }
             Some(Value::Charged(charged)) => {
                 action = Some(Action::FoundCharged { worker: op.worker });

@@ -246,30 +246,31 @@ impl Checker {
                 // A TTL that counts from the response, or from a later request, reaches as far as the deadline.
                 Lease { until_ns: until_ns.max(lease.until_ns.min(deadline_ns.unwrap_or(0))), ..lease }
             };
-            let lease = lease.map(|lease| match decider {
-                Decider::Server => told(lease),
-                // The service is not responsible for a library that overstates the lease.
-                Decider::Client => {
-                    let executed_ns = lease.executed.time_ns;
-                    let told = told(lease);
-                    let excess_ns = told.until_ns.saturating_sub(lease.until_ns);
-                    let Holder { node, faults, .. } = Holder::of(&self.header, &self.faults, op.worker);
-                    // A lease that starts after the grant rests on a later keepalive, which may be unrecorded.
-                    let is_same_lease = sent_ns <= executed_ns;
-                    // A server whose clock gains has less of the lease left by the time that it commits the grant.
-                    let has_gained = |&server| faults.ran_ahead_by(server, excess_ns, sent_ns, executed_ns);
-                    // A send time that was converted after the clock had recovered is too late by the excess.
-                    let earliest_ns = sent_ns.saturating_sub(excess_ns);
-                    if excess_ns > 0
-                        && is_same_lease
-                        && !faults.fell_behind(node, excess_ns, earliest_ns, at.time_ns)
-                        && !grant.servers.iter().any(has_gained)
-                    {
-                        let until_ns = &mut grant.holding_mut(op.worker).overstated_until_ns;
-                        *until_ns = (*until_ns).max(deadline_ns);
-                    }
-                    told.min(lease)
+            let lease = lease.map(|lease| {
+                let (executed_ns, told) = (lease.executed.time_ns, told(lease));
+                let excess_ns = told.until_ns.saturating_sub(lease.until_ns);
+                if excess_ns == 0 {
+                    return told;
                 }
+                let Holder { node, faults, .. } = Holder::of(&self.header, &self.faults, op.worker);
+                // A send time that was converted after the clock had recovered is too late by the excess.
+                let is_slow =
+                    faults.fell_behind(node, excess_ns, sent_ns.saturating_sub(excess_ns), at.time_ns);
+                if decider == Decider::Server {
+                    // The client computes what is left of a session's lease, so a slow clock overstates it.
+                    let is_remainder = ttl_ns < operation.ttl_ns;
+                    return if is_remainder && is_slow { lease } else { told };
+                }
+                // A lease that starts after the grant rests on a later keepalive, which may be unrecorded.
+                let is_same_lease = sent_ns <= executed_ns;
+                // A server whose clock gains has less of the lease left by the time that it commits the grant.
+                let has_gained = |&server| faults.ran_ahead_by(server, excess_ns, sent_ns, executed_ns);
+                if is_same_lease && !is_slow && !grant.servers.iter().any(has_gained) {
+                    let until_ns = &mut grant.holding_mut(op.worker).overstated_until_ns;
+                    *until_ns = (*until_ns).max(deadline_ns);
+                }
+                // The service is not responsible for a library that overstates the lease.
+                lease
             });
             if lease > grant.promised {
                 grant.promised = lease;

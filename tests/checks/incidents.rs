@@ -157,13 +157,26 @@ fn a_deployment_needs_no_expiry_if_the_shutdown_may_release_the_lock() {
         ("redis-py --set on_sigterm=exit --apart 3min --after-deployment", false, false),
         ("shedlock-redis --apart 3min --after-deployment", true, true),
         ("shedlock-jdbc --set tick_every=24h --apart 3min --after-deployment", true, true),
-        ("shedlock-jdbc --set tick_every=24h --set lockAtLeastFor=5min --apart 3min", false, false),
     ] {
         let document =
             diagnosis(&format!("--library {flags} --set lease=30min --set work=10min --symptom ran-twice"));
         let causes = names(&document, "causes");
         assert_eq!((causes[0] == "deployment", causes.contains(&"deployment")), (is_first, fits), "{flags}");
     }
+}
+
+#[test]
+fn a_shutdown_keeps_a_scheduled_lock_for_its_least_time() {
+    let design = "--library shedlock-jdbc --set lease=30min --set work=10min --set lockAtLeastFor=5min";
+    for shutdown in ["", "--set on_sigterm=release "] {
+        for (apart, fits) in [("3min", false), ("5min", true), ("7min", true)] {
+            let flags =
+                format!("{design} --set tick_every=24h {shutdown}--symptom ran-twice --apart {apart}");
+            assert_eq!(names(&diagnosis(&flags), "causes").contains(&"deployment"), fits, "{flags}");
+        }
+    }
+    let text = review(&format!("{design} --set tick_every=24h --symptom ran-twice --apart 3min")).stdout;
+    assert!(unwrapped(&text).contains("comes at least 5"), "the lease is not the bound: {text}");
 }
 
 #[test]

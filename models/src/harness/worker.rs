@@ -69,6 +69,8 @@ pub(crate) struct Worker {
     backlog: Rc<Backlog>,
     /// The grant that the SIGTERM handler releases.
     to_release: Cell<Option<Rc<Held<AnyLock>>>>,
+    /// The monotonic time until which a scheduled task keeps its lock, for `lock_at_least`.
+    kept_until_ns: Cell<u64>,
     mistake: Option<Mistake>,
     /// The grant that [`Mistake::UnbalancedReentry`] keeps between jobs.
     reentered: Cell<Option<Rc<Held<AnyLock>>>>,
@@ -98,6 +100,7 @@ impl Worker {
             journal,
             backlog,
             to_release: Cell::new(None),
+            kept_until_ns: Cell::new(0),
             session,
             ledger,
             downstream,
@@ -114,7 +117,7 @@ impl Worker {
         }
         // A write in flight could arrive during the next holder's tenure, so the lease must then expire.
         if let Some(held) = self.to_release.take().filter(|_| self.journal.last_pending().is_none()) {
-            self.leave(&held, Ok(())).await;
+            self.leave_when_due(&held, Ok(())).await;
         }
         self.node.exit(None);
     }

@@ -141,7 +141,10 @@ impl Stage {
         let hits_holder = |work, what: &FaultKind, at: Trigger, ns, settings: &str| {
             // A scheduled client tries once, so only one that comes within the lease shows whether the lock is free by then.
             let early = apart_ns.filter(|ns| self.is_scheduled() && *ns < expiry_ns);
-            let early = early.map(|late_ns| after_expiry(work).late_by(late_ns));
+            // If that is too soon for a release, one that comes just late enough shows how long it takes.
+            let released =
+                early.filter(|ns| *ns <= self.least_hold_ns()).map(|_| self.least_hold_ns() + SECOND);
+            let early = early.into_iter().chain(released).map(|late_ns| after_expiry(work).late_by(late_ns));
             let faults = [Fault { what: what.clone(), target: role("holder"), when: at, lasts_ns: Some(ns) }];
             let form = |load| self.form(self.design.row, load, &faults, settings);
             Vec::from_iter([after_expiry(work)].into_iter().chain(early).map(form))
@@ -217,13 +220,13 @@ impl Stage {
                 let work = self.work(4 * SECOND);
                 let at = after_grant((work.low / 2).clamp(1, 100 * MS));
                 // Unless the team has said otherwise, its shutdown may release the lock, so that no lease has to expire.
-                // A real release would still keep the lock for `lock_at_least`.
-                let may_release = self.incident.symptom == Symptom::RanTwice
-                    && !self.design.sets("on_sigterm")
-                    && apart_ns.is_none_or(|ns| ns + ns / 10 >= self.least_hold_ns());
+                let may_release =
+                    self.incident.symptom == Symptom::RanTwice && !self.design.sets("on_sigterm");
+                // The process must live until its release is due.
+                let grace_ns = RESTART_NS + if self.is_scheduled() { self.least_hold_ns() } else { 0 };
                 let shutdowns = [""].into_iter().chain(may_release.then_some("on_sigterm=release"));
                 shutdowns
-                    .flat_map(|it| hits_holder(work, &FaultKind::Terminate, at.clone(), RESTART_NS, it))
+                    .flat_map(|it| hits_holder(work, &FaultKind::Terminate, at.clone(), grace_ns, it))
                     .collect()
             }
             Suspect::CacheCleared if (FLUSH.is_of)(self.design.row.lock.family.aims) => {

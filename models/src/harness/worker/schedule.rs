@@ -8,14 +8,18 @@
 //! 3. Release the lock once it has been held for `lock_at_least`.
 //!
 //! ShedLock unlocks when the task ends, by setting the lock to expire at that time. This model likewise invokes the
-//! release at once, and delays its request. As with cron, a node does not catch up on missed ticks.
+//! release at once, and delays its request, so a process that ends meanwhile leaves the lock to expire. As with cron, a
+//! node does not catch up on missed ticks.
 
+use std::rc::Rc;
 use std::time::Duration;
 
 use fencepost_checker::history::JobId;
 use fencepost_sim::EPOCH_NS;
 
 use super::{JobError, Worker};
+use crate::client::session::Held;
+use crate::harness::erased::AnyLock;
 
 impl Worker {
     /// Processes all ticks.
@@ -41,14 +45,19 @@ impl Worker {
             Ok(None) => return,
             Err(_) => return self.stop_competing().await,
         };
-        let kept_until_ns = self.node.monotonic_ns() + self.config.lock_at_least.as_nanos() as u64;
+        self.kept_until_ns.set(self.node.monotonic_ns() + self.config.lock_at_least.as_nanos() as u64);
         let outcome = self.perform(&held, tick, None).await;
-        let left_ns = kept_until_ns.saturating_sub(self.node.monotonic_ns());
+        self.leave_when_due(&held, outcome).await;
+    }
+
+    /// Leaves the lock, but keeps that of a scheduled task for the rest of `lock_at_least`.
+    pub(super) async fn leave_when_due(&self, held: &Rc<Held<AnyLock>>, outcome: Result<(), JobError>) {
+        let left_ns = self.kept_until_ns.get().saturating_sub(self.node.monotonic_ns());
         if left_ns == 0 || held.is_over() || !held.is_granted() || outcome == Err(JobError::Unknown) {
-            return self.leave(&held, outcome).await;
+            return self.leave(held, outcome).await;
         }
-        if self.skips_release(&held) {
-            return self.skip_release(&held).await;
+        if self.skips_release(held) {
+            return self.skip_release(held).await;
         }
         self.to_release.set(None);
         // The outcome is already in the history.

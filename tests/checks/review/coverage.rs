@@ -189,16 +189,17 @@ fn a_setting_without_effect_is_marked() {
 
 #[test]
 fn a_session_lock_does_not_pass_without_the_pooler_that_its_settings_describe() {
-    for (lock, mode, expected) in
-        [("advisory", "transaction", 5), ("advisory", "session", 0), ("advisory-xact", "transaction", 0)]
-    {
+    for (lock, mode, expected) in [
+        ("advisory", "transaction", 5),
+        ("advisory", "session", 0),
+        // A transaction keeps its connection, so its lock passes with the pooler too.
+        ("advisory-xact", "transaction", 0),
+        ("advisory-xact-pgbouncer", "transaction", 0),
+    ] {
         let flags = format!("--lock postgres-{lock} --set pgbouncer_pool_mode={mode}");
         let (code, text, _) = reviewed("omitted-pooler", &flags);
-        assert_eq!(
-            (code, text.contains("postgres-advisory-pgbouncer")),
-            (expected, lock == "advisory"),
-            "{text}"
-        );
+        let redirects = text.contains("had no pooler. Review --lock postgres-advisory-pgbouncer instead");
+        assert_eq!((code, redirects), (expected, expected == 5), "{text}");
     }
 }
 

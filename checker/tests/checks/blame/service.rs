@@ -134,6 +134,28 @@ fn rule_3_a_clock_step_ends_a_tenure_early() {
 }
 
 #[test]
+fn rule_3_spares_a_server_only_for_what_a_slow_client_miscounted() {
+    // A asks for 10 s and is told `told_ms`. The server applies 8 s, and ends the lease at `ends_ms`.
+    let blames_service = |ppm, told_ms: u64, ends_ms| {
+        let mut story = Story::new();
+        story.nemesis(0, Nemesis::ClockRate { node: node_of(A), wall_ppm: ppm, monotonic_ppm: ppm });
+        let op = Op { ttl_ns: Some(10_000 * MS), ..story.op(A, F::Acquire, 1) };
+        story.record(1_000, Event::Invoke(op.clone()));
+        story
+            .record(3_000, Event::Grant(Tenure { ttl_ns: Some(8_000 * MS), ..story.tenure(1, Some(op.op)) }));
+        story.acknowledge_grant(3_001, &Op { ttl_ns: Some(told_ms * MS), ..op }, 3_000 + told_ms, Some(1));
+        story.expires(ends_ms, 1);
+        story.takes(ends_ms + 10, B, 2);
+        story.releases(ends_ms + 100, A, 1);
+        matches!(overlap(&story).1, Blame::Service(_))
+    };
+    assert!(!blames_service(-200_000, 8_300, 11_000));
+    assert!(blames_service(-200_000, 8_300, 9_000), "the server broke its own lease");
+    assert!(blames_service(-10_000, 8_300, 11_000), "the clock lost too little");
+    assert!(blames_service(-900_000, 10_000, 11_000), "the server promised the whole lease");
+}
+
+#[test]
 fn rule_3_a_failover_forgets_a_grant() {
     let mut story = Story::fenced(FenceMode::Write);
     story.takes(0, A, 1);

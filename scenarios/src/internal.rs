@@ -14,7 +14,7 @@ use crate::{Row, Scenario};
 pub use crate::advice::remedy::cure::cure;
 pub use crate::batch::review::design::default_workload;
 pub use crate::batch::review::diagnosis::{DataHarm, LockDefect, cause_of, data_harm, lock_defect};
-pub use crate::definition::design::Test;
+pub use crate::definition::design::{Test, behind_pooler};
 pub use crate::definition::server::AuditServer;
 pub use crate::experiment::builder::Builder;
 pub use crate::experiment::recurrence::{expectations_with_search, nearby_runs};
@@ -120,11 +120,6 @@ pub fn notes(case: &Case<'_>) -> Notes {
 /// Returns `true` if the design's lock ignores this setting.
 pub fn ignores(design: &Design, name: &str) -> bool {
     design.scenario.why_ignored(design.row.lock, name).is_some()
-}
-
-/// Returns the same kind of lock behind a connection pooler, if this one belongs to a session and has none.
-pub fn behind_pooler(lock: &LockInfo) -> Option<&'static LockInfo> {
-    crate::definition::design::behind_pooler(lock)
 }
 
 /// Returns the lock to review instead, if the design's settings describe a pooler that its lock does not simulate.

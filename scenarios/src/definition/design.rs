@@ -192,7 +192,7 @@ pub(crate) fn with_external_data(lock: &LockInfo) -> Option<&'static LockInfo> {
 }
 
 /// Returns the same kind of lock behind a connection pooler, if this one belongs to a session and has none.
-pub(crate) fn behind_pooler(lock: &LockInfo) -> Option<&'static LockInfo> {
+pub fn behind_pooler(lock: &LockInfo) -> Option<&'static LockInfo> {
     let own = lock.profile();
     let is_exposed = own.lifetime == Lifetime::Connection && !own.has_pooler;
     let is_pooled = |it: Profile| it.has_pooler && (it.storage, it.lifetime) == (own.storage, own.lifetime);

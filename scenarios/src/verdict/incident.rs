@@ -153,19 +153,17 @@ impl Sighting {
     /// Returns all timings that a cause can have, given that one of its runs had this one.
     fn widened(self, suspect: Suspect, incident: &Incident, leeway: Leeway) -> Sighting {
         let Leeway { expiry_ns, age_at_grant_ns, .. } = leeway;
-        match incident.symptom {
-            Symptom::LostUpdate | Symptom::RanTwice if suspect.precedes_grant() => {
-                Sighting { to_ns: None, ..self }
-            }
-            // The job stays unfinished, whether or not its holder released the lock.
-            Symptom::RanTwice if suspect == Suspect::Deployment && self.to_ns.is_some() => {
-                Sighting { to_ns: None, ..self }.widened(suspect, incident, leeway)
-            }
-            // Something else, such as a health check, can end a grant sooner, and does not depend on renewals.
-            _ if suspect.needs_expiry() && self.from_ns >= expiry_ns - expiry_ns / 10 => {
-                Sighting { from_ns: self.from_ns.saturating_sub(age_at_grant_ns), ..self }
-            }
-            _ => self,
+        let is_unbounded = match incident.symptom {
+            Symptom::LostUpdate => suspect.precedes_grant(),
+            // An interrupted job stays unfinished, whether or not its holder released the lock.
+            Symptom::RanTwice => suspect.precedes_grant() || suspect == Suspect::Deployment,
+            _ => false,
+        };
+        // Something else, such as a health check, can end a grant sooner, and does not depend on renewals.
+        let has_expired = suspect.needs_expiry() && self.from_ns >= expiry_ns - expiry_ns / 10;
+        Sighting {
+            from_ns: self.from_ns.saturating_sub(if has_expired { age_at_grant_ns } else { 0 }),
+            to_ns: self.to_ns.filter(|_| !is_unbounded),
         }
     }
 

@@ -200,6 +200,7 @@ fn a_session_lock_does_not_pass_without_the_pooler_that_its_settings_describe() 
         let (code, text, _) = reviewed("omitted-pooler", &flags);
         let redirects = text.contains("had no pooler. Review --lock postgres-advisory-pgbouncer instead");
         assert_eq!((code, redirects), (expected, expected == 5), "{text}");
+        assert_eq!(text.contains("postgres-advisory-pgbouncer"), lock == "advisory", "{text}");
     }
 }
 

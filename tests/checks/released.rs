@@ -31,7 +31,11 @@ fn every_released_run_replays_and_keeps_its_findings() {
         let arguments: Vec<&str> = fields[0].split(' ').collect();
         let ran = Ran::of(program(&arguments).current_dir(released()).output().unwrap());
         assert_eq!(ran.code.to_string(), fields[1], "{case}: {}", ran.stderr);
-        if arguments[0] == "replay" {
+        let output = Vec::from_iter(ran.stdout.split_whitespace()).join(" ");
+        for part in fields[3..].iter().flat_map(|parts| parts.split('|')) {
+            assert!(output.contains(part), "{}: {part:?} is missing in\n{}", fields[0], ran.stdout);
+        }
+        if arguments[0] == "replay" && arguments[1].ends_with("/run.json") {
             let (_, revision) = SavedRun::read_with_revision(&released().join(arguments[1])).unwrap();
             // A run of the current revision is simulated again.
             let check = if revision == Some(MODEL_REVISION) {
@@ -60,9 +64,13 @@ fn every_released_run_replays_and_keeps_its_findings() {
 fn every_released_file_has_a_case_and_every_run_a_page() {
     for release in names_in(&released()).iter().filter(|it| *it != "CASES.tsv") {
         for name in names_in(&released().join(release)) {
-            assert!(include_str!("../released/CASES.tsv").contains(&format!("{release}/{name}")), "{name}");
+            let has_case =
+                |path: &str| include_str!("../released/CASES.tsv").contains(&format!("{release}/{path}"));
+            assert!(has_case(&name), "{name}");
             let run = released().join(release).join(&name);
-            if run.is_dir() {
+            if run.is_dir() && !run.join("history.jsonl").exists() {
+                names_in(&run).iter().for_each(|file| assert!(has_case(&format!("{name}/{file}")), "{file}"));
+            } else if run.is_dir() {
                 let ran = fencepost(&["report", run.to_str().unwrap(), "--output", "-"]);
                 assert!(ran.code == 0 && ran.stdout.contains("<svg"), "{name}: {}", ran.stderr);
             }

@@ -14,8 +14,9 @@ inputs:
 
 outputs:
   exit-code:
-    description: 0 for a pass, 1 for a safety failure, 2 for bad input, 3 for a liveness failure, 5 if inconclusive
-    value: ${{ steps.run.outputs.exit-code }}
+    description: 0 for a pass, 1 for a safety failure, 2 for bad input or a failed installation, 3 for a liveness failure, 5 if inconclusive
+    # The last step is skipped if the download or the build fails.
+    value: ${{ steps.run.outputs.exit-code || '2' }}
 
 runs:
   using: composite
@@ -24,17 +25,9 @@ runs:
     - id: install
       shell: bash
       env:
-        REPOSITORY: ${{ github.action_repository }}
-        REF: ${{ github.action_ref }}
         GH_TOKEN: ${{ inputs.token }}
       run: |
-        if [[ $REF =~ ^v[0-9]+\.[0-9]+\.[0-9]+ ]]; then
-          "$GITHUB_ACTION_PATH/dist/action" download "$REPOSITORY" "$REF" "$RUNNER_TEMP/fencepost"
-        else
-          digest=$("$GITHUB_ACTION_PATH/dist/action" digest)
-          echo "key=fencepost-${ImageOS:-$RUNNER_OS}-$RUNNER_ARCH-$digest" >>"$GITHUB_OUTPUT"
-        fi
-        echo "$RUNNER_TEMP/fencepost/bin" >>"$GITHUB_PATH"
+        "$GITHUB_ACTION_PATH/dist/action" install
 
     - id: cache
       if: steps.install.outputs.key

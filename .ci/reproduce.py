@@ -1,4 +1,4 @@
-"""Runs the script that confirms a library's defect without Fencepost, on a server of its own."""
+"""Runs the script that confirms a library's failure without Fencepost, on a server of its own."""
 
 from __future__ import annotations
 
@@ -52,10 +52,10 @@ def built(module: str) -> Path:
     return max(cache.glob(f"fencepost/{module}-*/{module}"), key=os.path.getmtime)
 
 
-def reproduce(defect: dict[str, Any]) -> None:
-    script = REPRODUCTIONS / defect["script"]
-    directory = built(defect["module"]) if "module" in defect else None
+def reproduce(failure: dict[str, Any]) -> None:
+    script = REPRODUCTIONS / failure["script"]
+    directory = built(failure["module"]) if "module" in failure else None
     print(f"-- {script.name}", flush=True)
-    with server(defect.get("server", "redis")) as port:
+    with server(failure.get("server", "redis")) as port:
         if subprocess.run([*COMMANDS[script.suffix], script, port], cwd=directory, timeout=300).returncode:
-            sys.exit(f"{script.name} does not reproduce its defect")
+            sys.exit(f"{script.name} does not reproduce its failure")

@@ -4,6 +4,7 @@ mod conclusion;
 mod design;
 mod document;
 mod json;
+mod known;
 mod measured;
 mod outcome;
 
@@ -17,6 +18,7 @@ pub use design::DesignFile;
 pub use document::markdown;
 pub(crate) use document::{Cautions, ERRORS_TITLE};
 pub use json::json;
+use known::{Classification, Kind};
 pub(crate) use outcome::CheckOutcome;
 
 /// An audit in words. Each string is one line without control characters, which a format still has to escape.
@@ -47,6 +49,10 @@ pub(crate) struct Line {
     pub(crate) evidence: Vec<[String; 4]>,
     /// The sentence that introduces the actors of the evidence.
     pub(crate) cast: &'static str,
+    /// `None` unless the failure is known in this version of the library.
+    kind: Option<Kind>,
+    /// The label and the text of a failure that is known in any version.
+    pub(crate) known_failure: Option<(String, String)>,
 }
 
 impl Card {
@@ -59,8 +65,8 @@ impl Card {
             subject: subject(audit),
             conclusion: Conclusion::new(audit),
             groups: [
-                group(Severity::Safety, "Safety (a defect exits with 1)"),
-                group(Severity::Availability, "Availability (a defect exits with 3)"),
+                group(Severity::Safety, "Safety (a failure exits with 1)"),
+                group(Severity::Availability, "Availability (a failure exits with 3)"),
                 group(Severity::Caution, "Cautions (common weaknesses and limits of every lease; exit 0)"),
             ]
             .into_iter()
@@ -102,6 +108,8 @@ impl Line {
                 true => "Client A suffers the fault, and client B competes for the lock.",
                 false => "Each letter stands for a client.",
             },
+            kind: Classification::kind_of(result, audit),
+            known_failure: Classification::of(result, audit).map(Classification::note),
         }
     }
 
@@ -122,10 +130,11 @@ impl Line {
 
     /// Returns the heading of a finding, such as `Safety defect: release-owner`.
     pub(crate) fn heading(&self) -> String {
+        let noun = known::noun(self.kind);
         let kind = match self.check.severity() {
-            Severity::Safety => "Safety defect",
-            Severity::Availability => "Availability defect",
-            _ => "Caution",
+            Severity::Safety => format!("Safety {noun}"),
+            Severity::Availability => format!("Availability {noun}"),
+            _ => "Caution".to_owned(),
         };
         let allowed = if self.outcome == CheckOutcome::Allowed { " (allowed)" } else { "" };
         format!("{kind}: {}{allowed}", self.check.name())

@@ -6,6 +6,7 @@ mod audit_stores;
 mod consensus;
 mod evidence;
 mod jobs;
+mod known_failures;
 mod library_table;
 mod own_service;
 mod planted;

@@ -97,6 +97,7 @@ impl Line {
             }
             _ => vec![Block::text(format!("{} {}", self.explanation, self.cast)), steps],
         };
+        blocks.extend(self.known_failure.iter().map(|(label, text)| Block::led(label.clone(), text)));
         blocks.push(Block::led(format!("{}:", self.repair_label()), self.check.repair()));
         Block::Section(Section {
             id: Some(self.check.name().to_owned()),

@@ -5,7 +5,7 @@ use std::time::Duration;
 use fencepost_scenarios::audit::{Audit, Behaviour, CheckResult, LossDetection, Severity, Step};
 use serde_json::{Value, json};
 
-use super::{CheckOutcome, Conclusion, measured, outcome};
+use super::{CheckOutcome, Classification, Conclusion, measured, one_line, outcome};
 
 /// Renders an audit as JSON.
 pub fn json(audit: &Audit) -> String {
@@ -49,6 +49,20 @@ fn check(result: &CheckResult, audit: &Audit) -> Value {
         "evidence": steps(&result.evidence),
         "repair": result.check.repair(),
         "experiments": result.experiments,
+        "known_failure": Classification::of(result, audit).map(known_failure),
+    })
+}
+
+fn known_failure(Classification { known, is_same_version }: Classification) -> Value {
+    json!({
+        "kind": known.kind,
+        "library_version": known.version,
+        "same_version": is_same_version,
+        "title": known.title,
+        "basis": one_line(&known.basis),
+        "sources": known.sources,
+        "fixed_in": known.fixed_in,
+        "unfixed_in": known.unfixed_in,
     })
 }
 

@@ -40,7 +40,8 @@ pub fn junit(audit: &Audit) -> Result<String, SerializeError> {
 }
 
 fn status(line: &Line, is_decisive: bool) -> TestStatus {
-    let reason = format!("{}: {}", line.outcome.label().text, line.explanation);
+    let mut reason = format!("{}: {}", line.outcome.label().text, line.explanation);
+    reason.extend(line.known_failure.iter().map(|(label, text)| format!(" {label} {text}")));
     match line.outcome {
         CheckOutcome::Passed => TestStatus::PASSED,
         CheckOutcome::Defect => failure(line),
@@ -53,6 +54,7 @@ fn failure(line: &Line) -> TestStatus {
     let mut description = vec![line.explanation.clone()];
     description.extend((!line.evidence.is_empty()).then(|| line.cast.to_owned()));
     description.extend(steps(&line.evidence, WIDTH));
+    description.extend(line.known_failure.iter().map(|(label, text)| format!("{label} {text}")));
     description.push(format!("{}: {}", line.repair_label(), line.check.repair()));
     let kind = if line.check.severity() == Severity::Safety { "safety" } else { "availability" };
     TestStatus::Failed(Problem::new(kind, &line.explanation, Some(description.join("\n"))))

@@ -1,6 +1,7 @@
 //! The report card of an audit in each format.
 
 mod design;
+mod known;
 mod samples;
 
 use fencepost_reports::audit::{json, markdown};

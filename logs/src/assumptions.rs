@@ -1,6 +1,7 @@
 //! What a verdict rests on: the choices made, the records used, and the gaps that may hide a violation.
 
 use crate::options::Gap;
+use crate::secrets::Secrets;
 
 /// One choice made in reading or checking a history.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -148,6 +149,8 @@ pub(crate) fn others(count: u64) -> String {
 /// Quotes text from the input for a message. Of a long line, the end says more than the timestamp and the logger.
 pub(crate) fn quoted(text: &str) -> String {
     const CHARS_MAX: usize = 160;
+    // Before the cut, which could separate a secret from its name.
+    let text = Secrets::inherited().redact(text);
     let start = text.char_indices().rev().nth(CHARS_MAX - 1).map_or(0, |(at, _)| at);
     let shown: String = text[start..].chars().map(|c| if c.is_control() { ' ' } else { c }).collect();
     format!("`{}{shown}`", if start > 0 { "…" } else { "" })

@@ -28,6 +28,7 @@ mod options;
 mod pattern;
 pub mod pauses;
 mod read;
+mod secrets;
 
 pub use assumptions::{Assumption, Records};
 pub use check::holders::{Hold, Holders, Overlap};
@@ -43,4 +44,5 @@ pub use read::source::Source;
 #[doc(hidden)]
 pub mod internal {
     pub use crate::check::timing::{Phase, Timing, timing};
+    pub use crate::secrets::{Placeholders, Secrets};
 }

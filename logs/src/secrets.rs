@@ -1,0 +1,141 @@
+//! Masks the secrets in text that a report quotes: commands, requests, output and log lines.
+//!
+//! A secret is found in one of two ways. Its surroundings give it away, as in `?api_key=…` (`syntax`), or its value is
+//! already known, from the environment or from other text (`occurrence`). `docs/secrets.md` lists the rules.
+
+mod names;
+mod occurrence;
+mod placeholders;
+mod syntax;
+#[cfg(test)]
+mod tests;
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Range;
+use std::sync::LazyLock;
+
+use names::{Context, is_word};
+pub use placeholders::Placeholders;
+
+/// The text that replaces a secret.
+const MASK: &str = "***";
+/// The length of the shortest value that is masked without its name. A shorter one also occurs by chance.
+const KNOWN_LENGTH_MIN: usize = 6;
+/// The passwords of development servers, which are also ordinary words in a report.
+const STOCK_PASSWORDS: [&str; 3] = ["password", "postgres", "secret"];
+
+/// The secrets that are known by value, and the rules that recognise others.
+#[derive(Clone, Default)]
+pub struct Secrets {
+    /// Each value, with the name under which it was first seen.
+    known: BTreeMap<String, String>,
+}
+
+/// A secret in a text.
+struct Span {
+    range: Range<usize>,
+    /// The name of its variable, flag or field.
+    name: String,
+}
+
+impl Secrets {
+    /// Returns the secrets in the environment of this process.
+    pub fn inherited() -> &'static Secrets {
+        static INHERITED: LazyLock<Secrets> = LazyLock::new(|| {
+            let variables = std::env::vars_os().map(|(name, value)| {
+                (name.to_string_lossy().into_owned(), value.to_string_lossy().into_owned())
+            });
+            let mut secrets = Secrets::default();
+            secrets.learn_settings(&Vec::from_iter(variables));
+            secrets
+        });
+        &INHERITED
+    }
+
+    /// Learns from the names and values of variables or headers.
+    pub fn learn_settings(&mut self, settings: &[(String, String)]) {
+        let (secret, public): (Vec<_>, Vec<_>) =
+            settings.iter().partition(|(name, value)| names::is_secret(name, Context::Setting, value));
+        // A development setup often names its database, its user and its password after the application.
+        let public_words =
+            BTreeSet::from_iter(public.iter().map(|(_, value)| value).filter(|it| is_word(it)));
+        for (name, value) in secret.iter().filter(|(_, value)| !public_words.contains(value)) {
+            self.insert(name, value);
+            // A private key can be quoted in part.
+            value.lines().for_each(|line| self.insert(name, line));
+        }
+        settings.iter().for_each(|(_, value)| self.learn(value));
+    }
+
+    /// Learns the value of a column, key or field, if its name marks it as a secret.
+    pub fn learn_field(&mut self, name: &str, value: &str) {
+        if names::is_secret(name, Context::Data, value) && !is_word(value) {
+            self.insert(name, value);
+        }
+    }
+
+    /// Learns the secrets that `text` gives away, so that they are also masked where nothing does.
+    pub fn learn(&mut self, text: &str) {
+        for Span { range, name } in syntax::spans(text) {
+            let value = &text[range];
+            // The word after `password:` may be the start of a sentence.
+            if !is_word(value) {
+                self.insert(&name, value.trim_end_matches('…'));
+            }
+        }
+    }
+
+    fn insert(&mut self, name: &str, value: &str) {
+        let value = value.trim();
+        if value.len() >= KNOWN_LENGTH_MIN && !STOCK_PASSWORDS.contains(&value) {
+            self.known.entry(value.to_owned()).or_insert_with(|| name.to_owned());
+        }
+    }
+
+    /// Returns `true` if a column or field of this name can hold a secret.
+    pub fn is_secret_field(name: &str) -> bool {
+        names::can_be_secret(name, Context::Data)
+    }
+
+    /// Returns `text` with `***` in place of each secret.
+    pub fn redact(&self, text: &str) -> String {
+        let (mut redacted, mut end) = (String::new(), 0);
+        for Span { range, .. } in self.spans(text) {
+            redacted.extend([&text[end..range.start], MASK]);
+            end = range.end;
+        }
+        redacted + &text[end..]
+    }
+
+    /// Like [`Secrets::redact`], for the value of a column, key or field with this name.
+    pub fn redact_field(&self, name: &str, value: &str) -> String {
+        if names::is_secret(name, Context::Data, value) { MASK.to_owned() } else { self.redact(value) }
+    }
+
+    /// Learns from all `texts`, and then redacts each, so that the order in which they appear does not matter.
+    pub fn redact_all(&mut self, texts: Vec<&mut String>) {
+        texts.iter().for_each(|text| self.learn(text));
+        texts.into_iter().for_each(|text| *text = self.redact(text));
+    }
+
+    /// Returns the secrets in order, with overlapping ones joined.
+    fn spans(&self, text: &str) -> Vec<Span> {
+        let mut spans = syntax::spans(text);
+        spans.extend(occurrence::spans(text, &self.known));
+        spans.sort_by_key(|span| span.range.start);
+        spans.dedup_by(|next, previous| {
+            let overlaps = next.range.start <= previous.range.end;
+            if overlaps {
+                previous.range.end = previous.range.end.max(next.range.end);
+            }
+            overlaps
+        });
+        spans
+    }
+}
+
+impl std::fmt::Debug for Secrets {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.debug_list().entries(self.known.values()).finish()
+    }
+}

@@ -1,0 +1,135 @@
+use proptest::prelude::*;
+
+use super::*;
+
+fn knowing(settings: &[(&str, &str)]) -> Secrets {
+    let mut secrets = Secrets::default();
+    secrets
+        .learn_settings(&Vec::from_iter(settings.iter().map(|&(name, value)| (name.into(), value.into()))));
+    secrets
+}
+
+#[test]
+fn a_name_a_place_or_a_form_gives_a_secret_away() {
+    for template in [
+        "PAYMENT_API_KEY=§ ./job",
+        "PGPASSWORD='§' psql",
+        "STRIPE_KEY=\"§\" ./job",
+        "SECRET_KEY_BASE=§; rails",
+        "GITHUB_TOKEN_2=§",
+        "./job --api-key § --dry-run",
+        "./job --token=§",
+        "java -Dspring.datasource.password=§ -jar job.jar",
+        "curl -u alice:§ host",
+        "curl -H 'X-Api-Key: §' host",
+        "X-Auth-Token:§",
+        "Authorization: Bearer §",
+        "authorization: Basic §",
+        "Cookie: §",
+        "POST /charges?amount=3&api_key=§&id=7",
+        "GET /maps?key=§",
+        "user[password]=§&remember=1",
+        r#"{"amount": 3, "clientSecret": "§", "id": 7}"#,
+        r#"{"token":"§"}"#,
+        r#"{"credentials": {§}, "id": 7}"#,
+        r#"SET job "{\"access_token\": \"§\"}""#,
+        "{'Authorization': 'Bearer §'}",
+        "{ apiKey: '§' }",
+        "level=info password=§ lock=a",
+        "host=db password=§ dbname=app",
+        "Server=db;Pwd=§;",
+        r#"UPDATE users SET "api_key" = '§' WHERE id = 1"#,
+        "postgres://app:§@db:5432/app?owner=a@b",
+        "redis://:§@cache",
+        "app:§@tcp(db:3306)/app",
+        "rejected Bearer §",
+        r#"1.5 [0 127.0.0.1:1] "AUTH" "§""#,
+        r#"1.5 [0 127.0.0.1:1] "HSET" "user:1" "password" "§""#,
+    ] {
+        let redacted = Secrets::default().redact(&template.replace('§', "Zq7-x9Lm2Pw"));
+        assert_eq!(redacted, template.replace('§', MASK));
+    }
+    for (text, expected) in [
+        ("https://a:p@ss/w0rd@host/", "https://a:***@host/"),
+        ("password = 'it''s me' AND id = 1", "password = '***' AND id = 1"),
+        (r#"{"password": "cut of…"#, r#"{"password": "***"#),
+        ("amqp://guest:Zq7x9L…", "amqp://guest:***…"),
+        ("SET k sk_test_00000000aaaa", "SET k ***"),
+        ("--password 1234", "--password ***"),
+        ("SLACK_WEBHOOK_URL=https://hooks.example/T0/x ./job", "SLACK_WEBHOOK_URL=*** ./job"),
+    ] {
+        assert_eq!(Secrets::default().redact(text), expected);
+    }
+}
+
+#[test]
+fn lock_names_ids_and_idempotency_keys_stay_readable() {
+    for text in [
+        "SET token:refresh:17 9f8e7d6c5b4a NX PX 30000",
+        "GET password-reset:17:state",
+        "POST /charges {} (Idempotency-Key: 7f3a9c1e-order-17)",
+        r#"{"idempotency_key": "a81Xk2Lp", "key": "a81Xk2Lp", "lockToken": "a81Xk2Lp", "token": 33}"#,
+        r#"{"order_id": "ord_9Xk2Lp81", "secret_id": "s81Xk2Lp", "max_tokens": 100}"#,
+        "UPDATE leases SET token = token + 1, password = crypt($1), api_key = $2 WHERE key = 'a81Xk2Lp'",
+        "acquired key=orders:17 token=42",
+        "LOCK_KEY=billing-v2 BILLING_KEY=lock:billing:7 TOKEN_TTL=30s KEY_FILE=./a1.pem ./job --key account-1",
+        "API_KEY=$API_KEY TOKEN=\"${CI_TOKEN}\" SECRET=$(cat file) ./job --no-auth --fast",
+        "http://127.0.0.1:8080/users/a@b postgres://app@db:5432/app docker run -u 1000:1000",
+        "Basic validation failed: invalid token: expired",
+        "PWD=/srv/app",
+    ] {
+        assert_eq!(Secrets::default().redact(text), text);
+    }
+}
+
+#[test]
+fn a_known_value_is_masked_however_it_is_spelt() {
+    let secrets = knowing(&[("MAIL_PASSWORD", "Zq7/x9 L'm\"2Pé"), ("QUEUE_URL", "amqp://a:Hv81nQ4t@host")]);
+    for (text, expected) in [
+        ("SET a Zq7/x9 L'm\"2Pé NX", "SET a *** NX"),
+        ("?p=Zq7%2Fx9+L%27m%222P%C3%A9&b", "?p=***&b"),
+        (r#"["Zq7\/x9 L'm\"2P\u00e9"]"#, r#"["***"]"#),
+        ("VALUES ('Zq7/x9 L''m\"2Pé')", "VALUES ('***')"),
+        ("a Zq7/x…m\"2Pé b", "a ***…*** b"),
+        ("login with Hv81nQ4t failed", "login with *** failed"),
+    ] {
+        assert_eq!(secrets.redact(text), expected);
+    }
+}
+
+#[test]
+fn a_password_that_is_also_a_public_name_is_masked_only_beside_its_own() {
+    let secrets = knowing(&[("DB_NAME", "billing"), ("DB_PASSWORD", "billing"), ("PASS", "swordfish")]);
+    assert_eq!(secrets.redact("lock:billing swordfish password=billing"), "lock:billing *** password=***");
+}
+
+#[test]
+fn a_later_text_reveals_the_secret_of_an_earlier_one() {
+    let mut texts = ["unknown key Zq7x9Lm2", "GET /?api_key=Zq7x9Lm2"].map(str::to_owned);
+    Secrets::default().redact_all(texts.iter_mut().collect());
+    assert_eq!(texts, ["unknown key ***", "GET /?api_key=***"]);
+}
+
+#[test]
+fn each_secret_of_a_command_gets_one_variable() {
+    let secrets = Secrets::default();
+    let mut placeholders = Placeholders::new(&secrets, |text| format!("'{text}'"));
+    let quoted = ["A_SECRET=x1 ./job --a-secret y2", "X-Auth: x1", "plain"].map(|it| placeholders.quote(it));
+    assert_eq!(
+        quoted,
+        [r#"'A_SECRET='"$A_SECRET"' ./job --a-secret '"$A_SECRET_2""#, r#"'X-Auth: '"$A_SECRET""#, "'plain'"]
+    );
+    assert_eq!(placeholders.names(), ["A_SECRET", "A_SECRET_2"]);
+}
+
+proptest! {
+    #[test]
+    fn no_surrounding_text_hides_a_known_value(
+        before in r#"(password|Authorization|[ =:'"\\{é…%@/\n-]|a){0,8}"#,
+        value in "[A-Z][0-9][!-~]{6,12}",
+        after in r#"(token|[ =:'"\\}é…@\n]|a){0,8}"#,
+    ) {
+        let redacted = knowing(&[("API_KEY", &value)]).redact(&format!("{before}{value}{after}"));
+        prop_assert!(!redacted.contains(&value) && redacted.contains(MASK), "{redacted}");
+    }
+}

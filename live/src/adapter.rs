@@ -12,6 +12,8 @@ mod transport;
 use std::process::Command;
 use std::time::{Duration, Instant};
 
+use fencepost_logs::internal::Secrets;
+
 use crate::process::{Result, START_TIMEOUT, printable};
 pub(crate) use module::Module;
 pub(crate) use protocol::{Event, Grant, Operation, Ready, RequestOutcome, Setup};
@@ -33,6 +35,17 @@ pub(crate) enum Launch {
     Shell(String),
 }
 
+impl Launch {
+    /// Returns the secrets that the adapter is given, in its environment or its command.
+    pub(crate) fn secrets(&self) -> Secrets {
+        let mut secrets = Secrets::inherited().clone();
+        if let Launch::Shell(line) = self {
+            secrets.learn(line);
+        }
+        secrets
+    }
+}
+
 /// A running adapter. Dropping it, or any error, kills its processes.
 pub(crate) struct Adapter {
     transport: Transport,
@@ -47,7 +60,9 @@ impl Adapter {
             Launch::Module(module) => (module.name, module.command()?),
             Launch::Shell(line) => (line.as_str(), shell(line)),
         };
-        let transport = Transport::spawn(&format!("adapter `{}`", printable(name)), command)?;
+        let secrets = launch.secrets();
+        let transport =
+            Transport::spawn(&format!("adapter `{}`", printable(&secrets.redact(name))), command, secrets)?;
         Ok(Self { transport, launch: launch.clone() })
     }
 

@@ -26,6 +26,7 @@ use fencepost_scenarios::audit::{Audit, Check};
 use crate::adapter::{Launch, Module};
 use crate::error::Error;
 use crate::process::lock;
+use crate::redact;
 use crate::server::Kind;
 use crate::subject::Subject;
 use crate::testbed::Pool;
@@ -147,6 +148,7 @@ impl Auditor {
                         so restart covers only a restart while the lock is free.";
             audit.notes.push(note.to_owned());
         }
+        redact::library_audit(&mut audit, &mut self.subject.launch.secrets());
         Ok(audit)
     }
 

@@ -3,13 +3,14 @@
 //! A [`Plan`] scales a scenario for one [`Subject`]. [`Plan::control`] tests the client without faults, and
 //! a [`Batch`] records the runs and checks their histories like those of a simulation.
 
-// The layers, from the bottom: process, wire, tap, proxy, server and adapter; subject and plan; testbed; control and
+// The layers, from the bottom: process, intercept, wire, tap, proxy, server and adapter; subject and plan; testbed; control and
 // run; measure, audit and job.
 pub mod adapter;
 mod audit;
 mod control;
 mod error;
 mod expiry;
+mod intercept;
 mod job;
 mod measure;
 mod notes;
@@ -17,6 +18,7 @@ mod plan;
 mod predict;
 mod process;
 mod proxy;
+mod redact;
 mod run;
 mod server;
 mod subject;
@@ -36,5 +38,5 @@ pub use subject::Subject;
 #[doc(hidden)]
 pub mod internal {
     pub use crate::adapter::names::{AdapterInfo, adapter_for, adapters};
-    pub use crate::job::audit_job;
+    pub use crate::job::{JobAuditor, Operator};
 }

@@ -1,5 +1,6 @@
 //! The report card of a team's own job, in every format.
 
+pub(crate) mod addresses;
 mod json;
 mod timeline;
 mod wording;
@@ -19,6 +20,7 @@ use crate::page::parts::{Headline, document};
 use crate::recipe::Recipe;
 use crate::render;
 use crate::signal::Label;
+use crate::story::wording::enumeration;
 use wording::Conclusion;
 
 const DIFFERENCES_SHOWN: usize = 6;
@@ -30,6 +32,8 @@ pub struct JobCard<'a> {
     pub audit: &'a JobAudit,
     /// The command line without its outputs and its schedule.
     pub command: String,
+    /// The variables that stand for secrets in the command.
+    pub variables: &'a [String],
 }
 
 impl JobCard<'_> {
@@ -46,15 +50,15 @@ impl JobCard<'_> {
 
     /// Renders a self-contained HTML page.
     pub fn page(&self) -> String {
-        let Conclusion { signal, answer, reason, advice } = Conclusion::of(self.audit);
+        let conclusion = Conclusion::of(self.audit);
         let headline = Headline {
             kind: "Audit".to_owned(),
             title: self.subject(),
             question: "Do two instances of this job leave the data as if they had run one after the other?"
                 .to_owned(),
-            signal,
-            answer,
-            reason: format!("{reason} {advice}"),
+            signal: conclusion.signal,
+            reason: conclusion.details().join(" "),
+            answer: conclusion.answer,
             notes: Vec::new(),
         };
         document(self.title(), headline, &self.body(true))
@@ -121,9 +125,10 @@ impl JobCard<'_> {
     }
 
     fn opening(&self) -> Vec<Block> {
-        let Conclusion { signal, answer, reason, advice } = Conclusion::of(self.audit);
-        let mut blocks = vec![Block::Title(self.title()), Block::led(Label::new(answer, signal), "")];
-        blocks.extend([reason, advice].into_iter().filter(|it| !it.is_empty()).map(Block::text));
+        let conclusion = Conclusion::of(self.audit);
+        let answer = Label::new(conclusion.answer.clone(), conclusion.signal);
+        let mut blocks = vec![Block::Title(self.title()), Block::led(answer, "")];
+        blocks.extend(conclusion.details().into_iter().map(Block::text));
         blocks
     }
 
@@ -251,7 +256,14 @@ impl JobCard<'_> {
                 if has_full_recipe { recipe.document() } else { short },
             )));
         }
-        blocks.push(Block::section("To run this schedule again", vec![Block::Command(self.rerun(finding))]));
+        let mut rerun = vec![Block::Command(self.rerun(finding))];
+        rerun.extend((!self.variables.is_empty()).then(|| {
+            Block::Note(format!(
+                "Secrets are left out of this report. First set {}.",
+                enumeration(self.variables)
+            ))
+        }));
+        blocks.push(Block::section("To run this schedule again", rerun));
         blocks
     }
 }

@@ -53,6 +53,7 @@ pub mod internal {
     pub use crate::headline::first_screen;
     pub use crate::incident::IncidentReport;
     pub use crate::job::JobCard;
+    pub use crate::job::addresses::unwatched;
     pub use crate::terminal::check::recorded::next_step;
 
     /// States the time, the kind and the blamed party of a finding.

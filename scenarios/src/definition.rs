@@ -1,6 +1,7 @@
 //! The definition of a scenario: rows, parameters, faults and expectations, and the run that a seed draws from
 //! them.
 
+pub(crate) mod address;
 mod assign;
 pub mod client;
 pub(crate) mod design;

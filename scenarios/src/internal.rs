@@ -19,6 +19,7 @@ pub use crate::definition::server::AuditServer;
 pub use crate::experiment::builder::Builder;
 pub use crate::experiment::recurrence::{expectations_with_search, nearby_runs};
 pub use crate::file::own_names::{own_name, settings_for, translate};
+pub use crate::syntax::shell::quoted;
 pub use crate::verdict::attribution::{Attribution, NeededSetting};
 pub use crate::verdict::audit::checks::is_election_check;
 pub use crate::verdict::design::server_loss::{Fate, ServerLoss, Victim, replicated};
@@ -27,10 +28,11 @@ pub use crate::verdict::stall::disabled_node;
 
 /// The settings and results of `audit --job`.
 pub mod job {
+    pub use crate::definition::address::AddressPattern;
     pub use crate::definition::job::{Condition, Job, Schedule, Setting, Trigger};
     pub use crate::file::job::arguments;
     pub use crate::verdict::job::{
-        ConditionResult, Difference, Event, EventKind, Finding, Harm, JobAudit, Mistake, Obstacle,
+        ConditionResult, Contact, Difference, Event, EventKind, Finding, Harm, JobAudit, Mistake, Obstacle,
     };
 }
 

@@ -1,5 +1,6 @@
 //! `fencepost audit`: faults each request of a real lock library, and prints its report card.
 
+mod consent;
 mod job;
 mod progress;
 
@@ -79,6 +80,7 @@ fn check(name: &str) -> anyhow::Result<Check> {
 }
 
 pub(super) fn run(arguments: &Arguments, threads: usize, screen: &mut Screen) -> anyhow::Result<u8> {
+    screen.redact_errors();
     if arguments.job.is_used() {
         return job::run(arguments, screen).map(Exit::code);
     }

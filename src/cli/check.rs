@@ -10,6 +10,7 @@ use std::path::{Path, PathBuf};
 
 use anyhow::bail;
 use fencepost_linear::formats::{write_edn, write_jsonl};
+use fencepost_logs::internal::Secrets;
 use fencepost_logs::{Error, Options, Source, Status};
 use fencepost_reports::internal::next_step;
 use fencepost_reports::numbers::wrapped;
@@ -122,7 +123,8 @@ impl Job<'_> {
     }
 
     fn without_verdict(&self, name: &str, error: &anyhow::Error, screen: &Screen) -> Checked {
-        let why = format!("{error:#}");
+        // An error can quote any field of a record.
+        let why = Secrets::inherited().redact(&format!("{error:#}"));
         let (exit, verdict, text) = if let Some(Error::TooLarge(_)) = error.downcast_ref() {
             (
                 Exit::Inconclusive,

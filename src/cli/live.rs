@@ -9,11 +9,13 @@ use clap::{Args, value_parser};
 use fencepost_checker::digest;
 use fencepost_live::internal::adapters;
 use fencepost_live::{Batch, Error, Plan, UNOBSERVED};
+use fencepost_logs::internal::{Placeholders, Secrets};
 use fencepost_reports::junit::live::junit;
 use fencepost_reports::numbers::counted;
 use fencepost_reports::page::page;
 use fencepost_reports::terminal::pace::{Pace, Work};
 use fencepost_reports::terminal::summary::{Judgement, View};
+use fencepost_scenarios::internal::quoted;
 use fencepost_scenarios::judge::{self, Requirement};
 use fencepost_scenarios::runner::Options;
 use fencepost_scenarios::saved::SavedRun;
@@ -85,6 +87,7 @@ pub(super) fn run(arguments: &Arguments, threads: usize, screen: &mut Screen) ->
     if let Some(adapter) = arguments.print_adapter.as_deref().and_then(|name| adapters().remove(name)) {
         return screen.print_verbatim(adapter.source).map(|()| 0);
     }
+    let secrets = screen.redact_errors().clone();
     let scenario =
         load(arguments.scenario.as_deref().context("name a scenario")?, &arguments.set, &[], screen)?;
     let required = arguments.require.iter().map(|text| requirement(text)).collect::<Result<Vec<_>, _>>()?;
@@ -94,7 +97,7 @@ pub(super) fn run(arguments: &Arguments, threads: usize, screen: &mut Screen) ->
     let outputs = Outputs::open(&flags, arguments.scenario.as_deref().and_then(file))?;
     outputs.save_dir().map(|dir| ensure_no_runs(dir, &scenario)).transpose()?;
     interrupt::listen()?;
-    let exit = match measure(&plan, &scenario, arguments, threads, screen) {
+    let exit = match measure(&plan, &scenario, arguments, threads, &secrets, screen) {
         Ok((scenario, mut results)) => {
             judge::defer_to(&required, &mut results);
             publish(&scenario, &results, &required, &outputs, arguments, screen)
@@ -139,6 +142,7 @@ fn measure(
     unscaled: &Scenario,
     arguments: &Arguments,
     threads: usize,
+    secrets: &Secrets,
     screen: &Screen,
 ) -> Result<(Scenario, Results), Error> {
     screen.note("running the control without faults");
@@ -151,6 +155,10 @@ fn measure(
         judge::check_fault_sizes(unscaled, Some(plan.model()), &mut results, &options)?;
     }
     measurement.arguments = std::env::args_os().skip(1).map(|it| it.to_string_lossy().into_owned()).collect();
+    let mut placeholders = Placeholders::new(secrets, quoted);
+    let words = measurement.arguments.iter().map(|argument| placeholders.quote(argument));
+    measurement.redacted_arguments = Some(Vec::from_iter(words).join(" "));
+    measurement.error = measurement.error.map(|error| secrets.redact(&error));
     measurement.saved_in.clone_from(&arguments.save);
     Ok((scenario.measured(measurement), results))
 }

@@ -4,6 +4,8 @@ use std::io::{self, ErrorKind, Write};
 
 use anstream::ColorChoice;
 use clap::ValueEnum;
+use fencepost_logs::internal::Secrets;
+use fencepost_reports::numbers::wrapped;
 use fencepost_reports::terminal::pace::Work;
 
 use fencepost_scenarios::command_line::Program;
@@ -45,6 +47,8 @@ pub(super) struct Screen {
     /// Whether stderr shows colours.
     error_colour: bool,
     quiet: bool,
+    /// The secrets that are masked in errors, or `None` if the command starts no program of the user.
+    secrets: Option<Secrets>,
     /// The invocation that prefixes suggested commands.
     pub(super) program: Program,
 }
@@ -66,6 +70,7 @@ impl Screen {
             colour: colours(anstream::AutoStream::choice(&io::stdout())),
             error_colour: colours(anstream::AutoStream::choice(&io::stderr())),
             quiet,
+            secrets: None,
             program: program::started(),
         }
     }
@@ -85,8 +90,22 @@ impl Screen {
         }
     }
 
+    /// Masks secrets in later errors, including those in the environment and the arguments of this process.
+    pub(super) fn redact_errors(&mut self) -> &Secrets {
+        let secrets = self.secrets.insert(Secrets::inherited().clone());
+        std::env::args_os().for_each(|argument| secrets.learn(&argument.to_string_lossy()));
+        secrets
+    }
+
+    /// Prints a warning to stderr, even if `--quiet` is set.
+    pub(super) fn warn(&self, message: &str) {
+        let text = wrapped(&format!("warning: {message}"), self.width, "", "  ");
+        let _ = writeln!(io::stderr(), "{}", escape::terminal(&text, false));
+    }
+
     /// Prints an error to stderr.
     pub(super) fn error(&self, message: &str) {
+        let message = self.secrets.as_ref().map_or(message.to_owned(), |secrets| secrets.redact(message));
         // Rewrite suggested commands to match how the program was invoked.
         let message = message.replace("`fencepost ", &format!("`{} ", self.program));
         let label = if self.error_colour { "\u{1b}[1;31merror\u{1b}[0m" } else { "error" };

@@ -2,6 +2,7 @@
 
 #![cfg(target_os = "linux")]
 
+mod addresses;
 mod audit_stores;
 mod consensus;
 mod evidence;
@@ -12,6 +13,7 @@ mod own_service;
 mod planted;
 mod refusals;
 mod report_card;
+mod secrets;
 mod servers;
 mod validation;
 

@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use fencepost_logs::internal::Secrets;
 use serde::Deserialize;
 use serde_json::{Value, json};
 
@@ -178,7 +179,7 @@ impl Response {
     }
 
     /// Parses the response to request `id`, or returns the reason why the line is not one.
-    pub(super) fn parse(line: &[u8], id: u64) -> Result<RequestOutcome<Self>, String> {
+    pub(super) fn parse(line: &[u8], id: u64, secrets: &Secrets) -> Result<RequestOutcome<Self>, String> {
         if !line.trim_ascii_start().starts_with(b"{") {
             return Err("expected a JSON object; logs belong on stderr".to_owned());
         }
@@ -186,9 +187,14 @@ impl Response {
             return Err(r#"an event must be "started" or "stopped", once for each change and without an id"#
                 .to_owned());
         }
-        let response: Self = serde_json::from_slice(line).map_err(|error| printable(&error.to_string()))?;
+        let mut response: Self =
+            serde_json::from_slice(line).map_err(|error| printable(&error.to_string()))?;
         if response.id != id {
             return Err(format!("expected id {id}, found {}; respond once to each request", response.id));
+        }
+        // These are the only texts of an adapter that reach a history or a report.
+        for text in [&mut response.error, &mut response.library].into_iter().flatten() {
+            *text = secrets.redact(text);
         }
         let error = printable(response.error.as_deref().unwrap_or_default());
         match response.outcome.as_str() {

@@ -7,6 +7,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::mpsc::{self, Receiver, RecvTimeoutError, Sender, SyncSender};
 use std::time::{Duration, Instant};
 
+use fencepost_logs::internal::Secrets;
 use serde::Deserialize;
 use serde_json::Value;
 
@@ -23,6 +24,7 @@ const TICK: Duration = Duration::from_millis(50);
 pub(super) struct Transport {
     pub(super) process: Process,
     channel: Channel,
+    secrets: Secrets,
     last_id: AtomicU64,
     /// The length of stderr at the last response.
     logged_bytes: AtomicU64,
@@ -38,10 +40,10 @@ struct Channel {
 type Pending = (u64, Sender<Vec<u8>>);
 
 impl Transport {
-    pub(super) fn spawn(name: &str, command: Command) -> Result<Self> {
+    pub(super) fn spawn(name: &str, command: Command, secrets: Secrets) -> Result<Self> {
         let (channel, pipes) = Channel::open().context(format!("start {name}"))?;
         let process = Process::spawn(name, command, Some(pipes))?;
-        Ok(Self { process, channel, last_id: 0.into(), logged_bytes: 0.into() })
+        Ok(Self { process, channel, secrets, last_id: 0.into(), logged_bytes: 0.into() })
     }
 
     pub(super) fn take_events(&self) -> Vec<(Instant, Event)> {
@@ -63,7 +65,7 @@ impl Transport {
         let _ = self.channel.requests.send(format!("{fields}\n"));
         let line = self.receive(&response, op, timeout).map_err(|problem| self.process.fail(&problem))?;
         self.logged_bytes.store(self.process.tail.total(), Ordering::Relaxed);
-        Response::parse(&line, id).map_err(|reason| {
+        Response::parse(&line, id, &self.secrets).map_err(|reason| {
             let line = printable(&String::from_utf8_lossy(&line));
             self.process.fail(&format!("sent an invalid response to `{op}`: {reason}\n  > {line}"))
         })
@@ -158,7 +160,8 @@ mod tests {
 
     #[test]
     fn a_hang_is_an_error_but_a_pause_is_not() {
-        let transport = Transport::spawn("adapter", shell("echo stuck >&2; sleep 60")).unwrap();
+        let transport =
+            Transport::spawn("adapter", shell("echo stuck >&2; sleep 60"), Secrets::default()).unwrap();
         assert!(poll(Duration::from_secs(20), || transport.process.tail.total() > 0));
         transport.process.pause();
         let error = thread::scope(|scope| {

@@ -1,6 +1,5 @@
 //! The servers and services of an audit, which it returns to their prepared state before each run.
 
-use std::process::Command;
 use std::rc::Rc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
@@ -8,9 +7,11 @@ use std::time::Duration;
 use fencepost_scenarios::internal::job::{Job, Trigger};
 
 use super::gate::CLIENTS;
+use super::guard::Guard;
 use super::instance::Host;
 use super::mask::Mask;
 use super::servers::{Servers, read_schema};
+use super::variables;
 use crate::Error;
 use crate::adapter::shell;
 use crate::process::poll;
@@ -29,11 +30,12 @@ pub(super) struct Bench<'a> {
     pub(super) mask: Mask,
     /// The time without a request after which a service has finished, if it works on after its response.
     pub(super) quiet: Duration,
-    pub(super) stop: &'a AtomicBool,
+    stop: &'a AtomicBool,
+    guard: &'a Guard,
 }
 
 impl<'a> Bench<'a> {
-    pub(super) fn start(job: &'a Job, stop: &'a AtomicBool) -> Result<Bench<'a>, Error> {
+    pub(super) fn start(job: &'a Job, guard: &'a Guard, stop: &'a AtomicBool) -> Result<Bench<'a>, Error> {
         job.schema_paths().iter().try_for_each(|path| read_schema(path).map(drop))?;
         let mut bench = Bench {
             job,
@@ -42,7 +44,9 @@ impl<'a> Bench<'a> {
             mask: Mask::new(),
             quiet: Duration::ZERO,
             stop,
+            guard,
         };
+        bench.servers.ports.iter().flatten().for_each(|port| guard.admit_port(*port));
         bench.prepare()?;
         Ok(bench)
     }
@@ -61,10 +65,17 @@ impl<'a> Bench<'a> {
         usize::from(self.job.has_rival())
     }
 
-    pub(super) fn command(&self, line: &str, client: usize) -> Result<Command, Error> {
+    /// Starts a shell command, whose variables lead to the proxies of a client.
+    pub(super) fn spawn(&self, name: &'static str, line: &str, client: usize) -> Result<Host, Error> {
         let mut command = shell(line);
-        self.servers.connect(command.current_dir(self.job.directory()), client)?;
-        Ok(command)
+        command.current_dir(self.job.directory());
+        variables::set(&mut command, self.job, &self.servers.ports[client], &self.guard.outranking)?;
+        Ok(Host::spawn(name, command, self.guard)?)
+    }
+
+    /// Returns `true` if a signal or a connection has ended this attempt at the audit.
+    pub(super) fn is_stopped(&self) -> bool {
+        self.stop.load(Ordering::Relaxed) || self.guard.is_halted()
     }
 
     pub(super) fn service(&self, client: usize) -> Option<Rc<Host>> {
@@ -81,9 +92,11 @@ impl<'a> Bench<'a> {
         self.servers.end_sessions(None);
         self.servers.load(self.job)?;
         if let Some(line) = &self.job.setup {
-            let setup = Host::spawn("the --setup command", self.command(line, 0)?)?;
+            self.guard.set_in_setup(true);
+            let setup = self.spawn("the --setup command", line, 0)?;
             self.wait_for(&setup, self.job.timeout.max(SETUP_TIMEOUT), "finish", || false)?;
         }
+        self.guard.set_in_setup(false);
         // A service may create its tables when it starts.
         self.start_services()?;
         Ok(self.servers.save()?)
@@ -91,6 +104,9 @@ impl<'a> Bench<'a> {
 
     /// Returns to the prepared data, with every service running.
     pub(super) fn reset(&mut self) -> Result<(), Error> {
+        if !self.guard.questions().is_empty() {
+            return Err(Error::Interrupted);
+        }
         if !self.servers.session_locks()?.is_empty() {
             self.services = Default::default();
         }
@@ -106,7 +122,7 @@ impl<'a> Bench<'a> {
             let (line, request) = self.program(program);
             let is_running = self.services[client].as_ref().is_some_and(|it| it.process.reap().is_none());
             if request.is_some() && !is_running {
-                let service = Host::spawn("the service", self.command(line, client)?)?;
+                let service = self.spawn("the service", line, client)?;
                 let goal = "listen on 127.0.0.1 at the port in $PORT";
                 self.wait_for(&service, self.job.timeout, goal, || service.is_listening())?;
                 if service.process.reap().is_some() {
@@ -126,11 +142,10 @@ impl<'a> Bench<'a> {
         goal: &str,
         is_reached: impl Fn() -> bool,
     ) -> Result<(), Error> {
-        let is_stopped = || self.stop.load(Ordering::Relaxed);
-        let is_in_time = poll(limit, || is_stopped() || host.process.reap().is_some() || is_reached());
+        let is_in_time = poll(limit, || self.is_stopped() || host.process.reap().is_some() || is_reached());
         self.servers.verify()?;
         match host.process.reap() {
-            _ if is_stopped() => Err(Error::Interrupted),
+            _ if self.is_stopped() => Err(Error::Interrupted),
             Some(status) if !status.success() => Err(host.process.fail(&format!("failed ({status})")).into()),
             _ if is_in_time => Ok(()),
             _ => Err(host.process.fail(&format!("did not {goal} within {} s", limit.as_secs())).into()),

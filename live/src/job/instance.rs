@@ -8,6 +8,7 @@ use std::time::Duration;
 
 use fencepost_scenarios::internal::job::Trigger;
 
+use super::guard::Guard;
 use crate::process::{Context, Directory, Process, Result, background, kill_marked, lock};
 use crate::proxy::connect;
 use crate::server::Port;
@@ -52,14 +53,15 @@ pub(super) struct Host {
 }
 
 impl Host {
-    pub(super) fn spawn(name: &str, mut command: Command) -> Result<Host> {
+    pub(super) fn spawn(name: &'static str, mut command: Command, guard: &Guard) -> Result<Host> {
         let (directory, port) =
             (Directory::new().context("create a directory")?, Port::reserve().context("find a port")?);
         command
             .env("TMPDIR", directory.path())
             .env(MARK, directory.path())
             .env("PORT", port.number.to_string());
-        Ok(Host { process: Process::spawn(name, command, None)?, port, directory })
+        guard.admit_port(port.number);
+        Ok(Host { process: guard.spawn(name, command)?, port, directory })
     }
 
     pub(super) fn is_flooding(&self) -> bool {

@@ -69,7 +69,7 @@ return 0";
 pub(super) struct Keys {
     wire: Redis,
     /// The prepared data, as rows and in the form of [`SAVE`].
-    initial: Rows,
+    pub(super) initial: Rows,
     saved: String,
 }
 

@@ -5,6 +5,7 @@ use std::thread;
 use std::time::{Duration, Instant};
 
 use fencepost_scenarios::internal::job::{Difference, Obstacle, Setting, arguments};
+use fencepost_scenarios::internal::quoted;
 
 use super::bench::{Bench, Program};
 use super::compare::differences;
@@ -363,7 +364,7 @@ fn fit_mask(mask: &mut Mask, traces: &[Trace], states: &States) {
 pub(super) fn ignore_flags(differences: &[Difference]) -> String {
     let names = BTreeSet::from_iter(differences.iter().map(|it| it.name.clone()));
     let settings = names.into_iter().take(5).map(|it| (Setting::Ignore, it));
-    arguments(None, &Vec::from_iter(settings))
+    arguments(None, &Vec::from_iter(settings), quoted)
 }
 
 /// Refuses a job that does not work even when it runs alone.

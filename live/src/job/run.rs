@@ -1,7 +1,6 @@
 //! Runs instances of a job, and decides whose request goes next.
 
 use std::rc::Rc;
-use std::sync::atomic::Ordering;
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
@@ -118,7 +117,7 @@ impl<'r, 'a> Run<'r, 'a> {
                 instance.response = Some(service.trigger(request, &self.bench.job.headers)?);
                 service
             }
-            None => Rc::new(Host::spawn("the job", self.bench.command(line, instance.client)?)?),
+            None => Rc::new(self.bench.spawn("the job", line, instance.client)?),
         };
         instance.host = Some(host);
         self.deadline = self.deadline.max(Instant::now() + self.bench.job.timeout);
@@ -182,7 +181,7 @@ impl<'r, 'a> Run<'r, 'a> {
     pub(super) fn wait(&mut self, length: Duration) {
         let ended = || self.gate.log().ended_sessions.len();
         let (before, started) = (ended(), Instant::now());
-        poll(length, || ended() > before || self.bench.stop.load(Ordering::Relaxed));
+        poll(length, || ended() > before || self.bench.is_stopped());
         self.deadline += started.elapsed();
     }
 
@@ -291,7 +290,7 @@ impl<'r, 'a> Run<'r, 'a> {
     }
 
     fn check_limits(&mut self, index: usize) -> Result<(), Abort> {
-        let problem = if self.bench.stop.load(Ordering::Relaxed) {
+        let problem = if self.bench.is_stopped() {
             return Err(Error::Interrupted.into());
         } else if Instant::now() > self.deadline {
             self.bench.servers.verify()?;

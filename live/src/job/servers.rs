@@ -1,11 +1,11 @@
-//! The throw-away servers of a job, the proxies in front of them, and the variables that lead to those.
+//! The throw-away servers of a job, and the proxies in front of them.
 
 use std::collections::BTreeSet;
-use std::process::Command;
 use std::sync::Arc;
 use std::time::Duration;
 use std::{fs, thread};
 
+use fencepost_logs::internal::Secrets;
 use fencepost_scenarios::internal::job::Job;
 use fencepost_scenarios::storage::Storage;
 
@@ -16,25 +16,11 @@ use super::keys::Keys;
 use super::mask::{Mask, now};
 use super::state::{Place, Row, State};
 use super::tables::mysql::Mysql;
-use super::tables::postgres::{DATABASE, Postgres};
+use super::tables::postgres::Postgres;
 use super::tables::{Answer, Dialect, Refusal, Tables, Wait};
 use crate::process::{Context, Error, Result, lock, poll};
 use crate::proxy::{Listener, Network, Peer, Route, Source};
 use crate::server::{Cluster, Config, Kind, secret};
-
-/// The variables with which a driver would leave the audit's servers, whatever their URLs say.
-const REMOVED: [&str; 10] = [
-    "PGHOSTADDR",
-    "PGSERVICE",
-    "PGSSLMODE",
-    "PGOPTIONS",
-    "MYSQL_UNIX_PORT",
-    "DB_SOCKET",
-    "REDIS_PASSWORD",
-    "REDIS_USERNAME",
-    "REDISCLI_AUTH",
-    "SPRING_DATA_REDIS_PASSWORD",
-];
 
 /// A server, or a port that stands in for one that is not installed. Only a job that connects to it needs it.
 enum Backend {
@@ -78,7 +64,7 @@ pub(super) struct Servers {
     pub(super) gate: Arc<Gate>,
     network: Network,
     /// The ports of each client's proxies: Redis, the database, and each endpoint.
-    ports: Vec<Vec<u16>>,
+    pub(super) ports: Vec<Vec<u16>>,
     database: Server,
     keys: Option<Keys>,
     tables: Option<Tables>,
@@ -141,43 +127,6 @@ impl Servers {
         Ok(())
     }
 
-    /// Points a command at a client's proxies. `docs/jobs.md` lists the variables.
-    pub(super) fn connect(&self, command: &mut Command, client: usize) -> Result<()> {
-        let (ports, secret, host) = (&self.ports[client], secret()?, "127.0.0.1");
-        let (scheme, user, password) = match self.database {
-            Server::Mysql => ("mysql", secret, ""),
-            _ => ("postgresql", "postgres", secret),
-        };
-        let (redis_port, port) = (ports[0].to_string(), ports[1].to_string());
-        let login = if password.is_empty() { user.to_owned() } else { format!("{user}:{password}") };
-        let jdbc = format!("jdbc:{scheme}://{host}:{port}/{DATABASE}?user={user}&password={password}");
-        let variables: [(&str, &str); 9] = [
-            ("REDIS_URL SPRING_DATA_REDIS_URL", &format!("redis://{host}:{redis_port}")),
-            ("REDIS_PORT", &redis_port),
-            ("DATABASE_URL DB_URL", &format!("{scheme}://{login}@{host}:{port}/{DATABASE}")),
-            ("JDBC_DATABASE_URL SPRING_DATASOURCE_URL", &jdbc),
-            ("REDIS_HOST PGHOST MYSQL_HOST DB_HOST", host),
-            ("PGPORT MYSQL_PORT MYSQL_TCP_PORT DB_PORT", &port),
-            ("PGDATABASE MYSQL_DATABASE DB_DATABASE DB_NAME", DATABASE),
-            ("PGUSER MYSQL_USER DB_USERNAME DB_USER SPRING_DATASOURCE_USERNAME", user),
-            ("PGPASSWORD MYSQL_PWD MYSQL_PASSWORD DB_PASSWORD SPRING_DATASOURCE_PASSWORD", password),
-        ];
-        for name in REMOVED {
-            command.env_remove(name);
-        }
-        for (names, value) in variables {
-            command.envs(names.split(' ').map(|name| (name, value)));
-        }
-        for ((name, _), port) in self.endpoints.iter().zip(&ports[2..]) {
-            command.env(name, format!("http://{host}:{port}"));
-        }
-        // A call to the endpoint must not go to the user's HTTP proxy.
-        let exempt = ["no_proxy", "NO_PROXY"].into_iter().find_map(|name| std::env::var(name).ok());
-        let exempt = exempt.map_or(host.to_owned(), |others| format!("{host},{others}"));
-        command.envs([("no_proxy", exempt.as_str()), ("NO_PROXY", &exempt), ("TZ", "UTC")]);
-        Ok(())
-    }
-
     /// Returns an error if a server or a proxy has failed, or if the job needs a server that is not installed.
     pub(super) fn verify(&mut self) -> Result<()> {
         self.network.verify().context("forward a connection")?;
@@ -219,6 +168,12 @@ impl Servers {
         }
         self.forget_calls();
         Ok(())
+    }
+
+    /// Learns the secrets in the prepared data, which the job may read and send on.
+    pub(super) fn learn_secrets(&mut self, secrets: &mut Secrets) -> Result<()> {
+        self.keys.iter().for_each(|keys| keys.initial.learn_secrets(secrets));
+        Ok(self.tables.iter_mut().try_for_each(|tables| tables.learn_secrets(secrets))?)
     }
 
     fn forget_calls(&self) {

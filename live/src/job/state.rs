@@ -3,6 +3,8 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use fencepost_logs::internal::Secrets;
+
 use super::exchange::Server;
 use super::mask::pattern;
 
@@ -68,6 +70,21 @@ impl Rows {
         let mut difference = self.clone();
         other.0.iter().for_each(|(row, count)| difference.add(row.clone(), -count));
         difference
+    }
+
+    /// Learns the secrets that the name of a column, key or member gives away. A request need not show that name.
+    pub(super) fn learn_secrets(&self, secrets: &mut Secrets) {
+        for row in self.0.keys() {
+            for (column, value) in row.all_cells() {
+                // The cell `member` of a Redis hash holds the name of the field.
+                let is_name = row.place.server == Server::Redis && column == "member";
+                let name = if row.place.server.is_database() { column.clone() } else { row.name_of(column) };
+                if !is_name && row.place.server != Server::Http {
+                    secrets.learn_field(&name, value);
+                }
+                secrets.learn(value);
+            }
+        }
     }
 
     pub(super) fn added(&self) -> impl Iterator<Item = &Row> {

@@ -10,6 +10,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 use std::time::Duration;
 
+use fencepost_logs::internal::Secrets;
+
 use super::exchange::Server;
 use super::mask::{Mask, SERIAL_ID, SERIAL_IDS};
 use super::state::{Place, Row, Rows};
@@ -18,6 +20,8 @@ use crate::server::Cluster;
 
 /// The largest number of rows that a run may change.
 const CHANGED_ROWS_MAX: usize = 20_000;
+/// The most prepared values of one column that are masked as secrets.
+const SECRETS_MAX: usize = 1_000;
 /// The time limit for one of the audit's own statements.
 const QUERY_TIMEOUT: Duration = Duration::from_secs(120);
 
@@ -149,6 +153,21 @@ impl Tables {
         self.sequence_resets = self.dialect.sequence_resets()?;
         self.reset_sequences()?;
         self.fingerprint = self.dialect.fingerprint()?;
+        Ok(())
+    }
+
+    pub(super) fn learn_secrets(&mut self, secrets: &mut Secrets) -> Answer<()> {
+        for (table, copy) in self.saved.values() {
+            for (column, ..) in table.columns.iter().filter(|(column, ..)| Secrets::is_secret_field(column)) {
+                let (text, name) = (self.dialect.text(column), self.dialect.quote(column));
+                let query = format!("SELECT {text} FROM {copy} WHERE {name} IS NOT NULL LIMIT {SECRETS_MAX}");
+                self.dialect
+                    .query(&query)?
+                    .concat()
+                    .iter()
+                    .for_each(|value| secrets.learn_field(column, value));
+            }
+        }
         Ok(())
     }
 

@@ -1,6 +1,8 @@
 //! A job's audit as JSON. `docs/job-audit.schema.json` describes the fields, which are added, never renamed or reused.
 
-use fencepost_scenarios::internal::job::{ConditionResult, Difference, Event, Finding, Harm, Obstacle};
+use fencepost_scenarios::internal::job::{
+    ConditionResult, Contact, Difference, Event, Finding, Harm, Obstacle,
+};
 use serde_json::{Value, json};
 
 use super::wording::{self, Conclusion};
@@ -27,6 +29,8 @@ impl JobCard<'_> {
             "compared": audit.compared,
             "not_compared": audit.excluded,
             "notes": audit.notes,
+            "connections_watched": audit.unwatched.is_none(),
+            "other_addresses": Value::from_iter(audit.contacts.iter().map(contact)),
         });
         format!("{document:#}\n")
     }
@@ -61,6 +65,17 @@ impl JobCard<'_> {
             "finding": result.finding.as_ref().map(finding),
         })
     }
+}
+
+fn contact(contact: &Contact) -> Value {
+    json!({
+        "address": contact.address,
+        "host": contact.host,
+        "named_by": contact.sources,
+        "udp": contact.is_udp,
+        "from_setup": contact.is_from_setup,
+        "refused": contact.is_refused,
+    })
 }
 
 fn differences(differences: &[Difference]) -> Value {

@@ -8,6 +8,7 @@ use fencepost_scenarios::internal::job::{
 use fencepost_scenarios::internal::shorten;
 use fencepost_scenarios::storage::Storage;
 
+use super::addresses;
 use crate::audit::one_line;
 use crate::numbers::counted;
 use crate::signal::Signal;
@@ -20,8 +21,10 @@ const NAMES_SHOWN: usize = 6;
 pub(super) struct Conclusion {
     pub(super) signal: Signal,
     pub(super) answer: String,
-    pub(super) reason: String,
-    pub(super) advice: String,
+    /// The paragraphs about addresses outside the audit, which limit the answer.
+    addresses: Vec<String>,
+    reason: String,
+    advice: String,
 }
 
 /// Returns the result that decides the exit status, or the only one that was asked for.
@@ -34,9 +37,17 @@ pub(super) fn decisive(audit: &JobAudit) -> Option<&ConditionResult> {
 
 impl Conclusion {
     pub(super) fn of(audit: &JobAudit) -> Conclusion {
+        let conclusion =
+            Conclusion { addresses: addresses::paragraphs(audit), ..Conclusion::of_results(audit) };
+        let is_partial = conclusion.signal == Signal::Pass && !conclusion.addresses.is_empty();
+        Conclusion { signal: if is_partial { Signal::Warn } else { conclusion.signal }, ..conclusion }
+    }
+
+    fn of_results(audit: &JobAudit) -> Conclusion {
         let new = |signal, answer: &str, reason: &str, advice: &str| Conclusion {
             signal,
             answer: answer.to_owned(),
+            addresses: Vec::new(),
             reason: one_line(reason),
             advice: one_line(advice),
         };
@@ -104,11 +115,17 @@ impl Conclusion {
                     caution.map(|it| format!("Caution: {}", lower(&it))).unwrap_or_default(),
                 ),
             };
-        Conclusion { signal, answer: answer.to_owned(), reason, advice }
+        Conclusion { signal, answer: answer.to_owned(), addresses: Vec::new(), reason, advice }
+    }
+
+    /// Returns the paragraphs that follow the answer.
+    pub(super) fn details(&self) -> Vec<&str> {
+        let all = self.addresses.iter().chain([&self.reason, &self.advice]);
+        all.map(String::as_str).filter(|paragraph| !paragraph.is_empty()).collect()
     }
 
     pub(super) fn text(&self) -> String {
-        one_line(&format!("{} {} {}", self.answer, self.reason, self.advice))
+        one_line(&format!("{} {}", self.answer, self.details().join(" ")))
     }
 }
 

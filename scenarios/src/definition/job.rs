@@ -5,6 +5,7 @@ use std::path::PathBuf;
 use std::str::FromStr;
 use std::time::Duration;
 
+use crate::definition::address::AddressPattern;
 use crate::definition::storage::Storage;
 use crate::syntax::nearest::did_you_mean;
 use crate::syntax::quantity::{self, Kind, nanos, written_duration};
@@ -49,6 +50,10 @@ pub struct Job {
     pub timeout: Duration,
     /// The time for which a rival may wait for the lock, to see whether it gives up.
     pub max_wait: Duration,
+    /// Whether connections to addresses outside the audit are refused.
+    pub is_isolated: bool,
+    /// The addresses outside the audit that may be reached without asking.
+    pub allowed_addresses: Vec<AddressPattern>,
     /// The file that has these settings. Commands and paths are relative to its directory.
     pub file: Option<PathBuf>,
 }
@@ -73,6 +78,8 @@ impl Default for Job {
             timeout: Duration::from_secs(60),
             // A little more than the most common timeouts, 5 and 10 s.
             max_wait: Duration::from_secs(11),
+            is_isolated: false,
+            allowed_addresses: Vec::new(),
             file: None,
         }
     }
@@ -96,11 +103,13 @@ pub enum Setting {
     Require,
     Timeout,
     MaxWait,
+    Isolate,
+    AllowAddress,
 }
 
 impl Setting {
     /// Every setting with its key, in the order of a file.
-    pub(crate) const KEYS: [(Setting, &'static str); 14] = [
+    pub(crate) const KEYS: [(Setting, &'static str); 16] = [
         (Setting::Job, "job"),
         (Setting::Request, "request"),
         (Setting::Rival, "rival"),
@@ -115,6 +124,8 @@ impl Setting {
         (Setting::Require, "require"),
         (Setting::Timeout, "timeout"),
         (Setting::MaxWait, "max_wait"),
+        (Setting::Isolate, "isolate"),
+        (Setting::AllowAddress, "allow_address"),
     ];
 
     /// Returns the flag, with its dashes.
@@ -125,8 +136,8 @@ impl Setting {
 
     /// Returns `true` if it can have several values.
     pub(crate) fn is_list(self) -> bool {
-        use Setting::{Allow, Header, Http, Ignore, Require, Schema};
-        matches!(self, Header | Schema | Http | Ignore | Allow | Require)
+        use Setting::{Allow, AllowAddress, Header, Http, Ignore, Require, Schema};
+        matches!(self, Header | Schema | Http | Ignore | Allow | Require | AllowAddress)
     }
 }
 
@@ -176,6 +187,11 @@ impl Job {
             Setting::Require => self.required.push(Condition::among(value, true, &[])?),
             Setting::Timeout => self.timeout = duration(value)?,
             Setting::MaxWait => self.max_wait = duration(value)?,
+            Setting::Isolate => {
+                self.is_isolated =
+                    value.parse().map_err(|_| "this is neither true nor false\nwrite `isolate = true`")?;
+            }
+            Setting::AllowAddress => self.allowed_addresses.push(value.trim().parse()?),
         }
         Ok(())
     }
@@ -207,6 +223,8 @@ impl Job {
             Setting::Require => names(&self.required),
             Setting::Timeout => changed(self.timeout, default.timeout),
             Setting::MaxWait => changed(self.max_wait, default.max_wait),
+            Setting::Isolate => Vec::from_iter(self.is_isolated.then(|| true.to_string())),
+            Setting::AllowAddress => self.allowed_addresses.iter().map(AddressPattern::to_string).collect(),
         }
     }
 

@@ -37,6 +37,10 @@ pub struct Measurement {
     /// The command-line arguments that started the measurement, without the program.
     #[serde(skip)]
     pub arguments: Vec<String>,
+    /// Shell text that is printed instead of the arguments, with a variable in place of each secret.
+    #[serde(skip)]
+    #[doc(hidden)]
+    pub redacted_arguments: Option<String>,
     /// The directory in which the runs are saved, if any.
     #[serde(skip)]
     pub saved_in: Option<PathBuf>,

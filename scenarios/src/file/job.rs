@@ -40,6 +40,7 @@ impl Job {
         let line = |(setting, key): (Setting, &str)| {
             let mut values = Vec::from_iter(self.values(setting).into_iter().map(toml::Value::String));
             let value = if values.len() > 1 { toml::Value::Array(values) } else { values.pop()? };
+            let value = if setting == Setting::Isolate { self.is_isolated.into() } else { value };
             Some(format!("{key} = {value}\n"))
         };
         let head = "# Test this job with `fencepost audit FILE`. Commands run in the directory of this file.";
@@ -51,9 +52,16 @@ impl Job {
     }
 }
 
-/// Returns the arguments of `audit`, quoted for a shell, that select a file and then apply these settings.
-pub fn arguments(file: Option<&str>, settings: &[(Setting, String)]) -> String {
-    let flags = settings.iter().map(|(setting, value)| format!("{} {}", setting.flag(), quoted(value)));
+/// Returns the arguments of `audit` that select a file and then apply these settings. `quote` writes a value for a shell.
+pub fn arguments(
+    file: Option<&str>,
+    settings: &[(Setting, String)],
+    mut quote: impl FnMut(&str) -> String,
+) -> String {
+    let flags = settings.iter().map(|(setting, value)| match setting {
+        Setting::Isolate => setting.flag(),
+        _ => format!("{} {}", setting.flag(), quote(value)),
+    });
     Vec::from_iter(file.map(quoted).into_iter().chain(flags)).join(" ")
 }
 
@@ -72,8 +80,13 @@ fn document<'t>(reader: &mut Reader<'t>, table: &'t DeTable<'t>) -> Job {
         let key = key(name, Value::Line, Absent::Means(""), "", "\"python3 debit.py\"");
         let entry = if setting == Setting::Job { file.require(reader, &key) } else { file.take(&key) };
         let Some(entry) = entry else { continue };
+        if let (Setting::Isolate, DeValue::Boolean(is_isolated)) = (setting, entry.value) {
+            job.is_isolated = *is_isolated;
+            continue;
+        }
         let pieces = match entry.value {
             DeValue::Array(_) if setting.is_list() => reader.pieces(&entry, "a string"),
+            _ if setting == Setting::Isolate => reader.string(&entry, "true or false").map(|it| vec![it]),
             _ => reader.string(&entry, "a string in quotes").map(|it| vec![it]),
         };
         for piece in pieces.into_iter().flatten() {
@@ -108,6 +121,8 @@ mod tests {
             "kill",
             "90",
             "31s",
+            "true",
+            "localhost:9200",
         ];
         let mut job = Job::default();
         for ((setting, name), value) in Setting::KEYS.into_iter().zip(values) {
@@ -126,6 +141,8 @@ mod tests {
             ("job = 'a'\nallow = ['expiri']", 3, "did you mean `expiry`?"),
             ("job = 'a'\nrequest = '/debit'", 3, "POST /debits"),
             ("job = ['a', 'b']", 2, "expected a string"),
+            ("job = 'a'\nisolate = 1", 3, "expected true or false"),
+            ("job = 'a'\nallow_address = 'https://a'", 3, "for example: localhost:9200"),
             ("schema = 'a'", 1, "needs the key `job`"),
         ] {
             let error = Job::parse("job.toml", &format!("{}\n{rest}", FORMAT_KEY.line())).unwrap_err();

@@ -49,8 +49,9 @@ pub fn note(scenario: &Scenario) -> Option<&'static str> {
 /// Returns the command that runs a scenario with its current overrides.
 pub fn scenario(program: &Program, scenario: &Scenario) -> String {
     if let Some(measurement) = scenario.measurement() {
-        let arguments: Vec<String> = measurement.arguments.iter().map(|it| quoted(it)).collect();
-        return format!("{program} {}{}", arguments.join(" "), from_stdin(scenario));
+        let plain = || Vec::from_iter(measurement.arguments.iter().map(|it| quoted(it))).join(" ");
+        let arguments = measurement.redacted_arguments.clone().unwrap_or_else(plain);
+        return format!("{program} {arguments}{}", from_stdin(scenario));
     }
     format!(
         "{program} scenario {}{}{}",

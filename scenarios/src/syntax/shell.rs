@@ -6,7 +6,7 @@ use super::escape::{is_control, starts_with_inline_command};
 pub const STDIN: &str = "-";
 
 /// Quotes a word for a POSIX shell, if it needs quoting.
-pub(crate) fn quoted(word: &str) -> String {
+pub fn quoted(word: &str) -> String {
     let plain = |byte: u8| byte.is_ascii_alphanumeric() || b"-_./=:,+".contains(&byte);
     if !word.is_empty() && word.bytes().all(plain) {
         word.to_owned()

@@ -2,11 +2,14 @@
 
 use anyhow::{anyhow, bail, ensure};
 use clap::Args;
-use fencepost_live::internal::audit_job;
-use fencepost_reports::internal::JobCard;
+use fencepost_live::internal::{JobAuditor, Operator};
+use fencepost_logs::internal::Placeholders;
+use fencepost_reports::internal::{JobCard, unwatched};
 use fencepost_scenarios::Exit;
 use fencepost_scenarios::internal::job::{self, Job, Schedule, Setting};
+use fencepost_scenarios::internal::quoted;
 
+use super::consent;
 use super::progress::Progress;
 use crate::cli::interrupt::{self, INTERRUPTED};
 use crate::cli::output::{Flag, Outputs};
@@ -32,6 +35,12 @@ pub(super) struct JobArguments {
     /// A variable that receives the URL of an HTTP endpoint, whose calls count like writes; repeatable
     #[arg(long, value_name = "VARIABLE")]
     http: Vec<String>,
+    /// Refuse connections to anything but the audit's servers and endpoints. Other databases are always refused
+    #[arg(long)]
+    isolate: bool,
+    /// Let the job reach this host, host:port or Unix socket, whose effects are not compared; repeatable
+    #[arg(long, value_name = "ADDRESS")]
+    allow_address: Vec<String>,
     /// Do not compare this table, column, key or JSON field. `*` matches any text; repeatable
     #[arg(long, value_name = "NAME")]
     ignore: Vec<String>,
@@ -71,6 +80,7 @@ impl JobArguments {
     }
 
     fn settings(&self) -> Vec<(Setting, String)> {
+        let isolate = self.isolate.then(|| true.to_string());
         let all = [
             (Setting::Job, self.job.as_slice()),
             (Setting::Request, self.request.as_slice()),
@@ -84,6 +94,8 @@ impl JobArguments {
             (Setting::Require, &self.require),
             (Setting::Timeout, self.timeout.as_slice()),
             (Setting::MaxWait, self.max_wait.as_slice()),
+            (Setting::Isolate, isolate.as_slice()),
+            (Setting::AllowAddress, &self.allow_address),
         ];
         all.into_iter()
             .flat_map(|(setting, values)| values.iter().map(move |it| (setting, it.clone())))
@@ -119,10 +131,18 @@ pub(super) fn run(arguments: &super::Arguments, screen: &mut Screen) -> anyhow::
     }
 
     let outputs = Outputs::open(&arguments.outputs(), job.schema_paths().iter().chain(&job.file))?;
+    let mut auditor = JobAuditor::new(&job, consent::can_ask())?;
+    if let Some(reason) = auditor.unwatched() {
+        screen.warn(&unwatched(reason));
+    }
     interrupt::listen()?;
     let progress = Progress::new(screen, "starting the servers, and running the job alone");
-    let audit =
-        audit_job(&job, own.schedule, &INTERRUPTED, &|finished, planned| progress.show(finished, planned));
+    let operator = Operator {
+        stop: &INTERRUPTED,
+        progress: &|finished, planned| progress.show(finished, planned),
+        ask: &|contact| progress.suspend(|| consent::ask(contact, screen.width)),
+    };
+    let audit = auditor.run(own.schedule, &operator);
     drop(progress);
     let audit = match audit {
         Ok(audit) => audit,
@@ -131,9 +151,14 @@ pub(super) fn run(arguments: &super::Arguments, screen: &mut Screen) -> anyhow::
             return Ok(error.exit());
         }
     };
-    let flags = job::arguments(own.file.as_deref(), &settings);
-    let [card, shared] = [program::started(), program::shared()]
-        .map(|program| JobCard { audit: &audit, command: format!("{program} audit {flags}") });
+    let mut placeholders = Placeholders::new(auditor.secrets(), quoted);
+    let flags = job::arguments(own.file.as_deref(), &settings, |value| placeholders.quote(value));
+    let variables = &placeholders.names();
+    let [card, shared] = [program::started(), program::shared()].map(|program| JobCard {
+        audit: &audit,
+        command: format!("{program} audit {flags}"),
+        variables,
+    });
     outputs.write(Flag::Json, screen, || card.json());
     outputs.try_write(Flag::Junit, screen, || shared.junit());
     outputs.write(Flag::Markdown, screen, || shared.markdown());

@@ -39,6 +39,11 @@ impl Progress<'_> {
         Progress { bar, beats: AtomicU64::new(0), screen }
     }
 
+    /// Hides the bar while `task` uses the terminal.
+    pub(super) fn suspend<T>(&self, task: impl FnOnce() -> T) -> T {
+        self.bar.suspend(task)
+    }
+
     pub(super) fn show(&self, finished: u64, planned: u64) {
         let message = format!("{finished} of {planned} experiments");
         let beats = self.bar.elapsed().as_secs() / HEARTBEAT.as_secs();

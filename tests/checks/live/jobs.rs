@@ -11,7 +11,7 @@ use crate::support::{Ran, send};
 
 const ROOT: &str = env!("CARGO_MANIFEST_DIR");
 
-fn audit(sandbox: &Sandbox, job: &str, flags: &str) -> Command {
+pub(super) fn audit(sandbox: &Sandbox, job: &str, flags: &str) -> Command {
     let mut command = sandbox.command(&format!("audit {flags}"));
     // Each of the many processes would otherwise compile its imports, or write into the source tree.
     command.env("PYTHONPYCACHEPREFIX", concat!(env!("CARGO_TARGET_TMPDIR"), "/pycache"));
@@ -70,6 +70,7 @@ fn bad_settings_are_refused_before_anything_runs() {
         ("--job true --http http://a", "PAYMENT_URL"),
         ("--job true --header A:b", "no effect without a request"),
         ("--job true --schedule expiry", "such as expiry:3"),
+        ("--job true --allow-address https://a", "for example: localhost:9200"),
         ("--job true --schema missing.sql", "cannot read missing.sql"),
         ("job.toml", "a.sql: this is not UTF-8 text"),
         ("job.toml --json a.sql", "a file that the command reads"),
@@ -83,7 +84,7 @@ fn bad_settings_are_refused_before_anything_runs() {
 #[test]
 fn the_example_file_is_what_print_writes() {
     let sandbox = Sandbox::new("job-print");
-    let ran = sandbox.run(audit(&sandbox, "python3 broken.py", "--schema schema.sql --print"), 0);
+    let ran = sandbox.run(audit(&sandbox, "python3 broken.py", "--schema schema.sql --isolate --print"), 0);
     assert_eq!(ran.stdout, include_str!("../../../examples/job/broken.toml"));
 }
 

@@ -1,0 +1,149 @@
+//! Reads the addresses of suspended calls from their callers' memory, and applies the policy.
+
+use std::fs::{self, File};
+use std::io;
+use std::mem::offset_of;
+use std::net::{IpAddr, Ipv4Addr, SocketAddr, UdpSocket};
+use std::os::unix::fs::{FileExt, MetadataExt};
+use std::path::Path;
+use std::process::{Command, Stdio};
+use std::sync::Arc;
+
+use libc::{mmsghdr, msghdr, seccomp_notif};
+
+use super::seccomp::{Listener, is_native};
+use super::{Address, Attempt, Interceptor, Policy, Usage};
+use crate::process::background;
+
+/// The most messages that the kernel sends in one call, `UIO_MAXIOV`.
+const MESSAGES_MAX: u64 = 1024;
+
+pub(super) fn start(interceptor: &Interceptor, policy: Arc<dyn Policy>) -> io::Result<()> {
+    let listener =
+        interceptor.run(Listener::install)?.map_err(|error| because("seccomp is unavailable", &error))?;
+    background(move || {
+        while let Some(call) = listener.receive() {
+            let errno = decide(&listener, &call, &*policy);
+            // Before Linux 5.5, a call cannot be continued. The probe then fails instead of hanging.
+            if listener.respond(&call, errno).is_err() {
+                let _ = listener.respond(&call, Some(libc::ENOSYS));
+            }
+        }
+    })?;
+    // Under Yama, only an ancestor can read a process's memory, so a daemon must not be adopted by `init`.
+    rustix::process::set_child_subreaper(Some(rustix::process::getpid()))?;
+    interceptor.run(probe)?
+}
+
+/// Shows that a suspended call can proceed, and that the memory of a child can be read.
+fn probe() -> io::Result<()> {
+    UdpSocket::bind((Ipv4Addr::LOCALHOST, 0)).map_err(|error| because("a watched call fails", &error))?;
+    // The shell waits for a command.
+    let mut child = Command::new("/bin/sh").env_clear().stdin(Stdio::piped()).spawn()?;
+    let memory = Memory::of(child.id());
+    child.wait()?;
+    memory.map(drop).map_err(|error| because("the memory of a child process cannot be read", &error))
+}
+
+fn because(problem: &str, error: &io::Error) -> io::Error {
+    io::Error::other(format!("{problem}: {error}"))
+}
+
+/// Returns the error with which a call is to fail, if any. A call whose address is unknown never proceeds.
+fn decide(listener: &Listener, call: &seccomp_notif, policy: &dyn Policy) -> Option<i32> {
+    let memory = match Memory::of(call.pid) {
+        _ if !is_native(&call.data) => Err("it is a 32-bit program"),
+        opened => opened.map_err(|_| "it runs as another user, or forbids debugging"),
+    };
+    if !listener.is_pending(call) {
+        return Some(libc::ESRCH);
+    }
+    let Ok(memory) = memory.inspect_err(|reason| policy.record_unreadable(call.pid, reason)) else {
+        return Some(libc::EPERM);
+    };
+    let Ok(addresses) = memory.addresses(call) else { return Some(libc::EFAULT) };
+    let socket = format!("/proc/{}/fd/{}", call.pid, call.data.args[0] as u32);
+    for address in addresses.iter().filter_map(|bytes| decode(bytes, call.pid)) {
+        let usage = match (i64::from(call.data.nr), is_udp(&socket)) {
+            (libc::SYS_bind, _) => {
+                fs::metadata(&socket)
+                    .into_iter()
+                    .for_each(|file| policy.record_bind(file.ino(), address.clone()));
+                continue;
+            }
+            (_, false) => Usage::Connection,
+            (libc::SYS_connect, true) => Usage::DatagramPeer,
+            (_, true) => Usage::Datagram,
+        };
+        if !policy.admits(&Attempt { caller: call.pid, address, usage }) {
+            return Some(libc::ECONNREFUSED);
+        }
+    }
+    None
+}
+
+fn is_udp(socket: &str) -> bool {
+    let mut protocol = [0; 32];
+    rustix::fs::getxattr(socket, "system.sockprotoname", &mut protocol).is_ok()
+        && protocol.starts_with(b"UDP")
+}
+
+struct Memory(File);
+
+impl Memory {
+    fn of(process: u32) -> io::Result<Memory> {
+        File::open(format!("/proc/{process}/mem")).map(Memory)
+    }
+
+    /// Returns each `sockaddr` that a call names.
+    fn addresses(&self, call: &seccomp_notif) -> io::Result<Vec<Vec<u8>>> {
+        let arguments = call.data.args;
+        let messages = match i64::from(call.data.nr) {
+            libc::SYS_sendmsg => 1,
+            libc::SYS_sendmmsg => u64::from(arguments[2] as u32).min(MESSAGES_MAX),
+            libc::SYS_sendto => return Ok(vec![self.address(arguments[4], arguments[5] as u32)?]),
+            _ => return Ok(vec![self.address(arguments[1], arguments[2] as u32)?]),
+        };
+        let address = |index: u64| {
+            let header = arguments[1].wrapping_add(index * size_of::<mmsghdr>() as u64);
+            let pointer = u64::from_ne_bytes(self.field(header, offset_of!(msghdr, msg_name))?);
+            self.address(pointer, u32::from_ne_bytes(self.field(header, offset_of!(msghdr, msg_namelen))?))
+        };
+        (0..messages).map(address).collect()
+    }
+
+    fn field<const SIZE: usize>(&self, structure: u64, offset: usize) -> io::Result<[u8; SIZE]> {
+        let mut bytes = [0; SIZE];
+        self.0.read_exact_at(&mut bytes, structure.wrapping_add(offset as u64)).map(|()| bytes)
+    }
+
+    fn address(&self, pointer: u64, length: u32) -> io::Result<Vec<u8>> {
+        let length = if pointer == 0 { 0 } else { size_of::<libc::sockaddr_storage>().min(length as usize) };
+        let mut bytes = vec![0; length];
+        self.0.read_exact_at(&mut bytes, pointer).map(|()| bytes)
+    }
+}
+
+/// Decodes a `sockaddr`. Returns `None` for other families, such as netlink, which leads only to the kernel.
+fn decode(bytes: &[u8], caller: u32) -> Option<Address> {
+    let (family, rest) = bytes.split_first_chunk()?;
+    let with_port = |ip: IpAddr| {
+        Some(Address::Ip(SocketAddr::new(ip.to_canonical(), u16::from_be_bytes(*rest.first_chunk()?))))
+    };
+    match (i32::from(u16::from_ne_bytes(*family)), rest) {
+        (libc::AF_INET, _) => with_port(IpAddr::from(*rest.get(2..)?.first_chunk::<4>()?)),
+        // The flow label precedes the address.
+        (libc::AF_INET6, _) => with_port(IpAddr::from(*rest.get(6..)?.first_chunk::<16>()?)),
+        (libc::AF_UNIX, [0, name @ ..]) => {
+            Some(Address::Unix(format!("@{}", String::from_utf8_lossy(name).trim_end_matches('\0'))))
+        }
+        (libc::AF_UNIX, [_, ..]) => {
+            let path = String::from_utf8_lossy(rest.split(|byte| *byte == 0).next()?);
+            let path = path.replacen("/proc/self/", &format!("/proc/{caller}/"), 1);
+            Some(Address::Unix(super::sockets::canonical(
+                &Path::new(&format!("/proc/{caller}/cwd")).join(path),
+            )))
+        }
+        _ => None,
+    }
+}

@@ -1,0 +1,137 @@
+//! Decides which addresses the job may reach, and remembers each one that is not the audit's own.
+//!
+//! `settings` reads the job's variables and `.env` files, `targets` finds the addresses in them, and `rules` applies
+//! them to one connection. A question for the user ends the attempt, because a job that waited for the response would
+//! time out. The audit then starts again.
+
+mod rules;
+mod settings;
+mod targets;
+#[cfg(test)]
+mod tests;
+
+use std::process::Command;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, Mutex};
+
+use fencepost_logs::internal::Secrets;
+use fencepost_scenarios::internal::job::{Contact, Job, Obstacle};
+
+use super::variables::OUTRANKING;
+use crate::Error;
+use crate::intercept::{Address, Attempt, Interceptor, Policy};
+use crate::process::{self, Context, Process, lock};
+use rules::{Rules, Unlisted};
+use settings::Settings;
+
+pub(super) struct Guard {
+    shared: Arc<Shared>,
+    /// The thread that starts watched processes, or the reason why there is none.
+    interceptor: Result<Interceptor, String>,
+    /// Those of [`OUTRANKING`] that the job does not use for something other than a database.
+    pub(super) outranking: Vec<&'static str>,
+}
+
+struct Shared {
+    rules: Mutex<Rules>,
+    /// A copy of [`Rules::is_halted`], because the rules stay locked while they look a name up.
+    is_halted: AtomicBool,
+}
+
+impl Shared {
+    fn update<T>(&self, change: impl FnOnce(&mut Rules) -> T) -> T {
+        let mut rules = lock(&self.rules);
+        let result = change(&mut rules);
+        self.is_halted.store(rules.is_halted(), Ordering::Relaxed);
+        result
+    }
+}
+
+impl Policy for Shared {
+    fn admits(&self, attempt: &Attempt) -> bool {
+        self.update(|rules| rules.admits(attempt))
+    }
+
+    fn record_bind(&self, inode: u64, address: Address) {
+        self.update(|rules| rules.own_sockets.insert(inode, address));
+    }
+
+    fn record_unreadable(&self, caller: u32, reason: &str) {
+        self.update(|rules| rules.record_unreadable(caller, reason));
+    }
+}
+
+impl Guard {
+    /// Starts to watch, if that is possible, and adds the secrets in the job's `.env` files.
+    pub(super) fn new(job: &Job, can_ask: bool, secrets: &mut Secrets) -> Result<Guard, Error> {
+        let settings = Settings::of(job);
+        secrets.learn_settings(&settings.pairs());
+        let outranking =
+            OUTRANKING.into_iter().filter(|name| !targets::has_other_use(&settings, name)).collect();
+        let unlisted = match (job.is_isolated, can_ask) {
+            (true, _) => Unlisted::Refuse,
+            (false, true) => Unlisted::Ask,
+            (false, false) => Unlisted::Admit,
+        };
+        let rules = Mutex::new(Rules::new(job, settings, unlisted));
+        let shared = Arc::new(Shared { rules, is_halted: AtomicBool::new(false) });
+        let interceptor = Interceptor::start(shared.clone()).map_err(|error| error.to_string());
+        match &interceptor {
+            Err(reason) if job.is_isolated => Err(Error::Refused(format!(
+                "--isolate cannot be enforced, because connections cannot be watched here: {reason}\n\
+                 run the audit on Linux 5.5 or newer, or remove the setting and check the job's addresses yourself"
+            ))),
+            Err(_) => {
+                shared.update(Rules::check_settings);
+                Ok(Guard { shared, interceptor, outranking })
+            }
+            Ok(_) => Ok(Guard { shared, interceptor, outranking }),
+        }
+    }
+
+    /// Returns the reason why connections cannot be watched, if they cannot.
+    pub(super) fn unwatched(&self) -> Option<&str> {
+        self.interceptor.as_ref().err().map(String::as_str)
+    }
+
+    pub(super) fn spawn(&self, name: &'static str, command: Command) -> process::Result<Process> {
+        let spawn = move || Process::spawn(name, command, None);
+        match &self.interceptor {
+            Ok(interceptor) => interceptor.run(spawn).context(format!("start {name}"))?,
+            Err(_) => spawn(),
+        }
+    }
+
+    /// Admits a port on `localhost` that the audit has opened or reserved.
+    pub(super) fn admit_port(&self, port: u16) {
+        self.shared.update(|rules| rules.own_ports.insert(port));
+    }
+
+    /// Attributes the following connections to the setup command, or to the job.
+    pub(super) fn set_in_setup(&self, is_in_setup: bool) {
+        self.shared.update(|rules| rules.is_in_setup = is_in_setup);
+    }
+
+    /// Returns `true` if the current run must end at once.
+    pub(super) fn is_halted(&self) -> bool {
+        self.shared.is_halted.load(Ordering::Relaxed)
+    }
+
+    /// Returns the reason why the audit cannot go on.
+    pub(super) fn obstacle(&self) -> Option<Obstacle> {
+        lock(&self.shared.rules).obstacle.clone()
+    }
+
+    /// Returns the addresses that have been refused until the user decides.
+    pub(super) fn questions(&self) -> Vec<Contact> {
+        lock(&self.shared.rules).questions()
+    }
+
+    pub(super) fn decide(&self, question: &Contact, is_allowed: bool) {
+        self.shared.update(|rules| rules.decide(question, is_allowed));
+    }
+
+    pub(super) fn contacts(&self) -> Vec<Contact> {
+        lock(&self.shared.rules).contacts()
+    }
+}

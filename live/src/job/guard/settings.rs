@@ -1,0 +1,163 @@
+//! Collects the variables that can give a job an address: its environment, its commands and its `.env` files.
+
+use std::fs;
+use std::path::{Path, PathBuf};
+
+use fencepost_scenarios::internal::job::Job;
+
+use crate::job::variables::is_replaced;
+use crate::process::entries;
+
+const FILE_BYTES_MAX: u64 = 1 << 20;
+/// The words in the name of a file that only shows which variables to set.
+const TEMPLATES: [&str; 5] = ["example", "sample", "template", "dist", "tpl"];
+/// The depth to which one variable may refer to another.
+const EXPANSIONS_MAX: usize = 4;
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(super) enum Source {
+    Environment,
+    /// A file, by its path from the job's directory.
+    File(String),
+    /// The job's commands, or the arguments and variables of one of its processes.
+    Command,
+}
+
+#[derive(Clone, Debug)]
+pub(super) struct Setting {
+    /// The variable, which is empty for an argument.
+    pub(super) name: String,
+    pub(super) value: String,
+    pub(super) source: Source,
+}
+
+/// Settings, from the most to the least likely to have supplied a value.
+#[derive(Clone, Default)]
+pub(super) struct Settings {
+    pub(super) all: Vec<Setting>,
+    /// The canonical directory of the job.
+    directory: PathBuf,
+}
+
+impl Settings {
+    pub(super) fn of(job: &Job) -> Settings {
+        let directory = job.directory().canonicalize().unwrap_or_default();
+        let inherited = std::env::vars_os().map(|(name, value)| Setting {
+            name: name.to_string_lossy().into_owned(),
+            value: value.to_string_lossy().into_owned(),
+            source: Source::Environment,
+        });
+        // The job never sees a value that is replaced, but it still identifies a server.
+        let (replaced, inherited): (Vec<_>, Vec<_>) = inherited
+            .partition(|setting| is_replaced(&setting.name) || job.endpoints.contains(&setting.name));
+        let mut settings = Settings { all: inherited, directory: directory.clone() };
+        let commands = [&job.command].into_iter().chain(&job.rival).chain(&job.setup);
+        commands.for_each(|command| settings.add_words(command.split_whitespace()));
+        settings.add_files_near(&directory);
+        settings.all.extend(replaced);
+        settings
+    }
+
+    /// Adds what a running process has been given, which a wrapper may have fetched from anywhere.
+    pub(super) fn with_process(&self, process: u32) -> Settings {
+        let (mut settings, process) = (self.clone(), PathBuf::from(format!("/proc/{process}")));
+        if let Some(directory) = fs::read_link(process.join("cwd")).ok().filter(|cwd| *cwd != self.directory)
+        {
+            settings.add_files_near(&directory);
+        }
+        for file in ["environ", "cmdline"] {
+            settings.add_words(
+                String::from_utf8_lossy(&fs::read(process.join(file)).unwrap_or_default()).split('\0'),
+            );
+        }
+        settings
+    }
+
+    pub(super) fn pairs(&self) -> Vec<(String, String)> {
+        self.all.iter().map(|setting| (setting.name.clone(), setting.value.clone())).collect()
+    }
+
+    fn add_words<'w>(&mut self, words: impl Iterator<Item = &'w str>) {
+        for word in words {
+            let (name, value) = word.split_once('=').filter(|(name, _)| is_name(name)).unwrap_or(("", word));
+            let (name, value) = (name.to_owned(), value.trim_matches(['"', '\'', ';']).to_owned());
+            self.all.push(Setting { name, value, source: Source::Command });
+        }
+    }
+
+    /// Reads the files in a directory, in its subdirectories, and in its ancestors within the repository.
+    fn add_files_near(&mut self, directory: &Path) {
+        let depth = directory.ancestors().position(|ancestor| ancestor.join(".git").exists());
+        let ancestors = directory.ancestors().take(depth.map_or(usize::MAX, |depth| depth + 1));
+        let sorted = |directory: &Path| std::collections::BTreeSet::from_iter(entries(directory));
+        for directory in ancestors.map(Path::to_owned).chain(sorted(directory)) {
+            for path in sorted(&directory).into_iter().filter(|path| is_dotenv(path)) {
+                let shown = path.strip_prefix(&self.directory).unwrap_or(&path).display().to_string();
+                self.add_file(&shown, &fs::read(&path).unwrap_or_default());
+            }
+        }
+    }
+
+    /// Reads every line that any loader would. A strict parser would drop the addresses that a lenient one uses.
+    pub(super) fn add_file(&mut self, path: &str, bytes: &[u8]) {
+        // That leaves the ASCII text of a UTF-16 file.
+        let text = String::from_utf8_lossy(bytes).replace(['\0', '\u{feff}', '\u{fffd}'], "");
+        let first = self.all.len();
+        for line in text.split(['\n', '\r']) {
+            let line = line.trim().trim_start_matches("export ");
+            let Some((name, value)) = line.split_once(['=', ':']).filter(|(name, _)| is_name(name.trim()))
+            else {
+                continue;
+            };
+            let (name, value) = (name.trim().to_owned(), unquoted(value.trim()).to_owned());
+            self.all.push(Setting { name, value, source: Source::File(path.to_owned()) });
+        }
+        for index in (0..EXPANSIONS_MAX).flat_map(|_| first..self.all.len()).collect::<Vec<_>>() {
+            self.all[index].value = self.expanded(&self.all[index]);
+        }
+    }
+
+    /// Replaces `$NAME`, `${NAME}` and `${NAME:-default}` by the latest value, and leaves an unknown one alone.
+    fn expanded(&self, setting: &Setting) -> String {
+        let mut pieces = setting.value.split('$');
+        let mut value = pieces.next().unwrap_or_default().to_owned();
+        for piece in pieces {
+            let (reference, rest) = match piece.strip_prefix('{').and_then(|braced| braced.split_once('}')) {
+                Some(parts) => parts,
+                None => piece.split_at(piece.find(|it| !is_name_character(it)).unwrap_or(piece.len())),
+            };
+            let (name, default) = reference.split_once(":-").unzip();
+            let name = name.unwrap_or(reference);
+            let known = self.all.iter().rfind(|other| other.name == name && other.name != setting.name);
+            match known.map(|other| other.value.as_str()).or(default).filter(|_| !name.is_empty()) {
+                Some(text) if value.len() < FILE_BYTES_MAX as usize => value.extend([text, rest]),
+                _ => value.extend(["$", piece]),
+            }
+        }
+        value
+    }
+}
+
+fn is_name_character(character: char) -> bool {
+    character.is_ascii_alphanumeric() || character == '_'
+}
+
+fn is_name(text: &str) -> bool {
+    text.starts_with(is_name_character) && text.chars().all(|it| is_name_character(it) || ".-".contains(it))
+}
+
+fn unquoted(value: &str) -> &str {
+    match value.chars().next().filter(|first| "\"'`".contains(*first)) {
+        Some(quote) => value[1..].split(quote).next(),
+        None => value.split(" #").next().map(str::trim_end),
+    }
+    .unwrap_or_default()
+}
+
+/// Returns `true` for `.env`, `.env.local`, `prod.env` and `.envrc`. Reading a named pipe could block.
+fn is_dotenv(path: &Path) -> bool {
+    let name = path.file_name().unwrap_or_default().to_string_lossy();
+    (name.starts_with(".env") || name.ends_with(".env"))
+        && !name.split(['.', '-', '_']).any(|word| TEMPLATES.contains(&word))
+        && path.metadata().is_ok_and(|file| file.is_file() && file.len() <= FILE_BYTES_MAX)
+}

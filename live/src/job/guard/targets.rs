@@ -1,0 +1,248 @@
+//! Finds the addresses in settings, and recognises those of Redis, PostgreSQL and MySQL.
+
+use std::fmt;
+use std::sync::LazyLock;
+
+use fencepost_scenarios::internal::job::AddressPattern;
+use regex::Regex;
+
+use super::settings::{Setting, Settings, Source};
+use crate::intercept::{Address, sockets};
+
+/// A server that a job must never reach, unless the audit has started it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Database {
+    Redis,
+    Postgres,
+    Mysql,
+    /// A setting such as `DB_HOST` does not say which.
+    Unknown,
+}
+
+/// Each product, the starts of the words by which schemes, variables, sockets and programs name it, and its usual ports.
+/// The first port is the default, and the others are those of TLS, Sentinel, a second server and PgBouncer.
+const PRODUCTS: [(Database, &[&str], &[u16]); 3] = [
+    (Database::Redis, &["redis", "valkey"], &[6379, 6380, 26379]),
+    (Database::Postgres, &["postgres", "postgis", "postmaster", "pg", "psql"], &[5432, 5433, 6432]),
+    (Database::Mysql, &["mysql", "mariadb", "trilogy"], &[3306, 3307]),
+];
+/// The programs that serve those products.
+const SERVERS: [&str; 8] = [
+    "redis-server",
+    "redis-sentinel",
+    "valkey-server",
+    "postgres",
+    "postmaster",
+    "pgbouncer",
+    "mysqld",
+    "mariadbd",
+];
+/// The words in the name of a variable that holds a host.
+const HOST_WORDS: [&str; 9] =
+    ["HOSTNAME", "HOSTADDR", "HOSTS", "HOST", "ADDRESS", "ADDR", "SERVER", "ENDPOINT", "SOCKET"];
+
+impl Database {
+    /// Returns the product that a scheme, a variable or a file is named after.
+    fn named(name: &str) -> Option<Database> {
+        let name = name.to_lowercase();
+        let words = Vec::from_iter(name.split(|character: char| !character.is_ascii_alphabetic()));
+        let is_named =
+            |stems: &[&str]| words.iter().any(|word| stems.iter().any(|stem| word.starts_with(stem)));
+        PRODUCTS.iter().find(|(_, stems, _)| is_named(stems)).map(|(database, ..)| *database)
+    }
+
+    fn of_variable(name: &str) -> Option<Database> {
+        let is_general =
+            |word: &str| ["DB", "DBHOST", "DBPORT", "DATABASE", "DATASOURCE", "SQL"].contains(&word);
+        Database::named(name).or(name
+            .to_uppercase()
+            .split(['_', '.'])
+            .any(is_general)
+            .then_some(Database::Unknown))
+    }
+
+    fn default_port(self) -> Option<u16> {
+        PRODUCTS.iter().find(|(database, ..)| *database == self).map(|(.., ports)| ports[0])
+    }
+
+    /// Recognises a usual port or socket.
+    pub(super) fn usually_at(address: &Address) -> Option<Database> {
+        match address {
+            Address::Ip(address) => PRODUCTS
+                .iter()
+                .find(|(.., ports)| ports.contains(&address.port()))
+                .map(|(database, ..)| *database),
+            Address::Unix(path) => Database::named(path.rsplit('/').next()?),
+        }
+    }
+
+    /// Recognises the program behind a port of this machine.
+    pub(super) fn listening_at(address: &Address) -> Option<Database> {
+        let Address::Ip(address) = address else { return None };
+        let programs = Vec::from_iter(sockets::receivers(*address, false).iter().flat_map(sockets::programs));
+        Database::named(programs.first()?)
+            .filter(|_| programs.iter().all(|name| SERVERS.contains(&name.as_str())))
+    }
+}
+
+impl fmt::Display for Database {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(match self {
+            Database::Redis => "Redis",
+            Database::Postgres => "PostgreSQL",
+            Database::Mysql => "MySQL",
+            Database::Unknown => "database",
+        })
+    }
+}
+
+/// An address that a setting names.
+#[derive(Clone, Debug)]
+pub(super) struct Target {
+    pub(super) address: AddressPattern,
+    pub(super) database: Option<Database>,
+    /// The variable, which is empty for an argument.
+    pub(super) variable: String,
+    pub(super) source: Source,
+    pub(super) is_url: bool,
+}
+
+impl Target {
+    /// Returns a phrase such as `DIRECT_URL in .env`.
+    pub(super) fn origin(&self) -> String {
+        match &self.source {
+            _ if self.variable.is_empty() => "an argument of the command".to_owned(),
+            Source::Environment => format!("{} in your environment", self.variable),
+            Source::File(path) => format!("{} in {path}", self.variable),
+            Source::Command => format!("{} in the command", self.variable),
+        }
+    }
+}
+
+/// An address, and the product that its own text names.
+type Found = (AddressPattern, Option<Database>);
+
+pub(super) fn of(settings: &Settings) -> Vec<Target> {
+    let targets = |setting: &Setting| {
+        let Setting { name, value, source } = setting;
+        let is_url = value.contains("://");
+        let found = if is_url { in_urls(name, value) } else { in_connection_string(name, value) };
+        let found = if found.is_empty() && !is_url { in_variables(setting, settings) } else { found };
+        Vec::from_iter(found.into_iter().map(|(address, database)| Target {
+            address,
+            database,
+            variable: name.clone(),
+            source: source.clone(),
+            is_url,
+        }))
+    };
+    settings.all.iter().flat_map(targets).collect()
+}
+
+/// Returns `true` if the job's own value of a variable is the URL of something other than an SQL server.
+pub(super) fn has_other_use(settings: &Settings, variable: &str) -> bool {
+    let mut own = settings.all.iter().filter(|setting| setting.name == variable);
+    let schemes = Vec::from_iter(own.by_ref().filter_map(|setting| Some(setting.value.split_once(':')?.0)));
+    !schemes.is_empty()
+        && schemes
+            .iter()
+            .all(|scheme| !matches!(Database::named(scheme), Some(Database::Postgres | Database::Mysql)))
+}
+
+fn regex(pattern: &str) -> Regex {
+    Regex::new(pattern).expect("the pattern is valid")
+}
+
+fn with_port(host: &str, default: Option<u16>) -> Option<AddressPattern> {
+    let address: AddressPattern = host.trim().parse().ok()?;
+    Some(AddressPattern { port: address.port.or(default).filter(|_| !address.is_socket()), ..address })
+}
+
+/// Reads URLs as drivers do, which a standard parser would refuse: with several hosts, or a raw `#` in a password.
+fn in_urls(variable: &str, value: &str) -> Vec<Found> {
+    static START: LazyLock<Regex> = LazyLock::new(|| regex(r"[A-Za-z][A-Za-z0-9+:_-]*://"));
+    let starts = Vec::from_iter(START.find_iter(value));
+    let mut found = Vec::new();
+    for (index, start) in starts.iter().enumerate() {
+        let scheme = start.as_str().trim_end_matches("://");
+        let rest = &value[start.end()..starts.get(index + 1).map_or(value.len(), regex::Match::start)];
+        let rest = rest.split([' ', '"']).next().unwrap_or_default();
+        // A scheme that names only a transport leaves the product to the variable.
+        let is_transport = ["tcp", "tls", "ssl", "unix", "ecto"].contains(&scheme);
+        let database =
+            Database::named(scheme).or_else(|| Database::of_variable(variable).filter(|_| is_transport));
+        let default_port = match scheme {
+            "http" | "ws" => Some(80),
+            "https" | "wss" => Some(443),
+            _ => database.and_then(Database::default_port),
+        };
+        // Either the password or the query can have an `@`, so both readings count.
+        let before_path = rest.split(['/', '?']).next().unwrap_or_default();
+        let login_ends =
+            [rest.rfind('@').map_or(0, |at| at + 1), before_path.rfind('@').map_or(0, |at| at + 1)];
+        let has_plain_start = with_port(before_path, None).is_some() || before_path.contains('@');
+        let location = &rest[login_ends[usize::from(has_plain_start)]..];
+        let (hosts, path) = location.split_at(location.find(['/', '?', '#']).unwrap_or(location.len()));
+        let hosts = if hosts.is_empty() && (scheme.contains("unix") || scheme.contains("socket")) {
+            path.split('?').next().unwrap_or_default().to_owned()
+        } else {
+            hosts.replace("%2F", "/").replace("%2f", "/")
+        };
+        found.extend(
+            hosts.split([',', ';']).filter_map(|host| Some((with_port(host, default_port)?, database))),
+        );
+        let in_query = in_connection_string(scheme, path.split_once('?').map_or("", |(_, query)| query));
+        found.extend(in_query.into_iter().filter(|_| database.is_some()));
+    }
+    found
+}
+
+/// Reads the forms of libpq, PDO, .NET and Go: `host=db port=5432`, `Server=db;Port=3306` and `app@tcp(db:3306)/app`.
+fn in_connection_string(variable: &str, value: &str) -> Vec<Found> {
+    static GO: LazyLock<Regex> = LazyLock::new(|| regex(r"(?:tcp|unix)\(([^)]+)\)/"));
+    if let Some(address) = GO.captures(value).and_then(|go| with_port(&go[1], Database::Mysql.default_port()))
+    {
+        return vec![(address, Some(Database::Mysql))];
+    }
+    let (prefix, pairs) =
+        value.split_once(':').filter(|(prefix, _)| !prefix.contains('=')).unwrap_or(("", value));
+    let pairs = Vec::from_iter(pairs.split([' ', ';', '&']).filter_map(|pair| pair.split_once('=')));
+    let value_of = |keys: &[&str]| {
+        let pair = pairs.iter().find(|(key, _)| keys.contains(&key.to_lowercase().as_str()));
+        pair.map(|(_, value)| value.trim_matches('\''))
+    };
+    let database = Database::named(prefix)
+        .or(Database::of_variable(variable))
+        .or(value_of(&["dbname", "database"]).map(|_| Database::Unknown));
+    let port = value_of(&["port"]).and_then(|port| port.parse().ok());
+    let hosts = value_of(&["hostaddr", "host", "server", "socket", "unix_socket"]).unwrap_or_default();
+    hosts.split(',').filter_map(|host| Some((with_port(host, port)?, database))).collect()
+}
+
+/// Reads `DB_HOST` with each value of `DB_PORT`, `REDIS_ADDR=cache:7000`, or a `REDIS_PORT` that has no host.
+fn in_variables(setting: &Setting, settings: &Settings) -> Vec<Found> {
+    let (name, database) = (setting.name.to_uppercase(), Database::of_variable(&setting.name));
+    let siblings =
+        |name: String| settings.all.iter().filter(move |other| other.name.eq_ignore_ascii_case(&name));
+    let Some(stem) = HOST_WORDS.iter().find_map(|word| name.strip_suffix(word)) else {
+        let is_lone_port = name
+            .strip_suffix("PORT")
+            .is_some_and(|stem| siblings(format!("{stem}HOST")).all(|host| host.source != setting.source));
+        // The name of a URL often hides a bare `host:port`.
+        let address =
+            if is_lone_port { format!("localhost:{}", setting.value) } else { setting.value.clone() };
+        let address =
+            with_port(&address, None).filter(|address| address.port.is_some() && database.is_some());
+        return Vec::from_iter(address.map(|address| (address, database)));
+    };
+    let ports = Vec::from_iter(siblings(format!("{stem}PORT")));
+    // Without a port, only a database is worth looking up.
+    let lacks_port = ports.iter().all(|port| port.source != setting.source);
+    let ports =
+        ports.iter().filter_map(|port| port.value.parse().ok()).map(Some).chain(lacks_port.then_some(None));
+    let addresses =
+        ports.flat_map(|port| setting.value.split(',').filter_map(move |host| with_port(host, port)));
+    let is_useful =
+        |address: &AddressPattern| database.is_some() || address.port.is_some() || address.is_socket();
+    addresses.filter(is_useful).map(|address| (address, database)).collect()
+}

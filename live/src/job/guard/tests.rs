@@ -1,0 +1,85 @@
+use super::settings::Settings;
+use super::targets::{self, Database};
+use crate::intercept::Address;
+
+fn settings(file: &[u8]) -> Settings {
+    let mut settings = Settings::default();
+    settings.add_file(".env", file);
+    settings
+}
+
+/// Returns each address that a file names, with its product.
+fn named(file: &[u8]) -> String {
+    let describe = |target: targets::Target| match target.database {
+        Some(database) => format!("{} {database}", target.address),
+        None => target.address.to_string(),
+    };
+    Vec::from_iter(targets::of(&settings(file)).into_iter().map(describe)).join(", ")
+}
+
+#[test]
+fn each_usual_form_of_an_address_is_read() {
+    for (file, expected) in [
+        ("A=postgres://app:p#s/s@db:7001/app", "db:7001 PostgreSQL"),
+        ("A=postgresql+asyncpg://app:p@ss@db/app?owner=a@b", "db:5432 PostgreSQL"),
+        ("A=postgres://one:7001,[::1]:7002/app", "one:7001 PostgreSQL, [::1]:7002 PostgreSQL"),
+        ("A=postgres:///app?host=/cloudsql/main", "/cloudsql/main PostgreSQL"),
+        ("A=jdbc:mysql://db:7001/app?user=a", "db:7001 MySQL"),
+        ("A=rediss://:pw@cache", "cache:6379 Redis"),
+        ("A=redis+socket:///run/a.sock?db=1", "/run/a.sock Redis"),
+        ("REDIS=tcp://cache:7001", "cache:7001 Redis"),
+        ("A='host=db port=7001 dbname=app'", "db:7001 database"),
+        ("A=pgsql:host=db;port=7001", "db:7001 PostgreSQL"),
+        ("A=\"Server=db;Port=7001;Database=app\"", "db:7001 database"),
+        ("A=app:pw@tcp(db:7001)/app", "db:7001 MySQL"),
+        ("LEDGER_DB_HOST=db\nLEDGER_DB_PORT=7001", "db:7001 database"),
+        ("PGHOST=db", "db PostgreSQL"),
+        ("REDIS_ADDR=cache:7001", "cache:7001 Redis"),
+        ("REDIS_PORT=7001", "localhost:7001 Redis"),
+        ("H=db\nA=postgres://u@${H}:${P:-7001}/app", "db:7001 PostgreSQL"),
+        ("PAY_URL=https://pay.example/v1", "pay.example:443"),
+        ("DYNAMO_DB_ENDPOINT=http://localhost:8000", "localhost:8000"),
+        ("SMTP_HOST=mail\nSMTP_PORT=587", "mail:587"),
+        ("# A=redis://cache\nDB_NAME=app\nDB_POOL=5\nPORT=3000\nDATABASE_URL=sqlite:///a.db\nDB_HOST=", ""),
+    ] {
+        assert_eq!(named(file.as_bytes()), expected, "{file}");
+    }
+}
+
+#[test]
+fn a_file_is_read_however_it_was_saved() {
+    let utf16 = Vec::from_iter("\u{feff}A=redis://cache\r\n".encode_utf16().flat_map(u16::to_le_bytes));
+    for file in [
+        b"\xef\xbb\xbfA=redis://cache\r\n".as_slice(),
+        b"NAME=caf\xe9 au lait\rexport A = \"redis://cache\" # staging\r",
+        b"not a setting\n  A: redis://cache # staging",
+        &utf16,
+    ] {
+        assert_eq!(named(file), "cache:6379 Redis", "{}", String::from_utf8_lossy(file));
+    }
+}
+
+#[test]
+fn a_usual_port_or_socket_is_a_database() {
+    let ip = |text: &str| Address::Ip(text.parse().unwrap());
+    let unix = |path: &str| Address::Unix(path.to_owned());
+    for (address, expected) in [
+        (ip("192.0.2.1:6379"), Some(Database::Redis)),
+        (ip("[::1]:5432"), Some(Database::Postgres)),
+        (ip("192.0.2.1:3306"), Some(Database::Mysql)),
+        (ip("192.0.2.1:443"), None),
+        (unix("/run/postgresql/.s.PGSQL.5440"), Some(Database::Postgres)),
+        (unix("/run/mysqld/mysqld.sock"), Some(Database::Mysql)),
+        (unix("/run/redis/redis-server.sock"), Some(Database::Redis)),
+        (unix("/srv/redis-app/puma.sock"), None),
+    ] {
+        assert_eq!(Database::usually_at(&address), expected, "{address}");
+    }
+}
+
+#[test]
+fn a_variable_that_holds_no_sql_server_is_left_alone() {
+    let has_other_use = |file: &str| targets::has_other_use(&settings(file.as_bytes()), "DIRECT_URL");
+    let files = ["DIRECT_URL=https://cdn.example", "DIRECT_URL=postgres://db/app", "DIRECT_URL=", ""];
+    assert_eq!(files.map(has_other_use), [true, false, false, false]);
+}

@@ -1,0 +1,111 @@
+//! Masks the secrets in the results of an audit, before any format is rendered from them.
+
+use fencepost_logs::internal::Secrets;
+use fencepost_scenarios::audit::{Audit, Step};
+use fencepost_scenarios::internal::job::{
+    ConditionResult, Contact, Difference, Event, Finding, Job, JobAudit, Mistake, Obstacle, Trigger,
+};
+
+/// Learns the secrets in the commands, requests and headers of a job.
+pub(crate) fn learn_job(job: &Job, secrets: &mut Secrets) {
+    let headers = job.headers.iter().filter_map(|header| header.split_once(':'));
+    // The scheme of `Authorization` is no secret, so that header is read as text.
+    let headers = headers.map(|(name, value)| (name.trim().to_owned(), value.trim().to_owned()));
+    secrets.learn_settings(&Vec::from_iter(headers.filter(|(_, value)| !value.contains(' '))));
+    job_texts(&mut job.clone()).into_iter().for_each(|text| secrets.learn(text));
+}
+
+/// Redacts every text of a job's audit. The patterns name each field, so that a new one cannot be forgotten.
+pub(crate) fn job_audit(audit: &mut JobAudit, secrets: &mut Secrets) {
+    let JobAudit {
+        job,
+        obstacle,
+        results,
+        trace,
+        compared,
+        excluded,
+        notes,
+        contacts,
+        servers: _,
+        only: _,
+        requests: _,
+        interrupted: _,
+        unwatched: _,
+    } = audit;
+    let (mut texts, mut all_differences) = (job_texts(job), Vec::new());
+    let mut all_events = Vec::from_iter(trace);
+    texts.extend([compared, excluded, notes].into_iter().flatten());
+    for Contact { address, host, sources, is_udp: _, is_from_setup: _, is_refused: _ } in contacts {
+        texts.extend([address].into_iter().chain(host).chain(sources));
+    }
+    if let Some(Obstacle { problem, advice, differences, output }) = obstacle {
+        texts.extend([problem, advice].into_iter().chain(output));
+        all_differences.extend(differences);
+    }
+    for ConditionResult { explanation, finding, condition: _, status: _, schedules: _ } in results {
+        texts.push(explanation);
+        if let Some(Finding {
+            differences,
+            events,
+            mistake,
+            schedule: _,
+            harm: _,
+            is_certain: _,
+            skips_time: _,
+        }) = finding
+        {
+            all_differences.extend(differences);
+            all_events.extend(events);
+            texts.extend(mistake.iter_mut().flat_map(mistake_texts));
+        }
+    }
+    for Event { action, result, time: _, instance: _, kind: _ } in all_events {
+        texts.extend([action, result]);
+    }
+    for Difference { place, name, row, actual, expected, is_count, storage: _, harm: _ } in all_differences {
+        for value in [actual, expected] {
+            if !*is_count {
+                secrets.learn_field(name, value);
+                *value = secrets.redact_field(name, value);
+            }
+            texts.push(value);
+        }
+        texts.extend([place, name, row]);
+    }
+    secrets.redact_all(texts);
+}
+
+fn job_texts(job: &mut Job) -> Vec<&mut String> {
+    let Job { command, rival, setup, headers, request, rival_request, .. } = job;
+    let requests = [request, rival_request].into_iter().flatten();
+    let request_texts = requests.flat_map(|Trigger { path, body, method: _ }| [path, body]);
+    [command].into_iter().chain(rival).chain(setup).chain(headers).chain(request_texts).collect()
+}
+
+fn mistake_texts(mistake: &mut Mistake) -> Vec<&mut String> {
+    match mistake {
+        Mistake::ReadBeforeLock(name)
+        | Mistake::ReleaseBeforeCommit(name)
+        | Mistake::WriteAfterRelease(name)
+        | Mistake::OneSidedLock(name)
+        | Mistake::IgnoredRefusal(name)
+        | Mistake::SharedLock(name)
+        | Mistake::OtherConnection(name)
+        | Mistake::NoFence(name) => vec![name],
+        Mistake::DifferentLocks(first, second) => vec![first, second],
+        Mistake::IgnoredRowCount | Mistake::NoLock | Mistake::NoIdempotencyKey => Vec::new(),
+    }
+}
+
+/// Redacts the texts of a library's audit that can quote the client or its requests.
+pub(crate) fn library_audit(audit: &mut Audit, secrets: &mut Secrets) {
+    let Audit { library, results, trace, adapter_errors, notes, .. } = audit;
+    let (mut texts, mut steps) = (vec![library], Vec::from_iter(trace));
+    texts.extend(adapter_errors.iter_mut().map(|(message, _)| message).chain(notes));
+    for result in results {
+        texts.push(&mut result.explanation);
+        steps.extend(&mut result.evidence);
+    }
+    texts.extend(steps.into_iter().flat_map(|Step { action, result, .. }| [action, result]));
+    secrets.redact_all(texts);
+}

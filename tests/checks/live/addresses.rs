@@ -1,0 +1,269 @@
+//! The addresses that `audit --job` lets a job reach. Every other server is one that the test has started on loopback.
+
+use std::fs;
+use std::net::{TcpListener, TcpStream, UdpSocket};
+use std::os::unix::fs::MetadataExt;
+use std::os::unix::net::UnixListener;
+use std::os::unix::process::CommandExt;
+use std::process::{Command, Stdio};
+
+use serde_json::json;
+
+use super::jobs::audit;
+use super::{Sandbox, assert_says, eventually};
+use crate::json_schema::{assert_described, published};
+
+/// The user and group ID of `nobody`.
+const NOBODY: u32 = 65534;
+
+/// A server that only counts its connections, which is stricter than comparing the data of a real one.
+struct Bystander {
+    listener: TcpListener,
+    port: u16,
+}
+
+impl Bystander {
+    fn new() -> Bystander {
+        let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+        listener.set_nonblocking(true).unwrap();
+        Bystander { port: listener.local_addr().unwrap().port(), listener }
+    }
+
+    fn address(&self) -> String {
+        format!("127.0.0.1:{}", self.port)
+    }
+
+    /// Returns the number of connections since the last call.
+    fn connections(&self) -> usize {
+        self.listener.incoming().map_while(Result::ok).count()
+    }
+}
+
+fn sandbox(name: &str) -> Sandbox {
+    let sandbox = Sandbox::new(&format!("addresses-{name}"));
+    // The search for `.env` files ends at the root of a repository.
+    fs::create_dir(sandbox.path(".git")).unwrap();
+    fs::write(sandbox.path("sockets.py"), include_str!("../../jobs/sockets.py")).unwrap();
+    sandbox
+}
+
+/// Runs a command through a script of `tests/jobs`, with only its own variables so that the user's settings do not count.
+fn through(script: &str, arguments: &[&str], command: &Command) -> Command {
+    let mut wrapper = Command::new("python3");
+    wrapper.arg(format!("{}/tests/jobs/{script}.py", env!("CARGO_MANIFEST_DIR"))).args(arguments);
+    wrapper
+        .arg(command.get_program())
+        .args(command.get_args())
+        .current_dir(command.get_current_dir().unwrap());
+    wrapper.env_clear().env("PATH", std::env::var_os("PATH").unwrap());
+    wrapper.envs(command.get_envs().filter_map(|(name, value)| Some((name, value?))));
+    wrapper
+}
+
+/// Makes a command run without privileges, from a copy of the program that any user can reach.
+fn unprivileged(sandbox: &Sandbox, command: &Command) -> Command {
+    let copy = sandbox.path("fencepost");
+    if !copy.exists() {
+        assert!(Command::new("cp").arg(command.get_program()).arg(&copy).status().unwrap().success());
+    }
+    let mut dropped = Command::new(&copy);
+    dropped.args(command.get_args()).current_dir(&sandbox.0).env("TMPDIR", sandbox.path("tmp"));
+    if copy.metadata().unwrap().uid() == 0 {
+        dropped.uid(NOBODY).gid(NOBODY);
+    }
+    dropped
+}
+
+#[test]
+#[ignore = "needs seccomp, Python, Node.js and a static C library: .ci/run runs it"]
+fn real_job_does_no_harm_to_a_database_in_any_language_for_any_user() {
+    let (sandbox, other) = (sandbox("languages"), Bystander::new());
+    let port = other.port;
+    fs::write(sandbox.path(".env"), format!("LEDGER_URL=postgres://app:Zq7x9Lm2@localhost:{port}/app\n"))
+        .unwrap();
+    let source = format!(
+        "#include <arpa/inet.h>\n\
+         int main(void) {{\n\
+             struct sockaddr_in to = {{AF_INET, htons({port}), {{htonl(INADDR_LOOPBACK)}}}};\n\
+             connect(socket(AF_INET, SOCK_STREAM, 0), (struct sockaddr *) &to, sizeof to);\n\
+         }}\n"
+    );
+    fs::write(sandbox.path("static.c"), source).unwrap();
+    let mut compiler = Command::new("cc");
+    assert!(
+        compiler
+            .args(["-static", "static.c", "-o", "static"])
+            .current_dir(&sandbox.0)
+            .status()
+            .unwrap()
+            .success()
+    );
+
+    let node = format!("node -e 'require(\"net\").connect({port}, \"127.0.0.1\").on(\"error\", () => {{}})'");
+    let address = other.address();
+    for (job, arguments, actor) in [
+        ("python3 sockets.py configured LEDGER_URL", &[][..], "The job"),
+        (&node, &[], "The job"),
+        ("./static", &[], "The job"),
+        ("(setsid ./static &); sleep 30", &[], "The job"),
+        ("./static; sleep 30", &["--request", "POST /"], "The job"),
+        ("./static", &["--allow-address", &address], "The job"),
+        ("true", &["--setup", "./static"], "The --setup command"),
+    ] {
+        let mut command = audit(&sandbox, job, "");
+        command.args(arguments);
+        for command in [unprivileged(&sandbox, &command), command] {
+            let ran = sandbox.run(command, 5);
+            let problem =
+                format!("{actor} tried to connect to a PostgreSQL server that the audit did not start");
+            assert_says(&ran.stdout, &[&problem, &format!(":{port} (named by LEDGER_URL in .env)")]);
+            assert!(!ran.stdout.contains("Zq7x9Lm2"), "{}", ran.stdout);
+            assert_eq!(other.connections(), 0, "{job}");
+        }
+    }
+    assert!(Command::new(sandbox.path("static")).status().unwrap().success());
+    assert_eq!(other.connections(), 1, "without the audit, the job reaches the server");
+}
+
+#[test]
+#[ignore = "needs seccomp, Python and Redis: .ci/full runs it"]
+fn real_jobs_are_kept_from_a_database_however_it_is_recognised() {
+    let (sandbox, other) = (sandbox("recognition"), Bystander::new());
+    let mut command = audit(&sandbox, &format!("python3 sockets.py tolerant {}", other.port), "");
+    command.envs([("LEDGER_DB_HOST", "localhost"), ("LEDGER_DB_PORT", &other.port.to_string())]);
+    assert_says(
+        &sandbox.run(command, 5).stdout,
+        &["a database server", "LEDGER_DB_HOST in your environment"],
+    );
+
+    fs::write(sandbox.path(".env"), format!("REDIS_URL=redis://{}\n", other.address())).unwrap();
+    let ran = sandbox.run(audit(&sandbox, "python3 sockets.py configured REDIS_URL", ""), 5);
+    assert_says(&ran.stdout, &["a Redis server", "The audit sets REDIS_URL, so load .env in a way"]);
+    // The same file is harmless if the environment wins.
+    sandbox.run(audit(&sandbox, "python3 sockets.py own", "--isolate"), 0);
+    assert_eq!(other.connections(), 0);
+
+    let socket = UnixListener::bind(sandbox.path(".s.PGSQL.5432")).unwrap();
+    socket.set_nonblocking(true).unwrap();
+    let ran = sandbox.run(audit(&sandbox, "python3 sockets.py unix .s.PGSQL.5432", ""), 5);
+    assert_says(&ran.stdout, &["a PostgreSQL server", "/.s.PGSQL.5432"]);
+    assert!(socket.accept().is_err());
+
+    // No setting names this one, and its port is not a usual one.
+    let port = Bystander::new().port.to_string();
+    let mut redis = Command::new("redis-server");
+    redis.args(["--bind", "127.0.0.1", "--port", &port, "--save", ""]).stdout(Stdio::null());
+    let mut redis = redis.spawn().unwrap();
+    let is_up = eventually(30, || TcpStream::connect(format!("127.0.0.1:{port}")).is_ok());
+    let output = audit(&sandbox, &format!("python3 sockets.py connect {port}"), "").output().unwrap();
+    redis.kill().and_then(|()| redis.wait()).unwrap();
+    assert_eq!((is_up, output.status.code()), (true, Some(5)));
+    assert_says(&String::from_utf8_lossy(&output.stdout), &["a Redis server that the audit did not start"]);
+}
+
+#[test]
+#[ignore = "needs seccomp, Python and Redis: .ci/full runs it"]
+fn real_jobs_get_the_audits_database_in_the_variables_that_outrank_its_own() {
+    let (sandbox, other) = (sandbox("outranking"), Bystander::new());
+    let same = |name: &str| format!("test \"${name}\" = \"$DATABASE_URL\" && ");
+    let checks = ["DIRECT_URL", "PRIMARY_DATABASE_URL", "QUEUE_DATABASE_URL"].map(same).concat();
+    let mut command = audit(&sandbox, &format!("{checks}python3 sockets.py own"), "");
+    command.env("DIRECT_URL", format!("postgres://{}/app", other.address()));
+    sandbox.run(command, 0);
+}
+
+#[test]
+#[ignore = "needs seccomp, Python and Redis: .ci/full runs it"]
+fn real_jobs_reach_another_address_only_if_not_isolated_and_the_verdict_names_it() {
+    let (sandbox, other) = (sandbox("others"), Bystander::new());
+    fs::write(sandbox.path(".env"), format!("PAY_URL=http://{}\n", other.address())).unwrap();
+    let job = format!("python3 sockets.py tolerant {}", other.port);
+    let allowed = format!("--isolate --allow-address localhost:{}", other.port);
+    for (flags, is_refused) in [("", false), ("--isolate", true), (&allowed, false)] {
+        let card = sandbox.json(audit(&sandbox, &job, flags), 0);
+        assert_described(&published("job-audit.schema.json"), card.clone(), "/other_addresses/0");
+        let contacts = card["other_addresses"].as_array().unwrap();
+        let contact = contacts.iter().find(|contact| contact["address"] == other.address()).unwrap();
+        assert_eq!(
+            (&contact["refused"], &contact["named_by"]),
+            (&json!(is_refused), &json!(["PAY_URL in .env"]))
+        );
+        assert_eq!(other.connections() == 0, is_refused, "{flags}");
+        let (start, limit) = match is_refused {
+            true => ("The audit kept the job from connecting to", "was not tested"),
+            false => ("The job also connected to", "Effects there were not compared"),
+        };
+        let start = format!("No race was found in the job. {start}");
+        assert_says(card["conclusion"].as_str().unwrap(), &[&start, &other.address(), limit]);
+    }
+
+    let mut command = audit(&sandbox, "true", "--isolate");
+    command.args(["--setup", &format!("python3 sockets.py connect {}", other.port)]);
+    assert_says(&sandbox.run(command, 5).stdout, &["kept the --setup command from", &other.address()]);
+    assert_eq!(other.connections(), 0);
+}
+
+#[test]
+#[ignore = "needs seccomp, Python and Redis: .ci/full runs it"]
+fn real_jobs_that_are_isolated_keep_their_own_sockets_and_send_no_datagram() {
+    let sandbox = sandbox("datagrams");
+    let card = sandbox.json(audit(&sandbox, "python3 sockets.py own", "--isolate"), 0);
+    assert_eq!((&card["connections_watched"], &card["other_addresses"]), (&json!(true), &json!([])));
+
+    let other = UdpSocket::bind("127.0.0.1:0").unwrap();
+    other.set_nonblocking(true).unwrap();
+    let address = other.local_addr().unwrap();
+    for (flags, is_received) in [("--isolate", false), ("", true)] {
+        let card = sandbox
+            .json(audit(&sandbox, &format!("python3 sockets.py datagrams {}", address.port()), flags), 0);
+        assert_eq!(other.recv(&mut [0]).is_ok(), is_received);
+        assert_eq!(
+            card["conclusion"].as_str().unwrap().matches(&format!("{address} (UDP)")).count(),
+            1,
+            "{card}"
+        );
+    }
+}
+
+#[test]
+#[ignore = "needs seccomp, Python and Redis: .ci/full runs it"]
+fn real_jobs_wait_for_the_consent_of_a_user_at_a_terminal() {
+    let (sandbox, other) = (sandbox("terminal"), Bystander::new());
+    let command = audit(&sandbox, &format!("python3 sockets.py tolerant {}", other.port), "--color never");
+    for (reply, code, expected) in [
+        ("", 0, "The audit kept the job from"),
+        ("\u{3}", 130, "interrupted"),
+        ("y", 0, "The job also connected to"),
+    ] {
+        let shown = sandbox.run(through("terminal", &[reply], &command), code).stdout.to_lowercase();
+        assert_says(&shown, &["the job wants to connect to", &expected.to_lowercase()]);
+        assert_eq!(shown.matches("[y/n]").count(), 1, "{shown}");
+        assert_eq!(other.connections() > 0, reply == "y");
+    }
+}
+
+#[test]
+#[ignore = "needs seccomp, Python and Redis: .ci/full runs it"]
+fn real_jobs_that_cannot_be_watched_have_their_settings_checked() {
+    let (sandbox, other) = (sandbox("unwatched"), Bystander::new());
+    let unwatched =
+        |flags| through("unwatchable", &[], &audit(&sandbox, "touch ran; python3 sockets.py own", flags));
+    assert_says(&sandbox.run(unwatched("--isolate"), 2).stderr, &["--isolate cannot be enforced"]);
+
+    let url = format!("mysql://{}/app", other.address());
+    let mut command = unwatched("");
+    command.env("LEDGER_URL", &url);
+    let ran = sandbox.run(command, 5);
+    assert_says(&ran.stdout, &[&format!("LEDGER_URL in your environment names {}", other.address())]);
+    fs::write(sandbox.path(".env.local"), format!("DATABASE_URL={url}\n")).unwrap();
+    assert_says(&sandbox.run(unwatched(""), 5).stdout, &["DATABASE_URL in .env.local names"]);
+    assert!(!sandbox.path("ran").exists());
+
+    // Neither a template nor a variable that the audit replaces can lead the job anywhere.
+    fs::rename(sandbox.path(".env.local"), sandbox.path(".env.example")).unwrap();
+    let mut command = unwatched("");
+    command.env("DATABASE_URL", &url);
+    let ran = sandbox.run(command, 0);
+    assert!(ran.stderr.starts_with("warning: The job's connections cannot be watched"), "{}", ran.stderr);
+    assert_says(&ran.stdout, &["No race was found in the job. The job's connections cannot be watched"]);
+}

@@ -1,0 +1,54 @@
+"""Uses sockets in the way that the first argument names, and then increments a key in the audit's Redis."""
+
+import contextlib
+import os
+import socket
+import sys
+
+
+def connect(port: str) -> None:
+    socket.create_connection(("localhost", int(port))).close()
+
+
+def tolerant(port: str) -> None:
+    with contextlib.suppress(ConnectionRefusedError):
+        connect(port)
+
+
+def configured(variable: str) -> None:
+    """Prefers the file to the environment, as `load_dotenv(override=True)` does."""
+    with open(".env") as file:
+        settings = dict(line.strip().split("=", 1) for line in file)
+    connect(settings[variable].rsplit(":", 1)[1].split("/")[0])
+
+
+def unix(path: str) -> None:
+    with socket.socket(socket.AF_UNIX) as client:
+        client.connect(path)
+
+
+def datagrams(port: str) -> None:
+    address = ("127.0.0.1", int(port))
+    with socket.socket(type=socket.SOCK_DGRAM) as client:
+        with contextlib.suppress(ConnectionRefusedError):
+            client.sendto(b"a", address)
+        with contextlib.suppress(ConnectionRefusedError):
+            client.sendmsg([b"b"], [], 0, address)
+        with contextlib.suppress(ConnectionRefusedError):
+            client.connect(address)
+            client.send(b"c")
+
+
+def own() -> None:
+    socket.getaddrinfo("localhost", None)
+    with socket.create_server(("127.0.0.1", 0)) as server:
+        connect(str(server.getsockname()[1]))
+    for path in [os.path.join(os.environ["TMPDIR"], "worker"), f"\0worker-{os.getpid()}"]:
+        with socket.create_server(path, family=socket.AF_UNIX):  # type: ignore[arg-type]
+            unix(path)
+
+
+globals()[sys.argv[1]](*sys.argv[2:])
+with socket.create_connection(("localhost", int(os.environ["REDIS_PORT"]))) as redis:
+    redis.sendall(b"*2\r\n$4\r\nINCR\r\n$4\r\nruns\r\n")
+    redis.recv(100)

@@ -183,6 +183,7 @@ fn a_request_timeout_is_not_advised_for_a_wait_that_it_does_not_shorten() {
     fs::write(dir.join("t.toml"), text).unwrap();
     let text = run(&dir, "replay t.toml --seed 0").stdout;
     assert!(text.contains("--set postgres_idle_timeout=1min") && !text.contains("request_timeout"), "{text}");
+    assert!(text.contains("idle_in_transaction_session_timeout"), "{text}");
 }
 
 /// A real ZooKeeper follower also answers a request of a session that the leader then expires.

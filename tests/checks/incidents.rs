@@ -421,6 +421,24 @@ fn a_stalled_transaction_outlasts_the_lease_unless_the_server_ends_it() {
     assert_eq!(hours, Some(8.0), "the default wait_timeout ends it");
 }
 
+/// `idle_session_timeout` does not end a session that is inside a transaction.
+#[test]
+fn a_diagnosis_names_the_timeout_that_frees_the_lock() {
+    for (design, timeouts) in [
+        ("--library spring-jdbc", "idle_in_transaction_session_timeout"),
+        ("--lock postgres-for-update", "idle_in_transaction_session_timeout"),
+        ("--lock postgres-advisory", "idle_session_timeout and idle_in_transaction_session_timeout"),
+    ] {
+        let text = unwrapped(&review(&format!("{design} --symptom stuck --stuck-for 15m --verbose")).stdout);
+        assert!(text.contains(&format!("Set {timeouts} to")), "{text}");
+        assert_eq!(
+            text.contains("idle_session_timeout"),
+            timeouts.contains("idle_session_timeout"),
+            "{text}"
+        );
+    }
+}
+
 #[test]
 fn a_quicker_handover_is_no_fix_for_a_second_run() {
     let document = diagnosis("--library shedlock-jdbc --symptom ran-twice --after-deployment");

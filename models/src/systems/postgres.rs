@@ -138,8 +138,8 @@ fn is_direct(lock: &LockInfo) -> bool {
 
 pub(crate) const ADVICE: &[Advice] = &[
     Advice::on(&IDLE).apply(&[
-        ("0s", "turn off the idle timeouts of PostgreSQL"),
-        (ANY, "have PostgreSQL end an idle session after {}"),
+        ("0s", "turn off idle_session_timeout and idle_in_transaction_session_timeout in PostgreSQL"),
+        (ANY, "set idle_session_timeout and idle_in_transaction_session_timeout to {} in PostgreSQL"),
     ]),
     Advice::on(&KEEPALIVE).apply(&[(ANY, "set tcp_keepalives_idle to {} in PostgreSQL")]),
     Advice::on(&USER_TIMEOUT)

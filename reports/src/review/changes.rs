@@ -6,7 +6,7 @@ use fencepost_models::client::lock::LockInfo;
 use fencepost_models::client::profile::Lifetime;
 use fencepost_models::internal::advice::{self, Hazard};
 use fencepost_models::internal::own_names;
-use fencepost_scenarios::internal::{own_name, replicated};
+use fencepost_scenarios::internal::{own_name, replicated, server_of};
 use fencepost_scenarios::parameters::known;
 use fencepost_scenarios::quantity::{self, Kind};
 use fencepost_scenarios::review::{Assessment, Candidate, Review};
@@ -27,6 +27,7 @@ pub(crate) fn flags(changes: &[Change]) -> String {
 /// Returns an imperative sentence for each change that a candidate makes to the `original` design.
 pub(crate) fn instructions(failed: &Assessment, candidate: &Candidate) -> String {
     let (original, storage) = (&failed.design, candidate.assessment.design.storage());
+    let new_lock = candidate.assessment.design.row().lock;
     // Another lock makes the old fence unnecessary, not harmful.
     let mut changes =
         Vec::from_iter(candidate.changes.iter().filter(|it| **it != Change::Fence(FenceMode::Off)));
@@ -47,6 +48,10 @@ pub(crate) fn instructions(failed: &Assessment, candidate: &Candidate) -> String
     let sentence = |change: &Change| match (recipe(change, storage), original.mistake()) {
         (Some(recipe), _) => recipe.change.to_owned(),
         (_, Some(it)) if matches!(change, Change::Set("mistake", _)) => mistake::correction(it).to_owned(),
+        // The candidate may replace the lock, and the timeout is then for the new one.
+        _ if matches!(change, Change::Set(name, _) if is_idle_setting(new_lock, name)) => {
+            capitalised(&action(new_lock, change)) + "."
+        }
         _ => {
             let is_corrected = matches!(change, Change::Lock(it) if flawed.corrected == Some(it.name));
             let cause = failed.cause_at_rest.or(failed.outage_remedy.as_ref().map(|it| it.cause));
@@ -107,7 +112,11 @@ pub(crate) fn setting(lock: Option<&LockInfo>, name: &str, value: &str) -> Strin
     let is_duration = known(name).is_none_or(|it| it.kind == Kind::Duration);
     let span = quantity::parse(Kind::Duration, value).ok().filter(|_| is_duration);
     let time = span.map_or(value.to_owned(), |it| exact(it.high));
-    let instruction = advice::named(name).and_then(|it| it.instruction(value, &time));
+    let timed_lock = lock.filter(|it| is_idle_setting(it, name) && span.is_some_and(|it| it.high > 0));
+    let instruction = match timed_lock.filter(|it| server_of(it) == Some(Storage::Postgres)) {
+        Some(lock) => idle_timeouts(lock).map(|names| format!("set {names} to {time} in PostgreSQL")),
+        None => advice::named(name).and_then(|it| it.instruction(value, &time)),
+    };
     // A setting such as Redisson's `leaseTime` overrides the usual one, and changes another parameter as well.
     let overriding = lock.into_iter().flat_map(own_names).find_map(|it| Some((it, it.implies?)));
     let instruction = match lock.and_then(|it| own_name(it, name)) {
@@ -124,11 +133,26 @@ pub(crate) fn setting(lock: Option<&LockInfo>, name: &str, value: &str) -> Strin
         Some((own, _)) => format!("{instruction} (pass no {})", own.name),
         None => instruction,
     };
-    let profile = lock.map(LockInfo::profile).filter(|it| !it.lifetime.has_lease());
-    let ends_job = profile.and_then(|it| it.idle_setting).is_some_and(|it| it.name == name);
-    match ends_job && span.is_some_and(|it| it.high > 0) {
+    match timed_lock.is_some_and(|it| !it.profile().lifetime.has_lease()) {
         true => format!("{instruction}, or longer if a job can be idle for that long"),
         false => instruction,
+    }
+}
+
+fn is_idle_setting(lock: &LockInfo, name: &str) -> bool {
+    lock.profile().idle_setting.is_some_and(|it| it.name == name)
+}
+
+/// Returns the server's own names for the timeouts that free this lock from an idle client, if it has any.
+pub(crate) fn idle_timeouts(lock: &LockInfo) -> Option<&'static str> {
+    match (server_of(lock)?, lock.profile().lifetime) {
+        // Each covers only one state, and the holder of a session's lock can be idle in either.
+        (Storage::Postgres, Lifetime::Connection) => {
+            Some("idle_session_timeout and idle_in_transaction_session_timeout")
+        }
+        (Storage::Postgres, _) => Some("idle_in_transaction_session_timeout"),
+        (Storage::Mysql, _) => Some("wait_timeout"),
+        _ => None,
     }
 }
 
@@ -140,7 +164,7 @@ pub(crate) fn cost(lock: &LockInfo, name: &str) -> Option<&'static str> {
         "on_sigterm" if profile.lifetime == Lifetime::Election => {
             "With client-go's ReleaseOnCancel, a leader that cannot renew also stops later, so protect the data with a fence."
         }
-        _ if !profile.lifetime.has_lease() && profile.idle_setting.is_some_and(|it| it.name == name) => {
+        _ if !profile.lifetime.has_lease() && is_idle_setting(lock, name) => {
             "A paused holder then loses the lock, so it should write in the session that holds it."
         }
         _ if profile.failover_setting.is_some_and(|it| it.0 == name) => {

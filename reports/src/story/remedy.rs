@@ -80,6 +80,7 @@ fn shorten(plot: &Plot<'_>, remedy: &Remedy) -> String {
         .filter(|(is_fix, _)| *is_fix)
         .map(|(_, it)| it.to_owned()),
     );
+    let timeouts = lock.and_then(changes::idle_timeouts).map(|names| format!("Use {names} for that."));
     for (name, advice) in [
         (Some("on_sigterm"), "Release the lock on SIGTERM, before the process exits."),
         (Some("lease"), lease),
@@ -95,6 +96,7 @@ fn shorten(plot: &Plot<'_>, remedy: &Remedy) -> String {
     ] {
         let Some(name) = name.filter(|it| has(it)) else { continue };
         sentences.push(advice.to_owned());
+        sentences.extend(timeouts.clone().filter(|_| plot.case.idle_setting() == Some(name)));
         sentences.extend(lock.and_then(|it| changes::cost(it, name)).map(str::to_owned));
     }
     let remedies = lock.map_or(&[][..], |it| it.profile().failover_remedies);
@@ -111,7 +113,10 @@ fn shorten(plot: &Plot<'_>, remedy: &Remedy) -> String {
         );
     }
     match remedy.cause {
-        Cause::NotRenewed { .. } | Cause::OpenTransaction => return cure(plot, remedy.cause, "grant"),
+        Cause::NotRenewed { .. } => return cure(plot, remedy.cause, "grant"),
+        Cause::OpenTransaction => {
+            sentences = [cure(plot, remedy.cause, "grant")].into_iter().chain(timeouts).collect();
+        }
         Cause::AwaitedExpiry | Cause::Unavailable | Cause::SilentPeer | Cause::IdleSession
             if !sentences.is_empty() => {}
         cause => sentences.insert(0, cure(plot, cause, "grant")),

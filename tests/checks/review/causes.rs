@@ -140,6 +140,12 @@ fn the_pause_outlasts_both_ticks_that_a_takeover_needs() {
 }
 
 #[test]
+fn a_proposed_row_lock_gets_the_timeout_for_its_transaction() {
+    let flags = "--lock redis-naive --storage postgres --verbose";
+    assert_says(flags, "Set idle_in_transaction_session_timeout to 30 s", "idle_session_timeout");
+}
+
+#[test]
 fn a_long_idle_timeout_keeps_the_warning_about_an_open_transaction() {
     let flags =
         "--library spring-jdbc@mysql --fence cas --set request_timeout=5s --set mysql_wait_timeout=10min";

@@ -16,7 +16,7 @@ from botocore.config import Config
 from botocore.exceptions import BotoCoreError, ClientError, ParamValidationError
 from loopback import HOST
 from moto.server import ThreadedMotoServer
-from recipe_client import Grant, Id, Job, Outcome, Stop, Store, source
+from recipe_client import Grant, Id, Job, Outcome, Stop, Store, http_redirects, source
 
 BUCKET = "ledger"
 
@@ -64,11 +64,14 @@ class AwsStore(Store):
 
     def read(self, job: Job, grant: Grant) -> None:
         self.run("read", job, grant)
-        if self.variables["applied"]:
+        if self.is_applied(self.variables["applied"]):
             raise Stop(Outcome.ALREADY_APPLIED)
 
     def write(self, job: Job, grant: Grant) -> None:
         self.run("write", job, grant)
+
+    def redirects(self) -> list[bytes]:
+        return http_redirects(self.url)
 
     def handle(self, error: Exception) -> Outcome:
         if isinstance(error, BotoCoreError):

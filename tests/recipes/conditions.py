@@ -3,9 +3,11 @@
 from __future__ import annotations
 
 import itertools
+import re
 from collections.abc import Callable
 from concurrent.futures import Future, ThreadPoolExecutor, wait
 from contextlib import closing
+from functools import partial
 
 from loopback import TIMEOUT, proxy
 from recipe_client import TOKENS, Grant, Id, Job, NotApplicable, Outcome, Store, expect
@@ -17,6 +19,14 @@ DONE = (Outcome.APPLIED, Outcome.ALREADY_APPLIED)
 # How long a client gets to reach a lock that it must wait for, in seconds. Too little can only hide a defect.
 HEAD_START = 0.2
 POOL = ThreadPoolExecutor()
+# The start of a request that can change data, in HTTP or in the protocol of Redis.
+WRITE = re.compile(rb"POST |PUT |\*\d+\r\n\$4\r\nEVAL")
+# The ways in which a caller can test the value `applied`.
+FLAG_TESTS: dict[str, Callable[[object], bool]] = {
+    "true in Python": bool,
+    "true in Ruby": lambda value: value is not None and value is not False,
+    "equal to 1": lambda value: value == 1,
+}
 
 
 def restore(store: Store) -> None:
@@ -94,6 +104,100 @@ def long_tokens(store: Store) -> None:
     for grant in [*accepted, Grant(LONG, 6)]:
         expect(store.try_once(Job("stale"), grant), Outcome.REJECTED)
     expect(store.balance(42), BALANCE - len(accepted))
+
+
+def text_tokens(store: Store) -> None:
+    """The lock's driver may return the token as text, in which 10 comes before 9."""
+    if store.recipe != "token":
+        raise NotApplicable("it has no token")
+    for token in [9, 10, LONG, LONG + 1]:
+        expect(store.try_once(Job(token), Grant(str(token), 1)), Outcome.APPLIED)
+    for token in [9, LONG]:
+        expect(store.try_once(Job("stale"), Grant(str(token), 2)), Outcome.REJECTED)
+    with closing(store.another()) as other:
+        newer = partial(other.try_once, Job("newer"), Grant(str(LONG + 3), 1))
+        expect(store.try_once(Job("stale"), Grant(str(LONG + 2), 1), newer), Outcome.REJECTED)
+    expect(store.balance(42), BALANCE - 5)
+
+
+def text_results(store: Store) -> None:
+    """A driver may return false as the text `f` or `0`, and true as `t` or `1`."""
+    for driver in store.text_drivers():
+        for name, store.is_applied in FLAG_TESTS.items():
+            restore(store)
+            results = (store.apply(Job("a")), store.apply(Job("a")), store.balance(42))
+            # No SQL value equals 1 once it is text, so the write has to refuse the ID.
+            is_missed = name == "equal to 1" and store.recipe != "key" and not store.keeps_integers
+            expected = (Outcome.APPLIED, Outcome.REJECTED if is_missed else Outcome.ALREADY_APPLIED, BALANCE - 1)
+            assert results == expected, f"{driver}, {name}: got {results}, expected {expected}"
+
+
+def repeated_write(store: Store) -> None:
+    """A caller sends its write again, before and after another debit, and then overlooks `applied` in a new read."""
+    job, grant = Job("a"), Grant(next(TOKENS), 1)
+    harmless = (*DONE, Outcome.REJECTED)
+    expect(store.try_once(job, grant), Outcome.APPLIED)
+    expect(store.write_again(job, grant), *harmless)
+    expect(store.balance(42), BALANCE - 1)
+    with closing(store.another()) as other:
+        expect(other.apply(Job("b", 10)), Outcome.APPLIED)
+    expect(store.write_again(job, grant), *harmless)
+    expect(store.balance(42), BALANCE - 11)
+    store.is_applied = lambda _: False
+    expect(store.apply(job), *harmless)
+    expect(store.balance(42), BALANCE - 11)
+
+
+def append_only_debits(store: Store) -> None:
+    with store.append_only_role():
+        assert_distinct(store, ["a"])
+
+
+def row_level_security(store: Store) -> None:
+    """A policy hides rows without an error. The debit may fail, but must neither count as done nor block a retry."""
+    for hidden in ["SELECT accounts", "UPDATE accounts", "SELECT debits", "INSERT debits"]:
+        restore(store)
+        old, new = Job("old"), Job("new", 10)
+        expect(store.apply(old), Outcome.APPLIED)
+        with store.row_policies(hidden):
+            store.apply(old)
+            outcome = store.apply(new)
+        balances = [store.balance(42)]
+        expect(store.apply(new), *DONE)
+        balances.append(store.balance(42))
+        expected = [BALANCE - (11 if outcome in DONE else 1), BALANCE - 11]
+        assert balances == expected, f"without {hidden}: got {outcome} and {balances}, expected {expected}"
+
+
+def apply_with_a_redirect(store: Store, job: Job, response: bytes) -> None:
+    """Redirects the write, and then lets the caller execute it again."""
+    is_armed, grant, redirected = False, Grant(next(TOKENS), 1), []
+
+    def arm() -> None:
+        nonlocal is_armed
+        is_armed = True
+
+    def intercept(message: bytes) -> bytes | None:
+        if is_armed and WRITE.match(message):
+            redirected.append(message)
+            return response
+        return None
+
+    with proxy(store.url, intercept) as url, closing(store.another(url)) as client:
+        outcome = client.try_once(job, grant, arm)
+        assert redirected
+        expect(outcome, Outcome.APPLIED, Outcome.ERROR, Outcome.UNKNOWN)
+        expect(store.balance(42), BALANCE - (outcome == Outcome.APPLIED))
+        is_armed = False
+        expect(client.write_again(job, grant), *DONE)
+        expect(store.balance(42), BALANCE - 1)
+
+
+def redirect(store: Store) -> None:
+    """A write that is redirected must be applied there, or end in an error."""
+    for response in store.redirects():
+        restore(store)
+        apply_with_a_redirect(store, Job("a"), response)
 
 
 def assert_debit_waits_for_its_account(store: Store, job: Job) -> None:
@@ -181,14 +285,14 @@ def apply_with_a_loss(store: Store, job: Job, is_due: Callable[[int], bool]) -> 
     """Loses the connection at the first message whose number `is_due`. Returns `False` if there was none."""
     is_armed, numbers = False, itertools.count(1)
 
-    def is_lost() -> bool:
+    def lose(_: bytes) -> bytes | None:
         nonlocal is_armed
         if is_armed and is_due(next(numbers)):
             is_armed = False
-            return True
-        return False
+            return b""
+        return None
 
-    with proxy(store.url, is_lost) as url, closing(store.another(url)) as client:
+    with proxy(store.url, lose) as url, closing(store.another(url)) as client:
         # The first job opens the connection.
         expect(client.apply(Job(f"before-{job.debit}", 0)), Outcome.APPLIED)
         is_armed = True
@@ -234,6 +338,12 @@ CONDITIONS = [
     account_ids,
     extreme_amounts,
     long_tokens,
+    text_tokens,
+    text_results,
+    repeated_write,
+    append_only_debits,
+    row_level_security,
+    redirect,
     missing_account,
     account_deleted_before_the_write,
     account_replaced_before_the_write,

@@ -12,7 +12,7 @@ from typing import Any, ClassVar
 
 import requests
 from loopback import HOST, serving
-from recipe_client import TRIES, Grant, Id, Job, Outcome, Stop, Store, expect, source
+from recipe_client import TRIES, Grant, Id, Job, Outcome, Stop, Store, expect, http_redirects, source
 
 
 class Api(BaseHTTPRequestHandler):
@@ -45,6 +45,13 @@ class Api(BaseHTTPRequestHandler):
             self.saved[key] = (body, status)
         self.send_response(status)
         self.send_header("Idempotent-Replayed", str(is_replayed))
+        self.send_header("Content-Length", "0")
+        self.end_headers()
+
+    def do_GET(self) -> None:
+        """Lists no charges."""
+        self.send_response(200)
+        self.send_header("Idempotent-Replayed", "False")
         self.send_header("Content-Length", "0")
         self.end_headers()
 
@@ -93,6 +100,9 @@ class Http(Store):
         if isinstance(error, TimeoutError):
             return Outcome.UNKNOWN
         raise error
+
+    def redirects(self) -> list[bytes]:
+        return http_redirects(self.url)
 
     def apply(self, job: Job, before_write: Callable[[], object] = lambda: None) -> Outcome:
         # The recipe's code has the retry loop.

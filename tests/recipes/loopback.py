@@ -35,8 +35,11 @@ def serving(handler: type[socketserver.BaseRequestHandler]) -> Iterator[int]:
 
 
 @contextmanager
-def proxy(url: str, is_lost: Callable[[], bool]) -> Iterator[str]:
-    """Yields a URL that leads to `url`. Instead of passing on a message that `is_lost`, it closes the connection."""
+def proxy(url: str, intercept: Callable[[bytes], bytes | None]) -> Iterator[str]:
+    """Yields a URL that leads to `url`.
+
+    If `intercept` returns a response to a message, even an empty one, the proxy sends that and closes the connection.
+    """
     port = urlsplit(url).port
 
     class Handler(socketserver.BaseRequestHandler):
@@ -48,9 +51,16 @@ def proxy(url: str, is_lost: Callable[[], bool]) -> Iterator[str]:
                 while True:
                     sender = select.select(list(peers), [], [])[0][0]
                     message = sender.recv(1 << 16)
-                    if not message or is_lost():
-                        return
+                    response = intercept(message) if message else b""
+                    if response is not None:
+                        break
                     peers[sender].sendall(message)
+                if response:
+                    sender.sendall(response)
+                    # Closing with unread data would reset the connection, and could discard the response.
+                    sender.shutdown(socket.SHUT_WR)
+                    while sender.recv(1 << 16):
+                        pass
 
     with serving(Handler) as own_port:
         yield url.replace(f"{HOST}:{port}", f"{HOST}:{own_port}")

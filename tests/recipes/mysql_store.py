@@ -22,13 +22,15 @@ class Mysql(SqlStore):
 
     def connect(self, autocommit: bool) -> pymysql.Connection[Any]:
         url = urlsplit(self.url)
+        encoders_only: Any = pymysql.converters.encoders
         # Without strict mode, the server cuts values short instead of refusing them.
         return pymysql.connect(
             host=HOST,
             port=url.port or 0,
-            user=url.username,
+            user=self.role or url.username,
             database=url.path[1:],
             autocommit=autocommit,
+            conv=encoders_only if self.returns_text else None,
             init_command="SET sql_mode = ''",
         )
 
@@ -41,8 +43,8 @@ class Mysql(SqlStore):
         code = error.args[0]
         if code != TRANSACTION_IN_PROGRESS:
             self.end("ROLLBACK")
-        if code == DUPLICATE_ENTRY and self.recipe == "key":
-            return Outcome.ALREADY_APPLIED
+        if code == DUPLICATE_ENTRY:
+            return Outcome.ALREADY_APPLIED if self.recipe == "key" else Outcome.REJECTED
         return Outcome.REJECTED if code == DEADLOCK else Outcome.ERROR
 
     def standby(self, url: str | None) -> Standby:

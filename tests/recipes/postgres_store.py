@@ -2,13 +2,19 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor, wait
+from contextlib import contextmanager
 from typing import Any
 
 import psycopg
 from loopback import eventually
+from psycopg.types.string import TextLoader
 from recipe_client import TOKENS, Grant, Job, Outcome, Standby, Stop, Store, expect
 from sql_store import SqlStore
+
+# By SQLSTATE: a not-null violation, a unique violation and a serialization failure.
+OUTCOMES = {"23502": Outcome.NO_ACCOUNT, "23505": Outcome.REJECTED, "40001": Outcome.REJECTED}
 
 
 class Postgres(SqlStore):
@@ -19,7 +25,9 @@ class Postgres(SqlStore):
     is_wait_cancelled = False
 
     def connect(self, autocommit: bool) -> psycopg.Connection[Any]:
-        connection = psycopg.connect(self.url, autocommit=autocommit)
+        connection = psycopg.connect(self.url, autocommit=autocommit, options=f"-c role={self.role or 'none'}")
+        for name in ["bool", "int4", "int8"] if self.returns_text else []:
+            connection.adapters.register_loader(name, TextLoader)
         connection.add_notice_handler(self.notice)
         return connection
 
@@ -40,7 +48,20 @@ class Postgres(SqlStore):
             self.disconnect()
             return Outcome.UNKNOWN
         self.end("ROLLBACK")
-        return {"23503": Outcome.NO_ACCOUNT, "40001": Outcome.REJECTED}.get(error.sqlstate or "", Outcome.ERROR)
+        return OUTCOMES.get(error.sqlstate or "", Outcome.ERROR)
+
+    @contextmanager
+    def row_policies(self, hidden: str) -> Iterator[None]:
+        for table, change in [("accounts", "UPDATE"), ("debits", "INSERT")]:
+            self.query(f"ALTER TABLE {table} ENABLE ROW LEVEL SECURITY")
+            for command in ["SELECT", change]:
+                clause = "WITH CHECK" if command == "INSERT" else "USING"
+                is_allowed = f"{command} {table}" != hidden
+                self.query(f"CREATE POLICY may_{command} ON {table} FOR {command} {clause} ({is_allowed})")
+        with self.append_only_role():
+            # A missing privilege would raise an error before any policy applies.
+            self.query("GRANT UPDATE ON debits TO worker")
+            yield
 
     def standby(self, url: str | None) -> Standby:
         assert url

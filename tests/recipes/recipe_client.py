@@ -9,7 +9,7 @@ from contextlib import AbstractContextManager
 from dataclasses import dataclass
 from enum import Enum, auto
 from pathlib import Path
-from typing import NamedTuple, Union
+from typing import ClassVar, NamedTuple, Union
 
 Id = Union[int, str]
 
@@ -48,15 +48,20 @@ class Job:
 
 
 class Grant(NamedTuple):
-    token: int
+    token: Id
     attempt: int
 
 
 class Store(ABC):
     """A client of one storage system. The methods that set up and inspect accounts bypass the recipe."""
 
+    # Whether the protocol has a type for integers, which no driver then returns as text.
+    keeps_integers: ClassVar[bool] = False
+
     def __init__(self, recipe: str, url: str) -> None:
         self.recipe, self.url = recipe, url
+        # The caller's test of the value `applied`.
+        self.is_applied: Callable[[object], bool] = bool
 
     @abstractmethod
     def reset(self, id_type: type) -> None:
@@ -95,6 +100,22 @@ class Store(ABC):
         """Opens a transaction that changes another table and applies `job`, then asserts that it can be undone."""
         raise NotApplicable("it has no transaction that stays open between requests")
 
+    def text_drivers(self) -> Iterator[str]:
+        """Makes the driver return each kind of text in turn, and yields its name."""
+        raise NotApplicable("its code computes the result itself")
+
+    def append_only_role(self) -> AbstractContextManager[None]:
+        """Connects as a role that may read and update accounts, but only read and insert debits."""
+        raise NotApplicable("it has no SQL privileges")
+
+    def row_policies(self, hidden: str) -> AbstractContextManager[None]:
+        """Denies this client the rows for one command, such as `UPDATE accounts`, and allows the other commands."""
+        raise NotApplicable("it has no row-level security, and refuses access with an error")
+
+    def redirects(self) -> list[bytes]:
+        """Returns each response with which a server can send a write elsewhere."""
+        raise NotApplicable("its protocol has no redirects")
+
     def standby(self, url: str | None) -> Standby:
         raise NotApplicable("its users have no standby to promote")
 
@@ -103,11 +124,21 @@ class Store(ABC):
         return type(self)(self.recipe, url or self.url)
 
     def try_once(self, job: Job, grant: Grant, before_write: Callable[[], object] = lambda: None) -> Outcome:
-        try:
+        def steps() -> None:
             if self.recipe != "key":
                 self.read(job, grant)
             before_write()
             self.write(job, grant)
+
+        return self.outcome(steps)
+
+    def write_again(self, job: Job, grant: Grant) -> Outcome:
+        """Executes only the write, with the results of the last read."""
+        return self.outcome(lambda: self.write(job, grant))
+
+    def outcome(self, steps: Callable[[], None]) -> Outcome:
+        try:
+            steps()
         except Stop as stop:
             return stop.outcome
         except Exception as error:
@@ -145,6 +176,11 @@ class Standby(ABC):
 
 def source(name: str) -> str:
     return (RECIPES / name).read_text()
+
+
+def http_redirects(location: str) -> list[bytes]:
+    headers = f"Location: {location}\r\nContent-Length: 0\r\nConnection: close\r\n\r\n"
+    return [f"HTTP/1.1 {status} Redirect\r\n{headers}".encode() for status in (301, 302, 303, 307, 308)]
 
 
 def expect(actual: object, *allowed: object) -> None:

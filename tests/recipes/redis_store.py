@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import itertools
+from collections.abc import Iterator
 from typing import Any
 from urllib.parse import urlsplit
 
@@ -11,6 +13,8 @@ from recipe_client import Grant, Id, Job, Outcome, Standby, Stop, Store, expect,
 
 
 class Redis(Store):
+    keeps_integers = True
+
     def __init__(self, recipe: str, url: str) -> None:
         super().__init__(recipe, url)
         self.port = urlsplit(url).port or 0
@@ -27,8 +31,8 @@ class Redis(Store):
         self.client.delete(f"account:{account}")
 
     def balance(self, account: Id) -> int | None:
-        fields = self.client.hgetall(f"account:{account}")
-        return int(fields["balance"]) if fields else None
+        key = f"account:{account}"
+        return int(self.client.hget(key, "balance")) if self.client.exists(key) else None
 
     def run(self, step: str, job: Job, grant: Grant) -> Any:  # noqa: ANN401
         """Calls a script as its first line says."""
@@ -41,7 +45,7 @@ class Redis(Store):
         response = self.run("read", job, grant)
         if response is None:
             raise Stop(Outcome.REJECTED)
-        if response[-1] == "1":
+        if self.is_applied(response[-1]):
             raise Stop(Outcome.ALREADY_APPLIED)
         self.values = {"balance": int(response[0]) - job.amount, "version": response[1]}
 
@@ -55,6 +59,15 @@ class Redis(Store):
         if isinstance(error, redis.ResponseError):
             return Outcome.NO_ACCOUNT if str(error).startswith("NOACCOUNT") else Outcome.ERROR
         raise error
+
+    def text_drivers(self) -> Iterator[str]:
+        for decodes, protocol in itertools.product([True, False], [2, 3]):
+            self.client = redis.Redis(HOST, self.port, decode_responses=decodes, protocol=protocol)
+            yield f"decode_responses={decodes}, protocol={protocol}"
+
+    def redirects(self) -> list[bytes]:
+        # A node of Redis Cluster sends these for a slot that has moved, or is moving.
+        return [f"-{kind} 1 {HOST}:{self.port}\r\n".encode() for kind in ("MOVED", "ASK")]
 
     def standby(self, url: str | None) -> Standby:
         assert url

@@ -25,6 +25,9 @@ class SqlStore(Store):
         super().__init__(recipe, url)
         self.level: str | None = None
         self.autocommit = True
+        self.returns_text = False
+        # The role that executes the recipe, or `None` for the administrator.
+        self.role: str | None = None
         self.is_in_callers_transaction = False
         self.values: dict[str, Any] = {}
         self.connection: Any = None
@@ -92,19 +95,22 @@ class SqlStore(Store):
                 if statement.startswith("SELECT"):
                     self.end("ROLLBACK")
                     raise Stop(Outcome.NO_ACCOUNT)
-        if self.values["applied"] or not self.recipe.endswith("lock"):
+        is_applied = self.is_applied(self.values["applied"])
+        if is_applied or not self.recipe.endswith("lock"):
             self.end("COMMIT")
-        if is_rejected or self.values["applied"]:
+        if is_rejected or is_applied:
             raise Stop(Outcome.REJECTED if is_rejected else Outcome.ALREADY_APPLIED)
-        self.values["balance"] -= job.amount
+        self.values["balance"] = int(self.values["balance"]) - job.amount
 
     def write(self, job: Job, grant: Grant) -> None:
         self.values.update(vars(job))
         name = "lock" if self.recipe.endswith("lock") else self.recipe
         statements = self.statements(f"{name}-write")
         first_change = next(it for it in statements if it.startswith(("INSERT", "UPDATE", "WITH")))
+        # This recipe alone asks for no check of the row count.
+        is_counted = (self.directory, name) != ("postgres", "lock")
         for statement in statements:
-            if self.execute(statement) == 0 and statement == first_change:
+            if self.execute(statement) == 0 and statement == first_change and is_counted:
                 outcome = {"key": self.key_not_written, "lock": Outcome.NO_ACCOUNT}.get(name, Outcome.REJECTED)
                 self.end("COMMIT" if outcome == Outcome.ALREADY_APPLIED else "ROLLBACK")
                 raise Stop(outcome)
@@ -129,6 +135,27 @@ class SqlStore(Store):
         for self.level, self.autocommit in itertools.product(LEVELS, [True, False]):
             self.disconnect()
             yield f"{self.level}, autocommit={self.autocommit}"
+
+    def text_drivers(self) -> Iterator[str]:
+        self.returns_text = True
+        self.disconnect()
+        yield "without conversions"
+
+    @contextmanager
+    def append_only_role(self) -> Iterator[None]:
+        self.query("CREATE USER worker")
+        try:
+            self.query("GRANT SELECT, UPDATE ON accounts TO worker")
+            self.query("GRANT SELECT, INSERT ON debits TO worker")
+            self.disconnect()
+            self.role = "worker"
+            yield
+        finally:
+            self.disconnect()
+            self.role = None
+            for table in ["accounts", "debits"]:
+                self.query(f"REVOKE ALL ON {table} FROM worker")
+            self.query("DROP USER worker")
 
     @contextmanager
     def caller_transaction(self, job: Job | None) -> Iterator[None]:

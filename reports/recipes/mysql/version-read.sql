@@ -1,6 +1,6 @@
 SET TRANSACTION ISOLATION LEVEL REPEATABLE READ;
 START TRANSACTION;
-SELECT EXISTS (SELECT 1 FROM debits WHERE id = CAST(:debit AS BINARY))
-  AS applied, balance, version
+SELECT (SELECT 1 FROM debits WHERE id = CAST(:debit AS BINARY)) AS applied,
+  balance, version
 FROM accounts WHERE id = CAST(:account AS BINARY);
 COMMIT;

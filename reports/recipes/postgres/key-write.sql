@@ -1,7 +1,9 @@
 WITH recorded AS (
-  INSERT INTO debits (id, account) VALUES (:debit, :account)
-  -- Unlike DO NOTHING, this locks a duplicate, so its commit is replicated.
-  ON CONFLICT (id) DO UPDATE SET account = debits.account WHERE false
+  INSERT INTO debits (id, account) VALUES (:debit, (
+    -- The lock finds only a row that row-level security lets you update.
+    SELECT id FROM accounts WHERE id = :account FOR NO KEY UPDATE
+  ))
+  ON CONFLICT (id) DO NOTHING
   RETURNING account
 )
 UPDATE accounts SET balance = balance - :amount

@@ -10,4 +10,5 @@ if less(ARGV[1], token) or ARGV[1] == token and not less(attempt, ARGV[2]) then
   return false
 end
 redis.call('HSET', KEYS[1], 'token', ARGV[1], 'attempt', ARGV[2])
-return redis.call('HMGET', KEYS[1], 'balance', 'debit:' .. ARGV[3])
+local applied = redis.call('HEXISTS', KEYS[1], 'debit:' .. ARGV[3]) == 1
+return {redis.call('HGET', KEYS[1], 'balance'), applied}

@@ -27,7 +27,7 @@ pub(super) fn version() -> Recipe {
                 code!("python", "dynamodb/version-read.py.txt"),
             ),
             Step::with_code(
-                &["Write the new balance with the version that you read.", REJECTION],
+                &["Write the new balance with the version that you read.", REJECTION, KNOWN_ID],
                 code!("python", "dynamodb/version-write.py.txt"),
             ),
             Step::prose(&[VERSION_REJECTED, RESENT]),
@@ -61,7 +61,7 @@ pub(super) fn token() -> Recipe {
                 code!("python", "dynamodb/token-read.py.txt"),
             ),
             Step::with_code(
-                &["Write the new balance with the same token and attempt.", REJECTION],
+                &["Write the new balance with the same token and attempt.", REJECTION, KNOWN_ID],
                 code!("python", "dynamodb/token-write.py.txt"),
             ),
             Step::prose(&[TOKEN_REJECTED, RESENT]),

@@ -23,6 +23,7 @@ pub(super) fn key() -> Recipe {
                 "A duplicate usually receives the first request's response, which you handle as your own. \
                  Status 409 usually means that the first request is still running. Any other 4xx status but 429, \
                  such as for a decline or an account that does not exist, is final.",
+                "Only a 2xx status is success. After a redirect, correct the URL and send the same key again.",
             ]),
             Step::prose(&[
                 "After a timeout, a lost connection or a 5xx status, the request may have been applied. \

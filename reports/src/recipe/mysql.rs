@@ -8,11 +8,14 @@ const EVIDENCE: &str = "Fencepost's tests run these statements on a real MySQL s
 const ANY_ERROR: &str = "Roll back after any error, and retry after 1213 (deadlock) or 1205 (lock wait timeout). \
     The latter undoes only its statement, so a COMMIT would keep half of the debit.";
 
+const DUPLICATE: &str = "The INSERT refuses a debit ID that is already applied with error 1062 (duplicate entry). \
+    Roll back and start from the read: MySQL would still run the UPDATE, and so apply the debit twice.";
+
 const NO_TRANSACTION: &str = "No transaction may be open, because START TRANSACTION would commit it. SET \
     TRANSACTION fails with error 1568 if one is.";
 
 const CASTS: &str =
-    "Keep the casts: MySQL compares text with a number as floating point, which confuses IDs.";
+    "Keep the casts: MySQL compares text with a number as floating point, which confuses IDs and tokens.";
 
 const FAILOVER: &str = "A failover can still lose committed debits, even with semi-synchronous replication: after \
     its timeout or a restart, the source shows commits that no replica has.";
@@ -31,12 +34,13 @@ pub(super) fn version() -> Recipe {
                 code!("sql", "mysql/version-schema.sql", "mysql/debits.sql"),
             ),
             Step::with_code(
-                &["Acquire the lock, then read.", NO_TRANSACTION, CASTS, NO_ROW, NO_RETRY, DONE_IF_APPLIED],
+                &["Acquire the lock, then read.", NO_TRANSACTION, CASTS, NO_ROW, NO_RETRY, DONE_UNLESS_NULL],
                 code!("sql", "mysql/version-read.sql"),
             ),
             Step::with_code(
                 &[
                     "Write the new balance with the version that you read. If the INSERT's row count is 0, the write is rejected.",
+                    DUPLICATE,
                     ANY_ERROR,
                 ],
                 code!("sql", "mysql/version-write.sql"),
@@ -72,7 +76,7 @@ pub(super) fn token() -> Recipe {
                     NO_ROW,
                     NO_RETRY,
                     "Otherwise, if the UPDATE's row count was 0, the read is rejected.",
-                    DONE_IF_APPLIED,
+                    DONE_UNLESS_NULL,
                 ],
                 code!("sql", "mysql/token-read.sql"),
             ),
@@ -80,6 +84,7 @@ pub(super) fn token() -> Recipe {
                 &[
                     "Write the new balance with the same token and attempt.",
                     "If the INSERT's row count is 0, the write is rejected.",
+                    DUPLICATE,
                     ANY_ERROR,
                 ],
                 code!("sql", "mysql/token-write.sql"),
@@ -138,7 +143,7 @@ pub(super) fn row_lock() -> Recipe {
                 code!("sql", "mysql/row-lock-read.sql"),
             ),
             Step::with_code(
-                &["Write on the same connection. The debit is applied only once COMMIT succeeds."],
+                &["Write on the same connection. The debit is applied only once COMMIT succeeds.", DUPLICATE],
                 code!("sql", "mysql/lock-write.sql"),
             ),
             Step::prose(&[

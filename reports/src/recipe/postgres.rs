@@ -11,6 +11,16 @@ const EVIDENCE: &str = "Fencepost's tests run these statements on a real Postgre
 const ROW_COUNT: &str = "A row count of 1 means that the write is applied, and 0 that it is rejected. \
     Inside a transaction, commit at once: until then, the write can still fail and it blocks other writers.";
 
+const DUPLICATE: &str = "The write refuses a debit ID that is already applied with error 23505 (unique violation). \
+    Treat that as a rejection.";
+
+const NULL_ACCOUNT: &str = "Error 23502 (not-null violation) means that the account does not exist, or that \
+    row-level security does not let you update it. Keep NOT NULL on the column named account, or such a debit \
+    would be recorded without being applied.";
+
+const PRIVILEGES: &str = "The worker needs SELECT and UPDATE on accounts, and SELECT and INSERT on debits. Any \
+    row-level security policies must allow the same.";
+
 const SERIALIZATION: &str =
     "Above READ COMMITTED, a conflict raises error 40001 instead: roll back and retry in a new transaction.";
 
@@ -31,15 +41,16 @@ pub(super) fn version() -> Recipe {
                     "Add the column, and a table that records which debits are applied.",
                     ACCOUNT_TYPE,
                     DEBIT_ID,
+                    PRIVILEGES,
                 ],
                 code!("sql", "postgres/version-schema.sql", "postgres/debits.sql"),
             ),
             Step::with_code(
-                &["Acquire the lock, then read.", NO_ROW, NO_RETRY, DONE_IF_APPLIED, OWN_TRANSACTION],
+                &["Acquire the lock, then read.", NO_ROW, NO_RETRY, DONE_UNLESS_NULL, OWN_TRANSACTION],
                 code!("sql", "postgres/version-read.sql"),
             ),
             Step::with_code(
-                &["Write the new balance with the version that you read.", ROW_COUNT],
+                &["Write the new balance with the version that you read.", ROW_COUNT, DUPLICATE],
                 code!("sql", "postgres/version-write.sql"),
             ),
             Step::prose(&[VERSION_REJECTED, SERIALIZATION]),
@@ -61,6 +72,7 @@ pub(super) fn token() -> Recipe {
                     "Add two columns to the row that holds the data, and a table of applied debits.",
                     ACCOUNT_TYPE,
                     DEBIT_ID,
+                    PRIVILEGES,
                 ],
                 code!("sql", "postgres/token-schema.sql", "postgres/debits.sql"),
             ),
@@ -71,13 +83,13 @@ pub(super) fn token() -> Recipe {
                     NO_ROW,
                     NO_RETRY,
                     "Otherwise, if the UPDATE returned no row, the read is rejected.",
-                    DONE_IF_APPLIED,
+                    DONE_UNLESS_NULL,
                     OWN_TRANSACTION,
                 ],
                 code!("sql", "postgres/token-read.sql"),
             ),
             Step::with_code(
-                &["Write the new balance with the same token and attempt.", ROW_COUNT],
+                &["Write the new balance with the same token and attempt.", ROW_COUNT, DUPLICATE],
                 code!("sql", "postgres/token-write.sql"),
             ),
             Step::prose(&[TOKEN_REJECTED, SERIALIZATION]),
@@ -93,7 +105,10 @@ pub(super) fn key() -> Recipe {
         title: "A unique key in PostgreSQL".to_owned(),
         change: "Insert each job's ID under a unique key, in the transaction that applies the job.",
         steps: vec![
-            Step::with_code(&[DEBITS_TABLE, ACCOUNT_TYPE, DEBIT_ID], code!("sql", "postgres/debits.sql")),
+            Step::with_code(
+                &[DEBITS_TABLE, ACCOUNT_TYPE, DEBIT_ID, PRIVILEGES],
+                code!("sql", "postgres/debits.sql"),
+            ),
             Step::with_code(
                 &[
                     "Record and apply the debit together. Subtract in SQL: a balance that you read may be stale.",
@@ -103,7 +118,8 @@ pub(super) fn key() -> Recipe {
             ),
             Step::prose(&[
                 "A row count of 1 means that you applied the debit, and 0 that it was already applied. Both are \
-                 success. Error 23503 (foreign key violation) means that the account does not exist.",
+                 success.",
+                NULL_ACCOUNT,
                 NO_RETRY,
                 SERIALIZATION,
             ]),
@@ -139,7 +155,10 @@ fn lock(title: &str, change: &'static str, begin: &str, read: Code, isolation: &
         title: title.to_owned(),
         change,
         steps: vec![
-            Step::with_code(&[DEBITS_TABLE, ACCOUNT_TYPE, DEBIT_ID], code!("sql", "postgres/debits.sql")),
+            Step::with_code(
+                &[DEBITS_TABLE, ACCOUNT_TYPE, DEBIT_ID, PRIVILEGES],
+                code!("sql", "postgres/debits.sql"),
+            ),
             Step::with_code(
                 &[
                     begin,
@@ -153,20 +172,21 @@ fn lock(title: &str, change: &'static str, begin: &str, read: Code, isolation: &
             ),
             Step::with_code(
                 &[
-                    "Write on the same connection, and check that the UPDATE's row count is 1. The debit is applied \
-                   only once COMMIT succeeds.",
+                    "Write on the same connection. The debit is applied only once both statements succeed.",
+                    NULL_ACCOUNT,
+                    NO_RETRY,
                 ],
                 code!("sql", "postgres/lock-write.sql"),
             ),
             Step::prose(&[
-                "After an error, roll back, discard the result and start from BEGIN. Never send only the write on \
-                 a new connection, which does not hold the lock.",
+                "After any other error, roll back, discard the result and start from BEGIN. That includes 23505 \
+                 (unique violation), with which the write refuses a debit ID that is already applied. Never send \
+                 only the write on a new connection, which does not hold the lock.",
                 isolation,
             ]),
             Step::prose(&[
                 "After a timeout or a lost connection, the COMMIT may have succeeded or may still arrive. \
-                 Start from BEGIN with the same debit ID, which waits for the earlier transaction. A retry that \
-                 skips the check of that ID can apply the debit twice.",
+                 Start from BEGIN with the same debit ID, which waits for the earlier transaction.",
                 RETRY_LIMIT,
             ]),
             Step::prose(&[EVERY_WRITER, OUTSIDE_EFFECTS, FAILOVER]),

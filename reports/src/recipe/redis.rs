@@ -10,6 +10,10 @@ const EVIDENCE: &str =
 
 const RESULT: &str = "The script returns 1 if the write is applied, and 0 if it is rejected.";
 
+/// Nil rather than 0, which counts as true in Ruby and Lua.
+const LAST_VALUE: &str =
+    "If the last value is the integer 1 rather than nil, the debit is already done: stop here.";
+
 const NO_ACCOUNT: &str = "The error NOACCOUNT means that the account does not exist.";
 
 const DURABILITY: &str = "A failover, a restart or an eviction can lose acknowledged debits together with the \
@@ -27,16 +31,11 @@ pub(super) fn version() -> Recipe {
                 DEBIT_ID,
             ]),
             Step::with_code(
-                &[
-                    "Acquire the lock, then read.",
-                    NO_ACCOUNT,
-                    NO_RETRY,
-                    "If the last value is 1, the debit is already done: stop here.",
-                ],
+                &["Acquire the lock, then read.", NO_ACCOUNT, NO_RETRY, LAST_VALUE],
                 code!("lua", "redis/version-read.lua"),
             ),
             Step::with_code(
-                &["Write the new balance with the version that you read.", RESULT],
+                &["Write the new balance with the version that you read.", RESULT, KNOWN_ID],
                 code!("lua", "redis/version-write.lua"),
             ),
             Step::prose(&[VERSION_REJECTED]),
@@ -63,12 +62,13 @@ pub(super) fn token() -> Recipe {
                     "Pass both as decimal integers without leading zeros.",
                     NO_ACCOUNT,
                     NO_RETRY,
-                    "If the script returns nil, the read is rejected. If the last value is 1, the debit is already done: stop here.",
+                    "If the script returns nil instead of a list, the read is rejected.",
+                    LAST_VALUE,
                 ],
                 code!("lua", "redis/token-read.lua"),
             ),
             Step::with_code(
-                &["Write the new balance with the same token and attempt.", RESULT],
+                &["Write the new balance with the same token and attempt.", RESULT, KNOWN_ID],
                 code!("lua", "redis/token-write.lua"),
             ),
             Step::prose(&[TOKEN_REJECTED, TOKEN_ORDER]),

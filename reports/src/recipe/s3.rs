@@ -25,7 +25,10 @@ pub(super) fn version() -> Recipe {
                 code!("python", "s3/version-read.py.txt"),
             ),
             Step::with_code(
-                &["Write with the ETag that you read. Status 412 or 409 means that the write is rejected."],
+                &[
+                    "Write with the ETag that you read. Status 412 or 409 means that the write is rejected.",
+                    "The code writes nothing if the object already has the debit ID.",
+                ],
                 code!("python", "s3/version-write.py.txt"),
             ),
             Step::prose(&[VERSION_REJECTED, RESENT]),

@@ -1,6 +1,6 @@
 //! Sentences that hold for more than one storage system.
 
-pub(super) const DEBIT_ID: &str = "Give each debit an ID that is unique across accounts, and the same in every \
+pub(super) const DEBIT_ID: &str = "Give each debit an ID that is unique across accounts and tenants, and the same in every \
     retry and on every worker, such as the invoice number. IDs are compared as exact text, so never hold one in a \
     floating-point number.";
 
@@ -21,6 +21,12 @@ pub(super) const DEBITS_TABLE: &str = "Create a table that records which debits 
 pub(super) const DONE_IF_APPLIED: &str =
     "If the value named applied is true, the debit is already done: stop here.";
 
+/// SQL returns NULL rather than false, because a driver can return false as the text `f` or `0`, which counts as true.
+pub(super) const DONE_UNLESS_NULL: &str =
+    "If the value named applied is not NULL, the debit is already done: stop here.";
+
+pub(super) const KNOWN_ID: &str = "The write also rejects a debit ID that is already applied.";
+
 pub(super) const TOKEN: &str = "Use the fencing token that the lock returned with this grant, and count your \
     reads under it as attempt 1, 2, 3 and so on.";
 
@@ -33,12 +39,11 @@ pub(super) const VERSION_REJECTED: &str =
 pub(super) const TOKEN_REJECTED: &str = "After a rejection, discard the result, acquire the lock again and start from the read with the new token.";
 
 pub(super) const VERSION_UNKNOWN: &str = "After a timeout or a lost connection, the write may have been applied \
-    or may still arrive. Start from the read with the same debit ID. A retry that skips the check of that ID can \
-    apply the debit twice.";
+    or may still arrive. Start from the read with the same debit ID.";
 
 pub(super) const TOKEN_UNKNOWN: &str = "After a timeout or a lost connection, the write may have been applied or \
-    may still arrive. Start from the read with the next attempt number, which shuts out the earlier write. A retry \
-    that skips the check of the debit ID can apply the debit twice.";
+    may still arrive. Start from the read with the same debit ID and the next attempt number, which shuts out the \
+    earlier write.";
 
 pub(super) const KEY_UNKNOWN: &str = "After a timeout or a lost connection, send the same write with the same \
     debit ID. Never delete an ID that a worker could still send.";
@@ -66,4 +71,4 @@ pub(super) const IDLE_TIMEOUT: &str =
     "The timeout frees the lock of a paused holder, so set it above your longest job.";
 
 pub(super) const COMMIT_IF_APPLIED: &str =
-    "If the value named applied is true, the debit is already done: commit without writing.";
+    "If the value named applied is not NULL, the debit is already done: commit without writing.";

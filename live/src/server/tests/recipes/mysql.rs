@@ -101,6 +101,7 @@ impl Store for Mysql {
             Ok(table) if writer.is_counted && table.affected == Some(0) => Reply::Nothing,
             Ok(table) => {
                 let named = table.columns.iter().zip(table.rows.concat());
+                let named = named.filter(|(_, value)| value != "NULL");
                 Reply::Values(
                     named.map(|(column, value)| (column.name.clone(), value.parse().unwrap())).collect(),
                 )

@@ -221,7 +221,7 @@ fn real_unique_key_applies_each_debit_once() {
     let recipe = Procedure { is_idempotent: true, ..procedure(&[], &["key-write"]) };
     let mut server = Postgres::start();
     server.assert_fence_is_safe(&recipe);
-    let unchecked = recipe.edited("ON CONFLICT (id) DO UPDATE SET account = debits.account WHERE false", "");
+    let unchecked = recipe.edited("ON CONFLICT (id) DO NOTHING", "");
     server.assert_shows(Anomaly::Doubled, &unchecked, &[Case::SAME_DEBIT]);
     server.assert_shows(Anomaly::Doubled, &unchecked, &Case::TWO_DEBITS.timeouts(&recipe));
 }

@@ -85,6 +85,11 @@ impl Store for Redis {
     }
 }
 
+/// Returns a control whose write accepts a known debit ID. That check would hide the absence of some others.
+fn without_id_check(recipe: &Procedure) -> Procedure {
+    recipe.edited("]) == 1 then", "]) == 'never' then")
+}
+
 /// Tests a recipe, and controls that must each show an anomaly in some of the given cases.
 fn check(recipe: &Procedure, controls: &[(Procedure, Vec<Case>, Anomaly)]) {
     for kind in [Kind::Redis, Kind::Valkey] {
@@ -106,7 +111,11 @@ fn real_version_check_applies_each_debit_once() {
         &recipe,
         &[
             (recipe.edited("  return 0\n", ""), vec![Case::OVERLAP], Anomaly::Lost),
-            (recipe.retrying_blindly(), Case::TWO_DEBITS.timeouts(&recipe), Anomaly::Doubled),
+            (
+                without_id_check(&recipe).retrying_blindly(),
+                Case::TWO_DEBITS.timeouts(&recipe),
+                Anomaly::Doubled,
+            ),
         ],
     );
 }
@@ -127,13 +136,13 @@ fn real_fencing_token_applies_each_debit_once() {
         &[
             (recipe.edited("  return 0\n", ""), vec![Case::OVERLAP], Anomaly::Lost),
             (write_only, vec![Case::OVERLAP], Anomaly::Lost),
-            (recipe.edited(" or seen[2] ~= ARGV[2]", ""), timeouts.clone(), Anomaly::Lost),
+            (without_id_check(&recipe).edited(" or seen[2] ~= ARGV[2]", ""), timeouts.clone(), Anomaly::Lost),
             (
                 recipe.edited("not less(attempt, ARGV[2])", "less(ARGV[2], attempt)"),
                 vec![Case::SAME_TOKEN],
                 Anomaly::Lost,
             ),
-            (recipe.retrying_blindly(), timeouts, Anomaly::Doubled),
+            (without_id_check(&recipe).retrying_blindly(), timeouts, Anomaly::Doubled),
         ],
     );
 }

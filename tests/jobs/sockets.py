@@ -44,7 +44,7 @@ def own() -> None:
     with socket.create_server(("127.0.0.1", 0)) as server:
         connect(str(server.getsockname()[1]))
     for path in [os.path.join(os.environ["TMPDIR"], "worker"), f"\0worker-{os.getpid()}"]:
-        with socket.create_server(path, family=socket.AF_UNIX):  # type: ignore[arg-type]
+        with socket.create_server(path, family=socket.AF_UNIX):
             unix(path)
 
 

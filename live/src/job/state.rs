@@ -82,7 +82,10 @@ impl Rows {
                 if !is_name && row.place.server != Server::Http {
                     secrets.learn_field(&name, value);
                 }
-                secrets.learn(value);
+                // Scanning is slow, and only a document, a URL or a connection string has labels of its own.
+                if value.contains(['"', '=', '@']) {
+                    secrets.learn(value);
+                }
             }
         }
     }

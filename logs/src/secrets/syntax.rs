@@ -12,8 +12,16 @@ pub(super) fn spans(text: &str) -> Vec<Span> {
     let names = pattern!(r"-{0,2}[A-Za-z_][A-Za-z0-9_.-]*").find_iter(text);
     let mut spans = Vec::from_iter(names.filter_map(|name| labelled(text, name.range())));
     let unlabelled = [
-        // The password of a URL, of one that is cut off, of Go's form for MySQL, of `curl -u`, and of Redis's AUTH.
-        ("password", pattern!(r#"://[^\s/:@'"]*:([^\s/'"]+|[^\s'"0-9][^\s'"@]*|[0-9]+[A-Za-z][^\s'"@]*)@"#)),
+        // The password of a URL. It often has a raw `@`, `/` or `?`, but digits before a `/` are a port.
+        (
+            "password",
+            pattern!(
+                r#"://[^\s/:@'"]*:("#,
+                r#"[0-9]*[^\s'"?,/0-9][^\s'"?,]*|[^\s/'"]+|[^\s'"0-9][^\s'"@]*"#,
+                ")@"
+            ),
+        ),
+        // The same in a URL that is cut off, in Go's form for MySQL, in `curl -u`, and in Redis's AUTH.
         ("password", pattern!(r#"://[^\s/:@'"]*:([^\s/'"@0-9][^\s/'"@]*)…"#)),
         ("password", pattern!(r#"[A-Za-z0-9_]:([^\s'"]+)@(?:tcp|unix)\("#)),
         ("password", pattern!(r#"(?:^| )(?:-u|--user)[ =]['"]?[^\s:'"]*:([^\s'"]*[^\s'"0-9][^\s'"]*)"#)),

@@ -44,7 +44,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use fencepost_logs::internal::Secrets;
 use fencepost_scenarios::audit::Status;
 use fencepost_scenarios::internal::job::{
-    Condition, ConditionResult, Contact, Job, JobAudit, Obstacle, Schedule,
+    Access, Condition, ConditionResult, Contact, Job, JobAudit, Obstacle, Schedule,
 };
 
 use crate::{Error, ProcessError, redact};
@@ -118,7 +118,7 @@ impl<'a> JobAuditor<'a> {
                 (_, Some(question)) if !is_stopped() => self.guard.decide(question, (operator.ask)(question)),
                 // The setup or the service may be sound, and have failed only because of the refusal.
                 (Err(Error::Process(ProcessError::Failed { problem, tail })), _)
-                    if self.guard.contacts().iter().any(|contact| contact.is_refused) =>
+                    if self.guard.contacts().iter().any(|contact| contact.access == Access::Refused) =>
                 {
                     let problem = format!("The job could not be prepared: {problem}.");
                     let obstacle = Some(Obstacle { problem, output: tail, ..Obstacle::default() });
@@ -148,7 +148,7 @@ impl<'a> JobAuditor<'a> {
             return error;
         }
         let mut message = error.to_string();
-        for contact in self.guard.contacts().iter().filter(|contact| !contact.is_refused) {
+        for contact in self.guard.contacts().iter().filter(|contact| contact.access != Access::Refused) {
             message += &format!("\nBefore that, a connection was made to {contact}.");
         }
         self.secrets.redact_all(vec![&mut message]);

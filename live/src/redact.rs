@@ -32,10 +32,11 @@ pub(crate) fn job_audit(audit: &mut JobAudit, secrets: &mut Secrets) {
         interrupted: _,
         unwatched: _,
     } = audit;
+    secrets.keep_readable([compared.as_slice(), excluded].concat());
     let (mut texts, mut all_differences) = (job_texts(job), Vec::new());
     let mut all_events = Vec::from_iter(trace);
     texts.extend([compared, excluded, notes].into_iter().flatten());
-    for Contact { address, host, sources, is_udp: _, is_from_setup: _, is_refused: _ } in contacts {
+    for Contact { address, host, sources, is_udp: _, endpoint: _, actor: _, access: _ } in contacts {
         texts.extend([address].into_iter().chain(host).chain(sources));
     }
     if let Some(Obstacle { problem, advice, differences, output }) = obstacle {

@@ -14,6 +14,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 use std::sync::LazyLock;
 
+use percent_encoding::percent_decode_str;
+
 use names::{Context, is_word};
 pub use placeholders::Placeholders;
 
@@ -29,6 +31,8 @@ const STOCK_PASSWORDS: [&str; 3] = ["password", "postgres", "secret"];
 pub struct Secrets {
     /// Each value, with the name under which it was first seen.
     known: BTreeMap<String, String>,
+    /// The names of the keys, locks and tables that a job has used.
+    record_names: Vec<String>,
 }
 
 /// A secret in a text.
@@ -61,8 +65,8 @@ impl Secrets {
             BTreeSet::from_iter(public.iter().map(|(_, value)| value).filter(|it| is_word(it)));
         for (name, value) in secret.iter().filter(|(_, value)| !public_words.contains(value)) {
             self.insert(name, value);
-            // A private key can be quoted in part.
-            value.lines().for_each(|line| self.insert(name, line));
+            // A private key can be quoted in part, and a program can pick one key from a list.
+            value.split(['\n', ',']).filter(|part| !is_word(part)).for_each(|part| self.insert(name, part));
         }
         settings.iter().for_each(|(_, value)| self.learn(value));
     }
@@ -81,13 +85,22 @@ impl Secrets {
             // The word after `password:` may be the start of a sentence.
             if !is_word(value) {
                 self.insert(&name, value.trim_end_matches('…'));
+                self.insert(&name, &percent_decode_str(value).decode_utf8_lossy());
             }
         }
     }
 
+    /// Stops masking a doubtful value, such as that of `LEADER_KEY=leader`, if it is part of one of these names.
+    pub fn keep_readable(&mut self, record_names: Vec<String>) {
+        self.record_names = record_names;
+        std::mem::take(&mut self.known).iter().for_each(|(value, name)| self.insert(name, value));
+    }
+
     fn insert(&mut self, name: &str, value: &str) {
         let value = value.trim();
-        if value.len() >= KNOWN_LENGTH_MIN && !STOCK_PASSWORDS.contains(&value) {
+        let is_record_name = self.record_names.iter().any(|record| record.contains(value))
+            && names::may_name_a_record(name, value);
+        if value.len() >= KNOWN_LENGTH_MIN && !STOCK_PASSWORDS.contains(&value) && !is_record_name {
             self.known.entry(value.to_owned()).or_insert_with(|| name.to_owned());
         }
     }

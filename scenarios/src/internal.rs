@@ -31,8 +31,9 @@ pub mod job {
     pub use crate::definition::address::AddressPattern;
     pub use crate::definition::job::{Condition, Job, Schedule, Setting, Trigger};
     pub use crate::file::job::arguments;
+    pub use crate::verdict::contact::{Access, Actor, Contact};
     pub use crate::verdict::job::{
-        ConditionResult, Contact, Difference, Event, EventKind, Finding, Harm, JobAudit, Mistake, Obstacle,
+        ConditionResult, Difference, Event, EventKind, Finding, Harm, JobAudit, Mistake, Obstacle,
     };
 }
 

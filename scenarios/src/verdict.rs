@@ -9,6 +9,7 @@ pub mod audit;
 mod case;
 mod choice;
 mod claim;
+pub(crate) mod contact;
 pub(crate) mod design;
 pub(crate) mod fit;
 pub(crate) mod incident;

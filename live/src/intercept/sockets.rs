@@ -4,6 +4,7 @@ use std::fs;
 use std::net::{IpAddr, SocketAddr, UdpSocket};
 use std::path::{Path, PathBuf};
 
+use super::Address;
 use crate::process::entries;
 
 /// The state of a listening TCP socket in `/proc/net/tcp`.
@@ -55,31 +56,64 @@ fn parse_address(text: &str) -> Option<SocketAddr> {
     Some(SocketAddr::new(ip.to_canonical(), u16::from_str_radix(port, 16).ok()?))
 }
 
-/// Returns `true` if the Unix socket with this inode is open and has an address.
-pub(crate) fn is_bound(inode: u64) -> bool {
+/// Returns the inode of each Unix socket that has an address, with that address as its owner wrote it.
+fn unix_sockets() -> Vec<(u64, String)> {
     let table = fs::read("/proc/net/unix").unwrap_or_default();
-    String::from_utf8_lossy(&table).lines().any(|line| {
-        matches!(Vec::from_iter(line.split_whitespace())[..], [_, _, _, _, _, _, own, _, ..] if own.parse() == Ok(inode))
-    })
+    let socket = |line: &str| {
+        let mut fields = line.split_whitespace().skip(6);
+        let (inode, path) = (fields.next()?.parse().ok()?, Vec::from_iter(fields).join(" "));
+        (!path.is_empty()).then_some((inode, path))
+    };
+    String::from_utf8_lossy(&table).lines().filter_map(socket).collect()
 }
 
-/// Returns the names of the programs that may own a socket: those that have it open, or else all those of its user whose
-/// descriptors are hidden.
-pub(crate) fn programs(receiver: &Receiver) -> Vec<String> {
-    let link = PathBuf::from(format!("socket:[{}]", receiver.inode));
-    let processes =
-        Vec::from_iter(entries(Path::new("/proc")).filter(|process| process.join("comm").exists()));
-    let has_socket = |process: &&PathBuf| {
+/// Returns `true` if the Unix socket with this inode is open and has an address.
+pub(crate) fn is_bound(inode: u64) -> bool {
+    unix_sockets().iter().any(|(bound, _)| *bound == inode)
+}
+
+/// Returns the names of the programs that may be listening at an address.
+pub(crate) fn programs_at(address: &Address) -> Vec<String> {
+    let processes = || entries(Path::new("/proc")).filter(|process| process.join("comm").exists());
+    let has_socket = |process: &Path, inode: u64| {
+        let link = PathBuf::from(format!("socket:[{inode}]"));
         entries(&process.join("fd")).any(|descriptor| fs::read_link(descriptor).is_ok_and(|it| it == link))
     };
-    let is_hidden = |process: &&PathBuf| {
-        fs::read_link(process.join("cwd")).is_err() && user_of(process) == Some(receiver.user)
-    };
-    let mut owners = Vec::from_iter(processes.iter().filter(has_socket));
-    if owners.is_empty() {
-        owners.extend(processes.iter().filter(is_hidden));
+    let mut owners = Vec::new();
+    match address {
+        Address::Unix(path) => {
+            let is_alike = |bound: &str| Path::new(bound).file_name() == Path::new(path).file_name();
+            for (inode, bound) in unix_sockets().into_iter().filter(|(_, bound)| is_alike(bound)) {
+                let is_owner = |process: &PathBuf| {
+                    canonical(&process.join("cwd").join(&bound)) == *path && has_socket(process, inode)
+                };
+                owners.extend(processes().filter(is_owner));
+            }
+        }
+        Address::Ip(address) => {
+            for Receiver { inode, user } in receivers(*address, false) {
+                let visible = Vec::from_iter(processes().filter(|process| has_socket(process, inode)));
+                owners.extend(if visible.is_empty() {
+                    hidden_owners(processes(), user, address.port())
+                } else {
+                    visible
+                });
+            }
+        }
     }
-    owners.into_iter().map(|process| program(process)).collect()
+    owners.iter().map(|process| program(process)).collect()
+}
+
+/// Returns those processes of another user whose arguments have a port, or else all of that user's.
+fn hidden_owners(processes: impl Iterator<Item = PathBuf>, user: u32, port: u16) -> Vec<PathBuf> {
+    let is_hidden =
+        |process: &PathBuf| fs::read_link(process.join("cwd")).is_err() && user_of(process) == Some(user);
+    let has_port = |process: &PathBuf| {
+        let arguments = fs::read(process.join("cmdline")).unwrap_or_default();
+        arguments.split(|byte| !byte.is_ascii_digit()).any(|number| number == port.to_string().as_bytes())
+    };
+    let (naming, others): (Vec<_>, Vec<_>) = processes.filter(is_hidden).partition(has_port);
+    if naming.is_empty() { others } else { naming }
 }
 
 /// Returns the name of the program of a process's directory in `/proc`.

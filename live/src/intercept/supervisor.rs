@@ -8,8 +8,10 @@ use std::os::unix::fs::{FileExt, MetadataExt};
 use std::path::Path;
 use std::process::{Command, Stdio};
 use std::sync::Arc;
+use std::thread;
 
 use libc::{mmsghdr, msghdr, seccomp_notif};
+use rustix::thread::{Gid, Uid, set_thread_res_gid, set_thread_res_uid};
 
 use super::seccomp::{Listener, is_native};
 use super::{Address, Attempt, Interceptor, Policy, Usage};
@@ -92,7 +94,16 @@ struct Memory(File);
 
 impl Memory {
     fn of(process: u32) -> io::Result<Memory> {
-        File::open(format!("/proc/{process}/mem")).map(Memory)
+        let open = || File::open(format!("/proc/{process}/mem")).map(Memory);
+        // In a container, root may not read another user's memory, but one of its threads may become that user.
+        let open_as_owner = || {
+            let owner = fs::metadata(format!("/proc/{process}"))?;
+            let (user, group) = (Uid::from_raw(owner.uid()), Gid::from_raw(owner.gid()));
+            set_thread_res_gid(group, group, group)?;
+            set_thread_res_uid(user, user, user)?;
+            open()
+        };
+        open().or_else(|error| thread::scope(|scope| scope.spawn(open_as_owner).join().unwrap_or(Err(error))))
     }
 
     /// Returns each `sockaddr` that a call names.

@@ -4,7 +4,7 @@ use std::rc::Rc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
-use fencepost_scenarios::internal::job::{Job, Trigger};
+use fencepost_scenarios::internal::job::{Actor, Job, Trigger};
 
 use super::gate::CLIENTS;
 use super::guard::Guard;
@@ -90,13 +90,14 @@ impl<'a> Bench<'a> {
     fn prepare(&mut self) -> Result<(), Error> {
         self.services = Default::default();
         self.servers.end_sessions(None);
-        self.servers.load(self.job)?;
+        self.guard.set_actor(Actor::Schema);
+        self.servers.load(self.job, self.guard)?;
         if let Some(line) = &self.job.setup {
-            self.guard.set_in_setup(true);
+            self.guard.set_actor(Actor::Setup);
             let setup = self.spawn("the --setup command", line, 0)?;
             self.wait_for(&setup, self.job.timeout.max(SETUP_TIMEOUT), "finish", || false)?;
         }
-        self.guard.set_in_setup(false);
+        self.guard.set_actor(Actor::Job);
         // A service may create its tables when it starts.
         self.start_services()?;
         Ok(self.servers.save()?)

@@ -4,18 +4,19 @@
 //! them to one connection. A question for the user ends the attempt, because a job that waited for the response would
 //! time out. The audit then starts again.
 
+mod obstacles;
 mod rules;
 mod settings;
 mod targets;
 #[cfg(test)]
 mod tests;
 
-use std::process::Command;
+use std::process::{Command, Stdio};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex};
 
 use fencepost_logs::internal::Secrets;
-use fencepost_scenarios::internal::job::{Contact, Job, Obstacle};
+use fencepost_scenarios::internal::job::{Actor, Contact, Job, Obstacle};
 
 use super::variables::OUTRANKING;
 use crate::Error;
@@ -94,8 +95,14 @@ impl Guard {
         self.interceptor.as_ref().err().map(String::as_str)
     }
 
-    pub(super) fn spawn(&self, name: &'static str, command: Command) -> process::Result<Process> {
-        let spawn = move || Process::spawn(name, command, None);
+    /// Like [`Process::spawn`], for a process whose connections are watched.
+    pub(super) fn spawn(
+        &self,
+        name: &'static str,
+        command: Command,
+        pipes: Option<(Stdio, Stdio)>,
+    ) -> process::Result<Process> {
+        let spawn = move || Process::spawn(name, command, pipes);
         match &self.interceptor {
             Ok(interceptor) => interceptor.run(spawn).context(format!("start {name}"))?,
             Err(_) => spawn(),
@@ -107,9 +114,9 @@ impl Guard {
         self.shared.update(|rules| rules.own_ports.insert(port));
     }
 
-    /// Attributes the following connections to the setup command, or to the job.
-    pub(super) fn set_in_setup(&self, is_in_setup: bool) {
-        self.shared.update(|rules| rules.is_in_setup = is_in_setup);
+    /// Attributes the following connections to an actor.
+    pub(super) fn set_actor(&self, actor: Actor) {
+        self.shared.update(|rules| rules.actor = actor);
     }
 
     /// Returns `true` if the current run must end at once.

@@ -61,7 +61,7 @@ impl Host {
             .env(MARK, directory.path())
             .env("PORT", port.number.to_string());
         guard.admit_port(port.number);
-        Ok(Host { process: guard.spawn(name, command)?, port, directory })
+        Ok(Host { process: guard.spawn(name, command, None)?, port, directory })
     }
 
     pub(super) fn is_flooding(&self) -> bool {

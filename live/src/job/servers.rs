@@ -12,6 +12,7 @@ use fencepost_scenarios::storage::Storage;
 use super::endpoint::{self, Effects, Listening};
 use super::exchange::Server;
 use super::gate::{CLIENTS, Gate};
+use super::guard::Guard;
 use super::keys::Keys;
 use super::mask::{Mask, now};
 use super::state::{Place, Row, State};
@@ -147,14 +148,14 @@ impl Servers {
     }
 
     /// Empties the servers, and loads the SQL files.
-    pub(super) fn load(&mut self, job: &Job) -> Result<()> {
+    pub(super) fn load(&mut self, job: &Job, guard: &Guard) -> Result<()> {
         self.keys.iter().try_for_each(Keys::clear)?;
         let (Some(tables), Some(cluster)) = (&mut self.tables, self.backends[1].cluster()) else {
             return Ok(());
         };
         tables.dialect.recreate()?;
         for path in job.schema_paths() {
-            tables.dialect.load(cluster, &path, &read_schema(&path)?)?;
+            tables.dialect.load(cluster, guard, &path, &read_schema(&path)?)?;
         }
         Ok(())
     }

@@ -13,6 +13,7 @@ use std::time::Duration;
 use fencepost_logs::internal::Secrets;
 
 use super::exchange::Server;
+use super::guard::Guard;
 use super::mask::{Mask, SERIAL_ID, SERIAL_IDS};
 use super::state::{Place, Row, Rows};
 use crate::process::{Error, Result};
@@ -62,7 +63,7 @@ pub(super) trait Dialect {
     fn recreate(&mut self) -> Answer<()>;
 
     /// Runs the text of an SQL file.
-    fn load(&mut self, cluster: &Cluster, path: &Path, text: &str) -> Result<()>;
+    fn load(&mut self, cluster: &Cluster, guard: &Guard, path: &Path, text: &str) -> Result<()>;
 
     /// Returns one row for each column that can be written: the table's name in SQL and for people, the column's name,
     /// whether it is part of the primary key, and whether it is a serial ID.

@@ -9,7 +9,7 @@ use super::tables::postgres::DATABASE;
 use crate::process::Result;
 use crate::server::secret;
 
-const HOST: &str = "127.0.0.1";
+pub(super) const HOST: &str = "127.0.0.1";
 
 /// A part of a server's address.
 #[derive(Clone, Copy)]

@@ -47,7 +47,8 @@ impl Tail {
     }
 
     pub(crate) fn last_lines(&self) -> Vec<String> {
-        let text = self.text();
+        // Colours would show as stray characters, and separate a secret from its name.
+        let text = anstream::adapter::strip_str(&self.text()).to_string();
         let lines: Vec<_> = text.lines().filter(|line| !line.trim().is_empty()).collect();
         lines[lines.len().saturating_sub(SHOWN_LINES)..].iter().copied().map(printable).collect()
     }

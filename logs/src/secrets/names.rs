@@ -65,6 +65,12 @@ pub(super) fn is_secret(name: &str, context: Context, value: &str) -> bool {
     is_secret && !is_placeholder(value)
 }
 
+/// Returns `true` if a secret-looking variable may instead hold the name of a key, a lock or a table.
+pub(super) fn may_name_a_record(name: &str, value: &str) -> bool {
+    let ends_like_a_secret = evidence(name, Context::Data).is_some();
+    value.chars().all(char::is_alphabetic) && is_word(value) || is_record_name(value) && !ends_like_a_secret
+}
+
 fn evidence(name: &str, context: Context) -> Option<Evidence> {
     let has = |list: &str, word: &str| list.split(' ').any(|listed| listed == word);
     let mut words = words(name);

@@ -11,6 +11,9 @@ const ELLIPSIS: char = '…';
 /// The length of the shortest part of a value that is masked beside an ellipsis.
 const PART_LENGTH_MIN: usize = 4;
 
+/// The characters that join words into the name of a file or a table.
+const JOINERS: [char; 4] = ['.', '_', '-', '/'];
+
 /// Takes each value with its name.
 pub(super) fn spans(text: &str, known: &BTreeMap<String, String>) -> Vec<Span> {
     let mut spans = Vec::new();
@@ -26,8 +29,10 @@ pub(super) fn spans(text: &str, known: &BTreeMap<String, String>) -> Vec<Span> {
         let first = if "%\\".contains(character) { "" } else { &rest[..character.len_utf8()] };
         let candidates = known.range::<str, _>((Bound::Included(first), Bound::Unbounded));
         for (value, name) in candidates.take_while(|(value, _)| value.starts_with(first)) {
+            // A password such as `billing` must not be masked in `billing.py`, which would also give it away.
             let is_within_word = |length: &usize| {
-                before.ends_with(char::is_alphabetic) || rest[*length..].starts_with(char::is_alphabetic)
+                before.trim_end_matches(JOINERS).ends_with(char::is_alphanumeric)
+                    || rest[*length..].trim_start_matches(JOINERS).starts_with(char::is_alphanumeric)
             };
             add(match_length(rest, value).filter(|length| !(is_within_word(length) && is_word(value))), name);
         }

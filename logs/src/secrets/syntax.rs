@@ -25,7 +25,7 @@ pub(super) fn spans(text: &str) -> Vec<Span> {
         ("password", pattern!(r#"://[^\s/:@'"]*:([^\s/'"@0-9][^\s/'"@]*)…"#)),
         ("password", pattern!(r#"[A-Za-z0-9_]:([^\s'"]+)@(?:tcp|unix)\("#)),
         ("password", pattern!(r#"(?:^| )(?:-u|--user)[ =]['"]?[^\s:'"]*:([^\s'"]*[^\s'"0-9][^\s'"]*)"#)),
-        ("password", pattern!(r#"(?i)"auth" "[^"]*" "([^"]+)""#)),
+        ("password", pattern!(r#"(?i)"auth" (?:"[^"]*" )?"([^"]+)""#)),
         // A token in place of the user.
         ("token", pattern!(r"://([A-Za-z0-9_-]{20,}):?@")),
         ("token", pattern!(r"(?:Bearer|Basic)(?: |%20)([A-Za-z0-9+/=._~-]*[A-Z0-9][A-Za-z0-9+/=._~-]{6,})")),
@@ -51,36 +51,46 @@ pub(super) fn spans(text: &str) -> Vec<Span> {
 fn labelled(text: &str, label: Range<usize>) -> Option<Span> {
     let (before, name) = (&text[..label.start], &text[label.clone()]);
     let separator =
-        pattern!(r#"^(\\*["'`]\]?|\]|%5D)?( *(?:=>|:=|==?|:) *| +)"#).captures(&text[label.end..])?;
+        pattern!(r#"^(\\*["'`]\]?|\]|%5D)?( *(?:=>|:=|==?|!=|<>|:|,) *| +(?:IN|in|LIKE|like) +| +)"#)
+            .captures(&text[label.end..])?;
     let (is_quoted, operator) = (separator.get(1).is_some(), &separator[2]);
+    let start = label.end + separator[0].len();
     let is_header = !is_quoted && operator.starts_with(':') && name.starts_with(char::is_uppercase);
     let is_flag = name.starts_with('-') && !before.ends_with(char::is_alphanumeric);
-    let is_label = match operator.trim() {
-        // Redis's MONITOR quotes each argument.
-        "" if is_quoted => text[label.end + separator[0].len()..].starts_with('"'),
-        "" => is_flag,
-        // Without a space, the colon belongs to a name such as `token:refresh:17`.
-        ":" if operator == ":" => is_quoted || is_header,
-        _ => true,
-    };
     let is_variable = operator == "=" && !name.contains(char::is_lowercase);
     let is_setting = is_flag || is_header || is_variable || before.ends_with(['?', '&']);
     let context = if is_setting { Context::Setting } else { Context::Data };
-    if !is_label || !names::can_be_secret(name, context) {
+    if name.starts_with("--no-") || !names::can_be_secret(name, context) {
         return None;
     }
-    let start = label.end + separator[0].len();
-    let (range, is_bare) = value(&text[start..], name);
+    let (range, is_bare) = value(&text[start..], name, operator);
     let range = start + range.start..start + range.end;
     let value = &text[range.clone()];
-    // In `SET token = token + 1`, it is a column, and after a flag it may be the next flag.
-    let is_code = operator.contains(" =") && (is_word(value) || value.contains('('));
-    let is_no_value = is_bare && (is_code || is_flag && value.starts_with("--"));
-    (!is_no_value && names::is_secret(name, context, value)).then(|| Span { range, name: name.to_owned() })
+    let is_its_value = match operator.trim() {
+        // A list of arguments, as a program prints it.
+        "," => is_flag && is_quoted && !value.starts_with("--"),
+        // A flag such as `--by-key` may take no value.
+        "" if is_flag && is_word(value) => names::can_be_secret(name, Context::Data),
+        "" if is_flag => !value.starts_with("--"),
+        // The arguments of a Redis command. The next word of a sentence has no digits, and a time no letters.
+        "" => !before.ends_with(':') && is_generated(value),
+        // Without a space, the colon belongs to a name such as `token:refresh:17`.
+        ":" if operator == ":" => is_quoted || is_header,
+        // In `SET token = token + 1`, it is a column.
+        _ => !(is_bare && operator.starts_with(' ') && is_word(value)),
+    };
+    (is_its_value && names::is_secret(name, context, value)).then(|| Span { range, name: name.to_owned() })
+}
+
+fn is_generated(value: &str) -> bool {
+    value.len() >= super::KNOWN_LENGTH_MIN
+        && value.contains(|character: char| character.is_ascii_digit())
+        && value.contains(char::is_alphabetic)
+        && !value.contains([':', '=', ' '])
 }
 
 /// Returns the range of the value at the start of `text`, and `true` if that has no quotes.
-fn value(text: &str, name: &str) -> (Range<usize>, bool) {
+fn value(text: &str, name: &str, operator: &str) -> (Range<usize>, bool) {
     let line = text.lines().next().unwrap_or_default();
     let last_word = names::words(name).pop().unwrap_or_default();
     // The scheme of a header stays, so that the header keeps its shape.
@@ -88,20 +98,34 @@ fn value(text: &str, name: &str) -> (Range<usize>, bool) {
         true => pattern!("^[A-Za-z][A-Za-z0-9-]{2,19} +").find(text).map_or(0, |scheme| scheme.end()),
         false => 0,
     };
-    // Python and PostgreSQL put a letter before some strings, and JSON within JSON a backslash.
-    if let Some(opening) = pattern!(r#"^[bE]?(\\*["'`])"#).captures(line) {
-        let (start, quote) = (opening[0].len(), &opening[1]);
-        let end = start + closing_quote(&line[start..], quote);
+    // A string can follow a letter, as in Python, or a backslash, as in nested JSON. In SQL it can be in a call or a list.
+    let opening = pattern!(r#"^(?:[bE]?|([A-Za-z0-9_]* ?\())(\\*["'`])"#).captures(line);
+    if let Some(opening) = opening {
+        let (start, quote) = (opening[0].len(), &opening[2]);
+        let mut end = start + closing_quote(&line[start..], quote);
+        let next_item = |end: usize| {
+            let item =
+                line[end..].strip_prefix(quote)?.strip_prefix(',')?.trim_start().strip_prefix(quote)?;
+            Some(line.len() - item.len() + closing_quote(item, quote))
+        };
+        while let Some(next) = opening.get(1).and_then(|_| next_item(end)) {
+            end = next;
+        }
         return (start + scheme(&line[start..end])..end, false);
     }
     if line.starts_with(['[', '{']) {
         let end = line.find([']', '}']).unwrap_or(line.len());
         return (1..end, false);
     }
+    // The result of a call without a literal, or a subquery.
+    if operator.starts_with(' ') && pattern!(r"^[A-Za-z0-9_]*\(").is_match(line) {
+        return (0..0, true);
+    }
     let start = scheme(line);
+    let is_cookie_header = last_word == "cookie" && operator.starts_with(':');
     let ends_value = |character: char| {
         QUOTES.contains(&character)
-            || last_word != "cookie" && (character.is_whitespace() || "&;".contains(character))
+            || !is_cookie_header && (character.is_whitespace() || "&;".contains(character))
     };
     let end = line[start..].find(ends_value).map_or(line.len(), |length| start + length);
     let bare = &line[start..end];

@@ -43,6 +43,11 @@ fn a_name_a_place_or_a_form_gives_a_secret_away() {
         "redis://:§@cache",
         "app:§@tcp(db:3306)/app",
         "rejected Bearer §",
+        "XADD events 1-1 api_key § id 7",
+        "['tool', '--password', '§', '--fast']",
+        "SET password=crypt('§'), id = 7",
+        r#"WHERE "api_key" IN ('§') AND id = 'a1'"#,
+        "COOKIE=§ ./job",
         r#"1.5 [0 127.0.0.1:1] "AUTH" "§""#,
         r#"1.5 [0 127.0.0.1:1] "HSET" "user:1" "password" "§""#,
     ] {
@@ -55,6 +60,7 @@ fn a_name_a_place_or_a_form_gives_a_secret_away() {
         (r#"{"password": "cut of…"#, r#"{"password": "***"#),
         ("amqp://guest:Zq7x9L…", "amqp://guest:***…"),
         ("SET k sk_test_00000000aaaa", "SET k ***"),
+        ("api_key in ('Zq7x9L', 'Hv81nQ') OR a = 'b'", "api_key in ('***') OR a = 'b'"),
         ("--password 1234", "--password ***"),
         ("SLACK_WEBHOOK_URL=https://hooks.example/T0/x ./job", "SLACK_WEBHOOK_URL=*** ./job"),
     ] {
@@ -77,6 +83,9 @@ fn lock_names_ids_and_idempotency_keys_stay_readable() {
         "http://127.0.0.1:8080/users/a@b postgres://app@db:5432/app docker run -u 1000:1000",
         "Basic validation failed: invalid token: expired",
         "PWD=/srv/app",
+        "./job --no-auth orders --by-key totals",
+        "SET lock:token 9f8e7d6c5b4a NX; EXPIRE password 300000; DEL password user:17",
+        "INSERT INTO users (password, api_key, id1) SELECT 1 WHERE token IN (SELECT token2 FROM t)",
     ] {
         assert_eq!(Secrets::default().redact(text), text);
     }
@@ -101,6 +110,26 @@ fn a_known_value_is_masked_however_it_is_spelt() {
 fn a_password_that_is_also_a_public_name_is_masked_only_beside_its_own() {
     let secrets = knowing(&[("DB_NAME", "billing"), ("DB_PASSWORD", "billing"), ("PASS", "swordfish")]);
     assert_eq!(secrets.redact("lock:billing swordfish password=billing"), "lock:billing *** password=***");
+}
+
+#[test]
+fn a_part_of_a_list_and_a_decoded_password_are_known() {
+    let secrets = knowing(&[("API_KEYS", "Zq7x9Lm2,Hv81nQ4t"), ("CACHE", "redis://:Tk3p%40ss@cache")]);
+    assert_eq!(secrets.redact("SET a Hv81nQ4t Tk3p@ss"), "SET a *** ***");
+}
+
+#[test]
+fn a_doubtful_value_stays_readable_if_the_job_names_a_record_after_it() {
+    let mut secrets = knowing(&[
+        ("LEADER_KEY", "nightly_leader"),
+        ("DB_PASSWORD", "billing"),
+        ("API_KEY", "test-key-one"),
+        ("STRIPE_KEY", "Zq7x9Lm2"),
+    ]);
+    let names = "nightly_leader billing:run rate:test-key-one rate:Zq7x9Lm2";
+    assert_eq!(secrets.redact(&format!("billing.py {names}")), "billing.py *** ***:run rate:*** rate:***");
+    secrets.keep_readable(names.split(' ').map(str::to_owned).collect());
+    assert_eq!(secrets.redact(names), "nightly_leader billing:run rate:*** rate:***");
 }
 
 #[test]

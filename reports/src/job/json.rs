@@ -1,7 +1,7 @@
 //! A job's audit as JSON. `docs/job-audit.schema.json` describes the fields, which are added, never renamed or reused.
 
 use fencepost_scenarios::internal::job::{
-    ConditionResult, Contact, Difference, Event, Finding, Harm, Obstacle,
+    Access, Actor, ConditionResult, Contact, Difference, Event, Finding, Harm, Obstacle,
 };
 use serde_json::{Value, json};
 
@@ -73,8 +73,12 @@ fn contact(contact: &Contact) -> Value {
         "host": contact.host,
         "named_by": contact.sources,
         "udp": contact.is_udp,
-        "from_setup": contact.is_from_setup,
-        "refused": contact.is_refused,
+        "opened_by": match contact.actor {
+            Actor::Schema => "schema",
+            Actor::Setup => "setup",
+            Actor::Job => "job",
+        },
+        "refused": contact.access == Access::Refused,
     })
 }
 

@@ -1,9 +1,9 @@
 //! The report card of a team's own job, as `fencepost audit --job` measures it.
 
-use std::fmt;
 use std::time::Duration;
 
 use super::audit::Status;
+use super::contact::Contact;
 use crate::Exit;
 use crate::definition::job::{Condition, Job, Schedule};
 use crate::definition::storage::Storage;
@@ -69,45 +69,6 @@ impl JobAudit {
     /// Returns the result of the weakest condition that breaks the job.
     pub fn failure(&self) -> Option<&ConditionResult> {
         self.results.iter().find(|it| self.exit_of(it) == Exit::Safety)
-    }
-}
-
-/// An address outside the audit that a job tried to reach.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Contact {
-    /// The IP address and port, or the Unix socket.
-    pub address: String,
-    /// The name of the host, if a setting gives one.
-    pub host: Option<String>,
-    /// The settings that name the address, such as `PAY_URL in .env`.
-    pub sources: Vec<String>,
-    /// Whether the job used UDP.
-    pub is_udp: bool,
-    /// Whether the setup command was the first to try it.
-    pub is_from_setup: bool,
-    /// Whether the audit refused it.
-    pub is_refused: bool,
-}
-
-impl Contact {
-    /// Returns the value of `--allow-address` that exempts it.
-    pub fn pattern(&self) -> String {
-        match (&self.host, self.address.rsplit_once(':')) {
-            (Some(host), Some((_, port))) => format!("{host}:{port}"),
-            _ => self.address.clone(),
-        }
-    }
-}
-
-impl fmt::Display for Contact {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let transport = self.is_udp.then(|| "UDP".to_owned());
-        let sources = (!self.sources.is_empty()).then(|| format!("named by {}", self.sources.join(" and ")));
-        let details = Vec::from_iter([transport, self.host.clone(), sources].into_iter().flatten());
-        match details.is_empty() {
-            true => f.write_str(&self.address),
-            false => write!(f, "{} ({})", self.address, details.join(", ")),
-        }
     }
 }
 

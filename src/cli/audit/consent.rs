@@ -21,7 +21,7 @@ pub(super) fn can_ask() -> bool {
 
 /// Returns `true` only if the user types yes.
 pub(super) fn ask(contact: &Contact, width: usize) -> bool {
-    let actor = if contact.is_from_setup { "--setup command" } else { "job" };
+    let actor = contact.actor;
     let question = format!(
         "The {actor} wants to connect to {contact}, which is outside the audit. It runs dozens of times, and whatever \
          it does there is real. If you refuse, the audit goes on without that connection."

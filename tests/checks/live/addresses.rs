@@ -138,7 +138,8 @@ fn real_jobs_are_kept_from_a_database_however_it_is_recognised() {
 
     fs::write(sandbox.path(".env"), format!("REDIS_URL=redis://{}\n", other.address())).unwrap();
     let ran = sandbox.run(audit(&sandbox, "python3 sockets.py configured REDIS_URL", ""), 5);
-    assert_says(&ran.stdout, &["a Redis server", "The audit sets REDIS_URL, so load .env in a way"]);
+    assert!(!ran.stdout.contains("REDIS_HOST"), "{}", ran.stdout);
+    assert_says(&ran.stdout, &["a Redis server", "Check that .env does not override the environment"]);
     // The same file is harmless if the environment wins.
     sandbox.run(audit(&sandbox, "python3 sockets.py own", "--isolate"), 0);
     assert_eq!(other.connections(), 0);
@@ -149,16 +150,58 @@ fn real_jobs_are_kept_from_a_database_however_it_is_recognised() {
     assert_says(&ran.stdout, &["a PostgreSQL server", "/.s.PGSQL.5432"]);
     assert!(socket.accept().is_err());
 
-    // No setting names this one, and its port is not a usual one.
+    // No setting names this one, and neither its port nor its socket is a usual one.
     let port = Bystander::new().port.to_string();
+    let elsewhere = Sandbox::new("addresses-redis");
     let mut redis = Command::new("redis-server");
-    redis.args(["--bind", "127.0.0.1", "--port", &port, "--save", ""]).stdout(Stdio::null());
-    let mut redis = redis.spawn().unwrap();
+    redis.args(["--bind", "127.0.0.1", "--port", &port, "--unixsocket", "cache.sock", "--save", ""]);
+    let mut redis = redis.current_dir(&elsewhere.0).stdout(Stdio::null()).spawn().unwrap();
     let is_up = eventually(30, || TcpStream::connect(format!("127.0.0.1:{port}")).is_ok());
-    let output = audit(&sandbox, &format!("python3 sockets.py connect {port}"), "").output().unwrap();
+    let by_port = audit(&sandbox, &format!("python3 sockets.py connect {port}"), "");
+    let by_socket =
+        audit(&sandbox, &format!("python3 sockets.py unix {}", elsewhere.path("cache.sock").display()), "");
+    let outputs =
+        [unprivileged(&sandbox, &by_port), by_port, by_socket].map(|mut command| command.output().unwrap());
     redis.kill().and_then(|()| redis.wait()).unwrap();
-    assert_eq!((is_up, output.status.code()), (true, Some(5)));
-    assert_says(&String::from_utf8_lossy(&output.stdout), &["a Redis server that the audit did not start"]);
+    for output in outputs {
+        assert_eq!((is_up, output.status.code()), (true, Some(5)));
+        assert_says(
+            &String::from_utf8_lossy(&output.stdout),
+            &["a Redis server that the audit did not start"],
+        );
+    }
+}
+
+#[test]
+#[ignore = "needs seccomp, Python and Redis: .ci/full runs it"]
+fn real_jobs_may_be_allowed_a_server_that_only_a_vague_name_marks_as_a_database() {
+    let (sandbox, other) = (sandbox("vague"), Bystander::new());
+    fs::write(sandbox.path(".env"), format!("SEARCH_DB_HOST={}\n", other.address())).unwrap();
+    let (job, flag) = (
+        format!("python3 sockets.py connect {}", other.port),
+        format!("--allow-address {}", other.address()),
+    );
+    assert_says(&sandbox.run(audit(&sandbox, &job, ""), 5).stdout, &[&flag]);
+    assert_eq!(other.connections(), 0);
+    sandbox.run(audit(&sandbox, &job, &flag), 0);
+    assert_ne!(other.connections(), 0);
+}
+
+#[test]
+#[ignore = "needs seccomp and PostgreSQL: .ci/full runs it"]
+fn real_jobs_have_their_schema_kept_from_other_servers() {
+    let (sandbox, other) = (sandbox("schema"), Bystander::new());
+    fs::write(
+        sandbox.path("dump.sql"),
+        format!("\\connect postgresql://{}/app\nCREATE TABLE a ();\n", other.address()),
+    )
+    .unwrap();
+    let ran = sandbox.run(audit(&sandbox, "true", "--schema dump.sql --isolate"), 5);
+    assert_says(
+        &ran.stdout,
+        &["The --schema file tried to connect to a PostgreSQL server", &other.address()],
+    );
+    assert_eq!(other.connections(), 0);
 }
 
 #[test]
@@ -200,6 +243,9 @@ fn real_jobs_reach_another_address_only_if_not_isolated_and_the_verdict_names_it
     let mut command = audit(&sandbox, "true", "--isolate");
     command.args(["--setup", &format!("python3 sockets.py connect {}", other.port)]);
     assert_says(&sandbox.run(command, 5).stdout, &["kept the --setup command from", &other.address()]);
+    let ran =
+        sandbox.run(audit(&sandbox, "python3 sockets.py configured PAY_URL", "--isolate --http PAY_URL"), 5);
+    assert_says(&ran.stdout, &["--http replaces PAY_URL, so check"]);
     assert_eq!(other.connections(), 0);
 }
 

@@ -112,7 +112,7 @@ fn real_clients_publish_no_secret_in_reports_or_saved_runs() {
     let run = fs::read_dir(sandbox.path("runs")).unwrap().next().unwrap().unwrap().path();
     let saved = ["history.jsonl", "run.json"].map(|file| run.join(file).display().to_string());
     let outputs = outputs(&sandbox, ran, &[&saved[0], "a.html", &saved[1], "a.json", "a.xml"]);
-    assert_says(&outputs[0], &["no *** ***"]);
+    assert_says(&outputs[3], &["no *** ***"]);
     assert_says(&outputs[1], &["$API_KEY"]);
 }
 

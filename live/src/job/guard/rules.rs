@@ -4,8 +4,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::net::{IpAddr, ToSocketAddrs};
 use std::path::{Path, PathBuf};
 
-use fencepost_scenarios::internal::job::{AddressPattern, Contact, Job, Obstacle};
+use fencepost_scenarios::internal::job::{Access, Actor, AddressPattern, Contact, Job, Obstacle};
 
+use super::obstacles;
 use super::settings::{Settings, Source};
 use super::targets::{self, Database, Target};
 use crate::intercept::sockets::{self, is_localhost};
@@ -50,6 +51,8 @@ struct Entry {
 pub(super) struct Rules {
     settings: Settings,
     directory: PathBuf,
+    /// The variables of `--http`.
+    endpoints: Vec<String>,
     unlisted: Unlisted,
     allowed: Vec<AddressPattern>,
     /// The addresses that the user has refused when asked.
@@ -57,7 +60,7 @@ pub(super) struct Rules {
     pub(super) own_ports: BTreeSet<u16>,
     /// The sockets that the job has bound, by inode.
     pub(super) own_sockets: BTreeMap<u64, Address>,
-    pub(super) is_in_setup: bool,
+    pub(super) actor: Actor,
     pub(super) obstacle: Option<Obstacle>,
     entries: Vec<Entry>,
 }
@@ -67,12 +70,13 @@ impl Rules {
         Rules {
             settings,
             directory: job.directory(),
+            endpoints: job.endpoints.clone(),
             unlisted,
             allowed: job.allowed_addresses.clone(),
             declined: Vec::new(),
             own_ports: BTreeSet::new(),
             own_sockets: BTreeMap::new(),
-            is_in_setup: false,
+            actor: Actor::Job,
             obstacle: None,
             entries: Vec::new(),
         }
@@ -96,7 +100,7 @@ impl Rules {
         if let Some(index) = earlier.filter(|_| *usage == Usage::Datagram) {
             self.entries[index].usage = Usage::Datagram;
         }
-        if earlier.is_some_and(|index| !self.entries[index].contact.is_refused) {
+        if earlier.is_some_and(|index| self.entries[index].contact.access != Access::Refused) {
             return self.obstacle.is_none();
         }
         if is_name_lookup(attempt) || self.is_own(attempt) {
@@ -124,77 +128,67 @@ impl Rules {
     }
 
     fn admits_new(&mut self, attempt: &Attempt) -> bool {
-        let Attempt { caller, address, usage } = attempt;
-        let usual = Database::usually_at(address).filter(|_| *usage == Usage::Connection);
+        let Attempt { address, usage, .. } = attempt;
         // Libraries try optional sockets, and the call fails in any case.
         let is_missing =
             |path: &str| path.starts_with('/') && matches!(Path::new(path).try_exists(), Ok(false));
-        if usual.is_none() && matches!(address, Address::Unix(path) if is_missing(path)) {
+        if matches!(address, Address::Unix(path) if is_missing(path))
+            && Database::usually_at(address).is_none()
+        {
             return true;
         }
-        let mut targets = targets::of(&self.settings.with_process(*caller));
-        targets.retain(|target| self.matches(&target.address, address));
-        // A setting without a port is weaker evidence.
-        let is_exact = |target: &Target| target.address.port.is_some() || target.address.is_socket();
-        if targets.iter().any(is_exact) {
-            targets.retain(is_exact);
-        } else if usual.is_none() && matches!(address, Address::Ip(ip) if is_localhost(ip.ip())) {
-            targets.clear();
-        }
-        let mut contact = self.contact(address.to_string(), &targets);
-        contact.is_udp = *usage != Usage::Connection;
-        let is_allowed = self.allowed.iter().any(|pattern| self.matches(pattern, address));
-        let named = targets
-            .iter()
-            .filter(|target| is_exact(target) || !is_allowed)
-            .find_map(|target| target.database);
-        let database = (*usage == Usage::Connection)
-            .then(|| named.or(usual).or_else(|| Database::listening_at(address)));
-        if let Some(database) = database.flatten() {
-            self.obstacle = Some(foreign_database(&contact, database, &targets, is_allowed));
+        let is_listed =
+            |patterns: &[AddressPattern]| patterns.iter().any(|pattern| self.matches(pattern, address));
+        let access = match self.unlisted {
+            _ if is_listed(&self.allowed) => Access::Allowed,
+            Unlisted::Admit => Access::Unchecked,
+            Unlisted::Ask | Unlisted::Refuse => Access::Refused,
+        };
+        let is_undecided =
+            access == Access::Refused && self.unlisted == Unlisted::Ask && !is_listed(&self.declined);
+        let targets = self.targets(attempt);
+        let contact = self.contact(attempt, &targets, access);
+        if let Some(database) = database(attempt, &targets, access) {
+            self.obstacle = Some(obstacles::foreign_database(&contact, database, &targets));
             // The obstacle names the address, so its name lookup is not reported again.
             self.entries.retain(|entry| {
                 entry.usage != Usage::DatagramPeer || port_of(&entry.address) != port_of(address)
             });
-            return false;
+        } else if self.entries.len() == CONTACTS_MAX {
+            self.obstacle = Some(obstacles::too_many_addresses(CONTACTS_MAX));
+        } else {
+            self.entries.push(Entry { address: address.clone(), usage: *usage, contact, is_undecided });
         }
-        if self.entries.len() == CONTACTS_MAX {
-            self.stop(
-                format!("The job opens more than {CONTACTS_MAX} addresses outside the audit."),
-                "Give it a smaller piece of work.",
-            );
-            return false;
-        }
-        contact.is_refused = !is_allowed && self.unlisted != Unlisted::Admit;
-        let is_undecided = contact.is_refused
-            && self.unlisted == Unlisted::Ask
-            && !self.declined.iter().any(|pattern| self.matches(pattern, address));
-        let is_admitted = !contact.is_refused;
-        self.entries.push(Entry { address: address.clone(), usage: *usage, contact, is_undecided });
-        is_admitted
+        self.obstacle.is_none() && access != Access::Refused
     }
 
-    fn contact(&self, address: String, targets: &[Target]) -> Contact {
-        let mut variables = Vec::<&Target>::new();
-        for target in targets {
-            if variables.iter().all(|earlier| earlier.variable != target.variable) {
-                variables.push(target);
-            }
+    /// Returns the settings that name an address, or else those that name only its host.
+    fn targets(&self, Attempt { caller, address, .. }: &Attempt) -> Vec<Target> {
+        let mut targets = targets::of(&self.settings.with_process(*caller));
+        targets.retain(|target| self.matches(&target.address, address));
+        // Many unrelated servers share `localhost`.
+        let is_shared_host = matches!(address, Address::Ip(ip) if is_localhost(ip.ip()));
+        if targets.iter().any(Target::is_exact) || is_shared_host && Database::usually_at(address).is_none() {
+            targets.retain(Target::is_exact);
         }
-        let is_name = |pattern: &&AddressPattern| {
-            !pattern.is_socket() && pattern.host != "localhost" && pattern.host.parse::<IpAddr>().is_err()
-        };
+        targets
+    }
+
+    fn contact(&self, attempt: &Attempt, targets: &[Target], access: Access) -> Contact {
+        let mut seen = BTreeSet::new();
+        let distinct = targets.iter().filter(|target| seen.insert(&target.variable));
+        let mut hosts = targets.iter().map(|target| &target.address).filter(|pattern| !pattern.is_socket());
+        let named =
+            hosts.find(|pattern| pattern.host != "localhost" && pattern.host.parse::<IpAddr>().is_err());
+        let is_bypassed = |endpoint: &&String| targets.iter().any(|target| target.variable == **endpoint);
         Contact {
-            host: targets
-                .iter()
-                .map(|target| &target.address)
-                .find(is_name)
-                .map(|pattern| pattern.host.clone()),
-            address,
-            sources: variables.into_iter().take(VARIABLES_SHOWN).map(Target::origin).collect(),
-            is_udp: false,
-            is_from_setup: self.is_in_setup,
-            is_refused: false,
+            address: attempt.address.to_string(),
+            host: named.map(|pattern| pattern.host.clone()),
+            sources: distinct.take(VARIABLES_SHOWN).map(Target::origin).collect(),
+            is_udp: attempt.usage != Usage::Connection,
+            endpoint: self.endpoints.iter().find(is_bypassed).cloned(),
+            actor: self.actor,
+            access,
         }
     }
 
@@ -219,12 +213,7 @@ impl Rules {
 
     pub(super) fn record_unreadable(&mut self, caller: u32, reason: &str) {
         let program = sockets::program(Path::new(&format!("/proc/{caller}")));
-        self.stop(
-            format!(
-                "The audit cannot see which addresses {program} opens, because {reason}. It refused the call."
-            ),
-            "Run the job as the same user as Fencepost, and as a 64-bit program.",
-        );
+        self.obstacle.get_or_insert(obstacles::unreadable(&program, reason));
     }
 
     /// Stops at a database that a setting names, since nothing else would keep the job from it.
@@ -235,17 +224,7 @@ impl Rules {
             target.database.is_some()
                 && !(target.source == Source::Environment && is_replaced(&target.variable))
         });
-        let named = targets.iter().map(|target| format!("{} names {}", target.origin(), target.address));
-        if !targets.is_empty() {
-            self.stop(
-                format!("The job could reach a server that the audit did not start: {}.", Vec::from_iter(named).join("; ")),
-                "Unset each variable or comment it out during the audit, and let the job read DATABASE_URL or REDIS_URL.",
-            );
-        }
-    }
-
-    fn stop(&mut self, problem: String, advice: &str) {
-        self.obstacle.get_or_insert(Obstacle { problem, advice: advice.to_owned(), ..Obstacle::default() });
+        self.obstacle = (!targets.is_empty()).then(|| obstacles::named_databases(&targets));
     }
 
     /// Leaves out a UDP peer with the port of a connection: the C library has only sorted the addresses of a name.
@@ -271,20 +250,33 @@ impl Rules {
         let patterns = Vec::from_iter(
             [&question.pattern(), &question.address].into_iter().flat_map(|text| text.parse()),
         );
-        let is_covered = |entry: &Entry| patterns.iter().any(|pattern| self.matches(pattern, &entry.address));
-        let covered =
-            Vec::from_iter(self.entries.iter().map(|entry| entry.contact == *question || is_covered(entry)));
-        for (entry, _) in self
-            .entries
-            .iter_mut()
-            .zip(covered)
-            .filter(|(entry, is_covered)| entry.is_undecided && *is_covered)
-        {
-            (entry.is_undecided, entry.contact.is_refused) = (false, !is_allowed);
+        let access = if is_allowed { Access::Allowed } else { Access::Refused };
+        let mut entries = std::mem::take(&mut self.entries);
+        for entry in entries.iter_mut().filter(|entry| entry.is_undecided) {
+            if entry.contact == *question
+                || patterns.iter().any(|pattern| self.matches(pattern, &entry.address))
+            {
+                (entry.is_undecided, entry.contact.access) = (false, access);
+            }
         }
+        self.entries = entries;
         let list = if is_allowed { &mut self.allowed } else { &mut self.declined };
         list.extend(patterns);
     }
+}
+
+/// Returns the kind of database at an address. The user can overrule a setting that names no product or no port.
+fn database(attempt: &Attempt, targets: &[Target], access: Access) -> Option<Database> {
+    if attempt.usage != Usage::Connection {
+        return None;
+    }
+    let is_certain = |target: &&Target| target.is_exact() && target.database != Some(Database::Unknown);
+    let certain = targets.iter().filter(is_certain).find_map(|target| target.database);
+    let likely = targets.iter().any(|target| target.database.is_some()) && access != Access::Allowed;
+    certain
+        .or(Database::usually_at(&attempt.address))
+        .or_else(|| Database::listening_at(&attempt.address))
+        .or(likely.then_some(Database::Unknown))
 }
 
 fn port_of(address: &Address) -> Option<u16> {
@@ -298,39 +290,5 @@ fn is_name_lookup(attempt: &Attempt) -> bool {
                 || attempt.usage == Usage::DatagramPeer && SORTING_PORTS.contains(&address.port())
         }
         Address::Unix(path) => NAME_SERVICES.iter().any(|directory| path.starts_with(directory)),
-    }
-}
-
-fn foreign_database(contact: &Contact, database: Database, targets: &[Target], is_allowed: bool) -> Obstacle {
-    let actor = if contact.is_from_setup { "--setup command" } else { "job" };
-    let own = if database == Database::Redis { "REDIS_URL" } else { "DATABASE_URL" };
-    let advice = match targets.iter().find(|target| !target.variable.is_empty()) {
-        Some(Target { variable, source: Source::File(file), .. }) if is_replaced(variable) => {
-            format!(
-                "The audit sets {variable}, so load {file} in a way that does not override the environment."
-            )
-        }
-        Some(Target { variable, source, is_url: true, .. }) if !is_replaced(variable) => {
-            let proviso = if let Source::File(file) = source {
-                format!(" {file} must not override it.")
-            } else {
-                String::new()
-            };
-            format!(
-                "To point that variable at the audit's server, start the command with `export {variable}=${own};`.{proviso}"
-            )
-        }
-        _ => format!(
-            "Make the {actor} take that address from {own}, or from another variable in docs/jobs.md."
-        ),
-    };
-    let exception = if is_allowed { " --allow-address does not apply to such a server." } else { "" };
-    Obstacle {
-        problem: format!(
-            "The {actor} tried to connect to a {database} server that the audit did not start: {contact}. \
-             The audit refused the connection and stopped."
-        ),
-        advice: advice + exception,
-        ..Obstacle::default()
     }
 }

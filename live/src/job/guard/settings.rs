@@ -5,7 +5,9 @@ use std::path::{Path, PathBuf};
 
 use fencepost_scenarios::internal::job::Job;
 
-use crate::job::variables::is_replaced;
+use crate::intercept::sockets::program;
+use crate::job::servers::read_schema;
+use crate::job::variables::{HOST, is_replaced};
 use crate::process::entries;
 
 const FILE_BYTES_MAX: u64 = 1 << 20;
@@ -19,8 +21,10 @@ pub(super) enum Source {
     Environment,
     /// A file, by its path from the job's directory.
     File(String),
-    /// The job's commands, or the arguments and variables of one of its processes.
+    /// The text of the job's commands.
     Command,
+    /// The arguments and variables of the process with this name.
+    Process(String),
 }
 
 #[derive(Clone, Debug)]
@@ -52,7 +56,13 @@ impl Settings {
             .partition(|setting| is_replaced(&setting.name) || job.endpoints.contains(&setting.name));
         let mut settings = Settings { all: inherited, directory: directory.clone() };
         let commands = [&job.command].into_iter().chain(&job.rival).chain(&job.setup);
-        commands.for_each(|command| settings.add_words(command.split_whitespace()));
+        commands.for_each(|command| settings.add_words(command.split_whitespace(), &Source::Command));
+        for path in job.schema_paths() {
+            let text = read_schema(&path).unwrap_or_default();
+            // Other lines are data, in which an address means nothing.
+            let words = text.lines().filter(|line| line.starts_with("\\c")).flat_map(str::split_whitespace);
+            settings.add_words(words, &Source::File(path.display().to_string()));
+        }
         settings.add_files_near(&directory);
         settings.all.extend(replaced);
         settings
@@ -65,11 +75,15 @@ impl Settings {
         {
             settings.add_files_near(&directory);
         }
+        let source = Source::Process(program(&process));
         for file in ["environ", "cmdline"] {
-            settings.add_words(
-                String::from_utf8_lossy(&fs::read(process.join(file)).unwrap_or_default()).split('\0'),
-            );
+            let words = fs::read(process.join(file)).unwrap_or_default();
+            settings.add_words(String::from_utf8_lossy(&words).split('\0'), &source);
         }
+        // The audit has set these itself.
+        settings.all.retain(|setting| {
+            !(setting.source == source && is_replaced(&setting.name) && setting.value == HOST)
+        });
         settings
     }
 
@@ -77,11 +91,11 @@ impl Settings {
         self.all.iter().map(|setting| (setting.name.clone(), setting.value.clone())).collect()
     }
 
-    fn add_words<'w>(&mut self, words: impl Iterator<Item = &'w str>) {
+    fn add_words<'w>(&mut self, words: impl Iterator<Item = &'w str>, source: &Source) {
         for word in words {
             let (name, value) = word.split_once('=').filter(|(name, _)| is_name(name)).unwrap_or(("", word));
             let (name, value) = (name.to_owned(), value.trim_matches(['"', '\'', ';']).to_owned());
-            self.all.push(Setting { name, value, source: Source::Command });
+            self.all.push(Setting { name, value, source: source.clone() });
         }
     }
 

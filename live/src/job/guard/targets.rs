@@ -76,10 +76,9 @@ impl Database {
         }
     }
 
-    /// Recognises the program behind a port of this machine.
+    /// Recognises the program behind an address of this machine.
     pub(super) fn listening_at(address: &Address) -> Option<Database> {
-        let Address::Ip(address) = address else { return None };
-        let programs = Vec::from_iter(sockets::receivers(*address, false).iter().flat_map(sockets::programs));
+        let programs = sockets::programs_at(address);
         Database::named(programs.first()?)
             .filter(|_| programs.iter().all(|name| SERVERS.contains(&name.as_str())))
     }
@@ -108,10 +107,18 @@ pub(super) struct Target {
 }
 
 impl Target {
+    /// Returns `true` unless it names only a host.
+    pub(super) fn is_exact(&self) -> bool {
+        self.address.port.is_some() || self.address.is_socket()
+    }
+
     /// Returns a phrase such as `DIRECT_URL in .env`.
     pub(super) fn origin(&self) -> String {
         match &self.source {
-            _ if self.variable.is_empty() => "an argument of the command".to_owned(),
+            Source::Process(program) if self.variable.is_empty() => format!("an argument of {program}"),
+            Source::Process(program) => format!("{} in the environment of {program}", self.variable),
+            Source::File(path) if self.variable.is_empty() => path.clone(),
+            _ if self.variable.is_empty() => "the command".to_owned(),
             Source::Environment => format!("{} in your environment", self.variable),
             Source::File(path) => format!("{} in {path}", self.variable),
             Source::Command => format!("{} in the command", self.variable),
@@ -224,25 +231,20 @@ fn in_variables(setting: &Setting, settings: &Settings) -> Vec<Found> {
     let (name, database) = (setting.name.to_uppercase(), Database::of_variable(&setting.name));
     let siblings =
         |name: String| settings.all.iter().filter(move |other| other.name.eq_ignore_ascii_case(&name));
-    let Some(stem) = HOST_WORDS.iter().find_map(|word| name.strip_suffix(word)) else {
-        let is_lone_port = name
-            .strip_suffix("PORT")
-            .is_some_and(|stem| siblings(format!("{stem}HOST")).all(|host| host.source != setting.source));
-        // The name of a URL often hides a bare `host:port`.
-        let address =
-            if is_lone_port { format!("localhost:{}", setting.value) } else { setting.value.clone() };
-        let address =
-            with_port(&address, None).filter(|address| address.port.is_some() && database.is_some());
-        return Vec::from_iter(address.map(|address| (address, database)));
-    };
-    let ports = Vec::from_iter(siblings(format!("{stem}PORT")));
-    // Without a port, only a database is worth looking up.
-    let lacks_port = ports.iter().all(|port| port.source != setting.source);
+    let is_nearby = |other: &Setting| other.source == setting.source;
+    let host_word = HOST_WORDS.iter().find(|word| name.contains(**word));
     let ports =
-        ports.iter().filter_map(|port| port.value.parse().ok()).map(Some).chain(lacks_port.then_some(None));
-    let addresses =
-        ports.flat_map(|port| setting.value.split(',').filter_map(move |host| with_port(host, port)));
-    let is_useful =
-        |address: &AddressPattern| database.is_some() || address.port.is_some() || address.is_socket();
-    addresses.filter(is_useful).map(|address| (address, database)).collect()
+        Vec::from_iter(host_word.into_iter().flat_map(|word| siblings(name.replacen(word, "PORT", 1))));
+    let is_lone_port = name.ends_with("PORT") && !siblings(name.replace("PORT", "HOST")).any(is_nearby);
+    let hosts = if is_lone_port { format!("localhost:{}", setting.value) } else { setting.value.clone() };
+    let numbers = ports.iter().filter_map(|port| port.value.parse().ok()).map(Some);
+    let numbers = numbers.chain((!ports.iter().any(|port| is_nearby(port))).then_some(None));
+    let addresses = numbers.flat_map(|port| hosts.split(',').filter_map(move |host| with_port(host, port)));
+    // Without a port, a value needs a name that ends in a word such as HOST: `DB_SERVER_MODE=local` is no address.
+    let is_host = host_word.is_some_and(|word| name.ends_with(word));
+    let is_address = |address: &AddressPattern| match address.port {
+        Some(_) => database.is_some() || host_word.is_some(),
+        None => is_host && (database.is_some() || address.is_socket()),
+    };
+    addresses.filter(is_address).map(|address| (address, database)).collect()
 }

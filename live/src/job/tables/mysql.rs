@@ -3,6 +3,7 @@
 use std::path::Path;
 
 use super::{Answer, Dialect, QUERY_TIMEOUT, Refusal, Wait};
+use crate::job::guard::Guard;
 use crate::job::mask::SERIAL_IDS;
 use crate::process::{Error, Result};
 use crate::server::Cluster;
@@ -75,7 +76,7 @@ impl Dialect for Mysql {
         Ok(())
     }
 
-    fn load(&mut self, _: &Cluster, path: &Path, text: &str) -> Result<()> {
+    fn load(&mut self, _: &Cluster, _: &Guard, path: &Path, text: &str) -> Result<()> {
         let mut client = connect(self.port, self.user)?;
         for (line, statement) in script(text) {
             if let Err(Refusal::Other(message)) = client.query(statement).map_err(Refusal::from) {

@@ -5,8 +5,9 @@ use std::path::Path;
 use std::process::Stdio;
 
 use super::{Answer, Dialect, QUERY_TIMEOUT, Refusal, Wait};
+use crate::job::guard::Guard;
 use crate::job::mask::SERIAL_IDS;
-use crate::process::{Context, Error, Process, Result, poll};
+use crate::process::{Context, Error, Result, poll};
 use crate::server::{Cluster, psql};
 use crate::wire::postgres::{Client, Failure};
 
@@ -98,11 +99,13 @@ impl Dialect for Postgres {
     }
 
     /// Uses `psql`, because a dump has its commands and the data of `COPY`.
-    fn load(&mut self, cluster: &Cluster, path: &Path, _: &str) -> Result<()> {
+    fn load(&mut self, cluster: &Cluster, guard: &Guard, path: &Path, _: &str) -> Result<()> {
         let mut command = psql(cluster)?;
         command.args(["-d", DATABASE, "-v", "ON_ERROR_STOP=1", "-f", "-"]);
         let file = File::open(path).context(format!("read {}", path.display()))?;
-        let process = Process::spawn("psql", command, Some((file.into(), Stdio::null())))?;
+        // A file can name another server with `\connect`.
+        guard.admit_port(cluster.port(0));
+        let process = guard.spawn("psql", command, Some((file.into(), Stdio::null())))?;
         poll(QUERY_TIMEOUT, || process.reap().is_some());
         if process.reap().is_some_and(|status| status.success()) {
             return Ok(());

@@ -1,0 +1,76 @@
+//! The addresses outside an audit that a job has tried to reach.
+
+use std::fmt;
+
+/// An address outside the audit that a job tried to reach.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Contact {
+    /// The IP address and port, or the Unix socket.
+    pub address: String,
+    /// The name of the host, if a setting gives one.
+    pub host: Option<String>,
+    /// The settings that name the address, such as `PAY_URL in .env`.
+    pub sources: Vec<String>,
+    /// Whether the job used UDP.
+    pub is_udp: bool,
+    /// The variable of `--http` that names the address, although the audit replaces it.
+    pub endpoint: Option<String>,
+    /// The first to try it.
+    pub actor: Actor,
+    /// The audit's decision.
+    pub access: Access,
+}
+
+/// A part of what an audit runs.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Actor {
+    /// The program that loads the SQL files.
+    Schema,
+    /// The setup command.
+    Setup,
+    /// The job or its rival.
+    Job,
+}
+
+impl fmt::Display for Actor {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(match self {
+            Actor::Schema => "--schema file",
+            Actor::Setup => "--setup command",
+            Actor::Job => "job",
+        })
+    }
+}
+
+/// The audit's decision about an address.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Access {
+    /// The user has allowed it.
+    Allowed,
+    /// It was reached because the audit is not isolated, and could not ask.
+    Unchecked,
+    /// It was not reached.
+    Refused,
+}
+
+impl Contact {
+    /// Returns the value of `--allow-address` that exempts it.
+    pub fn pattern(&self) -> String {
+        match (&self.host, self.address.rsplit_once(':')) {
+            (Some(host), Some((_, port))) => format!("{host}:{port}"),
+            _ => self.address.clone(),
+        }
+    }
+}
+
+impl fmt::Display for Contact {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let transport = self.is_udp.then(|| "UDP".to_owned());
+        let sources = (!self.sources.is_empty()).then(|| format!("named by {}", self.sources.join(" and ")));
+        let details = Vec::from_iter([transport, self.host.clone(), sources].into_iter().flatten());
+        match details.is_empty() {
+            true => f.write_str(&self.address),
+            false => write!(f, "{} ({})", self.address, details.join(", ")),
+        }
+    }
+}

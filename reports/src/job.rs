@@ -259,7 +259,7 @@ impl JobCard<'_> {
         let mut rerun = vec![Block::Command(self.rerun(finding))];
         rerun.extend((!self.variables.is_empty()).then(|| {
             Block::Note(format!(
-                "Secrets are left out of this report. First set {}.",
+                "Secrets are left out of this report. First set {} to the text that was in the command.",
                 enumeration(self.variables)
             ))
         }));

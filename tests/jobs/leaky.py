@@ -20,6 +20,7 @@ with psycopg.connect(os.environ["DATABASE_URL"], autocommit=True) as db:
     cache.set("sender:7", f"{inherited} {from_file} {stored} {sys.argv[2]}")
     cache.hset("session:7", "access_token", "planted-Hash8Lp")
     db.execute("INSERT INTO logins (password) VALUES (%s)", ["planted-Row4Tn9"])
+    db.execute("SELECT FROM logins WHERE password::text = %s", ["it's-planted-Sql0Dz"])
     body = json.dumps({"order_id": "ord_81Xk2", "client_secret": "planted-Json3Vb"}).encode()
     headers = {"Idempotency-Key": "idem-5Zq71"}
     urllib.request.urlopen(urllib.request.Request(os.environ["PAY_URL"] + "/pay?key=planted-Qry6Hd1", body, headers))

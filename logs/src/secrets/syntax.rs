@@ -50,9 +50,10 @@ pub(super) fn spans(text: &str) -> Vec<Span> {
 /// Returns the value that follows the name at `label`, if that is a secret.
 fn labelled(text: &str, label: Range<usize>) -> Option<Span> {
     let (before, name) = (&text[..label.start], &text[label.clone()]);
-    let separator =
-        pattern!(r#"^(\\*["'`]\]?|\]|%5D)?( *(?:=>|:=|==?|!=|<>|:|,) *| +(?:IN|in|LIKE|like) +| +)"#)
-            .captures(&text[label.end..])?;
+    let separator = pattern!(
+        r#"^(\\*["'`]\]?|\]|%5D)?(?:::[a-z]+ )?( *(?:=>|:=|==?|!=|<>|:|,) *| +(?:IN|in|LIKE|like) +| +)"#
+    )
+    .captures(&text[label.end..])?;
     let (is_quoted, operator) = (separator.get(1).is_some(), &separator[2]);
     let start = label.end + separator[0].len();
     let is_header = !is_quoted && operator.starts_with(':') && name.starts_with(char::is_uppercase);
@@ -76,6 +77,7 @@ fn labelled(text: &str, label: Range<usize>) -> Option<Span> {
         "" => !before.ends_with(':') && is_generated(value),
         // Without a space, the colon belongs to a name such as `token:refresh:17`.
         ":" if operator == ":" => is_quoted || is_header,
+        "IN" | "in" | "LIKE" | "like" => !is_bare,
         // In `SET token = token + 1`, it is a column.
         _ => !(is_bare && operator.starts_with(' ') && is_word(value)),
     };

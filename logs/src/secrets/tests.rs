@@ -48,6 +48,7 @@ fn a_name_a_place_or_a_form_gives_a_secret_away() {
         "SET password=crypt('§'), id = 7",
         r#"WHERE "api_key" IN ('§') AND id = 'a1'"#,
         "COOKIE=§ ./job",
+        "WHERE password::text = '§'",
         r#"1.5 [0 127.0.0.1:1] "AUTH" "§""#,
         r#"1.5 [0 127.0.0.1:1] "HSET" "user:1" "password" "§""#,
     ] {
@@ -83,6 +84,7 @@ fn lock_names_ids_and_idempotency_keys_stay_readable() {
         "http://127.0.0.1:8080/users/a@b postgres://app@db:5432/app docker run -u 1000:1000",
         "Basic validation failed: invalid token: expired",
         "PWD=/srv/app",
+        "named by LEDGER_DSN in .env",
         "./job --no-auth orders --by-key totals",
         "SET lock:token 9f8e7d6c5b4a NX; EXPIRE password 300000; DEL password user:17",
         "INSERT INTO users (password, api_key, id1) SELECT 1 WHERE token IN (SELECT token2 FROM t)",

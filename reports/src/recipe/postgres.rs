@@ -19,7 +19,8 @@ const NULL_ACCOUNT: &str = "Error 23502 (not-null violation) means that the acco
     would be recorded without being applied.";
 
 const PRIVILEGES: &str = "The worker needs SELECT and UPDATE on accounts, and SELECT and INSERT on debits. Any \
-    row-level security policies must allow the same.";
+    row-level security policies must allow the same. If one forbids the update, even a retry of an applied debit \
+    can fail, so look the ID up in debits before you treat it as unpaid.";
 
 const SERIALIZATION: &str =
     "Above READ COMMITTED, a conflict raises error 40001 instead: roll back and retry in a new transaction.";

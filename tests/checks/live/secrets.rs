@@ -42,7 +42,7 @@ fn leaky(sandbox: &Sandbox, arguments: &str) -> Command {
 fn real_job_does_no_harm_to_secrets_in_any_format_and_its_command_still_runs() {
     let sandbox = Sandbox::new("secrets-job");
     let ran = sandbox.run(leaky(&sandbox, ""), 1);
-    assert_says(&ran.stdout, &["First set PAY_API_KEY and TOKEN."]);
+    assert_says(&ran.stdout, &["First set PAY_API_KEY and TOKEN to"]);
     for output in outputs(&sandbox, ran, &FILES) {
         assert_says(&output, &["sender:7", "ord_81Xk2", "idem-5Zq71", "wallets.balance is 990"]);
     }

@@ -16,14 +16,23 @@ fn obstacle(problem: String, advice: &str) -> Obstacle {
 /// Several variables can name one server, and nothing shows which one the job has used. The advice covers each.
 pub(super) fn foreign_database(contact: &Contact, database: Database, targets: &[Target]) -> Obstacle {
     let own = if database == Database::Redis { "REDIS_URL" } else { "DATABASE_URL" };
-    let urls = targets.iter().filter(|target| target.is_url && !target.variable.is_empty());
-    let exports = urls
-        .filter(|target| !is_replaced(&target.variable))
-        .map(|target| format!("{}=${own}", target.variable));
-    let exports = Vec::from_iter(BTreeSet::from_iter(exports)).join(" ");
-    let mut advice = vec![match exports.is_empty() {
-        true => format!("It must take that address from {own}, or from another variable in docs/jobs.md."),
-        false => format!("To use the audit's server instead, start the command with `export {exports};`."),
+    let is_own_url = |target: &&Target| {
+        target.is_url
+            && target.database.is_some()
+            && !target.variable.is_empty()
+            && !is_replaced(&target.variable)
+    };
+    let urls = Vec::from_iter(targets.iter().filter(is_own_url));
+    let assignments = BTreeSet::from_iter(urls.iter().map(|target| format!("{}=${own}", target.variable)));
+    let assignments = Vec::from_iter(assignments).join(" ");
+    let mut advice = vec![if urls.is_empty() {
+        format!("It must take that address from {own}, or from another variable in docs/jobs.md.")
+    } else if urls.iter().all(|target| matches!(target.source, Source::Command | Source::Process(_))) {
+        format!("To use the audit's server instead, change the assignment to `{assignments}`.")
+    } else {
+        format!(
+            "To use the audit's server instead, start --job and any --setup with `export {assignments};`."
+        )
     }];
     advice.extend(targets.iter().find_map(|target| match &target.source {
         Source::File(file) if !target.variable.is_empty() => {

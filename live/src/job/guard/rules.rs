@@ -265,7 +265,7 @@ impl Rules {
     }
 }
 
-/// Returns the kind of database at an address. The user can overrule a setting that names no product or no port.
+/// Returns the kind of database at an address. The user can overrule a vague name, or a host without a port.
 fn database(attempt: &Attempt, targets: &[Target], access: Access) -> Option<Database> {
     if attempt.usage != Usage::Connection {
         return None;

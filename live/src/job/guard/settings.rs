@@ -117,14 +117,20 @@ impl Settings {
         // That leaves the ASCII text of a UTF-16 file.
         let text = String::from_utf8_lossy(bytes).replace(['\0', '\u{feff}', '\u{fffd}'], "");
         let first = self.all.len();
-        for line in text.split(['\n', '\r']) {
-            let line = line.trim().trim_start_matches("export ");
-            let Some((name, value)) = line.split_once(['=', ':']).filter(|(name, _)| is_name(name.trim()))
-            else {
-                continue;
-            };
-            let (name, value) = (name.trim().to_owned(), unquoted(value.trim()).to_owned());
-            self.all.push(Setting { name, value, source: Source::File(path.to_owned()) });
+        let mut rest = text.as_str();
+        while !rest.is_empty() {
+            let (line, following) = rest.split_at(rest.find(['\n', '\r']).unwrap_or(rest.len()));
+            if let Some((name, value)) = line.split_once(['=', ':']) {
+                let name = name.trim().trim_start_matches("export ").trim();
+                // A quoted value, such as a private key, can go on in the following lines.
+                let value = unquoted(&rest[line.len() - value.trim_start().len()..]);
+                self.all.extend(is_name(name).then(|| Setting {
+                    name: name.to_owned(),
+                    value: value.to_owned(),
+                    source: Source::File(path.to_owned()),
+                }));
+            }
+            rest = following.get(1..).unwrap_or_default();
         }
         for index in (0..EXPANSIONS_MAX).flat_map(|_| first..self.all.len()).collect::<Vec<_>>() {
             self.all[index].value = self.expanded(&self.all[index]);
@@ -160,12 +166,12 @@ fn is_name(text: &str) -> bool {
     text.starts_with(is_name_character) && text.chars().all(|it| is_name_character(it) || ".-".contains(it))
 }
 
-fn unquoted(value: &str) -> &str {
-    match value.chars().next().filter(|first| "\"'`".contains(*first)) {
-        Some(quote) => value[1..].split(quote).next(),
-        None => value.split(" #").next().map(str::trim_end),
-    }
-    .unwrap_or_default()
+/// Returns the value at the start of `text`.
+fn unquoted(text: &str) -> &str {
+    let quote = text.chars().next().filter(|first| "\"'`".contains(*first));
+    let quoted = quote.and_then(|quote| text[1..].split_once(quote)).map(|(value, _)| value);
+    let line = || text.split(['\n', '\r']).next().unwrap_or_default();
+    quoted.unwrap_or_else(|| line().split(" #").next().unwrap_or_default().trim_end())
 }
 
 /// Returns `true` for `.env`, `.env.local`, `prod.env` and `.envrc`. Reading a named pipe could block.

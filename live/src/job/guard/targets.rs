@@ -51,14 +51,22 @@ impl Database {
         PRODUCTS.iter().find(|(_, stems, _)| is_named(stems)).map(|(database, ..)| *database)
     }
 
+    /// A name such as `REDIS_EXPORTER_HOST` or `SEARCH_DB_HOST` only suggests a database.
     fn of_variable(name: &str) -> Option<Database> {
+        static EXACT: LazyLock<Regex> = LazyLock::new(|| {
+            regex(
+                r"(?:^|[_.])(?:REDIS|VALKEY|POSTGRES|POSTGRESQL|PG|MYSQL|MARIADB)[_.]?(?:HOST[A-Z]*|PORT|ADDR[A-Z]*|SOCKET|URL|DSN)?$",
+            )
+        });
+        let name = name.to_uppercase();
         let is_general =
             |word: &str| ["DB", "DBHOST", "DBPORT", "DATABASE", "DATASOURCE", "SQL"].contains(&word);
-        Database::named(name).or(name
-            .to_uppercase()
-            .split(['_', '.'])
-            .any(is_general)
-            .then_some(Database::Unknown))
+        match Database::named(&name) {
+            Some(product) if EXACT.is_match(&name) => Some(product),
+            product => {
+                (product.is_some() || name.split(['_', '.']).any(is_general)).then_some(Database::Unknown)
+            }
+        }
     }
 
     fn default_port(self) -> Option<u16> {

@@ -34,8 +34,9 @@ fn each_usual_form_of_an_address_is_read() {
         ("A=app:pw@tcp(db:7001)/app", "db:7001 MySQL"),
         ("LEDGER_DB_HOST=db\nLEDGER_DB_PORT=7001", "db:7001 database"),
         ("DB_HOST_REPLICA=db\nDB_PORT_REPLICA=7001", "db:7001 database"),
-        ("REDIS_CONNECTION=cache:7001,abortConnect=false", "cache:7001 Redis"),
+        ("REDIS_CONNECTION=cache:7001,abortConnect=false", "cache:7001 database"),
         ("POSTGRES_HOST_AUTH_METHOD=trust\nDB_SOCKET_TIMEOUT=30s", ""),
+        ("REDIS_EXPORTER_HOST=metrics:7001", "metrics:7001 database"),
         ("PGHOST=db", "db PostgreSQL"),
         ("REDIS_ADDR=cache:7001", "cache:7001 Redis"),
         ("REDIS_PORT=7001", "localhost:7001 Redis"),
@@ -60,6 +61,13 @@ fn a_file_is_read_however_it_was_saved() {
     ] {
         assert_eq!(named(file), "cache:6379 Redis", "{}", String::from_utf8_lossy(file));
     }
+}
+
+#[test]
+fn a_quoted_value_can_span_lines() {
+    let pairs = settings(b"KEY=\"one\ntwo\"\nEMPTY=\nLAST='open\n").pairs();
+    let pairs = Vec::from_iter(pairs.iter().map(|(name, value)| (name.as_str(), value.as_str())));
+    assert_eq!(pairs, [("KEY", "one\ntwo"), ("EMPTY", ""), ("LAST", "'open")]);
 }
 
 #[test]

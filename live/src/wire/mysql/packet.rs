@@ -113,7 +113,7 @@ impl Value {
 
     pub(super) fn into_literal(self) -> Option<String> {
         match self {
-            Self::Text(text) => Some(format!("'{text}'")),
+            Self::Text(text) => Some(format!("'{}'", text.replace('\'', "''"))),
             Self::Unread => None,
             other => Some(other.into_text()),
         }

@@ -249,7 +249,7 @@ fn parameter(value: Option<&[u8]>, binary_type: Option<i32>) -> Option<String> {
         Some(23) => i32::from_be_bytes(value.try_into().ok()?).to_string(),
         Some(701) => f64::from_be_bytes(value.try_into().ok()?).to_string(),
         Some(2950) => format!("'{}'", uuid(u128::from_be_bytes(value.try_into().ok()?))),
-        _ => format!("'{}'", as_text(value)?),
+        _ => format!("'{}'", as_text(value)?.replace('\'', "''")),
     })
 }
 

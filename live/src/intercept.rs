@@ -4,6 +4,8 @@
 //! That guards against mistakes, not against a program that tries to evade it: another thread could change the address
 //! after it has been read.
 
+#![cfg_attr(not(target_os = "linux"), allow(dead_code, reason = "nothing calls the policy"))]
+
 #[cfg(all(target_os = "linux", any(target_arch = "x86_64", target_arch = "aarch64")))]
 mod seccomp;
 pub(crate) mod sockets;

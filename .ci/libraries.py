@@ -22,6 +22,8 @@ from reproduce import reproduce
 
 ROOT = Path(__file__).resolve().parent.parent
 RESULTS = ROOT / ".ci/libraries.jsonl"
+# The severity of each check in the latest audit, so that the page can be rewritten without a binary.
+CHECKS = ROOT / ".ci/library-checks.json"
 KNOWN = tomllib.loads((ROOT / "reports/src/audit/known.toml").read_text())
 INCONCLUSIVE = 5
 Record = dict[str, Any]
@@ -52,22 +54,22 @@ def audit(fencepost: str, library: str, directory: Path) -> Record:
         card["statuses"] = {it["name"]: it["status"] for it in card["checks"]}
         if not is_undecided(card):
             break
+    CHECKS.write_text(json.dumps({check["name"]: check["severity"] for check in card["checks"]}, indent=2) + "\n")
     (directory / f"{library}.json").write_text(ran.stdout)
     print(f"-- {card['library']}: {card['conclusion']}", flush=True)
     return card
 
 
 def stored() -> dict[str, Record]:
-    """Return the stored results as cards. Their checks come from the source, so that no binary is needed."""
-    source = (ROOT / "scenarios/src/verdict/audit/checks.rs").read_text()
-    checks = re.findall(r'^ +\w+ "([\w-]+)" (Safety|Availability|Caution)\b', source, re.MULTILINE)
+    """Return the stored results as cards."""
+    severities: dict[str, str] = json.loads(CHECKS.read_text())
     cards = [json.loads(line) for line in RESULTS.read_text().splitlines()]
     for card in cards:
-        if unknown := set(card["statuses"]) - {name for name, _ in checks}:
-            sys.exit(f"checks.rs does not declare {', '.join(sorted(unknown))}")
+        if unknown := set(card["statuses"]) - set(severities):
+            sys.exit(f"the audit no longer has the checks {', '.join(sorted(unknown))}")
         card["checks"] = [
-            {"name": name, "severity": severity.lower(), "status": card["statuses"].get(name, "not-tested")}
-            for name, severity in checks
+            {"name": name, "severity": severity, "status": card["statuses"].get(name, "not-tested")}
+            for name, severity in severities.items()
         ]
     return {card["adapter"]: card for card in cards}
 

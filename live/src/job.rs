@@ -24,6 +24,7 @@ mod plan;
 mod profile;
 mod record;
 mod run;
+mod schema;
 mod search;
 mod serial;
 mod servers;
@@ -51,6 +52,7 @@ use crate::{Error, ProcessError, redact};
 use bench::Bench;
 use guard::Guard;
 use profile::{Profile, Refusal};
+use schema::Schema;
 use search::Search;
 use serial::States;
 use trace::Trace;
@@ -68,6 +70,7 @@ pub struct Operator<'a> {
 /// An audit of one job.
 pub struct JobAuditor<'a> {
     job: &'a Job,
+    schemas: Vec<Schema>,
     guard: Guard,
     secrets: Secrets,
 }
@@ -76,11 +79,14 @@ impl<'a> JobAuditor<'a> {
     /// Prepares an audit, and runs nothing. Unless it `can_ask`, [`Operator::ask`] is never called.
     ///
     /// # Errors
-    /// Fails if the job is to be isolated, and its connections cannot be watched.
+    /// Fails if a schema cannot be read, or if the job is to be isolated and its connections cannot be watched.
     pub fn new(job: &'a Job, can_ask: bool) -> Result<Self, Error> {
+        let schemas: Vec<Schema> =
+            job.schema_paths().into_iter().map(Schema::read).collect::<Result<_, _>>()?;
+        // Among the guard's settings, a password that the command repeats would pass for an ordinary word.
         let mut secrets = Secrets::inherited().clone();
         redact::learn_job(job, &mut secrets);
-        Ok(JobAuditor { job, guard: Guard::new(job, can_ask, &mut secrets)?, secrets })
+        Ok(JobAuditor { job, guard: Guard::new(job, &schemas, can_ask, &mut secrets)?, schemas, secrets })
     }
 
     /// Returns the reason why the job's connections cannot be watched, if they cannot.
@@ -131,8 +137,7 @@ impl<'a> JobAuditor<'a> {
     }
 
     fn attempt(&mut self, mut audit: JobAudit, operator: &Operator<'_>) -> Result<JobAudit, Error> {
-        let mut bench = Bench::start(self.job, &self.guard, operator.stop)?;
-        bench.servers.learn_secrets(&mut self.secrets)?;
+        let mut bench = Bench::start(self.job, &self.schemas, &self.guard, operator.stop, &mut self.secrets)?;
         match measure(&mut bench, &mut audit, &mut self.secrets, operator.progress) {
             Err(Error::Interrupted) => audit.interrupted = true,
             other => other?,

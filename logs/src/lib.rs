@@ -44,5 +44,6 @@ pub use read::source::Source;
 #[doc(hidden)]
 pub mod internal {
     pub use crate::check::timing::{Phase, Timing, timing};
+    pub use crate::pattern::pattern;
     pub use crate::secrets::{Placeholders, Secrets};
 }

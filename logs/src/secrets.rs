@@ -3,12 +3,14 @@
 //! A secret is found in one of two ways. Its surroundings give it away, as in `?api_key=…` (`syntax`), or its value is
 //! already known, from the environment or from other text (`occurrence`). `docs/secrets.md` lists the rules.
 
+mod forms;
 mod names;
 mod occurrence;
 mod placeholders;
 mod syntax;
 #[cfg(test)]
 mod tests;
+mod value;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;

@@ -4,13 +4,15 @@ use std::rc::Rc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
+use fencepost_logs::internal::Secrets;
 use fencepost_scenarios::internal::job::{Actor, Job, Trigger};
 
 use super::gate::CLIENTS;
 use super::guard::Guard;
 use super::instance::Host;
 use super::mask::Mask;
-use super::servers::{Servers, read_schema};
+use super::schema::Schema;
+use super::servers::Servers;
 use super::variables;
 use crate::Error;
 use crate::adapter::shell;
@@ -24,6 +26,7 @@ pub(super) type Program = usize;
 
 pub(super) struct Bench<'a> {
     pub(super) job: &'a Job,
+    schemas: &'a [Schema],
     /// The running service of each client that has one. Declared before the servers, so that it ends first.
     services: [Option<Rc<Host>>; CLIENTS],
     pub(super) servers: Servers,
@@ -35,10 +38,17 @@ pub(super) struct Bench<'a> {
 }
 
 impl<'a> Bench<'a> {
-    pub(super) fn start(job: &'a Job, guard: &'a Guard, stop: &'a AtomicBool) -> Result<Bench<'a>, Error> {
-        job.schema_paths().iter().try_for_each(|path| read_schema(path).map(drop))?;
+    /// Prepares the data, and learns its `secrets` even if that fails, because the error can quote them.
+    pub(super) fn start(
+        job: &'a Job,
+        schemas: &'a [Schema],
+        guard: &'a Guard,
+        stop: &'a AtomicBool,
+        secrets: &mut Secrets,
+    ) -> Result<Bench<'a>, Error> {
         let mut bench = Bench {
             job,
+            schemas,
             services: Default::default(),
             servers: Servers::start(job)?,
             mask: Mask::new(),
@@ -47,7 +57,17 @@ impl<'a> Bench<'a> {
             guard,
         };
         bench.servers.ports.iter().flatten().for_each(|port| guard.admit_port(*port));
-        bench.prepare()?;
+        // The setup can delete or replace what the schema has stored.
+        for step in [Bench::load_schemas, Bench::set_up] {
+            let result = step(&mut bench);
+            if result.is_err() {
+                // A session of the failed program may still lock a table.
+                bench.servers.end_sessions(None);
+            }
+            let learnt = bench.servers.learn_secrets(secrets);
+            result?;
+            learnt?;
+        }
         Ok(bench)
     }
 
@@ -87,11 +107,14 @@ impl<'a> Bench<'a> {
         self.services[client] = None;
     }
 
-    fn prepare(&mut self) -> Result<(), Error> {
+    fn load_schemas(&mut self) -> Result<(), Error> {
         self.services = Default::default();
         self.servers.end_sessions(None);
         self.guard.set_actor(Actor::Schema);
-        self.servers.load(self.job, self.guard)?;
+        Ok(self.servers.load(self.schemas, self.guard)?)
+    }
+
+    fn set_up(&mut self) -> Result<(), Error> {
         if let Some(line) = &self.job.setup {
             self.guard.set_actor(Actor::Setup);
             let setup = self.spawn("the --setup command", line, 0)?;
@@ -115,7 +138,7 @@ impl<'a> Bench<'a> {
             self.servers.end_sessions(None);
         }
         self.start_services()?;
-        if self.servers.restore()? { Ok(()) } else { self.prepare() }
+        if self.servers.restore()? { Ok(()) } else { self.load_schemas().and_then(|()| self.set_up()) }
     }
 
     fn start_services(&mut self) -> Result<(), Error> {

@@ -18,7 +18,7 @@ use std::sync::{Arc, Mutex};
 use fencepost_logs::internal::Secrets;
 use fencepost_scenarios::internal::job::{Actor, Contact, Job, Obstacle};
 
-use super::variables::OUTRANKING;
+use super::schema::Schema;
 use crate::Error;
 use crate::intercept::{Address, Attempt, Interceptor, Policy};
 use crate::process::{self, Context, Process, lock};
@@ -29,7 +29,7 @@ pub(super) struct Guard {
     shared: Arc<Shared>,
     /// The thread that starts watched processes, or the reason why there is none.
     interceptor: Result<Interceptor, String>,
-    /// Those of [`OUTRANKING`] that the job does not use for something other than a database.
+    /// See [`targets::outranking`].
     pub(super) outranking: Vec<&'static str>,
 }
 
@@ -64,11 +64,15 @@ impl Policy for Shared {
 
 impl Guard {
     /// Starts to watch, if that is possible, and adds the secrets in the job's `.env` files.
-    pub(super) fn new(job: &Job, can_ask: bool, secrets: &mut Secrets) -> Result<Guard, Error> {
-        let settings = Settings::of(job);
+    pub(super) fn new(
+        job: &Job,
+        schemas: &[Schema],
+        can_ask: bool,
+        secrets: &mut Secrets,
+    ) -> Result<Guard, Error> {
+        let settings = Settings::of(job, schemas);
         secrets.learn_settings(&settings.pairs());
-        let outranking =
-            OUTRANKING.into_iter().filter(|name| !targets::has_other_use(&settings, name)).collect();
+        let outranking = targets::outranking(&settings);
         let unlisted = match (job.is_isolated, can_ask) {
             (true, _) => Unlisted::Refuse,
             (false, true) => Unlisted::Ask,

@@ -69,7 +69,7 @@ return 0";
 pub(super) struct Keys {
     wire: Redis,
     /// The prepared data, as rows and in the form of [`SAVE`].
-    pub(super) initial: Rows,
+    initial: Rows,
     saved: String,
 }
 
@@ -110,7 +110,7 @@ impl Keys {
         Ok(State { rows: state.rows.minus(&self.initial), ..state })
     }
 
-    fn read_all(&self) -> Result<State> {
+    pub(super) fn read_all(&self) -> Result<State> {
         let mut state = State::default();
         for key in self.run(&[READ, EACH_KEY].concat(), &[])? {
             let Frame::List(key) = key else { continue };

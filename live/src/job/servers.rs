@@ -2,8 +2,8 @@
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
+use std::thread;
 use std::time::Duration;
-use std::{fs, thread};
 
 use fencepost_logs::internal::Secrets;
 use fencepost_scenarios::internal::job::Job;
@@ -15,6 +15,7 @@ use super::gate::{CLIENTS, Gate};
 use super::guard::Guard;
 use super::keys::Keys;
 use super::mask::{Mask, now};
+use super::schema::Schema;
 use super::state::{Place, Row, State};
 use super::tables::mysql::Mysql;
 use super::tables::postgres::Postgres;
@@ -148,14 +149,14 @@ impl Servers {
     }
 
     /// Empties the servers, and loads the SQL files.
-    pub(super) fn load(&mut self, job: &Job, guard: &Guard) -> Result<()> {
+    pub(super) fn load(&mut self, schemas: &[Schema], guard: &Guard) -> Result<()> {
         self.keys.iter().try_for_each(Keys::clear)?;
         let (Some(tables), Some(cluster)) = (&mut self.tables, self.backends[1].cluster()) else {
             return Ok(());
         };
         tables.dialect.recreate()?;
-        for path in job.schema_paths() {
-            tables.dialect.load(cluster, guard, &path, &read_schema(&path)?)?;
+        for schema in schemas {
+            tables.dialect.load(cluster, guard, &schema.path, &schema.text)?;
         }
         Ok(())
     }
@@ -171,9 +172,11 @@ impl Servers {
         Ok(())
     }
 
-    /// Learns the secrets in the prepared data, which the job may read and send on.
+    /// Learns the secrets in the current data, which the job may read and send on.
     pub(super) fn learn_secrets(&mut self, secrets: &mut Secrets) -> Result<()> {
-        self.keys.iter().for_each(|keys| keys.initial.learn_secrets(secrets));
+        if let Some(keys) = &self.keys {
+            keys.read_all()?.rows.learn_secrets(secrets);
+        }
         Ok(self.tables.iter_mut().try_for_each(|tables| tables.learn_secrets(secrets))?)
     }
 
@@ -243,15 +246,4 @@ impl Servers {
     pub(super) fn disconnect(&self, client: usize) {
         self.network.reset(Peer::Client(client));
     }
-}
-
-pub(super) fn read_schema(path: &std::path::Path) -> Result<String> {
-    let bytes = fs::read(path).context(format!("read {}", path.display()))?;
-    let text = String::from_utf8(bytes).ok().filter(|it| !it.contains('\0')).ok_or_else(|| {
-        Error::Unsupported(format!(
-            "{}: this is not UTF-8 text\nsave it as plain SQL in UTF-8",
-            path.display()
-        ))
-    })?;
-    Ok(text.trim_start_matches('\u{feff}').to_owned())
 }

@@ -158,10 +158,11 @@ impl Tables {
     }
 
     pub(super) fn learn_secrets(&mut self, secrets: &mut Secrets) -> Answer<()> {
-        for (table, copy) in self.saved.values() {
-            for (column, ..) in table.columns.iter().filter(|(column, ..)| Secrets::is_secret_field(column)) {
+        for Table { source, columns } in self.catalogue()?.values() {
+            for (column, ..) in columns.iter().filter(|(column, ..)| Secrets::is_secret_field(column)) {
                 let (text, name) = (self.dialect.text(column), self.dialect.quote(column));
-                let query = format!("SELECT {text} FROM {copy} WHERE {name} IS NOT NULL LIMIT {SECRETS_MAX}");
+                let query =
+                    format!("SELECT {text} FROM {source} WHERE {name} IS NOT NULL LIMIT {SECRETS_MAX}");
                 self.dialect
                     .query(&query)?
                     .concat()

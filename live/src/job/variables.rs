@@ -56,10 +56,11 @@ const REMOVED: [&str; 10] = [
     "SPRING_DATA_REDIS_PASSWORD",
 ];
 
-/// Returns `true` if the job does not inherit the address of a server in this variable.
-pub(super) fn is_replaced(name: &str) -> bool {
+/// Returns `true` if the job does not inherit the address of a server in this variable. `outranking` is the list
+/// that [`set`] gets.
+pub(super) fn is_replaced(name: &str, outranking: &[&'static str]) -> bool {
     let replaced = REPLACED.iter().flat_map(|(_, names)| names.split(' '));
-    replaced.chain(OUTRANKING).chain(REMOVED).any(|own| own == name)
+    replaced.chain(outranking.iter().copied()).chain(REMOVED).any(|own| own == name)
 }
 
 /// Points a command at the `ports` of Redis, the database and each endpoint.

@@ -59,6 +59,8 @@ fn a_name_a_place_or_a_form_gives_a_secret_away() {
         ("https://a:p@ss/w0rd@host/", "https://a:***@host/"),
         ("password = 'it''s me' AND id = 1", "password = '***' AND id = 1"),
         (r#"{"password": "cut of…"#, r#"{"password": "***"#),
+        ("postgres://app:12/ab@db/app", "postgres://app:***@db/app"),
+        ("rediss://:/Zq7x9L=@cache", "rediss://:***@cache"),
         ("amqp://guest:Zq7x9L…", "amqp://guest:***…"),
         ("SET k sk_test_00000000aaaa", "SET k ***"),
         ("api_key in ('Zq7x9L', 'Hv81nQ') OR a = 'b'", "api_key in ('***') OR a = 'b'"),

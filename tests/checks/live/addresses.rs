@@ -74,6 +74,17 @@ fn unprivileged(sandbox: &Sandbox, command: &Command) -> Command {
     dropped
 }
 
+/// Makes a command run without `CAP_SYS_PTRACE`, which only root has.
+fn without_ptrace(sandbox: &Sandbox, command: &Command) -> Command {
+    let mut dropped = Command::new("setpriv");
+    if sandbox.0.metadata().unwrap().uid() == 0 {
+        dropped.args(["--bounding-set=-sys_ptrace", "--inh-caps=-sys_ptrace"]);
+    }
+    dropped.arg(command.get_program()).args(command.get_args());
+    dropped.current_dir(&sandbox.0).env("TMPDIR", sandbox.path("tmp"));
+    dropped
+}
+
 #[test]
 #[ignore = "needs seccomp, Python, Node.js and a static C library: .ci/run runs it"]
 fn real_job_does_no_harm_to_a_database_in_any_language_for_any_user() {
@@ -196,11 +207,15 @@ fn real_jobs_have_their_schema_kept_from_other_servers() {
         format!("\\connect postgresql://{}/app\nCREATE TABLE a ();\n", other.address()),
     )
     .unwrap();
-    let ran = sandbox.run(audit(&sandbox, "true", "--schema dump.sql --isolate"), 5);
-    assert_says(
-        &ran.stdout,
-        &["The --schema file tried to connect to a PostgreSQL server", &other.address()],
-    );
+    let command = audit(&sandbox, "true", "--schema dump.sql --isolate");
+    // Root runs `psql` as another user, whose memory it cannot read directly in a container.
+    for command in [without_ptrace(&sandbox, &command), command] {
+        let ran = sandbox.run(command, 5);
+        assert_says(
+            &ran.stdout,
+            &["The --schema file tried to connect to a PostgreSQL server", &other.address()],
+        );
+    }
     assert_eq!(other.connections(), 0);
 }
 

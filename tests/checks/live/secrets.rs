@@ -72,6 +72,17 @@ fn real_jobs_that_fail_publish_no_secret_from_their_output() {
     let mut command = leaky(&sandbox, "");
     command.args(["--setup", "python3 leaky.py --crash"]);
     assert_says(&outputs(&sandbox, sandbox.run(command, 2), &[])[0], &["cannot log in with *** or ***"]);
+
+    // The first secret comes from the schema and is deleted. The setup itself stores the second.
+    let setup = "import os, psycopg, sys\n\
+                 db = psycopg.connect(os.environ['DATABASE_URL'], autocommit=True)\n\
+                 [(key,)] = db.execute('DELETE FROM wallets RETURNING api_key')\n\
+                 db.execute(\"INSERT INTO logins VALUES ('planted-Setup3Fw')\")\n\
+                 sys.exit(f'refused {key} and planted-Setup3Fw')";
+    fs::write(sandbox.path("setup.py"), setup).unwrap();
+    let mut command = leaky(&sandbox, "");
+    command.args(["--setup", "python3 setup.py"]);
+    assert_says(&outputs(&sandbox, sandbox.run(command, 2), &[])[0], &["refused *** and ***"]);
 }
 
 #[test]

@@ -7,7 +7,6 @@ use fencepost_scenarios::internal::quoted;
 
 use super::settings::Source;
 use super::targets::{Database, Target};
-use crate::job::variables::is_replaced;
 
 fn obstacle(problem: String, advice: &str) -> Obstacle {
     Obstacle { problem, advice: advice.to_owned(), ..Obstacle::default() }
@@ -17,10 +16,7 @@ fn obstacle(problem: String, advice: &str) -> Obstacle {
 pub(super) fn foreign_database(contact: &Contact, database: Database, targets: &[Target]) -> Obstacle {
     let own = if database == Database::Redis { "REDIS_URL" } else { "DATABASE_URL" };
     let is_own_url = |target: &&Target| {
-        target.is_url
-            && target.database.is_some()
-            && !target.variable.is_empty()
-            && !is_replaced(&target.variable)
+        target.is_url && target.database.is_some() && !target.variable.is_empty() && !target.is_replaced
     };
     let urls = Vec::from_iter(targets.iter().filter(is_own_url));
     let assignments = BTreeSet::from_iter(urls.iter().map(|target| format!("{}=${own}", target.variable)));
@@ -56,7 +52,10 @@ pub(super) fn foreign_database(contact: &Contact, database: Database, targets: &
 }
 
 pub(super) fn named_databases(targets: &[Target]) -> Obstacle {
-    let named = targets.iter().map(|target| format!("{} names {}", target.origin(), target.address));
+    // Only the first reading of a URL is shown, because a second one can be part of its password.
+    let mut origins = BTreeSet::new();
+    let firsts = targets.iter().filter(|target| origins.insert(target.origin()));
+    let named = firsts.map(|target| format!("{} names {}", target.origin(), target.address));
     obstacle(
         format!(
             "The job could reach a server that the audit did not start: {}.",

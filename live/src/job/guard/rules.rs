@@ -11,7 +11,6 @@ use super::settings::{Settings, Source};
 use super::targets::{self, Database, Target};
 use crate::intercept::sockets::{self, is_localhost};
 use crate::intercept::{Address, Attempt, Usage};
-use crate::job::variables::is_replaced;
 
 /// The ports of DNS and multicast DNS.
 const NAME_PORTS: [u16; 2] = [53, 5353];
@@ -221,8 +220,7 @@ impl Rules {
         let mut targets = targets::of(&self.settings);
         // A file can override the audit's variables, whereas the inherited values are gone.
         targets.retain(|target| {
-            target.database.is_some()
-                && !(target.source == Source::Environment && is_replaced(&target.variable))
+            target.database.is_some() && !(target.source == Source::Environment && target.is_replaced)
         });
         self.obstacle = (!targets.is_empty()).then(|| obstacles::named_databases(&targets));
     }

@@ -6,8 +6,8 @@ use std::path::{Path, PathBuf};
 use fencepost_scenarios::internal::job::Job;
 
 use crate::intercept::sockets::program;
-use crate::job::servers::read_schema;
-use crate::job::variables::{HOST, is_replaced};
+use crate::job::schema::Schema;
+use crate::job::variables::{HOST, OUTRANKING, is_replaced};
 use crate::process::entries;
 
 const FILE_BYTES_MAX: u64 = 1 << 20;
@@ -44,21 +44,21 @@ pub(super) struct Settings {
 }
 
 impl Settings {
-    pub(super) fn of(job: &Job) -> Settings {
+    pub(super) fn of(job: &Job, schemas: &[Schema]) -> Settings {
         let directory = job.directory().canonicalize().unwrap_or_default();
         let inherited = std::env::vars_os().map(|(name, value)| Setting {
             name: name.to_string_lossy().into_owned(),
             value: value.to_string_lossy().into_owned(),
             source: Source::Environment,
         });
-        // The job never sees a value that is replaced, but it still identifies a server.
-        let (replaced, inherited): (Vec<_>, Vec<_>) = inherited
-            .partition(|setting| is_replaced(&setting.name) || job.endpoints.contains(&setting.name));
+        // A value that the audit can replace still identifies a server, but is the least likely source.
+        let (replaced, inherited): (Vec<_>, Vec<_>) = inherited.partition(|setting| {
+            is_replaced(&setting.name, &OUTRANKING) || job.endpoints.contains(&setting.name)
+        });
         let mut settings = Settings { all: inherited, directory: directory.clone() };
         let commands = [&job.command].into_iter().chain(&job.rival).chain(&job.setup);
         commands.for_each(|command| settings.add_words(command.split_whitespace(), &Source::Command));
-        for path in job.schema_paths() {
-            let text = read_schema(&path).unwrap_or_default();
+        for Schema { path, text } in schemas {
             // Other lines are data, in which an address means nothing.
             let words = text.lines().filter(|line| line.starts_with("\\c")).flat_map(str::split_whitespace);
             settings.add_words(words, &Source::File(path.display().to_string()));
@@ -82,7 +82,7 @@ impl Settings {
         }
         // The audit has set these itself.
         settings.all.retain(|setting| {
-            !(setting.source == source && is_replaced(&setting.name) && setting.value == HOST)
+            !(setting.source == source && is_replaced(&setting.name, &OUTRANKING) && setting.value == HOST)
         });
         settings
     }

@@ -1,13 +1,13 @@
 //! Finds the addresses in settings, and recognises those of Redis, PostgreSQL and MySQL.
 
 use std::fmt;
-use std::sync::LazyLock;
 
+use fencepost_logs::internal::pattern;
 use fencepost_scenarios::internal::job::AddressPattern;
-use regex::Regex;
 
 use super::settings::{Setting, Settings, Source};
 use crate::intercept::{Address, sockets};
+use crate::job::variables::{OUTRANKING, is_replaced};
 
 /// A server that a job must never reach, unless the audit has started it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -53,16 +53,14 @@ impl Database {
 
     /// A name such as `REDIS_EXPORTER_HOST` or `SEARCH_DB_HOST` only suggests a database.
     fn of_variable(name: &str) -> Option<Database> {
-        static EXACT: LazyLock<Regex> = LazyLock::new(|| {
-            regex(
-                r"(?:^|[_.])(?:REDIS|VALKEY|POSTGRES|POSTGRESQL|PG|MYSQL|MARIADB)[_.]?(?:HOST[A-Z]*|PORT|ADDR[A-Z]*|SOCKET|URL|DSN)?$",
-            )
-        });
+        let exact = pattern!(
+            r"(?:^|[_.])(?:REDIS|VALKEY|POSTGRES|POSTGRESQL|PG|MYSQL|MARIADB)[_.]?(?:HOST[A-Z]*|PORT|ADDR[A-Z]*|SOCKET|URL|DSN)?$"
+        );
         let name = name.to_uppercase();
         let is_general =
             |word: &str| ["DB", "DBHOST", "DBPORT", "DATABASE", "DATASOURCE", "SQL"].contains(&word);
         match Database::named(&name) {
-            Some(product) if EXACT.is_match(&name) => Some(product),
+            Some(product) if exact.is_match(&name) => Some(product),
             product => {
                 (product.is_some() || name.split(['_', '.']).any(is_general)).then_some(Database::Unknown)
             }
@@ -112,6 +110,8 @@ pub(super) struct Target {
     pub(super) variable: String,
     pub(super) source: Source,
     pub(super) is_url: bool,
+    /// Whether the audit sets or removes the variable in the job's environment.
+    pub(super) is_replaced: bool,
 }
 
 impl Target {
@@ -138,6 +138,7 @@ impl Target {
 type Found = (AddressPattern, Option<Database>);
 
 pub(super) fn of(settings: &Settings) -> Vec<Target> {
+    let outranking = outranking(settings);
     let targets = |setting: &Setting| {
         let Setting { name, value, source } = setting;
         let is_url = value.contains("://");
@@ -149,9 +150,15 @@ pub(super) fn of(settings: &Settings) -> Vec<Target> {
             variable: name.clone(),
             source: source.clone(),
             is_url,
+            is_replaced: is_replaced(name, &outranking),
         }))
     };
     settings.all.iter().flat_map(targets).collect()
+}
+
+/// Returns those of [`OUTRANKING`] that the audit points at its own database. The job keeps the others.
+pub(super) fn outranking(settings: &Settings) -> Vec<&'static str> {
+    OUTRANKING.into_iter().filter(|name| !has_other_use(settings, name)).collect()
 }
 
 /// Returns `true` if the job's own value of a variable is the URL of something other than an SQL server.
@@ -164,10 +171,6 @@ pub(super) fn has_other_use(settings: &Settings, variable: &str) -> bool {
             .all(|scheme| !matches!(Database::named(scheme), Some(Database::Postgres | Database::Mysql)))
 }
 
-fn regex(pattern: &str) -> Regex {
-    Regex::new(pattern).expect("the pattern is valid")
-}
-
 fn with_port(host: &str, default: Option<u16>) -> Option<AddressPattern> {
     let address: AddressPattern = host.trim().parse().ok()?;
     Some(AddressPattern { port: address.port.or(default).filter(|_| !address.is_socket()), ..address })
@@ -175,8 +178,7 @@ fn with_port(host: &str, default: Option<u16>) -> Option<AddressPattern> {
 
 /// Reads URLs as drivers do, which a standard parser would refuse: with several hosts, or a raw `#` in a password.
 fn in_urls(variable: &str, value: &str) -> Vec<Found> {
-    static START: LazyLock<Regex> = LazyLock::new(|| regex(r"[A-Za-z][A-Za-z0-9+:_-]*://"));
-    let starts = Vec::from_iter(START.find_iter(value));
+    let starts = Vec::from_iter(pattern!(r"[A-Za-z][A-Za-z0-9+:_-]*://").find_iter(value));
     let mut found = Vec::new();
     for (index, start) in starts.iter().enumerate() {
         let scheme = start.as_str().trim_end_matches("://");
@@ -191,32 +193,48 @@ fn in_urls(variable: &str, value: &str) -> Vec<Found> {
             "https" | "wss" => Some(443),
             _ => database.and_then(Database::default_port),
         };
-        // Either the password or the query can have an `@`, so both readings count.
-        let before_path = rest.split(['/', '?']).next().unwrap_or_default();
-        let login_ends =
-            [rest.rfind('@').map_or(0, |at| at + 1), before_path.rfind('@').map_or(0, |at| at + 1)];
-        let has_plain_start = with_port(before_path, None).is_some() || before_path.contains('@');
-        let location = &rest[login_ends[usize::from(has_plain_start)]..];
-        let (hosts, path) = location.split_at(location.find(['/', '?', '#']).unwrap_or(location.len()));
-        let hosts = if hosts.is_empty() && (scheme.contains("unix") || scheme.contains("socket")) {
-            path.split('?').next().unwrap_or_default().to_owned()
-        } else {
-            hosts.replace("%2F", "/").replace("%2f", "/")
-        };
-        found.extend(
-            hosts.split([',', ';']).filter_map(|host| Some((with_port(host, default_port)?, database))),
-        );
-        let in_query = in_connection_string(scheme, path.split_once('?').map_or("", |(_, query)| query));
-        found.extend(in_query.into_iter().filter(|_| database.is_some()));
+        for location in after_login(rest, database.is_some()) {
+            let (hosts, path) = location.split_at(location.find(['/', '?', '#']).unwrap_or(location.len()));
+            let hosts = if hosts.is_empty() && (scheme.contains("unix") || scheme.contains("socket")) {
+                path.split('?').next().unwrap_or_default().to_owned()
+            } else {
+                hosts.replace("%2F", "/").replace("%2f", "/")
+            };
+            found.extend(
+                hosts.split([',', ';']).filter_map(|host| Some((with_port(host, default_port)?, database))),
+            );
+            let in_query = in_connection_string(scheme, path.split_once('?').map_or("", |(_, query)| query));
+            found.extend(in_query.into_iter().filter(|_| database.is_some()));
+        }
     }
     found
 }
 
+/// Takes a URL without its scheme, and returns each reading of what follows the login, the likeliest first.
+fn after_login(url: &str, is_database: bool) -> Vec<&str> {
+    let after_last_at = |start: &str| &url[start.rfind('@').map_or(0, |at| at + 1)..];
+    let authority = url.split(['/', '?']).next().unwrap_or_default();
+    let before_query = pattern!(r"\?[A-Za-z0-9_.-]+=").split(url).next().unwrap_or_default();
+    let standard = after_last_at(authority);
+    // `app:12/ab@db` is either a password with a slash, or a path on port 12 of `app`. Drivers disagree.
+    let lenient = after_last_at(before_query);
+    let mut readings =
+        if with_port(authority, None).is_none() && !before_query.contains('@') && authority.contains(':') {
+            // That is no host, so the password goes on into what looks like a query.
+            vec![after_last_at(url), standard]
+        } else if is_database {
+            vec![lenient, standard]
+        } else {
+            vec![standard, lenient]
+        };
+    readings.dedup();
+    readings
+}
+
 /// Reads the forms of libpq, PDO, .NET and Go: `host=db port=5432`, `Server=db;Port=3306` and `app@tcp(db:3306)/app`.
 fn in_connection_string(variable: &str, value: &str) -> Vec<Found> {
-    static GO: LazyLock<Regex> = LazyLock::new(|| regex(r"(?:tcp|unix)\(([^)]+)\)/"));
-    if let Some(address) = GO.captures(value).and_then(|go| with_port(&go[1], Database::Mysql.default_port()))
-    {
+    let go = pattern!(r"(?:tcp|unix)\(([^)]+)\)/").captures(value);
+    if let Some(address) = go.and_then(|go| with_port(&go[1], Database::Mysql.default_port())) {
         return vec![(address, Some(Database::Mysql))];
     }
     let (prefix, pairs) =

@@ -1,4 +1,7 @@
-use super::settings::Settings;
+use fencepost_scenarios::internal::job::Job;
+
+use super::rules::{Rules, Unlisted};
+use super::settings::{Settings, Source};
 use super::targets::{self, Database};
 use crate::intercept::Address;
 
@@ -22,6 +25,10 @@ fn each_usual_form_of_an_address_is_read() {
     for (file, expected) in [
         ("A=postgres://app:p#s/s@db:7001/app", "db:7001 PostgreSQL"),
         ("A=postgresql+asyncpg://app:p@ss@db/app?owner=a@b", "db:5432 PostgreSQL"),
+        ("A=postgres://app:12/ab@db:7001/app", "db:7001 PostgreSQL, app:12 PostgreSQL"),
+        ("A=postgres://app:12?ab@db/app?owner=a@b", "db:5432 PostgreSQL, app:12 PostgreSQL"),
+        ("A=postgres://app:p@ss/word@db/app", "db:5432 PostgreSQL, ss:5432 PostgreSQL"),
+        ("A=postgres://app:p?s=s@db/app", "db:5432 PostgreSQL"),
         ("A=postgres://one:7001,[::1]:7002/app", "one:7001 PostgreSQL, [::1]:7002 PostgreSQL"),
         ("A=postgres:///app?host=/cloudsql/main", "/cloudsql/main PostgreSQL"),
         ("A=jdbc:mysql://db:7001/app?user=a", "db:7001 MySQL"),
@@ -93,4 +100,24 @@ fn a_variable_that_holds_no_sql_server_is_left_alone() {
     let has_other_use = |file: &str| targets::has_other_use(&settings(file.as_bytes()), "DIRECT_URL");
     let files = ["DIRECT_URL=https://cdn.example", "DIRECT_URL=postgres://db/app", "DIRECT_URL=", ""];
     assert_eq!(files.map(has_other_use), [true, false, false, false]);
+}
+
+#[test]
+fn an_unwatched_job_is_stopped_by_every_database_that_it_inherits() {
+    let problem = |variable: &str| {
+        let mut settings = settings(variable.as_bytes());
+        settings.all[0].source = Source::Environment;
+        let mut rules = Rules::new(&Job::default(), settings, Unlisted::Admit);
+        rules.check_settings();
+        rules.obstacle.map(|obstacle| obstacle.problem)
+    };
+    assert_eq!(problem("CACHE_DATABASE_URL=postgres://db/app"), None);
+    for (variable, end) in [
+        ("CACHE_DATABASE_URL=redis://cache", ": CACHE_DATABASE_URL in your environment names cache:6379."),
+        ("DIRECT_URL=jdbc:postgresql://db/app", ": DIRECT_URL in your environment names db:5432."),
+        ("LEDGER=postgres://app:12/ab@db/app", ": LEDGER in your environment names db:5432."),
+    ] {
+        let problem = problem(variable).unwrap();
+        assert!(problem.ends_with(end), "{problem}");
+    }
 }

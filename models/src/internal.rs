@@ -2,10 +2,13 @@
 
 use std::time::Duration;
 
+use fencepost_sim::internal::system_fault::SystemKind;
+
 use crate::base::setting::Setting;
 use crate::catalogue::{Library, base_lock};
 use crate::client::lock::LockInfo;
 use crate::harness::config::RunConfig;
+use crate::systems::redis::cluster::migration;
 
 pub use crate::catalogue::library::{Notation, OwnName};
 pub use crate::catalogue::roles::{NodeRole, client_number, is_client_name};
@@ -50,9 +53,13 @@ pub fn releases_on_sigterm(config: &RunConfig) -> bool {
     config.releases_on_sigterm()
 }
 
-/// Returns the kinds of fault that belong to one system, in display order.
-pub fn system_faults() -> impl Iterator<Item = &'static SystemFault> + Clone {
-    [crate::systems::redis::cluster::migration::FAULTS, &[&FLUSH]].into_iter().flatten().copied()
+/// Returns the declaration of a system's fault.
+pub fn system_fault(kind: SystemKind) -> &'static SystemFault {
+    match kind {
+        SystemKind::SlotMigration => &migration::COMPLETED,
+        SystemKind::AbandonedMigration => &migration::ABANDONED,
+        SystemKind::Flush => &FLUSH,
+    }
 }
 
 /// Runs `config`, and returns the notes of its models.

@@ -53,7 +53,7 @@ pub(crate) struct Core {
     schedule: RefCell<RngStream>,
     observers: Observers,
     pub(crate) message_marker: RefCell<Option<messages::MessageMarker>>,
-    pub(crate) system_handlers: RefCell<Vec<(&'static str, system_fault::Handler)>>,
+    pub(crate) system_handlers: RefCell<Vec<(system_fault::SystemKind, system_fault::Handler)>>,
     /// The schedule index of the fault whose effects are being applied.
     pub(crate) acting_fault: Cell<Option<u32>>,
     /// A value that all nodes of the world can reach.

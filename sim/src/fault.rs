@@ -8,8 +8,6 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::system_fault;
-
 pub use crate::compat::fault::*;
 
 /// One fault in a schedule. Schedules may be written by hand, so unknown keys are rejected.
@@ -17,7 +15,7 @@ pub use crate::compat::fault::*;
 #[serde(deny_unknown_fields, bound(serialize = "N: Serialize", deserialize = "N: Deserialize<'de>"))]
 pub struct Fault<N = i64> {
     /// The kind of fault and its parameters.
-    #[serde(with = "system_fault")]
+    #[serde(with = "crate::action")]
     pub what: FaultKind<N>,
     /// The affected nodes, by name or by their role when the fault begins.
     pub target: Target,
@@ -158,17 +156,6 @@ pub enum Shape {
     Bridge,
     /// Every node sees a majority, and no two nodes see the same one.
     Ring,
-}
-
-impl<N> FaultKind<N> {
-    /// Returns the far end of a held message or a cut, or `None` for other kinds.
-    pub fn other(&self) -> Option<&Target> {
-        match self {
-            _ if system_fault::name_of(self).is_some() => None,
-            FaultKind::HoldMessage { to } | FaultKind::Cut { to, .. } => Some(to),
-            _ => None,
-        }
-    }
 }
 
 /// The cause of a process pause.

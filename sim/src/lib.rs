@@ -111,6 +111,7 @@
 //! event order and task polling. Each subsystem's module documentation states what it does and does not
 //! model.
 
+mod action;
 mod agenda;
 mod clock;
 mod compat;
@@ -155,6 +156,8 @@ pub use crate::core::messages::Outgoing;
 /// Items for the other crates of Fencepost. They are not offered to users, and change without notice.
 #[doc(hidden)]
 pub mod internal {
+    pub use crate::action::Action;
+
     /// Returns the schedule index of the fault that an observer is being notified of. Returns `None` for a late effect,
     /// such as the exit that follows SIGTERM.
     pub fn acting_fault(probe: &crate::Probe) -> Option<usize> {
@@ -177,6 +180,6 @@ pub mod internal {
 
     /// Faults that a simulated system injects by itself.
     pub mod system_fault {
-        pub use crate::system_fault::{Firing, handle, is_hold, kind, name_of};
+        pub use crate::system_fault::{Firing, SystemKind, handle};
     }
 }

@@ -10,12 +10,12 @@ mod shapes;
 
 use std::rc::Rc;
 
+use crate::action::Action;
 use crate::agenda::Agenda;
 use crate::event::Fault as Event;
 use crate::fault::{Fault, FaultKind, Target, Trigger};
 use crate::ids::NodeId;
 use crate::rng::{RngDomain, RngStream, SeedSource};
-use crate::system_fault::is_hold;
 
 pub use notice::FaultEvent;
 use roles::Roles;
@@ -70,7 +70,8 @@ enum Phase {
 
 /// A fault with its targets resolved to nodes.
 pub(crate) struct Injection {
-    pub(crate) fault: Rc<Fault>,
+    pub(crate) action: Action,
+    pub(crate) lasts_ns: Option<i64>,
     pub(crate) victims: Vec<NodeId>,
     /// The nodes that [`FaultKind::other`] resolved to.
     pub(crate) others: Vec<NodeId>,
@@ -216,7 +217,10 @@ impl Nemesis {
             state.trigger = pinned(&state.fault.target, None);
             let taken = receiver.and(state.trigger.or(state.named));
             state.other_trigger = state.fault.what.other().and_then(|other| pinned(other, taken));
-            if is_hold(&state.fault.what) && receiver.is_some() && *after_ns == 0 {
+            if matches!(state.fault.what.to_action(), Action::HoldMessage { .. })
+                && receiver.is_some()
+                && *after_ns == 0
+            {
                 self.begin(index as u32);
             } else {
                 let at_ns = agenda.now_ns().saturating_add(non_negative(*after_ns));
@@ -277,19 +281,20 @@ impl Nemesis {
         let victims = self.victims(index);
         let others = self.others(index);
         let state = &mut self.faults[index as usize];
-        let needs_other = matches!(state.fault.what, FaultKind::Cut { .. });
+        let action = state.fault.what.to_action();
+        let needs_other = matches!(action, Action::Cut { .. });
         if victims.is_empty() || (needs_other && others.is_empty()) {
             state.phase = Phase::AwaitingRole;
             return None;
         }
         state.victims.clone_from(&victims);
-        if is_hold(&state.fault.what) {
+        if matches!(action, Action::HoldMessage { .. }) {
             state.phase = Phase::AwaitingMessage;
             self.pending_holds += 1;
             return None;
         }
         state.phase = Phase::Active;
-        Some(Injection { fault: state.fault.clone(), victims, others })
+        Some(Injection { action, lasts_ns: state.fault.lasts_ns, victims, others })
     }
 
     /// Resolves a fault's target against the current roles.
@@ -336,7 +341,7 @@ impl Nemesis {
 
     /// Returns the directed links that a partition cuts.
     pub(crate) fn partition(&self, index: u32, injection: &Injection) -> Vec<(NodeId, NodeId)> {
-        let FaultKind::Partition { shape } = injection.fault.what else { return Vec::new() };
+        let Action::Partition { shape } = injection.action else { return Vec::new() };
         shapes::cuts(shape, &injection.victims, &mut self.rng(index))
     }
 

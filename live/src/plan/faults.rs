@@ -7,7 +7,7 @@ use fencepost_scenarios::fault::strike::can_strike;
 use fencepost_scenarios::fault::telling::in_words;
 use fencepost_scenarios::fault::{Template, kinds, scene};
 use fencepost_sim::fault::{Fault, FaultKind, Shape, Target, Trigger};
-use fencepost_sim::internal::system_fault::is_hold;
+use fencepost_sim::internal::Action;
 
 use super::plain_row;
 use crate::error::Error;
@@ -86,26 +86,26 @@ fn check(fault: &Template, subject: &Subject) -> Result<(), String> {
 }
 
 fn check_kind(fault: &Template, subject: &Subject) -> Result<(), String> {
-    use FaultKind::{ClockStep, Cut, Isolate, Kill, Partition, Pause, PowerOff, SlowLink};
-    match &fault.what {
+    use Action::{ClockStep, Cut, HoldMessage, Isolate, Kill, Partition, Pause, PowerOff, SlowLink};
+    match fault.what.to_action() {
         ClockStep { .. } if is_client(&fault.target) => Err(CLIENT_CLOCK.to_owned()),
         ClockStep { .. } => subject
             .server
             .map_or(Ok(()), |kind| kind.check(server::Fault::ClockStep))
             .map_err(|it| it.to_string()),
-        hold if is_hold(hold) && !is_client_side(fault) => {
+        HoldMessage { .. } if !is_client_side(fault) => {
             Err("the proxy sees bytes, not messages: hold a client's message to the ledger, or use `cut`"
                 .to_owned())
         }
         Partition { shape: Shape::Ring } => {
             Err("a ring is simulated only: use another shape, or `cut`".to_owned())
         }
-        hold if is_hold(hold) => Ok(()),
+        HoldMessage { .. } => Ok(()),
         Pause { .. } | Kill | PowerOff | Cut { .. } | Isolate | Partition { .. } | SlowLink { .. } => Ok(()),
-        other => Err(format!(
+        _ => Err(format!(
             "`{}` needs control of the kernel, disk, servers or application, so it is simulated only\n\
              live faults: pause, kill, power-off, clock-step, cut, isolate, partition, slow-link, hold-message",
-            kinds::of(other).name
+            kinds::of(&fault.what).name
         )),
     }
 }

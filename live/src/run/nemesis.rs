@@ -2,6 +2,7 @@
 
 use fencepost_scenarios::fault::scene::is_client;
 use fencepost_sim::fault::{FaultKind, Shape, Target, Trigger};
+use fencepost_sim::internal::Action;
 use fencepost_sim::{RngDomain, RngStream};
 
 use super::effects::Effect;
@@ -96,24 +97,23 @@ fn plan_effects(run: &Run<'_>, index: usize) -> Step<Vec<Effect>> {
     let fault = &run.config.faults[index];
     let mut random = RngStream::new(run.config.seed, RngDomain::Victims, index as u32);
     let mut victims = candidates(run, index, &fault.target)?;
-    let is_partition = matches!(fault.what, FaultKind::Partition { .. });
+    let action = fault.what.to_action();
+    let is_partition = matches!(action, Action::Partition { .. });
     match &fault.target {
         Target::Some { share, .. } => victims.truncate(share.of(victims.len())),
         _ if is_partition => random.shuffle(&mut victims),
         _ => victims.truncate(1),
     }
     let each = |effect: &mut dyn FnMut(Node) -> Effect| victims.iter().copied().map(effect).collect();
-    Ok(match &fault.what {
-        FaultKind::Pause { .. } => each(&mut Effect::Pause),
-        FaultKind::Kill => each(&mut Effect::Kill),
-        FaultKind::PowerOff => each(&mut Effect::PowerOff),
-        FaultKind::ClockStep { by_ns } => each(&mut |node| Effect::StepClock(node, *by_ns)),
-        FaultKind::SlowLink { by_ns } => each(&mut |node| Effect::Slow(node, nanos(*by_ns))),
-        FaultKind::HoldMessage { .. } => each(&mut Effect::HoldMessage),
-        FaultKind::Isolate => {
-            cuts_between(&victims, &run.nodes.iter().map(|it| it.0).collect::<Vec<_>>(), true)
-        }
-        FaultKind::Cut { to, both_ways } => {
+    Ok(match &action {
+        Action::Pause { .. } => each(&mut Effect::Pause),
+        Action::Kill => each(&mut Effect::Kill),
+        Action::PowerOff => each(&mut Effect::PowerOff),
+        Action::ClockStep { by_ns } => each(&mut |node| Effect::StepClock(node, *by_ns)),
+        Action::SlowLink { by_ns } => each(&mut |node| Effect::Slow(node, nanos(*by_ns))),
+        Action::HoldMessage { .. } => each(&mut Effect::HoldMessage),
+        Action::Isolate => cuts_between(&victims, &run.nodes.iter().map(|it| it.0).collect::<Vec<_>>(), true),
+        Action::Cut { to, both_ways } => {
             let mut others = candidates(run, index, to)?;
             if let Target::Some { share, .. } = to {
                 // The victims come from the other end, so that two shares of a role overlap least.
@@ -121,7 +121,7 @@ fn plan_effects(run: &Run<'_>, index: usize) -> Step<Vec<Effect>> {
             }
             cuts_between(&victims, &others, *both_ways)
         }
-        FaultKind::Partition { shape } => {
+        Action::Partition { shape } => {
             let minority = if *shape == Shape::One { victims.len().min(1) } else { victims.len() / 2 };
             let majority = victims.get(minority + usize::from(*shape == Shape::Bridge)..).unwrap_or_default();
             cuts_between(&victims[..minority], majority, true)

@@ -1,15 +1,15 @@
 //! The declaration of a kind of fault that belongs to one system. The parser, the reference, `list` and `hunt` all read it.
 
 use fencepost_sim::fault::Fault;
-use fencepost_sim::internal::system_fault::name_of;
+use fencepost_sim::internal::system_fault::SystemKind;
 
 use crate::base::aims::{FaultTargets, Role};
 
 /// An event that a system's model injects by itself when the simulator triggers it. It has no parameters and no duration.
 #[derive(Debug)]
 pub struct SystemFault {
-    /// The value of `kind` in a scenario file.
-    pub name: &'static str,
+    /// Its identity in a schedule.
+    pub kind: SystemKind,
     /// A one-line description.
     pub meaning: &'static str,
     /// A noun phrase for one fault. `{target}` stands for its target.
@@ -27,6 +27,6 @@ pub struct SystemFault {
 impl SystemFault {
     /// Returns `true` if a schedule has a fault of this kind.
     pub fn is_in(&self, schedule: &[Fault]) -> bool {
-        schedule.iter().any(|fault| name_of(&fault.what) == Some(self.name))
+        schedule.iter().any(|fault| fault.what.system_kind() == Some(self.kind))
     }
 }

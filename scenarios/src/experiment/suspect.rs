@@ -12,7 +12,7 @@ use fencepost_models::harness::config::RunConfig;
 use fencepost_models::internal::FLUSH;
 use fencepost_models::workload::{Harm, Pace, WORKLOADS, WorkloadInfo};
 use fencepost_sim::fault::{Fault, FaultKind, Share, Target, Trigger};
-use fencepost_sim::internal::system_fault;
+use fencepost_sim::internal::Action;
 
 use super::Result;
 use super::builder::Builder;
@@ -230,7 +230,13 @@ impl Stage {
                     .collect()
             }
             Suspect::CacheCleared if (FLUSH.is_of)(self.design.row.lock.family.aims) => {
-                vec![self.fault(contended, system_fault::kind(FLUSH.name), self.servers(), soon, None)]
+                vec![self.fault(
+                    contended,
+                    Action::System(FLUSH.kind).into_kind(),
+                    self.servers(),
+                    soon,
+                    None,
+                )]
             }
             Suspect::ServerRestart => [FaultKind::Kill, FaultKind::PowerOff]
                 .map(|what| self.fault(contended, what, self.servers(), soon.clone(), Some(100 * MS)))

@@ -8,6 +8,7 @@ use fencepost_checker::history::FenceMode;
 use fencepost_models::catalogue::behaviour::has_lease;
 use fencepost_models::client::lock::LockInfo;
 use fencepost_sim::fault::FaultKind;
+use fencepost_sim::internal::Action;
 
 use crate::definition::expectation::Count;
 use crate::definition::fault::strike::can_strike;
@@ -96,12 +97,13 @@ fn longest_ns(parameters: &Parameters, name: &str) -> i64 {
 /// Returns the key and the value that decide whether a fault outlasts a lease. A fault that destroys state, such as a
 /// crash or a failover, has none: a longer lease does not make it harmless.
 fn size(fault: &mut Template) -> Option<(&'static str, &mut Number)> {
-    use FaultKind::{Busy, ClockStep, Cut, HoldMessage, Isolate, Pause, SlowDisk, SlowLink};
+    use Action::{Busy, Cut, HoldMessage, Isolate, Pause};
+    use FaultKind::{ClockStep, SlowDisk, SlowLink};
+    if let Pause { .. } | Busy | HoldMessage { .. } | Cut { .. } | Isolate = fault.what.to_action() {
+        return Some(("duration", fault.lasts_ns.as_mut()?));
+    }
     match &mut fault.what {
         ClockStep { by_ns } | SlowLink { by_ns } | SlowDisk { by_ns } => Some(("by", by_ns)),
-        Pause { .. } | Busy | HoldMessage { .. } | Cut { .. } | Isolate => {
-            Some(("duration", fault.lasts_ns.as_mut()?))
-        }
         _ => None,
     }
 }

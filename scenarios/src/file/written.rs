@@ -3,6 +3,7 @@
 use std::fmt::Write;
 
 use fencepost_sim::fault::{Fault, FaultKind, Trigger};
+use fencepost_sim::internal::Action;
 
 use crate::definition::fault::keys::{AFTER, AT, EVENT, LASTS, OCCURRENCE, PASSING, POINT, TARGET, WHAT};
 use crate::definition::fault::kinds::{self, CAUSES, SHAPES};
@@ -40,12 +41,11 @@ fn what(what: &FaultKind<Number>) -> Vec<(Key, String)> {
         let key = numbers.next().expect("the table has a key for each number");
         lines.push((key, number(&key, value)));
     });
-    let words = match what {
-        _ if kind.words.is_empty() => Vec::new(),
-        FaultKind::Pause { cause } => vec![named(CAUSES, *cause)],
-        FaultKind::Partition { shape } => vec![named(SHAPES, *shape)],
-        FaultKind::HoldMessage { to } => vec![quoted(&scene::written(to))],
-        FaultKind::Cut { to, both_ways } => vec![quoted(&scene::written(to)), both_ways.to_string()],
+    let words = match &what.to_action() {
+        Action::Pause { cause } => vec![named(CAUSES, *cause)],
+        Action::Partition { shape } => vec![named(SHAPES, *shape)],
+        Action::HoldMessage { to } => vec![quoted(&scene::written(to))],
+        Action::Cut { to, both_ways } => vec![quoted(&scene::written(to)), both_ways.to_string()],
         _ => Vec::new(),
     };
     lines.extend(kind.words.iter().copied().zip(words));
@@ -154,14 +154,13 @@ mod tests {
 
     #[test]
     fn a_system_fault_round_trips_only_on_its_system() {
-        use fencepost_sim::internal::system_fault::kind;
         let stored = r#"{"what":{"kind":"system","name":"slot-migration"},"target":{"role":"primary"},"when":{"at":"time","ns":1}}"#;
         let fault: Fault = serde_json::from_str(stored).unwrap();
         assert_eq!(serde_json::to_string(&fault).unwrap(), stored);
         assert_eq!(check(&fault, "redis-cluster"), Ok(()));
         assert!(check(&fault, "redis-sentinel").unwrap_err().contains("locks that have it: redis-cluster"));
-        let misspelt = exactly(&Fault { what: kind("slot-migrtion"), ..fault });
-        let error = valid::check(&misspelt, &scene::Scene::everything()).unwrap_err();
+        let error =
+            serde_json::from_str::<Fault>(&stored.replace("migration", "migrtion")).unwrap_err().to_string();
         assert!(error.starts_with("there is no system fault"));
     }
 

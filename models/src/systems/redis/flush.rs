@@ -6,7 +6,7 @@
 use std::cell::{Cell, RefCell};
 use std::rc::Rc;
 
-use fencepost_sim::internal::system_fault::{self, Firing};
+use fencepost_sim::internal::system_fault::{self, Firing, SystemKind};
 use fencepost_sim::{NodeId, World};
 
 use crate::base::signal::Signal;
@@ -15,7 +15,7 @@ use crate::harness::system_fault::SystemFault;
 
 /// The fault.
 pub const FLUSH: SystemFault = SystemFault {
-    name: "flush",
+    kind: SystemKind::Flush,
     meaning: "deletes every key of a Redis server, including locks and token counters, like FLUSHALL",
     template: "flush of {target}",
     end: "at once",
@@ -40,7 +40,7 @@ impl Flushes {
             return;
         }
         let flushes = self.clone();
-        system_fault::handle(world, FLUSH.name, move |victim, firing| {
+        system_fault::handle(world, FLUSH.kind, move |victim, firing| {
             if victim == server {
                 flushes.pending.replace(firing);
                 flushes.arrival.notify_all();

@@ -1,17 +1,17 @@
 //! The forms that each kind of fault takes in a hunt, and their sizes.
 
 use fencepost_sim::fault::{Fault, FaultKind, PauseCause, Target};
+use fencepost_sim::internal::Action;
 
 use super::trial::MS;
-use crate::definition::fault::kinds::{FaultKindInfo, SHAPES, of_system};
+use crate::definition::fault::kinds::{FaultKindInfo, SHAPES};
 
 /// Returns the distinct forms of a kind. Durations hold only their sign until [`sized`] scales them. `peers` are the
 /// possible far ends of a link.
 pub(super) fn forms(kind: &FaultKindInfo, peers: &[Target]) -> Vec<FaultKind> {
-    use FaultKind as K;
+    use Action as K;
     let rate = |ppm| K::ClockRate { wall_ppm: ppm, monotonic_ppm: ppm };
-    match kind.what.map(&mut |_| 1) {
-        own if of_system(&own).is_some() => vec![own],
+    let forms = match kind.what.map(&mut |_| 1).into() {
         K::Pause { .. } => vec![K::Pause { cause: PauseCause::Gc }],
         K::ClockStep { .. } => vec![K::ClockStep { by_ns: 1 }, K::ClockStep { by_ns: -1 }],
         K::ClockRate { .. } => vec![rate(500_000), rate(-500_000)],
@@ -24,16 +24,17 @@ pub(super) fn forms(kind: &FaultKindInfo, peers: &[Target]) -> Vec<FaultKind> {
         K::DuplicatePackets { .. } => vec![K::DuplicatePackets { percent: 50 }],
         K::ReorderPackets { by_ns, .. } => vec![K::ReorderPackets { percent: 50, by_ns }],
         other => vec![other],
-    }
+    };
+    forms.into_iter().map(Action::into_kind).collect()
 }
 
 /// Returns a fault in one of its [`forms`], lasting for `ns` or moving a clock by that much.
 pub(super) fn sized(form: &Fault, ns: i64) -> Fault {
-    use FaultKind as K;
+    use Action as K;
     const SLEW_MAX: i64 = 3_600_000 * MS;
     let part = |divisor: i64| (ns / divisor).max(MS);
-    let (what, lasts_ns) = match form.what.clone() {
-        own if of_system(&own).is_some() => (own, None),
+    let (action, lasts_ns) = match form.what.to_action() {
+        K::System(kind) => (K::System(kind), None),
         K::ClockStep { by_ns } => (K::ClockStep { by_ns: by_ns.signum() * ns }, None),
         K::ClockSlew { at_ppm, .. } => (K::ClockSlew { by_ns: part(2).min(SLEW_MAX), at_ppm }, None),
         K::FailingFsync => (K::FailingFsync, None),
@@ -45,14 +46,14 @@ pub(super) fn sized(form: &Fault, ns: i64) -> Fault {
         K::SlowDisk { .. } => (K::SlowDisk { by_ns: ns }, Some(ns)),
         other => (other, Some(ns)),
     };
-    Fault { what, lasts_ns, ..form.clone() }
+    Fault { what: action.into_kind(), lasts_ns, ..form.clone() }
 }
 
 /// Returns a kind's relative share of the runs. A milder or repeating version of another kind gets a small one.
 pub(super) fn weight(kind: &FaultKindInfo) -> usize {
-    use FaultKind as K;
-    match kind.what {
-        _ if of_system(&kind.what).is_some() => 4,
+    use Action as K;
+    match kind.what.to_action() {
+        K::System(_) => 4,
         K::Pause { .. } | K::HoldMessage { .. } | K::Cut { .. } => 8,
         K::Kill | K::PowerOff | K::ClockStep { .. } | K::Isolate | K::Partition { .. } => 4,
         K::LyingFsync | K::RestoreBackup => 4,

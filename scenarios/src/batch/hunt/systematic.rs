@@ -4,6 +4,7 @@
 use fencepost_models::base::aims::EVERYBODY;
 use fencepost_models::internal::targets::{WAITER, WORK};
 use fencepost_sim::fault::{Fault, FaultKind, Share, Target, Trigger};
+use fencepost_sim::internal::Action;
 use fencepost_sim::{RngDomain, RngStream};
 
 use super::effect;
@@ -216,19 +217,17 @@ fn details(form: &Fault, is_client: bool) -> [Detail; 2] {
     let has_client_end = is_client || form.what.other().is_some_and(scene::is_client);
     let is_on_client_link = has_client_end && kinds::is_in_network(&form.what);
     let is_minor = effect::weight(kinds::of(&form.what)) == 1;
-    match (&form.what, starts_job(&form.when)) {
+    match (form.what.to_action(), starts_job(&form.when)) {
         // A system's own fault has no size.
-        (own, is_early) if kinds::of_system(own).is_some() => {
-            [Shortest, if is_early { Shortest } else { None }]
-        }
+        (Action::System(_), is_early) => [Shortest, if is_early { Shortest } else { None }],
         // The faults at messages cover every step of a client's exchanges.
-        (FaultKind::HoldMessage { .. }, _) | (_, false) if is_on_client_link => [None, None],
+        (Action::HoldMessage { .. }, _) | (_, false) if is_on_client_link => [None, None],
         // A cut is the same from both ends.
-        (FaultKind::Cut { .. }, _) if has_client_end && !is_client => [None, None],
-        (FaultKind::HoldMessage { .. }, true) => [Extremes, Longest],
+        (Action::Cut { .. }, _) if has_client_end && !is_client => [None, None],
+        (Action::HoldMessage { .. }, true) => [Extremes, Longest],
         // A milder or repeating version of another kind adds little at other sizes and triggers.
         (_, true) if is_minor => [Longest, Longest],
-        (FaultKind::Busy | FaultKind::Terminate, false) if is_client => [Longest, None],
+        (Action::Busy | Action::Terminate, false) if is_client => [Longest, None],
         (_, false) if is_minor => [None, None],
         (_, true) => [Extremes, All],
         (_, false) if is_client => [All, None],

@@ -9,7 +9,7 @@ mod system;
 use std::mem::discriminant;
 
 use fencepost_sim::fault::{FaultKind as Effect, PauseCause, Shape, Target};
-use fencepost_sim::internal::system_fault::name_of;
+use fencepost_sim::internal::Action;
 
 use super::keys::{FAULT, LASTS, LASTS_NEEDED};
 use crate::definition::keys::{Key, Value};
@@ -98,10 +98,10 @@ pub fn named(name: &str) -> Option<&'static FaultKindInfo> {
 
 /// Returns the table entry for a fault.
 pub fn of<N>(what: &Effect<N>) -> &'static FaultKindInfo {
-    let variant = |what: Effect<()>| discriminant(&what);
-    let wanted = variant(what.map(&mut |_| ()));
-    let is_same = |kind: &&FaultKindInfo| {
-        variant(kind.what.map(&mut |_| ())) == wanted && name_of(&kind.what) == name_of(what)
+    let wanted = Action::from(what.map(&mut |_| ()));
+    let is_same = |kind: &&FaultKindInfo| match Action::from(kind.what.map(&mut |_| ())) {
+        listed @ Action::System(_) => listed == wanted,
+        listed => discriminant(&listed) == discriminant(&wanted),
     };
     all().find(is_same).expect("every fault kind is in the table")
 }

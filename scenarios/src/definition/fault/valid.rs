@@ -3,7 +3,6 @@
 //! It reads the same tables as the parser, so a valid fault can be written to a file and read back.
 
 use fencepost_sim::fault::{Target, Trigger};
-use fencepost_sim::internal::system_fault::name_of;
 
 use super::fit::fits;
 use super::keys::{AFTER, LASTS, OCCURRENCE, PASSING, TIME};
@@ -16,9 +15,6 @@ use crate::syntax::nearest::did_you_mean;
 
 /// Returns the first reason why a fault cannot be scheduled in `scene`.
 pub(crate) fn check(fault: &Template, scene: &Scene) -> Result<(), String> {
-    if let Some(name) = name_of(&fault.what).filter(|_| kinds::of_system(&fault.what).is_none()) {
-        return Err(format!("there is no system fault `{name}`\n`fencepost list faults` shows all kinds"));
-    }
     let kind = kinds::of(&fault.what);
     targets(fault).try_for_each(|target| check_target(target, scene))?;
     check_trigger(&fault.when, scene)?;

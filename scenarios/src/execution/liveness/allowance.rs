@@ -10,7 +10,7 @@ use fencepost_models::harness::run::RunOutput;
 use fencepost_models::internal::advice::why_ignored;
 use fencepost_models::workload::Pace;
 use fencepost_sim::fault::{Fault, FaultKind};
-use fencepost_sim::internal::system_fault::is_hold;
+use fencepost_sim::internal::Action;
 
 use crate::definition::fault::kinds::is_in_network;
 use crate::execution::nodes::is_server;
@@ -122,7 +122,8 @@ pub(crate) fn extent_ns(fault: &Fault) -> i64 {
 
 /// Returns the longest delay of a held message. The history omits its delivery if the connection closed first.
 pub(crate) fn longest_hold_ns(config: &RunConfig) -> u64 {
-    let holds = config.faults.iter().filter(|fault| is_hold(&fault.what));
+    let holds =
+        config.faults.iter().filter(|fault| matches!(fault.what.to_action(), Action::HoldMessage { .. }));
     holds.map(|fault| fault.lasts_ns.map_or(u64::MAX, i64::unsigned_abs)).max().unwrap_or(0)
 }
 

@@ -8,7 +8,7 @@ use std::ops::RangeInclusive;
 use std::rc::Rc;
 use std::time::Duration;
 
-use fencepost_sim::internal::system_fault::{self, Firing};
+use fencepost_sim::internal::system_fault::{self, Firing, SystemKind};
 use fencepost_sim::{Incoming, Label, Message, Node, NodeId, World};
 
 use super::bus::Kind;
@@ -27,8 +27,8 @@ use crate::recording::notes::Note;
 use crate::systems::redis::command::Text;
 use crate::systems::redis::keyspace::{Change, Deletion};
 
-const COMPLETED: SystemFault = SystemFault {
-    name: "slot-migration",
+pub(crate) const COMPLETED: SystemFault = SystemFault {
+    kind: SystemKind::SlotMigration,
     meaning: "moves the lock's slot to another shard of Redis Cluster, key by key",
     template: "migration of the lock's slot from {target}",
     end: "automatically, once the other shard owns the slot",
@@ -36,8 +36,8 @@ const COMPLETED: SystemFault = SystemFault {
     role: Some(PRIMARY),
     is_routine: true,
 };
-const ABANDONED: SystemFault = SystemFault {
-    name: "abandoned-migration",
+pub(crate) const ABANDONED: SystemFault = SystemFault {
+    kind: SystemKind::AbandonedMigration,
     meaning: "starts to move the lock's slot in Redis Cluster, and closes it after the first key, which strands that key",
     template: "abandoned migration of the lock's slot from {target}",
     end: "automatically, once the slot is closed",
@@ -239,9 +239,9 @@ pub(super) fn add_operator(world: &mut World, layout: &Layout, nodes: &[NodeId],
         return;
     }
     let orders = Rc::new(Orders::default());
-    for (kind, ending) in [(COMPLETED, Ending::Completed), (ABANDONED, Ending::Abandoned)] {
+    for (fault, ending) in [(COMPLETED, Ending::Completed), (ABANDONED, Ending::Abandoned)] {
         let orders = orders.clone();
-        system_fault::handle(world, kind.name, move |_, firing| orders.place(ending, firing));
+        system_fault::handle(world, fault.kind, move |_, firing| orders.place(ending, firing));
     }
 
     let of_shard =

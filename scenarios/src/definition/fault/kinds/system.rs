@@ -2,16 +2,17 @@
 
 use std::sync::LazyLock;
 
-use fencepost_models::internal::{SystemFault, system_faults};
+use fencepost_models::internal::{SystemFault, system_fault};
 use fencepost_sim::fault::FaultKind;
-use fencepost_sim::internal::system_fault::{kind, name_of};
+use fencepost_sim::internal::Action;
+use fencepost_sim::internal::system_fault::SystemKind;
 
 use super::{End, FaultKindInfo, Needs};
 
 pub(super) static KINDS: LazyLock<Vec<FaultKindInfo>> = LazyLock::new(|| {
     let describe = |fault: &SystemFault| FaultKindInfo {
-        name: fault.name,
-        what: kind(fault.name),
+        name: fault.kind.name(),
+        what: Action::System(fault.kind).into_kind(),
         words: &[],
         needs_one: false,
         needs: Needs::ANode,
@@ -19,11 +20,10 @@ pub(super) static KINDS: LazyLock<Vec<FaultKindInfo>> = LazyLock::new(|| {
         end: End::ByItself(fault.end),
         said: fault.template,
     };
-    system_faults().map(describe).collect()
+    SystemKind::ALL.into_iter().map(system_fault).map(describe).collect()
 });
 
 /// Returns the declaration of a system's fault, or `None` for a kind that can hit any system.
 pub(crate) fn of_system<N>(what: &FaultKind<N>) -> Option<&'static SystemFault> {
-    let name = name_of(what)?;
-    system_faults().find(|fault| fault.name == name)
+    what.system_kind().map(system_fault)
 }

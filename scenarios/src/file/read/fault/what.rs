@@ -1,6 +1,7 @@
 //! Parses the kind-specific keys of a fault. Numeric keys are driven by the table of kinds.
 
 use fencepost_sim::fault::{FaultKind, Target};
+use fencepost_sim::internal::Action;
 
 use super::FaultParser;
 use crate::definition::fault::Number;
@@ -20,20 +21,18 @@ impl FaultParser<'_, '_, '_> {
             return None;
         }
         let mut is_complete = true;
-        let mut what = kind.what.map(&mut |key| {
+        let what = kind.what.map(&mut |key| {
             let number = self.number(key);
             is_complete &= number.is_some();
             number.unwrap_or_else(|| Number::within(Span::exactly(0)))
         });
         let words = kind.words;
-        match &mut what {
-            _ if words.is_empty() => {}
-            FaultKind::Pause { cause } => self.choose(&words[0], "cause of a pause", CAUSES, cause)?,
-            FaultKind::Partition { shape } => {
-                self.choose(&words[0], "shape of a partition", SHAPES, shape)?
-            }
-            FaultKind::HoldMessage { to } => *to = self.other_end(&words[0])?,
-            FaultKind::Cut { to, both_ways } => {
+        let mut action = Action::from(what);
+        match &mut action {
+            Action::Pause { cause } => self.choose(&words[0], "cause of a pause", CAUSES, cause)?,
+            Action::Partition { shape } => self.choose(&words[0], "shape of a partition", SHAPES, shape)?,
+            Action::HoldMessage { to } => *to = self.other_end(&words[0])?,
+            Action::Cut { to, both_ways } => {
                 if let Some(entry) = self.section.take(&words[1]) {
                     *both_ways = self.reader.boolean(&entry)?;
                 }
@@ -41,7 +40,7 @@ impl FaultParser<'_, '_, '_> {
             }
             _ => {}
         }
-        is_complete.then_some(what)
+        is_complete.then(|| action.into_kind())
     }
 
     /// Reads one of `names` into `chosen`, which is left unchanged if the key is absent.

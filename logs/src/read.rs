@@ -238,7 +238,7 @@ fn scan_file(
     let (mut survey, mut remarks, mut fates) =
         (Survey::default(), Assumptions::default(), Assumptions::default());
     let is_jepsen = matches!(format, Format::Jepsen);
-    let _ = format.records(source.open()?, options, &mut Assumptions::default(), &mut |_, record| {
+    let _ = format.records(source.open()?, options, &mut Assumptions::default(), &mut |_, record, _| {
         // Every line of a Jepsen log has the same fields, and no timestamp.
         survey.add(record, options).and_then(|flow| if is_jepsen { STOP } else { Ok(flow) })
     })?;
@@ -252,10 +252,11 @@ fn scan_file(
     let mut columns = Columns::new(survey, options, context)?;
     let mut mapper = Mapper::new(&columns, options, context)?;
     let (mut events, offset) = (Vec::new(), context.labels.files.len() as u64 * LINES_PER_FILE);
-    let flow = format.records(source.open()?, options, &mut remarks, &mut |line, record| {
-        let row = columns.row(record).map_err(|cause| Error::at(line, cause))?;
+    let flow = format.records(source.open()?, options, &mut remarks, &mut |line, record, annotations| {
+        let mut row = columns.row(record).map_err(|cause| Error::at(line, cause))?;
+        row.has_leftovers |= annotations.is_some();
         match mapper
-            .map(line, (&Leftovers::new(record, &columns), &row), context, &mut events)
+            .map(line, (&Leftovers::new(record, annotations, &columns), &row), context, &mut events)
             .map_err(|cause| Error::at(line, cause))?
         {
             Fate::Used => fates.records.used += 1,

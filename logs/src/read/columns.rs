@@ -1,7 +1,7 @@
 //! Decides which column holds which field, from `--field`, the column names and the first records.
 
 use super::Context;
-use super::datum::{Datum, Record, is_reserved, lookup};
+use super::datum::{Datum, Record, lookup};
 use super::meaning::{Meaning, Part, simplified};
 use super::survey::{Column, Survey, Words};
 use super::time::Numbers;
@@ -352,10 +352,6 @@ impl<'o> Columns<'o> {
     pub(super) fn row<'r>(&mut self, record: &'r Record<'r>) -> Result<Row<'r>, String> {
         let (mut row, mut guess) = (Row::default(), 0);
         for (name, value) in record {
-            if is_reserved(name) {
-                row.has_leftovers = true;
-                continue;
-            }
             let (index, is_new) = self.survey.find(name, guess)?;
             if is_new {
                 self.assign_late(index);

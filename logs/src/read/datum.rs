@@ -9,6 +9,19 @@ use serde::de::{Deserialize, Deserializer, MapAccess, SeqAccess, Visitor};
 /// Named values, in input order.
 pub(super) type Record<'t> = [(Datum<'t>, Datum<'t>)];
 
+/// What a reader of text has found in a line, beside the fields of its record.
+#[derive(Clone, Default)]
+pub(super) struct Annotations<'t> {
+    /// The named values and the words that the reader has not used.
+    pub(super) unused: Vec<(Datum<'t>, Datum<'t>)>,
+    /// A time that the message names, such as the end of a lease.
+    pub(super) deadline: Option<String>,
+    /// The program's own timestamp, if the record's time is that of a collector.
+    pub(super) own_time: Option<String>,
+    /// The time for which a leader may already have been idle when it logs its end.
+    pub(super) idle_ns: Option<i64>,
+}
+
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum Datum<'t> {
     Null,
@@ -70,25 +83,14 @@ impl Datum<'_> {
     }
 }
 
-/// Returns `true` for the name of a column that a reader has added for its own use. Such names start with a NUL.
-#[inline]
-pub(super) fn is_reserved(name: &Datum<'_>) -> bool {
-    matches!(name, Datum::Text(name) if name.starts_with('\0'))
-}
-
 /// Lists the values of a record, for a message.
 pub(super) fn summary(record: &Record<'_>) -> String {
-    record
-        .iter()
-        .filter(|it| !it.1.is_empty() && !is_reserved(&it.0))
-        .map(|it| it.1.plain())
-        .collect::<Vec<_>>()
-        .join(" ")
+    record.iter().filter(|it| !it.1.is_empty()).map(|it| it.1.plain()).collect::<Vec<_>>().join(" ")
 }
 
 /// Lists the names and values of a record at every depth.
 pub(super) fn flattened(record: &Record<'_>) -> String {
-    let entries = record.iter().filter(|it| !it.1.is_empty() && !is_reserved(&it.0));
+    let entries = record.iter().filter(|it| !it.1.is_empty());
     entries.map(|(name, value)| format!("{} {} ", name.plain(), value.plain())).collect()
 }
 

@@ -5,7 +5,7 @@ use std::fmt;
 use fencepost_linear::event::Process;
 use fencepost_linear::formats::{LogParser, edn_maps};
 
-use super::datum::{Datum, Record};
+use super::datum::{Annotations, Datum, Record};
 use super::lines::lines;
 use super::source::{Input, Source};
 use super::table::Table;
@@ -15,8 +15,8 @@ use crate::assumptions::Assumptions;
 use crate::error::{Error, Result};
 use crate::options::Options;
 
-/// A consumer of records and their line numbers.
-pub(super) type Sink<'s> = dyn FnMut(u64, &Record<'_>) -> Flow + 's;
+/// A consumer of records and their line numbers. Only a line of text has annotations.
+pub(super) type Sink<'s> = dyn FnMut(u64, &Record<'_>, Option<&Annotations<'_>>) -> Flow + 's;
 
 pub(super) enum Format {
     JsonLines,
@@ -124,7 +124,7 @@ fn edn(input: Input<'_>, sink: &mut Sink<'_>) -> Flow {
     for map in edn_maps(input) {
         let map = map?;
         let record: Vec<_> = map.fields.iter().map(|(name, value)| (name.into(), value.into())).collect();
-        if sink(map.line, &record)?.is_break() {
+        if sink(map.line, &record, None)?.is_break() {
             return STOP;
         }
     }
@@ -147,7 +147,7 @@ fn jepsen(input: Input<'_>, remarks: &mut Assumptions, sink: &mut Sink<'_>) -> F
             ("value".into(), Datum::from(&event.value)),
             ("error".into(), event.error.as_deref().map_or(Datum::Null, Datum::from)),
         ];
-        sink(line, &record)
+        sink(line, &record, None)
     });
     remarks.records.ignore("not an operation", skipped);
     flow

@@ -25,7 +25,7 @@ pub(super) fn lines(input: Input<'_>, sink: &mut Sink<'_>) -> Flow {
         let mut record = Vec::new();
         for (line, text) in block {
             parse(text, line, &mut record)?;
-            if sink(line, &record)?.is_break() {
+            if sink(line, &record, None)?.is_break() {
                 return STOP;
             }
         }
@@ -66,7 +66,7 @@ fn parse<'t>(text: &'t [u8], line: u64, record: &mut Entries<'t>) -> Result<()> 
 
 /// Passes each top-level object to `sink`.
 pub(super) fn objects(input: Input<'_>, remarks: &mut Assumptions, sink: &mut Sink<'_>) -> Flow {
-    split(input, remarks, &mut |line, object| sink(line, &record(object, line)?))
+    split(input, remarks, &mut |line, object| sink(line, &record(object, line)?, None))
 }
 
 /// Splits the input into its top-level objects, so that only one is in memory at a time.

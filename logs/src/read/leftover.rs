@@ -9,7 +9,7 @@ use std::sync::Arc;
 use rustc_hash::{FxBuildHasher, FxHashMap};
 
 use super::columns::Columns;
-use super::datum::{Datum, Record, is_reserved, leaves, lookup};
+use super::datum::{Annotations, Datum, Record, leaves};
 use super::denial::denials;
 use super::meaning::{is_level, simplified, split_unit};
 use super::phrase::words;
@@ -18,39 +18,33 @@ use super::stamp::{Scale, stamp};
 use super::text::{REST_OF_NAME, is_header_word, is_positional};
 use crate::assumptions::quoted;
 
-/// The column in which a reader of text passes on what it has not used.
-pub(super) const UNUSED: &str = "\0unused";
-/// The column of a time with a zone that a message names, such as the end of a lease.
-pub(super) const DEADLINE: &str = "\0deadline";
-/// The column of a program's own timestamp, if the record's time is that of a collector.
-pub(super) const OWN_TIME: &str = "\0own time";
-/// The column of the time for which a leader may already have been idle when it logs its end.
-pub(super) const IDLE_NS: &str = "\0idle";
 /// The limit on the distinct names of leftovers that are compared.
 const NAMES_MAX: usize = 1_024;
 
 /// The leftovers of one record, by their paths. They are listed on first use, which most records never come to.
 pub(super) struct Leftovers<'r> {
     pub(super) record: &'r Record<'r>,
+    annotations: Option<&'r Annotations<'r>>,
     columns: &'r Columns<'r>,
     list: OnceCell<Vec<(String, &'r Datum<'r>)>>,
 }
 
 impl<'r> Leftovers<'r> {
-    pub(super) fn new(record: &'r Record<'r>, columns: &'r Columns<'r>) -> Self {
-        Leftovers { record, columns, list: OnceCell::new() }
+    pub(super) fn new(
+        record: &'r Record<'r>,
+        annotations: Option<&'r Annotations<'r>>,
+        columns: &'r Columns<'r>,
+    ) -> Self {
+        Leftovers { record, annotations, columns, list: OnceCell::new() }
     }
 
     fn list(&self) -> &[(String, &'r Datum<'r>)] {
         self.list.get_or_init(|| {
             let mut list = Vec::new();
-            for entry @ (name, value) in self.record {
-                match value {
-                    Datum::Map(unused) if name.text() == Some(UNUSED) => list.extend(leaves(unused)),
-                    _ if is_reserved(name) || self.columns.takes(&name.plain()) => {}
-                    _ => list.extend(leaves(std::slice::from_ref(entry))),
-                }
+            for entry in self.record.iter().filter(|(name, _)| !self.columns.takes(&name.plain())) {
+                list.extend(leaves(std::slice::from_ref(entry)));
             }
+            list.extend(self.annotations.into_iter().flat_map(|annotations| leaves(&annotations.unused)));
             list.retain(|(path, _)| !self.columns.takes(path));
             list
         })
@@ -62,17 +56,17 @@ impl<'r> Leftovers<'r> {
 
     /// Returns a time with a zone that the message names, in nanoseconds.
     pub(super) fn deadline_ns(&self) -> Option<i64> {
-        absolute_ns(lookup(self.record, DEADLINE)?)
+        absolute_ns(&self.annotations?.deadline.as_deref()?.into())
     }
 
     /// Returns how long before this end of a hold its leader may have stopped.
     pub(super) fn idle_ns(&self) -> Option<i64> {
-        lookup(self.record, IDLE_NS)?.integer()
+        self.annotations?.idle_ns
     }
 
     /// Returns the program's own timestamp, if the record's time is that of a collector.
     pub(super) fn own_time(&self) -> Option<&str> {
-        lookup(self.record, OWN_TIME)?.text()
+        self.annotations?.own_time.as_deref().map(str::trim_ascii)
     }
 
     /// Returns the name and the value of another field that may be the time of the event.

@@ -2,7 +2,7 @@
 
 use fencepost_linear::event::{F, Kind};
 
-use super::datum::{Datum, Record, is_reserved};
+use super::datum::{Datum, Record};
 use super::meaning::{Meaning, Part, is_requested, simplified, split_unit};
 use super::phrase::{Phrase, outcome};
 use super::text::MESSAGE_KEYS;
@@ -81,7 +81,7 @@ pub(super) struct Survey {
 impl Survey {
     pub(super) fn add(&mut self, record: &Record<'_>, options: &Options) -> Flow {
         let (mut is_operation, known) = (self.has_spans, self.columns.len());
-        for (name, value) in record.iter().filter(|it| !is_reserved(&it.0)) {
+        for (name, value) in record {
             let (index, _) = self.find(name, 0).map_err(Error::new)?;
             is_operation |= self.observe(index, value);
             is_operation |= self.add_nested(name.text().unwrap_or_default(), value, options)?;

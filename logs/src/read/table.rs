@@ -81,7 +81,7 @@ impl Table {
             }
             let named = header.iter().zip(&cells).filter(|(name, _)| !name.is_empty());
             let record: Vec<_> = named.map(|(name, cell)| (name.as_str().into(), datum(cell))).collect();
-            if sink(line, &record)?.is_break() {
+            if sink(line, &record, None)?.is_break() {
                 return STOP;
             }
         }

@@ -14,7 +14,7 @@ mod unused;
 use std::collections::BTreeSet;
 use std::fmt;
 
-use super::datum::Datum;
+use super::datum::{Annotations, Datum};
 use super::format::Sink;
 use super::source::{Input, Source};
 use super::zones::announced;
@@ -32,12 +32,20 @@ pub(crate) use unused::{REST_OF_NAME, is_header_word, is_positional};
 /// The fields of a record.
 type Fields<'t> = Vec<(Datum<'t>, Datum<'t>)>;
 
+/// A record from a line of text.
+#[derive(Clone)]
+struct Annotated<'t> {
+    fields: Fields<'t>,
+    /// `None` if the fields have been inferred from other lines.
+    annotations: Option<Annotations<'t>>,
+}
+
 /// What a reader makes of a line.
 enum Reading<'t> {
     /// The records of its operations. One line may end several holds.
-    Records(Vec<Fields<'t>>),
+    Records(Vec<Annotated<'t>>),
     /// One operation that is not the whole story, as when two writes have shared a line.
-    Partial(Fields<'t>),
+    Partial(Annotated<'t>),
     Ignored(&'static str),
     /// It may be a lock operation, but is not understood.
     Unread,
@@ -170,11 +178,11 @@ impl Text {
                 Reading::Unread => own.leave_unread(number, &line.content()),
                 Reading::Partial(record) => {
                     own.leave_unread(number, &line.content());
-                    return sink(number, &record);
+                    return sink(number, &record.fields, record.annotations.as_ref());
                 }
                 Reading::Records(records) => {
                     for record in records {
-                        if sink(number, &record)?.is_break() {
+                        if sink(number, &record.fields, record.annotations.as_ref())?.is_break() {
                             return STOP;
                         }
                     }

@@ -6,12 +6,11 @@ use std::fmt;
 use super::election::{Ends, Entry, Kind, Step, kind_of};
 use super::frame::{Frame, unwrap};
 use super::line::Line;
-use super::{Fields, Reading, UNRELATED, monitor};
+use super::{Annotated, Fields, Reading, UNRELATED, monitor};
 use crate::assumptions::Assumptions;
 use crate::error::Result;
 use crate::options::{Options, TimeSource};
-use crate::read::datum::{Datum, is_reserved, lookup};
-use crate::read::leftover::IDLE_NS;
+use crate::read::datum::{Datum, lookup};
 use crate::read::meaning::{Part, is_requested};
 use crate::read::source::Source;
 use crate::read::stamp::stamp;
@@ -98,18 +97,20 @@ impl<'l> Message<'l> {
     }
 
     /// Returns the fields of the line other than its time, operation and lock.
-    fn named_fields<'f>(&self, line: &'f Line<'_>, options: &Options) -> Fields<'f> {
+    fn named_fields<'f>(&self, line: &'f Line<'_>, options: &Options) -> Annotated<'f> {
         let mut fields = self.writer(line);
-        let mut others = line.others(self.header, self.tail, None, options);
+        let Annotated { fields: mut others, annotations } =
+            line.others(self.header, self.tail, None, options);
         others.retain(|other| fields.iter().all(|it| it.0 != other.0));
         fields.extend(others);
-        fields
+        Annotated { fields, annotations }
     }
 
     /// Returns those fields, after a name for the writer if the line has none.
-    fn fields<'f>(&self, line: &'f Line<'_>, options: &Options) -> Fields<'f> {
+    fn fields<'f>(&self, line: &'f Line<'_>, options: &Options) -> Annotated<'f> {
         let unnamed = self.writer(line).is_empty().then(|| (ONLY_PROCESS.into(), ONLY_PROCESS.into()));
-        unnamed.into_iter().chain(self.named_fields(line, options)).collect()
+        let Annotated { fields, annotations } = self.named_fields(line, options);
+        Annotated { fields: unnamed.into_iter().chain(fields).collect(), annotations }
     }
 
     fn writer<'f>(&self, line: &'f Line<'_>) -> Fields<'f> {
@@ -207,14 +208,10 @@ struct Writer {
 
 impl Writers {
     fn add(&mut self, number: u64, line: &Line<'_>, message: &Message<'_>, options: &Options) {
-        let fields = message.named_fields(line, options);
+        let fields = message.named_fields(line, options).fields;
         let names = fields.iter().map(|it| (it.0.plain().into_owned(), it.1.plain().into_owned()));
         let is_name = |field: &str| Part::of(field).is_some() || is_requested(field, options);
-        let names = Vec::from_iter(
-            names
-                .zip(&fields)
-                .filter_map(|(name, field)| (!is_reserved(&field.0) && is_name(&name.0)).then_some(name)),
-        );
+        let names: Vec<_> = names.filter(|(field, _)| is_name(field)).collect();
         let mut key = Vec::from_iter(names.iter().map(|it| it.1.clone()));
         let (mut step, lock) = (message.step, message.lock.map(str::to_owned));
         let kind = (step == Step::Other).then(|| kind_of(&line.message));
@@ -302,19 +299,24 @@ pub(super) fn read<'l>(
         (_, Step::Release, Some(lock)) => ("released", vec![lock.to_owned()]),
         _ => return Reading::Ignored("not a grant or a release"),
     };
-    let (mut fields, time) = match ends.electors.get(&number) {
+    let (Annotated { mut fields, mut annotations }, time) = match ends.electors.get(&number) {
         Some(names) => {
             let text = |it: &String| Datum::Text(it.clone().into());
-            (names.iter().map(|it| (text(&it.0), text(&it.1))).collect(), line.frame.time.as_ref().map(text))
+            let fields = names.iter().map(|(name, value)| (text(name), text(value))).collect();
+            (Annotated { fields, annotations: None }, line.frame.time.as_ref().map(text))
         }
         None => (message.fields(line, options), line.time(options)),
     };
     fields.extend(time.map(|time| ("time".into(), time)));
     fields.push(("f".into(), f.into()));
-    fields.extend(ends.idle_ns.get(&number).map(|ns| (IDLE_NS.into(), Datum::Int(*ns))));
-    let record =
-        |lock: String| fields.iter().cloned().chain([("lock".into(), Datum::Text(lock.into()))]).collect();
-    let mut records: Vec<Fields<'_>> = locks.into_iter().map(record).collect();
+    if let Some(idle_ns) = ends.idle_ns.get(&number) {
+        annotations.get_or_insert_default().idle_ns = Some(*idle_ns);
+    }
+    let record = |lock: String| Annotated {
+        fields: fields.iter().cloned().chain([("lock".into(), Datum::Text(lock.into()))]).collect(),
+        annotations: annotations.clone(),
+    };
+    let mut records: Vec<Annotated<'_>> = locks.into_iter().map(record).collect();
     records.pop_if(|_| ends.impossible.contains(&number)).map_or(Reading::Records(records), Reading::Partial)
 }
 

@@ -4,12 +4,11 @@ use std::borrow::Cow;
 use std::collections::BTreeSet;
 
 use super::frame::{Frame, TABLE};
-use super::{Fields, Reading, UNRELATED, unused};
+use super::{Annotated, Fields, Reading, UNRELATED, unused};
 use crate::options::{Field, Options, TimeSource};
 use crate::pattern::pattern;
-use crate::read::datum::{Datum, flattened, leaves, lookup};
+use crate::read::datum::{Annotations, Datum, flattened, leaves, lookup};
 use crate::read::json;
-use crate::read::leftover::{DEADLINE, OWN_TIME, UNUSED};
 use crate::read::meaning::{Meaning, Part, is_level, is_requested};
 use crate::read::phrase::{mentions, record_suggests_operation, suggests_operation};
 use crate::read::stamp::find::find;
@@ -162,15 +161,15 @@ impl<'t> Line<'t> {
         tail: &str,
         more: Option<&str>,
         options: &Options,
-    ) -> Fields<'_> {
+    ) -> Annotated<'_> {
         let header = header.strip_prefix(&self.frame.text[..self.frame.stamp_bytes]).unwrap_or(header);
         let is_only = self.frame.time.is_none() && self.json.is_empty();
-        let (mut beside, mut own) = (Vec::new(), None);
+        let (mut beside, mut own_time) = (Vec::new(), None);
         if let Some(found) = find(header) {
             if is_only || self.time(options).is_some_and(|time| time.plain() == found.text()) {
                 beside = unused::beside(header, found);
             } else if !announces_other_time(&header[..found.span.start]) {
-                own = Some((OWN_TIME.into(), Datum::Text(found.text().into())));
+                own_time = Some(found.text());
             }
         }
         let words = beside
@@ -179,16 +178,14 @@ impl<'t> Line<'t> {
             .chain(more.map(|words| (unused::REST_OF_NAME.to_owned(), words.to_owned())))
             .map(|(name, word)| (name, Datum::Text(word.into())));
         let all = self.named_values().chain(words).map(|(name, value)| (Datum::Text(name.into()), value));
-        let (mut fields, rest): (Fields<'_>, Fields<'_>) =
+        let (fields, unused): (Fields<'_>, Fields<'_>) =
             all.partition(|it| is_requested(&it.0.plain(), options));
-        fields.push((UNUSED.into(), Datum::Map(rest)));
-        fields.extend(own);
-        fields.extend(find(tail).map(|it| (DEADLINE.into(), Datum::Text(it.text().into()))));
-        fields
+        let deadline = find(tail).map(|time| time.text());
+        Annotated { fields, annotations: Some(Annotations { unused, deadline, own_time, idle_ns: None }) }
     }
 
     /// Returns all fields of a JSON line, and those of its framing that it lacks.
-    pub(super) fn whole(&self) -> Fields<'_> {
+    pub(super) fn whole(&self) -> Annotated<'_> {
         let means = |name: &Datum<'_>, fields: &[Field]| {
             name.text().and_then(Meaning::of).is_some_and(|it| fields.contains(&it.field))
         };
@@ -197,8 +194,10 @@ impl<'t> Line<'t> {
         let writer = self.frame.writer.as_deref().map(|it| ("container_id".into(), it.into()));
         let framing =
             self.frame.fields.iter().map(|(name, value)| (name.as_str().into(), value.as_str().into()));
-        let unused = (UNUSED.into(), Datum::Map(framing.collect()));
-        self.json.iter().cloned().chain(time).chain(writer).chain([unused]).collect()
+        Annotated {
+            fields: self.json.iter().cloned().chain(time).chain(writer).collect(),
+            annotations: Some(Annotations { unused: framing.collect(), ..Annotations::default() }),
+        }
     }
 
     /// Returns everything that the line says, which in JSON is more than its message.

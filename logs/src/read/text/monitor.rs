@@ -137,7 +137,7 @@ pub(super) fn records(
             ("f".into(), operation.f.into()),
             ("lock".into(), operation.key.as_str().into()),
         ];
-        if sink(operation.line, &record)?.is_break() {
+        if sink(operation.line, &record, None)?.is_break() {
             return STOP;
         }
     }

@@ -6,7 +6,7 @@ use regex::{Captures, Regex};
 
 use super::line::Line;
 use super::rival::Rival;
-use super::{Fields, Reading};
+use super::{Annotated, Fields, Reading};
 use crate::assumptions::quoted;
 use crate::error::{Error, Result};
 use crate::options::{Field, Options};
@@ -192,7 +192,7 @@ impl Patterns {
         };
         let tail = words.1.get(operation.len()..).unwrap_or_default();
         let more = rest_of_name(text, &found);
-        let others = line.others(words.0, tail, more, options);
+        let Annotated { fields: others, annotations } = line.others(words.0, tail, more, options);
         let own = line.json.iter().filter(|it| is_useful(&it.0)).cloned();
         let writer = line.writer(header);
         let client = (!is_identified).then(|| summary(&writer));
@@ -224,10 +224,10 @@ impl Patterns {
                 .any(|it| it.name(IGNORE).is_none() && suggests_operation(it.get_match().as_str(), || true))
         };
         if is_operation(before) || is_operation(after) || seen.lists_another(after) {
-            return Ok(Reading::Partial(fields));
+            return Ok(Reading::Partial(Annotated { fields, annotations }));
         }
         seen.check_name(text, &found)?;
-        Ok(Reading::Records(vec![fields]))
+        Ok(Reading::Records(vec![Annotated { fields, annotations }]))
     }
 }
 

@@ -7,7 +7,6 @@ pub(crate) mod standing;
 use fencepost_checker::analysis::Line;
 use fencepost_checker::history::FenceMode;
 use fencepost_models::catalogue;
-use fencepost_models::internal::is_unlocked;
 use fencepost_models::workload::WorkloadInfo;
 use fencepost_scenarios::command_line::{self, Program};
 use fencepost_scenarios::expectation::{Count, Measure};
@@ -43,7 +42,7 @@ pub(crate) fn only_anomaly(rows: &[&RowResult]) -> Option<Count> {
 
 /// Lists locks so that the baseline `none` does not read as "none of them".
 pub(crate) fn listed(locks: &[&str]) -> String {
-    let is_baseline = |name| catalogue::lock(name).is_some_and(is_unlocked);
+    let is_baseline = |name| catalogue::lock(name).is_some_and(|lock| lock.is_unlocked());
     Vec::from_iter(locks.iter().map(|&name| if is_baseline(name) { "the unlocked baseline" } else { name }))
         .join(", ")
 }

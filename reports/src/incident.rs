@@ -11,7 +11,7 @@ use fencepost_scenarios::command_line::Program;
 use fencepost_scenarios::internal::incident::{
     Diagnosis, Effect, Explanation, Fix, Misfit, Suspect, Symptom,
 };
-use fencepost_scenarios::internal::{own_name, replayable};
+use fencepost_scenarios::internal::{own_name, replayable_file};
 use fencepost_scenarios::quantity::Kind;
 use fencepost_scenarios::trial::Change;
 
@@ -71,7 +71,7 @@ impl IncidentReport<'_> {
 
     /// Returns the name and the text of a scenario file for each cause that fits, with the seed to replay.
     pub fn files(&self) -> Vec<(String, String)> {
-        let file = |it: &Explanation| replayable(it.suspect.name(), &it.scenario, it.row, it.seed);
+        let file = |it: &Explanation| replayable_file(it.suspect.name(), &it.scenario, it.row, it.seed);
         self.diagnosis.explanations.iter().map(file).collect()
     }
 

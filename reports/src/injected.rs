@@ -3,7 +3,6 @@
 use fencepost_scenarios::fault::is_again;
 use fencepost_scenarios::fault::strike::can_strike;
 use fencepost_scenarios::fault::telling::{in_full, in_words};
-use fencepost_scenarios::internal::{scheduled_event, unused_in};
 use fencepost_scenarios::parameters::Origin;
 use fencepost_scenarios::{Results, RowResult, Scenario};
 
@@ -32,7 +31,7 @@ pub(crate) fn injected(scenario: &Scenario, results: &Results) -> Vec<String> {
         lines.push(format!("Overridden{scaled}: {}.", overridden.join(", ")));
     }
     lines.extend(scenario.client_notes(&results.rows.iter().map(|it| it.row.lock).collect::<Vec<_>>()));
-    lines.extend(unused_in(scenario, results.rows.iter().map(|it| it.row)));
+    lines.extend(scenario.unused_in(results.rows.iter().map(|it| it.row)));
     if results.rows.iter().all(|row| scenario.parameters_of(row.row.lock).clients().high == 1) {
         lines.push("There is only one client, so the lock is never contended.".to_owned());
     }
@@ -63,8 +62,8 @@ fn describe(scenario: &Scenario, rows: &[&RowResult]) -> String {
     if let Some(text) = sentence.as_ref().filter(|_| applied.is_empty() && !scenario.is_control(lock)) {
         return format!("no fault is scheduled. The file says: \"{text}\"");
     }
-    if let Some(event) = scheduled_event(scenario, lock).filter(|_| applied.is_empty()) {
-        return format!("no fault, but a setting schedules {event}");
+    if let Some(event) = scenario.scheduled_event(lock).filter(|_| applied.is_empty()) {
+        return format!("no fault, but a setting schedules {}", event.description);
     }
     if applied.is_empty() {
         return if scenario.is_control(lock) { "no fault (control)" } else { "no fault" }.to_owned();

@@ -13,7 +13,7 @@ pub(crate) mod table;
 use fencepost_models::workload::WORKLOADS;
 use fencepost_scenarios::Span;
 use fencepost_scenarios::command_line::Program;
-use fencepost_scenarios::internal::{replayable, scripted_outage};
+use fencepost_scenarios::internal::replayable_file;
 use fencepost_scenarios::quantity::Kind;
 use fencepost_scenarios::review::{Failure, Review};
 use fencepost_scenarios::trial::Change;
@@ -48,9 +48,9 @@ impl<'a> Summary<'a> {
             // Two designs can have the same lock.
             let prefix = if self.reviews.len() > 1 { format!("{number}-") } else { String::new() };
             let found = review.original.counterexamples().map(|(name, it)| (name, it.scenario.clone()));
-            let outage = scripted_outage(&review.original).filter(|it| !it.scenario.is_builtin());
-            let found =
-                found.chain(outage.map(|it| replayable("outage", &it.scenario, it.row, it.example.seed)));
+            let outage = review.original.scripted_outage().filter(|it| !it.scenario.is_builtin());
+            let found = found
+                .chain(outage.map(|it| replayable_file("outage", &it.scenario, it.row, it.example.seed)));
             let design = (design_file(review), review.best().design.text());
             files
                 .extend([design].into_iter().chain(found).map(|(name, text)| (prefix.clone() + &name, text)));

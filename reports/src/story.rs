@@ -39,7 +39,7 @@ use fencepost_checker::history::{Entry, Header};
 use fencepost_checker::{Analysis, Finding};
 use fencepost_models::harness::run::RunOutput;
 use fencepost_models::workload::WorkloadInfo;
-use fencepost_scenarios::internal::{Attribution, attributed};
+use fencepost_scenarios::internal::Attribution;
 use fencepost_scenarios::trial::{Baseline, Change};
 use fencepost_scenarios::verdict::{Case, Cause, Remedy};
 
@@ -190,7 +190,7 @@ impl Story {
         // An empty attribution keeps the remedy from trying the same experiments again.
         let unknown = Attribution::default();
         let [stalled, case] =
-            [of_stall.as_ref(), attribution].map(|it| attributed(&case, it.unwrap_or(&unknown)));
+            [of_stall.as_ref(), attribution].map(|it| case.attributed(it.unwrap_or(&unknown)));
         let (plot, analysis) = (&Plot::new(case, &stalled, cluster), case.analysis);
         let narrator = Narrator::of(plot);
         let mut focus = Focus::of(plot, &narrator, number);

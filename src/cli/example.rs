@@ -1,6 +1,5 @@
 //! Selects the run that `replay` narrates by default.
 
-use fencepost_models::internal::is_unlocked;
 use fencepost_scenarios::{Row, Scenario, Verdict, runner};
 
 /// Maximum number of runs to try, which keeps the startup delay short.
@@ -14,7 +13,7 @@ const OUTAGE_UNIT_NS: u64 = 5_000_000_000;
 /// Falls back to the first liveness failure, then to the first run that violates a guarantee, then to the first with
 /// about the longest outage. The search skips rows without a lock, which always fail.
 pub(super) fn default_run(scenario: &Scenario, rows: &[Row]) -> Option<(Row, u64)> {
-    let with_lock = || rows.iter().copied().filter(|row| !is_unlocked(row.lock));
+    let with_lock = || rows.iter().copied().filter(|row| !row.lock.is_unlocked());
     let runs = (0..ATTEMPTS_MAX as u64).flat_map(|seed| with_lock().map(move |row| (row, seed)));
     let (mut worst, mut stalls) = (((false, false, None), (*rows.first()?, 0)), 0);
     for (row, seed) in runs.take(ATTEMPTS_MAX) {

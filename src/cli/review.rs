@@ -14,10 +14,8 @@ use fencepost_reports::numbers::counted;
 use fencepost_reports::review::{Sizing, Summary, advice};
 use fencepost_reports::{page, terminal};
 use fencepost_scenarios::builtin::LoadError;
-use fencepost_scenarios::internal::{
-    default_workload, design_notes, is_interrupted, review_until_stopped, settings_for,
-};
-use fencepost_scenarios::review::{self, Design, ReviewError};
+use fencepost_scenarios::internal::{default_workload, settings_for};
+use fencepost_scenarios::review::{self, Design, Review, ReviewError};
 use fencepost_scenarios::runner::Options;
 use fencepost_scenarios::selection::RowFilter;
 use fencepost_scenarios::storage::Storage;
@@ -131,8 +129,8 @@ pub(super) fn run(arguments: &Arguments, threads: usize, screen: &mut Screen) ->
     let ended = designs.iter().try_for_each(|design| {
         let progress = |it: &Design| spinner.set_message(format!("testing {}", it.flags()));
         let started = Instant::now();
-        let review = review_until_stopped(design, advice, &options, &progress)?;
-        if is_interrupted(&review) {
+        let review = Review::until_stopped(design, advice, &options, &progress)?;
+        if review.is_interrupted() {
             partial = Some(review);
             return Err(ReviewError::Interrupted);
         }
@@ -232,7 +230,7 @@ fn designs(arguments: &Arguments, screen: &Screen) -> anyhow::Result<Vec<Design>
         };
         arguments.files.iter().map(amended).collect::<anyhow::Result<_>>()?
     };
-    designs.iter().for_each(|it| scenario::print_notes(&design_notes(it), screen));
+    designs.iter().for_each(|it| scenario::print_notes(&it.notes(), screen));
     let complete = |design: Design| {
         let design = arguments.max_outage.iter().fold(design, |it, ns| it.with_max_outage(ns.unsigned_abs()));
         let design = if arguments.accept_server_loss { design.accepting_server_loss()? } else { design };

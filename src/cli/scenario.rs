@@ -19,7 +19,6 @@ use fencepost_reports::terminal::settings;
 use fencepost_reports::terminal::summary::{self, Judgement, View};
 use fencepost_scenarios::builtin::{self, LoadError};
 use fencepost_scenarios::internal::translate;
-use fencepost_scenarios::internal::unused_settings;
 use fencepost_scenarios::internal::{expectations_with_search, nearby_runs};
 use fencepost_scenarios::judge::{self, Requirement};
 use fencepost_scenarios::runner::{Options, run_scenario};
@@ -298,8 +297,8 @@ fn run_variants(
             }
         };
         let locks = locks_of(&selection);
-        let known = unused_settings(scenario, &locks);
-        let ignored = unused_settings(&variant, &locks).into_iter().filter(|it| !known.contains(it));
+        let known = scenario.unused_settings(&locks);
+        let ignored = variant.unused_settings(&locks).into_iter().filter(|it| !known.contains(it));
         print_notes(
             &Vec::from_iter(ignored.map(|it| format!("warning: in the variant with {settings}, {it}"))),
             screen,

@@ -6,7 +6,6 @@ use fencepost_reports::page::sweep::page;
 use fencepost_reports::terminal::pace::Work;
 use fencepost_reports::terminal::summary::View;
 use fencepost_reports::terminal::vary as report;
-use fencepost_scenarios::internal::unused_in;
 use fencepost_scenarios::judge::{self, Requirement};
 use fencepost_scenarios::runner::{Options, run_scenario};
 use fencepost_scenarios::selection::{RowFilter, Selection};
@@ -102,7 +101,7 @@ fn client_notes(sweep: &Sweep, selection: &Selection) -> anyhow::Result<Vec<Stri
             );
         }
         point.scenario.check_client_settings(&locks).map_err(anyhow::Error::msg)?;
-        let unused = unused_in(&point.scenario, selection.rows.iter().map(|(row, _)| *row));
+        let unused = point.scenario.unused_in(selection.rows.iter().map(|(row, _)| *row));
         for note in point.scenario.setting_notes(&locks).into_iter().chain(unused) {
             if !notes.contains(&note) {
                 notes.push(note);

@@ -4,7 +4,6 @@
 //! is then about its faults. A scenario of one system can also rest on its servers, or on the way a lock is used.
 
 use fencepost_models::client::lock::{ClientMisuse, DataPlacement, LockInfo};
-use fencepost_models::internal::{has_stale_address, is_unlocked};
 use fencepost_scenarios::Scenario;
 use fencepost_scenarios::parameters::{Origin, Parameter};
 
@@ -18,7 +17,7 @@ const INSTEAD: &str = "`fencepost list scenarios` shows which scenarios run live
 
 /// Fails if the premise cannot be reproduced. Otherwise lists the parts of it that do not run in `omitted`.
 pub(super) fn check(scenario: &Scenario, subject: &Subject, omitted: &mut Vec<String>) -> Result<(), Error> {
-    let locks: Vec<&LockInfo> = scenario.locks.iter().copied().filter(|it| !is_unlocked(it)).collect();
+    let locks: Vec<&LockInfo> = scenario.locks.iter().copied().filter(|it| !it.is_unlocked()).collect();
     let Some(family) = locks.first().map(|it| it.family) else { return Ok(()) };
     if locks.iter().any(|it| it.family != family) {
         return Ok(());
@@ -91,7 +90,7 @@ fn usage(lock: &LockInfo) -> Option<&'static str> {
             "a client reads before it acquires the lock, but a live run reads under it"
         }
         _ if lock.profile().has_pooler => "clients connect through a pooler, which a live run does not start",
-        _ if has_stale_address(lock) => {
+        _ if lock.has_stale_address() => {
             "one client has the primary's address, but a live run gives all those of the Sentinels"
         }
         _ => return None,

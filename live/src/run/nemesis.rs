@@ -1,7 +1,7 @@
 //! Triggers faults and selects their targets, by the same rules as the simulator.
 
 use fencepost_scenarios::fault::scene::is_client;
-use fencepost_sim::fault::{FaultKind, Shape, Target, Trigger};
+use fencepost_sim::fault::{Shape, Target, Trigger};
 use fencepost_sim::internal::Action;
 use fencepost_sim::{RngDomain, RngStream};
 

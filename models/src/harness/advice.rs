@@ -143,7 +143,7 @@ impl Advice {
 
     /// Returns the sentences that the reference adds to the setting's own description.
     pub fn sentences(&self) -> Vec<String> {
-        let faults = Vec::from_iter(self.faults.iter().map(|it| it.name));
+        let faults = Vec::from_iter(self.faults.iter().map(|fault| fault.kind.name()));
         let or = match self.users {
             Some((locks, _)) => format!(", except on {locks}"),
             None if faults.is_empty() => String::new(),

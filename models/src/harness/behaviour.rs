@@ -108,7 +108,9 @@ impl RunConfig {
         (is_valid && self.chosen_check().is_none_or(|check| check == CheckDepth::Timer)).then_some(deadline)
     }
 
-    pub(crate) fn releases_on_sigterm(&self) -> bool {
+    /// Returns `true` if a holder releases the lock when it is told to stop.
+    #[doc(hidden)]
+    pub fn releases_on_sigterm(&self) -> bool {
         self.settings.choice(&ON_SIGTERM) == "release"
     }
 

@@ -1,7 +1,6 @@
 //! The words for each possible cause of an incident: what it is, how to confirm it, and how to remove it.
 
 use fencepost_models::catalogue::behaviour::Mistake;
-use fencepost_models::internal::releases_on_sigterm;
 use fencepost_models::workload::Pace;
 use fencepost_scenarios::internal::incident::{Diagnosis, Explanation, Incident, Suspect, Symptom};
 use fencepost_scenarios::verdict::Cause;
@@ -139,7 +138,7 @@ pub(super) fn explanation(it: &Explanation, of: &Diagnosis) -> String {
             "The lock does not record that the job has run. A node whose clock or scheduler is behind finds it free after \
              the first run, and runs the job again."
         }
-        Suspect::Deployment if releases_on_sigterm(&it.scenario.run_config(it.row, it.seed)) => {
+        Suspect::Deployment if it.scenario.run_config(it.row, it.seed).releases_on_sigterm() => {
             "The holder is stopped in the middle of the job. Its shutdown releases the lock, as a finally block does, and \
              the next holder starts the job again."
         }

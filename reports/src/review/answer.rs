@@ -5,7 +5,7 @@ use fencepost_models::workload::Pace;
 use fencepost_scenarios::Exit;
 use fencepost_scenarios::audit::Check;
 use fencepost_scenarios::expectation::Count;
-use fencepost_scenarios::internal::{self, DataHarm, LockDefect, ServerLoss, Test, test_of};
+use fencepost_scenarios::internal::{self, DataHarm, LockDefect, ServerLoss, Test};
 use fencepost_scenarios::quantity::Kind;
 use fencepost_scenarios::review::{
     self, Advantage, Assessment, Candidate, Condition, Defect, FaultTest, Outage, Outcome, Review,
@@ -92,7 +92,7 @@ fn describe(it: &Assessment, defect: Defect) -> String {
             let longest = it.outages().into_iter().max_by_key(|(_, outage)| *outage);
             let limit = exact(it.design.max_outage_ns().unwrap_or_default() as i64);
             if let Some((Some(test), outage)) =
-                longest.filter(|(it, _)| it.and_then(internal::lost_server) == Some(ServerLoss::TOTAL))
+                longest.filter(|(it, _)| it.and_then(|test| test.loss()) == Some(ServerLoss::TOTAL))
             {
                 return format!(
                     "{} Your limit for an outage is {limit}. To exempt that case, add --accept-server-loss.",
@@ -128,13 +128,13 @@ pub(super) fn unavailable(of: &Assessment, test: Option<&FaultTest>, outage: Out
         Some(it) if it.blocks_writes => {
             format!("If {event}, writes are blocked until the fault is repaired.")
         }
-        Some(it) if outage.is_open && test_of(it) == Test::Pause => {
+        Some(it) if outage.is_open && it.test() == Test::Pause => {
             format!("If {event}, the other clients wait for as long as the pause lasts.")
         }
-        Some(it) if internal::lost_server(it) == Some(ServerLoss::TOTAL) => {
+        Some(it) if it.loss() == Some(ServerLoss::TOTAL) => {
             format!("If {event}, no client obtains the lock until you replace it.")
         }
-        Some(it) if outage.is_open && internal::lost_server(it).is_some() => {
+        Some(it) if outage.is_open && it.loss().is_some() => {
             format!("If {event}, the lock is never obtained again.")
         }
         _ if outage.is_open => format!("If {event}, the lock does not recover within the time simulated."),
@@ -183,7 +183,7 @@ fn without_fault(it: &Assessment) -> String {
         }
         (true, false) => "two clients hold the lock at once, although the data stayed correct".to_owned(),
     };
-    let is_skewed = internal::settings_at_rest(it).iter().any(|it| it.given.name == "clock_offset");
+    let is_skewed = it.settings_at_rest().iter().any(|it| it.given.name == "clock_offset");
     let cause = match it.cause_at_rest {
         Some(cause @ (Cause::Mistake(_) | Cause::Known(_))) => at_rest(cause),
         _ if it.is_outlasted => {
@@ -256,8 +256,8 @@ fn corruption(it: &Assessment) -> String {
     let others = Vec::from_iter(failed.map(table::event));
     let others = Some(either(&others)).filter(|it| !it.is_empty());
     let others = others.map(|it| format!(" The data is also corrupted if {it}.")).unwrap_or_default();
-    let is_pause = test_of(first) == Test::Pause && it.lease_ns > 0;
-    let example = match internal::takeover(it).filter(|outage| outage.ns < it.lease_ns / 2) {
+    let is_pause = first.test() == Test::Pause && it.lease_ns > 0;
+    let example = match it.takeover().filter(|outage| outage.ns < it.lease_ns / 2) {
         _ if !is_pause => String::new(),
         // Something other than the lease ends the grant, such as a health check.
         Some(sooner) => {
@@ -295,7 +295,7 @@ fn gaps(it: &Assessment) -> Vec<String> {
         "In the failover test, runs ended before the outage did. Raise jobs, give_up_after or limit."
             .to_owned()
     });
-    let pooler = internal::omitted_pooler(&it.design).map(|lock| {
+    let pooler = it.design.omitted_pooler().map(|lock| {
         format!(
             "Your pooler shares the session that holds the lock, but these runs had no pooler. Review --lock {} instead.",
             lock.name
@@ -336,7 +336,7 @@ pub(crate) fn change(review: &Review, candidate: &Candidate) -> String {
 
 /// States that a changed design passed, and names each test that the original failed and the change did not face.
 fn passed(review: &Review, changed: &Assessment) -> String {
-    match internal::not_faced(changed, &review.original)[..] {
+    match changed.not_faced(&review.original)[..] {
         [] => "the design passed.".to_owned(),
         _ if !changed.design.has_lock() => {
             "no lock server is left to test, and the other tests passed.".to_owned()
@@ -356,7 +356,7 @@ pub(crate) fn fix(review: &Review) -> Option<String> {
     match (&review.fix, design.storage()) {
         (Some(fix), _) => Some(change(review, fix)),
         _ if !review.original.needs_fix() => None,
-        _ if internal::is_interrupted(review) => {
+        _ if review.is_interrupted() => {
             Some("The review was interrupted before it had found one.".to_owned())
         }
         (None, Some(storage)) if design.available_fences().is_empty() => Some(format!(

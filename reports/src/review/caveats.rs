@@ -37,7 +37,7 @@ fn caveats(review: &Review, is_complete: bool) -> Vec<Term> {
 
 /// States the effects of everyday events, and the mistakes in calling code that no review can see.
 pub(crate) fn everyday(review: &Review) -> [Term; 2] {
-    let (design, events) = (&review.best().design, internal::events(review));
+    let (design, events) = (&review.best().design, review.events());
     let deployment = events.deployment.map(|wait| match wait.map(|it| it.to_ns) {
         None => "If a deployment stops the holder, no job is held up.".to_owned(),
         Some(None) => "If a deployment stops the holder, the lock stays stuck.".to_owned(),
@@ -51,7 +51,7 @@ pub(crate) fn everyday(review: &Review) -> [Term; 2] {
     let events = Vec::from_iter(deployment.as_deref().into_iter().chain(flush)).join(" ");
     let mut mistakes =
         vec!["a read before the lock", "a lock inside an open transaction", "different lock names"];
-    mistakes.extend(internal::can_share_identity(design).then_some("a shared identity"));
+    mistakes.extend(design.can_share_identity().then_some("a shared identity"));
     mistakes.extend(["a skipped release", "a job without a timeout", "a client that stops competing"]);
     let mistakes = format!("In your code: {}.", either(&mistakes));
     [
@@ -145,7 +145,7 @@ fn remaining(review: &Review) -> Vec<String> {
     let outages = outages.filter(|(test, it)| {
         let is_longer = best.outage.is_none_or(|dead| it.ns > dead.ns + dead.ns / 10);
         // The table has the outage after the loss of one server.
-        test.is_some_and(|test| it.is_open || is_longer && internal::lost_server(test).is_none())
+        test.is_some_and(|test| it.is_open || is_longer && test.loss().is_none())
     });
     let outages = outages.map(|(test, it)| answer::unavailable(best, test, it));
     let outlasted =
@@ -155,7 +155,7 @@ fn remaining(review: &Review) -> Vec<String> {
     let pause = best.untested_pause_ns().map(|ns| {
         format!("A holder that pauses for {} loses the lock to another client.", unbroken(&long_time(ns)))
     });
-    let is_flushable = internal::events(review).is_damaged_by_flush == Some(true) && !best.needs_fix();
+    let is_flushable = review.events().is_damaged_by_flush == Some(true) && !best.needs_fix();
     let flush =
         is_flushable.then(|| "The data is corrupted if Redis is flushed, or evicts the lock.".to_owned());
     repeats(best)

@@ -5,7 +5,6 @@ use fencepost_models::catalogue::Library;
 use fencepost_models::client::lock::LockInfo;
 use fencepost_models::client::profile::Lifetime;
 use fencepost_models::internal::advice::{self, Hazard};
-use fencepost_models::internal::own_names;
 use fencepost_scenarios::internal::{own_name, replicated, server_of};
 use fencepost_scenarios::parameters::known;
 use fencepost_scenarios::quantity::{self, Kind};
@@ -118,7 +117,8 @@ pub(crate) fn setting(lock: Option<&LockInfo>, name: &str, value: &str) -> Strin
         None => advice::named(name).and_then(|it| it.instruction(value, &time)),
     };
     // A setting such as Redisson's `leaseTime` overrides the usual one, and changes another parameter as well.
-    let overriding = lock.into_iter().flat_map(own_names).find_map(|it| Some((it, it.implies?)));
+    let overriding =
+        lock.into_iter().flat_map(|lock| lock.own_names()).find_map(|it| Some((it, it.implies?)));
     let instruction = match lock.and_then(|it| own_name(it, name)) {
         Some(own) if span.is_some() => match overriding.filter(|(it, _)| it.parameter == name) {
             Some((other, _)) => format!("set {own} (or {}, if you pass it) to {time}", other.name),

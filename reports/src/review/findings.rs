@@ -4,7 +4,6 @@ use fencepost_scenarios::Exit;
 use fencepost_scenarios::command_line::{self, Program};
 use fencepost_scenarios::fault::telling::in_full;
 use fencepost_scenarios::hunt::{Finding, Nature};
-use fencepost_scenarios::internal::scripted_outage;
 use fencepost_scenarios::review::{Assessment, Candidate, Defect, FaultTest, Outcome, Review};
 
 use super::{answer, changes, listed, table};
@@ -149,7 +148,7 @@ fn extent(review: &Review) -> String {
 /// Returns the purpose and the text of a command that shows the first failure.
 pub(crate) fn failure_command(review: &Review, program: &Program) -> Option<(&'static str, String)> {
     let it = &review.original;
-    let outage = scripted_outage(it);
+    let outage = it.scripted_outage();
     let (has_outage, failure) = (outage.is_some(), it.failures().next().or(outage));
     Some(match failure {
         Some(it) if it.scenario.is_builtin() => (

@@ -1,6 +1,5 @@
 //! States how a design stalls, why its outage is long, and what shortens it.
 
-use fencepost_scenarios::internal;
 use fencepost_scenarios::review::{Assessment, Condition, FaultTest, StallSource};
 use fencepost_scenarios::trial::Change;
 use fencepost_scenarios::verdict::{Cause, Keeper, Lapse, stuck_runs};
@@ -32,11 +31,7 @@ pub(super) fn stall(it: &Assessment) -> String {
                 0 => "without any fault".to_owned(),
                 faults => format!("after {}: {}", counted(faults as u64, "fault"), example.faults.join("; ")),
             };
-            let effect = if fencepost_scenarios::internal::is_stuck_lock(finding) {
-                effect(true)
-            } else {
-                "work stalls"
-            };
+            let effect = if finding.is_stuck_lock() { effect(true) } else { "work stalls" };
             format!("A search found that {effect} {when}.")
         }
         _ => format!("If {}, the lock stays stuck.", event(it, None)),
@@ -46,7 +41,7 @@ pub(super) fn stall(it: &Assessment) -> String {
 
 /// Returns a sentence with a leading space on the cause of the design's worst outage, or nothing if that is unknown.
 pub(super) fn cause(it: &Assessment) -> String {
-    let needed = it.outage_remedy.iter().flat_map(internal::needed_settings);
+    let needed = it.outage_remedy.iter().flat_map(|remedy| remedy.needed_settings());
     // The lease has a sentence of its own, and the rest of a scenario's settings are not the team's.
     let own = Vec::from_iter(
         needed.filter(|own| it.design.sets(&own.given.name) && own.given.name != "lease").cloned(),
@@ -62,8 +57,7 @@ fn mechanism(it: &Assessment) -> String {
     // A client that cannot do without a dead server leaves grants behind, but they are not what stops it.
     let worst = it.outages().into_iter().max_by_key(|(_, outage)| *outage);
     let needs_dead_server = it.stall().is_none()
-        && worst
-            .is_some_and(|(test, outage)| outage.is_open && test.and_then(internal::lost_server).is_some());
+        && worst.is_some_and(|(test, outage)| outage.is_open && test.and_then(|test| test.loss()).is_some());
     if needs_dead_server && !matches!(remedy.cause, Cause::MissingReplica | Cause::Known(_)) {
         return String::new();
     }

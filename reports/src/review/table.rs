@@ -2,7 +2,7 @@
 
 use fencepost_checker::history::FenceMode;
 use fencepost_models::resources::fence;
-use fencepost_scenarios::internal::{self, Fate, ServerLoss, Test, Victim, ignores, lacks_check, test_of};
+use fencepost_scenarios::internal::{Fate, ServerLoss, Test, Victim};
 use fencepost_scenarios::quantity::Kind;
 use fencepost_scenarios::review::{
     Assessment, Condition, Design, FaultTest, Outage, Outcome, Review, StallSource,
@@ -55,8 +55,8 @@ pub(crate) struct Cell {
 
 /// Returns the fault of a test as a clause that can follow "if".
 pub(super) fn event(test: &FaultTest) -> &'static str {
-    let Some(ServerLoss { victim, fate }) = internal::lost_server(test) else {
-        return match test_of(test) {
+    let Some(ServerLoss { victim, fate }) = test.loss() else {
+        return match test.test() {
             Test::Calm => "there is no fault",
             Test::Pause => "the holder pauses",
             Test::ClockStep => "a clock jumps",
@@ -100,7 +100,7 @@ pub(crate) fn tests(designs: &[&Assessment]) -> [&'static str; 9] {
 }
 
 pub(crate) fn noun(test: &FaultTest) -> &'static str {
-    match test_of(test) {
+    match test.test() {
         Test::Calm => "the test without a fault",
         Test::Pause => "the pause test",
         Test::ClockStep => "the clock test",
@@ -167,7 +167,7 @@ pub(crate) fn cells(it: &Assessment) -> Vec<Cell> {
         };
     let stalls = |test: &FaultTest| {
         test.result.liveness_failures > 0
-            || matches!(it.stall(), Some(StallSource::Test(form)) if test_of(form) == test_of(test))
+            || matches!(it.stall(), Some(StallSource::Test(form)) if form.test() == test.test())
     };
     let faults = it.faults.iter().map(|test| {
         let cell = unless_stalled(&test.outcome, Some(test.claim()), stalls(test));
@@ -195,9 +195,7 @@ fn is_too_slow(of: &Assessment, test: &FaultTest) -> bool {
     let mut outages = of.outages().into_iter();
     // These have rows of their own, and involve no failover.
     let is_failover = |it: ServerLoss| it.fate == Fate::Dies && it.victim != Victim::Only;
-    let is_form = |form: &FaultTest| {
-        test_of(form) == test_of(test) && internal::lost_server(form).is_none_or(is_failover)
-    };
+    let is_form = |form: &FaultTest| form.test() == test.test() && form.loss().is_none_or(is_failover);
     outages.any(|(form, outage)| form.is_some_and(is_form) && of.design.is_exceeded_by(outage))
 }
 
@@ -234,9 +232,9 @@ pub(crate) fn outages(of: &Assessment) -> [String; 3] {
         true => text + ", TOO LONG",
         false => text,
     };
-    let server = |fate| match internal::server_outage(of, fate) {
+    let server = |fate| match of.server_outage(fate) {
         None => "not tested".to_owned(),
-        Some((test, it)) if internal::lost_server(test) == Some(ServerLoss::TOTAL) => {
+        Some((test, it)) if test.loss() == Some(ServerLoss::TOTAL) => {
             let text = "until replaced".to_owned();
             if of.conditions().contains(&Condition::NoServerLoss) { text } else { judged(text, it) }
         }
@@ -258,7 +256,7 @@ pub(crate) fn description(assessment: &Assessment) -> String {
 /// Returns the length of the pause, which is fitted to the design, or `None` if no holder was paused.
 pub(crate) fn tested_pause(assessment: &Assessment) -> Option<String> {
     let has_fired = |it: &FaultTest| it.result.faults.iter().any(|fault| fault.runs > 0);
-    let test = assessment.faults.iter().find(|it| internal::test_of(it) == Test::Pause && has_fired(it))?;
+    let test = assessment.faults.iter().find(|it| it.test() == Test::Pause && has_fired(it))?;
     let pause = test.scenario.parameters_of(test.result.row.lock).get("pause")?;
     Some(with_units(&pause.span.in_prose(Kind::Duration)))
 }
@@ -273,10 +271,10 @@ pub(crate) fn describe(design: &Design, granted_ns: i64) -> String {
         _ if granted_ns == lease.high => format!("Lease of {requested}, {renewal}"),
         _ => format!("Lease of {requested} (granted as {}), {renewal}", exact(granted_ns)),
     };
-    let check = if lacks_check(design) { "no check that the lock is still held".to_owned() } else { check };
+    let check = if design.lacks_check() { "no check that the lock is still held".to_owned() } else { check };
     let settings = design.settings().into_iter().filter_map(|flag| match flag.split_once('=') {
         Some(("lease", _)) => None,
-        Some((name, _)) if ignores(design, name) => Some(format!("{flag} (no effect)")),
+        Some((name, _)) if design.ignores(name) => Some(format!("{flag} (no effect)")),
         _ => Some(flag),
     });
     let traits = if design.has_lock() { vec![lease, check, token] } else { vec!["No lock".to_owned()] };

@@ -3,7 +3,6 @@
 use fencepost_checker::history::FenceMode;
 use fencepost_models::catalogue::{RESTARTS, RETRIES};
 use fencepost_scenarios::fence_name;
-use fencepost_scenarios::internal::needed_faults;
 use fencepost_scenarios::trial::{Baseline, Change, Goal};
 use fencepost_scenarios::verdict::{Case, Remedy};
 
@@ -102,7 +101,7 @@ fn evidence(case: &Case<'_>, run: Baseline<'_>, remedy: &Remedy) -> String {
         Goal::Progress => "the lock does not stall",
         _ => "the data stays correct",
     };
-    let faults = match needed_faults(case) {
+    let faults = match case.needed_faults().into_iter().filter(|is_needed| *is_needed).count() {
         0 => "",
         1 => "the fault still fires, but ",
         _ => "the faults still fire, but ",

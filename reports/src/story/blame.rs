@@ -4,7 +4,7 @@ use fencepost_checker::finding::{Assumption, Blame, ClientBug, Party, ServiceFau
 use fencepost_checker::history::{EndCause, Nemesis, WorkerId};
 use fencepost_checker::{Analysis, Finding};
 use fencepost_models::internal::Note;
-use fencepost_scenarios::internal::{disabled_node, suspects_until};
+use fencepost_scenarios::internal::disabled_node;
 use fencepost_scenarios::verdict::Cause;
 
 use super::Section;
@@ -160,7 +160,7 @@ fn verdict(plot: &Plot<'_>, finding: &Finding) -> String {
             )
         }
         Blame::ClientBug { of, bug: ClientBug::ExtendedAnothersTenure } if plot.case.is_takeover(finding) => {
-            let is_ahead = suspects_until(&plot.case, finding.time_ns).any(|fault| {
+            let is_ahead = plot.case.suspects_until( finding.time_ns).any(|fault| {
                 matches!(*fault, Nemesis::ClockStep { node, by_ns: 1.. } if Some(node) == plot.cast.machine_of(of))
             });
             let clock = if is_ahead { ", while its own clock was ahead" } else { "" };
@@ -261,7 +261,7 @@ fn disruption(plot: &Plot<'_>, finding: &Finding) -> Option<String> {
         }
         _ => disabled_node(fault).is_some_and(is_server),
     };
-    let last = suspects_until(&plot.case, ended_ns).find(is_relevant);
+    let last = plot.case.suspects_until(ended_ns).find(is_relevant);
     last.filter(|it| !matches!(it, Nemesis::HoldMessage { .. })).map(|it| stall::disruption(plot, it))
 }
 

@@ -8,9 +8,8 @@ use fencepost_checker::history::{
     DebitId, EndCause, Entry, Event, F, Header, Hold, LockId, Nemesis, NodeId, Op, OpId, Value, WorkerId,
     compact,
 };
-use fencepost_models::internal::{Notes, reports_suspension};
+use fencepost_models::internal::Notes;
 use fencepost_models::workload::{Words, WorkloadInfo};
-use fencepost_scenarios::internal;
 use fencepost_scenarios::verdict::{Case, Stall};
 
 use super::cast::Cast;
@@ -138,12 +137,12 @@ impl<'a> Plot<'a> {
 
     /// Returns the notes of the run's models. Collecting them costs a simulation, which most stories do not need.
     pub(super) fn notes(&self) -> &Notes {
-        self.notes.get_or_init(|| internal::notes(&self.case))
+        self.notes.get_or_init(|| self.case.notes())
     }
 
     /// Returns `true` if the lock's library reports a suspended connection before a lost one.
     pub(super) fn reports_suspension(&self) -> bool {
-        self.case.run.is_some_and(|run| reports_suspension(run.config.lock))
+        self.case.run.is_some_and(|run| run.config.lock.reports_suspension())
     }
 
     /// Returns how the servers share the lock, if there are several and they were observed.

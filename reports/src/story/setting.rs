@@ -7,7 +7,6 @@ use fencepost_models::client::lock::ClientMisuse;
 use fencepost_models::resources::fence;
 use fencepost_models::workload::Words;
 use fencepost_scenarios::fault::telling::in_full;
-use fencepost_scenarios::internal;
 
 use super::Section;
 use super::plot::Plot;
@@ -40,7 +39,7 @@ fn idle_target(plot: &Plot<'_>) -> Option<String> {
         .case
         .faults_until(u64::MAX)
         .filter(|it| !matches!(it, Nemesis::Cut { .. } | Nemesis::Heal { .. }));
-    let idle = Vec::from_iter(faults.filter_map(|it| Some((it, internal::idle_target(&plot.case, it)?))));
+    let idle = Vec::from_iter(faults.filter_map(|it| Some((it, plot.case.idle_target(it)?))));
     let nodes = BTreeSet::from_iter(idle.iter().map(|(_, node)| *node));
     let names = Vec::from_iter(nodes.into_iter().map(|node| format!("`{}`", plot.cast.machine(node))));
     let is_of_clock =

@@ -1,7 +1,6 @@
 //! The output of `fencepost suite`.
 
 use fencepost_scenarios::command_line::{self, Program};
-use fencepost_scenarios::internal::{unused_in, unused_settings};
 use fencepost_scenarios::judge::Failure;
 use fencepost_scenarios::selection::{RowFilter, Selection};
 use fencepost_scenarios::suite::{DesignOutcome, Merged, Outcome, Report, Status, Verdict, Whole};
@@ -56,8 +55,8 @@ pub fn line(outcome: &Outcome, program: &Program, width: usize, colour: bool) ->
     let notes = [
         Selection::omissions(scenario, &RowFilter::default()),
         left_out(scenario, results),
-        unused_settings(scenario, &locks),
-        unused_in(scenario, results.rows.iter().map(|it| it.row)),
+        scenario.unused_settings(&locks),
+        scenario.unused_in(results.rows.iter().map(|it| it.row)),
     ];
     let mut blocks = Block::lines(notes.concat());
     blocks.extend(problems(verdict, program).into_iter().map(|(text, replay)| Block::problem(text, replay)));

@@ -8,7 +8,6 @@ use std::mem::discriminant;
 use fencepost_checker::history::{CheckDepth, FenceMode};
 use fencepost_models::catalogue::behaviour::{DEADLINE_CHECK, MISTAKE, RENEW, has_lease};
 use fencepost_models::client::lock::DataPlacement;
-use fencepost_models::internal::granted_lease_ns;
 
 use crate::definition::design::{Design, Test};
 use crate::execution::row::Verdict;
@@ -56,7 +55,7 @@ impl Evidence<'_> {
         if pause.scenario.run_config(row, 0).check() == CheckDepth::None {
             reflexes.push(vec![set(DEADLINE_CHECK.name, "before-write")]);
         }
-        let doubled_ns = granted_lease_ns(row.lock, 2 * design.granted_lease_ns()).unsigned_abs();
+        let doubled_ns = row.lock.granted_lease_ns(2 * design.granted_lease_ns()).unsigned_abs();
         if design.lease_ns() <= DOUBLED_LEASE_MAX_NS && doubled_ns > design.lease_ns() {
             reflexes.push(vec![duration("lease", doubled_ns)]);
         }

@@ -113,6 +113,12 @@ impl Remedy {
         let settings = case.attribution.map(|it| it.settings.clone()).unwrap_or_default();
         Remedy { cause, goal, candidates, fixes, failures, outages_ns, stall, settings }
     }
+
+    /// Returns the settings at whose default a diagnosed failure stops.
+    #[doc(hidden)]
+    pub fn needed_settings(&self) -> &[NeededSetting] {
+        &self.settings
+    }
 }
 
 /// Returns `true` if a fix adds changes to `smaller` that hardly shorten the outage.

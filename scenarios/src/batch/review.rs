@@ -107,8 +107,10 @@ impl Review {
         if review.is_interrupted { Err(ReviewError::Interrupted) } else { Ok(review) }
     }
 
-    /// Reviews a design like [`Review::run`], but an interruption after the scripted tests keeps what is known.
-    pub(crate) fn until_stopped(
+    /// Reviews a design like [`Review::run`], but an interruption after the scripted tests keeps what is known, if that
+    /// includes a defect.
+    #[doc(hidden)]
+    pub fn until_stopped(
         design: &Design,
         advisor: Advisor,
         options: &Options,
@@ -120,7 +122,10 @@ impl Review {
         let mut review =
             Review { original, fix: None, rejected, alternatives, events, is_interrupted: false };
         match review.complete(advisor, options, progress) {
-            Err(ReviewError::Interrupted) => Ok(Review { is_interrupted: true, ..review }),
+            // Clean results mean little until the searches have tried to refute them.
+            Err(ReviewError::Interrupted) if review.original.needs_fix() => {
+                Ok(Review { is_interrupted: true, ..review })
+            }
             result => result.map(|()| review),
         }
     }
@@ -156,6 +161,18 @@ impl Review {
     fn rank(&self) -> Rank {
         let changes = self.fix.as_ref().map_or(0, |it| it.changes.len());
         Rank::new(self.original.evidence(), self.best().evidence(), changes)
+    }
+
+    /// Returns `true` if a review was stopped during its searches.
+    #[doc(hidden)]
+    pub fn is_interrupted(&self) -> bool {
+        self.is_interrupted
+    }
+
+    /// Returns the effects of everyday events on a review's design, with its fix if it has one.
+    #[doc(hidden)]
+    pub fn events(&self) -> Events {
+        self.events
     }
 }
 

@@ -5,7 +5,6 @@ use fencepost_models::base::policy::{Resends, Timeout};
 use fencepost_models::catalogue::{self, Library, WORKLOADS, behaviour};
 use fencepost_models::client::lock::{ClientMisuse, LockInfo};
 use fencepost_models::harness::config::RunConfig;
-use fencepost_models::internal::library_refusal;
 
 use crate::definition::parameters::{DEPLOYMENT, Origin, library_defaults};
 use crate::definition::scenario::{Row, Scenario, names_deployment};
@@ -100,7 +99,7 @@ impl Scenario {
             }
         }
         notes.extend(locks.iter().filter_map(|lock| self.limited_lease(lock)));
-        let refusals = locks.iter().filter_map(|lock| library_refusal(&self.client_config(lock)));
+        let refusals = locks.iter().filter_map(|lock| self.client_config(lock).library_refusal());
         notes.extend(
             distinct(refusals)
                 .into_iter()

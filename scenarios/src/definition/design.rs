@@ -5,7 +5,6 @@ use fencepost_models::catalogue::behaviour::{Mistake, has_lease};
 use fencepost_models::catalogue::{self, is_addressable};
 use fencepost_models::client::lock::{DataPlacement, LockInfo};
 use fencepost_models::client::profile::{Lifetime, Profile};
-use fencepost_models::internal::granted_lease_ns;
 
 use crate::definition::parameters::{Origin, Parameter, Parameters};
 use crate::definition::scenario::{Row, Scenario};
@@ -141,12 +140,13 @@ impl Design {
 
     /// Returns the longest lease that the servers grant to this design, in nanoseconds.
     pub(crate) fn granted_lease_ns(&self) -> i64 {
-        granted_lease_ns(self.row.lock, self.parameters().lease().high)
+        self.row.lock.granted_lease_ns(self.parameters().lease().high)
     }
 
     /// Returns `true` if clients mark the lock with an owner value that two of them could share. Some libraries make one up
     /// for each grant or session.
-    pub(crate) fn can_share_identity(&self) -> bool {
+    #[doc(hidden)]
+    pub fn can_share_identity(&self) -> bool {
         let (lock, owner) = (self.row.lock, self.scenario.run_config(self.row, 0).request_policy().owner);
         let is_made_up = matches!(owner, OwnerScope::Grant | OwnerScope::Session | OwnerScope::Call);
         lock.family.settings.iter().any(|it| it.name == "owner_scope")
@@ -173,6 +173,18 @@ impl Design {
     pub fn renews(&self) -> bool {
         self.scenario.run_config(self.row, 0).renew_every().is_some()
     }
+
+    /// Returns `true` if the design's lock ignores this setting.
+    #[doc(hidden)]
+    pub fn ignores(&self, name: &str) -> bool {
+        self.scenario.why_ignored(self.row.lock, name).is_some()
+    }
+
+    /// Returns `true` if the design's client works on, whatever happens to its lease.
+    #[doc(hidden)]
+    pub fn lacks_check(&self) -> bool {
+        super::client::lacks_check(&self.scenario.run_config(self.row, 0))
+    }
 }
 
 pub(crate) fn overrides(scenario: &Scenario) -> impl Iterator<Item = &Parameter> {
@@ -180,7 +192,7 @@ pub(crate) fn overrides(scenario: &Scenario) -> impl Iterator<Item = &Parameter>
 }
 
 /// Returns the storage system on which a lock runs, if it is one.
-pub(crate) fn server_of(lock: &LockInfo) -> Option<Storage> {
+pub fn server_of(lock: &LockInfo) -> Option<Storage> {
     Storage::ALL.iter().copied().find(|it| lock.profile().storage == Some(it.name()))
 }
 

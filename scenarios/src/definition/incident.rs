@@ -2,7 +2,6 @@
 
 use std::str::FromStr;
 
-use fencepost_models::internal::is_scheduler;
 use fencepost_models::workload::Pace;
 
 use crate::definition::design::Design;
@@ -84,7 +83,7 @@ impl Incident {
 
     /// Returns `true` if a job ran twice under a lock for which a client can wait. A scheduler's lock is only ever tried.
     pub fn may_follow_wait(&self, design: &Design) -> bool {
-        self.symptom == Symptom::RanTwice && !is_scheduler(design.row.lock)
+        self.symptom == Symptom::RanTwice && !design.row.lock.is_scheduler()
     }
 
     /// Returns the causes to test, the most ordinary first. One that only some designs are prone to precedes those that

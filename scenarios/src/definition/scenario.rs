@@ -327,9 +327,7 @@ impl Scenario {
         // A scenario's own timings are scaled to its faults, so they only get a note.
         let is_timed =
             self.overridden().any(|it| ["lease", "renew_every", "renewals"].contains(&it.as_str()));
-        config
-            .conflict()
-            .or_else(|| fencepost_models::internal::library_refusal(&config).filter(|_| is_timed))
+        config.conflict().or_else(|| config.library_refusal().filter(|_| is_timed))
     }
 
     /// Returns the expectations that select a row.

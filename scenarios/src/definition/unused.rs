@@ -33,7 +33,8 @@ impl Scenario {
     }
 
     /// States each server setting that changes none of `locks`.
-    pub(crate) fn unused_settings(&self, locks: &[&'static LockInfo]) -> Vec<String> {
+    #[doc(hidden)]
+    pub fn unused_settings(&self, locks: &[&'static LockInfo]) -> Vec<String> {
         let describe = |name: &String| {
             let known = known(name)?;
             let owners = locks.iter().filter(|lock| known.is_set_by(lock.family));
@@ -54,7 +55,9 @@ impl Scenario {
     }
 
     /// States each general parameter that none of `rows` uses, and each fault that a sweep has reduced to nothing.
-    pub(crate) fn unused_in(&self, rows: &[Row]) -> Vec<String> {
+    #[doc(hidden)]
+    pub fn unused_in(&self, rows: impl IntoIterator<Item = Row>) -> Vec<String> {
+        let rows: Vec<Row> = rows.into_iter().collect();
         let given = self.given();
         let unused = PARTIAL_USES
             .iter()
@@ -83,7 +86,8 @@ impl Scenario {
     }
 
     /// Returns the event that a setting schedules for a lock.
-    pub(crate) fn scheduled_event(&self, lock: &'static LockInfo) -> Option<ScheduledEvent> {
+    #[doc(hidden)]
+    pub fn scheduled_event(&self, lock: &'static LockInfo) -> Option<ScheduledEvent> {
         advice::of(lock).find_map(|advice| {
             let ((description, note), setting) = (advice.event?, advice.setting.name);
             let due_ns = self.parameters_of(lock).get(setting)?.span.low.unsigned_abs();
@@ -101,8 +105,9 @@ impl Scenario {
 
 /// An event that a system injects at the time of one of its settings, without a fault.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct ScheduledEvent {
-    pub(crate) description: &'static str,
+pub struct ScheduledEvent {
+    /// A noun phrase for the event.
+    pub description: &'static str,
     pub(crate) setting: &'static str,
     /// The evidence that it had something to act on.
     pub(crate) note: Note,

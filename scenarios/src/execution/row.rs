@@ -13,7 +13,7 @@ use fencepost_checker::analysis::{Contract, Promise};
 use fencepost_checker::finding::{Assumption, Assumptions, Blame, Finding, Party as Blamed};
 use fencepost_checker::linearizability::Linearizability;
 use fencepost_checker::{Analysis, Digest};
-use fencepost_models::internal::notes;
+use fencepost_models::internal::run_for_notes;
 use hdrhistogram::Histogram;
 
 use crate::definition::expectation::{Count, Party};
@@ -277,8 +277,9 @@ impl RowResult {
     /// Looks for the event that a setting schedules. A history cannot show it, so this simulates the seed again.
     pub(crate) fn look_for_event(&mut self, scenario: &Scenario, seed: u64, liveness: &Liveness) {
         let config = || scenario.run_config(self.row, seed);
-        self.pending_event
-            .take_if(|event| notes(&config()).has(event.note, event.earliest_ns..=liveness.work_end_ns));
+        self.pending_event.take_if(|event| {
+            run_for_notes(&config()).has(event.note, event.earliest_ns..=liveness.work_end_ns)
+        });
     }
 
     /// Records stalls, and whether the run hit the time limit. Returns `true` if the run failed or left work undone.

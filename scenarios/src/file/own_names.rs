@@ -3,7 +3,7 @@
 use fencepost_models::catalogue::behaviour::has_lease;
 use fencepost_models::catalogue::{Library, libraries};
 use fencepost_models::client::lock::LockInfo;
-use fencepost_models::internal::{Notation, OwnName, is_scheduler, own_names};
+use fencepost_models::internal::{Notation, OwnName};
 
 use crate::definition::parameters::{KnownParameter, all_known, known};
 use crate::syntax::distinct::distinct;
@@ -28,7 +28,7 @@ pub fn translate(locks: &[&'static LockInfo], key: &str, value: &str) -> Option<
         }
     };
     let (lock, own) =
-        locks.iter().find_map(|lock| Some((lock, own_names(lock).iter().find(|it| is_own(it))?)))?;
+        locks.iter().find_map(|lock| Some((lock, lock.own_names().iter().find(|it| is_own(it))?)))?;
     if !matches!(own.notation, Notation::Unmodelled(_))
         && ["none", "null", "nil", "-1"].contains(&&*value.to_lowercase())
     {
@@ -99,16 +99,16 @@ fn converted(own: &OwnName, value: &str) -> Result<String, String> {
 
 /// Returns the name that a lock's users know a parameter by.
 pub fn own_name(lock: &LockInfo, parameter: &str) -> Option<&'static str> {
-    own_names(lock).iter().find(|it| it.parameter == parameter).map(|it| it.name)
+    lock.own_names().iter().find(|it| it.parameter == parameter).map(|it| it.name)
 }
 
 /// Returns the reply to an unknown name: the nearest one, and the few that most designs with these locks set.
 pub fn settings_for(locks: &[&'static LockInfo], unknown: &str) -> String {
     let of_lock = |lock: &&'static LockInfo| {
-        let scheduled = is_scheduler(lock).then_some("tick_every");
+        let scheduled = lock.is_scheduler().then_some("tick_every");
         let general =
             has_lease(lock).then_some("lease").into_iter().chain(["work", "clients"]).chain(scheduled);
-        let modelled = own_names(lock).iter().filter(|it| !matches!(it.notation, Notation::Unmodelled(_)));
+        let modelled = lock.own_names().iter().filter(|it| !matches!(it.notation, Notation::Unmodelled(_)));
         let own = modelled.map(|it| own_name(lock, it.parameter).unwrap_or(it.name));
         let is_decisive = |name: &&str| {
             lock.profile().decisive_settings.contains(name) || lock.profile().expiry_setting == Some(name)
@@ -197,7 +197,7 @@ mod tests {
     fn every_name_sets_a_parameter_of_its_library() {
         for library in catalogue::placed_libraries() {
             assert!(own_name(&library.lock, "lease").is_some(), "{}", library.lock.name);
-            for own in own_names(&library.lock) {
+            for own in library.lock.own_names() {
                 let is_set = known(own.parameter).is_some_and(|it| it.is_set_by(library.lock.family));
                 assert_ne!(is_set, matches!(own.notation, Notation::Unmodelled(_)), "{own:?}");
                 assert!(known(own.name).is_none(), "{own:?}");

@@ -82,6 +82,13 @@ pub fn replay(program: &Program, scenario: &Scenario, row: Row, example: Example
     )
 }
 
+/// Returns the name and the text of a scenario file, whose first line is the command that replays one run.
+pub fn replayable_file(stem: &str, scenario: &Scenario, row: Row, seed: u64) -> (String, String) {
+    let name = format!("{stem}.toml");
+    let text = replayable(&name, scenario, row, seed);
+    (name, text)
+}
+
 /// Returns the text of a scenario file to be saved as `name`. Its first line is the command that replays one run.
 pub(crate) fn replayable(
     name: &str,

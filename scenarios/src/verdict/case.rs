@@ -11,7 +11,7 @@ use fencepost_models::catalogue::behaviour::Mistake;
 use fencepost_models::client::lock::{ClientMisuse, LockInfo};
 use fencepost_models::harness::run::RunOutput;
 use fencepost_models::internal::advice::Hazard;
-use fencepost_models::internal::{Note, Notes, notes};
+use fencepost_models::internal::{Note, Notes, run_for_notes};
 use fencepost_models::workload::WorkloadInfo;
 use fencepost_sim::fault::FaultKind;
 
@@ -161,13 +161,15 @@ impl<'a> Case<'a> {
     }
 
     /// Returns the node that a fault hits if that node takes no part in the run, so that the fault has no effect.
-    pub(crate) fn idle_target(&self, fault: &Nemesis) -> Option<NodeId> {
+    #[doc(hidden)]
+    pub fn idle_target(&self, fault: &Nemesis) -> Option<NodeId> {
         let idle = nodes::idle(self.header, self.workload, self.run.map(|run| run.config.lock));
         nodes::idle_target(self.header, fault, &idle)
     }
 
     /// Returns `true` if a fault hits an idle node, or a disk or datagrams that its node does not use.
-    pub(crate) fn has_no_effect(&self, fault: &Nemesis) -> bool {
+    #[doc(hidden)]
+    pub fn has_no_effect(&self, fault: &Nemesis) -> bool {
         let is_diskless = |node: NodeId| {
             let config = self.run?.config;
             let scene =
@@ -205,7 +207,8 @@ impl<'a> Case<'a> {
     }
 
     /// Returns those of the [`faults_until`](Self::faults_until) `time_ns` that no experiment has shown to be harmless.
-    pub(crate) fn suspects_until(&self, time_ns: u64) -> impl Iterator<Item = &'a Nemesis> + use<'a> {
+    #[doc(hidden)]
+    pub fn suspects_until(&self, time_ns: u64) -> impl Iterator<Item = &'a Nemesis> + use<'a> {
         let case = *self;
         self.until(time_ns).iter().rev().filter_map(move |entry| match &entry.event {
             Event::Nemesis(fault) if !case.is_cleared(entry) => Some(fault),
@@ -214,7 +217,8 @@ impl<'a> Case<'a> {
     }
 
     /// Returns, for each fault of the run's schedule, whether it fired and no experiment has shown it to be harmless.
-    pub(crate) fn needed_faults(&self) -> Vec<bool> {
+    #[doc(hidden)]
+    pub fn needed_faults(&self) -> Vec<bool> {
         let is_harmless = |fault| self.attribution.is_some_and(|it| it.harmless.contains(fault));
         let faults = self.run.iter().flat_map(|run| run.config.faults.iter().zip(&run.result.struck));
         faults.map(|(fault, has_fired)| *has_fired && !is_harmless(fault)).collect()
@@ -230,8 +234,9 @@ impl<'a> Case<'a> {
     }
 
     /// Runs the simulation again to collect the notes of its models. A history alone has none.
-    pub(crate) fn notes(&self) -> Notes {
-        self.run.map(|run| notes(run.config)).unwrap_or_default()
+    #[doc(hidden)]
+    pub fn notes(&self) -> Notes {
+        self.run.map(|run| run_for_notes(run.config)).unwrap_or_default()
     }
 
     /// Returns `true` if an acquire replaced the finding's older grant.
@@ -311,6 +316,12 @@ impl<'a> Case<'a> {
     pub(crate) fn waits_for_replica(&self) -> bool {
         self.safeguards()
             .is_some_and(|it| it.lock.profile().waits_for_replica || it.prevents(Hazard::AsyncReplication))
+    }
+
+    /// Returns a case whose explanations leave out the faults that `attribution` has cleared.
+    #[doc(hidden)]
+    pub fn attributed(&self, attribution: &'a Attribution) -> Case<'a> {
+        Case { attribution: Some(attribution), ..*self }
     }
 }
 

@@ -96,7 +96,8 @@ impl Design {
     }
 
     /// Returns the lock that simulates a pooler, if the team has set one to share the session of a lock that has none.
-    pub(crate) fn omitted_pooler(&self) -> Option<&'static LockInfo> {
+    #[doc(hidden)]
+    pub fn omitted_pooler(&self) -> Option<&'static LockInfo> {
         let mut sharing = self.safeguards().unsafe_settings(Hazard::SharedSession);
         sharing.find(|(name, _)| self.sets(name)).and_then(|_| behind_pooler(self.row.lock))
     }

@@ -2,7 +2,6 @@
 
 use fencepost_checker::history::FenceMode;
 use fencepost_models::client::lock::{DataPlacement, LockInfo};
-use fencepost_models::internal::is_unlocked;
 use fencepost_models::resources::fence;
 use fencepost_models::workload::WorkloadInfo;
 
@@ -193,7 +192,7 @@ impl<'r> LockVerdict<'r> {
 
     /// Returns `true` for the unlocked baseline.
     pub fn is_baseline(&self) -> bool {
-        is_unlocked(self.lock)
+        self.lock.is_unlocked()
     }
 
     /// Returns `true` if the results support using the lock without a fence against this fault.

@@ -6,7 +6,7 @@ use fencepost_live::internal::{adapter_for, adapters};
 use fencepost_models::base::aims::CLIENTS;
 use fencepost_models::catalogue::{self, ALIASES, FENCES, WORKLOADS};
 use fencepost_models::client::lock::LockInfo;
-use fencepost_models::internal::{Notation, is_unlocked, own_names};
+use fencepost_models::internal::Notation;
 use fencepost_scenarios::fault::kinds::{self, CAUSES, End, FaultKindInfo, SHAPES};
 use fencepost_scenarios::fault::presets;
 use fencepost_scenarios::fault::scene::{PARTS, Scene, shown};
@@ -82,7 +82,7 @@ impl Topic {
 
 /// Returns the family of a scenario's locks, ignoring the unlocked baseline, or `None` if there are several.
 fn system(scenario: &Scenario) -> Option<&'static str> {
-    let mut families = scenario.locks.iter().filter(|lock| !is_unlocked(lock)).map(|lock| lock.family.name);
+    let mut families = scenario.locks.iter().filter(|lock| !lock.is_unlocked()).map(|lock| lock.family.name);
     let first = families.next()?;
     families.all(|family| family == first).then_some(first)
 }
@@ -141,7 +141,7 @@ fn libraries() -> Vec<Group> {
     let modelled =
         catalogue::libraries().iter().filter_map(|it| catalogue::library(it.lock.name)).map(|it| {
             let names =
-                own_names(&it.lock).iter().filter(|it| !matches!(it.notation, Notation::Unmodelled(_)));
+                it.lock.own_names().iter().filter(|it| !matches!(it.notation, Notation::Unmodelled(_)));
             let settings =
                 Vec::from_iter(names.map(|it| format!("{} ({})", it.name, it.parameter))).join(", ");
             entry(it.lock.name, it.lock.summary)

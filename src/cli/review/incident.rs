@@ -7,7 +7,6 @@ use clap::Args;
 use fencepost_reports::internal::IncidentReport;
 use fencepost_reports::numbers::counted;
 use fencepost_scenarios::internal::incident::{Diagnosis, Incident, Suspect, Symptom};
-use fencepost_scenarios::internal::mistaken_timeout;
 use fencepost_scenarios::review::{Design, ReviewError};
 use fencepost_scenarios::runner::Options;
 use indicatif::{ProgressBar, ProgressFinish};
@@ -82,7 +81,7 @@ pub(super) fn run(
         bail!("a diagnosis takes one design\nselect the lock or library of the incident")
     };
     ensure!(design.has_lock(), "a diagnosis needs a lock\nselect the lock or library of the incident");
-    if let Some(why) = mistaken_timeout(design) {
+    if let Some(why) = design.mistaken_timeout() {
         bail!("{why}\nto diagnose the default lease with this request timeout, set both");
     }
     let Arguments { report, markdown, json, save, files, .. } = arguments;

@@ -1,7 +1,6 @@
 //! Text for delayed messages and partitions.
 
 use fencepost_checker::history::{Entry, Event, Nemesis, NodeId, OpId};
-use fencepost_scenarios::internal;
 
 use super::fault::FaultText;
 use crate::story::narrator::Narrator;
@@ -52,15 +51,12 @@ impl Narrator<'_> {
         let is_cut = matches!(fault, Nemesis::Cut { .. });
         let links = self.plot.simultaneous_links(position, if is_cut { cut } else { healed });
         if let Nemesis::Cut { from, to } = *fault
-            && internal::idle_target(&self.plot.case, fault).is_none()
+            && self.plot.case.idle_target(fault).is_none()
         {
             self.touch(from);
             self.touch(to);
         }
-        if links
-            .iter()
-            .all(|&(from, to)| internal::idle_target(&self.plot.case, &Nemesis::Cut { from, to }).is_some())
-        {
+        if links.iter().all(|&(from, to)| self.plot.case.idle_target(&Nemesis::Cut { from, to }).is_some()) {
             return None;
         }
         Some(if is_cut {

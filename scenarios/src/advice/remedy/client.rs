@@ -11,7 +11,6 @@ use fencepost_models::catalogue;
 use fencepost_models::client::lock::ClientMisuse;
 use fencepost_models::internal::NodeRole;
 use fencepost_models::internal::advice::Hazard;
-use fencepost_models::internal::releases_on_sigterm;
 use fencepost_models::prelude::{Lifetime, Profile};
 use fencepost_models::workload::Pace;
 
@@ -133,7 +132,7 @@ fn missed_deadline(case: &Case<'_>, finding: &Finding, worker: Option<&Worker>, 
         }
         None => {
             // client-go's release postpones the stop.
-            let releases = case.run.is_some_and(|run| releases_on_sigterm(run.config));
+            let releases = case.run.is_some_and(|run| run.config.releases_on_sigterm());
             let no_release = releases.then(|| Change::Set("on_sigterm", "exit".to_owned()));
             Diagnosis::new(Cause::LateStop).with(no_release).with(corrected(case))
         }

@@ -5,8 +5,8 @@ use std::time::Duration;
 
 use fencepost_models::base::aims::is_message_event;
 use fencepost_models::harness::config::RunConfig;
+use fencepost_models::internal::client_number;
 use fencepost_models::internal::targets::GRANT;
-use fencepost_models::internal::{client_number, granted_lease_ns};
 use fencepost_sim::fault::{Fault, Target, Trigger};
 
 use crate::syntax::quantity::{Kind, Span};
@@ -72,7 +72,7 @@ impl Trial {
             Knob::Clients => Span::exactly(config.clients.into()),
             Knob::Jobs => Span::exactly(config.jobs.into()),
             // Faults and jobs are sized to the lease, so it must be the one that takes effect.
-            Knob::Lease => Span::exactly(granted_lease_ns(config.lock, nanos(config.lease))),
+            Knob::Lease => Span::exactly(config.lock.granted_lease_ns(nanos(config.lease))),
             Knob::Work => range(&config.work),
             Knob::Retry => range(&config.retry),
             Knob::Latency => range(&config.latency),

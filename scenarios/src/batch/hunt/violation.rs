@@ -58,7 +58,9 @@ impl Violation {
 /// `fencepost.hunt/1` stores a finding's anomaly and party only as the identifiers that this module writes, so they are
 /// read back here and nowhere else.
 impl super::Finding {
-    pub(crate) fn is_stuck_lock(&self) -> bool {
+    /// Returns `true` if a hunt's finding is a lock that no client obtains again.
+    #[doc(hidden)]
+    pub fn is_stuck_lock(&self) -> bool {
         self.anomaly == STUCK_LOCK
     }
 

@@ -1,7 +1,6 @@
 //! The cost of a lock: uncontended acquire latency, and recovery time after its holder crashes.
 
 use fencepost_models::client::lock::LockInfo;
-use fencepost_models::internal::fsync_settings;
 
 use super::{CALM, DEATH, Matrix};
 use crate::definition::selection::{RowFilter, Selection};
@@ -61,7 +60,7 @@ impl Matrix {
 fn acquire_ns(lock: &'static LockInfo, fsync: &str, options: &Options) -> Result<Option<u64>, RunError> {
     let mut scenario = super::scenario(CALM);
     let mut settings = vec!["latency=1ms".to_owned()];
-    settings.extend(fsync_settings(lock).map(|it| format!("{}={fsync}", it.name)));
+    settings.extend(lock.fsync_settings().map(|it| format!("{}={fsync}", it.name)));
     if settings.iter().any(|setting| scenario.set(setting).is_err()) {
         return Ok(None);
     }

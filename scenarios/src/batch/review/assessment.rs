@@ -23,6 +23,7 @@ use crate::experiment::fitting::{outlasting, scaled};
 use crate::experiment::probe::Probe;
 use crate::file::change::Change;
 use crate::verdict::attribution::NeededSetting;
+use crate::verdict::design::server_loss::Fate;
 use crate::verdict::design::{Evidence, Searched};
 use crate::verdict::trial::Baseline;
 use crate::verdict::{Case, Cause, Claim, Remedy};
@@ -351,7 +352,8 @@ impl Assessment {
     }
 
     /// Returns the tests that `original` failed, and that do not apply to this design.
-    pub(crate) fn not_faced(&self, original: &Assessment) -> Vec<&FaultTest> {
+    #[doc(hidden)]
+    pub fn not_faced(&self, original: &Assessment) -> Vec<&FaultTest> {
         let pairs = self.faults.iter().zip(&original.faults);
         let is_skipped = |it: &FaultTest| matches!(it.outcome, Outcome::Inapplicable(_));
         let is_missed = |(own, theirs): &(&FaultTest, &FaultTest)| {
@@ -437,5 +439,23 @@ impl Assessment {
     /// Returns the exit status, which is [`Exit::AsExpected`] only if the design passes.
     pub fn exit(&self) -> Exit {
         self.evidence().exit()
+    }
+
+    /// Returns the team's settings that a design's failure without a fault needs.
+    #[doc(hidden)]
+    pub fn settings_at_rest(&self) -> &[NeededSetting] {
+        &self.settings_at_rest
+    }
+
+    /// Returns the longest wait for the lock of a paused holder.
+    #[doc(hidden)]
+    pub fn takeover(&self) -> Option<Outage> {
+        self.evidence().takeover
+    }
+
+    /// Returns the longest outage after one server meets this fate, with its test. `None` if that was not tested.
+    #[doc(hidden)]
+    pub fn server_outage(&self, fate: Fate) -> Option<(&FaultTest, Outage)> {
+        self.evidence().server_outage(fate)
     }
 }

@@ -4,7 +4,6 @@ use fencepost_checker::history::FenceMode;
 use fencepost_models::catalogue::behaviour::has_lease;
 use fencepost_models::catalogue::{self, Library};
 use fencepost_models::client::lock::{DataPlacement, LockInfo};
-use fencepost_models::internal::{has_heartbeats, is_scheduler};
 use fencepost_models::workload::{Pace, WORKLOADS};
 
 use super::{Design, ReviewError};
@@ -15,6 +14,7 @@ use crate::definition::scenario::{Row, Scenario, fence_name};
 use crate::definition::selection::{RowFilter, Selection};
 use crate::definition::storage::Storage;
 use crate::file::change::Change;
+use crate::file::own_names::own_name;
 use crate::output::command_line::lock_flag;
 use crate::syntax::distinct::distinct;
 use crate::syntax::quantity::Span;
@@ -241,8 +241,28 @@ impl Design {
             ..Request::new(self.row.lock.name)
         };
         // No heartbeat is skipped while a link is flaky.
-        let flaky_max_ns = (self.skips_idling() && has_heartbeats(self.row.lock)).then_some(FLAKY_MAX_NS);
+        let flaky_max_ns = (self.skips_idling() && self.row.lock.has_heartbeats()).then_some(FLAKY_MAX_NS);
         Ok(Hunt::new(&scenario, &request)?.with_flaky_links_up_to(flaky_max_ns))
+    }
+
+    /// States the settings of a design that have no effect, or that its library's users would take for others. For a design
+    /// from the command line, the flags have notes of their own.
+    #[doc(hidden)]
+    pub fn notes(&self) -> Vec<String> {
+        let (scenario, lock) = (&self.scenario, self.row.lock);
+        let mut notes = if self.file.is_some() { scenario.setting_notes(&[lock]) } else { Vec::new() };
+        notes.extend(scenario.unused_in([self.row]));
+        notes.extend(self.mistaken_timeout());
+        notes
+    }
+
+    /// States that `timeout` is not what the library's users mean by it, if the design sets it and no lease.
+    #[doc(hidden)]
+    pub fn mistaken_timeout(&self) -> Option<String> {
+        let lease = own_name(self.row.lock, "lease").filter(|it| it.ends_with(".timeout"))?;
+        (self.sets("timeout") && !self.sets("lease")).then(|| {
+            format!("timeout is the request timeout here. For the lock's own timeout, set {lease} or lease.")
+        })
     }
 }
 
@@ -254,7 +274,7 @@ pub fn default_workload(
     storage: Option<Storage>,
 ) -> Option<&'static str> {
     let scheduled = WORKLOADS.iter().find(|it| it.pace == Pace::AtEachTick)?;
-    let has_schedule = is_scheduler(lock) || overrides(settings).any(|it| is_of_schedule(&it.name));
+    let has_schedule = lock.is_scheduler() || overrides(settings).any(|it| is_of_schedule(&it.name));
     let suits_fence =
         catalogue::fence(fence).is_some_and(|it| [FenceMode::Off, FenceMode::Idempotency].contains(&it));
     if has_schedule && suits_fence { Some(scheduled.name) } else { storage?.default_workload() }

@@ -147,7 +147,8 @@ impl Assessment {
     }
 
     /// Returns the [`outage_run`](Self::outage_run) of a design that fails for it, unless a search has found that run.
-    pub(crate) fn scripted_outage(&self) -> Option<Failure> {
+    #[doc(hidden)]
+    pub fn scripted_outage(&self) -> Option<Failure> {
         let is_defect = match self.stall() {
             Some(source) => !matches!(source, StallSource::Search(_)),
             None => self.defects().iter().any(|it| it.is_outage()),

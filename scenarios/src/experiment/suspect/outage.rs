@@ -1,6 +1,5 @@
 //! Stages the causes of a stuck lock, or of a job that does not run.
 
-use fencepost_models::internal::is_scheduler;
 use fencepost_sim::fault::{Fault, FaultKind, Target, Trigger};
 
 use super::{Form, Load, RESTART_NS, Stage, WAIT_MAX_NS, after_grant, all, role};
@@ -33,7 +32,7 @@ impl Stage {
                 vec![self.plain(usual), crowded.map(|scenario| Form::new(scenario, row, None))]
             }
             // The library releases the lock, and the scheduler keeps calling it.
-            (Suspect::SkippedRelease | Suspect::StopsCompeting, _) if is_scheduler(self.design.row.lock) => {
+            (Suspect::SkippedRelease | Suspect::StopsCompeting, _) if self.design.row.lock.is_scheduler() => {
                 Vec::new()
             }
             (Suspect::Deployment, _) => vec![hits(role("holder"), FaultKind::Terminate, Some(RESTART_NS))],

@@ -126,7 +126,8 @@ impl FaultTest {
     }
 
     /// Returns the server that this form of the failover test loses, if it has no other fault.
-    pub(crate) fn loss(&self) -> Option<ServerLoss> {
+    #[doc(hidden)]
+    pub fn loss(&self) -> Option<ServerLoss> {
         let is_restart = self.lacks_replica() && !self.result.lacks_fault();
         self.loss.or(is_restart.then_some(ServerLoss { victim: Victim::Only, fate: Fate::Restarts }))
     }
@@ -228,6 +229,12 @@ impl FaultTest {
         if self.outcome == Outcome::NoneSeen && is_explained && has_defaults {
             self.outcome = Outcome::Held;
         }
+    }
+
+    /// Returns the test to which these runs belong.
+    #[doc(hidden)]
+    pub fn test(&self) -> Test {
+        self.test
     }
 }
 

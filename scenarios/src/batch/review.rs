@@ -117,10 +117,7 @@ impl Review {
         progress: &dyn Fn(&Design),
     ) -> Result<Review, ReviewError> {
         progress(design);
-        let original = Assessment::of_headlines(design, true, options)?;
-        let (rejected, alternatives, events) = Default::default();
-        let mut review =
-            Review { original, fix: None, rejected, alternatives, events, is_interrupted: false };
+        let mut review = Review::scripted(design, options)?;
         match review.complete(advisor, options, progress) {
             // Clean results mean little until the searches have tried to refute them.
             Err(ReviewError::Interrupted) if review.original.needs_fix() => {
@@ -128,6 +125,14 @@ impl Review {
             }
             result => result.map(|()| review),
         }
+    }
+
+    /// Runs only the first stage of a review: the scripted tests. A clean result is not yet a pass.
+    #[doc(hidden)]
+    pub fn scripted(design: &Design, options: &Options) -> Result<Review, ReviewError> {
+        let original = Assessment::of_headlines(design, true, options)?;
+        let (rejected, alternatives, events) = Default::default();
+        Ok(Review { original, fix: None, rejected, alternatives, events, is_interrupted: false })
     }
 
     fn complete(

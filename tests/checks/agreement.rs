@@ -204,7 +204,7 @@ fn a_failure_without_a_fault_is_fixed_at_its_cause() {
 }
 
 #[test]
-#[ignore = "slow: .ci/full runs it"]
+#[ignore = "exhaustive: .ci/full runs it"]
 fn every_builtin_claim_to_withstand_a_fault_survives_a_hunt() {
     let (mut claims, mut refuted) = (0, Vec::new());
     for builtin in builtin::all() {

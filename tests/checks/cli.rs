@@ -20,9 +20,34 @@ fn no_command_prints_the_introduction() {
 
 #[test]
 fn list_shows_everything_that_has_a_name() {
+    use fencepost::models::catalogue;
+    use fencepost::scenarios::{builtin, fault::kinds};
+
     let ran = fencepost(&["list", "--verbose"]);
     assert_eq!(ran.code, 0);
-    insta::assert_snapshot!(ran.stdout);
+    let entry = |name: &str| {
+        let starts_it =
+            |line: &&str| line.strip_prefix("  ").and_then(|rest| rest.split(' ').next()) == Some(name);
+        let mut lines = ran.stdout.lines().skip_while(|line| !starts_it(line));
+        let first = lines.next().unwrap_or_else(|| panic!("{name} is not listed"));
+        let lines: Vec<&str> =
+            [first].into_iter().chain(lines.take_while(|line| line.starts_with("   "))).collect();
+        lines.join("\n")
+    };
+    let names = (builtin::all().iter().map(|scenario| scenario.name))
+        .chain(catalogue::locks().into_iter().map(|lock| lock.name))
+        .chain(catalogue::libraries().iter().map(|library| library.lock.name))
+        .chain(kinds::all().map(|kind| kind.name));
+    for name in names {
+        assert_ne!(entry(name).trim(), name, "it has no description");
+    }
+
+    // The headings, and one scenario, lock, library, fence, workload, fault, target and parameter.
+    let headings: Vec<&str> =
+        ran.stdout.lines().filter(|line| line.starts_with(char::is_uppercase)).collect();
+    let samples =
+        ["calm", "redis-no-ttl", "redis-py", "cas", "invoice", "flush", "holder", "lease"].map(entry);
+    insta::assert_snapshot!(format!("{}\n\n{}", headings.join("\n"), samples.join("\n\n")));
 }
 
 #[test]

@@ -41,7 +41,7 @@ fn a_huge_seed_count_in_a_file_gets_an_estimate() {
 }
 
 #[test]
-fn slow_runs_get_hints() {
+fn long_runs_get_hints() {
     let crowd = ["scenario", "gc-pause", "--set", "clients=1000", "--set", "jobs=20", "--threads", "1"];
     let hints = stderr_from(&crowd, "to shorten it", 0);
     assert!(hints.contains("--set clients=3  or  --set jobs=4  or  --lock redis"), "{hints}");

@@ -98,7 +98,7 @@ fn a_service_has_a_defect_if_its_corrected_version_survives_the_same_fault() {
 }
 
 #[test]
-#[ignore = "slow: .ci/full runs it"]
+#[ignore = "exhaustive: .ci/full runs it"]
 fn a_clock_fault_is_no_defect_of_a_client_that_times_its_lease_correctly() {
     json("--lock redis --defects-only --faults pause,clock-step --seeds 4000", 0);
     json("--lock kubernetes --defects-only --faults clock-rate,clock-ramp --seeds 200", 0);
@@ -140,7 +140,7 @@ fn a_weakness_of_the_service_is_no_defect_of_a_client_that_exposes_it() {
 }
 
 #[test]
-#[ignore = "slow: .ci/full runs it"]
+#[ignore = "exhaustive: .ci/full runs it"]
 fn a_counterexample_shows_the_own_defect_of_a_lock_that_also_lacks_a_check() {
     let document = json("--lock etcd-jetcd --faults cut,clock-step --max-faults 1 --seeds 400", 1);
     let is_unchecked = |it: &&Value| it["cause"] == "client: wrote after its deadline without a check";
@@ -200,7 +200,7 @@ fn a_paused_leader_that_steps_down_at_its_renewal_deadline_has_no_defect() {
 }
 
 #[test]
-#[ignore = "slow: .ci/full runs it"]
+#[ignore = "exhaustive: .ci/full runs it"]
 fn a_slow_network_or_disk_is_no_defect() {
     for flags in ["redis --set latency=5ms..80ms", "redis --set fsync=100ms", "etcd --set etcd_fsync=80ms"] {
         json(&format!("--defects-only --faults pause --seeds 1000 --lock {flags}"), 0);
@@ -240,7 +240,7 @@ fn a_jump_of_the_servers_clock_does_not_excuse_a_flawed_statement() {
 }
 
 #[test]
-#[ignore = "slow: .ci/full runs it"]
+#[ignore = "exhaustive: .ci/full runs it"]
 fn a_restart_of_the_servers_leaves_no_defect_in_a_correct_client() {
     json("--lock consul --defects-only --faults power-off --set clients=6 --set jobs=3 --seeds 200", 0);
     json("--lock postgres-lease --defects-only --faults power-off --set lease=2s --seeds 3000", 0);
@@ -283,7 +283,7 @@ fn a_timer_that_fires_during_a_request_to_the_ledger_is_no_defect() {
 
 /// `zookeeper-latch` is not among them: like `consul-monitor-only`, it never checks its deadline.
 #[test]
-#[ignore = "slow: .ci/full runs it"]
+#[ignore = "exhaustive: .ci/full runs it"]
 fn every_correct_lock_passes_a_hunt_for_defects() {
     let correct = "redis redis-timer redis-no-renewal redis-script redis-sentinel redis-sentinel-wait \
                    redlock etcd etcd-is-owner zookeeper zookeeper-herd consul \
@@ -302,7 +302,7 @@ fn every_correct_lock_passes_a_hunt_for_defects() {
 
 /// Redlock is not among them: its own timeout of 50 ms is too short for this network.
 #[test]
-#[ignore = "slow: .ci/full runs it"]
+#[ignore = "exhaustive: .ci/full runs it"]
 fn correct_locks_pass_with_the_latency_of_another_region() {
     let correct =
         "redis redis-timer redis-sentinel-wait etcd zookeeper consul chubby kubernetes postgres-lease-here";

@@ -221,7 +221,7 @@ fn bad_input_is_refused() {
 }
 
 #[test]
-#[ignore = "slow: .ci/full runs it"]
+#[ignore = "exhaustive: .ci/full runs it"]
 fn it_breaks_the_known_locks_given_only_lock_and_fence() {
     for (row, causes) in [
         ("redlock", 3),

@@ -120,23 +120,35 @@ fn matrix_output_matches_its_schema() {
     assert_described(&schema, document, "/locks/0");
 }
 
+fn assert_suite_is_described(arguments: &[&str]) {
+    let schema: Value = serde_json::from_str(include_str!("../../docs/suite.schema.json")).unwrap();
+    let output = Command::new(env!("CARGO_BIN_EXE_fencepost"))
+        .args([&["suite", "--json", "-"], arguments].concat())
+        .output()
+        .unwrap();
+    let document: Value = serde_json::from_slice(&output.stdout).unwrap();
+    assert_eq!(document["exit_code"], output.status.code().unwrap());
+    assert!(!document["scenarios"].as_array().unwrap().is_empty());
+    assert_described(&schema, document, "/scenarios/0");
+}
+
 #[test]
 fn suite_output_matches_its_schema() {
-    let schema: Value = serde_json::from_str(include_str!("../../docs/suite.schema.json")).unwrap();
     let dir = Path::new(env!("CARGO_TARGET_TMPDIR")).join("suite-schema");
     fs::create_dir_all(&dir).unwrap();
-    fs::write(dir.join("calm.toml"), builtin::find("calm").unwrap().source).unwrap();
+    fs::write(
+        dir.join("calm.toml"),
+        crate::support::fencepost(&["scenario", "calm", "--print", "--lock", "redis", "--seeds", "2"]).stdout,
+    )
+    .unwrap();
     fs::write(dir.join("broken.toml"), "format = 1\nlokcs = 2\n").unwrap();
-    for arguments in [&["--seeds", "1"][..], &[dir.to_str().unwrap()]] {
-        let output = Command::new(env!("CARGO_BIN_EXE_fencepost"))
-            .args([&["suite", "--json", "-"], arguments].concat())
-            .output()
-            .unwrap();
-        let document: Value = serde_json::from_slice(&output.stdout).unwrap();
-        assert_eq!(document["exit_code"], output.status.code().unwrap());
-        assert!(!document["scenarios"].as_array().unwrap().is_empty());
-        assert_described(&schema, document, "/scenarios/0");
-    }
+    assert_suite_is_described(&[dir.to_str().unwrap()]);
+}
+
+#[test]
+#[ignore = "slow: cargo test-slow runs it"]
+fn slow_the_built_in_suite_matches_the_schema() {
+    assert_suite_is_described(&["--seeds", "1"]);
 }
 
 #[test]

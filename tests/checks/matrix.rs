@@ -41,7 +41,7 @@ fn cell<'a>(document: &'a Value, name: &str, fault: &str) -> (&'a str, Option<&'
 }
 
 #[test]
-#[ignore = "slow: .ci/full runs it"]
+#[ignore = "exhaustive: .ci/full runs it"]
 fn ratings_match_the_known_properties_of_each_lock() {
     let document = json(&[]);
     assert_uncontradicted(&document, 40);
@@ -159,7 +159,7 @@ fn every_column_fails_a_lock_with_a_counterexample_that_runs() {
 }
 
 #[test]
-#[ignore = "slow: .ci/full runs it"]
+#[ignore = "exhaustive: .ci/full runs it"]
 fn classes_include_client_clocks_and_apply_to_libraries() {
     let document = json(&["--seeds", "10", "--lock", "postgres-lease-client-clock", "--library", "redis-py"]);
     assert_ne!(cell(&document, "postgres-lease-client-clock", "clock").0, "held");
@@ -213,7 +213,7 @@ fn a_lock_that_never_recovers_has_an_unbounded_wait() {
 }
 
 #[test]
-#[ignore = "slow: .ci/full runs it"]
+#[ignore = "exhaustive: .ci/full runs it"]
 fn a_lock_that_fails_without_a_fault_is_fit_for_nothing() {
     for name in ["postgres-advisory-pgbouncer", "postgres-lease-hostname", "redis-other-name"] {
         let document = json(&["--seeds", "2", "--lock", name]);

@@ -4,17 +4,26 @@ use std::fs;
 
 use serde_json::{Value, json};
 
+use crate::support::review::shared_review;
 use crate::support::{fencepost, scratch};
 
 /// Returns the exit code and the output in one line. `@name` is a file in `tests/outages`.
 fn run(command: &str) -> (i32, String) {
     let word = |it: &str| it.strip_prefix('@').map_or(it.to_owned(), |it| format!("tests/outages/{it}.toml"));
     let words = Vec::from_iter(command.split_whitespace().map(word));
-    let ran = fencepost(&Vec::from_iter(words.iter().map(String::as_str)));
+    let words: Vec<&str> = words.iter().map(String::as_str).collect();
+    let ran = match words.strip_prefix(&["review"]) {
+        Some(flags) => shared_review(flags).0,
+        None => fencepost(&words),
+    };
     (ran.code, Vec::from_iter(ran.stdout.split_whitespace()).join(" "))
 }
 
 fn document(command: &str) -> (i32, Value) {
+    if let Some(flags) = command.strip_prefix("review ") {
+        let (ran, json) = shared_review(&flags.split_whitespace().collect::<Vec<_>>());
+        return (ran.code, json);
+    }
     let (code, text) = run(&format!("{command} --json -"));
     (code, serde_json::from_str(&text).unwrap_or_else(|_| panic!("{command}: {text}")))
 }
@@ -42,7 +51,7 @@ fn on_holder(kind: &str) -> String {
 }
 
 #[test]
-#[ignore = "slow: .ci/full runs it"]
+#[ignore = "exhaustive: .ci/full runs it"]
 fn the_commands_agree_on_a_killed_holder() {
     for (lock, fails) in [("redis-no-ttl", true), ("redis", false)] {
         let path = file(lock, lock, "retry = '1s'", &on_holder("kill"));
@@ -165,7 +174,7 @@ fn each_way_to_keep_a_lock_has_its_own_advice() {
 }
 
 #[test]
-#[ignore = "slow: .ci/full runs it"]
+#[ignore = "exhaustive: .ci/full runs it"]
 fn a_review_fixes_a_lock_that_can_stay_stuck() {
     let (code, review) = document("review --lock redis-reentrant --fence cas --set work=100ms..1s");
     let review = &review["reviews"][0];
@@ -178,7 +187,7 @@ fn a_review_fixes_a_lock_that_can_stay_stuck() {
 }
 
 #[test]
-#[ignore = "slow: .ci/full runs it"]
+#[ignore = "exhaustive: .ci/full runs it"]
 fn a_review_advises_a_short_lease_with_renewal() {
     let design = "review --library redis-py --fence cas --set lease=6min --set work=40s..1min --set retry=5s";
     assert_says(design, &["PASSES", "--set lease=30s --set renew=on"], &[]);
@@ -190,7 +199,7 @@ fn a_review_advises_a_short_lease_with_renewal() {
 }
 
 #[test]
-#[ignore = "slow: .ci/full runs it"]
+#[ignore = "exhaustive: .ci/full runs it"]
 fn a_review_advises_renewal_in_place_of_a_lease_of_hours() {
     let design = "review --library redis-py --fence cas --set lease=2h --set work=1min..10min --set retry=5s";
     assert_says(design, &["PASSES", "--set lease=30s --set renew=on"], &[]);
@@ -202,7 +211,7 @@ fn a_review_advises_renewal_in_place_of_a_lease_of_hours() {
 }
 
 #[test]
-#[ignore = "slow: .ci/full runs it"]
+#[ignore = "exhaustive: .ci/full runs it"]
 fn an_abandoned_transaction_breaks_an_outage_limit_that_the_lease_meets() {
     assert_says(
         "review --library shedlock-jdbc-db-time@mysql --fence cas --set lease=30s --max-outage 1min --accept-server-loss",
@@ -217,7 +226,7 @@ fn an_abandoned_transaction_breaks_an_outage_limit_that_the_lease_meets() {
 }
 
 #[test]
-#[ignore = "slow: .ci/full runs it"]
+#[ignore = "exhaustive: .ci/full runs it"]
 fn a_lease_row_with_a_replica_is_advised_both_timeouts() {
     assert_says(
         "review --library shedlock-jdbc-db-time@mysql-replicated --storage s3 --fence cas --set lease=30s \
@@ -237,7 +246,7 @@ fn tokens_that_go_back_are_the_cause_of_the_rejections_that_follow() {
 }
 
 #[test]
-#[ignore = "slow: .ci/full runs it"]
+#[ignore = "exhaustive: .ci/full runs it"]
 fn a_client_whose_clock_is_behind_is_told_to_use_that_of_the_server() {
     assert_says(
         "replay clock-step --seed 1 --library shedlock-jdbc --fence cas --workload ledger --set lease=10s",
@@ -323,7 +332,7 @@ fn a_client_that_ignored_a_refusal_is_never_called_the_holder() {
 }
 
 #[test]
-#[ignore = "slow: .ci/full runs it"]
+#[ignore = "exhaustive: .ci/full runs it"]
 fn a_lock_that_is_never_released_fails_although_its_holder_runs_every_tick() {
     for (lock, mistake) in
         [("redisson", "unbalanced-reentry"), ("postgres-advisory", "release-on-other-connection")]
@@ -368,7 +377,7 @@ fn a_server_that_rejects_every_request_is_named_as_the_cause() {
 }
 
 #[test]
-#[ignore = "slow: .ci/full runs it"]
+#[ignore = "exhaustive: .ci/full runs it"]
 fn clients_that_give_up_do_not_shorten_an_outage() {
     let design = "review --library redisson --storage postgres --fence cas --set redis_persistence=always \
                   --set redis_loading=90s --set give_up_after=5s --max-outage 45s --accept-server-loss";
@@ -386,7 +395,7 @@ fn a_commit_that_waits_for_its_standby_is_no_idle_session() {
 }
 
 #[test]
-#[ignore = "slow: .ci/full runs it"]
+#[ignore = "exhaustive: .ci/full runs it"]
 fn the_limit_covers_a_failover_whatever_the_workload() {
     for workload in ["invoice", "tick", "leader"] {
         let design =
@@ -399,7 +408,7 @@ fn the_limit_covers_a_failover_whatever_the_workload() {
 }
 
 #[test]
-#[ignore = "slow: .ci/full runs it"]
+#[ignore = "exhaustive: .ci/full runs it"]
 fn a_review_neither_stretches_jobs_beyond_an_idle_timeout_nor_drops_the_lock_to_hide_its_servers() {
     let design = "review --lock postgres-patroni-for-update --storage postgres --set patroni_synchronous_mode=strict \
                   --set postgres_idle_timeout=10s";
@@ -434,7 +443,7 @@ fn only_tcp_keepalive_ends_a_wait_for_a_server_that_lost_power_during_the_reques
 }
 
 #[test]
-#[ignore = "slow: .ci/full runs it"]
+#[ignore = "exhaustive: .ci/full runs it"]
 fn a_review_names_the_hangs_that_its_search_would_miss() {
     let [power, driver, transaction] =
         ["server power loss mid-request", "without TCP keepalive after 30", "cut off inside its transaction"];

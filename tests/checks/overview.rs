@@ -69,7 +69,7 @@ fn locks_with_different_numbers_of_runs_are_compared_per_run() {
 }
 
 #[test]
-#[ignore = "slow: .ci/full runs it"]
+#[ignore = "exhaustive: .ci/full runs it"]
 fn every_scenario_fits_one_screen_and_explains_its_clean_rows() {
     for builtin in builtin::all() {
         assert_one_screen(&run(&format!("scenario {} --all", builtin.name)).stdout);

@@ -32,8 +32,9 @@ static PAGES: Mutex<()> = Mutex::new(());
 /// The test that runs a command.
 #[derive(Clone, Copy, PartialEq)]
 enum Tier {
-    Fast,
+    Quick,
     Slow,
+    Exhaustive,
     RealServers,
 }
 
@@ -53,8 +54,10 @@ impl Example {
     fn tier(&self, page: &str) -> Tier {
         match self.arguments().split(' ').next() {
             Some("audit" | "live") => Tier::RealServers,
-            Some("review") if page == "README.md" => Tier::Slow,
-            _ => Tier::Fast,
+            Some("review") if page == "README.md" => Tier::Exhaustive,
+            // The commands on one page of the guide can depend on each other's files.
+            _ if page == "README.md" => Tier::Quick,
+            _ => Tier::Slow,
         }
     }
 
@@ -195,14 +198,20 @@ fn run_examples(tier: Tier) {
 }
 
 #[test]
-fn readme_and_guide_show_what_the_program_prints() {
-    run_examples(Tier::Fast);
+fn readme_shows_what_the_program_prints() {
+    run_examples(Tier::Quick);
 }
 
 #[test]
-#[ignore = "runs two reviews"]
-fn slow_commands_exit_as_documented() {
+#[ignore = "slow: cargo test-slow runs it"]
+fn slow_the_guide_shows_what_the_program_prints() {
     run_examples(Tier::Slow);
+}
+
+#[test]
+#[ignore = "exhaustive: .ci/full runs it"]
+fn the_reviews_in_readme_exit_as_documented() {
+    run_examples(Tier::Exhaustive);
 }
 
 #[test]
@@ -216,7 +225,7 @@ fn reference_shows_what_the_program_prints() {
     let page = "docs/matrix.md";
     let text = read(page);
     assert_eq!(blocks(&text).len(), 1);
-    blocks(&text).iter().for_each(|block| block.check(page, &printed(block.arguments), Tier::Fast));
+    blocks(&text).iter().for_each(|block| block.check(page, &printed(block.arguments), Tier::Quick));
 }
 
 #[test]

@@ -24,9 +24,27 @@ fn edited(name: &str, file: &str, from: &str, to: &str) -> String {
     copy.to_str().unwrap().to_owned()
 }
 
+/// Returns the lines of `CASES.tsv` that review a design, and the others.
+fn cases() -> (Vec<&'static str>, Vec<&'static str>) {
+    include_str!("../released/CASES.tsv").lines().skip(1).partition(|case| case.starts_with("review "))
+}
+
 #[test]
-fn every_released_run_replays_and_keeps_its_findings() {
-    for case in include_str!("../released/CASES.tsv").lines().skip(1) {
+fn every_released_run_and_the_oldest_design_keep_their_findings() {
+    let (reviews, others) = cases();
+    assert_unchanged(&others);
+    assert_unchanged(&reviews[..1]);
+}
+
+#[test]
+#[ignore = "slow: cargo test-slow runs it"]
+fn slow_every_later_design_keeps_its_findings() {
+    let (reviews, _) = cases();
+    assert_unchanged(&reviews[1..]);
+}
+
+fn assert_unchanged(cases: &[&str]) {
+    for case in cases {
         let fields: Vec<&str> = case.split('\t').collect();
         let arguments: Vec<&str> = fields[0].split(' ').collect();
         let ran = Ran::of(program(&arguments).current_dir(released()).output().unwrap());

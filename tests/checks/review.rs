@@ -1,6 +1,6 @@
 //! `fencepost review`: verdicts, fixes and the commands that it prints.
 //!
-//! Each ignored test has a fast form, beside it or in `scenarios/src/batch/review/tests.rs`.
+//! Each test that only `.ci/full` runs has a fast form, beside it or in `scenarios/src/batch/review/tests.rs`.
 
 mod agreement;
 mod causes;
@@ -10,32 +10,32 @@ mod page;
 mod reasoning;
 mod sizing;
 
-use fencepost_reports::review::advice;
+use fencepost_reports::review::{Summary, advice};
+use fencepost_reports::terminal;
 use fencepost_scenarios::Exit;
+use fencepost_scenarios::command_line::Program;
 use fencepost_scenarios::review::{Design, Outcome, Review};
 use fencepost_scenarios::runner::Options;
 use fencepost_scenarios::selection::RowFilter;
 use serde_json::Value;
 
 use crate::json_schema::{assert_described, published};
-use crate::support::{Ran, fencepost, refused, scratch};
+use crate::support::review::shared_review;
+use crate::support::{Ran, fencepost, refused};
 
 fn words(line: &str) -> Vec<&str> {
     line.split_whitespace().collect()
 }
 
 /// Runs a review, and returns its text and its JSON.
-fn run(test: &str, flags: &[&str]) -> (Ran, Value) {
-    let path = scratch(test).join("review.json");
-    let ran = fencepost(&[&["review", "--json", path.to_str().unwrap()], flags].concat());
-    let json = std::fs::read(path).unwrap_or_else(|_| panic!("{}", ran.stderr));
+fn run(flags: &[&str]) -> (Ran, Value) {
+    let (ran, json) = shared_review(flags);
     let prose =
         || ran.stdout.lines().filter(|it| !it.starts_with("  cargo run -- ") && !it.contains("fencepost "));
     assert!(ran.stdout.lines().count() <= 40 && prose().all(|it| it.chars().count() <= 80), "{}", ran.stdout);
     for jargon in ["Rule ", "judged", "single faults", " cas ", " cas."] {
         assert!(prose().all(|it| !it.contains(jargon)), "{jargon}: {}", ran.stdout);
     }
-    let json: Value = serde_json::from_slice(&json).unwrap();
     assert_described(&published("review.schema.json"), json.clone(), "/reviews/0/original/baseline");
     (ran, json)
 }
@@ -53,14 +53,21 @@ fn design(lock: &str, fence: &str, settings: &str) -> Design {
     Design::select(&scenario, &filter).unwrap().remove(0)
 }
 
+/// Words the scripted tests of a design on one line. That skips the searches, so it suits no assertion on the verdict.
+fn wording(lock: &str, fence: &str, settings: &str) -> String {
+    let reviews = [Review::scripted(&design(lock, fence, settings), &Options::default()).unwrap()];
+    let program = Program::named("fencepost");
+    words(&terminal::review::text(&Summary::new(&reviews, None, &program).unwrap(), 80, false)).join(" ")
+}
+
 fn review(lock: &str, fence: &str, settings: &str) -> Review {
     Review::run(&design(lock, fence, settings), advice, &Options::default(), &|_| {}).unwrap()
 }
 
 #[test]
-#[ignore = "slow: .ci/full runs it"]
+#[ignore = "exhaustive: .ci/full runs it"]
 fn a_library_keeps_its_lease_and_the_printed_commands_reproduce_the_claims() {
-    let (ran, json) = run("review-library", &words("--library spring-redis"));
+    let (ran, json) = run(&words("--library spring-redis"));
     let (original, fix) = (&json["reviews"][0]["original"], &json["reviews"][0]["fix"]);
     assert_eq!((ran.code, original["lease_ns"].as_u64()), (1, Some(60_000_000_000)));
     // Unscaled, neither the pause nor the clock step would outlast this lease.
@@ -96,7 +103,7 @@ fn a_setting_is_preferred_to_another_fence() {
 }
 
 #[test]
-#[ignore = "slow: .ci/full runs it"]
+#[ignore = "exhaustive: .ci/full runs it"]
 fn the_pause_outlasts_a_lock_delay() {
     let original = review("consul", "read-write", "consul_lock_delay=60s").original;
     assert_eq!((&original.faults[0].outcome, original.exit()), (&Outcome::Overlapped, Exit::AsExpected));
@@ -106,7 +113,7 @@ fn the_pause_outlasts_a_lock_delay() {
 
 #[test]
 fn the_servers_keep_the_configuration_of_the_design() {
-    let (ran, _) = run("review-postgres", &words("--lock postgres-for-update"));
+    let (ran, _) = run(&words("--lock postgres-for-update"));
     assert_eq!(ran.code, 0, "lost-fsync alone would turn synchronous_commit off");
     let text = text(&ran);
     for expected in ["postgres_synchronous_commit=on", "no replica is ever promoted", "an outage of 2.2 h"] {
@@ -116,7 +123,7 @@ fn the_servers_keep_the_configuration_of_the_design() {
 
 #[test]
 fn faults_that_never_fire_are_not_a_pass() {
-    let (ran, json) = run("review-unfired", &words("--lock redis --fence cas --set limit=50ms"));
+    let (ran, json) = run(&words("--lock redis --fence cas --set limit=50ms"));
     assert_eq!((ran.code, &json["recommended"]), (5, &Value::Null));
     assert!(
         json["reviews"][0]["original"]["faults"]
@@ -130,8 +137,7 @@ fn faults_that_never_fire_are_not_a_pass() {
 #[test]
 fn a_lock_that_is_never_granted_is_not_a_pass() {
     // WAITAOF fails without an append-only file.
-    let (ran, json) =
-        run("review-ungranted", &words("--lock redis-waitaof --pauses tests/pauses/go.log --leases 10s"));
+    let (ran, json) = run(&words("--lock redis-waitaof --pauses tests/pauses/go.log --leases 10s"));
     assert_eq!(
         json["reviews"][0]["original"]["faults"][0]["reason"],
         "no client obtained the lock with these settings"
@@ -144,7 +150,7 @@ fn a_lock_that_is_never_granted_is_not_a_pass() {
 fn a_pause_that_no_other_client_meets_is_not_a_pass() {
     let flags = "--lock redis --workload tick --fence idempotency --set lease=5min --set tick_every=10s \
                  --set jobs=12";
-    let (ran, json) = run("review-ticks", &words(flags));
+    let (ran, json) = run(&words(flags));
     assert_eq!(
         (ran.code, json["reviews"][0]["original"]["faults"][0]["outcome"].as_str()),
         (5, Some("not-tested"))
@@ -152,7 +158,7 @@ fn a_pause_that_no_other_client_meets_is_not_a_pass() {
 }
 
 #[test]
-#[ignore = "slow: .ci/full runs it"]
+#[ignore = "exhaustive: .ci/full runs it"]
 fn a_design_that_is_known_to_break_never_passes() {
     for (lock, fence, sound) in [
         ("redlock", "off", "cas"),
@@ -174,14 +180,14 @@ fn a_design_that_is_known_to_break_never_passes() {
 }
 
 #[test]
-#[ignore = "slow: .ci/full runs it"]
+#[ignore = "exhaustive: .ci/full runs it"]
 fn a_bad_token_that_only_the_hunt_finds_is_not_a_pass() {
     let original = review("zookeeper-sequence", "read-write", "work=1s").original;
     assert_eq!((original.hunt_broke_tokens, original.exit()), (true, Exit::Inconclusive));
 }
 
 #[test]
-#[ignore = "slow: .ci/full runs it"]
+#[ignore = "exhaustive: .ci/full runs it"]
 fn redoing_a_job_after_a_restart_never_passes() {
     for (lock, fence) in [("etcd", "read-write"), ("postgres-for-update", "off")] {
         let review = review(lock, fence, "restart=redo work=300ms");
@@ -191,7 +197,7 @@ fn redoing_a_job_after_a_restart_never_passes() {
 }
 
 #[test]
-#[ignore = "slow: .ci/full runs it"]
+#[ignore = "exhaustive: .ci/full runs it"]
 fn a_missed_weak_spot_is_named_and_does_not_hold() {
     let failover =
         &review("redis-sentinel-wait", "cas", "lease=5s work=1s sentinel_down_after=2s").original.faults[2];
@@ -239,39 +245,38 @@ fn flags_without_effect_are_refused() {
 }
 
 /// Compares the row lock with these locks, which need a fix, on one thread and on two.
-fn assert_row_lock_wins(test: &str, others: &str) {
-    let [one, two] = [1, 2].map(|threads| {
-        run(test, &words(&format!("{others} --lock postgres-for-update --threads {threads}")))
-    });
+fn assert_row_lock_wins(others: &str) {
+    let [one, two] = [1, 2]
+        .map(|threads| run(&words(&format!("{others} --lock postgres-for-update --threads {threads}"))));
     assert_eq!(one.1["recommended"], "--lock postgres-for-update", "it alone passes unchanged");
     assert_eq!((one.0.stdout, one.1), (two.0.stdout, two.1));
 }
 
 #[test]
 fn a_comparison_is_the_same_on_any_number_of_threads() {
-    assert_row_lock_wins("review-threads", "--lock none");
+    assert_row_lock_wins("--lock none");
 }
 
 #[test]
-#[ignore = "slow: .ci/full runs it"]
+#[ignore = "exhaustive: .ci/full runs it"]
 fn a_comparison_of_clusters_is_the_same_on_any_number_of_threads() {
-    assert_row_lock_wins("review-cluster-threads", "--lock consul --lock etcd");
+    assert_row_lock_wins("--lock consul --lock etcd");
 }
 
-fn assert_has_fix(test: &str, library: &str) {
-    let (ran, json) = run(test, &["--library", library]);
+fn assert_has_fix(library: &str) {
+    let (ran, json) = run(&["--library", library]);
     assert_eq!((ran.code, &json["reviews"][0]["fix"]["passed"]), (1, &Value::Bool(true)), "{}", ran.stdout);
 }
 
 #[test]
 fn a_library_fits_a_screen_and_has_a_fix() {
-    assert_has_fix("review-one-library", "shedlock-jdbc");
+    assert_has_fix("shedlock-jdbc");
 }
 
 #[test]
-#[ignore = "slow: .ci/full runs it"]
+#[ignore = "exhaustive: .ci/full runs it"]
 fn every_library_fits_a_screen_and_has_a_fix() {
     for library in fencepost_models::catalogue::libraries() {
-        assert_has_fix("review-libraries", library.lock.name);
+        assert_has_fix(library.lock.name);
     }
 }

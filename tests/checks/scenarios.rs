@@ -12,11 +12,17 @@ struct Ran(Results);
 
 /// Runs a scenario with overrides, on at most 60 seeds.
 fn ran(name: &str, set: &[&str]) -> Ran {
+    ran_on(|_| true, name, set)
+}
+
+/// Runs only the rows of the locks whose names are wanted.
+fn ran_on(is_wanted: impl Fn(&str) -> bool, name: &str, set: &[&str]) -> Ran {
     let mut scenario = builtin::find(name).unwrap().scenario().unwrap();
     for flag in set {
         scenario.set(flag).unwrap();
     }
-    let selection = Selection::all(&scenario).at_most(60);
+    let mut selection = Selection::all(&scenario).at_most(60);
+    selection.rows.retain(|(row, _)| is_wanted(row.lock.name));
     Ran(run_scenario(&scenario, &selection, &Options::default(), &|| {}).unwrap())
 }
 
@@ -68,7 +74,7 @@ fn the_first_seeds_of_every_scenario_are_deterministic_and_have_no_forbidden_ano
 }
 
 #[test]
-#[ignore = "slow: .ci/full runs it"]
+#[ignore = "exhaustive: .ci/full runs it"]
 fn every_scenario_meets_its_expectations_and_is_deterministic() {
     for verdict in suite(None) {
         let failures: Vec<String> =
@@ -80,7 +86,8 @@ fn every_scenario_meets_its_expectations_and_is_deterministic() {
 
 #[test]
 fn gc_pause_distinguishes_the_fences() {
-    let ran = ran("gc-pause", &[]);
+    let careful = ["redis", "redis-sentinel", "redlock", "redis-no-renewal"];
+    let ran = ran_on(|lock| careful.contains(&lock) || lock == "redis-unchecked", "gc-pause", &[]);
     let redis = |fence, count| ran.total("redis", fence, "ledger", count);
     for fence in [FenceMode::Off, FenceMode::Write, FenceMode::ReadWrite, FenceMode::Cas] {
         assert!(redis(fence, Count::DoubleHolders) > 0, "no fence keeps two holders apart");
@@ -93,7 +100,7 @@ fn gc_pause_distinguishes_the_fences() {
     assert_eq!(redis(FenceMode::Cas, Count::LostDebits), 0);
     assert!(ran.total("redis", FenceMode::Off, "invoice", Count::DoubleDebits) > 0);
     assert_eq!(ran.total("redis", FenceMode::Idempotency, "invoice", Count::DoubleDebits), 0);
-    for lock in ["redis", "redis-sentinel", "redlock", "redis-no-renewal"] {
+    for lock in careful {
         assert_eq!(ran.row(lock, FenceMode::Off, "ledger").blamed(), [Party::Holder], "{lock}");
     }
     assert_eq!(ran.row("redis-unchecked", FenceMode::Off, "ledger").blamed(), [Party::Client]);
@@ -113,7 +120,7 @@ fn a_renewing_client_survives_a_pause_below_two_thirds_of_the_lease() {
 
 #[test]
 fn after_a_pause_of_15_s_the_new_holder_has_always_written_so_a_write_fence_loses_nothing() {
-    let ran = ran("gc-pause", &["pause=15s"]);
+    let ran = ran_on(|lock| lock == "redis", "gc-pause", &["pause=15s"]);
     assert_eq!(ran.total("redis", FenceMode::Write, "ledger", Count::LostDebits), 0);
     assert!(ran.total("redis", FenceMode::Write, "ledger", Count::StaleRejected) > 0);
 }
@@ -147,7 +154,7 @@ fn without_faults_only_the_unlocked_baseline_fails() {
 
 #[test]
 fn a_delayed_write_loses_debits_without_double_holders() {
-    let ran = ran("delayed-packet", &[]);
+    let ran = ran_on(|lock| lock == "redis", "delayed-packet", &[]);
     assert_eq!(ran.total("redis", FenceMode::Off, "ledger", Count::DoubleHolders), 0);
     assert!(ran.total("redis", FenceMode::Off, "ledger", Count::LostDebits) > 0);
     assert_eq!(ran.total("redis", FenceMode::ReadWrite, "ledger", Count::LostDebits), 0);

@@ -84,7 +84,7 @@ fn advice_suits_every_lock_and_library() {
 }
 
 #[test]
-#[ignore = "slow: .ci/full runs it"]
+#[ignore = "exhaustive: .ci/full runs it"]
 fn each_flag_removes_its_finding_in_every_scenario() {
     let mut fixes = 0;
     for builtin in builtin::all() {

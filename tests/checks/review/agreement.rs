@@ -53,7 +53,7 @@ fn a_flawed_client_fails_in_every_format_even_behind_a_fence() {
 }
 
 #[test]
-#[ignore = "slow: .ci/full runs it"]
+#[ignore = "exhaustive: .ci/full runs it"]
 fn sound_and_flawed_designs_get_one_verdict() {
     for (lock, fence, claim) in [
         ("redis", "off", "fails"),

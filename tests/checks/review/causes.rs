@@ -1,16 +1,22 @@
 //! A review names the cause of a failure, and accuses a library only of a defect that it has.
 
-use super::{text, words};
+use super::{text, wording, words};
 use crate::support::fencepost;
+use crate::support::review::shared_review;
 
 #[track_caller]
 fn assert_says(flags: &str, wanted: &str, unwanted: &str) {
-    let text = text(&fencepost(&words(&format!("review {flags}"))));
+    let (ran, _) = shared_review(&words(flags));
+    assert_has(&text(&ran), wanted, unwanted);
+}
+
+#[track_caller]
+fn assert_has(text: &str, wanted: &str, unwanted: &str) {
     assert!(text.contains(wanted) && !text.contains(unwanted), "{text}");
 }
 
 #[test]
-#[ignore = "slow: .ci/full runs it"]
+#[ignore = "exhaustive: .ci/full runs it"]
 fn neither_a_late_grant_nor_a_wrong_clock_is_taken_for_a_flawed_statement() {
     assert_says(
         "--library spring-jdbc@mysql --verbose",
@@ -20,7 +26,7 @@ fn neither_a_late_grant_nor_a_wrong_clock_is_taken_for_a_flawed_statement() {
 }
 
 #[test]
-#[ignore = "slow: .ci/full runs it"]
+#[ignore = "exhaustive: .ci/full runs it"]
 fn an_evicted_token_counter_is_no_defect_of_the_library() {
     let flags = "--library redisson-fenced --fence read-write --set redis_maxmemory=allkeys-lru --set redis_turnover=5s";
     assert_says(flags, "Redis can evict the token counter", "has a defect");
@@ -28,8 +34,8 @@ fn an_evicted_token_counter_is_no_defect_of_the_library() {
 
 #[test]
 fn a_commit_that_the_storage_forgets_is_not_blamed_on_a_second_holder() {
-    let flags = "--lock mysql-for-update --set mysql_flush_at_commit=off";
-    assert_says(flags, "the storage forgets a commit", "a second client takes");
+    let text = wording("mysql-for-update", "off", "mysql_flush_at_commit=off");
+    assert_has(&text, "the storage forgets a commit", "a second client takes");
 }
 
 #[test]
@@ -73,7 +79,7 @@ fn a_client_that_never_takes_over_is_told_to_upgrade() {
 }
 
 #[test]
-#[ignore = "slow: .ci/full runs it"]
+#[ignore = "exhaustive: .ci/full runs it"]
 fn no_advice_leaves_the_data_on_a_full_redis() {
     for policy in ["allkeys-lru", "noeviction"] {
         let flags = format!(
@@ -86,7 +92,11 @@ fn no_advice_leaves_the_data_on_a_full_redis() {
 #[test]
 fn a_session_that_can_time_out_does_not_keep_one_holder_by_design() {
     let by_design = "The holder pauses one holder, by design";
-    assert_says("--lock mysql-for-update", "A holder that pauses for 8.0 h loses the lock", by_design);
+    assert_has(
+        &wording("mysql-for-update", "off", ""),
+        "A holder that pauses for 8.0 h loses the lock",
+        by_design,
+    );
     assert_says("--lock postgres-for-update", by_design, "A holder that pauses");
 }
 
@@ -147,13 +157,12 @@ fn a_proposed_row_lock_gets_the_timeout_for_its_transaction() {
 
 #[test]
 fn a_long_idle_timeout_keeps_the_warning_about_an_open_transaction() {
-    let flags =
-        "--library spring-jdbc@mysql --fence cas --set request_timeout=5s --set mysql_wait_timeout=10min";
-    assert_says(flags, "can block the lock for 10 min", "for hours");
+    let text = wording("spring-jdbc@mysql", "cas", "request_timeout=5s mysql_wait_timeout=10min");
+    assert_has(&text, "can block the lock for 10 min", "for hours");
 }
 
 #[test]
-#[ignore = "slow: .ci/full runs it"]
+#[ignore = "exhaustive: .ci/full runs it"]
 fn a_long_failover_is_fixed_by_the_setting_that_causes_it() {
     for (design, fix) in [
         ("spring-jdbc@mysql-replicated", "give up a request after 30 s"),

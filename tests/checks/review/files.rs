@@ -151,7 +151,7 @@ fn each_kind_of_file_is_sent_to_its_command() {
 }
 
 #[test]
-#[ignore = "slow: .ci/full runs it"]
+#[ignore = "exhaustive: .ci/full runs it"]
 fn a_suite_reviews_designs_and_its_shards_merge() {
     let dir = scratch("review-suite");
     fs::create_dir(dir.join("locks")).unwrap();

@@ -18,7 +18,7 @@ fn changes(review: &Review) -> String {
 #[test]
 fn a_lock_that_excludes_no_one_fails_behind_a_fence_and_ranks_last() {
     let flags = "--lock postgres-advisory-pgbouncer --lock postgres-advisory-xact-pgbouncer --fence cas";
-    let (ran, json) = run("review-at-rest", &words(flags));
+    let (ran, json) = run(&words(flags));
     let broken = &json["reviews"][0];
     assert_eq!((ran.code, &json["ranking"]), (1, &json!([1, 0])));
     assert_eq!(broken["original"]["defects"], json!(["fails-without-fault", "stalls-without-fault"]));
@@ -28,11 +28,11 @@ fn a_lock_that_excludes_no_one_fails_behind_a_fence_and_ranks_last() {
 }
 
 #[test]
-#[ignore = "slow: .ci/full runs it"]
+#[ignore = "exhaustive: .ci/full runs it"]
 fn a_job_that_outlasts_its_lease_is_fixed_by_renewal() {
     let flags = "--library shedlock-jdbc --workload tick --set lease=1min --set lock_at_least=45s \
                  --set tick_every=1min --set work=5min..10min";
-    let (ran, json) = run("review-outlasted", &words(flags));
+    let (ran, json) = run(&words(flags));
     assert_eq!(json["reviews"][0]["fix"]["changes"], json!(["--fence idempotency", "--set renew=on"]));
     assert_eq!((ran.code, &json["recommended"]), (1, &json["reviews"][0]["fix"]["flags"]));
     assert!(text(&ran).contains("Fix: Renew the lease"), "{}", ran.stdout);
@@ -41,7 +41,7 @@ fn a_job_that_outlasts_its_lease_is_fixed_by_renewal() {
 #[test]
 fn an_hourly_job_with_a_key_passes_and_its_repeated_calls_are_reported() {
     let flags = "--library shedlock-jdbc-db-time --workload tick --fence idempotency --set lease=10min --set tick_every=1h";
-    let (ran, json) = run("review-hourly", &words(flags));
+    let (ran, json) = run(&words(flags));
     let faults = &json["reviews"][0]["original"]["faults"];
     assert_eq!(
         (ran.code, &faults[0]["outcome"]),
@@ -60,13 +60,13 @@ fn an_hourly_job_with_a_key_passes_and_its_repeated_calls_are_reported() {
 fn removing_the_lock_is_no_fix_for_the_server_that_holds_the_data() {
     let flags = "--library redisson --storage redis --fence cas --set redis_persistence=always \
                  --set redis_loading=5min --max-outage 45s --accept-server-loss";
-    let (ran, json) = run("review-shared-server", &words(flags));
+    let (ran, json) = run(&words(flags));
     assert_eq!((ran.code, &json["recommended"]), (3, &json!(null)), "{}", ran.stdout);
     assert!(!text(&ran).contains("Remove the lock"), "{}", ran.stdout);
 }
 
 #[test]
-#[ignore = "slow: .ci/full runs it"]
+#[ignore = "exhaustive: .ci/full runs it"]
 fn a_standby_that_does_not_sync_a_commit_fails_for_data_beside_the_lock() {
     for commit in ["remote_write", "local"] {
         let settings = format!("patroni_synchronous_mode=on postgres_synchronous_commit={commit}");
@@ -82,7 +82,7 @@ fn a_pass_states_what_it_assumes_of_the_storage() {
         ("--lock redis --fence cas", "the data is not on the lock's servers"),
         ("--lock none --fence cas --storage redis", "the Redis that holds the data never loses a write"),
     ] {
-        let (ran, _) = run("review-storage-premise", &words(flags));
+        let (ran, _) = run(&words(flags));
         assert!(ran.code == 0 && text(&ran).contains(expected), "{}", ran.stdout);
     }
 }
@@ -103,8 +103,7 @@ fn blocked_writes_are_an_outage_and_not_a_gap_in_the_tests() {
 
 #[test]
 fn an_outage_above_the_limit_fails_and_a_shorter_lease_fixes_it() {
-    let (ran, json) =
-        run("review-outage", &words("--library redisson --fence cas --max-outage 20s --accept-server-loss"));
+    let (ran, json) = run(&words("--library redisson --fence cas --max-outage 20s --accept-server-loss"));
     let fix = &json["reviews"][0]["fix"];
     assert_eq!((ran.code, &json["reviews"][0]["original"]["defects"]), (3, &json!(["long-outage"])));
     assert!(fix["changes"][0].as_str().unwrap().starts_with("--set lease="), "{fix}");
@@ -115,7 +114,7 @@ fn an_outage_above_the_limit_fails_and_a_shorter_lease_fixes_it() {
 fn a_lock_that_a_paused_holder_keeps_exceeds_every_limit() {
     let flags = "--lock postgres-for-update --max-outage 2min --set postgres_keepalives_idle=10s \
                  --set postgres_user_timeout=20s --accept-server-loss";
-    let (ran, json) = run("review-frozen", &words(flags));
+    let (ran, json) = run(&words(flags));
     let review = &json["reviews"][0];
     assert!(
         review["original"]["outage"]["ns"].as_u64() < Some(120_000_000_000),
@@ -128,12 +127,12 @@ fn a_lock_that_a_paused_holder_keeps_exceeds_every_limit() {
 #[test]
 fn data_that_may_share_the_servers_of_the_lock_needs_them_to_be_durable() {
     let flags = "--library redisson --fence cas --storage redis";
-    let (ran, json) = run("review-shared", &words(flags));
+    let (ran, json) = run(&words(flags));
     assert_eq!(
         (ran.code, &json["reviews"][0]["fix"]["changes"]),
         (5, &json!(["--set redis_persistence=always"]))
     );
-    assert_eq!(run("review-shared", &words(&format!("{flags} --separate-storage"))).0.code, 0);
+    assert_eq!(run(&words(&format!("{flags} --separate-storage"))).0.code, 0);
     let fixes = |lock, settings, storage| {
         design(lock, "cas", settings).with_storage(storage).unwrap().durability_fixes()
     };
@@ -152,10 +151,10 @@ fn data_that_may_share_the_servers_of_the_lock_needs_them_to_be_durable() {
 #[test]
 fn clock_skew_is_named_as_the_cause_and_its_whole_range_is_covered() {
     let flags = |lock| format!("--lock {lock} --workload tick --set clock_offset=-3s..3s --set work=1s");
-    let (ran, json) = run("review-skew", &words(&flags("postgres-advisory-xact")));
+    let (ran, json) = run(&words(&flags("postgres-advisory-xact")));
     assert!(text(&ran).contains("A client whose clock is behind"), "{}", ran.stdout);
     assert_eq!(json["reviews"][0]["fix"]["changes"], json!(["--fence idempotency"]));
-    let (_, json) = run("review-skew", &words(&flags("redis")));
+    let (_, json) = run(&words(&flags("redis")));
     assert_eq!(json["reviews"][0]["fix"]["changes"][1], "--set lock_at_least=6700ms");
 }
 
@@ -163,14 +162,14 @@ fn clock_skew_is_named_as_the_cause_and_its_whole_range_is_covered() {
 fn a_repeated_job_is_not_blamed_on_clocks_that_agree() {
     let flags = "--library dynamodb-lock-client --workload tick --set dynamodb_skip_blocking_wait=off \
                  --set clock_offset=0s --set tick_every=1min --set work=1s..3s";
-    let (ran, json) = run("review-no-skew", &words(flags));
+    let (ran, json) = run(&words(flags));
     assert_eq!((ran.code, &json["reviews"][0]["original"]["defects"][0]), (1, &json!("fails-without-fault")));
     assert!(text(&ran).contains("Even with no fault"), "{}", ran.stdout);
     assert!(!text(&ran).contains("clock is behind"), "{}", ran.stdout);
 }
 
 #[test]
-#[ignore = "slow: .ci/full runs it"]
+#[ignore = "exhaustive: .ci/full runs it"]
 fn a_failover_close_to_the_limit_is_not_a_pass() {
     // Seed 173 of this failover takes 61.3 s, and none of the first 20 takes 60 s.
     let design = design("redisson-sentinel", "cas", "sentinel_down_after=55s lease=50s")
@@ -190,7 +189,7 @@ fn a_lock_that_never_recovers_has_an_unbounded_outage() {
 }
 
 #[test]
-#[ignore = "slow: .ci/full runs it"]
+#[ignore = "exhaustive: .ci/full runs it"]
 fn the_advice_is_limited_to_what_the_storage_can_do() {
     let fixed = |storage| {
         let design = design("postgres-lease", "off", "").with_storage(storage).unwrap();
@@ -204,7 +203,7 @@ fn the_advice_is_limited_to_what_the_storage_can_do() {
 }
 
 #[test]
-#[ignore = "slow: .ci/full runs it"]
+#[ignore = "exhaustive: .ci/full runs it"]
 fn a_design_that_passes_unchanged_ranks_above_one_that_needs_a_fix() {
     let reviews = ["redisson-sentinel", "postgres-for-update"].map(|it| review(it, "off", ""));
     assert_eq!(ranked(&reviews)[0].original.design.name(), "postgres-for-update");
@@ -213,7 +212,7 @@ fn a_design_that_passes_unchanged_ranks_above_one_that_needs_a_fix() {
 }
 
 #[test]
-#[ignore = "slow: .ci/full runs it"]
+#[ignore = "exhaustive: .ci/full runs it"]
 fn a_claim_to_withstand_a_fault_must_survive_a_search_with_this_client() {
     let [go, java] = ["etcd-concurrency", "jetcd"].map(|it| review(it, "off", "lease=10s").original);
     assert_eq!((&go.faults[1].outcome, go.faults[1].claim()), (&Outcome::Held, Claim::Withstands));
@@ -223,7 +222,7 @@ fn a_claim_to_withstand_a_fault_must_survive_a_search_with_this_client() {
 }
 
 #[test]
-#[ignore = "slow: .ci/full runs it"]
+#[ignore = "exhaustive: .ci/full runs it"]
 fn a_library_does_not_inherit_the_explanation_of_another_client() {
     // No job lasts until a keepalive is due, so the search finds nothing.
     let java = review("jetcd", "off", "lease=30s work=10ms").original;
@@ -231,7 +230,7 @@ fn a_library_does_not_inherit_the_explanation_of_another_client() {
 }
 
 #[test]
-#[ignore = "slow: .ci/full runs it"]
+#[ignore = "exhaustive: .ci/full runs it"]
 fn a_scenario_that_breaks_the_family_is_tried_on_the_design() {
     // The lease outlasts any failover and survives a restart, so only the promotion of a replica without the grant can
     // break it.

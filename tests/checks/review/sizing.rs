@@ -56,7 +56,7 @@ fn the_daily_rate_follows_the_stated_assumptions() {
         "--lock redis --fence cas --observed 2d --processes 4 --held 50% --contention 10% --leases 30s",
     );
     let files = vec!["--pauses", list.to_str().unwrap(), "--markdown", markdown.to_str().unwrap()];
-    let (ran, json) = run("review-rate", &[flags, files].concat());
+    let (ran, json) = run(&[flags, files].concat());
     let rates = [0, 1].map(|index| json["sizing"]["leases"][index]["double_holders_per_day"].as_f64());
     assert_eq!(rates, [Some(0.5), None]);
     assert!(ran.stdout.contains("held 50 %") && !ran.stdout.contains("safe"), "{}", ran.stdout);

@@ -2,11 +2,13 @@
 
 #![allow(dead_code, reason = "each test file uses its part")]
 pub mod browser;
+pub mod review;
 
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Output};
 
+#[derive(Clone)]
 pub struct Ran {
     pub code: i32,
     pub stdout: String,

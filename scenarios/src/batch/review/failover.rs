@@ -147,7 +147,7 @@ mod tests {
     }
 
     #[test]
-    #[ignore = "slow: .ci/full runs it"]
+    #[ignore = "exhaustive: .ci/full runs it"]
     fn a_primary_dies_at_every_request_that_a_client_must_send() {
         let designs = with_a_primary(&Vec::from_iter(catalogue::libraries().iter().map(|it| it.lock.name)));
         assert!(designs.len() > with_a_primary(&[]).len());
@@ -165,7 +165,7 @@ mod tests {
     }
 
     #[test]
-    #[ignore = "slow: .ci/full runs it"]
+    #[ignore = "exhaustive: .ci/full runs it"]
     fn a_dead_replica_or_a_request_in_flight_can_cause_the_longest_outage() {
         for (lock, settings, seconds, is_replica) in [
             // The primary counts a silent replica as connected for 60 s.

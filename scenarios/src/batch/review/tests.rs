@@ -54,7 +54,7 @@ fn a_design_that_is_known_to_break_fails_its_headline() {
 }
 
 #[test]
-#[ignore = "slow: .ci/full runs it"]
+#[ignore = "exhaustive: .ci/full runs it"]
 fn a_bad_token_that_only_the_hunt_finds_is_not_a_pass() {
     let mut assessment = headlines(&design("zookeeper-sequence", "read-write", "work=1s"));
     assert!(!assessment.has_bad_tokens());

@@ -1,7 +1,7 @@
-//! Finds the secrets that have no name, but a well-known place or form.
+//! Finds the secrets that no label precedes, but that have a well-known place or form.
 
 use super::Span;
-use super::names::is_placeholder;
+use super::names::{self, Context, is_placeholder};
 use crate::pattern::pattern;
 
 pub(super) fn spans(text: &str) -> Vec<Span> {
@@ -24,6 +24,8 @@ pub(super) fn spans(text: &str) -> Vec<Span> {
                 r#"://[^\s/:@'"]*:([0-9]*(?:/[^\s'"?,]*|\?[^\s'"=]*))@"#
             ),
         ),
+        // An apostrophe is legal there, but before a comma or a space it ends a string.
+        ("password", pattern!(r#"://[^\s/:@'"]*:([^\s"@,]*'[^\s",]*)@"#)),
         // The same in a URL that is cut off, in Go's form for MySQL, in `curl -u`, and in Redis's AUTH.
         ("password", pattern!(r#"://[^\s/:@'"]*:([^\s/'"@0-9][^\s/'"@]*)…"#)),
         ("password", pattern!(r#"[A-Za-z0-9_]:([^\s'"]+)@(?:tcp|unix)\("#)),
@@ -41,12 +43,30 @@ pub(super) fn spans(text: &str) -> Vec<Span> {
             ),
         ),
         ("private_key", pattern!(r"-----BEGIN [A-Z ]*PRIVATE KEY-----([^-]+)")),
+        // PostgreSQL quotes a row that it has refused without the names of its columns, so any value may be secret.
+        ("row", pattern!(r"Failing row contains \((.*?)(?:\)\.|(?m:$))")),
+        ("row", pattern!(r#"COPY [^ ]+, line [0-9]+: "(.*?)"?(?m:$)"#)),
     ];
-    let mut spans = Vec::new();
+    let mut spans = refused_keys(text);
     for (name, pattern) in forms {
         let found = pattern.captures_iter(text).filter_map(|captures| captures.get(1));
         let secrets = found.filter(|value| !is_placeholder(value.as_str()));
         spans.extend(secrets.map(|value| Span { range: value.range(), name: name.to_owned() }));
     }
     spans
+}
+
+/// Finds the secrets in the keys that PostgreSQL and MySQL have refused. These were never stored, so they are not known.
+fn refused_keys(text: &str) -> Vec<Span> {
+    let errors = [
+        pattern!(r"Key \((?<columns>[^=]+)\)=\((?<value>.*?)(?:\) |(?m:$))"),
+        pattern!(r"Duplicate entry '(?<value>.*?)' for key '(?:[^'.]+\.)?(?<columns>[^']+)'"),
+    ];
+    let secret = |error: regex::Captures<'_>| {
+        let value = error.name("value")?;
+        let mut columns = error["columns"].split(", ").map(|column| column.trim_matches('"'));
+        let column = columns.find(|column| names::is_secret(column, Context::Data, value.as_str()))?;
+        Some(Span { range: value.range(), name: column.to_owned() })
+    };
+    errors.into_iter().flat_map(|pattern| pattern.captures_iter(text)).filter_map(secret).collect()
 }

@@ -77,7 +77,8 @@ fn in_page(html: &str, lock: &str, fence: &str) -> &'static str {
 }
 
 #[test]
-fn the_terminal_the_page_and_the_json_agree() {
+#[ignore = "slow: cargo test-slow runs it"]
+fn slow_the_terminal_the_page_and_the_json_agree() {
     let (dir, mut claims) = (scratch("agreement"), BTreeSet::new());
     let (page, document) = (dir.join("page.html"), dir.join("rows.json"));
     for (scenario, locks, fences) in SAMPLE {
@@ -150,7 +151,8 @@ fn a_sweep_agrees_with_the_scenario_at_each_point() {
 }
 
 #[test]
-fn the_matrix_and_replay_advise_only_what_the_scenario_supports() {
+#[ignore = "slow: cargo test-slow runs it"]
+fn slow_the_matrix_and_replay_advise_only_what_the_scenario_supports() {
     let locks = ["redis", "redisson", "redis-sentinel", "postgres-advisory-pgbouncer"];
     let matrix = json(&format!("matrix --seeds 4{}", flags("lock", &locks)), "locks");
     for (lock, rated) in locks.into_iter().zip(&matrix) {

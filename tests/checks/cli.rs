@@ -408,7 +408,8 @@ fn a_saved_history_is_what_the_checker_reads() {
 }
 
 #[test]
-fn suite_fails_if_a_scenario_in_the_directory_fails() {
+#[ignore = "slow: cargo test-slow runs it"]
+fn slow_suite_fails_if_a_scenario_in_the_directory_fails() {
     let dir = scratch("suite");
     let calm = fencepost(&["scenario", "calm", "--print"]).stdout;
     let calm = calm.replace("seeds = { default = 100, redis = 300 }", "seeds = 10");
@@ -442,7 +443,8 @@ fn a_closed_pipe_is_no_error() {
 }
 
 #[test]
-fn lines_fit_80_and_120_columns() {
+#[ignore = "slow: cargo test-slow runs it"]
+fn slow_lines_fit_80_and_120_columns() {
     for (columns, arguments) in [
         ("80", &["scenario", "gc-pause", "--seeds", "3"][..]),
         ("120", &["scenario", "gc-pause", "--seeds", "3"]),
@@ -472,7 +474,8 @@ fn plain(text: &str) -> String {
 }
 
 #[test]
-fn colours_do_not_change_the_layout() {
+#[ignore = "slow: cargo test-slow runs it"]
+fn slow_colours_do_not_change_the_layout() {
     for arguments in [&["scenario", "gc-pause", "--seeds", "3"][..], &["replay", "gc-pause"], &["list"]] {
         let coloured = fencepost(&[&["--color", "always"], arguments].concat()).stdout;
         let without_time = |text: &str| -> Vec<String> {

@@ -19,7 +19,8 @@ fn stderr_from(arguments: &[&str], words: &str, more: usize) -> String {
 }
 
 #[test]
-fn a_huge_seed_count_gets_an_estimate_and_hints() {
+#[ignore = "slow: cargo test-slow runs it"]
+fn slow_a_huge_seed_count_gets_an_estimate_and_hints() {
     let stderr = stderr_from(&["scenario", "gc-pause", "--seeds", "99999999999"], "takes about", 1);
     assert!(stderr.starts_with("gc-pause takes about "), "{stderr}");
     assert!(stderr.contains(" years: ") && stderr.contains(",999,999,"), "{stderr}");
@@ -28,7 +29,8 @@ fn a_huge_seed_count_gets_an_estimate_and_hints() {
 }
 
 #[test]
-fn a_huge_seed_count_in_a_file_gets_an_estimate() {
+#[ignore = "slow: cargo test-slow runs it"]
+fn slow_a_huge_seed_count_in_a_file_gets_an_estimate() {
     let text = fencepost(&["scenario", "gc-pause", "--print"]).stdout;
     let seeds = text.lines().find(|line| line.starts_with("seeds = ")).unwrap();
     let text = text.replace(seeds, "seeds = 99999999999");
@@ -41,7 +43,8 @@ fn a_huge_seed_count_in_a_file_gets_an_estimate() {
 }
 
 #[test]
-fn long_runs_get_hints() {
+#[ignore = "slow: cargo test-slow runs it"]
+fn slow_long_runs_get_hints() {
     let crowd = ["scenario", "gc-pause", "--set", "clients=1000", "--set", "jobs=20", "--threads", "1"];
     let hints = stderr_from(&crowd, "to shorten it", 0);
     assert!(hints.contains("--set clients=3  or  --set jobs=4  or  --lock redis"), "{hints}");

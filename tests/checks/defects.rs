@@ -43,7 +43,8 @@ fn a_correct_lock_fails_by_default_and_has_no_defect() {
 }
 
 #[test]
-fn defects_come_first_under_the_names_of_the_audit() {
+#[ignore = "slow: cargo test-slow runs it"]
+fn slow_defects_come_first_under_the_names_of_the_audit() {
     for (lock, check) in [
         ("redis-plain-del", "release-owner"),
         ("redis-pexpire", "renew-owner"),
@@ -89,7 +90,8 @@ fn the_counterexample_of_a_defect_spares_the_corrected_client() {
 }
 
 #[test]
-fn a_service_has_a_defect_if_its_corrected_version_survives_the_same_fault() {
+#[ignore = "slow: cargo test-slow runs it"]
+fn slow_a_service_has_a_defect_if_its_corrected_version_survives_the_same_fault() {
     let flags = "--defects-only --property contract --faults pause --max-faults 1 --seeds 128 --lock";
     assert!(
         causes(&json(&format!("{flags} etcd-3.4.3"), 1), "defect").iter().any(|it| it.starts_with("tenure"))
@@ -160,7 +162,8 @@ fn replay_agrees_that_the_application_is_at_fault() {
 
 /// The lock is acquired in a transaction. If a long cut swallows a client's FIN, its row lock lasts until TCP keepalive.
 #[test]
-fn a_lease_row_needs_an_idle_timeout_to_survive_a_cut_inside_its_transaction() {
+#[ignore = "slow: cargo test-slow runs it"]
+fn slow_a_lease_row_needs_an_idle_timeout_to_survive_a_cut_inside_its_transaction() {
     let flags = "--property liveness --faults cut --max-faults 1 --seeds 200 --lock";
     let document = json(&format!("{flags} postgres-lease"), 1);
     assert_eq!(
@@ -188,13 +191,15 @@ fn a_request_timeout_is_not_advised_for_a_wait_that_it_does_not_shorten() {
 
 /// A real ZooKeeper follower also answers a request of a session that the leader then expires.
 #[test]
-fn an_expiry_that_overtakes_a_late_renewal_is_no_defect_of_zookeeper() {
+#[ignore = "slow: cargo test-slow runs it"]
+fn slow_an_expiry_that_overtakes_a_late_renewal_is_no_defect_of_zookeeper() {
     let flags = "--lock zookeeper --faults slow-disk,partition,cut,pause --property contract";
     assert_inherent(flags, "tenure: a grant ended early");
 }
 
 #[test]
-fn a_paused_leader_that_steps_down_at_its_renewal_deadline_has_no_defect() {
+#[ignore = "slow: cargo test-slow runs it"]
+fn slow_a_paused_leader_that_steps_down_at_its_renewal_deadline_has_no_defect() {
     let flags = "--lock kubernetes --faults pause --property exclusion --set latency=50ms..100ms --seeds 600";
     assert_acquitted(flags, PAUSED);
 }
@@ -208,13 +213,15 @@ fn a_slow_network_or_disk_is_no_defect() {
 }
 
 #[test]
-fn a_wait_for_a_long_timer_of_the_service_is_no_defect() {
+#[ignore = "slow: cargo test-slow runs it"]
+fn slow_a_wait_for_a_long_timer_of_the_service_is_no_defect() {
     let flags = "--lock redis-sentinel-wait --property liveness --set latency=5ms..80ms --seeds 1000";
     assert_inherent(flags, "the service recovers only after its `sentinel_failover_timeout`");
 }
 
 #[test]
-fn a_lease_that_a_jump_of_the_servers_clock_ends_before_its_commit_is_no_defect() {
+#[ignore = "slow: cargo test-slow runs it"]
+fn slow_a_lease_that_a_jump_of_the_servers_clock_ends_before_its_commit_is_no_defect() {
     let flags = "--lock postgres-lease --faults clock-strobe --property exclusion --set latency=5ms..80ms";
     assert_acquitted(&format!("{flags} --seeds 1500"), "service: its clock jumped past the end of a lease");
 }

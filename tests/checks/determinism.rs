@@ -18,7 +18,8 @@ fn results(scenario: &Scenario, options: &Options) -> Results {
 }
 
 #[test]
-fn a_run_repeats_event_by_event() {
+#[ignore = "slow: cargo test-slow runs it"]
+fn slow_a_run_repeats_event_by_event() {
     for builtin in builtin::all() {
         let scenario = builtin.scenario().unwrap();
         for row in scenario.rows() {
@@ -60,7 +61,8 @@ impl Fence for ThreadFence {
 }
 
 #[test]
-fn the_comparison_finds_a_choice_that_depends_on_the_thread() {
+#[ignore = "slow: cargo test-slow runs it"]
+fn slow_the_comparison_finds_a_choice_that_depends_on_the_thread() {
     fn thread_fence(mode: FenceMode) -> Box<dyn Fence> {
         Box::new(ThreadFence(fence::fence(mode)))
     }

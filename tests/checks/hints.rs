@@ -67,7 +67,8 @@ fn replay_hints_use_the_invoked_name() {
 }
 
 #[test]
-fn reports_to_share_do_not_contain_the_path_of_the_program() {
+#[ignore = "slow: cargo test-slow runs it"]
+fn slow_reports_to_share_do_not_contain_the_path_of_the_program() {
     let dir = installed("shared");
     let path = format!("{}/fencepost", dir.display());
     for command in [
@@ -118,7 +119,8 @@ fn cargo_run_is_named_only_where_it_would_work() {
 }
 
 #[test]
-fn a_scenario_from_stdin_is_run_replayed_and_hinted_as_such() {
+#[ignore = "slow: cargo test-slow runs it"]
+fn slow_a_scenario_from_stdin_is_run_replayed_and_hinted_as_such() {
     let dir = installed("stdin");
     shell(&dir, "fencepost scenario gc-pause --print > mine.toml");
     let rest = "--seed 0 --lock redis --fence off --workload ledger";

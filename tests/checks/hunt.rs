@@ -114,7 +114,8 @@ fn a_pause_exposes_a_deadline_on_the_wall_clock() {
 }
 
 #[test]
-fn a_fault_outlasts_a_long_timer_that_the_configuration_turns_on() {
+#[ignore = "slow: cargo test-slow runs it"]
+fn slow_a_fault_outlasts_a_long_timer_that_the_configuration_turns_on() {
     let flags = "--lock redis --fence read-write --faults pause --seeds 64";
     assert!(json(flags, 0)["settings"]["excluded"].to_string().contains("redis_turnover"));
     json(&format!("{flags} --set redis_maxmemory=allkeys-lru"), 1);

@@ -46,7 +46,8 @@ fn names<'d>(document: &'d Value, list: &str) -> Vec<&'d str> {
 }
 
 #[test]
-fn the_timing_decides_between_causes() {
+#[ignore = "slow: cargo test-slow runs it"]
+fn slow_the_timing_decides_between_causes() {
     const SHEDLOCK: &str = "--library shedlock-jdbc-db-time --set lockAtMostFor=PT5M";
     const REDISSON: &str = "--library redisson --set lockWatchdogTimeout=30000";
     for (design, incident, first, ruled_out) in [
@@ -98,7 +99,8 @@ fn a_pooler_is_not_blamed_for_what_happens_without_it() {
 }
 
 #[test]
-fn an_idle_connection_is_a_cause_only_if_the_lock_ends_with_it_during_a_job() {
+#[ignore = "slow: cargo test-slow runs it"]
+fn slow_an_idle_connection_is_a_cause_only_if_the_lock_ends_with_it_during_a_job() {
     for (design, expected) in [
         ("--lock postgres-advisory --set work=20min..40min --apart 15min", Some("causes")),
         ("--lock postgres-advisory", Some("causes")),
@@ -115,7 +117,8 @@ fn an_idle_connection_is_a_cause_only_if_the_lock_ends_with_it_during_a_job() {
 }
 
 #[test]
-fn a_waiting_client_repeats_the_job_when_the_first_one_releases() {
+#[ignore = "slow: cargo test-slow runs it"]
+fn slow_a_waiting_client_repeats_the_job_when_the_first_one_releases() {
     const REDIS_PY: &str = "--library redis-py --set lease=14min";
     for (design, flags, expected) in [
         (REDIS_PY, "--set work=7min --apart 7min", Some("causes")),
@@ -166,7 +169,8 @@ fn a_deployment_needs_no_expiry_if_the_shutdown_may_release_the_lock() {
 }
 
 #[test]
-fn a_shutdown_keeps_a_scheduled_lock_for_its_least_time() {
+#[ignore = "slow: cargo test-slow runs it"]
+fn slow_a_shutdown_keeps_a_scheduled_lock_for_its_least_time() {
     let design = "--library shedlock-jdbc --set lease=30min --set work=10min --set lockAtLeastFor=5min";
     for shutdown in ["", "--set on_sigterm=release "] {
         for (apart, fits) in [("3min", false), ("5min", true), ("7min", true)] {
@@ -260,7 +264,8 @@ fn each_saved_cause_replays() {
 }
 
 #[test]
-fn a_review_saves_the_outage_for_which_it_fails() {
+#[ignore = "slow: cargo test-slow runs it"]
+fn slow_a_review_saves_the_outage_for_which_it_fails() {
     let dir = scratch("saved-outage");
     let run = |arguments: &str| run_in(&dir, arguments);
     let ran = run("review --lock redis-no-ttl --fence cas --save .");
@@ -317,7 +322,8 @@ fn a_grant_that_is_logged_late_in_its_lease_is_no_slow_job() {
 }
 
 #[test]
-fn a_cause_is_ruled_out_or_listed_only_with_reason() {
+#[ignore = "slow: cargo test-slow runs it"]
+fn slow_a_cause_is_ruled_out_or_listed_only_with_reason() {
     let late = "--library shedlock-jdbc-db-time --set lockAtMostFor=PT10M --set lockAtLeastFor=PT5M --set fixedRate=3600000 \
                 --set work=2s --symptom ran-twice --apart 7m";
     let late = diagnosis(late);
@@ -359,7 +365,8 @@ fn a_cause_is_ruled_out_or_listed_only_with_reason() {
 }
 
 #[test]
-fn a_timing_that_the_runs_happen_to_miss_rules_nothing_out() {
+#[ignore = "slow: cargo test-slow runs it"]
+fn slow_a_timing_that_the_runs_happen_to_miss_rules_nothing_out() {
     const HOURLY: &str = "shedlock-jdbc --set lockAtMostFor=10m --set work=1m --set fixedRate=1h";
     const MISSED: &str = "--set lockAtMostFor=10m --set work=5s..2m --set tick_every=15m --symptom never-runs \
                           --stuck-for 30m --recovered";
@@ -403,7 +410,8 @@ fn a_timing_that_the_runs_happen_to_miss_rules_nothing_out() {
 }
 
 #[test]
-fn a_stalled_transaction_outlasts_the_lease_unless_the_server_ends_it() {
+#[ignore = "slow: cargo test-slow runs it"]
+fn slow_a_stalled_transaction_outlasts_the_lease_unless_the_server_ends_it() {
     for (design, fits) in [
         ("spring-jdbc --recovered", true),
         ("spring-jdbc --set postgres_idle_timeout=30s", false),

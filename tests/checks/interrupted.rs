@@ -101,7 +101,8 @@ const ESTIMATE: &str = "takes about";
 const YEARS: [&str; 6] = ["scenario", "gc-pause", "--seeds", "99999999999", "--threads", "2"];
 
 #[test]
-fn sigterm_keeps_the_same_completed_seeds_in_every_row() {
+#[ignore = "slow: cargo test-slow runs it"]
+fn slow_sigterm_keeps_the_same_completed_seeds_in_every_row() {
     let dir = scratch("time-out");
     let (json, saved) = (dir.join("out.json"), dir.join("runs"));
     let keep = ["--require", "lost_debits=0", "--json", json.to_str().unwrap()];
@@ -159,7 +160,8 @@ fn sighup_interrupts_unless_ignored() {
 }
 
 #[test]
-fn partial_results_equal_a_complete_run_of_as_many_seeds() {
+#[ignore = "slow: cargo test-slow runs it"]
+fn slow_partial_results_equal_a_complete_run_of_as_many_seeds() {
     let row = ["--lock", "redis", "--fence", "off", "--workload", "ledger", "--json", "-"];
     let (_, stopped) = interrupted_after_a_seed(&row, &["TERM"], |ran| ran.stdout.clone());
     let seeds = stopped["rows"][0]["seeds"].to_string();

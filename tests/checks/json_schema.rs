@@ -7,7 +7,6 @@ use std::fs;
 use std::path::Path;
 use std::process::Command;
 
-use fencepost::scenarios::builtin;
 use serde_json::{Map, Value, json};
 
 use crate::support::{fencepost, scratch};

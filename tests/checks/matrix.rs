@@ -21,7 +21,8 @@ fn lock<'a>(document: &'a Value, name: &str) -> &'a Value {
 }
 
 #[test]
-fn tables_and_recommendations_fit_80_columns() {
+#[ignore = "slow: cargo test-slow runs it"]
+fn slow_tables_and_recommendations_fit_80_columns() {
     // These locks include the longest name and the widest cells.
     let locks = ["redis", "postgres-for-update", "postgres-advisory-elsewhere", "none"];
     let locks = locks.map(|lock| ["--lock", lock]).concat();
@@ -91,7 +92,8 @@ fn ratings_match_the_known_properties_of_each_lock() {
 }
 
 #[test]
-fn output_is_independent_of_the_thread_count() {
+#[ignore = "slow: cargo test-slow runs it"]
+fn slow_output_is_independent_of_the_thread_count() {
     let on = |threads| {
         json(&["--seeds", "2", "--lock", "redis", "--lock", "postgres-lease", "--threads", threads])
     };
@@ -142,7 +144,8 @@ fn assert_uncontradicted(document: &Value, seeds: u64) {
 }
 
 #[test]
-fn every_column_fails_a_lock_with_a_counterexample_that_runs() {
+#[ignore = "slow: cargo test-slow runs it"]
+fn slow_every_column_fails_a_lock_with_a_counterexample_that_runs() {
     let dir = scratch("matrix-cells");
     let document = json(&["--seeds", "15", "--lock", "redis", "--save", dir.to_str().unwrap()]);
     for client in ["faults", "faults_without_deadline_check"] {
@@ -200,7 +203,8 @@ fn diverged_zookeeper_replicas_are_no_internal_error() {
 }
 
 #[test]
-fn a_lock_that_never_recovers_has_an_unbounded_wait() {
+#[ignore = "slow: cargo test-slow runs it"]
+fn slow_a_lock_that_never_recovers_has_an_unbounded_wait() {
     let arguments = ["--seeds", "2", "--library", "redis-py-no-timeout", "--lock", "redis"];
     let document = json(&arguments);
     let (stuck, redis) = (lock(&document, "redis-py-no-timeout"), lock(&document, "redis"));

@@ -467,7 +467,8 @@ fn a_shorter_lease_is_shorter_than_the_one_that_was_granted() {
 }
 
 #[test]
-fn the_outage_after_a_restart_counts_against_the_limit() {
+#[ignore = "slow: cargo test-slow runs it"]
+fn slow_the_outage_after_a_restart_counts_against_the_limit() {
     let flags = "--lock postgres-advisory-pool --fence cas --set postgres_idle_timeout=10s --max-outage 45s \
                  --accept-server-loss";
     let (code, json) = document(&format!("review {flags}"));
@@ -486,7 +487,8 @@ fn the_advice_for_blocked_waiters_states_its_cost() {
 }
 
 #[test]
-fn a_mistake_that_a_fence_hides_is_still_the_first_thing_to_fix() {
+#[ignore = "slow: cargo test-slow runs it"]
+fn slow_a_mistake_that_a_fence_hides_is_still_the_first_thing_to_fix() {
     let flags = "--lock redis --fence cas --set mistake=release-before-commit";
     let (code, json) = document(&format!("review {flags}"));
     assert_eq!((code, &json["reviews"][0]["fix"]["changes"]), (1, &json!(["--set mistake=none"])));

@@ -32,7 +32,8 @@ fn assert_one_screen(text: &str) {
 }
 
 #[test]
-fn the_headline_scenarios_meet_their_expectations_on_one_screen() {
+#[ignore = "slow: cargo test-slow runs it"]
+fn slow_the_headline_scenarios_meet_their_expectations_on_one_screen() {
     for name in ["gc-pause", "clock-step", "failover", "lost-fsync"] {
         let file = scratch("headline").join("all.json");
         let ran = fencepost(&["scenario", name, "--json", file.to_str().unwrap()]);
@@ -77,7 +78,8 @@ fn every_scenario_fits_one_screen_and_explains_its_clean_rows() {
 }
 
 #[test]
-fn every_command_that_promises_a_failure_shows_one() {
+#[ignore = "slow: cargo test-slow runs it"]
+fn slow_every_command_that_promises_a_failure_shows_one() {
     let mut commands = BTreeSet::new();
     for scenario in builtin::all().iter().map(|it| it.scenario().unwrap()) {
         for lock in fencepost::models::catalogue::LOCKS.iter() {

@@ -26,7 +26,8 @@ fn answer(html: &str) -> String {
 }
 
 #[test]
-fn the_answer_recommends_what_was_tested_and_held() {
+#[ignore = "slow: cargo test-slow runs it"]
+fn slow_the_answer_recommends_what_was_tested_and_held() {
     for (flags, advice) in [
         ("gc-pause --library=redisson", "make the storage check versions (cas)."),
         (

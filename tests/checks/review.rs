@@ -86,7 +86,8 @@ fn a_library_keeps_its_lease_and_the_printed_commands_reproduce_the_claims() {
 }
 
 #[test]
-fn a_change_that_fixes_only_the_pause_is_rejected() {
+#[ignore = "slow: cargo test-slow runs it"]
+fn slow_a_change_that_fixes_only_the_pause_is_rejected() {
     let review = review("redis", "off", "");
     let tokens = review.rejected.iter().find(|it| it.changes[0].to_string() == "--fence read-write").unwrap();
     assert_eq!(
@@ -97,7 +98,8 @@ fn a_change_that_fixes_only_the_pause_is_rejected() {
 }
 
 #[test]
-fn a_setting_is_preferred_to_another_fence() {
+#[ignore = "slow: cargo test-slow runs it"]
+fn slow_a_setting_is_preferred_to_another_fence() {
     let flags = review("redis", "read-write", "").best().design.flags();
     assert_eq!(flags, "--lock redis --fence read-write --set redis_persistence=always");
 }
@@ -135,7 +137,8 @@ fn faults_that_never_fire_are_not_a_pass() {
 }
 
 #[test]
-fn a_lock_that_is_never_granted_is_not_a_pass() {
+#[ignore = "slow: cargo test-slow runs it"]
+fn slow_a_lock_that_is_never_granted_is_not_a_pass() {
     // WAITAOF fails without an append-only file.
     let (ran, json) = run(&words("--lock redis-waitaof --pauses tests/pauses/go.log --leases 10s"));
     assert_eq!(
@@ -253,7 +256,8 @@ fn assert_row_lock_wins(others: &str) {
 }
 
 #[test]
-fn a_comparison_is_the_same_on_any_number_of_threads() {
+#[ignore = "slow: cargo test-slow runs it"]
+fn slow_a_comparison_is_the_same_on_any_number_of_threads() {
     assert_row_lock_wins("--lock none");
 }
 

@@ -27,7 +27,8 @@ fn assert_becomes_a_test(dir: &Path, found: &str, fix: [&str; 2], code: i32) {
 }
 
 #[test]
-fn one_line_turns_each_kind_of_finding_into_a_regression_test() {
+#[ignore = "slow: cargo test-slow runs it"]
+fn slow_one_line_turns_each_kind_of_finding_into_a_regression_test() {
     for (index, (flags, fix, code)) in [
         ("redis-other-name --faults pause", ["redis-other-name", "redis"], 1),
         ("redis --faults kill", ["off", "cas"], 1),

@@ -64,7 +64,8 @@ fn suite(seeds: Option<u64>) -> impl Iterator<Item = suite::Verdict> {
 }
 
 #[test]
-fn the_first_seeds_of_every_scenario_are_deterministic_and_have_no_forbidden_anomaly() {
+#[ignore = "slow: cargo test-slow runs it"]
+fn slow_the_first_seeds_of_every_scenario_are_deterministic_and_have_no_forbidden_anomaly() {
     for verdict in suite(Some(2)) {
         let mut failures = judge::expectations(&verdict.scenario, &verdict.results);
         // Lower bounds need all seeds.
@@ -107,7 +108,8 @@ fn gc_pause_distinguishes_the_fences() {
 }
 
 #[test]
-fn a_renewing_client_survives_a_pause_below_two_thirds_of_the_lease() {
+#[ignore = "slow: cargo test-slow runs it"]
+fn slow_a_renewing_client_survives_a_pause_below_two_thirds_of_the_lease() {
     let ran = ran("gc-pause", &["pause=6.3s"]);
     for (row, count) in ran.totals(Count::DoubleHolders) {
         if row.starts_with("redis-no-renewal") {
@@ -135,7 +137,8 @@ fn a_pause_before_the_check_causes_overlaps_but_no_data_anomaly() {
 }
 
 #[test]
-fn without_faults_only_the_unlocked_baseline_fails() {
+#[ignore = "slow: cargo test-slow runs it"]
+fn slow_without_faults_only_the_unlocked_baseline_fails() {
     let ran = ran("calm", &[]);
     let anomalies = [
         Count::DoubleHolders,

@@ -21,7 +21,8 @@ fn each_value_shows_its_source() {
 
 /// With a title and description added, the output is an equivalent scenario file.
 #[test]
-fn output_can_be_pasted_into_a_scenario_file() {
+#[ignore = "slow: cargo test-slow runs it"]
+fn slow_output_can_be_pasted_into_a_scenario_file() {
     let file = scratch("settings").join("pasted.toml");
     let rows = |arguments: &[&str]| {
         let ran = fencepost(&[arguments, &["--json", "-"]].concat());

@@ -5,7 +5,8 @@ use std::fs;
 use crate::support::{fencepost, refused, scratch};
 
 #[test]
-fn a_printed_scenario_has_only_the_selected_rows_and_seeds() {
+#[ignore = "slow: cargo test-slow runs it"]
+fn slow_a_printed_scenario_has_only_the_selected_rows_and_seeds() {
     let file = scratch("narrowed").join("gc-pause.toml");
     for (flags, rows, seeds) in [
         (&["--lock", "redis", "--seeds", "20"][..], 9, 20),

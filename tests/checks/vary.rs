@@ -38,7 +38,8 @@ fn a_longer_lease_survives_more_of_the_pauses() {
 }
 
 #[test]
-fn each_value_is_a_line_with_a_bar() {
+#[ignore = "slow: cargo test-slow runs it"]
+fn slow_each_value_is_a_line_with_a_bar() {
     let text = fencepost(&CURVE).stdout;
     let bars: Vec<usize> = ["  5s ", "  15s ", "  25s "]
         .iter()
@@ -50,7 +51,8 @@ fn each_value_is_a_line_with_a_bar() {
 }
 
 #[test]
-fn many_rows_are_summarized_per_lock() {
+#[ignore = "slow: cargo test-slow runs it"]
+fn slow_many_rows_are_summarized_per_lock() {
     let output = fencepost(&["scenario", "gc-pause", "--seeds", "5", "--vary", "lease=5s..40s/5s"]);
     let text = output.stdout;
     insta::assert_snapshot!(text);
@@ -71,7 +73,8 @@ fn the_number_of_threads_changes_nothing() {
 }
 
 #[test]
-fn requirements_apply_to_every_value() {
+#[ignore = "slow: cargo test-slow runs it"]
+fn slow_requirements_apply_to_every_value() {
     let with = |require| fencepost(&[&CURVE[..], &["--seeds", "60", "--require", require]].concat());
     let broken = with("lost_debits=0");
     assert_eq!(broken.code, 1);

@@ -155,7 +155,8 @@ fn holds() -> i64 {
 }
 
 #[test]
-fn legal_turns_need_no_search() {
+#[ignore = "slow: cargo test-slow runs it"]
+fn slow_legal_turns_need_no_search() {
     for log in logs(holds()) {
         let events = log.events();
         for start in [LeaseStart::Invocation, LeaseStart::Grant] {
@@ -166,7 +167,8 @@ fn legal_turns_need_no_search() {
 }
 
 #[test]
-fn one_violation_among_the_turns_is_found() {
+#[ignore = "slow: cargo test-slow runs it"]
+fn slow_one_violation_among_the_turns_is_found() {
     for log in logs(holds()).filter(|it| it.threads == 1 && !it.has_failures) {
         let faults = [Fault::LateRelease, Fault::LateRenewal, Fault::EarlyToken];
         for fault in &faults[..2 + usize::from(log.has_tokens)] {

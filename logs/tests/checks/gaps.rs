@@ -135,7 +135,8 @@ proptest! {
     }
 
     #[test]
-    fn a_log_that_lacks_nothing_gets_its_exact_count(
+    #[ignore = "slow: cargo test-slow runs it"]
+    fn slow_a_log_that_lacks_nothing_gets_its_exact_count(
         (hosts, at, end) in log(),
         overlaps: bool,
         harmless in proptest::sample::subsequence(HARMLESS.to_vec(), 0..=8),

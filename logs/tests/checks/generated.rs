@@ -155,7 +155,8 @@ fn holds_for<S: Strategy>(name: &str, cases: u32, logs: S, render: impl Fn(&S::V
 }
 
 #[test]
-fn application_logs_pass_only_without_a_visible_overlap() {
+#[ignore = "slow: cargo test-slow runs it"]
+fn slow_application_logs_pass_only_without_a_visible_overlap() {
     holds_for("applications", 1_500, (history(), Layout::any()), |(history, layout)| {
         (history, layout.render(history))
     });

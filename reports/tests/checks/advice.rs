@@ -60,7 +60,8 @@ fn verify(scenario: &Scenario, row: Row) -> Vec<String> {
 }
 
 #[test]
-fn advice_suits_every_lock_and_library() {
+#[ignore = "slow: cargo test-slow runs it"]
+fn slow_advice_suits_every_lock_and_library() {
     let mut fixes = Vec::new();
     for lock in catalogue::locks().into_iter().chain(catalogue::libraries().iter().map(|it| &it.lock)) {
         let idle = if lock.family.name.starts_with("postgres") { "postgres_idle_timeout = '4s'" } else { "" };

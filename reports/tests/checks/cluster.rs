@@ -92,7 +92,8 @@ fn verify(seen: &Seen, context: &str) -> usize {
 }
 
 #[test]
-fn observation_changes_no_run_and_agrees_with_its_history() {
+#[ignore = "slow: cargo test-slow runs it"]
+fn slow_observation_changes_no_run_and_agrees_with_its_history() {
     for lock in catalogue::locks() {
         let mut grants = 0;
         for scenario in ["gc-pause", "failover", "lost-fsync"] {

@@ -57,7 +57,8 @@ proptest! {
     #![proptest_config(ProptestConfig { cases: 24, failure_persistence: None, ..ProptestConfig::default() })]
 
     #[test]
-    fn a_decoy_is_not_blamed(
+    #[ignore = "slow: cargo test-slow runs it"]
+    fn slow_a_decoy_is_not_blamed(
         (lock, real, named) in prop::sample::select(&FAILURES[..]),
         decoys in prop::collection::vec((prop::sample::select(&DECOYS[..]), 0..8_000_u32), 1..4),
         position in any::<prop::sample::Index>(),

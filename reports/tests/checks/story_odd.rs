@@ -225,7 +225,8 @@ proptest! {
 
     /// Truncated and reordered histories can still be narrated.
     #[test]
-    fn nothing_panics(
+    #[ignore = "slow: cargo test-slow runs it"]
+    fn slow_nothing_panics(
         run in 0..1000_usize,
         from in 0..300_usize,
         length in 0..300_usize,

@@ -86,7 +86,8 @@ fn bugs(system: &System) -> BTreeMap<u32, Bug> {
 }
 
 #[test]
-fn every_bug_reproduces_and_its_fix_works() {
+#[ignore = "slow: cargo test-slow runs it"]
+fn slow_every_bug_reproduces_and_its_fix_works() {
     let all = SYSTEMS.iter().flat_map(|system| bugs(system).into_values());
     let messages: Vec<String> =
         all.flat_map(|bug| failed_expectations(&bug.file, &bug.scenario, &run_all(&bug.scenario))).collect();

@@ -20,7 +20,8 @@ fn narrowed(scenario: &Scenario, wanted: &RowFilter) -> Scenario {
 
 /// Narrowing preserves the expectations of the remaining rows.
 #[test]
-fn every_row_can_be_printed_alone_with_its_expectations() {
+#[ignore = "slow: cargo test-slow runs it"]
+fn slow_every_row_can_be_printed_alone_with_its_expectations() {
     for builtin in builtin::all() {
         let scenario = builtin.scenario().unwrap();
         assert_eq!(scenario.narrowed(&RowFilter::default()).unwrap(), builtin.source);
@@ -132,7 +133,8 @@ fn a_lock_on_another_deployment_keeps_its_setup_and_its_expectations() {
 }
 
 #[test]
-fn a_lock_on_another_deployment_keeps_its_number_of_seeds() {
+#[ignore = "slow: cargo test-slow runs it"]
+fn slow_a_lock_on_another_deployment_keeps_its_number_of_seeds() {
     let locks = ["redis", "redisson", "redis-no-renewal", "redis-sentinel", "redisson-sentinel", "etcd"];
     for (listed, seeds) in [
         (4, "redis = 7"),

@@ -146,7 +146,8 @@ fn assert_saved_as_set(scenario: &mut Scenario, flag: &str) -> Result<(), SetErr
 }
 
 #[test]
-fn every_override_of_a_built_in_scenario_is_saved_as_it_ran() {
+#[ignore = "slow: cargo test-slow runs it"]
+fn slow_every_override_of_a_built_in_scenario_is_saved_as_it_ran() {
     let (mut accepted, mut unfit) = (0, 0);
     for builtin in builtin::all() {
         let mut scenario = builtin.scenario().unwrap();
@@ -220,7 +221,8 @@ fn messages() {
 proptest! {
     /// Setting a parameter to its printed value changes nothing.
     #[test]
-    fn setting_what_is_printed_is_the_identity(which in 0..8_usize, pick in any::<prop::sample::Index>()) {
+    #[ignore = "slow: cargo test-slow runs it"]
+    fn slow_setting_what_is_printed_is_the_identity(which in 0..8_usize, pick in any::<prop::sample::Index>()) {
         let scenario = builtin::all()[which].scenario().unwrap();
         let parameters: Vec<_> = scenario.parameters.iter().cloned().collect();
         let parameter = pick.get(&parameters);
@@ -247,7 +249,8 @@ proptest! {
     }
 
     #[test]
-    fn what_was_set_is_what_is_printed(
+    #[ignore = "slow: cargo test-slow runs it"]
+    fn slow_what_was_set_is_what_is_printed(
         flags in prop::collection::vec(
             ("(clients|jobs|lease|work|pause|amount|drift_ppm|limit)", "[0-9]{1,3}(s|ms)?(\\.\\.[0-9]{3}(s|ms)?)?"),
             1..6,

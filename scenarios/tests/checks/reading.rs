@@ -311,7 +311,8 @@ proptest! {
     #![proptest_config(ProptestConfig::with_cases(2000))]
 
     #[test]
-    fn mutated_files_never_panic(
+    #[ignore = "slow: cargo test-slow runs it"]
+    fn slow_mutated_files_never_panic(
         which in 0..5_usize,
         changes in prop::collection::vec(
             (any::<u16>(), any::<u16>(), any::<u16>(), "[\\PC\n\"'=\\[\\]{}.$0-9-]{0,8}"),
@@ -338,7 +339,8 @@ proptest! {
 
     /// Replaces one key or value anywhere in a valid file.
     #[test]
-    fn replaced_words_never_panic(
+    #[ignore = "slow: cargo test-slow runs it"]
+    fn slow_replaced_words_never_panic(
         which in 0..5_usize,
         place in any::<prop::sample::Index>(),
         word in prop::sample::select(vec![

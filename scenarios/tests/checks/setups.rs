@@ -115,7 +115,8 @@ fn only_a_declared_control_is_judged_without_a_fault() {
 }
 
 #[test]
-fn no_scenario_passes_any_family_without_a_fault() {
+#[ignore = "slow: cargo test-slow runs it"]
+fn slow_no_scenario_passes_any_family_without_a_fault() {
     let required = [Requirement::parse("lost_debits=0").unwrap()];
     let mut unfaulted = 0;
     for (index, builtin) in builtin::all().iter().enumerate() {

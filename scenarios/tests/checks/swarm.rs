@@ -267,7 +267,8 @@ proptest! {
     #![proptest_config(cases())]
 
     #[test]
-    fn no_file_causes_an_internal_error(file in files()) {
+    #[ignore = "slow: cargo test-slow runs it"]
+    fn slow_no_file_causes_an_internal_error(file in files()) {
         if let Err(error) = survives(&file) {
             return Err(TestCaseError::fail(format!("{error}\n{file}")));
         }

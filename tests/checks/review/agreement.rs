@@ -48,7 +48,8 @@ fn agreed(lock: &str, fence: &str) -> String {
 }
 
 #[test]
-fn a_flawed_client_fails_in_every_format_even_behind_a_fence() {
+#[ignore = "slow: cargo test-slow runs it"]
+fn slow_a_flawed_client_fails_in_every_format_even_behind_a_fence() {
     assert_eq!(agreed("redis-other-name", "cas"), "fails");
 }
 

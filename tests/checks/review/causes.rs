@@ -39,23 +39,27 @@ fn a_commit_that_the_storage_forgets_is_not_blamed_on_a_second_holder() {
 }
 
 #[test]
-fn a_mistake_is_not_blamed_on_the_service_and_dropping_the_lock_needs_a_durable_storage() {
+#[ignore = "slow: cargo test-slow runs it"]
+fn slow_a_mistake_is_not_blamed_on_the_service_and_dropping_the_lock_needs_a_durable_storage() {
     let flags = "--lock mysql-get-lock --set mistake=release-on-other-connection --verbose";
     assert_says(flags, "the MySQL that holds the data never loses a write", "a service did not respond");
 }
 
 #[test]
-fn a_scheduled_job_can_repeat_under_one_holder() {
+#[ignore = "slow: cargo test-slow runs it"]
+fn slow_a_scheduled_job_can_repeat_under_one_holder() {
     assert_says("--library dynamodb-lock-client --workload tick", "One holder is enough", "has a defect");
 }
 
 #[test]
-fn a_client_that_waits_for_its_only_replica_is_advised_to_add_one() {
+#[ignore = "slow: cargo test-slow runs it"]
+fn slow_a_client_that_waits_for_its_only_replica_is_advised_to_add_one() {
     assert_says("--lock redis-cluster-wait --fence cas", "redis_replicas=2", "PASSES");
 }
 
 #[test]
-fn the_outage_covers_a_waiter_whose_call_gives_up_and_starts_again() {
+#[ignore = "slow: cargo test-slow runs it"]
+fn slow_the_outage_covers_a_waiter_whose_call_gives_up_and_starts_again() {
     let flags = "--library dynamodb-lock-client --fence cas --max-outage 30s";
     assert_says(flags, "Fix: Set additionalTimeToWaitForLock", "PASSES");
     assert_says(
@@ -66,7 +70,8 @@ fn the_outage_covers_a_waiter_whose_call_gives_up_and_starts_again() {
 }
 
 #[test]
-fn a_waiter_that_times_the_lease_skips_a_tick_but_is_not_stuck() {
+#[ignore = "slow: cargo test-slow runs it"]
+fn slow_a_waiter_that_times_the_lease_skips_a_tick_but_is_not_stuck() {
     let flags = "--library dynamodb-lock-client --workload tick --fence idempotency --set tick_every=5min";
     assert_says(flags, "you accept an outage of 10.0 min", "FAILS");
     assert_says(&format!("{flags} --max-outage 1min"), "Fix: Turn shouldSkipBlockingWait off", "PASSES");
@@ -110,7 +115,8 @@ fn an_idempotency_key_does_not_cover_other_side_effects() {
 }
 
 #[test]
-fn an_idle_timeout_is_raised_only_as_far_as_the_work_needs() {
+#[ignore = "slow: cargo test-slow runs it"]
+fn slow_an_idle_timeout_is_raised_only_as_far_as_the_work_needs() {
     let flags = "--lock mysql-for-update --set mysql_wait_timeout=8s --set work=1s..9s";
     assert_says(flags, "Fix: Set wait_timeout to 18 s", "PASSES");
 }
@@ -132,13 +138,15 @@ fn a_refusal_names_what_to_review_instead() {
 }
 
 #[test]
-fn clients_that_stay_with_a_demoted_primary_do_not_pass() {
+#[ignore = "slow: cargo test-slow runs it"]
+fn slow_clients_that_stay_with_a_demoted_primary_do_not_pass() {
     let flags = "--library redis-py@managed --fence cas --set managed_close_on_replica_write=no";
     assert_says(flags, "Fix: Turn on close-on-replica-write", "PASSES");
 }
 
 #[test]
-fn a_longer_call_does_not_help_a_standby_that_waits_indefinitely() {
+#[ignore = "slow: cargo test-slow runs it"]
+fn slow_a_longer_call_does_not_help_a_standby_that_waits_indefinitely() {
     let flags = "--library dynamodb-lock-client --workload leader --fence idempotency --max-outage 39s";
     assert_says(&format!("{flags} --set dynamodb_additional_wait=5min"), "Fix: Set leaseDuration", "PASSES");
 }
@@ -150,7 +158,8 @@ fn the_pause_outlasts_both_ticks_that_a_takeover_needs() {
 }
 
 #[test]
-fn a_proposed_row_lock_gets_the_timeout_for_its_transaction() {
+#[ignore = "slow: cargo test-slow runs it"]
+fn slow_a_proposed_row_lock_gets_the_timeout_for_its_transaction() {
     let flags = "--lock redis-naive --storage postgres --verbose";
     assert_says(flags, "Set idle_in_transaction_session_timeout to 30 s", "idle_session_timeout");
 }

@@ -72,7 +72,8 @@ fn a_single_server_meets_a_limit_only_if_its_loss_is_accepted() {
 }
 
 #[test]
-fn a_fix_faces_the_restart_that_the_original_failed() {
+#[ignore = "slow: cargo test-slow runs it"]
+fn slow_a_fix_faces_the_restart_that_the_original_failed() {
     let (_, text, review) = reviewed("--library redisson");
     assert_has(&text, &["The lock server restarts CORRUPTS DATA two holders, data safe"]);
     assert!(!text.contains("fails over"), "{text}");
@@ -138,7 +139,8 @@ fn two_clocks_are_as_far_apart_as_their_range_allows() {
 }
 
 #[test]
-fn a_fault_that_cannot_touch_the_design_is_neither_narrated_nor_passed() {
+#[ignore = "slow: cargo test-slow runs it"]
+fn slow_a_fault_that_cannot_touch_the_design_is_neither_narrated_nor_passed() {
     let ran = crate::support::fencepost(&words("review --lock none --fence cas --verbose"));
     assert!(text(&ran).contains("clock-step of the holder") && !text(&ran).contains("of the server"));
 
@@ -174,7 +176,8 @@ fn a_fix_does_not_abandon_jobs_without_a_fault() {
 }
 
 #[test]
-fn the_limit_covers_the_slowest_retries() {
+#[ignore = "slow: cargo test-slow runs it"]
+fn slow_the_limit_covers_the_slowest_retries() {
     let flags = "--lock postgres-lease --fence cas --storage s3 --set lease=10s --set retry=1s..30s --set clients=2 \
                  --set postgres_idle_timeout=18s --max-outage 40s --accept-server-loss";
     let (code, text, _) = reviewed(flags);
@@ -188,7 +191,8 @@ fn a_setting_without_effect_is_marked() {
 }
 
 #[test]
-fn a_session_lock_does_not_pass_without_the_pooler_that_its_settings_describe() {
+#[ignore = "slow: cargo test-slow runs it"]
+fn slow_a_session_lock_does_not_pass_without_the_pooler_that_its_settings_describe() {
     for (lock, mode, expected) in [
         ("advisory", "transaction", 5),
         ("advisory", "session", 0),

@@ -22,7 +22,8 @@ fn read(dir: &Path, name: &str) -> String {
 }
 
 #[test]
-fn one_command_gives_the_sql_and_a_file_that_fails_without_the_fix() {
+#[ignore = "slow: cargo test-slow runs it"]
+fn slow_one_command_gives_the_sql_and_a_file_that_fails_without_the_fix() {
     let dir = scratch("review-gate");
     let flags = "--library redisson --storage postgres --report r.html --markdown r.md --save out";
     assert_eq!(run_in(&dir, &format!("review {flags}")).code, 1);

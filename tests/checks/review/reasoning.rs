@@ -16,7 +16,8 @@ fn changes(review: &Review) -> String {
 }
 
 #[test]
-fn a_lock_that_excludes_no_one_fails_behind_a_fence_and_ranks_last() {
+#[ignore = "slow: cargo test-slow runs it"]
+fn slow_a_lock_that_excludes_no_one_fails_behind_a_fence_and_ranks_last() {
     let flags = "--lock postgres-advisory-pgbouncer --lock postgres-advisory-xact-pgbouncer --fence cas";
     let (ran, json) = run(&words(flags));
     let broken = &json["reviews"][0];
@@ -57,7 +58,8 @@ fn an_hourly_job_with_a_key_passes_and_its_repeated_calls_are_reported() {
 }
 
 #[test]
-fn removing_the_lock_is_no_fix_for_the_server_that_holds_the_data() {
+#[ignore = "slow: cargo test-slow runs it"]
+fn slow_removing_the_lock_is_no_fix_for_the_server_that_holds_the_data() {
     let flags = "--library redisson --storage redis --fence cas --set redis_persistence=always \
                  --set redis_loading=5min --max-outage 45s --accept-server-loss";
     let (ran, json) = run(&words(flags));
@@ -77,7 +79,8 @@ fn a_standby_that_does_not_sync_a_commit_fails_for_data_beside_the_lock() {
 }
 
 #[test]
-fn a_pass_states_what_it_assumes_of_the_storage() {
+#[ignore = "slow: cargo test-slow runs it"]
+fn slow_a_pass_states_what_it_assumes_of_the_storage() {
     for (flags, expected) in [
         ("--lock redis --fence cas", "the data is not on the lock's servers"),
         ("--lock none --fence cas --storage redis", "the Redis that holds the data never loses a write"),
@@ -88,7 +91,8 @@ fn a_pass_states_what_it_assumes_of_the_storage() {
 }
 
 #[test]
-fn blocked_writes_are_an_outage_and_not_a_gap_in_the_tests() {
+#[ignore = "slow: cargo test-slow runs it"]
+fn slow_blocked_writes_are_an_outage_and_not_a_gap_in_the_tests() {
     let design = design(
         "postgres-patroni-for-update",
         "off",
@@ -102,7 +106,8 @@ fn blocked_writes_are_an_outage_and_not_a_gap_in_the_tests() {
 }
 
 #[test]
-fn an_outage_above_the_limit_fails_and_a_shorter_lease_fixes_it() {
+#[ignore = "slow: cargo test-slow runs it"]
+fn slow_an_outage_above_the_limit_fails_and_a_shorter_lease_fixes_it() {
     let (ran, json) = run(&words("--library redisson --fence cas --max-outage 20s --accept-server-loss"));
     let fix = &json["reviews"][0]["fix"];
     assert_eq!((ran.code, &json["reviews"][0]["original"]["defects"]), (3, &json!(["long-outage"])));
@@ -111,7 +116,8 @@ fn an_outage_above_the_limit_fails_and_a_shorter_lease_fixes_it() {
 }
 
 #[test]
-fn a_lock_that_a_paused_holder_keeps_exceeds_every_limit() {
+#[ignore = "slow: cargo test-slow runs it"]
+fn slow_a_lock_that_a_paused_holder_keeps_exceeds_every_limit() {
     let flags = "--lock postgres-for-update --max-outage 2min --set postgres_keepalives_idle=10s \
                  --set postgres_user_timeout=20s --accept-server-loss";
     let (ran, json) = run(&words(flags));
@@ -125,7 +131,8 @@ fn a_lock_that_a_paused_holder_keeps_exceeds_every_limit() {
 }
 
 #[test]
-fn data_that_may_share_the_servers_of_the_lock_needs_them_to_be_durable() {
+#[ignore = "slow: cargo test-slow runs it"]
+fn slow_data_that_may_share_the_servers_of_the_lock_needs_them_to_be_durable() {
     let flags = "--library redisson --fence cas --storage redis";
     let (ran, json) = run(&words(flags));
     assert_eq!(
@@ -149,7 +156,8 @@ fn data_that_may_share_the_servers_of_the_lock_needs_them_to_be_durable() {
 }
 
 #[test]
-fn clock_skew_is_named_as_the_cause_and_its_whole_range_is_covered() {
+#[ignore = "slow: cargo test-slow runs it"]
+fn slow_clock_skew_is_named_as_the_cause_and_its_whole_range_is_covered() {
     let flags = |lock| format!("--lock {lock} --workload tick --set clock_offset=-3s..3s --set work=1s");
     let (ran, json) = run(&words(&flags("postgres-advisory-xact")));
     assert!(text(&ran).contains("A client whose clock is behind"), "{}", ran.stdout);
@@ -159,7 +167,8 @@ fn clock_skew_is_named_as_the_cause_and_its_whole_range_is_covered() {
 }
 
 #[test]
-fn a_repeated_job_is_not_blamed_on_clocks_that_agree() {
+#[ignore = "slow: cargo test-slow runs it"]
+fn slow_a_repeated_job_is_not_blamed_on_clocks_that_agree() {
     let flags = "--library dynamodb-lock-client --workload tick --set dynamodb_skip_blocking_wait=off \
                  --set clock_offset=0s --set tick_every=1min --set work=1s..3s";
     let (ran, json) = run(&words(flags));
@@ -180,7 +189,8 @@ fn a_failover_close_to_the_limit_is_not_a_pass() {
 }
 
 #[test]
-fn a_lock_that_never_recovers_has_an_unbounded_outage() {
+#[ignore = "slow: cargo test-slow runs it"]
+fn slow_a_lock_that_never_recovers_has_an_unbounded_outage() {
     let [stuck, expiring] = ["redis-py-no-timeout", "redis-py"].map(|it| review(it, "cas", ""));
     assert!(stuck.original.outage.unwrap().is_open);
     assert_eq!((stuck.original.exit(), stuck.original.defects()), (Exit::Liveness, vec![Defect::Stalls]));

@@ -46,7 +46,8 @@ fn there_is_no_estimate_beyond_the_longest_pause_or_for_a_job_that_outlasts_its_
 }
 
 #[test]
-fn the_daily_rate_follows_the_stated_assumptions() {
+#[ignore = "slow: cargo test-slow runs it"]
+fn slow_the_daily_rate_follows_the_stated_assumptions() {
     let [list, markdown] = {
         let dir = scratch("review-list");
         ["pauses.txt", "review.md"].map(|it| dir.join(it))

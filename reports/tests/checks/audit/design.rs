@@ -34,7 +34,8 @@ fn the_file_has_the_measurements_and_says_what_to_replace() {
 }
 
 #[test]
-fn review_opens_every_behaviour_and_never_gets_a_stronger_client() {
+#[ignore = "slow: cargo test-slow runs it"]
+fn slow_review_opens_every_behaviour_and_never_gets_a_stronger_client() {
     let ms = Duration::from_millis;
     let leases = [(None, None), (Some(1_000), None), (Some(1_000), Some(333)), (Some(2_000), Some(1_340))];
     let losses =
@@ -68,7 +69,8 @@ fn review_opens_every_behaviour_and_never_gets_a_stronger_client() {
 }
 
 #[test]
-fn every_failed_check_is_modelled_or_declared() {
+#[ignore = "slow: cargo test-slow runs it"]
+fn slow_every_failed_check_is_modelled_or_declared() {
     let by_parameter = [Check::Fencing, Check::LossReported, Check::LocalDeadline];
     for (server, has_lease) in SERVERS.iter().flat_map(|server| [(server, true), (server, false)]) {
         for checks in

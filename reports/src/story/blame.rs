@@ -160,7 +160,7 @@ fn verdict(plot: &Plot<'_>, finding: &Finding) -> String {
             )
         }
         Blame::ClientBug { of, bug: ClientBug::ExtendedAnothersTenure } if plot.case.is_takeover(finding) => {
-            let is_ahead = plot.case.suspects_until( finding.time_ns).any(|fault| {
+            let is_ahead = plot.case.suspects_until(finding.time_ns).any(|fault| {
                 matches!(*fault, Nemesis::ClockStep { node, by_ns: 1.. } if Some(node) == plot.cast.machine_of(of))
             });
             let clock = if is_ahead { ", while its own clock was ahead" } else { "" };

@@ -46,6 +46,12 @@ fn names<'d>(document: &'d Value, list: &str) -> Vec<&'d str> {
 }
 
 #[test]
+fn a_diagnosis_matches_its_schema() {
+    let document = diagnosis("--library redisson --symptom two-holders --apart 31s");
+    assert_described(&published("diagnosis.schema.json"), document, "/causes/0");
+}
+
+#[test]
 #[ignore = "slow: cargo test-slow runs it"]
 fn slow_the_timing_decides_between_causes() {
     const SHEDLOCK: &str = "--library shedlock-jdbc-db-time --set lockAtMostFor=PT5M";

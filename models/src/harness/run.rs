@@ -86,6 +86,7 @@ pub fn run_compact_inspected(config: &RunConfig) -> (RunOutput, Observations) {
 }
 
 /// Runs `config`, and returns only the notes of its models.
+#[doc(hidden)]
 pub fn run_for_notes(config: &RunConfig) -> Notes {
     let notes = Rc::new(Cell::default());
     let supervisor = Supervisor::new(|| ControlFlow::Continue(()));

@@ -45,5 +45,5 @@ pub use read::source::Source;
 pub mod internal {
     pub use crate::check::timing::{Phase, Timing, timing};
     pub use crate::pattern::pattern;
-    pub use crate::secrets::{Placeholders, Secrets};
+    pub use crate::secrets::{Placeholders, RawUrl, Secrets};
 }

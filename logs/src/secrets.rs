@@ -10,6 +10,7 @@ mod placeholders;
 mod syntax;
 #[cfg(test)]
 mod tests;
+mod url;
 mod value;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -20,6 +21,7 @@ use percent_encoding::percent_decode_str;
 
 use names::{Context, is_word};
 pub use placeholders::Placeholders;
+pub use url::RawUrl;
 
 /// The text that replaces a secret.
 const MASK: &str = "***";

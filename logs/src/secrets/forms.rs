@@ -1,32 +1,13 @@
 //! Finds the secrets that no label precedes, but that have a well-known place or form.
 
-use super::Span;
 use super::names::{self, Context, is_placeholder};
+use super::{RawUrl, Span};
 use crate::pattern::pattern;
 
 pub(super) fn spans(text: &str) -> Vec<Span> {
     // Each pattern has the secret as its first group.
     let forms = [
-        // The password of a URL. It often has a raw `@`, `/` or `?`, but digits before a `/` are a port.
-        (
-            "password",
-            pattern!(
-                r#"://[^\s/:@'"]*:("#,
-                r#"[0-9]*[^\s'"?,/0-9][^\s'"?,]*|[^\s/'"]+|[^\s'"0-9][^\s'"@]*"#,
-                ")@"
-            ),
-        ),
-        // The path of a database or a queue has no `@`, so there those digits start the password.
-        (
-            "password",
-            pattern!(
-                r"(?:postg|mysql|mariadb|redis|valkey|mongodb|amqp)[a-z0-9+]*",
-                r#"://[^\s/:@'"]*:([0-9]*(?:/[^\s'"?,]*|\?[^\s'"=]*))@"#
-            ),
-        ),
-        // An apostrophe is legal there, but before a comma or a space it ends a string.
-        ("password", pattern!(r#"://[^\s/:@'"]*:([^\s"@,]*'[^\s",]*)@"#)),
-        // The same in a URL that is cut off, in Go's form for MySQL, in `curl -u`, and in Redis's AUTH.
+        // A password in a URL that is cut off, in Go's form for MySQL, in `curl -u`, and in Redis's AUTH.
         ("password", pattern!(r#"://[^\s/:@'"]*:([^\s/'"@0-9][^\s/'"@]*)…"#)),
         ("password", pattern!(r#"[A-Za-z0-9_]:([^\s'"]+)@(?:tcp|unix)\("#)),
         ("password", pattern!(r#"(?:^| )(?:-u|--user)[ =]['"]?[^\s:'"]*:([^\s'"]*[^\s'"0-9][^\s'"]*)"#)),
@@ -44,10 +25,16 @@ pub(super) fn spans(text: &str) -> Vec<Span> {
         ),
         ("private_key", pattern!(r"-----BEGIN [A-Z ]*PRIVATE KEY-----([^-]+)")),
         // PostgreSQL quotes a row that it has refused without the names of its columns, so any value may be secret.
+        // It escapes neither a line break nor the `).` that ends the row. The second form is a row that is cut off.
+        ("row", pattern!(r"Failing row contains \(((?:.*\n)*?.*)\)\.")),
         ("row", pattern!(r"Failing row contains \((.*?)(?:\)\.|(?m:$))")),
         ("row", pattern!(r#"COPY [^ ]+, line [0-9]+: "(.*?)"?(?m:$)"#)),
     ];
     let mut spans = refused_keys(text);
+    let passwords = RawUrl::all_in(text).into_iter().filter_map(|url| url.password());
+    for range in passwords.filter(|range| !range.is_empty() && !is_placeholder(&text[range.clone()])) {
+        spans.push(Span { range, name: "password".to_owned() });
+    }
     for (name, pattern) in forms {
         let found = pattern.captures_iter(text).filter_map(|captures| captures.get(1));
         let secrets = found.filter(|value| !is_placeholder(value.as_str()));

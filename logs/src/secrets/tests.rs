@@ -41,6 +41,10 @@ fn a_name_a_place_or_a_form_gives_a_secret_away() {
         r#"UPDATE users SET "api_key" = '§' WHERE id = 1"#,
         "postgres://app:§@db:5432/app?owner=a@b",
         "redis://:§@cache",
+        "smtp://billing@shop.example:§@mail:587",
+        "nats://a:§@one:4222,nats://a:§@two:4222",
+        "${SCHEME}://app:§@db",
+        "['redis://:§@cache','a@b']",
         "DETAIL:  Key (api_key)=(§) already exists.",
         "Key (tenant, \"accessToken\")=(§) is not present in table \"keys\".",
         "Duplicate entry '§' for key 'users.api_key'",
@@ -66,6 +70,10 @@ fn a_name_a_place_or_a_form_gives_a_secret_away() {
         ("postgres://app:12/ab@db/app", "postgres://app:***@db/app"),
         ("postgres://app:Nd3g'Qi8@db/app", "postgres://app:***@db/app"),
         ("Failing row contains (1, null, Zq7x9Lm2).", "Failing row contains (***)."),
+        ("Failing row contains (1, Paid (late)., Zq7x9Lm2).\nf().", "Failing row contains (***).\nf()."),
+        ("Failing row contains (1, two\nlines, Zq7x9Lm2).", "Failing row contains (***)."),
+        ("Failing row contains (1, Zq7x…\nnext", "Failing row contains (***\nnext"),
+        ("clickhouse://app:12/ab@db", "clickhouse://app:***@db"),
         ("rediss://:/Zq7x9L=@cache", "rediss://:***@cache"),
         ("amqp://guest:Zq7x9L…", "amqp://guest:***…"),
         ("SET k sk_test_00000000aaaa", "SET k ***"),
@@ -92,6 +100,8 @@ fn lock_names_ids_and_idempotency_keys_stay_readable() {
         "Key (idempotency_key)=(Zq7x9Lm2) already exists. Duplicate entry 'Zq7x9Lm2' for key 'tokens.PRIMARY'",
         "VALUES ('http://shop:8080','a@b')",
         "http://127.0.0.1:8080/users/a@b postgres://app@db:5432/app docker run -u 1000:1000",
+        "http://[::1]:8080/a@b postgres://app@one:5432,two:5432/app?owner=a@b mysql://root:@db",
+        "jdbc:sqlserver://db:1433;user=app@db",
         "Basic validation failed: invalid token: expired",
         "PWD=/srv/app",
         "named by LEDGER_DSN in .env",
@@ -164,6 +174,13 @@ fn each_secret_of_a_command_gets_one_variable() {
 }
 
 proptest! {
+    #[test]
+    fn no_punctuation_ends_the_password_of_a_url(password in "[a1][a1@/?#,;:!&%]{0,8}") {
+        let redacted = Secrets::default().redact(&format!("postgres://app:{password}@db:7001/app?owner=a@b"));
+        prop_assume!(!password.contains("://"));
+        prop_assert_eq!(redacted, "postgres://app:***@db:7001/app?owner=a@b");
+    }
+
     #[test]
     fn no_surrounding_text_hides_a_known_value(
         before in r#"(password|Authorization|[ =:'"\\{é…%@/\n-]|a){0,8}"#,

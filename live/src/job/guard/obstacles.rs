@@ -52,15 +52,15 @@ pub(super) fn foreign_database(contact: &Contact, database: Database, targets: &
 }
 
 pub(super) fn named_databases(targets: &[Target]) -> Obstacle {
-    // Only the first reading of a URL is shown, because a second one can be part of its password.
-    let mut origins = BTreeSet::new();
-    let firsts = targets.iter().filter(|target| origins.insert(target.origin()));
-    let named = firsts.map(|target| format!("{} names {}", target.origin(), target.address));
+    let mut named = Vec::new();
+    for setting in targets.chunk_by(|one, next| one.origin() == next.origin()) {
+        let public = setting.iter().filter(|target| !target.is_in_login);
+        let addresses: Vec<String> = public.map(|target| target.address.to_string()).collect();
+        let addresses = if addresses.is_empty() { "a database".to_owned() } else { addresses.join(" and ") };
+        named.push(format!("{} names {addresses}", setting[0].origin()));
+    }
     obstacle(
-        format!(
-            "The job could reach a server that the audit did not start: {}.",
-            Vec::from_iter(named).join("; ")
-        ),
+        format!("The job could reach a server that the audit did not start: {}.", named.join("; ")),
         "Unset each variable or comment it out during the audit, and let the job read DATABASE_URL or REDIS_URL.",
     )
 }

@@ -28,7 +28,7 @@ const NAME_SERVICES: [&str; 8] = [
     "/var/lib/sss/pipes/",
 ];
 /// The most addresses that are recorded. The audit stops at the next, since it could not name it.
-const CONTACTS_MAX: usize = 200;
+pub(super) const CONTACTS_MAX: usize = 200;
 /// The most variables that are named for one address.
 const VARIABLES_SHOWN: usize = 3;
 

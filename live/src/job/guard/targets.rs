@@ -1,8 +1,9 @@
 //! Finds the addresses in settings, and recognises those of Redis, PostgreSQL and MySQL.
 
 use std::fmt;
+use std::net::IpAddr;
 
-use fencepost_logs::internal::pattern;
+use fencepost_logs::internal::{RawUrl, pattern};
 use fencepost_scenarios::internal::job::AddressPattern;
 
 use super::settings::{Setting, Settings, Source};
@@ -110,6 +111,8 @@ pub(super) struct Target {
     pub(super) variable: String,
     pub(super) source: Source,
     pub(super) is_url: bool,
+    /// Whether this is a second reading of a URL, and so may be part of its password.
+    pub(super) is_in_login: bool,
     /// Whether the audit sets or removes the variable in the job's environment.
     pub(super) is_replaced: bool,
 }
@@ -142,16 +145,29 @@ pub(super) fn of(settings: &Settings) -> Vec<Target> {
     let targets = |setting: &Setting| {
         let Setting { name, value, source } = setting;
         let is_url = value.contains("://");
-        let found = if is_url { in_urls(name, value) } else { in_connection_string(name, value) };
-        let found = if found.is_empty() && !is_url { in_variables(setting, settings) } else { found };
-        Vec::from_iter(found.into_iter().map(|(address, database)| Target {
+        let target = |(address, database): Found| Target {
             address,
             database,
             variable: name.clone(),
             source: source.clone(),
             is_url,
+            is_in_login: false,
             is_replaced: is_replaced(name, &outranking),
-        }))
+        };
+        if !is_url {
+            let found = in_connection_string(name, value);
+            let found = if found.is_empty() { in_variables(setting, settings) } else { found };
+            return found.into_iter().map(target).collect();
+        }
+        let mut targets = Vec::new();
+        for url in RawUrl::all_in(value) {
+            let location = url.after_password().unwrap_or(after_standard_login(&url));
+            targets.extend(in_url(name, url.scheme, location).into_iter().map(target));
+            targets.extend(
+                in_login(name, &url).into_iter().map(|found| Target { is_in_login: true, ..target(found) }),
+            );
+        }
+        targets
     };
     settings.all.iter().flat_map(targets).collect()
 }
@@ -176,59 +192,46 @@ fn with_port(host: &str, default: Option<u16>) -> Option<AddressPattern> {
     Some(AddressPattern { port: address.port.or(default).filter(|_| !address.is_socket()), ..address })
 }
 
-/// Reads URLs as drivers do, which a standard parser would refuse: with several hosts, or a raw `#` in a password.
-fn in_urls(variable: &str, value: &str) -> Vec<Found> {
-    let starts = Vec::from_iter(pattern!(r"[A-Za-z][A-Za-z0-9+:_-]*://").find_iter(value));
-    let mut found = Vec::new();
-    for (index, start) in starts.iter().enumerate() {
-        let scheme = start.as_str().trim_end_matches("://");
-        let rest = &value[start.end()..starts.get(index + 1).map_or(value.len(), regex::Match::start)];
-        let rest = rest.split([' ', '"']).next().unwrap_or_default();
-        // A scheme that names only a transport leaves the product to the variable.
-        let is_transport = ["tcp", "tls", "ssl", "unix", "ecto"].contains(&scheme);
-        let database =
-            Database::named(scheme).or_else(|| Database::of_variable(variable).filter(|_| is_transport));
-        let default_port = match scheme {
-            "http" | "ws" => Some(80),
-            "https" | "wss" => Some(443),
-            _ => database.and_then(Database::default_port),
-        };
-        for location in after_login(rest, database.is_some()) {
-            let (hosts, path) = location.split_at(location.find(['/', '?', '#']).unwrap_or(location.len()));
-            let hosts = if hosts.is_empty() && (scheme.contains("unix") || scheme.contains("socket")) {
-                path.split('?').next().unwrap_or_default().to_owned()
-            } else {
-                hosts.replace("%2F", "/").replace("%2f", "/")
-            };
-            found.extend(
-                hosts.split([',', ';']).filter_map(|host| Some((with_port(host, default_port)?, database))),
-            );
-            let in_query = in_connection_string(scheme, path.split_once('?').map_or("", |(_, query)| query));
-            found.extend(in_query.into_iter().filter(|_| database.is_some()));
-        }
-    }
-    found
+/// Reads the part of a URL that follows its login. Drivers accept several hosts there, or a host in the query.
+fn in_url(variable: &str, scheme: &str, location: &str) -> Vec<Found> {
+    // A scheme that names only a transport leaves the product to the variable.
+    let is_transport = ["tcp", "tls", "ssl", "unix", "ecto"].contains(&scheme);
+    let database =
+        Database::named(scheme).or_else(|| Database::of_variable(variable).filter(|_| is_transport));
+    let default_port = match scheme {
+        "http" | "ws" => Some(80),
+        "https" | "wss" => Some(443),
+        _ => database.and_then(Database::default_port),
+    };
+    let (hosts, path) = location.split_at(location.find(['/', '?', '#']).unwrap_or(location.len()));
+    let hosts = if hosts.is_empty() && (scheme.contains("unix") || scheme.contains("socket")) {
+        path.split('?').next().unwrap_or_default().to_owned()
+    } else {
+        hosts.replace("%2F", "/").replace("%2f", "/")
+    };
+    let listed = hosts.split([',', ';']).filter_map(|host| Some((with_port(host, default_port)?, database)));
+    let in_query = in_connection_string(scheme, path.split_once('?').map_or("", |(_, query)| query));
+    listed.chain(in_query.into_iter().filter(|_| database.is_some())).collect()
 }
 
-/// Takes a URL without its scheme, and returns each reading of what follows the login, the likeliest first.
-fn after_login(url: &str, is_database: bool) -> Vec<&str> {
-    let after_last_at = |start: &str| &url[start.rfind('@').map_or(0, |at| at + 1)..];
-    let authority = url.split(['/', '?']).next().unwrap_or_default();
-    let before_query = pattern!(r"\?[A-Za-z0-9_.-]+=").split(url).next().unwrap_or_default();
-    let standard = after_last_at(authority);
-    // `app:12/ab@db` is either a password with a slash, or a path on port 12 of `app`. Drivers disagree.
-    let lenient = after_last_at(before_query);
-    let mut readings =
-        if with_port(authority, None).is_none() && !before_query.contains('@') && authority.contains(':') {
-            // That is no host, so the password goes on into what looks like a query.
-            vec![after_last_at(url), standard]
-        } else if is_database {
-            vec![lenient, standard]
-        } else {
-            vec![standard, lenient]
-        };
-    readings.dedup();
-    readings
+fn after_standard_login<'a>(url: &RawUrl<'a>) -> &'a str {
+    let authority = url.rest.split(['/', '?']).next().unwrap_or_default();
+    &url.rest[authority.rfind('@').map_or(0, |at| at + 1)..]
+}
+
+/// Returns the addresses that a strict driver finds in what others take for a login: `app:12` in `app:12/ab@db`.
+fn in_login(variable: &str, url: &RawUrl<'_>) -> Vec<Found> {
+    let location = after_standard_login(url);
+    if url.after_password().is_none_or(|lenient| lenient == location) {
+        return Vec::new();
+    }
+    let user = url.rest.split(':').next().unwrap_or_default();
+    let mut found = in_url(variable, url.scheme, location);
+    // Looking up the `ss` of `app:p@ss/word@db` would send part of a password to a name server.
+    found.retain(|(AddressPattern { host, .. }, _)| {
+        user.ends_with(host) || host == "localhost" || host.parse::<IpAddr>().is_ok()
+    });
+    found
 }
 
 /// Reads the forms of libpq, PDO, .NET and Go: `host=db port=5432`, `Server=db;Port=3306` and `app@tcp(db:3306)/app`.

@@ -1,9 +1,9 @@
 use fencepost_scenarios::internal::job::Job;
 
-use super::rules::{Rules, Unlisted};
+use super::rules::{CONTACTS_MAX, Rules, Unlisted};
 use super::settings::{Settings, Source};
 use super::targets::{self, Database};
-use crate::intercept::Address;
+use crate::intercept::{Address, Attempt, Usage};
 
 fn settings(file: &[u8]) -> Settings {
     let mut settings = Settings::default();
@@ -27,7 +27,10 @@ fn each_usual_form_of_an_address_is_read() {
         ("A=postgresql+asyncpg://app:p@ss@db/app?owner=a@b", "db:5432 PostgreSQL"),
         ("A=postgres://app:12/ab@db:7001/app", "db:7001 PostgreSQL, app:12 PostgreSQL"),
         ("A=postgres://app:12?ab@db/app?owner=a@b", "db:5432 PostgreSQL, app:12 PostgreSQL"),
-        ("A=postgres://app:p@ss/word@db/app", "db:5432 PostgreSQL, ss:5432 PostgreSQL"),
+        ("A=postgres://app:p@ss/word@db/app", "db:5432 PostgreSQL"),
+        ("A=https://app:p@ss/word@pay.example", "pay.example:443"),
+        ("A=postgres://app:pw@127.0.0.1:7001/a@b", "b:5432 PostgreSQL, 127.0.0.1:7001 PostgreSQL"),
+        ("A=postgres://app@server:pw@db:7001/app", "db:7001 PostgreSQL"),
         ("A=postgres://app:p?s=s@db/app", "db:5432 PostgreSQL"),
         ("A=postgres://one:7001,[::1]:7002/app", "one:7001 PostgreSQL, [::1]:7002 PostgreSQL"),
         ("A=postgres:///app?host=/cloudsql/main", "/cloudsql/main PostgreSQL"),
@@ -115,9 +118,20 @@ fn an_unwatched_job_is_stopped_by_every_database_that_it_inherits() {
     for (variable, end) in [
         ("CACHE_DATABASE_URL=redis://cache", ": CACHE_DATABASE_URL in your environment names cache:6379."),
         ("DIRECT_URL=jdbc:postgresql://db/app", ": DIRECT_URL in your environment names db:5432."),
+        ("LEDGER=postgres://one,two/app", ": LEDGER in your environment names one:5432 and two:5432."),
         ("LEDGER=postgres://app:12/ab@db/app", ": LEDGER in your environment names db:5432."),
     ] {
         let problem = problem(variable).unwrap();
         assert!(problem.ends_with(end), "{problem}");
     }
+}
+
+#[test]
+fn an_address_that_the_verdict_could_not_name_is_refused() {
+    let mut rules = Rules::new(&Job::default(), Settings::default(), Unlisted::Admit);
+    let attempt =
+        |index| Attempt { caller: 0, address: Address::Unix(format!("@{index}")), usage: Usage::Datagram };
+    assert!((0..CONTACTS_MAX).all(|index| rules.admits(&attempt(index))));
+    assert!(!rules.admits(&attempt(CONTACTS_MAX)) && rules.is_halted());
+    assert_eq!(rules.contacts().len(), CONTACTS_MAX);
 }

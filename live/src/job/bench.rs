@@ -16,7 +16,7 @@ use super::servers::Servers;
 use super::variables;
 use crate::Error;
 use crate::adapter::shell;
-use crate::process::poll;
+use crate::process::{self, poll};
 
 /// The least time limit for `--setup`, which may run many migrations.
 const SETUP_TIMEOUT: Duration = Duration::from_secs(300);
@@ -64,9 +64,10 @@ impl<'a> Bench<'a> {
                 // A session of the failed program may still lock a table.
                 bench.servers.end_sessions(None);
             }
-            let learnt = bench.servers.learn_secrets(secrets);
+            if let Err(unread) = bench.servers.learn_secrets(secrets) {
+                return Err(without_output(result, unread));
+            }
             result?;
-            learnt?;
         }
         Ok(bench)
     }
@@ -174,5 +175,36 @@ impl<'a> Bench<'a> {
             _ if is_in_time => Ok(()),
             _ => Err(host.process.fail(&format!("did not {goal} within {} s", limit.as_secs())).into()),
         }
+    }
+}
+
+/// Returns the error of a step after which the data could not be read. Its output may quote secrets that are unknown.
+fn without_output(step: Result<(), Error>, unread: process::Error) -> Error {
+    match step {
+        Err(Error::Process(process::Error::Failed { problem, .. })) => {
+            let problem = format!(
+                "{problem}. Its output is withheld, because the secrets in the data could not be read"
+            );
+            process::Error::Failed { problem, tail: Vec::new() }.into()
+        }
+        Err(error @ (Error::Interrupted | Error::Process(process::Error::Missing { .. }))) => error,
+        _ => unread.into(),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn no_output_is_quoted_while_the_secrets_are_unknown() {
+        let message = |error: process::Error| {
+            without_output(Err(error.into()), process::Error::Unsupported("a table is locked".to_owned()))
+                .to_string()
+        };
+        let tail = vec!["Zq7x9Lm2".to_owned()];
+        let setup = message(process::Error::Failed { problem: "the setup failed".to_owned(), tail });
+        assert!(setup.starts_with("the setup failed. ") && !setup.contains("Zq7x9Lm2"), "{setup}");
+        assert_eq!(message(process::Error::Unsupported("a.sql:1: Zq7x9Lm2".to_owned())), "a table is locked");
     }
 }

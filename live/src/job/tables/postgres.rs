@@ -1,6 +1,6 @@
 //! The statements with which the audit manages a job's PostgreSQL database.
 
-use std::fs::File;
+use std::io::{Seek, Write};
 use std::path::Path;
 use std::process::Stdio;
 
@@ -99,10 +99,12 @@ impl Dialect for Postgres {
     }
 
     /// Uses `psql`, because a dump has its commands and the data of `COPY`.
-    fn load(&mut self, cluster: &Cluster, guard: &Guard, path: &Path, _: &str) -> Result<()> {
+    fn load(&mut self, cluster: &Cluster, guard: &Guard, path: &Path, text: &str) -> Result<()> {
         let mut command = psql(cluster)?;
         command.args(["-d", DATABASE, "-v", "ON_ERROR_STOP=1", "-f", "-"]);
-        let file = File::open(path).context(format!("read {}", path.display()))?;
+        // The guard has checked this text, and the path may be a pipe that cannot be read again.
+        let mut file = tempfile::tempfile().context("create a temporary file")?;
+        file.write_all(text.as_bytes()).and_then(|()| file.rewind()).context("write a temporary file")?;
         // A file can name another server with `\connect`.
         guard.admit_port(cluster.port(0));
         let process = guard.spawn("psql", command, Some((file.into(), Stdio::null())))?;
@@ -115,10 +117,10 @@ impl Dialect for Postgres {
         let lines = process.tail.last_lines();
         let error = lines.iter().rposition(|it| it.contains(" ERROR: ")).unwrap_or(0);
         let message = lines[error..].join("\n").replace("psql:<stdin>", &path.display().to_string());
-        Err(Error::Unsupported(format!(
-            "{message}\nPostgreSQL has not loaded {}. If it is written for MySQL, add --server mysql",
-            path.display()
-        )))
+        // `psql` points into a statement that the server did not understand, but not into one that broke a constraint.
+        let has_position = lines[error..].iter().any(|line| line.trim() == "^");
+        let advice = if has_position { ". If it is written for MySQL, add --server mysql" } else { "" };
+        Err(Error::Unsupported(format!("{message}\nPostgreSQL has not loaded {}{advice}", path.display())))
     }
 
     fn columns(&mut self) -> Answer<Vec<Vec<String>>> {

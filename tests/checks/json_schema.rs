@@ -7,6 +7,11 @@ use std::fs;
 use std::path::Path;
 use std::process::Command;
 
+use fencepost_reports::internal::JobCard;
+use fencepost_scenarios::audit::Status;
+use fencepost_scenarios::internal::job::{
+    Condition, ConditionResult, Event, EventKind, Finding, Harm, JobAudit, Mistake, Obstacle,
+};
 use serde_json::{Map, Value, json};
 
 use crate::support::{fencepost, scratch};
@@ -87,6 +92,31 @@ fn the_audit_schema_describes_every_kind_of_result() {
 }
 
 #[test]
+fn the_job_audit_schema_describes_a_race_and_an_untested_job() {
+    let results = Condition::ALL.map(|condition| ConditionResult::not_tested(condition, "It did not run."));
+    let mut race = JobAudit { results: results.to_vec(), ..JobAudit::default() };
+    let untested = JobAudit { obstacle: Some(Obstacle::default()), ..race.clone() };
+    let (action, result) = ("SET owner a".to_owned(), "OK".to_owned());
+    race.results[0].status = Status::Failed;
+    race.results[0].finding = Some(Finding {
+        schedule: "order:2".parse().unwrap(),
+        harm: Harm::Unrefused,
+        differences: Vec::new(),
+        events: vec![Event { time: Default::default(), instance: 0, action, result, kind: EventKind::Write }],
+        mistake: Some(Mistake::NoLock),
+        is_certain: true,
+        skips_time: false,
+    });
+    for (audit, code) in [(race, 1), (untested, 5)] {
+        let card =
+            JobCard { audit: &audit, command: "fencepost audit --job ./job".to_owned(), variables: &[] };
+        let document: Value = serde_json::from_str(&card.json()).unwrap();
+        assert_eq!(document["exit_code"], code);
+        assert_described(&published("job-audit.schema.json"), document, "/checks/0");
+    }
+}
+
+#[test]
 fn scenario_schema_accepts_the_output_and_rejects_mutations() {
     let schema = scenario_schema();
     let all = |document: &Value| errors(&schema, document);
@@ -120,13 +150,10 @@ fn matrix_output_matches_its_schema() {
 }
 
 fn assert_suite_is_described(arguments: &[&str]) {
-    let schema: Value = serde_json::from_str(include_str!("../../docs/suite.schema.json")).unwrap();
-    let output = Command::new(env!("CARGO_BIN_EXE_fencepost"))
-        .args([&["suite", "--json", "-"], arguments].concat())
-        .output()
-        .unwrap();
-    let document: Value = serde_json::from_slice(&output.stdout).unwrap();
-    assert_eq!(document["exit_code"], output.status.code().unwrap());
+    let schema = published("suite.schema.json");
+    let ran = fencepost(&[&["suite", "--json", "-"], arguments].concat());
+    let document: Value = serde_json::from_str(&ran.stdout).unwrap();
+    assert_eq!(document["exit_code"], ran.code);
     assert!(!document["scenarios"].as_array().unwrap().is_empty());
     assert_described(&schema, document, "/scenarios/0");
 }

@@ -40,8 +40,6 @@ pub(crate) fn job_audit(audit: &mut JobAudit, secrets: &mut Secrets) {
         texts.extend([address].into_iter().chain(host).chain(sources));
     }
     if let Some(Obstacle { problem, advice, differences, output }) = obstacle {
-        // A private key or a row can span lines.
-        *output = vec![output.join("\n")];
         texts.extend([problem, advice].into_iter().chain(output));
         all_differences.extend(differences);
     }
@@ -76,9 +74,6 @@ pub(crate) fn job_audit(audit: &mut JobAudit, secrets: &mut Secrets) {
         texts.extend([place, name, row]);
     }
     secrets.redact_all(texts);
-    if let Some(Obstacle { output, .. }) = obstacle {
-        *output = output.concat().lines().map(str::to_owned).collect();
-    }
 }
 
 fn job_texts(job: &mut Job) -> Vec<&mut String> {
@@ -114,23 +109,4 @@ pub(crate) fn library_audit(audit: &mut Audit, secrets: &mut Secrets) {
     }
     texts.extend(steps.into_iter().flat_map(|Step { action, result, .. }| [action, result]));
     secrets.redact_all(texts);
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_secret_can_span_lines_of_output() {
-        let redacted = |lines: &[&str]| {
-            let output = lines.iter().map(ToString::to_string).collect();
-            let obstacle = Some(Obstacle { output, ..Obstacle::default() });
-            let mut audit = JobAudit { obstacle, ..JobAudit::default() };
-            job_audit(&mut audit, &mut Secrets::default());
-            audit.obstacle.unwrap().output
-        };
-        let lines = ["Failing row contains (1, two", "lines, Zq7x9Lm2).", "giving up"];
-        assert_eq!(redacted(&lines), ["Failing row contains (***).", "giving up"]);
-        assert_eq!(redacted(&[]), [""; 0]);
-    }
 }

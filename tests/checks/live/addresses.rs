@@ -216,6 +216,12 @@ fn real_jobs_have_their_schema_kept_from_other_servers() {
             &["The --schema file tried to connect to a PostgreSQL server", &other.address()],
         );
     }
+    // Only the program that connects shows that this is a database.
+    fs::write(sandbox.path("dump.sql"), format!("\\connect app app 127.0.0.1 {}\n", other.port)).unwrap();
+    assert_says(
+        &sandbox.run(audit(&sandbox, "true", "--schema dump.sql"), 5).stdout,
+        &["a PostgreSQL server"],
+    );
     assert_eq!(other.connections(), 0);
 }
 

@@ -211,8 +211,7 @@ impl Rules {
     }
 
     pub(super) fn record_unreadable(&mut self, caller: u32, reason: &str) {
-        let program = sockets::program(Path::new(&format!("/proc/{caller}")));
-        self.obstacle.get_or_insert(obstacles::unreadable(&program, reason));
+        self.obstacle.get_or_insert(obstacles::unreadable(&program_of(caller), reason));
     }
 
     /// Stops at a database that a setting names, since nothing else would keep the job from it.
@@ -274,7 +273,13 @@ fn database(attempt: &Attempt, targets: &[Target], access: Access) -> Option<Dat
     certain
         .or(Database::usually_at(&attempt.address))
         .or_else(|| Database::listening_at(&attempt.address))
+        // A client can also open a local socket, such as that of the system's log.
+        .or_else(|| port_of(&attempt.address).and_then(|_| Database::of_client(&program_of(attempt.caller))))
         .or(likely.then_some(Database::Unknown))
+}
+
+fn program_of(caller: u32) -> String {
+    sockets::program(Path::new(&format!("/proc/{caller}")))
 }
 
 fn port_of(address: &Address) -> Option<u16> {

@@ -38,6 +38,8 @@ const SERVERS: [&str; 8] = [
     "mysqld",
     "mariadbd",
 ];
+/// Their own clients, which speak no other protocol.
+const CLIENTS: [&str; 6] = ["redis-cli", "valkey-cli", "psql", "pg_restore", "mysql", "mariadb"];
 /// The words in the name of a variable that holds a host.
 const HOST_WORDS: [&str; 9] =
     ["HOSTNAME", "HOSTADDR", "HOSTS", "HOST", "ADDRESS", "ADDR", "SERVER", "ENDPOINT", "SOCKET"];
@@ -81,6 +83,11 @@ impl Database {
                 .map(|(database, ..)| *database),
             Address::Unix(path) => Database::named(path.rsplit('/').next()?),
         }
+    }
+
+    /// Recognises the program that connects.
+    pub(super) fn of_client(program: &str) -> Option<Database> {
+        Database::named(program).filter(|_| CLIENTS.contains(&program))
     }
 
     /// Recognises the program behind an address of this machine.

@@ -116,12 +116,14 @@ impl Secrets {
 
     /// Returns `text` with `***` in place of each secret.
     pub fn redact(&self, text: &str) -> String {
-        let (mut redacted, mut end) = (String::new(), 0);
-        for Span { range, .. } in self.spans(text) {
-            redacted.extend([&text[end..range.start], MASK]);
-            end = range.end;
-        }
-        redacted + &text[end..]
+        masked(text, self.spans(text))
+    }
+
+    /// Masks only the secrets that span lines. Call it before `text` is split or cut, which would hide their labels.
+    pub fn redact_multiline(text: &str) -> String {
+        let mut spans = Secrets::default().spans(text);
+        spans.retain(|span| text[span.range.clone()].contains('\n'));
+        masked(text, spans)
     }
 
     /// Like [`Secrets::redact`], for the value of a column, key or field with this name.
@@ -149,6 +151,15 @@ impl Secrets {
         });
         spans
     }
+}
+
+fn masked(text: &str, spans: Vec<Span>) -> String {
+    let (mut redacted, mut end) = (String::new(), 0);
+    for Span { range, .. } in spans {
+        redacted.extend([&text[end..range.start], MASK]);
+        end = range.end;
+    }
+    redacted + &text[end..]
 }
 
 impl std::fmt::Debug for Secrets {

@@ -5,6 +5,8 @@ use std::io::{self, PipeReader, Write};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
+use fencepost_logs::internal::Secrets;
+
 use super::{background, lock, poll};
 
 const KEPT_BYTES: usize = 64 << 10;
@@ -49,6 +51,7 @@ impl Tail {
     pub(crate) fn last_lines(&self) -> Vec<String> {
         // Colours would show as stray characters, and separate a secret from its name.
         let text = anstream::adapter::strip_str(&self.text()).to_string();
+        let text = Secrets::redact_multiline(&text);
         let lines: Vec<_> = text.lines().filter(|line| !line.trim().is_empty()).collect();
         lines[lines.len().saturating_sub(SHOWN_LINES)..].iter().copied().map(printable).collect()
     }
@@ -75,4 +78,18 @@ pub(crate) fn printable(text: &str) -> String {
     let mut line: String = characters.by_ref().take(SHOWN_COLUMNS).collect();
     line.extend(characters.next().map(|_| '…'));
     line
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_secret_is_masked_even_if_its_label_precedes_the_last_lines() {
+        for (start, end) in [("Failing row contains (", ")."), ("\"api_keys\": [", "]")] {
+            let mut tail = Tail::default();
+            write!(tail, "{start}{}{end}\ngiving up", "\"Zq7x9Lm2\",\n".repeat(SHOWN_LINES)).unwrap();
+            assert_eq!(tail.last_lines(), [&format!("{start}***{end}"), "giving up"]);
+        }
+    }
 }

@@ -10,7 +10,11 @@ pub(super) fn spans(text: &str) -> Vec<Span> {
         // A password in a URL that is cut off, in Go's form for MySQL, in `curl -u`, and in Redis's AUTH.
         ("password", pattern!(r#"://[^\s/:@'"]*:([^\s/'"@0-9][^\s/'"@]*)…"#)),
         ("password", pattern!(r#"[A-Za-z0-9_]:([^\s'"]+)@(?:tcp|unix)\("#)),
-        ("password", pattern!(r#"(?:^| )(?:-u|--user)[ =]['"]?[^\s:'"]*:([^\s'"]*[^\s'"0-9][^\s'"]*)"#)),
+        ("password", pattern!(r#"(?:^| )(?:-u|--user)[ =][^\s:'"]*:([^\s'"]*[^\s'"0-9][^\s'"]*)"#)),
+        (
+            "password",
+            pattern!(r#"(?:^|[ '"])(?:-u|--user)(?:['"], ?|[ =])['"][^\s:'"]*:([0-9]*[^\n'"0-9][^\n'"]*)"#),
+        ),
         ("password", pattern!(r#"(?i)"auth" (?:"[^"]*" )?"([^"]+)""#)),
         // A token in place of the user.
         ("token", pattern!(r"://([A-Za-z0-9_-]{20,}):?@")),

@@ -6,8 +6,8 @@ use std::ops::Bound;
 use super::Span;
 use super::names::is_word;
 
-/// The mark that stands for the part of a text that has been left out.
-const ELLIPSIS: char = '…';
+/// The marks with which Fencepost and other programs show that part of a text has been left out.
+const ELLIPSES: [&str; 2] = ["…", "..."];
 /// The length of the shortest part of a value that is masked beside an ellipsis.
 const PART_LENGTH_MIN: usize = 4;
 
@@ -22,7 +22,8 @@ pub(super) fn spans(text: &str, known: &BTreeMap<String, String>) -> Vec<Span> {
         let mut add = |length: Option<usize>, name: &String| {
             spans.extend(length.map(|length| Span { range: start..start + length, name: name.clone() }));
         };
-        if before.ends_with(ELLIPSIS) {
+        // A line of dots would otherwise cost a search at each one.
+        if ELLIPSES.iter().any(|mark| before.ends_with(mark)) && !rest.starts_with("..") {
             known.iter().for_each(|(value, name)| add(ending_length(rest, value), name));
         }
         // A dump can hold thousands of values. An escape can stand for any first character.
@@ -50,7 +51,8 @@ fn ending_length(text: &str, value: &str) -> Option<usize> {
 fn match_length(text: &str, value: &str) -> Option<usize> {
     let mut rest = text;
     for (matched, character) in value.char_indices() {
-        if rest.starts_with(ELLIPSIS) && matched >= PART_LENGTH_MIN {
+        let is_cut = |mark: &&str| rest.starts_with(mark) && !value[matched..].starts_with(mark);
+        if matched >= PART_LENGTH_MIN && ELLIPSES.iter().any(is_cut) {
             break;
         }
         rest = strip_spelling(rest, character, &value[matched + character.len_utf8()..])?;

@@ -21,6 +21,8 @@ fn a_name_a_place_or_a_form_gives_a_secret_away() {
         "./job --token=§",
         "java -Dspring.datasource.password=§ -jar job.jar",
         "curl -u alice:§ host",
+        "['curl', '-u', 'alice:§', 'host']",
+        r#"{"url":"postgres:\/\/app:§@db\/app"}"#,
         "curl -H 'X-Api-Key: §' host",
         "X-Auth-Token:§",
         "Authorization: Bearer §",
@@ -74,6 +76,8 @@ fn a_name_a_place_or_a_form_gives_a_secret_away() {
         ("Failing row contains (1, two\nlines, Zq7x9Lm2).", "Failing row contains (***)."),
         ("Failing row contains (1, Zq7x…\nnext", "Failing row contains (***\nnext"),
         ("clickhouse://app:12/ab@db", "clickhouse://app:***@db"),
+        ("curl -u 'alice:two words' host", "curl -u 'alice:***' host"),
+        ("credentials: {\n a: [1],\n b: 'Zq7}x9'\n},\nid: [7]", "credentials: {***},\nid: [7]"),
         ("rediss://:/Zq7x9L=@cache", "rediss://:***@cache"),
         ("amqp://guest:Zq7x9L…", "amqp://guest:***…"),
         ("SET k sk_test_00000000aaaa", "SET k ***"),
@@ -122,6 +126,7 @@ fn a_known_value_is_masked_however_it_is_spelt() {
         (r#"["Zq7\/x9 L'm\"2P\u00e9"]"#, r#"["***"]"#),
         ("VALUES ('Zq7/x9 L''m\"2Pé')", "VALUES ('***')"),
         ("a Zq7/x…m\"2Pé b", "a ***…*** b"),
+        ("LINE 1: ...81nQ4t', 'Hv81n...", "LINE 1: ...***', '***..."),
         ("login with Hv81nQ4t failed", "login with *** failed"),
     ] {
         assert_eq!(secrets.redact(text), expected);

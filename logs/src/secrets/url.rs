@@ -17,14 +17,19 @@ pub struct RawUrl<'a> {
 impl<'a> RawUrl<'a> {
     /// Returns the URLs in `text`.
     pub fn all_in(text: &'a str) -> Vec<RawUrl<'a>> {
-        let schemes: Vec<_> = pattern!(r"(?:[A-Za-z][A-Za-z0-9+:_-]*)?://").find_iter(text).collect();
+        // JSON may escape a slash.
+        let schemes: Vec<_> = pattern!(r"(?:[A-Za-z][A-Za-z0-9+:_-]*)?:\\*/\\*/").find_iter(text).collect();
         // An apostrophe is legal in a URL, but before a comma it ends a string in a list.
         let end = pattern!(r#"[\s"]|'[)\]}]*,"#);
         let mut urls = Vec::new();
         for (index, scheme) in schemes.iter().enumerate() {
             let next = schemes.get(index + 1).map_or(text.len(), regex::Match::start);
             let rest = end.split(&text[scheme.end()..next]).next().unwrap_or_default();
-            urls.push(RawUrl { scheme: scheme.as_str().trim_end_matches("://"), rest, offset: scheme.end() });
+            urls.push(RawUrl {
+                scheme: scheme.as_str().trim_end_matches([':', '/', '\\']),
+                rest,
+                offset: scheme.end(),
+            });
         }
         urls
     }
@@ -42,7 +47,7 @@ impl<'a> RawUrl<'a> {
         let first_at = candidate.find('@')?;
         let query = pattern!(r"[?;][A-Za-z0-9_.-]+=");
         // In `app:12/ab@db`, 12 is a port only if the `@` is where one is usual: in a query, or in a path on the web.
-        if pattern!(r"^[0-9]+(?:,[^/?@]*)?(?:/|[?;][A-Za-z0-9_.-]+=)").is_match(candidate)
+        if pattern!(r"^[0-9]+(?:,[^/?@]*)?(?:\\*/|[?;][A-Za-z0-9_.-]+=)").is_match(candidate)
             && (pattern!(r"(?i)(?:http|ws)s?$").is_match(self.scheme)
                 || query.is_match(&candidate[..first_at]))
         {

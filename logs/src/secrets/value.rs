@@ -27,7 +27,7 @@ impl Value {
             return Value { range: start + scheme_length(&line[start..end])..end, is_bare: false };
         }
         if line.starts_with(['[', '{']) {
-            return Value { range: 1..line.find([']', '}']).unwrap_or(line.len()), is_bare: false };
+            return Value { range: 1..closing_bracket(text).unwrap_or(line.len()), is_bare: false };
         }
         // The result of a call without a literal, or a subquery.
         if operator.starts_with(' ') && pattern!(r"^[A-Za-z0-9_]*\(").is_match(line) {
@@ -64,6 +64,21 @@ fn bare(text: &str, is_cookie_header: bool) -> &str {
     let value = text.split(ends_value).next().unwrap_or_default();
     // The brace of `${NAME}` belongs to the value, unlike that of the object around it.
     if is_placeholder(value) { value } else { value.trim_end_matches([',', ')', '}', ']', '\\']) }
+}
+
+/// Returns the position of the bracket that closes the one at the start of `text`, on any line.
+fn closing_bracket(text: &str) -> Option<usize> {
+    let mut depth = 0;
+    // Escapes and strings are matched only to skip the brackets in them.
+    for token in pattern!(r#"[\[\]{}]|\\.|"(?:\\.|[^"\\\n])*"|'[^'\n]*'"#).find_iter(text) {
+        match token.as_str() {
+            "[" | "{" => depth += 1,
+            "]" | "}" if depth == 1 => return Some(token.start()),
+            "]" | "}" => depth -= 1,
+            _ => {}
+        }
+    }
+    None
 }
 
 /// Returns the position of the quote that ends a string, or the length of a string that has been cut off.

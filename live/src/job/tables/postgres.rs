@@ -4,6 +4,8 @@ use std::io::{Seek, Write};
 use std::path::Path;
 use std::process::Stdio;
 
+use fencepost_logs::internal::pattern;
+
 use super::{Answer, Dialect, QUERY_TIMEOUT, Refusal, Wait};
 use crate::job::guard::Guard;
 use crate::job::mask::SERIAL_IDS;
@@ -63,6 +65,19 @@ fn connect(port: u16, password: &str, database: &str) -> Answer<Client> {
     Ok(client)
 }
 
+/// Words the last lines of `psql` after it has failed to load a file.
+fn load_error(lines: &[String], path: &Path) -> String {
+    let start = lines.iter().rposition(|line| line.contains(" ERROR: ")).unwrap_or(0);
+    let path = path.display().to_string();
+    let message = lines[start..].join("\n").replace("psql:<stdin>", &path);
+    // `psql` quotes a statement that was not understood, but cuts off the labels by which secrets are recognised.
+    let excerpt = pattern!(r"(?m)^LINE ([0-9]+): .*\n *\^$");
+    let advice =
+        if excerpt.is_match(&message) { ". If it is written for MySQL, add --server mysql" } else { "" };
+    let message = excerpt.replace(&message, "The error is on line $1 of the statement.");
+    format!("{message}\nPostgreSQL has not loaded {path}{advice}")
+}
+
 impl From<Failure> for Refusal {
     fn from(failure: Failure) -> Refusal {
         match failure {
@@ -114,13 +129,7 @@ impl Dialect for Postgres {
         }
         process.kill();
         process.tail.wait_for_end();
-        let lines = process.tail.last_lines();
-        let error = lines.iter().rposition(|it| it.contains(" ERROR: ")).unwrap_or(0);
-        let message = lines[error..].join("\n").replace("psql:<stdin>", &path.display().to_string());
-        // `psql` points into a statement that the server did not understand, but not into one that broke a constraint.
-        let has_position = lines[error..].iter().any(|line| line.trim() == "^");
-        let advice = if has_position { ". If it is written for MySQL, add --server mysql" } else { "" };
-        Err(Error::Unsupported(format!("{message}\nPostgreSQL has not loaded {}{advice}", path.display())))
+        Err(Error::Unsupported(load_error(&process.tail.last_lines(), path)))
     }
 
     fn columns(&mut self) -> Answer<Vec<Vec<String>>> {
@@ -181,5 +190,24 @@ impl Dialect for Postgres {
 
     fn overriding(&self) -> &'static str {
         "OVERRIDING SYSTEM VALUE"
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_schema_error_has_no_excerpt_and_suggests_mysql_only_for_a_statement() {
+        let lines = ["psql:<stdin>:7: ERROR:  no", "LINE 2: ...7x9Lm2@db' frm", "   ^"].map(str::to_owned);
+        assert_eq!(
+            load_error(&lines, Path::new("a.sql")),
+            "a.sql:7: ERROR:  no\nThe error is on line 2 of the statement.\n\
+             PostgreSQL has not loaded a.sql. If it is written for MySQL, add --server mysql"
+        );
+        assert_eq!(
+            load_error(&lines[..1], Path::new("a.sql")),
+            "a.sql:7: ERROR:  no\nPostgreSQL has not loaded a.sql"
+        );
     }
 }

@@ -123,7 +123,11 @@ impl Secrets {
     pub fn redact_multiline(text: &str) -> String {
         let mut spans = Secrets::default().spans(text);
         spans.retain(|span| text[span.range.clone()].contains('\n'));
-        masked(text, spans)
+        // Nothing can be learnt from these parts later, so copies of their values are masked now.
+        let mut within = Secrets::default();
+        spans.iter().for_each(|span| within.learn(&text[span.range.clone()]));
+        spans.extend(occurrence::spans(text, &within.known));
+        masked(text, joined(spans))
     }
 
     /// Like [`Secrets::redact`], for the value of a column, key or field with this name.
@@ -137,20 +141,24 @@ impl Secrets {
         texts.into_iter().for_each(|text| *text = self.redact(text));
     }
 
-    /// Returns the secrets in order, with overlapping ones joined.
     fn spans(&self, text: &str) -> Vec<Span> {
         let mut spans = syntax::spans(text);
         spans.extend(occurrence::spans(text, &self.known));
-        spans.sort_by_key(|span| span.range.start);
-        spans.dedup_by(|next, previous| {
-            let overlaps = next.range.start <= previous.range.end;
-            if overlaps {
-                previous.range.end = previous.range.end.max(next.range.end);
-            }
-            overlaps
-        });
-        spans
+        joined(spans)
     }
+}
+
+/// Sorts spans, and joins those that overlap.
+fn joined(mut spans: Vec<Span>) -> Vec<Span> {
+    spans.sort_by_key(|span| span.range.start);
+    spans.dedup_by(|next, previous| {
+        let overlaps = next.range.start <= previous.range.end;
+        if overlaps {
+            previous.range.end = previous.range.end.max(next.range.end);
+        }
+        overlaps
+    });
+    spans
 }
 
 fn masked(text: &str, spans: Vec<Span>) -> String {

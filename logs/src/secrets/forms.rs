@@ -8,7 +8,7 @@ pub(super) fn spans(text: &str) -> Vec<Span> {
     // Each pattern has the secret as its first group.
     let forms = [
         // A password in a URL that is cut off, in Go's form for MySQL, in `curl -u`, and in Redis's AUTH.
-        ("password", pattern!(r#"://[^\s/:@'"]*:([^\s/'"@0-9][^\s/'"@]*)…"#)),
+        ("password", pattern!(r#":\\*/\\*/[^\s/:@'"\[]*:([^\s/'"@0-9][^\s'"@]*)(?:…|\.\.\.)"#)),
         ("password", pattern!(r#"[A-Za-z0-9_]:([^\s'"]+)@(?:tcp|unix)\("#)),
         ("password", pattern!(r#"(?:^| )(?:-u|--user)[ =][^\s:'"]*:([^\s'"]*[^\s'"0-9][^\s'"]*)"#)),
         (
@@ -16,7 +16,8 @@ pub(super) fn spans(text: &str) -> Vec<Span> {
             pattern!(r#"(?:^|[ '"])(?:-u|--user)(?:['"], ?|[ =])['"][^\s:'"]*:([0-9]*[^\n'"0-9][^\n'"]*)"#),
         ),
         ("password", pattern!(r#"(?i)"auth" (?:"[^"]*" )?"([^"]+)""#)),
-        // A token in place of the user.
+        // A credential in place of the user. `redis-cli` takes any lone value there for the password.
+        ("password", pattern!(r#"(?:redis|valkey)s?://([^\s/?:@'",]+)@"#)),
         ("token", pattern!(r"://([A-Za-z0-9_-]{20,}):?@")),
         ("token", pattern!(r"(?:Bearer|Basic)(?: |%20)([A-Za-z0-9+/=._~-]*[A-Z0-9][A-Za-z0-9+/=._~-]{6,})")),
         // The formats that Stripe, GitHub, GitLab, Slack, AWS and Google publish, a JWT, and a private key.

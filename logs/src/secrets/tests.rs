@@ -43,6 +43,7 @@ fn a_name_a_place_or_a_form_gives_a_secret_away() {
         r#"UPDATE users SET "api_key" = '§' WHERE id = 1"#,
         "postgres://app:§@db:5432/app?owner=a@b",
         "redis://:§@cache",
+        "redis://§@cache:6379",
         "smtp://billing@shop.example:§@mail:587",
         "nats://a:§@one:4222,nats://a:§@two:4222",
         "${SCHEME}://app:§@db",
@@ -80,6 +81,10 @@ fn a_name_a_place_or_a_form_gives_a_secret_away() {
         ("credentials: {\n a: [1],\n b: 'Zq7}x9'\n},\nid: [7]", "credentials: {***},\nid: [7]"),
         ("rediss://:/Zq7x9L=@cache", "rediss://:***@cache"),
         ("amqp://guest:Zq7x9L…", "amqp://guest:***…"),
+        (r"amqp:\/\/guest:Zq7\/x9L...", r"amqp:\/\/guest:***..."),
+        ("redis://u:12;a=Zq7x9@cache", "redis://u:***@cache"),
+        ("redis://u:p@Zq7;a=x9@cache", "redis://u:***@cache"),
+        ("http://u:12,Zq7/x9@shop", "http://u:***@shop"),
         ("SET k sk_test_00000000aaaa", "SET k ***"),
         ("api_key in ('Zq7x9L', 'Hv81nQ') OR a = 'b'", "api_key in ('***') OR a = 'b'"),
         ("--password 1234", "--password ***"),
@@ -87,6 +92,12 @@ fn a_name_a_place_or_a_form_gives_a_secret_away() {
     ] {
         assert_eq!(Secrets::default().redact(text), expected);
     }
+}
+
+#[test]
+fn a_value_within_a_multiline_secret_is_also_masked_outside_it() {
+    let text = "credentials: {\n password: 'Zq7x9Lm2'\n}\nrefused Zq7x9Lm2";
+    assert_eq!(Secrets::redact_multiline(text), "credentials: {***}\nrefused ***");
 }
 
 #[test]
@@ -105,7 +116,6 @@ fn lock_names_ids_and_idempotency_keys_stay_readable() {
         "VALUES ('http://shop:8080','a@b')",
         "http://127.0.0.1:8080/users/a@b postgres://app@db:5432/app docker run -u 1000:1000",
         "http://[::1]:8080/a@b postgres://app@one:5432,two:5432/app?owner=a@b mysql://root:@db",
-        "jdbc:sqlserver://db:1433;user=app@db",
         "Basic validation failed: invalid token: expired",
         "PWD=/srv/app",
         "named by LEDGER_DSN in .env",
@@ -184,6 +194,15 @@ proptest! {
         let redacted = Secrets::default().redact(&format!("postgres://app:{password}@db:7001/app?owner=a@b"));
         prop_assume!(!password.contains("://"));
         prop_assert_eq!(redacted, "postgres://app:***@db:7001/app?owner=a@b");
+    }
+
+    #[test]
+    fn a_password_is_masked_wherever_a_standard_parser_finds_one(
+        scheme in "https|redis|jdbc:mysql",
+        password in "[a1](;a=|[a1@,;=:!&%+()*~]){0,8}",
+    ) {
+        let redacted = Secrets::default().redact(&format!("{scheme}://app:{password}@db:7001/app?owner=a@b"));
+        prop_assert_eq!(redacted, format!("{scheme}://app:***@db:7001/app?owner=a@b"));
     }
 
     #[test]

@@ -34,9 +34,16 @@ impl<'a> RawUrl<'a> {
         urls
     }
 
-    /// Returns the text from the host onwards, if the URL has a password.
-    pub fn after_password(&self) -> Option<&'a str> {
-        Some(&self.rest[self.password()?.end - self.offset + 1..])
+    /// Returns the text from the host onwards.
+    pub fn location(&self) -> &'a str {
+        let after = |password: Range<usize>| &self.rest[password.end - self.offset + 1..];
+        self.password().map_or(self.standard_location(), after)
+    }
+
+    /// Returns the same as a standard parser reads it, for which a `/` or `?` cannot be part of the login.
+    pub fn standard_location(&self) -> &'a str {
+        let authority = self.rest.split(['/', '?']).next().unwrap_or_default();
+        &self.rest[authority.rfind('@').map_or(0, |at| at + 1)..]
     }
 
     /// Returns the longest range of the whole text that can be the password.
@@ -45,12 +52,14 @@ impl<'a> RawUrl<'a> {
         let start = pattern!(r"^[^:/?\[']*:").find(self.rest)?.end();
         let candidate = &self.rest[start..];
         let first_at = candidate.find('@')?;
-        let query = pattern!(r"[?;][A-Za-z0-9_.-]+=");
+        // JDBC also starts properties with `;`, but that is legal in a login.
+        let query = pattern!(r"\?[A-Za-z0-9_.-]+=");
         // In `app:12/ab@db`, 12 is a port only if the `@` is where one is usual: in a query, or in a path on the web.
-        if pattern!(r"^[0-9]+(?:,[^/?@]*)?(?:\\*/|[?;][A-Za-z0-9_.-]+=)").is_match(candidate)
-            && (pattern!(r"(?i)(?:http|ws)s?$").is_match(self.scheme)
-                || query.is_match(&candidate[..first_at]))
-        {
+        let is_in_query = pattern!(r"^[0-9]+(?:,[^/?@]*)?(?:\\*/|\?)").is_match(candidate)
+            && query.is_match(&candidate[..first_at]);
+        let is_in_web_path = pattern!(r"(?i)(?:http|ws)s?$").is_match(self.scheme)
+            && pattern!(r"^[0-9]+\\*/").is_match(candidate);
+        if is_in_query || is_in_web_path {
             return None;
         }
         let query_start = query.find_at(candidate, first_at).map_or(candidate.len(), |query| query.start());

@@ -168,8 +168,7 @@ pub(super) fn of(settings: &Settings) -> Vec<Target> {
         }
         let mut targets = Vec::new();
         for url in RawUrl::all_in(value) {
-            let location = url.after_password().unwrap_or(after_standard_login(&url));
-            targets.extend(in_url(name, url.scheme, location).into_iter().map(target));
+            targets.extend(in_url(name, url.scheme, url.location()).into_iter().map(target));
             targets.extend(
                 in_login(name, &url).into_iter().map(|found| Target { is_in_login: true, ..target(found) }),
             );
@@ -221,22 +220,18 @@ fn in_url(variable: &str, scheme: &str, location: &str) -> Vec<Found> {
     listed.chain(in_query.into_iter().filter(|_| database.is_some())).collect()
 }
 
-fn after_standard_login<'a>(url: &RawUrl<'a>) -> &'a str {
-    let authority = url.rest.split(['/', '?']).next().unwrap_or_default();
-    &url.rest[authority.rfind('@').map_or(0, |at| at + 1)..]
-}
-
 /// Returns the addresses that a strict driver finds in what others take for a login: `app:12` in `app:12/ab@db`.
 fn in_login(variable: &str, url: &RawUrl<'_>) -> Vec<Found> {
-    let location = after_standard_login(url);
-    if url.after_password().is_none_or(|lenient| lenient == location) {
+    let location = url.standard_location();
+    if location == url.location() {
         return Vec::new();
     }
     let user = url.rest.split(':').next().unwrap_or_default();
     let mut found = in_url(variable, url.scheme, location);
     // Looking up the `ss` of `app:p@ss/word@db` would send part of a password to a name server.
-    found.retain(|(AddressPattern { host, .. }, _)| {
-        user.ends_with(host) || host == "localhost" || host.parse::<IpAddr>().is_ok()
+    found.retain(|(AddressPattern { host, port }, _)| {
+        let has_port = port.is_some_and(|port| location.contains(&format!("{host}:{port}")));
+        has_port || user.ends_with(host) || host == "localhost" || host.parse::<IpAddr>().is_ok()
     });
     found
 }

@@ -30,6 +30,8 @@ fn each_usual_form_of_an_address_is_read() {
         ("A=postgres://app:p@ss/word@db/app", "db:5432 PostgreSQL"),
         ("A=https://app:p@ss/word@pay.example", "pay.example:443"),
         ("A=postgres://app:pw@127.0.0.1:7001/a@b", "b:5432 PostgreSQL, 127.0.0.1:7001 PostgreSQL"),
+        ("A=postgres://app:pw@db:7001/a@b", "b:5432 PostgreSQL, db:7001 PostgreSQL"),
+        ("A=redis://app:p@ss;a=word@cache", "cache:6379 Redis"),
         ("A=postgres://app@server:pw@db:7001/app", "db:7001 PostgreSQL"),
         ("A=postgres://app:p?s=s@db/app", "db:5432 PostgreSQL"),
         ("A=postgres://one:7001,[::1]:7002/app", "one:7001 PostgreSQL, [::1]:7002 PostgreSQL"),

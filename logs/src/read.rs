@@ -16,7 +16,7 @@ mod plain;
 pub(crate) mod source;
 pub(crate) mod stamp;
 mod survey;
-mod table;
+pub(crate) mod table;
 mod text;
 pub(crate) mod time;
 pub(crate) mod zones;
@@ -250,7 +250,7 @@ fn scan_file(
         return CONTINUE;
     }
     let mut columns = Columns::new(survey, options, context)?;
-    let mut mapper = Mapper::new(&columns, options, context)?;
+    let mut mapper = Mapper::new(&columns, format, options, context)?;
     let (mut events, offset) = (Vec::new(), context.labels.files.len() as u64 * LINES_PER_FILE);
     let flow = format.records(source.open()?, options, &mut remarks, &mut |line, record, annotations| {
         let mut row = columns.row(record).map_err(|cause| Error::at(line, cause))?;

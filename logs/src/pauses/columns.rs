@@ -6,6 +6,7 @@ use super::summary::{ADVICE, is_statistic, snake_case};
 use super::{decimal_ns, pattern};
 use crate::options::Unit;
 use crate::read::stamp::date;
+use crate::read::table::refuse_grouped_digits;
 use crate::read::time::EPOCH_SECONDS;
 
 pub(super) const DELIMITERS: [char; 4] = ['\t', ';', ',', '|'];
@@ -110,14 +111,11 @@ impl Columns {
             None => self.time = None,
         }
         let pause = fields[self.pause];
-        let may_be_grouped = !pause.starts_with('0')
-            && pause.split_once('.').is_some_and(|(_, rest)| rest.len() == 3 && rest.parse::<u16>().is_ok());
         // Spreadsheets separate with semicolons where the comma is the decimal mark.
         match self.delimiter {
-            ';' if may_be_grouped => Err(format!(
-                "the point in `{pause:.40}` may separate thousands; export the table with commas between columns"
-            )),
-            ';' => Ok(Row { pause: pause.replace(',', "."), time_ns, labels }),
+            ';' => {
+                refuse_grouped_digits(pause).map(|()| Row { pause: pause.replace(',', "."), time_ns, labels })
+            }
             _ => Ok(Row { pause: pause.to_owned(), time_ns, labels }),
         }
     }

@@ -2,6 +2,7 @@
 
 use std::borrow::Cow;
 use std::cmp::Reverse;
+use std::collections::BTreeSet;
 use std::io::{self, Read};
 
 use csv::{ByteRecord, Reader, ReaderBuilder};
@@ -16,6 +17,7 @@ use super::{CONTINUE, Flow, STOP};
 use crate::assumptions::Assumptions;
 use crate::error::{Error, Result};
 use crate::options::Options;
+use crate::pattern::pattern;
 
 const DELIMITERS: [(u8, &str); 4] =
     [(b',', "CSV"), (b';', "CSV with semicolons"), (b'\t', "TSV"), (b'|', "CSV with vertical bars")];
@@ -30,6 +32,8 @@ pub(super) struct Table {
     pub(super) name: &'static str,
     /// Number of rows above the header.
     titles: usize,
+    /// Whether a point in a number may separate thousands. Spreadsheets use semicolons where the decimal mark is a comma.
+    pub(super) may_group_digits: bool,
 }
 
 impl Table {
@@ -37,6 +41,7 @@ impl Table {
     pub(super) fn detect(head: &[u8], options: &Options) -> Option<Table> {
         let mut candidates = Vec::new();
         for (delimiter, name) in DELIMITERS {
+            let may_group_digits = delimiter == b';' && !has_decimal_point(head);
             let mut rows = Rows::new(Box::new(head), delimiter);
             for titles in 0..HEADER_ROWS {
                 let Ok(Some(_)) = rows.advance() else { break };
@@ -45,7 +50,7 @@ impl Table {
                     .iter()
                     .map(decode)
                     .filter(|it| !it.contains(['"', '{', ':']) && is_known(it, options));
-                candidates.push((known.count(), Table { delimiter, name, titles }));
+                candidates.push((known.count(), Table { delimiter, name, titles, may_group_digits }));
             }
         }
         let (known, table) = candidates.into_iter().min_by_key(|(known, _)| Reverse(*known))?;
@@ -87,6 +92,39 @@ impl Table {
         }
         CONTINUE
     }
+}
+
+/// Refuses a number such as `50.000` from a table in which its point may separate thousands.
+pub(crate) fn refuse_grouped_digits(cell: &str) -> Result<(), String> {
+    if !may_be_grouped(cell) {
+        return Ok(());
+    }
+    Err(format!(
+        "the point in `{cell:.40}` may separate thousands; export the table with commas between columns, and without thousands separators"
+    ))
+}
+
+fn may_be_grouped(cell: &str) -> bool {
+    pattern!(r"^[1-9][0-9]{0,2}\.[0-9]{3} ?[a-zµ]*$").is_match(cell)
+}
+
+/// Returns `true` if a column has `1.250` beside a number such as `0.750`, which shows that a point is the decimal mark.
+fn has_decimal_point(head: &[u8]) -> bool {
+    // A lone `1.2` or `1741078801.25` shows nothing, since a spreadsheet would have kept it as text.
+    let (mut ambiguous, mut decimal) = (BTreeSet::new(), BTreeSet::new());
+    // The head may end within a number.
+    let whole_lines = head.iter().rposition(|byte| b"\r\n".contains(byte)).unwrap_or(0);
+    let mut rows = Rows::new(Box::new(&head[..whole_lines]), b';');
+    while let Ok(Some(_)) = rows.advance() {
+        for (column, cell) in rows.row.iter().map(decode).enumerate() {
+            if may_be_grouped(&cell) {
+                ambiguous.insert(column);
+            } else if pattern!(r"^[0-9]+\.[0-9]+ ?[a-zµ]*$").is_match(&cell) {
+                decimal.insert(column);
+            }
+        }
+    }
+    !ambiguous.is_disjoint(&decimal)
 }
 
 /// A row reader that enforces the size limit and tracks line numbers.

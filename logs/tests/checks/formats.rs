@@ -38,6 +38,24 @@ fn spreadsheet_dialects_give_the_same_result() {
 }
 
 #[test]
+fn a_point_that_may_separate_thousands_is_refused_unless_its_column_has_decimals() {
+    let holds = |first: &str, second: &str| {
+        let text = format!(
+            "owner;lock;start;held_s;amount;version\n\
+             a;orders;2025-03-04T09:00:00Z;{first};1.000;1.2\n\
+             b;orders;2025-03-04T09:00:01Z;{second};2.000;1.2\n"
+        );
+        try_check(text.as_bytes(), |_| {}).map(|report| overlaps(&report).concat())
+    };
+    for ambiguous in ["1.250", "1.250 ms"] {
+        let error = holds(ambiguous, "7").unwrap_err();
+        assert!(error.contains("line 2") && error.contains("may separate thousands"), "{error}");
+    }
+    assert_eq!(holds("1.250", "0.750").as_deref(), Ok("a b 250"));
+    assert_eq!(holds("1,25", "7").as_deref(), Ok("a b 250"));
+}
+
+#[test]
 fn damaged_or_ambiguous_cells_are_refused_with_their_line() {
     let start = "2025-03-04T09:00:03.000Z";
     for (from, to, words) in [

@@ -4,7 +4,7 @@ pub(super) mod find;
 
 use std::borrow::Cow;
 
-use chrono::format::{Parsed, StrftimeItems, parse_and_remainder};
+use chrono::format::{Item, Numeric, Parsed, StrftimeItems, parse_and_remainder};
 use chrono::{DateTime, FixedOffset, NaiveDate, NaiveDateTime, NaiveTime};
 
 use crate::labels::{DATELESS_YEAR, YEARLESS_YEAR};
@@ -66,7 +66,18 @@ pub(super) fn stamp(text: &str) -> Option<(i64, Scale)> {
 /// Parses the start of a text with a `strftime` format. Also returns the number of bytes that this takes.
 pub(super) fn formatted(text: &str, format: &str) -> Option<(i64, Scale, usize)> {
     let mut parsed = Parsed::new();
-    let length = text.len() - parse_and_remainder(&mut parsed, text, StrftimeItems::new(format)).ok()?.len();
+    let mut rest = text;
+    for item in StrftimeItems::new(format) {
+        rest = if matches!(item, Item::Numeric(Numeric::Nanosecond, _)) {
+            // `%f` is a fraction, as in Python. Chrono would read `900` as 900 ns.
+            let (digits, after) = rest.split_at(rest.bytes().take_while(u8::is_ascii_digit).count());
+            parse_and_remainder(&mut parsed, &format!(".{digits}"), StrftimeItems::new("%.f")).ok()?;
+            after
+        } else {
+            parse_and_remainder(&mut parsed, rest, std::iter::once(item)).ok()?
+        };
+    }
+    let length = text.len() - rest.len();
     if parsed.offset().is_some() || parsed.timestamp().is_some() {
         return Some((parsed.to_datetime().ok()?.timestamp_nanos_opt()?, Scale::Absolute, length));
     }

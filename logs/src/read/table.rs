@@ -32,7 +32,7 @@ pub(super) struct Table {
     pub(super) name: &'static str,
     /// Number of rows above the header.
     titles: usize,
-    /// Whether a point in a number may separate thousands. Spreadsheets use semicolons where the decimal mark is a comma.
+    /// Whether a point in a number may separate thousands.
     pub(super) may_group_digits: bool,
 }
 
@@ -41,7 +41,6 @@ impl Table {
     pub(super) fn detect(head: &[u8], options: &Options) -> Option<Table> {
         let mut candidates = Vec::new();
         for (delimiter, name) in DELIMITERS {
-            let may_group_digits = delimiter == b';' && !has_decimal_point(head);
             let mut rows = Rows::new(Box::new(head), delimiter);
             for titles in 0..HEADER_ROWS {
                 let Ok(Some(_)) = rows.advance() else { break };
@@ -50,11 +49,17 @@ impl Table {
                     .iter()
                     .map(decode)
                     .filter(|it| !it.contains(['"', '{', ':']) && is_known(it, options));
-                candidates.push((known.count(), Table { delimiter, name, titles, may_group_digits }));
+                candidates.push((known.count(), delimiter, name, titles));
             }
         }
-        let (known, table) = candidates.into_iter().min_by_key(|(known, _)| Reverse(*known))?;
-        (known >= 2).then_some(table)
+        let (known, delimiter, name, titles) =
+            candidates.into_iter().min_by_key(|(known, ..)| Reverse(*known))?;
+        (known >= 2).then(|| Table {
+            delimiter,
+            name,
+            titles,
+            may_group_digits: may_group_digits(head, delimiter),
+        })
     }
 
     pub(super) fn records(self, input: Input<'_>, remarks: &mut Assumptions, sink: &mut Sink<'_>) -> Flow {
@@ -100,7 +105,7 @@ pub(crate) fn refuse_grouped_digits(cell: &str) -> Result<(), String> {
         return Ok(());
     }
     Err(format!(
-        "the point in `{cell:.40}` may separate thousands; export the table with commas between columns, and without thousands separators"
+        "the point in `{cell:.40}` may separate thousands; remove such points, or export the table with decimal points and with commas between columns"
     ))
 }
 
@@ -108,23 +113,26 @@ fn may_be_grouped(cell: &str) -> bool {
     pattern!(r"^[1-9][0-9]{0,2}\.[0-9]{3} ?[a-zµ]*$").is_match(cell)
 }
 
-/// Returns `true` if a column has `1.250` beside a number such as `0.750`, which shows that a point is the decimal mark.
-fn has_decimal_point(head: &[u8]) -> bool {
-    // A lone `1.2` or `1741078801.25` shows nothing, since a spreadsheet would have kept it as text.
-    let (mut ambiguous, mut decimal) = (BTreeSet::new(), BTreeSet::new());
+/// Returns `true` if the decimal mark of a table may be a comma.
+fn may_group_digits(head: &[u8], delimiter: u8) -> bool {
+    let [mut ambiguous, mut with_point, mut with_comma] = [const { BTreeSet::new() }; 3];
     // The head may end within a number.
     let whole_lines = head.iter().rposition(|byte| b"\r\n".contains(byte)).unwrap_or(0);
-    let mut rows = Rows::new(Box::new(&head[..whole_lines]), b';');
+    let mut rows = Rows::new(Box::new(&head[..whole_lines]), delimiter);
     while let Ok(Some(_)) = rows.advance() {
         for (column, cell) in rows.row.iter().map(decode).enumerate() {
             if may_be_grouped(&cell) {
                 ambiguous.insert(column);
             } else if pattern!(r"^[0-9]+\.[0-9]+ ?[a-zµ]*$").is_match(&cell) {
-                decimal.insert(column);
+                with_point.insert(column);
+            } else if pattern!(r"^[0-9.]+,[0-9]+$").is_match(&cell) {
+                with_comma.insert(column);
             }
         }
     }
-    !ambiguous.is_disjoint(&decimal)
+    // Spreadsheets use semicolons where the decimal mark is a comma. Only a neighbour in the same column is better
+    // evidence, since a `1.2` elsewhere can be a version.
+    !ambiguous.is_disjoint(&with_comma) || (delimiter == b';' && ambiguous.is_disjoint(&with_point))
 }
 
 /// A row reader that enforces the size limit and tracks line numbers.

@@ -301,6 +301,8 @@ impl Clock {
         self.has_advanced |= self.previous_ns.is_some_and(|it| it < ns);
         (self.previous_ns, context.first_ns) = (Some(ns), context.first_ns.or(Some(ns)));
         let reading = match scale {
+            Scale::Local if self.format.is_some() => "without a time zone, all read as UTC",
+            Scale::Absolute if self.format.is_some() => "in the layout of --time-format",
             Scale::Local => "ISO 8601 without a time zone, all read as UTC",
             Scale::Yearless => "without a year or a time zone, all in the same zone",
             Scale::Dateless => "without a date or a time zone, all on the same day in the same zone",
@@ -332,8 +334,7 @@ impl Clock {
         context: &mut Context,
     ) -> Result<i64, String> {
         let Some(number) = Decimal::of(value) else {
-            return duration::parse(value.text().unwrap_or_default())
-                .map_err(|cause| format!("cannot read the ttl {value}: {cause}"));
+            return with_unit(value).map_err(|cause| format!("cannot read the ttl {value}: {cause}"));
         };
         context.has_bare_ttls |= named.is_none();
         let unit = named.or(self.ttl_unit).unwrap_or_else(|| self.guess_ttl_unit(number, context));
@@ -377,7 +378,18 @@ pub(super) fn held(value: &Datum<'_>, unit: Option<Unit>) -> Result<i64, String>
         (Some(_), None) => {
             Err(format!("the duration {value} has no unit; add one to its name, as in held_ms"))
         }
-        (None, _) => duration::parse(value.text().unwrap_or_default())
-            .map_err(|cause| format!("cannot read the duration {value}: {cause}")),
+        (None, _) => with_unit(value).map_err(|cause| format!("cannot read the duration {value}: {cause}")),
     }
+}
+
+/// Reads a duration such as `1.5s`, in nanoseconds.
+fn with_unit(value: &Datum<'_>) -> Result<i64, String> {
+    let text = value.text().unwrap_or_default();
+    duration::parse(text).map_err(|cause| {
+        if text.contains(',') {
+            "write a decimal point, and no thousands separator".to_owned()
+        } else {
+            cause.to_string()
+        }
+    })
 }

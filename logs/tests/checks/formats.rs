@@ -56,6 +56,31 @@ fn a_point_that_may_separate_thousands_is_refused_unless_its_column_has_decimals
 }
 
 #[test]
+fn a_decimal_comma_makes_the_points_in_its_column_ambiguous() {
+    let holds = |second: &str| {
+        let text = format!(
+            "owner\tstart\theld_s\na\t2025-03-04T09:00:00Z\t1.250\nb\t2025-03-04T09:00:01Z\t{second}\n"
+        );
+        try_check(text, |_| {}).map(|report| overlaps(&report).concat())
+    };
+    assert!(holds("7,5").unwrap_err().contains("may separate thousands"));
+    assert!(holds("7,5 s").unwrap_err().contains("write a decimal point"));
+    assert_eq!(holds("7").as_deref(), Ok("a b 250"));
+}
+
+#[test]
+fn percent_f_is_a_fraction_with_any_number_of_digits() {
+    for zeros in ["", "00", "00000", "00000000"] {
+        let text = format!(
+            "owner;start;held_ms\na;04.03.2025 09:00:00,9{zeros};800\nb;04.03.2025 09:00:01,3{zeros};500\n"
+        );
+        let report =
+            try_check(text, |options| options.time_format = Some("%d.%m.%Y %T,%f".to_owned())).unwrap();
+        assert_eq!(overlaps(&report).concat(), "a b 400");
+    }
+}
+
+#[test]
 fn damaged_or_ambiguous_cells_are_refused_with_their_line() {
     let start = "2025-03-04T09:00:03.000Z";
     for (from, to, words) in [

@@ -37,7 +37,7 @@ pub use check::writes::{Debits, Write};
 pub use check::{check, events};
 pub use error::Error;
 pub use labels::Labels;
-pub use options::{Field, Gap, LockNames, Options, Order, TimeSource, Unit};
+pub use options::{DecimalMark, Field, Gap, LockNames, Options, Order, TimeSource, Unit};
 pub use read::source::Source;
 
 /// Items for the other crates of Fencepost. They are not offered to users, and change without notice.

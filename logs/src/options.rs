@@ -31,6 +31,8 @@ pub struct Options {
     pub zones: Vec<(String, i32)>,
     /// The unit of TTLs that have none.
     pub ttl_unit: Option<Unit>,
+    /// The decimal mark of a table. With a comma, `4.500` is 4500.
+    pub decimal_mark: Option<DecimalMark>,
     /// The order of the events.
     pub order: Option<Order>,
     /// The largest difference between any two clocks, in nanoseconds.
@@ -166,6 +168,14 @@ named! {
     TimeSource {
         Program "program",
         Collector "collector",
+    }
+}
+
+named! {
+    /// The character between the whole part of a number and its fraction.
+    DecimalMark {
+        Point "point",
+        Comma "comma",
     }
 }
 

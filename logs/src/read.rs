@@ -3,6 +3,7 @@
 
 mod columns;
 mod datum;
+pub(crate) mod decimal_mark;
 mod denial;
 mod format;
 mod identity;
@@ -16,7 +17,7 @@ mod plain;
 pub(crate) mod source;
 pub(crate) mod stamp;
 mod survey;
-pub(crate) mod table;
+mod table;
 mod text;
 pub(crate) mod time;
 pub(crate) mod zones;
@@ -30,7 +31,7 @@ use rustc_hash::FxHashMap;
 use crate::assumptions::{Assumptions, Reach};
 use crate::error::{Error, Result};
 use crate::labels::{LINES_PER_FILE, Labels};
-use crate::options::{Field, Gap, Options, Unit};
+use crate::options::{DecimalMark, Field, Gap, Options, Unit};
 use columns::Columns;
 use format::Format;
 pub(crate) use leftover::Marks;
@@ -128,6 +129,9 @@ pub(crate) struct Context {
     scale: Option<Scale>,
     has_numeric_times: bool,
     has_bare_ttls: bool,
+    has_table: bool,
+    /// The line and the text of a time or a duration whose point may separate thousands.
+    pub(crate) grouped_number: Option<(u64, String)>,
     /// The guessed unit of timestamps, then the other plausible ones. Empty if nothing was guessed.
     pub(crate) time_units: Vec<Unit>,
     /// The guessed unit of TTLs, then the other plausible ones.
@@ -216,6 +220,13 @@ pub(crate) fn scan(
     if let Some(source) = options.time_source {
         context.assumptions.add("time", format!("that of the {source}, if a line has two (--time-source)"));
     }
+    if options.decimal_mark.is_some() && !context.has_table {
+        return Err(Error::new("--decimal-mark does not apply: the history is not a table"));
+    }
+    if options.decimal_mark.is_some() || context.grouped_number.is_some() {
+        let mark = options.decimal_mark.unwrap_or(DecimalMark::Point);
+        context.assumptions.add("format", format!("numbers have a decimal {mark} (--decimal-mark)"));
+    }
     if options.time_format.is_some() && context.scale.is_none() {
         return Err(Error::new("--time-format does not apply: the history has no timestamps"));
     }
@@ -250,7 +261,8 @@ fn scan_file(
         return CONTINUE;
     }
     let mut columns = Columns::new(survey, options, context)?;
-    let mut mapper = Mapper::new(&columns, format, options, context)?;
+    let mut mapper = Mapper::new(&columns, options, context)?;
+    let (is_table, mut marks) = (matches!(format, Format::Table(_)), decimal_mark::DecimalMarks::default());
     let (mut events, offset) = (Vec::new(), context.labels.files.len() as u64 * LINES_PER_FILE);
     let flow = format.records(source.open()?, options, &mut remarks, &mut |line, record, annotations| {
         let mut row = columns.row(record).map_err(|cause| Error::at(line, cause))?;
@@ -259,7 +271,12 @@ fn scan_file(
             .map(line, (&Leftovers::new(record, annotations, &columns), &row), context, &mut events)
             .map_err(|cause| Error::at(line, cause))?
         {
-            Fate::Used => fates.records.used += 1,
+            Fate::Used => {
+                fates.records.used += 1;
+                if is_table {
+                    marks.add(line + offset, &row);
+                }
+            }
             Fate::Ignored(reason) => {
                 fates.records.ignore(reason, 1);
                 if context.scale.is_none() || context.lacks_zones() {
@@ -276,6 +293,10 @@ fn scan_file(
         events.clear();
         flow
     })?;
+    if let Format::Table(table) = format {
+        context.has_table = true;
+        context.grouped_number = context.grouped_number.take().or(marks.doubtful(table.has_semicolons()));
+    }
     columns.report_ignored(&mut remarks);
     [remarks, fates].into_iter().for_each(|it| context.assumptions.absorb(it, offset));
     Ok(flow)

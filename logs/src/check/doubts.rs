@@ -2,7 +2,7 @@
 
 use super::report::{Report, Status};
 use crate::names::{argument, columns_argument};
-use crate::options::{Field, LockNames, Options, TimeSource};
+use crate::options::{DecimalMark, Field, LockNames, Options, TimeSource};
 use crate::read::Context;
 use crate::read::zones::offset_text;
 
@@ -78,6 +78,15 @@ fn doubt_fields(report: &Report, context: &mut Context, options: &Options, doubt
 
 fn doubt_times(context: &Context, options: &Options) -> Vec<Doubt> {
     let mut doubts = Vec::new();
+    if let Some((line, number)) = context.grouped_number.as_ref().filter(|_| options.decimal_mark.is_none()) {
+        doubts.push(Doubt::new(
+            &context
+                .labels
+                .resolve(&format!("line {line}: the point in `{number:.40}` may separate thousands")),
+            ["--decimal-mark point", "--decimal-mark comma"],
+            Options { decimal_mark: Some(DecimalMark::Comma), ..options.clone() },
+        ));
+    }
     if context.has_late_stamps && options.time_source.is_none() {
         doubts.push(Doubt::new(
             "the collector's timestamps differ from the program's own",

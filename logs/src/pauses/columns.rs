@@ -5,8 +5,8 @@ use std::collections::BTreeMap;
 use super::summary::{ADVICE, is_statistic, snake_case};
 use super::{decimal_ns, pattern};
 use crate::options::Unit;
+use crate::read::decimal_mark::may_be_grouped;
 use crate::read::stamp::date;
-use crate::read::table::refuse_grouped_digits;
 use crate::read::time::EPOCH_SECONDS;
 
 pub(super) const DELIMITERS: [char; 4] = ['\t', ';', ',', '|'];
@@ -113,9 +113,10 @@ impl Columns {
         let pause = fields[self.pause];
         // Spreadsheets separate with semicolons where the comma is the decimal mark.
         match self.delimiter {
-            ';' => {
-                refuse_grouped_digits(pause).map(|()| Row { pause: pause.replace(',', "."), time_ns, labels })
-            }
+            ';' if may_be_grouped(pause) => Err(format!(
+                "the point in `{pause:.40}` may separate thousands; remove such points, or export the table with decimal points and with commas between columns"
+            )),
+            ';' => Ok(Row { pause: pause.replace(',', "."), time_ns, labels }),
             _ => Ok(Row { pause: pause.to_owned(), time_ns, labels }),
         }
     }

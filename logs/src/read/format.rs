@@ -101,7 +101,7 @@ impl Format {
             Format::Json => json::objects(input, remarks, sink),
             Format::Edn => edn(input, sink),
             Format::Jepsen => jepsen(input, remarks, sink),
-            Format::Table(table) => table.records(input, remarks, sink),
+            Format::Table(table) => table.records(input, options, remarks, sink),
             Format::Text(text) => text.records(input, options, remarks, sink),
         }
     }

@@ -5,12 +5,10 @@ use fencepost_linear::event::{Event, F, Kind, Lock, Name, Process, Value};
 use super::Scale;
 use super::columns::{Columns, Row, Shape};
 use super::datum::{Datum, Record};
-use super::format::Format;
 use super::identity::Identities;
 use super::leftover::Leftovers;
 use super::meaning::Meaning;
 use super::phrase::{Phrase, outcome, record_suggests_operation};
-use super::table::refuse_grouped_digits;
 use super::text::UNRELATED;
 use super::time::{Clock, held};
 use super::zones::{delay_ns, least_ahead_ns};
@@ -26,7 +24,6 @@ pub(super) struct Mapper<'o> {
     shape: Shape,
     has_types: bool,
     has_held: bool,
-    may_group_digits: bool,
     /// Whether the log announces some releases before it confirms it.
     announces_releases: bool,
     clock: Clock,
@@ -54,18 +51,12 @@ struct LockFields {
 }
 
 impl<'o> Mapper<'o> {
-    pub(super) fn new(
-        columns: &Columns<'_>,
-        format: &Format,
-        options: &'o Options,
-        context: &mut Context,
-    ) -> Result<Self> {
+    pub(super) fn new(columns: &Columns<'_>, options: &'o Options, context: &mut Context) -> Result<Self> {
         Ok(Mapper {
             options,
             shape: columns.shape,
             has_types: columns.has(Field::Type),
             has_held: columns.has(Field::Held),
-            may_group_digits: matches!(format, Format::Table(table) if table.may_group_digits),
             announces_releases: columns.words().releasing,
             clock: Clock::new(columns.times(), options, context)?,
             identities: Identities::new(columns, options, context),
@@ -87,13 +78,6 @@ impl<'o> Mapper<'o> {
                 Some(Ok(operation)) => Some(operation),
                 None => None,
             };
-        if self.may_group_digits {
-            let numbers = [Field::Time, Field::Start, Field::End, Field::Held, Field::Ttl];
-            numbers
-                .into_iter()
-                .filter_map(|field| row.get(field)?.text())
-                .try_for_each(refuse_grouped_digits)?;
-        }
         let (stated, stage) = stated.map(|(f, kind, stage)| ((f, kind), stage)).unzip();
         let line = line + context.labels.files.len() as u64 * LINES_PER_FILE;
         if stated == Some((F::Acquire, Kind::Ok)) && row.has_leftovers && !self.options.maps(Field::Type) {

@@ -2,7 +2,6 @@
 
 use std::borrow::Cow;
 use std::cmp::Reverse;
-use std::collections::BTreeSet;
 use std::io::{self, Read};
 
 use csv::{ByteRecord, Reader, ReaderBuilder};
@@ -10,14 +9,14 @@ use encoding_rs::WINDOWS_1252;
 use fencepost_linear::formats::{self, MAX_RECORD_BYTES, Problem};
 
 use super::datum::{Datum, integer};
+use super::decimal_mark::with_decimal_point;
 use super::format::Sink;
 use super::meaning::is_known;
 use super::source::Input;
 use super::{CONTINUE, Flow, STOP};
 use crate::assumptions::Assumptions;
 use crate::error::{Error, Result};
-use crate::options::Options;
-use crate::pattern::pattern;
+use crate::options::{DecimalMark, Options};
 
 const DELIMITERS: [(u8, &str); 4] =
     [(b',', "CSV"), (b';', "CSV with semicolons"), (b'\t', "TSV"), (b'|', "CSV with vertical bars")];
@@ -32,8 +31,6 @@ pub(super) struct Table {
     pub(super) name: &'static str,
     /// Number of rows above the header.
     titles: usize,
-    /// Whether a point in a number may separate thousands.
-    pub(super) may_group_digits: bool,
 }
 
 impl Table {
@@ -54,15 +51,20 @@ impl Table {
         }
         let (known, delimiter, name, titles) =
             candidates.into_iter().min_by_key(|(known, ..)| Reverse(*known))?;
-        (known >= 2).then(|| Table {
-            delimiter,
-            name,
-            titles,
-            may_group_digits: may_group_digits(head, delimiter),
-        })
+        (known >= 2).then_some(Table { delimiter, name, titles })
     }
 
-    pub(super) fn records(self, input: Input<'_>, remarks: &mut Assumptions, sink: &mut Sink<'_>) -> Flow {
+    pub(super) fn has_semicolons(self) -> bool {
+        self.delimiter == b';'
+    }
+
+    pub(super) fn records(
+        self,
+        input: Input<'_>,
+        options: &Options,
+        remarks: &mut Assumptions,
+        sink: &mut Sink<'_>,
+    ) -> Flow {
         let mut rows = Rows::new(Box::new(input), self.delimiter);
         for _ in 0..=self.titles {
             rows.advance()?;
@@ -71,7 +73,7 @@ impl Table {
         let header: Vec<String> = rows.row.iter().map(|cell| decode(cell).into_owned()).collect();
         let width = header.iter().rposition(|name| !name.is_empty()).map_or(0, |last| last + 1);
         while let Some(line) = rows.advance()? {
-            let cells: Vec<Cow<'_, str>> = rows.row.iter().map(decode).collect();
+            let mut cells: Vec<Cow<'_, str>> = rows.row.iter().map(decode).collect();
             // Concatenated files repeat the header.
             if cells == header || cells.iter().all(|cell| cell.is_empty()) {
                 remarks.records.ignore("repeating the header", u64::from(cells == header));
@@ -89,6 +91,9 @@ impl Table {
             if cells.iter().any(|cell| matches!(cell, Cow::Owned(_))) {
                 remarks.add("format", "text that is not UTF-8 is Windows-1252");
             }
+            if options.decimal_mark == Some(DecimalMark::Comma) {
+                cells.iter_mut().for_each(with_decimal_point);
+            }
             let named = header.iter().zip(&cells).filter(|(name, _)| !name.is_empty());
             let record: Vec<_> = named.map(|(name, cell)| (name.as_str().into(), datum(cell))).collect();
             if sink(line, &record, None)?.is_break() {
@@ -97,42 +102,6 @@ impl Table {
         }
         CONTINUE
     }
-}
-
-/// Refuses a number such as `50.000` from a table in which its point may separate thousands.
-pub(crate) fn refuse_grouped_digits(cell: &str) -> Result<(), String> {
-    if !may_be_grouped(cell) {
-        return Ok(());
-    }
-    Err(format!(
-        "the point in `{cell:.40}` may separate thousands; remove such points, or export the table with decimal points and with commas between columns"
-    ))
-}
-
-fn may_be_grouped(cell: &str) -> bool {
-    pattern!(r"^[1-9][0-9]{0,2}\.[0-9]{3} ?[a-zµ]*$").is_match(cell)
-}
-
-/// Returns `true` if the decimal mark of a table may be a comma.
-fn may_group_digits(head: &[u8], delimiter: u8) -> bool {
-    let [mut ambiguous, mut with_point, mut with_comma] = [const { BTreeSet::new() }; 3];
-    // The head may end within a number.
-    let whole_lines = head.iter().rposition(|byte| b"\r\n".contains(byte)).unwrap_or(0);
-    let mut rows = Rows::new(Box::new(&head[..whole_lines]), delimiter);
-    while let Ok(Some(_)) = rows.advance() {
-        for (column, cell) in rows.row.iter().map(decode).enumerate() {
-            if may_be_grouped(&cell) {
-                ambiguous.insert(column);
-            } else if pattern!(r"^[0-9]+\.[0-9]+ ?[a-zµ]*$").is_match(&cell) {
-                with_point.insert(column);
-            } else if pattern!(r"^[0-9.]+,[0-9]+$").is_match(&cell) {
-                with_comma.insert(column);
-            }
-        }
-    }
-    // Spreadsheets use semicolons where the decimal mark is a comma. Only a neighbour in the same column is better
-    // evidence, since a `1.2` elsewhere can be a version.
-    !ambiguous.is_disjoint(&with_comma) || (delimiter == b';' && ambiguous.is_disjoint(&with_point))
 }
 
 /// A row reader that enforces the size limit and tracks line numbers.

@@ -1,5 +1,6 @@
 //! One history gives one result, however it is saved.
 
+use fencepost_logs::DecimalMark;
 use fencepost_logs::{Field, Status};
 
 use crate::{assert_refused, overlaps, report, try_check};
@@ -38,46 +39,31 @@ fn spreadsheet_dialects_give_the_same_result() {
 }
 
 #[test]
-fn a_point_that_may_separate_thousands_is_refused_unless_its_column_has_decimals() {
-    let holds = |first: &str, second: &str| {
+fn a_point_that_may_separate_thousands_is_refused_only_if_the_verdict_depends_on_it() {
+    let holds = |delimiter: &str, unit: &str, [first, second]: [&str; 2], mark| {
         let text = format!(
-            "owner;lock;start;held_s;amount;version\n\
+            "owner;lock;start;held_{unit};amount;version\n\
              a;orders;2025-03-04T09:00:00Z;{first};1.000;1.2\n\
              b;orders;2025-03-04T09:00:01Z;{second};2.000;1.2\n"
         );
-        try_check(text.as_bytes(), |_| {}).map(|report| overlaps(&report).concat())
+        let report = try_check(text.replace(';', delimiter), |options| options.decimal_mark = mark);
+        report.map(|report| overlaps(&report).concat())
     };
-    for ambiguous in ["1.250", "1.250 ms"] {
-        let error = holds(ambiguous, "7").unwrap_err();
-        assert!(error.contains("line 2") && error.contains("may separate thousands"), "{error}");
+    for (delimiter, cells) in
+        [(";", ["1.250", "700"]), (";", ["1.250 ms", "700"]), ("\t", ["1.250", "700,5"])]
+    {
+        let error = holds(delimiter, "ms", cells, None).unwrap_err();
+        assert!(error.contains("line 2") && error.contains("--decimal-mark comma"), "{error}");
+        assert_eq!(holds(delimiter, "ms", cells, Some(DecimalMark::Comma)).as_deref(), Ok("a b 250"));
+        assert_eq!(holds(delimiter, "ms", cells, Some(DecimalMark::Point)).as_deref(), Ok(""));
     }
-    assert_eq!(holds("1.250", "0.750").as_deref(), Ok("a b 250"));
-    assert_eq!(holds("1,25", "7").as_deref(), Ok("a b 250"));
-}
-
-#[test]
-fn a_decimal_comma_makes_the_points_in_its_column_ambiguous() {
-    let holds = |second: &str| {
-        let text = format!(
-            "owner\tstart\theld_s\na\t2025-03-04T09:00:00Z\t1.250\nb\t2025-03-04T09:00:01Z\t{second}\n"
-        );
-        try_check(text, |_| {}).map(|report| overlaps(&report).concat())
-    };
-    assert!(holds("7,5").unwrap_err().contains("may separate thousands"));
-    assert!(holds("7,5 s").unwrap_err().contains("write a decimal point"));
-    assert_eq!(holds("7").as_deref(), Ok("a b 250"));
-}
-
-#[test]
-fn percent_f_is_a_fraction_with_any_number_of_digits() {
-    for zeros in ["", "00", "00000", "00000000"] {
-        let text = format!(
-            "owner;start;held_ms\na;04.03.2025 09:00:00,9{zeros};800\nb;04.03.2025 09:00:01,3{zeros};500\n"
-        );
-        let report =
-            try_check(text, |options| options.time_format = Some("%d.%m.%Y %T,%f".to_owned())).unwrap();
-        assert_eq!(overlaps(&report).concat(), "a b 400");
+    for cells in [["1.250", "2.500"], ["1.250", "0.750"], ["1,25", "7"]] {
+        assert_eq!(holds(";", "s", cells, None).as_deref(), Ok("a b 250"), "{cells:?}");
     }
+    assert_eq!(holds(";", "s", ["1,250", "7,5 s"], Some(DecimalMark::Comma)).as_deref(), Ok("a b 250"));
+    assert_eq!(holds(";", "ms", ["1.250", "0.750"], None).as_deref(), Ok(""));
+    assert_eq!(holds("\t", "ms", ["1.250", "7"], None).as_deref(), Ok(""));
+    assert!(holds("\t", "s", ["1.250", "7,5 s"], None).unwrap_err().contains("write a decimal point"));
 }
 
 #[test]

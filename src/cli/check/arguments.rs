@@ -9,7 +9,7 @@ use fencepost_linear::engine::Budget;
 use fencepost_linear::formats;
 use fencepost_linear::judge::MODELS;
 use fencepost_linear::lease::LeaseStart;
-use fencepost_logs::{Field, Gap, LockNames, Options, Order, TimeSource, Unit};
+use fencepost_logs::{DecimalMark, Field, Gap, LockNames, Options, Order, TimeSource, Unit};
 use fencepost_scenarios::quantity::{self, Kind};
 
 use super::require::Requirement;
@@ -75,6 +75,9 @@ struct InputFlags {
     /// The timestamp that applies, if a line has both its program's and a collector's
     #[arg(long, value_name = "program|collector")]
     time_source: Option<TimeSource>,
+    /// Decimal mark of a table; with a comma, 4.500 is 4500
+    #[arg(long, value_name = "point|comma")]
+    decimal_mark: Option<DecimalMark>,
     /// Offset of a merged file, host or container whose times name no zone: `a.log=+01:00`; may be repeated
     #[arg(long, value_name = "NAME=OFFSET", value_parser = zone)]
     zone: Vec<(String, i32)>,
@@ -185,6 +188,7 @@ impl Arguments {
         options.lock_names = input.lock_names;
         options.time_unit = input.time_unit;
         options.time_format.clone_from(&input.time_format);
+        options.decimal_mark = input.decimal_mark;
         options.time_source = input.time_source;
         options.zones.clone_from(&input.zone);
         options.ttl_unit = input.ttl_unit;

@@ -201,7 +201,7 @@ mod tests {
     }
 
     #[test]
-    fn slow_first_run_warns_before_the_estimate() {
+    fn a_slow_first_run_warns_before_the_estimate() {
         let mut pace = Pace::new(work(320), true);
         assert_eq!(pace.say(s(9), 0), None);
         assert_eq!(

@@ -34,7 +34,7 @@ jobs:
       - run: |
           chmod +x fencepost
           code=0
-          ./fencepost hunt --lock etcd --fence read-write --seeds 200000 \
+          ./fencepost hunt --lock etcd --fence token --seeds 200000 \
             --shard "$SHARD/$SHARDS" --json "shard-$SHARD.json" || code=$?
           # A finding (1) or an inconclusive shard (5) is a result, which `merge` judges.
           case $code in 1 | 5) ;; *) exit "$code" ;; esac

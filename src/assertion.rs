@@ -22,7 +22,7 @@ use fencepost_scenarios::{Exit, builtin, judge};
 ///
 /// ```
 /// let redis = fencepost::models::catalogue::lock("redis").unwrap();
-/// fencepost::assert_safe(*redis, "lost-fsync", "cas");
+/// fencepost::assert_safe(*redis, "lost-fsync", "version");
 /// ```
 ///
 /// # Panics

@@ -21,7 +21,7 @@
 //!     description = "The holder pauses between its lease check and its write."
 //!     locks = ["redis"]
 //!     workloads = ["ledger"]
-//!     fences = ["off", "read-write"]
+//!     fences = ["off", "token"]
 //!     parameters = { clients = 2, jobs = 1, lease = "10s", work = "1s" }
 //!
 //!     [[faults]]
@@ -106,7 +106,7 @@
 //!     }
 //! }
 //!
-//! assert_safe(kv_lock::<MyLock>(), "gc-pause", "read-write");
+//! assert_safe(kv_lock::<MyLock>(), "gc-pause", "token");
 //! ```
 //!
 //! To use the command line with your lock, add it to a [`Catalogue`] and pass that to [`cli::run`].

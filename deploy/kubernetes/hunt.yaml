@@ -37,7 +37,7 @@ spec:
       containers:
         - name: hunt
           image: registry.example/fencepost:0.1.0
-          args: [--lock, etcd, --fence, read-write, --seeds, "1000000"]
+          args: [--lock, etcd, --fence, token, --seeds, "1000000"]
           env:
             - { name: SHARDS, value: "8" }
           command:

@@ -17,6 +17,7 @@ use fencepost_checker::history::{FenceMode, RestartPolicy, RetryPolicy};
 
 use crate::client::lock::{self, Family};
 use crate::client::profile::Profile;
+use crate::resources::fence::label;
 use crate::systems::{chubby, consul, dynamodb, etcd, kubernetes, mysql, none, postgres, redis, zookeeper};
 use crate::workload;
 
@@ -109,9 +110,9 @@ pub fn workload(name: &str) -> Option<&'static workload::WorkloadInfo> {
     WORKLOADS.iter().find(|workload| workload.name == name)
 }
 
-/// Looks up a fence mode by name.
+/// Looks up a fence mode by name. `token` stands for `read-write`, and `version` for `cas`.
 pub fn fence(name: &str) -> Option<FenceMode> {
-    FENCES.iter().find(|fence| fence.name == name).map(|fence| fence.mode)
+    FENCES.iter().find(|fence| [fence.name, label(fence.mode)].contains(&name)).map(|fence| fence.mode)
 }
 
 /// The policies for retrying an indeterminate write or charge, by name.

@@ -57,9 +57,9 @@ pub(crate) fn answer(fits: &[Fit]) -> Label {
     let option = |(fence, locks): &(Option<FenceMode>, Vec<&str>)| match fence {
         None => either(locks),
         Some(FenceMode::Cas) if fits.iter().any(Fit::loses_data) => {
-            "version checks (cas), which need no lock but a storage that loses no write".to_owned()
+            "version checks, which need no lock but a storage that loses no write".to_owned()
         }
-        Some(FenceMode::Cas) => "version checks (cas), which need no lock".to_owned(),
+        Some(FenceMode::Cas) => "version checks, which need no lock".to_owned(),
         Some(_) => format!("{} with fencing tokens on reads and writes", either(locks)),
     };
     let signal = match fits.iter().any(Fit::needs_fence) {
@@ -126,7 +126,7 @@ fn cell_label(cell: Cell) -> Label {
 
 /// Names the check that a fence performs.
 fn check_name(fence: FenceMode) -> &'static str {
-    if fence.promise().versions { "cas" } else { "tokens" }
+    if fence.promise().versions { "version" } else { "token" }
 }
 
 /// Returns a lock's cells for the columns of [`FITNESS`].

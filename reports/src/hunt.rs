@@ -4,6 +4,7 @@ use std::path::Path;
 
 use fencepost_scenarios::audit::Check;
 use fencepost_scenarios::hunt::{Counterexample, Finding, Nature, Property, Report};
+use fencepost_scenarios::internal::label_of_fence;
 use fencepost_scenarios::saved::MODEL_REVISION;
 use fencepost_scenarios::shard::Shard;
 use fencepost_scenarios::verdict::Claim;
@@ -20,7 +21,7 @@ pub(crate) fn subject(report: &Report) -> String {
     let it = &report.settings;
     let shard =
         if report.shard == Shard::WHOLE { String::new() } else { format!(", shard {}", report.shard) };
-    format!("{}, fence {}, workload {}{shard}", it.lock, it.fence, it.workload)
+    format!("{}, fence {}, workload {}{shard}", it.lock, label_of_fence(&it.fence), it.workload)
 }
 
 pub(crate) fn verdict(report: &Report) -> Label {

@@ -4,9 +4,10 @@ use std::collections::BTreeSet;
 
 use fencepost_scenarios::command_line::{self, Program};
 use fencepost_scenarios::expectation::Measure;
+use fencepost_scenarios::internal::fence_label;
 use fencepost_scenarios::sweep::{Combination, Sweep};
 use fencepost_scenarios::verdict::Phase;
-use fencepost_scenarios::{Results, RowResult, fence_name};
+use fencepost_scenarios::{Results, RowResult};
 
 use crate::numbers::counted;
 use crate::signal::Signal;
@@ -68,7 +69,7 @@ pub(crate) struct Diagram<'a> {
 impl<'a> Diagram<'a> {
     pub fn all(sweep: &'a Sweep, results: &'a [Results]) -> Vec<Diagram<'a>> {
         let diagram = |(index, RowResult { row, seeds, .. }): (usize, &RowResult)| {
-            let (lock, fence, workload) = (row.lock.name, fence_name(row.fence), row.workload.name);
+            let (lock, fence, workload) = (row.lock.name, fence_label(row.fence), row.workload.name);
             let title = format!("{lock}, fence {fence}, {workload}, {} per cell", counted(*seeds, "seed"));
             let cells = sweep.points.iter().zip(results).map(|(point, it)| Cell::new(point, &it.rows[index]));
             Diagram { sweep, title, cells: cells.collect() }

@@ -11,7 +11,7 @@
 //!     description = "The holder is paused between its check and its write."
 //!     locks = ["redis", "none"]
 //!     workloads = ["ledger"]             # default: ledger and invoice
-//!     fences = ["off", "read-write"]     # default: all that apply
+//!     fences = ["off", "token"]     # default: all that apply
 //!     seeds = 300
 //!
 //!     [parameters]                       # see `parameters::KNOWN` for those that every scenario has
@@ -27,7 +27,7 @@
 //!
 //!     [[expect]]                         # a row selector and assertions
 //!     lock = "redis"
-//!     fence = "read-write"
+//!     fence = "token"
 //!     double_holders = ">0"
 //!     lost_debits = 0
 //!     blame = ["holder"]

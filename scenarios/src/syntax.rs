@@ -3,6 +3,7 @@
 pub mod bound;
 pub(crate) mod distinct;
 pub mod escape;
+pub(crate) mod fence_names;
 pub(crate) mod lock_names;
 pub mod nearest;
 pub mod quantity;

@@ -9,6 +9,7 @@ use clap::builder::{NonEmptyStringValueParser, PossibleValue, TypedValueParser};
 use clap::{Arg, Args, Command, ValueEnum};
 use fencepost_reports::numbers::wrapped;
 use fencepost_reports::terminal::listing::{Item, Listing};
+use fencepost_scenarios::internal::label_of_fence;
 use fencepost_scenarios::nearest::did_you_mean;
 use fencepost_scenarios::{Scenario, builtin};
 
@@ -57,7 +58,7 @@ pub(super) fn run(arguments: &Arguments, screen: &mut Screen) -> anyhow::Result<
         None => vec![index(&builtins)],
         Some(query) => match Topic::from_str(query, false) {
             Ok(topic) => topic.groups(&builtins),
-            Err(_) => matching(all(), query)?,
+            Err(_) => matching(all(), label_of_fence(query))?,
         },
     };
     let is_detailed = |it: &Entry| arguments.verbose || query.as_ref().is_none_or(|query| *query == it.name);

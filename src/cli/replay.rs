@@ -18,6 +18,7 @@ use fencepost_reports::terminal;
 use fencepost_scenarios::command_line::{self, STDIN};
 use fencepost_scenarios::fault::strike::can_strike;
 use fencepost_scenarios::fault::telling::{in_full, schedule_in_words};
+use fencepost_scenarios::internal::label_of_fence;
 use fencepost_scenarios::runner::{self, RunError};
 use fencepost_scenarios::saved::{MODEL_REVISION, SavedRun, StoredHistory, history_of, is_history_of};
 use fencepost_scenarios::selection::{RowFilter, Selection};
@@ -372,6 +373,7 @@ fn ensure_finding(number: usize, analysis: &Analysis) -> anyhow::Result<()> {
 
 fn heading(run: &SavedRun, width: usize) -> String {
     let SavedRun { scenario, seed, lock, fence, workload, faults, .. } = run;
+    let fence = label_of_fence(fence);
     let title = format!("{}, seed {seed}: lock {lock}, fence {fence}, workload {workload}", scenario.name);
     let mut text = fencepost_scenarios::escape::name(&title) + "\n";
     let row = catalogue::lock(lock).zip(catalogue::workload(workload)).zip(catalogue::fence(fence));

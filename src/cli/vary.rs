@@ -90,7 +90,7 @@ fn client_notes(sweep: &Sweep, selection: &Selection) -> anyhow::Result<Vec<Stri
     for point in &sweep.points {
         if selection.rows.iter().any(|(row, _)| !point.scenario.supports(row.lock, row.fence)) {
             bail!(
-                "--vary {}: some of the fences need tokens\nselect others, as with `--fence off --fence cas`",
+                "--vary {}: some of the fences need tokens\nselect others, as with `--fence off --fence version`",
                 sweep.label(point)
             );
         }

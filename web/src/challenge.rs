@@ -78,11 +78,11 @@ pub(crate) const CHALLENGES: &[Challenge] = &[
     },
     Challenge {
         name: "etcd-read-write-fence",
-        title: "Make the read-write fence reject a write",
+        title: "Make the token fence reject a write",
         hint: "Repeat the attack that beat the write fence.",
         lesson: "The new holder's read raised the ledger's highest token, so the stale write was rejected.",
         lock: "etcd",
-        fence: "read-write",
+        fence: "token",
         faults_max: 1,
         has_client_faults: true,
         goal: REJECTED,

@@ -5,8 +5,9 @@ use fencepost_models::catalogue::{self, FENCES, Library};
 use fencepost_models::client::lock::{DataPlacement, LockInfo};
 use fencepost_scenarios::fault::fit::fits;
 use fencepost_scenarios::fault::scene::is_client;
+use fencepost_scenarios::internal::fence_label;
 use fencepost_scenarios::verdict::sound_fences;
-use fencepost_scenarios::{Row, Scenario, applies, fence_name};
+use fencepost_scenarios::{Row, Scenario, applies};
 use fencepost_sim::fault::{self, FaultKind, Target, Trigger};
 use serde_json::{Value, json};
 
@@ -56,7 +57,7 @@ pub(crate) fn catalogue() -> Value {
     json!({
         "setup": first,
         "locks": Value::from_iter(locks),
-        "fences": Value::from_iter(FENCES.iter().map(|it| (it.name, it.summary))),
+        "fences": Value::from_iter(FENCES.iter().map(|it| (fence_label(it.mode), it.summary))),
         "challenges": Value::from_iter(challenges),
         "ranges": Value::from_iter(ranges.map(|(key, it)| (key, vec![*it.start(), *it.end()]))),
     })
@@ -68,7 +69,7 @@ fn fences(scenario: &Scenario, row: Row) -> Vec<&'static str> {
     let suits = |it: &FenceMode| *it != FenceMode::Off && applies(row.lock, *it) && can_run(*it);
     let mut all: Vec<FenceMode> = row.workload.fences().filter(suits).collect();
     all.sort_by_key(|it| !sound_fences(row.workload).contains(it));
-    all.into_iter().map(fence_name).collect()
+    all.into_iter().map(fence_label).collect()
 }
 
 /// Returns the faults that the nodes and links of a run can suffer, each at time 0.

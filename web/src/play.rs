@@ -7,10 +7,11 @@ use fencepost_models::harness::run::RunOutput;
 use fencepost_reports::cluster::{self, Cluster};
 use fencepost_reports::page::stage;
 use fencepost_reports::story::{Section, Story};
+use fencepost_scenarios::internal::fence_label;
 use fencepost_scenarios::runner::{self, RunError};
 use fencepost_scenarios::saved::SavedRun;
 use fencepost_scenarios::trial::{Baseline, Change};
-use fencepost_scenarios::{Row, Scenario, SeedResult, fence_name};
+use fencepost_scenarios::{Row, Scenario, SeedResult};
 use serde_json::{Value, json};
 
 use crate::challenge::Challenge;
@@ -37,6 +38,7 @@ impl Run {
         let (scenario, row) = setup.scenario()?;
         // The page lists no aliases.
         row.lock.name.clone_into(&mut setup.lock);
+        fence_label(row.fence).clone_into(&mut setup.fence);
         let config = scenario.run_config(row, setup.seed.into());
         let (output, cluster) = cluster::record(&config);
         let result = runner::judge(&config, &output).map_err(|contradiction| {
@@ -124,7 +126,7 @@ impl Run {
         let (scenario, row) = fix.apply(&self.scenario, self.row)?;
         for part in fix.parts() {
             match part {
-                Change::Fence(fence) => fence_name(*fence).clone_into(&mut setup.fence),
+                Change::Fence(fence) => fence_label(*fence).clone_into(&mut setup.fence),
                 Change::Lock(lock) => lock.name.clone_into(&mut setup.lock),
                 Change::Set("lease", _) => {
                     setup.lease = Some(scenario.parameters_of(row.lock).lease().low / MS as i64)
@@ -139,7 +141,7 @@ impl Run {
 fn label(fix: &Change) -> String {
     match fix {
         Change::Set(name, value) => format!("{name}={value}"),
-        Change::Fence(fence) => format!("fence {}", fence_name(*fence)),
+        Change::Fence(fence) => format!("fence {}", fence_label(*fence)),
         Change::Lock(lock) => {
             format!("{} {}", if Library::of(lock).is_some() { "library" } else { "lock" }, lock.name)
         }

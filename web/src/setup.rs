@@ -2,12 +2,13 @@
 
 use std::ops::RangeInclusive;
 
-use fencepost_models::catalogue::{self, FENCES};
+use fencepost_models::catalogue::{self};
 use fencepost_models::client::lock::{DataPlacement, LockInfo};
 use fencepost_models::internal::SENTINEL_DOWN_AFTER;
 use fencepost_models::internal::targets::LEDGER;
 use fencepost_scenarios::fault::scene::Scene;
 use fencepost_scenarios::internal::Builder;
+use fencepost_scenarios::internal::fence_labels;
 use fencepost_scenarios::nearest::did_you_mean;
 use fencepost_scenarios::selection::{RowFilter, Selection};
 use fencepost_scenarios::{Row, Scenario, Span, applies};
@@ -186,7 +187,7 @@ impl Setup {
         let lock = catalogue::lock(&self.lock);
         let lock = lock.ok_or_else(|| unknown("lock", &self.lock, crate::menu::locks().map(|it| it.name)))?;
         let fence = catalogue::fence(&self.fence);
-        let fence = fence.ok_or_else(|| unknown("fence", &self.fence, FENCES.iter().map(|it| it.name)))?;
+        let fence = fence.ok_or_else(|| unknown("fence", &self.fence, fence_labels()))?;
         Ok(Row { lock, fence, workload: catalogue::workload(WORKLOAD).expect("it is built in") })
     }
 
@@ -211,7 +212,7 @@ impl Setup {
         }
         if !applies(row.lock, row.fence) {
             return Err(format!(
-                "{} issues no tokens for the fence {}. Choose cas or off.",
+                "{} issues no tokens for the fence {}. Choose version or off.",
                 self.lock, self.fence
             ));
         }

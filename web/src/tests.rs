@@ -84,7 +84,7 @@ fn the_guided_first_minute_loses_a_debit_and_the_fence_saves_it() {
         broken["verdict"]
     );
     let fix = &broken["fixes"][0];
-    assert_eq!(fix["label"], "fence read-write");
+    assert_eq!(fix["label"], "fence token");
     let fixed = response(&fix["setup"]);
     assert_eq!(fixed["verdict"]["signal"], "warn");
     assert!(fixed["verdict"]["headline"].as_str().unwrap().contains("a write was rejected"));

@@ -1,9 +1,10 @@
 //! States in two sentences what to choose, and why.
 
 use fencepost_checker::history::FenceMode;
+use fencepost_scenarios::Verdict;
 use fencepost_scenarios::expectation::Count;
+use fencepost_scenarios::internal::fence_label;
 use fencepost_scenarios::verdict::{Choice, LockVerdict, Standing};
-use fencepost_scenarios::{Verdict, fence_name};
 
 use super::standing::{alternatives, signal};
 use super::{anomaly_name, availability};
@@ -186,7 +187,8 @@ fn either(locks: &[&LockVerdict<'_>]) -> String {
 fn check(fence: FenceMode) -> String {
     match fence {
         FenceMode::Idempotency => "idempotency keys".to_owned(),
-        FenceMode::Cas => "versions (cas)".to_owned(),
-        _ => format!("fencing tokens ({})", fence_name(fence)),
+        FenceMode::Cas => "versions".to_owned(),
+        FenceMode::ReadWrite => "fencing tokens".to_owned(),
+        _ => format!("fencing tokens ({})", fence_label(fence)),
     }
 }

@@ -1,15 +1,15 @@
 //! Words the standing of a lock.
 
 use fencepost_checker::history::FenceMode;
-use fencepost_scenarios::fence_name;
+use fencepost_scenarios::internal::fence_label;
 use fencepost_scenarios::verdict::{LockVerdict, Standing};
 
 use super::either;
 use crate::signal::Signal;
 
-/// Formats fences as `read-write or cas`.
+/// Formats fences as `token or version`.
 pub(crate) fn alternatives(fences: &[FenceMode]) -> String {
-    either(&fences.iter().map(|fence| fence_name(*fence)).collect::<Vec<_>>())
+    either(&fences.iter().map(|fence| fence_label(*fence)).collect::<Vec<_>>())
 }
 
 pub(crate) fn signal(lock: &LockVerdict<'_>) -> Signal {

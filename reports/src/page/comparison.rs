@@ -6,8 +6,9 @@
 use askama::Template;
 use fencepost_checker::history::FenceMode;
 use fencepost_scenarios::expectation::Count;
+use fencepost_scenarios::internal::fence_label;
 use fencepost_scenarios::verdict::{Claim, LockVerdict, Standing};
-use fencepost_scenarios::{RowResult, Verdict, fence_name};
+use fencepost_scenarios::{RowResult, Verdict};
 use plotters::prelude::*;
 
 use super::chart::{self, HARM, LINE, WARN};
@@ -69,7 +70,7 @@ impl Comparison {
                 fencing.iter().map(|is_fenced| if *is_fenced { "fenced" } else { "no fence" }).collect(),
                 fences
                     .iter()
-                    .map(|it| if *it == FenceMode::Off { "no fence" } else { fence_name(*it) })
+                    .map(|it| if *it == FenceMode::Off { "no fence" } else { fence_label(*it) })
                     .collect(),
             ],
             lines: locks.iter().map(line).collect(),
@@ -93,8 +94,8 @@ impl Comparison {
             ("?", "was not tested."),
             ("n/a", "marks a lock without tokens."),
             ("write", "checks a token on writes."),
-            ("read-write", "checks a token on every request."),
-            ("cas", "checks the record's version."),
+            ("token", "checks a token on every request."),
+            ("version", "checks the record's version."),
             ("idempotency", "checks a key for each charge."),
         ];
         terms.into_iter().filter(move |(term, _)| used.contains(term))

@@ -5,9 +5,10 @@ use std::cmp::Reverse;
 use fencepost_checker::analyse;
 use fencepost_scenarios::command_line::{self, Program};
 use fencepost_scenarios::expectation::{Count, Measure};
+use fencepost_scenarios::internal::fence_label;
 use fencepost_scenarios::trial::Change;
 use fencepost_scenarios::verdict::{LockVerdict, Standing, Verdicts};
-use fencepost_scenarios::{Example, Results, Row, RowResult, Scenario, builtin, fence_name};
+use fencepost_scenarios::{Example, Results, Row, RowResult, Scenario, builtin};
 
 use super::exhibit::{Exhibit, Run, outcome};
 use super::pair::{Pair, Simulation};
@@ -134,7 +135,7 @@ fn recorded(
     let mut held = lock.rows.iter().filter(|it| lock.has_wrong_data() && lock.supports(it.row.fence));
     pair.second = held.find_map(|it| {
         let mut fenced = exhibit((it.row, it.tally(Count::DoubleHolders).first?.seed), 'b')?;
-        fenced.title = format!("Another run, with --fence {}", fence_name(it.row.fence));
+        fenced.title = format!("Another run, with --fence {}", fence_label(it.row.fence));
         fenced.stage.outcome.signal = Signal::Pass;
         Some(fenced)
     });

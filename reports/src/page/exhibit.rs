@@ -4,8 +4,9 @@ use fencepost_checker::Analysis;
 use fencepost_checker::finding::FindingKind;
 use fencepost_checker::history::{Entry, Header};
 use fencepost_models::harness::run::RunOutput;
+use fencepost_scenarios::Row;
+use fencepost_scenarios::internal::fence_label;
 use fencepost_scenarios::verdict::Phase;
-use fencepost_scenarios::{Row, fence_name};
 
 use super::decided::Moment;
 use super::parts::Badge;
@@ -53,7 +54,7 @@ pub(super) struct Run<'a> {
 impl<'a> Run<'a> {
     pub(super) fn new(row: Row, seed: u64, output: &'a RunOutput, analysis: &'a Analysis) -> Self {
         let RunOutput { header, entries, .. } = output;
-        Run { lock: row.lock.name, fence: fence_name(row.fence), seed, header, entries, analysis }
+        Run { lock: row.lock.name, fence: fence_label(row.fence), seed, header, entries, analysis }
     }
 
     pub(super) fn history(&self) -> History<'a> {

@@ -8,6 +8,7 @@ use fencepost_models::workload::WorkloadInfo;
 use fencepost_scenarios::Exit;
 use fencepost_scenarios::command_line::{self, Program};
 use fencepost_scenarios::internal::exit_of_history;
+use fencepost_scenarios::internal::label_of_fence;
 use fencepost_scenarios::saved::Labels;
 
 use super::exhibit::{Exhibit, Run, outcome};
@@ -53,7 +54,7 @@ impl Part {
         let verdict = verdict_label(&analysis);
         let run = Run {
             lock: &labels.lock,
-            fence: &labels.fence,
+            fence: label_of_fence(&labels.fence),
             seed: labels.seed,
             header,
             entries,

@@ -70,7 +70,7 @@ impl<'a> Tile<'a> {
         let unsearched = if matrix.interrupted { Cell::Unknown } else { Cell::NotThere };
         let cell = search.map_or(unsearched, |it| it.cell);
         let is_severe = cell.fence() == Some(FenceMode::Cas);
-        let needs = if is_severe { "needs cas" } else { "needs tokens" };
+        let needs = if is_severe { "needs version" } else { "needs token" };
         let starred = format!("{needs}*");
         let (signal, text) = match cell {
             Cell::NotThere => (None, "n/a"),

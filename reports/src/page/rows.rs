@@ -2,10 +2,11 @@
 
 use fencepost_scenarios::command_line::{self, Program};
 use fencepost_scenarios::expectation::Count;
+use fencepost_scenarios::internal::{fence_label, label_of_fence};
 use fencepost_scenarios::measurement::Comparison;
 use fencepost_scenarios::parameters::Origin;
 use fencepost_scenarios::verdict::LockVerdict;
-use fencepost_scenarios::{Example, Parameters, Results, RowResult, Scenario, fence_name};
+use fencepost_scenarios::{Example, Parameters, Results, RowResult, Scenario};
 
 use crate::claim::label;
 use crate::conclusion::availability;
@@ -24,7 +25,7 @@ pub(super) fn table<'a>(locks: impl Iterator<Item = &'a LockVerdict<'a>>) -> Blo
         let claim = label(lock.basis(row.row.fence));
         Row::from_iter([
             row.row.lock.name.into(),
-            fence_name(row.row.fence).into(),
+            fence_label(row.row.fence).into(),
             row.row.workload.name.into(),
             grouped(row.seeds).into(),
             rate(row.tally(Count::DoubleHolders).seeds, row.seeds).into(),
@@ -53,7 +54,8 @@ pub(super) fn beside_model(comparisons: &[Comparison]) -> Option<Block> {
     let row = |it: &Comparison| {
         let [real, model] = [it.real, it.model].map(|rate| format!("{} of {}", rate.hits, rate.runs));
         let intervals = if it.agrees { "overlap" } else { "≠ differ" };
-        let cells = [it.workload, it.fence, &it.count.replace('_', " "), &real, &model, intervals];
+        let cells =
+            [it.workload, label_of_fence(it.fence), &it.count.replace('_', " "), &real, &model, intervals];
         Row { is_marked: !it.agrees, ..Row::from_iter(cells) }
     };
     let header = ["workload", "fence", "runs with", "real", "model", "95 % intervals"];

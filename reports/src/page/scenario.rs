@@ -36,7 +36,7 @@ const TERMS: [(&str, &str); 7] = [
     ),
     (
         "fence",
-        "The resource's check: nothing (off), tokens of writes, tokens of reads and writes, versions (cas), or a key for each job (idempotency).",
+        "The resource's check: nothing (off), a token on writes (write), a token on every request (token), the record's version (version), or a key for each job (idempotency).",
     ),
     (
         "double holder",

@@ -361,7 +361,7 @@ pub(crate) fn fix(review: &Review) -> Option<String> {
         }
         (None, Some(storage)) if design.available_fences().is_empty() => Some(format!(
             "None was found, because {} offers no check that protects a read followed by a write. If yours accepts \
-             If-Match with a version, add --fence cas.",
+             If-Match with a version, add --fence version.",
             storage.title()
         )),
         _ if tried == 0 => Some("No change is known that addresses this.".to_owned()),

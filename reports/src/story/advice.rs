@@ -2,7 +2,7 @@
 
 use fencepost_checker::history::FenceMode;
 use fencepost_models::catalogue::{RESTARTS, RETRIES};
-use fencepost_scenarios::fence_name;
+use fencepost_scenarios::internal::fence_label;
 use fencepost_scenarios::trial::{Baseline, Change, Goal};
 use fencepost_scenarios::verdict::{Case, Remedy};
 
@@ -39,7 +39,7 @@ impl Flag {
     /// Formats the flag for the command line.
     pub fn text(self) -> String {
         match self {
-            Flag::Fence(mode) => format!("--fence {}", fence_name(mode)),
+            Flag::Fence(mode) => format!("--fence {}", fence_label(mode)),
             Flag::Lock(name) => format!("--lock {name}"),
             Flag::Restart(policy) => format!("--set restart={policy}"),
             Flag::RetryWrites(policy) => format!("--set retry_writes={policy}"),

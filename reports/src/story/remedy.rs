@@ -31,7 +31,7 @@ pub(super) fn text(
     let text = match (remedy.cause, finding.blame) {
         // A real run does not show how the grant was lost.
         (_, Blame::Service(_)) if plot.cast.is_measured() => {
-            "A lock that can end early needs a fence at the resource, such as a check of the record's version (cas)."
+            "A lock that can end early needs a fence at the resource, such as a check of the record's version."
                 .to_owned()
         }
         (Cause::Blamed(_), Blame::Holder) => return holder::text(plot, narrator, finding),
@@ -190,7 +190,7 @@ fn first_check(plot: &Plot<'_>, remedy: &Remedy, finding: &Finding) -> Option<St
 fn backstop(plot: &Plot<'_>, remedy: &Remedy, finding: &Finding) -> Option<String> {
     let (ledger, act) = (plot.cast.resource(finding.resource), plot.words().act);
     let has_cas = remedy.candidates.contains(&Change::Fence(FenceMode::Cas));
-    let example = if has_cas { ", such as a check of the record's version (cas)" } else { "" };
+    let example = if has_cas { ", such as a check of the record's version" } else { "" };
     Some(match remedy.candidates.iter().find(|it| matches!(it, Change::Fence(_)))? {
         Change::Fence(FenceMode::Idempotency) => {
             format!("With any lock, an idempotency key lets the {ledger} reject a second {act}.")

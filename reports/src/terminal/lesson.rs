@@ -1,7 +1,8 @@
 //! Renders a lesson as a sequence of screens: question, first run, answer, change and second run.
 
+use fencepost_scenarios::Example;
 use fencepost_scenarios::command_line::{self, Program};
-use fencepost_scenarios::{Example, fence_name};
+use fencepost_scenarios::internal::fence_label;
 
 use super::lanes::{LEGEND, picture};
 use super::paint::Paint;
@@ -118,7 +119,7 @@ fn result_cells(take: &Take) -> [String; 6] {
     let counts = &take.analysis.counts;
     [
         take.row.lock.name.to_owned(),
-        fence_name(take.row.fence).to_owned(),
+        fence_label(take.row.fence).to_owned(),
         counts.double_holders.to_string(),
         counts.writes_refused.to_string(),
         counts.lost_debits.to_string(),

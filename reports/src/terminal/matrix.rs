@@ -9,8 +9,8 @@ use crate::render::terminal::render;
 use crate::signal::Label;
 
 /// The introduction to the fault table.
-const CELLS: &str = "Each cell shows what the storage had to check so that no data was lost: nothing (no-loss), fencing \
-    tokens (tokens), or the record's version (cas, for compare-and-set). LOST means that no check helped. Most \
+const CELLS: &str = "Each cell shows what the storage had to check so that no data was lost: nothing (no-loss), a \
+    fencing token, or the record's version. LOST means that no check helped. Most \
     applications have no deadline check, so the second line of a lock applies to them.";
 
 /// Display options.

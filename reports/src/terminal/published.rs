@@ -1,8 +1,9 @@
 //! Compares the published result of an experiment with the simulated one.
 
 use fencepost_scenarios::expectation::Count;
+use fencepost_scenarios::internal::fence_label;
 use fencepost_scenarios::parameters::Origin;
-use fencepost_scenarios::{Results, RowResult, Scenario, fence_name};
+use fencepost_scenarios::{Results, RowResult, Scenario};
 
 use crate::document::{Block, Row};
 use crate::grouping::workloads;
@@ -43,7 +44,7 @@ fn shares(results: &Results) -> Block {
     let is_only_workload = workloads(results).len() == 1;
     let name = |row: &RowResult| {
         let workload = if is_only_workload { String::new() } else { format!(", {}", row.row.workload.name) };
-        format!("{}, fence {}{workload}", row.row.lock.name, fence_name(row.row.fence))
+        format!("{}, fence {}{workload}", row.row.lock.name, fence_label(row.row.fence))
     };
     let cells = |row: &RowResult| {
         let share = share_between(row.harmed.part, row.harmed.whole, row.harmed.interval());

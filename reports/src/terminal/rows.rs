@@ -1,9 +1,10 @@
 //! The verbose tables: one per workload, with a row for each lock and fence mode.
 
 use fencepost_models::workload::WorkloadInfo;
+use fencepost_scenarios::RowResult;
 use fencepost_scenarios::expectation::Count;
+use fencepost_scenarios::internal::fence_label;
 use fencepost_scenarios::verdict::{Basis, Verdicts};
-use fencepost_scenarios::{RowResult, fence_name};
 
 use crate::claim::label;
 use crate::document::{Block, Row};
@@ -45,7 +46,7 @@ pub(crate) fn table(
 fn cells(row: &RowResult, basis: Basis, harm: Count, notes: &Notes, stale: Option<Unit>) -> Vec<Label> {
     let Label { text, signal } = label(basis);
     let mut cells = vec![
-        fence_name(row.row.fence).into(),
+        fence_label(row.row.fence).into(),
         seeds_with(row, Count::DoubleHolders).into(),
         worst_cell(row, harm).into(),
         Label::new(text + &notes.marks(row, basis), signal),
@@ -91,7 +92,7 @@ pub(crate) fn written_back(row: &RowResult) -> Option<String> {
             "destroyed ({}, fence {}): a confirmed update was overwritten in {} seeds. In {} of them the \
              final ledger is correct because another stale write happened to restore it",
             row.row.lock.name,
-            fence_name(row.row.fence),
+            fence_label(row.row.fence),
             grouped(destroyed),
             grouped(destroyed - lost),
         )

@@ -1,10 +1,11 @@
 //! The output of `fencepost suite`.
 
 use fencepost_scenarios::command_line::{self, Program};
+use fencepost_scenarios::internal::fence_label;
 use fencepost_scenarios::judge::Failure;
 use fencepost_scenarios::selection::{RowFilter, Selection};
 use fencepost_scenarios::suite::{DesignOutcome, Merged, Outcome, Report, Status, Verdict, Whole};
-use fencepost_scenarios::{Example, Row, escape, fence_name};
+use fencepost_scenarios::{Example, Row, escape};
 
 use crate::document::Block;
 use crate::injected::left_out;
@@ -118,7 +119,7 @@ fn inconclusive(verdict: &Verdict) -> Vec<(String, Option<String>)> {
         .filter_map(|row| {
             let Row { lock, fence, workload } = row.row;
             let why = verdict.why_inconclusive(row)?;
-            Some(format!("{}, fence {}, {}: {why}", lock.name, fence_name(fence), workload.name))
+            Some(format!("{}, fence {}, {}: {why}", lock.name, fence_label(fence), workload.name))
         })
         .collect();
     let rest = all.len().saturating_sub(INCONCLUSIVE_MAX);

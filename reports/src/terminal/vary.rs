@@ -5,11 +5,12 @@ mod diagram;
 mod records;
 
 use fencepost_scenarios::expectation::{Count, Measure};
+use fencepost_scenarios::internal::fence_label;
 use fencepost_scenarios::judge::Failure;
 use fencepost_scenarios::sweep::Sweep;
 use fencepost_scenarios::vary::Vary;
 use fencepost_scenarios::verdict::{Basis, Verdicts, stuck_runs};
-use fencepost_scenarios::{Results, RowResult, Scenario, fence_name};
+use fencepost_scenarios::{Results, RowResult, Scenario};
 
 use crate::conclusion::availability;
 use crate::document::{Block, Row};
@@ -112,7 +113,7 @@ fn curves(scenario: &Scenario, vary: &Vary, points: &[Point<'_>], view: View<'_>
 /// Returns the section of one row, which has at least one point.
 fn curve(key: &str, points: &[(&str, &RowResult)], width: usize) -> Block {
     let RowResult { row, seeds, .. } = points[0].1;
-    let (lock, fence, harm) = (row.lock.name, fence_name(row.fence), Count::harm_of(row.workload));
+    let (lock, fence, harm) = (row.lock.name, fence_label(row.fence), Count::harm_of(row.workload));
     let title = format!("{lock}, fence {fence}, {}, {} seeds each", row.workload.name, grouped(*seeds));
     let value_width = points.iter().map(|(value, _)| value.chars().count()).fold(key.len(), usize::max);
     let bar_width = width.saturating_sub(value_width + RATES_WIDTH).clamp(8, BAR_MAX);

@@ -1,6 +1,6 @@
 //! Selects the rows and seeds to run.
 
-use fencepost_models::catalogue::{self, FENCES, WORKLOADS};
+use fencepost_models::catalogue::{self, WORKLOADS};
 use fencepost_models::client::lock::LockInfo;
 use fencepost_models::workload::WorkloadInfo;
 use thiserror::Error;
@@ -8,8 +8,9 @@ use thiserror::Error;
 use fencepost_checker::history::FenceMode;
 
 use crate::definition::fault::strike::why_none_fires;
-use crate::definition::scenario::{Row, SEEDS_MAX, Scenario, fence_name};
+use crate::definition::scenario::{Row, SEEDS_MAX, Scenario};
 use crate::syntax::distinct::distinct;
+use crate::syntax::fence_names::{fence_label, fence_labels};
 use crate::syntax::lock_names;
 use crate::syntax::nearest::did_you_mean;
 use crate::syntax::unknown_lock::Advice;
@@ -96,7 +97,7 @@ fn alternatives(what: &str, name: &str, all: &str) -> String {
     if what == "lock" { Advice::on_lock(name).help } else { format!("available: {all}") }
 }
 
-const FENCES_NEED: &str = "`write` and `read-write` need a lock with tokens, `cas` needs a workload that rewrites a record, and `idempotency` one that charges, such as `invoice` or `tick`";
+const FENCES_NEED: &str = "`write` and `token` need a lock with tokens, `version` needs a workload that rewrites a record, and `idempotency` one that charges, such as `invoice` or `tick`";
 
 impl Selection {
     /// Selects the scenario's own rows and seeds, except for rows that have a [conflict](Scenario::conflict).
@@ -172,7 +173,7 @@ fn candidates(scenario: &Scenario, wanted: &RowFilter) -> Result<Vec<Row>, Selec
     if rows.is_empty() {
         return Err(SelectionError::Nothing(format!(
             "fence {} does not apply to lock {} with workload {} ({FENCES_NEED})",
-            names(fences.iter().flatten().map(|fence| fence_name(*fence))),
+            names(fences.iter().flatten().map(|fence| fence_label(*fence))),
             names(locks.iter().map(|it| it.name)),
             names(workloads.iter().map(|it| it.name)),
         )));
@@ -195,7 +196,7 @@ fn conflicts(scenario: &Scenario, rows: &[Row]) -> Vec<String> {
             distinct(all.iter().filter(|(_, it)| *it == reason).map(|(row, _)| name(row))).join(" or ")
         };
         let (locks, fences, workloads) =
-            (list(|it| it.lock.name), list(|it| fence_name(it.fence)), list(|it| it.workload.name));
+            (list(|it| it.lock.name), list(|it| fence_label(it.fence)), list(|it| it.workload.name));
         format!("{locks} cannot run with fence {fences} in workload {workloads}: {reason}")
     };
     distinct(all.iter().map(|(_, reason)| *reason)).into_iter().map(describe).collect()
@@ -208,7 +209,7 @@ fn each_has_a_row(scenario: &Scenario, wanted: &RowFilter, rows: &[Row]) -> Resu
         name.map_or(Ok(()), |name| Err(SelectionError::InNoRow { what, name: name.clone() }))
     };
     absent("lock", &wanted.locks, &|name, row| locks_named(scenario, name).contains(&row.lock))?;
-    absent("fence", &wanted.fences, &|name, row| fence_name(row.fence) == name)?;
+    absent("fence", &wanted.fences, &|name, row| catalogue::fence(name) == Some(row.fence))?;
     absent("workload", &wanted.workloads, &|name, row| row.workload.name == name)
 }
 
@@ -250,9 +251,7 @@ fn fences(scenario: &Scenario, wanted: &[String]) -> Result<Option<Vec<FenceMode
     if wanted.is_empty() {
         return Ok(scenario.fences.clone());
     }
-    let named = |name: &String| {
-        catalogue::fence(name).ok_or_else(|| unknown("fence", name, FENCES.iter().map(|fence| fence.name)))
-    };
+    let named = |name: &String| catalogue::fence(name).ok_or_else(|| unknown("fence", name, fence_labels()));
     wanted.iter().map(named).collect::<Result<_, _>>().map(Some)
 }
 

@@ -15,7 +15,7 @@ use fencepost_models::resources::fence::{self, Fence};
 use fencepost_sim::{EngineKind, RngDomain, RngStream};
 
 use crate::definition::fault::exactly;
-use crate::definition::scenario::{Row, Scenario, fence_name};
+use crate::definition::scenario::{Row, Scenario};
 use crate::definition::selection::Selection;
 use crate::definition::unused::is_empty;
 use crate::execution::exit::Exit;
@@ -24,6 +24,7 @@ use crate::execution::liveness::allowance::allowance_ns;
 use crate::execution::liveness::end_of_work;
 use crate::execution::obstacle::{Obstacle, holds_back_client};
 use crate::execution::row::{Liveness, RowResult, SeedResult};
+use crate::syntax::fence_names::fence_label;
 
 /// Execution options for [`run_scenario`].
 #[derive(Clone, Copy, Debug)]
@@ -100,7 +101,7 @@ pub enum RunError {
     #[error(
         "the history of seed {seed} (lock {}, fence {}, workload {}) contradicts itself: {contradiction}\n\
          this is an internal error, please report it",
-        row.lock.name, fence_name(row.fence), row.workload.name
+        row.lock.name, fence_label(row.fence), row.workload.name
     )]
     Contradiction { row: Row, seed: u64, contradiction: Contradiction },
 }

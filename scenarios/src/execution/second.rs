@@ -4,8 +4,8 @@
 //! nonzero. Only counts that are always zero or frequently nonzero on the first engine are compared.
 
 use crate::definition::expectation::Count;
-use crate::definition::scenario::fence_name;
 use crate::execution::runner::Results;
+use crate::syntax::fence_names::fence_label;
 
 pub use crate::compat::second::*;
 
@@ -45,7 +45,7 @@ impl EngineComparison {
                     comparison.different.push(format!(
                         "{}, fence {}, {}: {count} in {here} of {} seeds here, in {there} of {} there",
                         own.row.lock.name,
-                        fence_name(own.row.fence),
+                        fence_label(own.row.fence),
                         own.row.workload.name,
                         own.seeds,
                         other.seeds

@@ -173,6 +173,6 @@ fn keep_names(section: &mut dyn TableLike, rows: &[Row]) {
         }
     };
     keep("lock", &|name, row| covered_by(name)(row.lock));
-    keep("fence", &|name, row| fence_name(row.fence) == name);
+    keep("fence", &|name, row| fencepost_models::catalogue::fence(name) == Some(row.fence));
     keep("workload", &|name, row| row.workload.name == name);
 }

@@ -147,7 +147,7 @@ fn document<'t>(
         let at = table.get(keys::FENCES.name).map_or(0..0, |it| it.span());
         reader.report(
             Problem::new(at, "every fence checks tokens, but `tokens` is off")
-                .help("add the fence `off` or `cas`"),
+                .help("add the fence `off` or `version`"),
         );
     }
     Some(scenario)

@@ -8,10 +8,11 @@ use crate::definition::fault::keys::{EVENT_KEYS, POINT_KEYS, PRESET, WHAT};
 use crate::definition::fault::{kinds, presets};
 use crate::definition::keys::{Absent, Key, canonical_name};
 use crate::definition::parameters::{Origin, Parameter, Parameters, has_own_default, scales};
-use crate::definition::scenario::{FORMAT, Row, Scenario, fence_name};
+use crate::definition::scenario::{FORMAT, Row, Scenario};
 use crate::definition::selection::{RowFilter, Selection, SelectionError};
 use crate::file::diagnostic::line_of;
 use crate::syntax::distinct::distinct;
+use crate::syntax::fence_names::fence_label;
 
 /// A value and its origin.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -146,7 +147,7 @@ fn head(scenario: &Scenario, file: &File<'_>, wanted: &RowFilter, selection: &Se
         setting("format", FORMAT.to_string(), None),
         names("locks", |row| row.lock.name, &wanted.locks, "--lock"),
         names("workloads", |row| row.workload.name, &wanted.workloads, "--workload"),
-        names("fences", |row| fence_name(row.fence), &wanted.fences, "--fence"),
+        names("fences", |row| fence_label(row.fence), &wanted.fences, "--fence"),
         seeds,
     ]
 }

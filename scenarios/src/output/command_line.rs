@@ -11,6 +11,7 @@ use crate::execution::runner::Results;
 use crate::file::vary::Vary;
 use crate::output::saved::folder_name;
 use crate::syntax::distinct::distinct;
+use crate::syntax::fence_names::fence_label;
 use crate::syntax::shell::quoted;
 
 pub use crate::syntax::lock_names::lock_flag;
@@ -130,7 +131,7 @@ pub fn report(program: &Program, scenario: &Scenario, results: &Results) -> Stri
         flags.extend(workloads.iter().map(|workload| format!(" --workload {}", workload.name)));
     }
     if ran != scenario.rows_of(&locks, &workloads, scenario.fences.as_deref()) {
-        flags.extend(distinct(ran.iter().map(|row| format!(" --fence {}", fence_name(row.fence)))));
+        flags.extend(distinct(ran.iter().map(|row| format!(" --fence {}", fence_label(row.fence)))));
     }
     if results.first_seed > 0 {
         flags += &format!(" --seed {}", results.first_seed);
@@ -177,7 +178,7 @@ fn one_row(scenario: &Scenario, row: Row) -> String {
     // Advice can name a lock on other servers, which the chosen deployment would contradict.
     let is_elsewhere = scenario.deployment() != lock.profile().deployment.map(|own| own.name);
     let is_omitted = |name: &str| name == DEPLOYMENT && is_elsewhere && scenario.deployment().is_some();
-    let (fence, overrides) = (fence_name(fence), overrides_except(scenario, is_omitted));
+    let (fence, overrides) = (fence_label(fence), overrides_except(scenario, is_omitted));
     format!(" {} --fence {fence} --workload {}{overrides}", lock_flag(lock.name), workload.name)
 }
 

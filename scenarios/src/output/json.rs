@@ -26,6 +26,7 @@ use crate::execution::interval::Interval;
 use crate::execution::row::{Example, LinearizabilityTally, RowResult, Verdict};
 use crate::execution::runner::Results;
 use crate::output::command_line::{self, Program};
+use crate::syntax::fence_names::flags_for_json;
 use crate::verdict::judge::{ExpectationSource, Failure};
 use crate::verdict::{Basis, Claim, Verdicts};
 
@@ -260,7 +261,7 @@ fn row_document(scenario: &Scenario, row: &RowResult, basis: Basis, program: &Pr
         reproduce: row
             .first_violating_seed
             .filter(|_| scenario.measurement().is_none_or(|it| it.saved_in.is_some()))
-            .map(|seed| command_line::replay(program, scenario, row.row, Example::of(seed))),
+            .map(|seed| flags_for_json(&command_line::replay(program, scenario, row.row, Example::of(seed)))),
     }
 }
 

@@ -1,12 +1,13 @@
 //! Evaluates expectations and requirements against results.
 
 use crate::definition::expectation::{Check, Comparison, Contract, Measure, Property, Relation, blame_holds};
-use crate::definition::scenario::{Row, Scenario, fence_name};
+use crate::definition::scenario::{Row, Scenario};
 use crate::execution::accepted::Accepted;
 use crate::execution::exit::Exit;
 use crate::execution::interval::Interval;
 use crate::execution::row::{Example, Reading, RowResult};
 use crate::execution::runner::Results;
+use crate::syntax::fence_names::fence_label;
 use crate::verdict::requirement::{Compliance, Limit, Requirement};
 
 /// An expectation or requirement that failed or is undecided.
@@ -190,6 +191,6 @@ impl Failure {
     /// Formats the row: `redis, fence off, ledger`.
     pub fn row_name(&self) -> String {
         let Row { lock, fence, workload } = self.row;
-        format!("{}, fence {}, {}", lock.name, fence_name(fence), workload.name)
+        format!("{}, fence {}, {}", lock.name, fence_label(fence), workload.name)
     }
 }

@@ -10,9 +10,10 @@ use fencepost_models::internal::Notation;
 use fencepost_scenarios::fault::kinds::{self, CAUSES, End, FaultKindInfo, SHAPES};
 use fencepost_scenarios::fault::presets;
 use fencepost_scenarios::fault::scene::{PARTS, Scene, shown};
+use fencepost_scenarios::internal::fence_label;
 use fencepost_scenarios::keys::{Absent, Key, Value};
 use fencepost_scenarios::parameters::{KnownParameter, all_known};
-use fencepost_scenarios::{Scenario, client, fence_name};
+use fencepost_scenarios::{Scenario, client};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 pub(super) enum Topic {
@@ -173,12 +174,15 @@ fn libraries() -> Vec<Group> {
 fn fences() -> Vec<Group> {
     let workloads = WORKLOADS.iter().map(|it| {
         entry(it.name, it.summary)
-            .with([format!("Fences: {}.", Vec::from_iter(it.fences().map(fence_name)).join(", "))])
+            .with([format!("Fences: {}.", Vec::from_iter(it.fences().map(fence_label)).join(", "))])
     });
     vec![
         group(
             "Fence modes of the resource: --fence NAME",
-            FENCES.iter().map(|it| entry(it.name, it.summary)),
+            FENCES.iter().map(|fence| match fence_label(fence.mode) {
+                label if label == fence.name => entry(label, fence.summary),
+                label => entry(label, format!("{} (also `{}`)", fence.summary, fence.name)),
+            }),
         ),
         group("Workloads: --workload NAME", workloads),
     ]

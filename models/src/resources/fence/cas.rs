@@ -8,7 +8,7 @@ pub(super) const INFO: FenceInfo = FenceInfo {
     name: "cas",
     mode: FenceMode::Cas,
     summary: "rejects a write that is not based on the current version",
-    rule: "checks versions instead of tokens (fence cas, compare-and-set): it rejects a write if the record \
+    rule: "checks versions instead of tokens (fence version, or compare-and-set): it rejects a write if the record \
            has changed since the read that the write is based on",
     is_flawed: false,
     make: || Box::new(Cas),

@@ -9,7 +9,7 @@ pub(super) const INFO: FenceInfo = FenceInfo {
     name: "read-write",
     mode: FenceMode::ReadWrite,
     summary: "rejects a read or write whose token is below the highest seen",
-    rule: "has a fence (fence read-write): reads and writes carry a token, and it rejects any token below \
+    rule: "has a fence (fence token): reads and writes carry a token, and it rejects any token below \
            the highest it has seen",
     is_flawed: false,
     make: || Box::new(ReadWriteFence),

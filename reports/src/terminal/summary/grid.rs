@@ -3,8 +3,9 @@
 use fencepost_checker::history::FenceMode;
 use fencepost_models::workload::WorkloadInfo;
 use fencepost_scenarios::expectation::{Count, Party};
+use fencepost_scenarios::internal::fence_label;
 use fencepost_scenarios::verdict::{Claim, Verdicts};
-use fencepost_scenarios::{Results, RowResult, Verdict, fence_name};
+use fencepost_scenarios::{Results, RowResult, Verdict};
 
 use crate::conclusion::{anomaly_name, either, wrong_debits};
 use crate::document::{Column, Grid};
@@ -35,7 +36,7 @@ pub(super) fn grid(results: &Results, verdicts: &Verdicts<'_>, workload: &Worklo
     ];
     let debits = workload
         .fences()
-        .filter_map(|fence| column(fence_name(fence), &|rows| debits(rows, verdicts, fence, unit)));
+        .filter_map(|fence| column(fence_label(fence), &|rows| debits(rows, verdicts, fence, unit)));
     Grid {
         title: workload.name.to_owned(),
         names: Column::new("lock", locks.iter().map(|(name, _)| *name)),
@@ -122,7 +123,7 @@ pub(super) fn legend(results: &Results, workloads: &[&WorkloadInfo], grids: &[Gr
     entries.iter().filter(|(is_used, _)| *is_used).map(|(_, text)| *text).collect::<Vec<_>>().join(" ")
 }
 
-/// Names what the storage checks under one of the table's fences. The variants of `read-write` share an entry.
+/// Names what the storage checks under one of the table's fences. The variants of `token` share an entry.
 fn check(fence: FenceMode, all: &[FenceMode]) -> Option<String> {
     let first_alike = all.iter().find(|it| it.promise() == fence.promise());
     let what = match fence {
@@ -133,5 +134,5 @@ fn check(fence: FenceMode, all: &[FenceMode]) -> Option<String> {
         FenceMode::Idempotency => "a key for each charge",
         _ => "a token on every request",
     };
-    Some(format!("{what} ({})", fence_name(fence)))
+    Some(format!("{what} ({})", fence_label(fence)))
 }

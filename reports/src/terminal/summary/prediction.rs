@@ -1,5 +1,6 @@
 //! Renders measured rates beside the simulated ones.
 
+use fencepost_scenarios::internal::label_of_fence;
 use fencepost_scenarios::measurement::{Comparison, Rate};
 
 use crate::document::{Block, Column, Grid};
@@ -24,7 +25,7 @@ pub(super) fn table(comparisons: &[Comparison]) -> Vec<Block> {
         title: "Runs with".to_owned(),
         names: Column::new(
             "workload, fence",
-            rows().map(|row| format!("{}, {}", row[0].workload, row[0].fence)),
+            rows().map(|row| format!("{}, {}", row[0].workload, label_of_fence(row[0].fence))),
         ),
         groups: vec![("double holders", columns(0)), ("wrong debits", columns(1))],
         remarks: Column::new("", rows().map(flag)),

@@ -7,9 +7,10 @@ use fencepost_checker::finding::Assumption;
 use fencepost_checker::history::FenceMode;
 use fencepost_models::workload::Pace;
 use fencepost_scenarios::expectation::{Check, Count, Party};
+use fencepost_scenarios::internal::fence_label;
 use fencepost_scenarios::matrix::DUPLICATES;
 use fencepost_scenarios::verdict::{Verdicts, efficiency, is_stalled};
-use fencepost_scenarios::{Results, RowResult, Scenario, Verdict, fence_name};
+use fencepost_scenarios::{Results, RowResult, Scenario, Verdict};
 
 use crate::claim::label;
 use crate::conclusion::{availability, linearizability};
@@ -161,7 +162,7 @@ fn attempts_line(scenario: &Scenario, rows: &[&RowResult]) -> Option<String> {
 fn correctness_line(rows: &[&RowResult], verdicts: &Verdicts<'_>) -> Block {
     let fences = group(rows.iter().map(|row| (row.row.fence, verdicts.basis(row.row))));
     let mut worst = Vec::from_iter(fences.into_iter().filter_map(|(fence, bases)| {
-        Some((bases.into_iter().min_by_key(|it| (it.claim(), label(*it).signal))?, fence_name(fence)))
+        Some((bases.into_iter().min_by_key(|it| (it.claim(), label(*it).signal))?, fence_label(fence)))
     }));
     worst.sort_by_key(|(basis, _)| basis.claim());
     let groups = group(worst.into_iter().map(|(basis, fence)| (label(basis), fence)));

@@ -2,9 +2,10 @@
 
 use fencepost_models::workload::WorkloadInfo;
 use fencepost_scenarios::expectation::Count;
+use fencepost_scenarios::internal::fence_label;
 use fencepost_scenarios::vary::Vary;
 use fencepost_scenarios::verdict::{Claim, LockVerdict, Verdicts};
-use fencepost_scenarios::{RowResult, Scenario, Verdict, command_line, fence_name};
+use fencepost_scenarios::{RowResult, Scenario, Verdict, command_line};
 
 use super::Point;
 use crate::document::{Block, Row};
@@ -89,7 +90,7 @@ fn weakest_fence(lock: &LockVerdict<'_>) -> Label {
     match (lock.fences.first(), claims[claims.len() - 1]) {
         // Without a failure, the runs do not show which fence the lock needs.
         _ if claims.iter().all(|it| *it >= Claim::NoneSeen) => Label::new("no loss here", Signal::Unknown),
-        (Some(fence), _) => Label::new(fence_name(*fence), Signal::Pass),
+        (Some(fence), _) => Label::new(fence_label(*fence), Signal::Pass),
         (None, Claim::Fails) if strongest.workload.fences().last() == Some(strongest.fence) => {
             Label::new("all failed", Signal::Fail)
         }

@@ -3,7 +3,7 @@
 use std::ops::Range;
 
 use fencepost_checker::history::FenceMode;
-use fencepost_models::catalogue::{self, FENCES, Library, WORKLOADS};
+use fencepost_models::catalogue::{self, Library, WORKLOADS};
 use fencepost_models::client::lock::LockInfo;
 use fencepost_models::resources::fence;
 use toml::de::{DeTable, DeValue};
@@ -14,7 +14,7 @@ use crate::definition::client::library_named;
 use crate::definition::design::{overrides, refusal};
 use crate::definition::keys::{self, Absent, Key, Names, Value, key};
 use crate::definition::parameters::{Parameter, all_known, known};
-use crate::definition::scenario::{Scenario, fence_name};
+use crate::definition::scenario::Scenario;
 use crate::definition::selection::{RowFilter, Selection};
 use crate::definition::storage::Storage;
 use crate::file::builtin::{self, LoadError};
@@ -23,6 +23,7 @@ use crate::file::own_names;
 use crate::file::read::numbers;
 use crate::file::read::section::{Entry, Piece, Reader, Section, entries};
 use crate::syntax::escape;
+use crate::syntax::fence_names::{fence_label, fence_labels};
 use crate::syntax::quantity::{Kind, written_duration};
 
 /// Name and version of the format of a design file.
@@ -38,7 +39,7 @@ const LIBRARY: Key = optional("library", Value::Name(Names::Locks), "\"redisson\
 const STORAGE: Key = optional("storage", Value::Line, "\"postgres\"");
 const SEPARATE: Key = optional("separate_storage", Value::Flag, "true");
 const WORKLOAD: Key = optional("workload", Value::Name(Names::Workloads), "\"ledger\"");
-const FENCE: Key = optional("fence", Value::Name(Names::Fences), "\"cas\"");
+const FENCE: Key = optional("fence", Value::Name(Names::Fences), "\"version\"");
 const REQUIREMENTS: Key = optional("requirements", Value::Parameters, "{ max_outage = \"1min\" }");
 const MAX_OUTAGE: Key = optional("max_outage", Value::Line, "\"1min\"");
 const ACCEPTS_LOSS: Key = optional("accept_server_loss", Value::Flag, "true");
@@ -94,7 +95,7 @@ impl Design {
             },
             format!("workload = {}", quoted(row.workload.name)),
             format!("# The storage {}.", fence::info(row.fence).summary),
-            format!("fence = {}", quoted(fence_name(row.fence))),
+            format!("fence = {}", quoted(fence_label(row.fence))),
             "\n[parameters]".to_owned(),
         ];
         let line = |it: &Parameter| format!("{} = {}", it.name, it.literal());
@@ -142,8 +143,9 @@ fn document<'t>(reader: &mut Reader<'t>, table: &'t DeTable<'t>) -> Option<Desig
         Some((storage?, piece.at))
     });
     let separate = separate.filter(|entry| reader.boolean(entry) == Some(true));
-    let workload = one_of(reader, workload, &Vec::from_iter(WORKLOADS.iter().map(|it| it.name)));
-    let fence = one_of(reader, fence, &Vec::from_iter(FENCES.iter().map(|it| it.name)));
+    let workload =
+        one_of(reader, workload, &Vec::from_iter(WORKLOADS.iter().map(|it| it.name)), catalogue::workload);
+    let fence = one_of(reader, fence, &Vec::from_iter(fence_labels()), catalogue::fence);
     let settings = settings(reader, parameters.as_ref(), lock);
     let (max_outage_ns, accepted) = requirements.map(|entry| required(reader, &entry)).unwrap_or_default();
     let (lock, (scenario, spans)) = lock.zip(settings).filter(|_| reader.problems.is_empty())?;
@@ -152,7 +154,7 @@ fn document<'t>(reader: &mut Reader<'t>, table: &'t DeTable<'t>) -> Option<Desig
     let default_workload = storage.as_ref().and_then(|(it, _)| it.default_workload()).map(str::to_owned);
     let filter = RowFilter {
         locks: vec![lock.name.to_owned()],
-        fences: vec![fence.as_ref().map_or(fence_name(FenceMode::Off).to_owned(), name)],
+        fences: vec![fence.as_ref().map_or(fence_label(FenceMode::Off).to_owned(), name)],
         workloads: Vec::from_iter(workload.as_ref().map(name).or(default_workload)),
         ..RowFilter::default()
     };
@@ -241,10 +243,15 @@ fn subject<'t>(
     None
 }
 
-fn one_of<'t>(reader: &mut Reader<'t>, entry: Option<Entry<'t>>, names: &[&str]) -> Option<Piece<'t>> {
+fn one_of<'t, T>(
+    reader: &mut Reader<'t>,
+    entry: Option<Entry<'t>>,
+    names: &[&str],
+    find: fn(&str) -> Option<T>,
+) -> Option<Piece<'t>> {
     let entry = entry?;
     let piece = reader.string(&entry, "one name in quotes")?;
-    if !names.contains(&piece.text) {
+    if find(piece.text).is_none() {
         reader.unknown(&piece, entry.key, names);
     }
     Some(piece)

@@ -47,7 +47,7 @@ pub const FENCES: Key = key(
     Value::Names(Names::Fences),
     Means("every sound fence that the workload and the lock support"),
     "the checks that the resource makes before it accepts a request",
-    "[\"off\", \"read-write\"]",
+    "[\"off\", \"token\"]",
 );
 pub const SEEDS: Key = key(
     "seeds",

@@ -312,7 +312,7 @@ const COMMON: &[KnownParameter] = &[
         meaning: "retry policy for an unanswered write or charge: never resend it, resend an identical \
             one, or read again and recompute it",
         detail: "A client retries only while it holds the lock. Recomputing is a client bug, because both \
-            writes may be applied unless the resource rejects the older one (fence read-write).",
+            writes may be applied unless the resource rejects the older one (fence token).",
         allowed: from(0, RETRIES.len() as i64 - 1),
         drawn: Drawn::OncePerRun,
         family: None,

@@ -14,9 +14,10 @@ use crate::definition::expectation::{
 };
 use crate::definition::keys::{self, JUDGED, Key, SELECTING};
 use crate::definition::reproduction::{self, Fixed};
-use crate::definition::scenario::{Row, fence_name};
+use crate::definition::scenario::Row;
 use crate::file::diagnostic::{Problem, line_of};
 use crate::syntax::distinct::distinct;
+use crate::syntax::fence_names::{fence_label, fence_labels};
 use crate::syntax::lock_names::{covered_by, locks_named};
 
 pub(super) fn read<'t>(
@@ -141,14 +142,14 @@ fn selected_locks<'t>(
 fn selected_fences<'t>(reader: &mut Reader<'t>, rows: &[Row], section: &mut Section<'t>) -> Vec<FenceMode> {
     let mut selected = Vec::new();
     for piece in pieces(reader, section, &keys::EXPECT_FENCE) {
-        let all: Vec<&str> = FENCES.iter().map(|fence| fence.name).collect();
+        let all: Vec<&str> = fence_labels().collect();
         match catalogue::fence(piece.text) {
             None => reader.unknown(&piece, "fence", &all),
             Some(fence) if rows.iter().all(|row| row.fence != fence) => {
                 let here: Vec<&str> = FENCES
                     .iter()
                     .filter(|fence| rows.iter().any(|row| row.fence == fence.mode))
-                    .map(|fence| fence.name)
+                    .map(|fence| fence_label(fence.mode))
                     .collect();
                 not_run(reader, &piece, "fences", &here);
             }
@@ -209,7 +210,7 @@ fn not_run(reader: &mut Reader<'_>, piece: &Piece<'_>, key: &str, here: &[&str])
 fn possible_fences(rows: &[Row], selector: &Selector) -> Option<String> {
     let any_fence = Selector { fences: Vec::new(), ..selector.clone() };
     let selected = rows.iter().filter(|row| any_fence.matches(row.lock, row.fence, row.workload));
-    let names = distinct(selected.map(|row| fence_name(row.fence)));
+    let names = distinct(selected.map(|row| fence_label(row.fence)));
     (!names.is_empty()).then(|| format!("fences for these locks and workloads: {}", names.join(", ")))
 }
 

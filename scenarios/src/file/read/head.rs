@@ -3,7 +3,7 @@
 use std::ops::Range;
 
 use fencepost_checker::history::FenceMode;
-use fencepost_models::catalogue::{self, FENCES, WORKLOADS};
+use fencepost_models::catalogue::{self, WORKLOADS};
 use fencepost_models::client::lock::LockInfo;
 use fencepost_models::workload::{Pace, WorkloadInfo};
 use toml::de::DeValue;
@@ -16,6 +16,7 @@ use crate::definition::keys;
 use crate::definition::scenario::{FORMAT, SEEDS_DEFAULT, SEEDS_MAX, Seeds, applies, rows};
 use crate::file::diagnostic::{Problem, range_of_line};
 use crate::file::read::fault::Read as FaultRead;
+use crate::syntax::fence_names::fence_labels;
 use crate::syntax::lock_names;
 use crate::syntax::unknown_lock::Advice;
 
@@ -74,7 +75,7 @@ pub(super) fn read<'t>(reader: &mut Reader<'t>, file: &mut Section<'t>) -> Optio
 
     let lock_names = lock_names::all();
     let workload_names: Vec<&str> = WORKLOADS.iter().map(|workload| workload.name).collect();
-    let fence_names: Vec<&str> = FENCES.iter().map(|fence| fence.name).collect();
+    let fence_names: Vec<&str> = fence_labels().collect();
 
     let locks = file.require(reader, &keys::LOCKS);
     let locks = locks.and_then(|entry| list(reader, &entry, "lock", &lock_names, catalogue::lock));

@@ -14,6 +14,7 @@ use fencepost_scenarios::fault::keys::{
 use fencepost_scenarios::fault::kinds::{self, CAUSES, FaultKindInfo, SHAPES};
 use fencepost_scenarios::fault::presets;
 use fencepost_scenarios::fault::scene::Scene;
+use fencepost_scenarios::internal::fence_labels;
 use fencepost_scenarios::keys::per_lock::{EXPLANATION, SETUP};
 use fencepost_scenarios::keys::{
     Absent, FIXED, HEAD, JUDGED, Key, Names, SEEDS_OF_OTHERS, SELECTING, Value as ValueType,
@@ -145,7 +146,12 @@ fn names(names: Names) -> Vec<String> {
             all
         }
         Names::Workloads => owned(&mut WORKLOADS.iter().map(|it| it.name)),
-        Names::Fences => owned(&mut FENCES.iter().map(|it| it.name)),
+        Names::Fences => owned(
+            &mut FENCES
+                .iter()
+                .map(|it| it.name)
+                .chain(fence_labels().filter(|label| FENCES.iter().all(|it| it.name != *label))),
+        ),
         Names::FaultKinds => owned(&mut kinds::all().map(|it| it.name)),
         Names::Presets => owned(&mut presets::all().map(|it| it.name)),
         Names::Shapes => owned(&mut SHAPES.iter().map(|it| it.0)),

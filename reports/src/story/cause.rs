@@ -24,18 +24,20 @@ pub(super) fn paragraph(
         Some(FindingKind::LostDebit | FindingKind::DestroyedUpdate) => "a lost update",
         Some(FindingKind::DoubleDebit) => "a double debit",
         Some(_) => "a wrong ledger",
-        None => "an outage of this kind",
+        None => "an outage",
     };
     let group = |faults: &Vec<Fault>| Vec::from_iter(faults.iter().map(describe)).join(", together with ");
     let (seeds, at_rest) = (it.seeds, it.failures_at_rest);
     let without = match at_rest {
-        0 => format!("none of {seeds} runs had {failure}"),
-        _ => format!("only {at_rest} of {seeds} runs had {failure}"),
+        0 => format!("none of {seeds} runs had {failure} of this kind"),
+        _ => format!("only {at_rest} of {seeds} runs had {failure} of this kind"),
     };
     let has_faults = plot.case.run.is_some_and(|run| run.result.struck.contains(&true));
     let mut sentences = Vec::from_iter(match &it.causes[..] {
         [] if !has_faults => None,
-        [] => Some(format!("No fault is needed: without any, {at_rest} of {seeds} runs had {failure}.")),
+        [] => Some(format!(
+            "No fault is needed: without any, {at_rest} of {seeds} runs had {failure} of this kind."
+        )),
         [only] if only.len() > 1 => {
             Some(format!("Cause: {}. None of them is enough without the others.", group(only)))
         }

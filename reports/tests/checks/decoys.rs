@@ -76,20 +76,62 @@ proptest! {
             prop_assert!(!cause.contains("together with"), "{blame}");
         }
     }
+
+    #[test]
+    #[ignore = "slow: cargo test-slow runs it"]
+    fn slow_a_later_failure_is_not_the_cause_of_an_earlier_one(
+        (first, named) in prop::sample::select(&INCIDENTS[..]),
+        (second, _) in prop::sample::select(&INCIDENTS[..]),
+        occurrence in 14..20_u32,
+        seed in 0..1_000_u64,
+    ) {
+        let faults = [second.replace('N', &occurrence.to_string()), first.replace('N', "1")];
+        let blame = blame("redis-naive", "jobs = 8, work = '2s..3s'", &faults, seed);
+        let (_, cause) = blame.split_once("Cause: ").expect(&blame);
+        prop_assert!(cause.starts_with(named) && cause.contains("It recurs without"), "{blame}");
+    }
+}
+
+/// Faults that lose a debit at the Nth grant, each with the words that name it.
+const INCIDENTS: [(&str, &str); 3] = [
+    (
+        "kind = 'pause', target = 'holder', at = { point = 'before-write', occurrence = N }, duration = '12s'",
+        "the pause",
+    ),
+    (
+        "kind = 'flush', target = 'redis', at = { event = 'grant', occurrence = N, after = '200ms' }",
+        "the flush",
+    ),
+    (
+        "kind = 'kill', target = 'redis', at = { event = 'grant', occurrence = N, after = '200ms' }, duration = '100ms'",
+        "the kill",
+    ),
+];
+
+#[test]
+fn a_pause_is_blamed_only_for_the_losses_of_the_paused_holder() {
+    let pause = [FAILURES[0].1.replace("25s", "60s")];
+    let [by_pause, by_long_job] =
+        [0, 1].map(|seed| blame("redis-py", "lease = '10s', work = '1s..10500ms', jobs = 8", &pause, seed));
+    assert!(by_pause.contains("client-2") && !by_pause.contains("No fault is needed"), "{by_pause}");
+    assert!(by_long_job.contains("client-3") && by_long_job.contains("No fault is needed"), "{by_long_job}");
+}
+
+#[test]
+fn a_pause_is_not_blamed_if_its_job_outlasts_the_lease_anyway() {
+    let blame = blame("redis-naive", "work = '15s'", &[FAILURES[0].1.replace("25s", "3s")], 0);
+    assert!(blame.contains("No fault is needed"), "{blame}");
 }
 
 #[test]
 fn two_faults_that_each_suffice_are_both_named() {
     let faults = [
-        FAILURES[0].1,
-        "kind = 'flush', target = 'redis', at = { event = 'grant', occurrence = 4, after = '100ms' }",
+        "kind = 'kill', target = 'redis', at = 'first-grant + 300ms', duration = '100ms'",
+        "kind = 'flush', target = 'redis', at = 'first-grant + 290ms'",
     ];
     let blame = blame("redis-unchecked", "work = '1s..2s'", &faults.map(str::to_owned), 0);
     let (_, causes) = blame.split_once("each of these is enough for a lost update: ").expect(&blame);
-    assert!(
-        causes.starts_with("the pause of the holder") && causes.contains("; the flush of redis"),
-        "{blame}"
-    );
+    assert!(causes.starts_with("the kill of redis") && causes.contains("; the flush of redis"), "{blame}");
 }
 
 #[test]

@@ -2,13 +2,21 @@
 //!
 //! Faults are removed from the drawn schedule, because removing one from the scenario would redraw the others. Any removal
 //! shifts the timing of a run, which alone can hide a failure, so each experiment has several seeds.
+//!
+//! A run can have several independent failures. An experiment therefore has only the faults that began before the finding,
+//! and counts only the findings that come about in the same way.
 
+mod mechanism;
+
+use std::cell::LazyCell;
 use std::collections::BTreeMap;
+use std::time::Duration;
 
 use fencepost_checker::Finding;
 use fencepost_checker::finding::{Blame, FindingKind, Party};
 use fencepost_checker::history::{Event, Nemesis};
-use fencepost_models::harness::config::RunConfig;
+use fencepost_models::harness::config::{Reseed, RunConfig};
+use fencepost_models::harness::run::RunOutput;
 
 use crate::definition::parameters::{DEPLOYMENT, Origin, Parameter};
 use crate::definition::scenario::{Row, Scenario};
@@ -18,6 +26,7 @@ use crate::syntax::quantity::SECOND;
 use crate::verdict::Case;
 use crate::verdict::attribution::{Attribution, NeededSetting};
 use crate::verdict::trial::Baseline;
+use mechanism::{Grants, Mechanism};
 
 /// The seeds of one experiment. With four, a harmless fault beside a marginal one is blamed in one run of ten.
 pub(crate) const SEEDS: u64 = 8;
@@ -37,10 +46,8 @@ const LOAD: [&str; 7] = ["clients", "jobs", "limit", "amount", "balance", "idlin
 /// The property by which another run has the same failure.
 #[derive(Clone, Copy)]
 enum Symptom {
-    DoubleHolder,
-    LostUpdate,
-    DoubleDebit,
-    PhantomDebit,
+    /// A finding of one of these kinds.
+    Finding(&'static [FindingKind], Mechanism),
     /// An outage of at least this many nanoseconds, or a stuck lock if the original was one.
     Outage(u64, bool),
     /// A liveness failure without an outage.
@@ -50,11 +57,8 @@ enum Symptom {
 impl Symptom {
     fn of(case: &Case<'_>, finding: Option<&Finding>) -> Option<Symptom> {
         let recovery = case.liveness?.recovery;
-        Some(match finding.map(|it| it.kind) {
-            Some(FindingKind::Overlap) => Symptom::DoubleHolder,
-            Some(FindingKind::LostDebit | FindingKind::DestroyedUpdate) => Symptom::LostUpdate,
-            Some(FindingKind::DoubleDebit) => Symptom::DoubleDebit,
-            Some(FindingKind::PhantomDebit | FindingKind::SumMismatch) => Symptom::PhantomDebit,
+        Some(match finding {
+            Some(finding) => Symptom::of_finding(case, finding)?,
             None if matches!(recovery, Recovery::Livelock | Recovery::Leaked) => Symptom::NoProgress,
             None => match case.long_outage() {
                 Some(outage) => Symptom::Outage(outage.duration_ns() / 2, recovery == Recovery::Stuck),
@@ -63,17 +67,46 @@ impl Symptom {
         })
     }
 
-    fn shows_in(self, result: &SeedResult, liveness: &Liveness) -> bool {
-        let counts = &result.analysis.counts;
+    fn of_finding(case: &Case<'_>, finding: &Finding) -> Option<Symptom> {
+        use FindingKind::{DestroyedUpdate, DoubleDebit, LostDebit, Overlap, PhantomDebit, SumMismatch};
+        let kinds: &[FindingKind] = match finding.kind {
+            Overlap => &[Overlap],
+            LostDebit | DestroyedUpdate => &[LostDebit, DestroyedUpdate],
+            DoubleDebit => &[DoubleDebit],
+            PhantomDebit | SumMismatch => &[PhantomDebit, SumMismatch],
+        };
+        let grants = Grants::of(case.header, case.entries);
+        let (mut mechanism, pauses) = (grants.mechanism(finding), grants.pauses(finding));
+        if !pauses.is_empty() {
+            // The same seed is unchanged until the pause, so it shows whether that very grant would have failed anyway.
+            let (config, effects) = (case.run?.config, case.notes().effects);
+            let is_pause = |position| pauses.iter().any(|entry| effects.contains(&(*entry, position)));
+            let others = (0..config.faults.len()).filter(|position| !is_pause(*position));
+            let faults = others.map(|position| config.faults[position].clone()).collect();
+            let (result, _) = observe(&RunConfig { faults, ..config.clone() }, None).ok()??;
+            let is_same = |other: &Finding| kinds.contains(&other.kind) && other.older == finding.older;
+            if result.analysis.findings.iter().any(is_same) {
+                mechanism.is_paused = None;
+            }
+        }
+        Some(Symptom::Finding(kinds, mechanism))
+    }
+
+    fn shows_in(self, config: &RunConfig, output: &RunOutput, result: &SeedResult) -> bool {
+        let liveness = || Liveness::of(config, output, &result.analysis);
         match self {
-            Symptom::DoubleHolder => counts.double_holders > 0,
-            Symptom::LostUpdate => counts.lost_debits + counts.destroyed_updates > 0,
-            Symptom::DoubleDebit => counts.double_debits > 0,
-            Symptom::PhantomDebit => counts.phantom_debits > 0,
+            Symptom::Finding(kinds, mechanism) => {
+                let grants = LazyCell::new(|| Grants::of(&output.header, &output.entries));
+                let is_alike = |other: &Finding| {
+                    kinds.contains(&other.kind) && mechanism.covers(grants.mechanism(other))
+                };
+                result.analysis.findings.iter().any(is_alike)
+            }
             Symptom::Outage(ns, is_stuck) => {
+                let liveness = liveness();
                 liveness.longest_outage_ns() >= ns || is_stuck && liveness.recovery == Recovery::Stuck
             }
-            Symptom::NoProgress => liveness.verdict() == Verdict::Fail,
+            Symptom::NoProgress => liveness().verdict() == Verdict::Fail,
         }
     }
 }
@@ -113,8 +146,7 @@ impl Experiments<'_> {
             let config =
                 RunConfig { seed: base.seed.wrapping_add(step), faults: faults.clone(), ..base.clone() };
             let (result, output) = observe(&config, None).ok()??;
-            tally.failures +=
-                u64::from(self.symptom.shows_in(&result, &Liveness::of(&config, &output, &result.analysis)));
+            tally.failures += u64::from(self.symptom.shows_in(&config, &output, &result));
             tally.parties.extend(result.analysis.findings.iter().map(|it| it.blame.party()));
             tally.has_fired |= !result.struck.contains(&false);
         }
@@ -201,11 +233,12 @@ impl Attribution {
     /// Finds the causes of `finding`, or of the lack of progress if there is none. Returns `None` if nothing went wrong,
     /// or if the run cannot be repeated often enough.
     pub fn of(case: &Case<'_>, finding: Option<&Finding>) -> Option<Attribution> {
-        let (run, symptom) = (case.run?, Symptom::of(case, finding)?);
+        let run = case.run?;
         let servers = case.header.nodes.len().saturating_sub(case.header.workers.len()) as u64;
         let cost =
             case.entries.len() as u64 + case.analysis.end_ns / SECOND.unsigned_abs() * servers * HEARTBEATS;
         let runs_left = Some((BUDGET / cost.max(1)).min(RUNS_MAX)).filter(|runs| *runs >= 2 * SEEDS)?;
+        let symptom = Symptom::of(case, finding)?;
         let reproductions = BTreeMap::from([(Vec::new(), false)]);
         let mut experiments = Experiments { run, symptom, threshold: 1, runs_left, reproductions };
 
@@ -215,8 +248,9 @@ impl Attribution {
             experiments.threshold = failures_at_rest + EXCESS;
         }
         let all = Vec::from_iter(0..run.config.faults.len());
+        let earlier = finding.map_or(Some(all.clone()), |finding| faults_before(run, finding))?;
         // Among so few seeds, chance alone can add that many failures to a common one.
-        let groups = if failures_at_rest < SEEDS / 2 { experiments.groups(&all)? } else { Vec::new() };
+        let groups = if failures_at_rest < SEEDS / 2 { experiments.groups(&earlier)? } else { Vec::new() };
         if groups.is_empty() {
             // Some seed fails, or else the scenario does not describe this run.
             experiments.threshold = (failures_at_rest > 0).then_some(1)?;
@@ -231,7 +265,8 @@ impl Attribution {
 
         // A fault may still explain this run if the others fail without one only now and then.
         let is_harmless = |index: &usize| {
-            groups.iter().all(|group| !group.contains(index)) && !(groups.is_empty() && is_rare)
+            groups.iter().all(|group| !group.contains(index))
+                && !(groups.is_empty() && is_rare && earlier.contains(index))
         };
         let harmless = Vec::from_iter(all.into_iter().filter(is_harmless));
         let faults =
@@ -248,6 +283,14 @@ impl Attribution {
             reblamed: finding.filter(|_| !fired.is_empty()).and_then(|it| reblamed(it, &parties)),
         })
     }
+}
+
+/// Returns the faults that began before a finding. Reseeding a run cancels those that have not.
+fn faults_before(run: Baseline<'_>, finding: &Finding) -> Option<Subset> {
+    let at = Duration::from_nanos(finding.time_ns + 1);
+    let turn = run.config.turn.filter(|turn| turn.at < at).or(Some(Reseed { at, luck: 1 }));
+    let (result, _) = observe(&RunConfig { turn, ..run.config.clone() }, None).ok()??;
+    Some((0..run.config.faults.len()).filter(|position| result.struck[*position]).collect())
 }
 
 /// Returns `finding` with the first of its other blames that falls on one of `parties`, unless its own does.

@@ -206,6 +206,7 @@ pub(crate) fn at_rest(cause: Cause) -> Option<String> {
         Cause::NotRenewed { .. } => "The lease expires during a job, and is not renewed.",
         Cause::PooledSession => "The pooler passes the session that holds the lock to other clients.",
         Cause::SessionEnded => "The session that holds the lock ends during a job.",
+        Cause::SharedOwner => crate::story::blame::SHARED_OWNER,
         Cause::Takeover => "A client takes over a lock that has not expired.",
         Cause::RepeatedTick { .. } => {
             "A client that obtains the lock after the first run has ended runs the same scheduled job again."

@@ -24,6 +24,9 @@ pub(crate) const TITLE: &str = "Blame";
 const POOLED: &str = "The clients' use of a session lock through a connection pooler. The pooler passed the session that \
                       held the lock to another client, and a session can always take its own lock again.";
 
+pub(crate) const SHARED_OWNER: &str =
+    "All clients share one owner name, so each takes another's lock for its own.";
+
 const MISORDERED: &str = "The tokens are out of order: a grant's token did not exceed that of an earlier grant. A fence \
                           would reject the current holder, or accept the earlier one.";
 
@@ -48,6 +51,7 @@ pub(super) fn section(
         Some(finding) => {
             paragraphs.push(match cause {
                 Some(Cause::PooledSession) => POOLED.to_owned(),
+                Some(Cause::SharedOwner) => SHARED_OWNER.to_owned(),
                 _ => qualified_verdict(plot, finding),
             });
             paragraphs.extend(also(finding, plot.cast.is_measured()));

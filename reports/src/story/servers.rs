@@ -73,6 +73,10 @@ impl<'a> Servers<'a> {
         (servers.reports.len() > 1).then_some(servers)
     }
 
+    pub(super) fn nodes(&self) -> Vec<NodeId> {
+        self.reports.keys().copied().collect()
+    }
+
     /// Names the servers, and says how they cooperate.
     pub(super) fn introduction(&self, cast: &Cast<'_>) -> String {
         let names: Vec<String> = self.reports.keys().map(|&server| cast.machine(server)).collect();

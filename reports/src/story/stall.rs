@@ -6,6 +6,7 @@ use fencepost_scenarios::Recovery;
 use fencepost_scenarios::verdict::{Blocker, Cause, Keeper, Lapse, Stall};
 
 use super::plot::Plot;
+use super::servers::Design;
 use super::wording::{instant, span};
 use crate::numbers::long_time;
 use crate::review::exact;
@@ -41,6 +42,10 @@ pub(crate) fn wait(ns: u64) -> String {
 
 /// Returns a paragraph on the cause of an outage, and one on its end.
 pub(super) fn paragraphs(plot: &Plot<'_>, stall: &Stall) -> Vec<String> {
+    if let Some(cause) = lost_quorum(plot, stall) {
+        let held = stall.blocker.map(|blocker| format!(" {}", lapse(plot, blocker))).unwrap_or_default();
+        return vec![cause + &held, ending(plot, stall)];
+    }
     let disruption = stall.disruption.as_ref().map(|fault| disruption(plot, fault));
     let cause = match (stall.blocker, disruption) {
         (Some(blocker), disruption) => {
@@ -66,6 +71,22 @@ pub(super) fn paragraphs(plot: &Plot<'_>, stall: &Stall) -> Vec<String> {
         }
     };
     vec![cause, ending(plot, stall)]
+}
+
+fn lost_quorum(plot: &Plot<'_>, stall: &Stall) -> Option<String> {
+    let servers = plot.servers.as_ref()?.nodes();
+    let callers = match plot.design()? {
+        Design::Consensus => servers.clone(),
+        Design::Independent => plot.cast.header().workers.iter().map(|worker| worker.node).collect(),
+        Design::Replicated | Design::Unshared => return None,
+    };
+    stall.lacks_quorum(&plot.case, &callers, &servers).then(|| {
+        format!(
+            "The lock service lost its quorum: a grant needs {} of its {} servers, and too many were down or partitioned.",
+            servers.len() / 2 + 1,
+            servers.len()
+        )
+    })
 }
 
 /// States whether the run is a liveness failure, or returns `None` if that is unknown or needs no mention.

@@ -196,3 +196,34 @@ fn a_fix_need_not_wait_for_a_harmless_fault() {
     let fixed = story("redis", "", &decoy, 0);
     assert!(unwrapped(&fixed).contains("One fault never fired in this run: the kill of redis"), "{fixed}");
 }
+
+#[test]
+fn a_lost_quorum_is_told_as_one() {
+    let fault = |kind: &str, target: &str| {
+        format!("kind = '{kind}', target = '{target}', at = '5s', duration = '60s'")
+    };
+    for (lock, faults, is_lost) in [
+        ("etcd", vec![fault("kill", "etcd-1"), fault("isolate", "etcd-2")], true),
+        ("zookeeper", vec![fault("pause", "majority of servers")], true),
+        ("redlock", vec![fault("power-off", "majority of servers")], true),
+        ("etcd", vec![fault("isolate", "holder")], false),
+    ] {
+        let blame = blame(lock, "jobs = 6", &faults, 0);
+        assert_eq!(
+            [blame.contains("lost its quorum"), blame.contains("was cut off")],
+            [is_lost, !is_lost],
+            "{blame}"
+        );
+    }
+}
+
+#[test]
+fn clients_that_share_an_owner_name_are_told_so() {
+    for (lock, parameters) in [("postgres-lease-hostname", ""), ("redis-reentrant", "owner_scope = 'shared'")]
+    {
+        let blame = blame(lock, parameters, &[], 0);
+        assert!(blame.contains("share one owner name") && blame.contains("unique owner name"), "{blame}");
+    }
+    let blame = blame("redis-unchecked", "owner_scope = 'shared'", &[FAILURES[0].1.to_owned()], 0);
+    assert!(!blame.contains("owner name"), "{blame}");
+}

@@ -78,10 +78,11 @@ impl Remedy {
         let is_set = |name| diagnosis.candidates.iter().flat_map(Change::parts).any(|it| it.sets() == name);
         let resets = Vec::from_iter(resets(case).into_iter().filter(|it| !is_set(it.sets())));
         let diagnosis = diagnosis.with(resets);
-        // An application's mistake is the cause if the same seed is sound without it.
+        // An application's mistake, or a shared owner name, is the cause if the same seed is sound without it.
         let mistake = case.mistake().map(|it| Diagnosis::new(Cause::Mistake(it)).with([no_mistake()]));
-        let corrected = mistake.map(|it| Remedy::tested(case, it, goal(finding), stall.clone()));
-        let corrected = corrected.filter(|it| !it.fixes.is_empty());
+        let suspects = mistake.into_iter().chain(finding.and_then(|_| client::shared_owner(case)));
+        let mut trials = suspects.map(|suspect| Remedy::tested(case, suspect, goal(finding), stall.clone()));
+        let corrected = trials.find(|remedy| !remedy.fixes.is_empty());
         Some(corrected.unwrap_or_else(|| Remedy::tested(case, diagnosis, goal(finding), stall)))
     }
 

@@ -146,6 +146,30 @@ impl Stall {
         let blocker = blocker.filter(|it| disruption.is_none() || !is_held_up(it) && !is_over_early(it));
         Some(Stall { outage, is_open, blocker, disruption: disruption.cloned(), successor })
     }
+
+    /// Returns `true` if, halfway through the outage, none of `callers` could reach a majority of `servers`.
+    #[doc(hidden)]
+    pub fn lacks_quorum(&self, case: &Case<'_>, callers: &[NodeId], servers: &[NodeId]) -> bool {
+        let midway_ns = self.outage.from_ns.midpoint(self.outage.to_ns);
+        let active = active_faults(case, midway_ns, midway_ns);
+        let stops =
+            active.iter().filter(|fault| !matches!(fault, Nemesis::Links { .. } | Nemesis::Disk { .. }));
+        let down = Vec::from_iter(
+            stops.filter_map(|fault| disabled_node(fault)).filter(|node| servers.contains(node)),
+        );
+        let reached = |caller| {
+            servers
+                .iter()
+                .filter(|server| !down.contains(server) && !is_cut(&active, caller, **server))
+                .count()
+        };
+        callers.iter().all(|caller| down.contains(caller) || 2 * reached(*caller) <= servers.len())
+    }
+}
+
+/// Returns `true` if one of the faults cuts the link between two nodes, in either direction.
+fn is_cut(faults: &[&Nemesis], one: NodeId, other: NodeId) -> bool {
+    faults.iter().any(|fault| matches!(**fault, Nemesis::Cut { from, to } if [(from, to), (to, from)].contains(&(one, other))))
 }
 
 impl Blocker {
@@ -181,9 +205,18 @@ fn held_ns(grant: &GrantFate, outage: Outage) -> u64 {
 fn lapse(case: &Case<'_>, grant: &GrantFate, node: Option<NodeId>, outage: Outage) -> Option<(u64, Lapse)> {
     // The latest fault of the client that was active in a period.
     let mishap = |from_ns, to_ns| {
-        active_faults(case, from_ns, to_ns).into_iter().rev().find_map(|fault| match *fault {
+        let active = active_faults(case, from_ns, to_ns);
+        // One server that no client reaches is itself cut off, as long as the holder reaches another.
+        let is_isolated = |server| {
+            let mut others =
+                (0..case.header.nodes.len() as u32).map(NodeId).filter(|other| case.is_server(*other));
+            case.header.workers.iter().all(|worker| is_cut(&active, worker.node, server))
+                && node.is_some_and(|holder| others.any(|other| !is_cut(&active, holder, other)))
+        };
+        active.iter().copied().rev().find_map(|fault| match *fault {
             Nemesis::Cut { from, to } => {
-                let is_to_service = case.is_server(from) || case.is_server(to);
+                let is_to_service =
+                    [from, to].into_iter().any(|end| case.is_server(end) && !is_isolated(end));
                 ([from, to].contains(&node?) && is_to_service).then_some(Lapse::CutOff)
             }
             _ if disabled_node(fault) != node => None,

@@ -107,4 +107,6 @@ pub enum Cause {
     ShortTimeout(&'static str),
     /// The lock was free, but the service did not grant it.
     Unavailable,
+    /// All clients have one owner name, so each takes another's lock for its own.
+    SharedOwner,
 }

@@ -7,6 +7,7 @@ use fencepost_checker::history::{
     CheckDepth, Event, F, FenceMode, RestartPolicy, RetryPolicy, Worker, WorkerId,
 };
 use fencepost_checker::{Chronicle, Finding};
+use fencepost_models::base::policy::OwnerScope;
 use fencepost_models::catalogue;
 use fencepost_models::client::lock::ClientMisuse;
 use fencepost_models::internal::NodeRole;
@@ -71,6 +72,16 @@ pub(super) fn bug(case: &Case<'_>, finding: &Finding, of: WorkerId, bug: ClientB
         }
         _ => blamed.with(corrected(case)),
     }
+}
+
+/// Proposes an owner name for each process, if all clients have the same one.
+pub(super) fn shared_owner(case: &Case<'_>) -> Option<Diagnosis> {
+    let is_shared = case.run?.config.request_policy().owner == OwnerScope::Shared;
+    let diagnosis = is_shared.then(|| Diagnosis::new(Cause::SharedOwner))?;
+    Some(match case.parameter("owner_scope") {
+        Some("shared") => diagnosis.set("owner_scope", "process"),
+        _ => diagnosis.with(corrected(case)),
+    })
 }
 
 /// Diagnoses a session lock behind a pooler that reassigns sessions. Both changes keep the pooler.

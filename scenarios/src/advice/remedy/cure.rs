@@ -26,6 +26,9 @@ pub fn cure(cause: Cause) -> Option<&'static str> {
              Take a transaction-level lock (pg_advisory_xact_lock) in the transaction that writes, or switch \
              PgBouncer to session pooling."
         }
+        Cause::SharedOwner => {
+            "Give each process a unique owner name, such as a random ID that it draws at start-up."
+        }
         Cause::Takeover => {
             "Take a lock over only if it has expired on the server's clock, and test that atomically with the \
              update. Neither a client's clock nor an earlier read proves that it has."

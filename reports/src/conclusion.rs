@@ -161,14 +161,18 @@ impl CleanNote {
     }
 }
 
-/// Explains every clean lock.
+/// Explains every clean lock, except those that are `explained` elsewhere.
 pub(crate) fn clean_notes(
     scenario: &Scenario,
     results: &Results,
     verdicts: &Verdicts<'_>,
     program: &Program,
+    explained: &[&str],
 ) -> Vec<CleanNote> {
     let key = |rows: &[&RowResult]| {
+        if explained.contains(&rows[0].row.lock.name) {
+            return None;
+        }
         let (standing, explanation) = (clean(verdicts, rows)?, scenario.explanation_of(rows[0].row.lock));
         let lost_lock = |row: &&RowResult| row.measure(Measure::LocksLost).is_some_and(|it| it.value > 0);
         // The note attributes the claim of a file that is not built in.

@@ -18,7 +18,7 @@ mod document;
 mod fitness;
 pub mod github;
 mod grouping;
-mod headline;
+mod brief;
 mod hunt;
 mod incident;
 mod injected;
@@ -50,7 +50,7 @@ pub use compat::{listing, narration, paint, suite, summary};
 pub mod internal {
     use fencepost_checker::{Analysis, Finding};
 
-    pub use crate::headline::first_screen;
+    pub use crate::brief::Brief;
     pub use crate::incident::IncidentReport;
     pub use crate::job::JobCard;
     pub use crate::job::addresses::unwatched;

@@ -22,6 +22,7 @@ mod focus;
 mod fold;
 mod narrator;
 mod outcome;
+pub(crate) mod outline;
 mod plot;
 pub(crate) mod remedy;
 mod sentences;

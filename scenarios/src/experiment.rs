@@ -1,5 +1,6 @@
 //! Turns a design into the scenarios that test it. `batch` runs them, `verdict` judges them, and `advice` proposes changes.
 
+pub(crate) mod before_after;
 pub(crate) mod builder;
 pub(crate) mod ends;
 pub(crate) mod fitting;

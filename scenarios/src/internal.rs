@@ -5,6 +5,7 @@ pub use crate::batch::review::design::default_workload;
 pub use crate::batch::review::diagnosis::{DataHarm, LockDefect, cause_of, data_harm, lock_defect};
 pub use crate::definition::design::{Test, behind_pooler, server_of};
 pub use crate::definition::server::AuditServer;
+pub use crate::experiment::before_after::{BeforeAfter, SettingsEffect};
 pub use crate::experiment::builder::Builder;
 pub use crate::experiment::recurrence::{expectations_with_search, nearby_runs};
 pub use crate::file::own_names::{own_name, settings_for, translate};

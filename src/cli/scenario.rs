@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
+use std::sync::atomic::Ordering;
 use std::time::Instant;
 
 use anyhow::bail;
@@ -10,7 +11,7 @@ use fencepost_checker::digest;
 use fencepost_models::catalogue;
 use fencepost_models::client::lock::LockInfo;
 use fencepost_models::harness::run;
-use fencepost_reports::internal::first_screen;
+use fencepost_reports::internal::Brief;
 use fencepost_reports::numbers::{grouped, wrapped};
 use fencepost_reports::page::page;
 use fencepost_reports::terminal::pace::Work;
@@ -18,7 +19,7 @@ use fencepost_reports::terminal::published::published;
 use fencepost_reports::terminal::settings;
 use fencepost_reports::terminal::summary::{self, Judgement, View};
 use fencepost_scenarios::builtin::{self, LoadError};
-use fencepost_scenarios::internal::translate;
+use fencepost_scenarios::internal::{BeforeAfter, translate};
 use fencepost_scenarios::internal::{expectations_with_search, nearby_runs};
 use fencepost_scenarios::judge::{self, Requirement};
 use fencepost_scenarios::runner::{Options, run_scenario};
@@ -31,6 +32,7 @@ use fencepost_sim::EngineKind;
 use super::interrupt;
 use super::output::{Flag, Outputs};
 use super::program;
+use super::progress::Progress;
 use super::screen::Screen;
 use super::{values, vary};
 
@@ -51,8 +53,7 @@ pub(super) struct Arguments {
     /// violated, 5 if inconclusive
     #[arg(long, value_name = "COUNT=N", value_delimiter = ',')]
     require: Vec<String>,
-    /// Print the table of every lock and fence in place of a headline scenario's story, as any flag does that changes
-    /// the runs
+    /// Run every lock and fence of the scenario, and print their table in place of the story
     #[arg(long, conflicts_with_all = ["vary", "print", "print_config"])]
     all: bool,
     /// Also print the scenario's description, every row with its confidence intervals, and its variants
@@ -130,6 +131,12 @@ pub(super) fn run(arguments: &Arguments, threads: usize, screen: &mut Screen) ->
     }
     scenario.check_client_settings(&locks_of(&selection)).map_err(anyhow::Error::msg)?;
     let outputs = open()?;
+    let is_brief = outputs.has_text() && !screen.is_quiet() && !arguments.all && !arguments.verbose && required.is_empty();
+    let shown = Brief::selection(&scenario, &wanted(arguments), &selection);
+    let needs_all = !is_brief
+        || [&arguments.json, &arguments.report, &arguments.save].iter().any(|file| file.is_some())
+        || EngineKind::second().is_some();
+    let selection = if needs_all { selection } else { shown.clone() };
 
     interrupt::listen()?;
     let started = Instant::now();
@@ -169,30 +176,32 @@ pub(super) fn run(arguments: &Arguments, threads: usize, screen: &mut Screen) ->
     } else {
         (Vec::new(), true)
     };
-    let exit = if is_complete { exit } else { exit.and(Exit::Interrupted) };
+    let has_story = (is_brief || arguments.report.is_some()) && !results.interrupted;
+    let known = (shown == selection).then_some(&results);
+    let sample = has_story.then(|| run_shown(&scenario, &shown, known, &options, screen)).transpose()?.flatten();
+    let brief = sample.as_ref().map(|(results, change)| Brief::new(&scenario, &wanted(arguments), results, change));
+    let exit = if is_complete && brief.is_some() == has_story { exit } else { exit.and(Exit::Interrupted) };
     outputs.write(Flag::Json, screen, || {
         json::document(&scenario, &results, judged, &failures, exit, &program).text()
     });
     if results.runs() > 0 {
-        outputs.write(Flag::Report, screen, || page(&scenario, &results, &program::shared()));
+        outputs.write(Flag::Report, screen, || match &brief {
+            Some(brief) => brief.page(&results, &program::shared()),
+            None => page(&scenario, &results, &program::shared()),
+        });
     }
     outputs.save(|dir| save(&scenario, &selection, &results, dir, &outputs));
     let exit = outputs.finish(exit, screen, |screen| {
         let took = Some((took, options.threads_for(selection.runs())));
         let view = View { width: screen.width, colour: screen.colour, took, program: &program };
-        let is_first_look = is_compared && !arguments.all && !arguments.verbose && required.is_empty();
-        if is_first_look
-            && exit == Exit::AsExpected
-            && selection == Selection::all(&scenario)
-            && let Some(text) = first_screen(&scenario, &results, &options, view)
-        {
-            return text;
-        }
         let judgement = Judgement { judged, required: &required, failures: &failures };
-        let text = summary_form(arguments.verbose, screen);
+        let text = match brief.as_ref().filter(|_| is_brief) {
+            Some(brief) => brief.text(&results, judgement, view),
+            None => summary_form(arguments.verbose, screen)(&scenario, &results, judgement, view),
+        };
         let comparison =
             if is_compared { published(&scenario, &results, &others, screen.width) } else { String::new() };
-        text(&scenario, &results, judgement, view) + &comparison
+        text + &comparison
     });
     let exit = match EngineKind::second() {
         Some(engine) if !results.interrupted => {
@@ -206,6 +215,19 @@ pub(super) fn run(arguments: &Arguments, threads: usize, screen: &mut Screen) ->
         screen.note(&format!("interrupted: showing {runs} of {all} runs"));
     }
     Ok(exit.code())
+}
+
+/// Runs the rows of the default screen unless their results are `known`, and again without `--set`. Returns `None` if
+/// that is interrupted.
+fn run_shown(scenario: &Scenario, shown: &Selection, known: Option<&Results>, options: &Options, screen: &Screen) -> anyhow::Result<Option<(Results, BeforeAfter)>> {
+    let results = known.cloned().map_or_else(|| run_with_progress(scenario, shown, options, screen), Ok)?;
+    if results.interrupted {
+        return Ok(None);
+    }
+    let work = Work { name: format!("{} without --set", scenario.name), runs: shown.runs(), smaller: vec!["--quiet".to_owned()] };
+    let progress = scenario.is_modified().then(|| screen.progress(work));
+    let change = BeforeAfter::of(scenario, &results, options, &|| progress.iter().for_each(Progress::tick))?;
+    Ok((!interrupt::INTERRUPTED.load(Ordering::Relaxed)).then_some((results, change)))
 }
 
 /// Selects the length of the summary.

@@ -48,6 +48,11 @@ const TERMS: [(&str, &str); 7] = [
 
 /// Renders the report for a scenario's results. Nothing is simulated if they were measured on real servers.
 pub fn page(scenario: &Scenario, results: &Results, program: &Program) -> String {
+    page_with(scenario, results, program, Vec::new(), &[])
+}
+
+/// Renders the report with an `opening` beneath its headline, which says why the `explained` locks are clean.
+pub(crate) fn page_with(scenario: &Scenario, results: &Results, program: &Program, opening: Vec<Block>, explained: &[&str]) -> String {
     let (verdicts, measurement) = (Verdicts::of(scenario, results), scenario.measurement());
     let all = failures_first(results, &verdicts);
     let (locks, others) = all.split_first().map_or((&[][..], &[][..]), |(locks, others)| (locks, others));
@@ -64,7 +69,7 @@ pub fn page(scenario: &Scenario, results: &Results, program: &Program) -> String
     let limits = match measurement {
         // The headline has the first note.
         Some(measurement) => measurement.notes.iter().skip(1).map(Block::text).collect(),
-        None => clean_notes(scenario, results, &verdicts, program)
+        None => clean_notes(scenario, results, &verdicts, program, explained)
             .into_iter()
             .flat_map(CleanNote::blocks)
             .collect(),
@@ -79,6 +84,7 @@ pub fn page(scenario: &Scenario, results: &Results, program: &Program) -> String
             prints_all: false,
         },
     ];
+    blocks.splice(..0, opening);
     blocks.extend(measurement.and_then(|it| rows::beside_model(&it.comparisons)));
     blocks.push(appendix(scenario, results, &all, program));
     let caveat = "The locks are models, not the products: docs/which-lock.md lists what they omit.";

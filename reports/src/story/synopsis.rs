@@ -86,6 +86,7 @@ fn reason(refuse: &Refuse) -> Option<String> {
 
 /// Returns the steps of two grants before `end`, or `None` if a third one writes meanwhile or they do not overlap.
 fn steps_before(plot: &Plot<'_>, [older, newer]: [Hold; 2], end: &Entry) -> Option<Vec<Step>> {
+    (plot.cast.has_service(None) && plot.cast.is_lease(None)).then_some(())?;
     let start = plot.chronicle.grant(older)?.began().index;
     let first = plot.cast.worker(plot.worker_of(older)?);
     let entry_at = |index| &plot.entries[plot.entries.partition_point(|it| it.index < index)];
@@ -116,7 +117,7 @@ fn steps_before(plot: &Plot<'_>, [older, newer]: [Hold; 2], end: &Entry) -> Opti
                 emphasis = Emphasis::Fault;
                 match fault {
                     Nemesis::Stop { kind, .. } => format!("IS PAUSED {}", cause(*kind)),
-                    Nemesis::Resume { .. } => "RESUMES, and still believes that it holds the lock".to_owned(),
+                    Nemesis::Resume { .. } if actor == first => "RESUMES, and still believes that it holds the lock".to_owned(),
                     Nemesis::PowerOff { .. } => "LOSES POWER".to_owned(),
                     _ => line.step.text,
                 }

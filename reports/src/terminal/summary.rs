@@ -24,7 +24,8 @@ use crate::terminal::notes::Notes;
 use crate::terminal::rows;
 
 pub use judged::Judgement;
-pub(super) use judged::failed_check;
+pub(crate) use judged::{alarms, failed_check, judged};
+pub(crate) use overview::{costs, lines};
 
 /// Display options.
 #[derive(Clone, Copy, Debug)]
@@ -70,7 +71,7 @@ pub fn answer(scenario: &Scenario, results: &Results, judgement: Judgement<'_>, 
     })
 }
 
-/// Renders the default summary, which fits one screen.
+/// Renders the `--all` summary, which fits one screen.
 pub fn overview(scenario: &Scenario, results: &Results, judgement: Judgement<'_>, view: View<'_>) -> String {
     with_overview(scenario, results, view, || {
         let outcome = judged::judged(scenario, results, judgement, view.program);
@@ -118,7 +119,7 @@ fn workload_part(
 }
 
 /// Returns what the suggested commands of a scenario need, in parentheses after a space, or nothing.
-pub(super) fn note(scenario: &Scenario) -> String {
+pub(crate) fn note(scenario: &Scenario) -> String {
     command_line::note(scenario).map(|note| format!(" ({note})")).unwrap_or_default()
 }
 

@@ -275,21 +275,32 @@ impl Scenario {
 
     /// Returns why a lock would show no anomaly, or `None` if the file does not say.
     ///
-    /// A file's reasons hold only for its own parameters. If those are overridden, or if the file expects the lock to
-    /// fail, the explanation only points to an experiment that is known to break the lock.
+    /// A reason why the lock withstands the fault holds until a setting of that lock or its client is overridden, and any
+    /// other reason only for the file's own parameters. Beyond that, or if the file expects the lock to fail, the
+    /// explanation only points to an experiment that is known to break the lock.
     pub fn explanation_of(&self, lock: &LockInfo) -> Option<Explanation> {
         let fails_in = |counterexample| {
             let reason = "these settings, fences or seeds either prevent the failure or miss it".to_owned();
             Explanation { withstands: false, reason, counterexample: Some(counterexample) }
         };
         match self.explanations.iter().find(|(it, _)| *it == lock) {
-            Some((_, written)) if self.is_modified() => written.counterexample.clone().map(fails_in),
+            Some((_, written)) if self.is_modified() && (!written.withstands || self.changes_design_of(lock)) => written.counterexample.clone().map(fails_in),
             Some((_, written)) => {
                 let reason = template::filled(&written.reason, self.parameters_of(lock));
                 Some(Explanation { reason, ..written.clone() })
             }
             None => self.expects_anomaly(lock).then(|| fails_in(Counterexample::default())),
         }
+    }
+
+    /// Returns `true` if an override changes how a lock or its client works. The length of a lease does not.
+    fn changes_design_of(&self, lock: &LockInfo) -> bool {
+        let bears_on_lock = |given: &&Parameter| {
+            given.name != "lease" && given.known().is_some_and(|known| known.is_of_design() && (known.family.is_none() || known.is_set_by(lock.family)))
+        };
+        let original = self.original_parameters_of(lock);
+        let is_changed = |given: &Parameter| original.get(&given.name).is_none_or(|old| old.span != given.span);
+        self.parameters_of(lock).iter().filter(bears_on_lock).any(is_changed)
     }
 
     fn expects_anomaly(&self, lock: &LockInfo) -> bool {

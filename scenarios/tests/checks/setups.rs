@@ -95,10 +95,13 @@ fn mistakes_are_reported_with_their_line() {
 }
 
 #[test]
-fn a_claim_to_withstand_does_not_survive_an_override() {
+fn a_claim_to_withstand_survives_only_the_settings_that_do_not_bear_on_it() {
     let (mut scenario, lock) =
         (builtin::load("gc-pause").unwrap(), catalogue::lock("postgres-for-update").unwrap());
-    assert!(scenario.explanation_of(lock).unwrap().withstands);
+    for setting in ["clients=4", "pause=30s", "redis_persistence=always"] {
+        scenario.set(setting).unwrap();
+        assert!(scenario.explanation_of(lock).unwrap().withstands, "{setting}");
+    }
     scenario.set("postgres_idle_timeout=1min").unwrap();
     assert_eq!(scenario.explanation_of(lock), None);
 }

@@ -28,7 +28,7 @@ pub struct Judgement<'a> {
 pub(super) const INTERRUPTED: &str = "INTERRUPTED: nothing was judged, since not all seeds were run.";
 
 /// Returns each failed check with its replay command, then the overall outcome.
-pub(super) fn judged(
+pub(crate) fn judged(
     scenario: &Scenario,
     results: &Results,
     judgement: Judgement<'_>,
@@ -38,7 +38,7 @@ pub(super) fn judged(
         .concat()
 }
 
-pub(super) fn alarms(
+pub(crate) fn alarms(
     scenario: &Scenario,
     results: &Results,
     judgement: Judgement<'_>,

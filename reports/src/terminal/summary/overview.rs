@@ -16,7 +16,7 @@ use crate::numbers::with_units;
 /// If the tables of all workloads would have more lines for locks than this, only the first workload gets a table.
 const TABLE_LINES_MAX: usize = 10;
 
-fn lines(texts: impl IntoIterator<Item = String>) -> Vec<Block> {
+pub(crate) fn lines(texts: impl IntoIterator<Item = String>) -> Vec<Block> {
     Block::lines(texts.into_iter().map(|it| with_units(&it)))
 }
 
@@ -36,13 +36,12 @@ pub(super) fn sections(scenario: &Scenario, results: &Results, view: View<'_>) -
     findings.dedup();
     findings.extend(others.iter().map(|it| conclusion::workload_in_brief(it, &verdicts.of_workload(it))));
     findings.extend(conclusion::warnings(results, &verdicts));
-    let costs = locks_by(results, |rows| verdicts::scenario_metric(scenario, rows));
-    findings.extend(costs.iter().map(|(cost, locks)| format!("{}: {cost}.", locks.join(", "))));
+    findings.extend(costs(scenario, results));
 
     let measurement = scenario.measurement();
     let title = Block::Title(with_units(&format!("{}: {}", scenario.name, scenario.title())));
     let setup = measurement.iter().flat_map(|it| it.notes.clone()).chain(injected(scenario, results));
-    let clean_notes = conclusion::clean_notes(scenario, results, &verdicts, view.program);
+    let clean_notes = conclusion::clean_notes(scenario, results, &verdicts, view.program, &[]);
     vec![
         [vec![title], lines(setup)].concat(),
         [tables, vec![legend]].concat(),
@@ -52,6 +51,12 @@ pub(super) fn sections(scenario: &Scenario, results: &Results, view: View<'_>) -
         lines(measurement.and_then(|it| it.advice.clone())),
         measurement.map(|it| prediction::table(&it.comparisons)).unwrap_or_default(),
     ]
+}
+
+/// States the figure that the scenario is about, if that is no anomaly.
+pub(crate) fn costs(scenario: &Scenario, results: &Results) -> Vec<String> {
+    let costs = locks_by(results, |rows| verdicts::scenario_metric(scenario, rows));
+    costs.iter().map(|(cost, locks)| format!("{}: {cost}.", locks.join(", "))).collect()
 }
 
 /// Returns the commands that replay a run and write the report.

@@ -33,6 +33,12 @@ pub struct KnownParameter {
 }
 
 impl KnownParameter {
+    /// Returns `true` for a setting of a lock or its client, and `false` for one of the load or the environment.
+    pub(crate) fn is_of_design(&self) -> bool {
+        ["lease", "renewals", "retry_writes", "restart", "lock_at_least"].contains(&self.name)
+            || COMMON.iter().all(|common| common.name != self.name)
+    }
+
     /// Returns a note such as `redis locks only`, or `None` if the parameter applies to every lock.
     pub fn belongs_to(&self) -> Option<String> {
         let families: Vec<&str> =

@@ -5,51 +5,39 @@ use fencepost_scenarios::{Scenario, builtin};
 /// What a headline scenario shows of its results.
 pub(super) struct Lineup {
     pub(super) scenario: &'static str,
-    /// The title and the lock of each row. The first one provides the story.
-    pub(super) systems: [(&'static str, &'static str); 5],
+    /// The locks, unless the user selects others. The first one provides the story.
+    pub(super) locks: [&'static str; 5],
     /// The settings without which a row would accuse its system unfairly.
     pub(super) conditions: &'static str,
     /// What a database needs so as not to lose commits to this fault: in words, and as the setting that a test tries.
     pub(super) durability: Option<(&'static str, &'static str)>,
 }
 
-const SYSTEMS: [(&str, &str); 5] = [
-    ("Redis", "redis"),
-    ("Redlock", "redlock"),
-    ("Raft (etcd)", "etcd"),
-    ("PostgreSQL lease table", "postgres-lease"),
-    ("PostgreSQL FOR UPDATE", "postgres-for-update"),
-];
+const LOCKS: [&str; 5] = ["redis", "redlock", "etcd", "postgres-lease", "postgres-for-update"];
 
 pub(super) const LINEUPS: [Lineup; 4] = [
     Lineup {
         scenario: "gc-pause",
-        systems: SYSTEMS,
+        locks: LOCKS,
         conditions: "A paused holder cannot renew its lease, and each client that then takes the lock is a double holder.",
         durability: None,
     },
     Lineup {
         scenario: "clock-step",
-        systems: SYSTEMS,
+        locks: LOCKS,
         conditions: "Redlock's holder has locked only 3 of its 5 servers.",
         durability: None,
     },
     Lineup {
         scenario: "failover",
-        systems: [
-            ("Redis Sentinel", "redis-sentinel"),
-            SYSTEMS[1],
-            SYSTEMS[2],
-            (SYSTEMS[3].0, "postgres-patroni-lease"),
-            (SYSTEMS[4].0, "postgres-patroni-for-update"),
-        ],
+        locks: ["redis-sentinel", "redlock", "etcd", "postgres-patroni-lease", "postgres-patroni-for-update"],
         conditions: "Redis and PostgreSQL replicate asynchronously. Redlock's holder has locked 3 of 5 servers, and one \
                      of those restarts empty.",
         durability: Some(("synchronous replication", "patroni_synchronous_mode=on")),
     },
     Lineup {
         scenario: "lost-fsync",
-        systems: SYSTEMS,
+        locks: LOCKS,
         conditions: "Redis syncs once a second. Redlock's holder has locked 3 of 5 servers. PostgreSQL has \
                      synchronous_commit=off, which is not its default.",
         durability: Some(("synchronous_commit=on", "postgres_synchronous_commit=on")),
@@ -61,7 +49,7 @@ impl Lineup {
     pub(super) fn of(scenario: &Scenario) -> Option<&'static Lineup> {
         let is_same =
             |it: &&Lineup| builtin::find(it.scenario).is_some_and(|it| it.source == scenario.source);
-        LINEUPS.iter().find(is_same).filter(|_| !scenario.is_modified())
+        LINEUPS.iter().find(is_same)
     }
 }
 
@@ -77,7 +65,7 @@ mod tests {
     fn the_advised_durability_saves_the_commits() {
         for lineup in &LINEUPS {
             let Some((_, setting)) = lineup.durability else { continue };
-            let (locks, fences) = (vec![lineup.systems[4].1.to_owned()], vec!["off".to_owned()]);
+            let (locks, fences) = (vec![lineup.locks[4].to_owned()], vec!["off".to_owned()]);
             let filter = RowFilter { locks, fences, ..RowFilter::default() };
             let data = |it: &Scenario| {
                 let selection = Selection::of(it, &filter).unwrap();

@@ -1,0 +1,116 @@
+//! The conclusion of the screen: what `--set` has changed, and what each failing lock needs.
+
+use fencepost_checker::analysis::Line;
+use fencepost_checker::history::FenceMode;
+use fencepost_scenarios::RowResult;
+use fencepost_scenarios::internal::{BeforeAfter, SettingsEffect};
+use fencepost_scenarios::verdict::{Claim, LockVerdict};
+
+use super::lineup::Lineup;
+use crate::conclusion::standing::alternatives;
+use crate::conclusion::{listed, takeaways};
+use crate::document::Block;
+use crate::grouping::group;
+use crate::story::wording::enumeration;
+
+const TOKEN: FenceMode = FenceMode::ReadWrite;
+const VERSION: FenceMode = FenceMode::Cas;
+
+fn names(locks: &[&str]) -> String {
+    enumeration(&Vec::from_iter(locks.iter().map(|name| listed(&[name]))))
+}
+
+/// Explains each lock that failed only before `--set`.
+pub(super) fn effects(change: &BeforeAfter) -> Vec<String> {
+    let describe = |(effect, locks): (&SettingsEffect, Vec<&str>)| {
+        let locks = names(&locks);
+        match effect {
+            SettingsEffect::Remedy(settings) => format!(
+                "{} is a remedy for this fault: {locks} failed without it, and in no run with it. That is not a proof: \
+                 `review` tests other timings and other faults.",
+                settings.join(" with ")
+            ),
+            SettingsEffect::FaultTooSmall(note) => {
+                format!("No run of {locks} failed, but this is no remedy: {note}.")
+            }
+            SettingsEffect::MilderTest(settings) => format!(
+                "No run of {locks} failed, because the test is milder with {}. That does not make a lock safer.",
+                enumeration(settings)
+            ),
+            SettingsEffect::TooFewFailures => format!(
+                "No run of {locks} failed, but so few did before --set that this may be chance. Run more --seeds."
+            ),
+        }
+    };
+    group(change.effects.iter().map(|(lock, effect)| (effect, lock.name))).into_iter().map(describe).collect()
+}
+
+/// States what each failing lock needs. `shown` are the fences of the table.
+pub(super) fn on_failures(locks: &[LockVerdict<'_>], shown: &[FenceMode], lineup: Option<&Lineup>) -> Vec<Block> {
+    let (mut fenced, mut rest, mut blocks) = (Vec::new(), Vec::new(), Vec::new());
+    for lock in locks {
+        match lineup.and_then(|lineup| lineup.durability) {
+            _ if lock.has_wrong_data() && lock.supports(VERSION) => fenced.push(lock),
+            Some((durability, _)) if lock.has_lost_commits() => blocks.push(Block::line(format!(
+                "{} has the ledger on the failed server here. Whatever the lock or fence, data on that server needs {durability}.",
+                lock.lock.name
+            ))),
+            _ => rest.push(lock.clone()),
+        }
+    }
+    blocks.splice(..0, needs_fence(&fenced).into_iter().chain(takeaways(&rest)).map(Block::Title));
+    let is_chance = |fence: &FenceMode| {
+        locks.iter().any(|lock| lock.has_wrong_data() && lock.basis(*fence).claim() == Claim::NoneSeen)
+    };
+    let lucky = Vec::from_iter(shown.iter().copied().filter(|fence| *fence != FenceMode::Off && is_chance(fence)));
+    if !lucky.is_empty() {
+        blocks.push(Block::line(format!("A zero under {} is no guarantee here.", alternatives(&lucky))));
+    }
+    blocks
+}
+
+/// Advises the locks whose data a version check has saved.
+fn needs_fence(locks: &[&LockVerdict<'_>]) -> Option<String> {
+    let with_tokens = Vec::from_iter(locks.iter().filter_map(|lock| Some((lock, lock.row(TOKEN)?))));
+    let failing = Vec::from_iter(with_tokens.iter().filter(|(lock, _)| !lock.supports(TOKEN)).map(|(lock, _)| lock.lock.name));
+    let tokens = if with_tokens.is_empty() {
+        ".".to_owned()
+    } else if failing.is_empty() {
+        ", or a token on each read and write.".to_owned()
+    } else if with_tokens.iter().all(|(_, row)| row.contract.tokens == Line::Broken) {
+        ". Tokens fail here: they repeat or go back.".to_owned()
+    } else {
+        format!(". Do not rely on tokens with {}.", names(&failing))
+    };
+    let (need, all) = (if locks.len() == 1 { "needs" } else { "need" }, Vec::from_iter(locks.iter().map(|verdict| verdict.lock.name)));
+    (!locks.is_empty()).then(|| format!("{} {need} a fence. Check the version on each write{tokens}", names(&all)))
+}
+
+/// Compares the runs without a fence and with a version check. Returns `None` unless all of them were decided.
+pub(super) fn linearizability(locks: &[LockVerdict<'_>]) -> Option<String> {
+    let is_decided = |row: &&RowResult| row.linearizability.ledger.unknown + row.linearizability.lock.unknown == 0;
+    let rows = |fence| locks.iter().map(|lock| lock.row(fence).filter(is_decided)).collect::<Option<Vec<_>>>();
+    let (unfenced, fenced) = (rows(FenceMode::Off)?, rows(VERSION)?);
+    let those = |rows: &[&RowResult], is_wanted: fn(&RowResult) -> bool| {
+        Vec::from_iter(rows.iter().filter(|row| is_wanted(row)).map(|result| result.row.lock.name))
+    };
+    let exceptions = match &those(&fenced, |row| row.linearizability.ledger.illegal > 0)[..] {
+        [] => String::new(),
+        some => format!(" (all on {})", names(some)),
+    };
+    let servers = match &those(&unfenced, |row| row.linearizability.lock.illegal == 0)[..] {
+        [] => "No lock stayed linearizable.".to_owned(),
+        all if all.len() == locks.len() => {
+            "Every lock server stayed linearizable, which does not stop a stale holder.".to_owned()
+        }
+        some => format!("The lock stayed linearizable only on {}.", names(some)),
+    };
+    let runs: u64 = unfenced.iter().map(|row| row.seeds).sum();
+    let [unfenced, fenced]: [u64; 2] =
+        [unfenced, fenced].map(|rows| rows.iter().map(|row| row.linearizability.ledger.illegal).sum());
+    Some(format!(
+        "The ledger was not linearizable (no serial order explains what clients saw) in {unfenced} of {} without a \
+         fence, and in {fenced} with a version check{exceptions}. {servers}",
+        crate::numbers::counted(runs, "run")
+    ))
+}

@@ -1,0 +1,96 @@
+//! The small table: a line for each lock, under the name that selects it.
+
+use fencepost_checker::history::FenceMode;
+use fencepost_scenarios::expectation::Count;
+use fencepost_scenarios::internal::{BeforeAfter, fence_label};
+use fencepost_scenarios::verdict::LockVerdict;
+use fencepost_scenarios::{RowResult, Verdict};
+
+use crate::conclusion::{anomaly_name, wrong_debits};
+use crate::document::{Block, Column, Grid};
+use crate::numbers::{counted, grouped};
+use crate::signal::{Label, Signal};
+use crate::unit::Unit;
+
+/// Reads one count of a row, or returns `None` if its runs could not have shown it.
+type Reader = fn(&RowResult) -> Option<u64>;
+
+fn holders(row: &RowResult) -> Option<u64> {
+    (row.exclusion() != Verdict::Unknown).then(|| row.tally(Count::DoubleHolders).total)
+}
+
+fn debits(row: &RowResult) -> Option<u64> {
+    (row.data() != Verdict::Unknown).then(|| wrong_debits(row))
+}
+
+/// A line of the table.
+struct Line<'a> {
+    name: &'static str,
+    remark: &'static str,
+    rows: Vec<&'a RowResult>,
+}
+
+/// Returns the table. A lock whose counts `--set` has changed gets a line from before it as well.
+pub(super) fn grid(locks: &[LockVerdict<'_>], fences: &[FenceMode], change: &BeforeAfter) -> Block {
+    let counts = |rows: &[&RowResult]| Vec::from_iter(rows.iter().map(|row| (holders(row), debits(row))));
+    let mut lines = Vec::new();
+    for LockVerdict { lock, rows, .. } in locks {
+        let before = Vec::from_iter(rows.iter().filter_map(|result| change.before(result.row)));
+        let (name, remark) = match before.first().map(|result| result.row.lock) {
+            None => (lock.name, ""),
+            Some(_) if counts(&before) == counts(rows) => (lock.name, "same"),
+            Some(earlier) => {
+                lines.push(Line { name: earlier.name, remark: "before", rows: before });
+                (if earlier == *lock { "" } else { lock.name }, "after")
+            }
+        };
+        lines.push(Line { name, remark, rows: rows.clone() });
+    }
+    let rows = Vec::from_iter(lines.iter().flat_map(|line| line.rows.iter().copied()));
+    let unit = Unit::of(rows.iter().copied());
+    let column = |title, fences: &[FenceMode], read: Reader, signal| {
+        let cell = |line: &Line<'_>| {
+            // Fences share their seeds, so a column for several has the highest count, and not the sum.
+            let rows = line.rows.iter().filter(|result| fences.contains(&result.row.fence));
+            match rows.map(|row| read(row)).max_by_key(|total| (total.unwrap_or(0), total.is_none())) {
+                Some(Some(total)) => Label::new(unit.format(total, line.rows[0].seeds), (total > 0).then_some(signal)),
+                Some(None) => Label::new("untested", Signal::Unknown),
+                None if fences.iter().all(|fence| fence.promise().has_bar()) => "no token".into(),
+                None => "not run".into(),
+            }
+        };
+        Column::new(title, lines.iter().map(cell))
+    };
+    let (unfenced, fenced): (Vec<FenceMode>, _) = fences.iter().partition(|fence| **fence == FenceMode::Off);
+    let groups = [("no fence", unfenced), ("fenced", fenced)].into_iter().filter(|(_, fences)| !fences.is_empty());
+    let title = |fence| if fence == FenceMode::Off { "no fence" } else { fence_label(fence) };
+    let runs = (unit == Unit::PerRun).then(|| ("", vec![Column::new("runs", lines.iter().map(|line| grouped(line.rows[0].seeds)))]));
+    let anomalies = [
+        ("double holders", groups.map(|(title, fences)| column(title, &fences, holders, Signal::Warn)).collect()),
+        (anomaly_name(&rows), fences.iter().map(|fence| column(title(*fence), &[*fence], debits, Signal::Fail)).collect()),
+    ];
+    let is_compared = lines.iter().any(|line| !line.remark.is_empty());
+    Block::Grid(Grid {
+        title: match unit {
+            Unit::Total => format!("Totals of {} each", counted(rows[0].seeds, "run")),
+            Unit::PerRun => "Means per run".to_owned(),
+        },
+        names: Column::new("lock", lines.iter().map(|line| line.name)),
+        groups: runs.into_iter().chain(anomalies).collect(),
+        remarks: Column::new(if is_compared { "--set" } else { "" }, lines.iter().map(|line| line.remark)),
+    })
+}
+
+/// Says what the fences of the table check, except those that the story has introduced.
+pub(super) fn definitions(fences: &[FenceMode], is_introduced: bool) -> Option<String> {
+    let mut checks = Vec::from_iter(fences.iter().filter_map(|fence| match fence {
+        FenceMode::Off => None,
+        FenceMode::ReadWrite | FenceMode::Cas if is_introduced => None,
+        FenceMode::Write => Some("the token of writes only (write)"),
+        FenceMode::Cas => Some("the data's version"),
+        FenceMode::Idempotency => Some("an idempotency key for each job"),
+        _ => Some("a token that rises with each holder"),
+    }));
+    checks.dedup();
+    (!checks.is_empty()).then(|| format!("With a fence, the storage checks {}.", crate::conclusion::either(&checks)))
+}

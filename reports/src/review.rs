@@ -4,6 +4,7 @@ pub(crate) mod answer;
 pub(crate) mod caveats;
 pub(crate) mod changes;
 pub(crate) mod document;
+mod faults;
 pub(crate) mod findings;
 mod json;
 mod outage;

@@ -2,7 +2,7 @@
 
 pub use crate::advice::remedy::cure::cure;
 pub use crate::batch::review::design::default_workload;
-pub use crate::batch::review::diagnosis::{DataHarm, LockDefect, cause_of, data_harm, lock_defect};
+pub use crate::batch::review::diagnosis::{DataHarm, LockDefect, cause_of, data_harm, harm_of, lock_defect};
 pub use crate::definition::design::{Test, behind_pooler, server_of};
 pub use crate::definition::server::AuditServer;
 pub use crate::experiment::before_after::{BeforeAfter, SettingsEffect};

@@ -75,7 +75,7 @@ fn headline(summary: &Summary<'_>, chosen: &Review) -> Headline {
 }
 
 fn verdict(review: &Review) -> String {
-    format!("{}. {}", answer::status(&review.original).text, answer::problem(&review.original))
+    format!("{}. {}", answer::status(&review.original).text, answer::problem(review))
 }
 
 /// Returns the section with a failing run of a design above the same run with its fix, and a preview of that run.

@@ -31,10 +31,15 @@ pub(crate) fn status(it: &Assessment) -> Label {
 }
 
 /// States what goes wrong with a design, or that nothing did.
-pub(crate) fn problem(it: &Assessment) -> String {
+pub(crate) fn problem(review: &Review) -> String {
+    let it = &review.original;
     let defects = it.defects();
     let Some(&worst) = defects.first() else {
-        return format!("The data stayed correct in every test, which is not a proof.{}", conditions(it));
+        let extent = match review.events().is_damaged_by_flush {
+            Some(true) => "unless Redis was flushed",
+            _ => "in every test",
+        };
+        return format!("The data stayed correct {extent}, which is not a proof.{}", conditions(it));
     };
     // A stall, or else an outage above the team's limit, is reported even beside a worse defect.
     let outage = defects.iter().copied().find(|it| matches!(it, Defect::Stalls | Defect::LongOutage));
@@ -163,7 +168,11 @@ fn lossy_storage(it: &Assessment) -> String {
 
 /// Names the data anomaly of a test, or the one that is typical of the workload.
 fn harm(it: &Assessment, test: Option<&FaultTest>) -> &'static str {
-    match internal::data_harm(it, test) {
+    name_harm(internal::data_harm(it, test))
+}
+
+fn name_harm(harm: DataHarm) -> &'static str {
+    match harm {
         DataHarm::Phantom => "a rejected update appears in the data",
         DataHarm::Doubled => "a charge is made twice",
         DataHarm::Lost => "an update is lost",
@@ -231,11 +240,7 @@ fn corruption(it: &Assessment) -> String {
                     example.parse("counterexample").map(|it| it.parameters.work().written(Kind::Duration));
                 format!(" if a job takes {}, with no fault", work.as_deref().unwrap_or("longer"))
             }
-            Some(example) => format!(
-                " after {}: {}",
-                counted(example.faults.len() as u64, "fault"),
-                example.faults.join("; ")
-            ),
+            Some(example) => super::faults::condition(example),
             None => String::new(),
         };
         // The fault alone does not suggest this, since it need not touch the holder or its lease. `at_rest` has
@@ -246,7 +251,10 @@ fn corruption(it: &Assessment) -> String {
             }
             _ => "",
         };
-        return format!("A search found that the data is corrupted{what}.{why}");
+        let harm = found
+            .and_then(|example| internal::harm_of(it, example))
+            .map_or("the data is corrupted", name_harm);
+        return format!("A search found that {harm}{what}.{why}");
     };
     let cause = match first.blame {
         // A crash can also make holders overlap, but that is not what loses the update.
@@ -375,7 +383,7 @@ pub(crate) fn fix(review: &Review) -> Option<String> {
 /// States the problem and the fix in one paragraph, for a CI log.
 pub(crate) fn in_short(review: &Review) -> String {
     let fix = fix(review).map(|it| format!(" Fix: {it}")).unwrap_or_default();
-    (problem(&review.original) + &fix).replace('\u{a0}', " ")
+    (problem(review) + &fix).replace('\u{a0}', " ")
 }
 
 impl Summary<'_> {

@@ -108,7 +108,7 @@ fn anchor(number: usize) -> String {
 /// Returns the verdict on a design, and its fix if it needs one.
 pub(crate) fn answer(review: &Review) -> Vec<Block> {
     let status = answer::status(&review.original);
-    let verdict = Block::led(Label { text: status.text + ".", ..status }, answer::problem(&review.original));
+    let verdict = Block::led(Label { text: status.text + ".", ..status }, answer::problem(review));
     [verdict].into_iter().chain(answer::fix(review).map(|fix| Block::led("Fix:", fix))).collect()
 }
 

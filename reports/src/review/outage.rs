@@ -6,7 +6,6 @@ use fencepost_scenarios::verdict::{Cause, Keeper, Lapse, stuck_runs};
 
 use super::{changes, exact, table};
 use crate::mistake;
-use crate::numbers::counted;
 use crate::story::cause::needs;
 use crate::story::stall::{root_cause, wait};
 
@@ -28,11 +27,11 @@ pub(super) fn stall(it: &Assessment) -> String {
         Some(StallSource::Search(finding)) => {
             let example = &finding.counterexample;
             let when = match example.faults.len() {
-                0 => "without any fault".to_owned(),
-                faults => format!("after {}: {}", counted(faults as u64, "fault"), example.faults.join("; ")),
+                0 => " without any fault".to_owned(),
+                _ => super::faults::condition(example),
             };
             let effect = if finding.is_stuck_lock() { effect(true) } else { "work stalls" };
-            format!("A search found that {effect} {when}.")
+            format!("A search found that {effect}{when}.")
         }
         _ => format!("If {}, the lock stays stuck.", event(it, None)),
     };

@@ -367,7 +367,7 @@ pub struct Events {
     /// The wait for the lock after a deployment has stopped its holder. `None` if that was not tested, and `Some(None)` if
     /// the lock passed on at once.
     pub deployment: Option<Option<Sighting>>,
-    /// Whether the data was damaged when the lock's key was flushed or evicted. `None` if the lock is in no cache.
+    /// Whether the data was damaged when the lock's key was flushed or evicted. `None` if that was not tested.
     pub is_damaged_by_flush: Option<bool>,
 }
 
@@ -391,7 +391,9 @@ impl Events {
         Ok(Events {
             deployment: runs(Symptom::Stuck, Suspect::Deployment)?.map(worst),
             is_damaged_by_flush: runs(harm, Suspect::CacheCleared)?
-                .map(|runs| runs.iter().any(|it| it.is_damaged)),
+                .map(|runs| runs.iter().any(|it| it.is_damaged))
+                // The runs keep the data on a separate server, so they cannot show that it survives a flush of its own.
+                .filter(|is_damaged| *is_damaged || !design.may_share_servers()),
         })
     }
 }

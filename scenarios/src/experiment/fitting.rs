@@ -8,7 +8,7 @@ use super::server_loss::restart_of;
 use super::{Experiment, Result, built_in};
 use crate::definition::design::{Design, Test};
 use crate::definition::scenario::Scenario;
-use crate::syntax::quantity::{SECOND, Span, nanos};
+use crate::syntax::quantity::{DURATION_MAX, SECOND, Span, nanos};
 use crate::verdict::design::Outage;
 use crate::verdict::design::outcome::FaultTest;
 use crate::verdict::design::server_loss::hides_servers;
@@ -66,7 +66,18 @@ pub(crate) fn scaled(
     if design.row().workload.pace == Pace::AtEachTick {
         add_ticks(scenario, design)?;
     }
+    outlast_pause(scenario, design)?;
     Ok(experiment)
+}
+
+/// Raises the time limit, whose default allows for a lease but not for a pause that must outlast another timer.
+fn outlast_pause(scenario: &mut Scenario, design: &Design) -> Result<()> {
+    let pause_ns = scenario.parameters_of(design.row().lock).get("pause").map_or(0, |pause| pause.span.high);
+    let limit_ns = nanos(scenario.run_config(design.row(), 0).limit);
+    if pause_ns > limit_ns / 2 && limit_ns < DURATION_MAX {
+        design.adjust(scenario, "limit", Span::exactly((limit_ns + pause_ns).min(DURATION_MAX)))?;
+    }
+    Ok(())
 }
 
 /// Returns the experiment of these runs, with so many more jobs that some start after its fault has healed.

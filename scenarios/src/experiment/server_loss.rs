@@ -142,7 +142,13 @@ pub(crate) fn losses(design: &Design, probe: &Probe) -> Result<Vec<Form>> {
     let kinds = [(Dies, PowerOff, 1), (Dies, Kill, 2), (Restarts, PowerOff, 1), (Restarts, Kill, 2)];
     // A long job may no longer fit its lease once each request waits for a dead server.
     let own_jobs = (has_limit && is_long).then_some((false, (Dies, PowerOff, 4)));
-    for (is_shortened, (fate, kind, divisor)) in kinds.map(|it| (is_long, it)).into_iter().chain(own_jobs) {
+    // A server that crashes early may have saved nothing yet. One that shuts down has state to load.
+    let startup = design.row().lock.profile().startup_setting.and_then(|name| design.parameters().get(name));
+    let shutdown =
+        startup.filter(|time| time.span.high > 0).map(|_| (is_long, (Restarts, FaultKind::Terminate, 2)));
+    for (is_shortened, (fate, kind, divisor)) in
+        kinds.map(|it| (is_long, it)).into_iter().chain(own_jobs).chain(shutdown)
+    {
         if fate == Dies && hides_servers(design.row().lock) {
             continue;
         }

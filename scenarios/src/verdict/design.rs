@@ -7,7 +7,7 @@ pub(crate) mod server_loss;
 use fencepost_models::client::lock::DataPlacement;
 
 use super::progress::LONG_OUTAGE_NS;
-use super::safeguards::WriteLoss;
+use super::safeguards::{BlindRetry, WriteLoss};
 use super::{Claim, has_failed, sound_fences, stuck_runs};
 use crate::definition::design::Test;
 use crate::definition::design::{Design, server_of};
@@ -130,6 +130,8 @@ pub(crate) struct Searched {
     /// Whether liveness failed under any fault.
     pub has_stall: bool,
     pub has_bad_tokens: bool,
+    /// Whether runs have delayed a write beyond its timeout, so that they decide whether its retry is safe.
+    pub has_delayed_write: bool,
 }
 
 impl Searched {
@@ -176,6 +178,7 @@ impl<'a> Evidence<'a> {
                 && design.max_outage_ns().is_some_and(|ns| it.ns <= ns)
         };
         let has_long_outage = self.outages().any(|(_, it)| design.is_exceeded_by(it));
+        let is_untried = |retry| retry != BlindRetry::Write || !searched.has_delayed_write;
         let write_loss = design.write_loss();
         let is_untested = write_loss == Some(WriteLoss::Unavoidable)
             || design.omitted_pooler().is_some()
@@ -190,7 +193,7 @@ impl<'a> Evidence<'a> {
             (Defect::Stalls, searched.has_stall && !self.is_broken_at_rest()),
             (Defect::LongOutage, has_long_outage),
             (Defect::BadTokens, self.has_bad_tokens()),
-            (Defect::BlindRetries, !design.blind_retries().is_empty()),
+            (Defect::BlindRetries, design.blind_retries().into_iter().any(is_untried)),
             (Defect::Unfenced, self.has_overlaps() && !is_fenced(design.row())),
             (Defect::LossyStorage, write_loss.is_some_and(|it| it != WriteLoss::Unavoidable)),
             (Defect::MarginalOutage, self.outages().any(is_marginal)),

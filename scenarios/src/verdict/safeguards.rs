@@ -102,7 +102,7 @@ impl Design {
         sharing.find(|(name, _)| self.sets(name)).and_then(|_| behind_pooler(self.row.lock))
     }
 
-    /// Returns the retries that this fence does not make harmless.
+    /// Returns the retries that this fence may not make harmless.
     pub(crate) fn blind_retries(&self) -> Vec<BlindRetry> {
         let (config, fence) = (self.scenario.run_config(self.row, 0), self.row.fence);
         let mut retries = Vec::new();

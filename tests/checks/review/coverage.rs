@@ -215,3 +215,48 @@ fn an_outage_is_not_shortened_by_sharing_the_session_of_the_lock() {
     assert_has(&text, &["To shorten that", "Review that change"]);
     assert!(code == 0 && !text.contains("pool_mode=transaction"), "{text}");
 }
+
+#[test]
+#[ignore = "slow: cargo test-slow runs it"]
+fn slow_a_long_idle_timeout_does_not_exhaust_the_time_limit() {
+    let (code, text, _) =
+        reviewed("--lock postgres-for-update --set postgres_idle_timeout=15min --set work=100ms..1s");
+    assert_has(&text, &["The holder pauses two holders, data safe", "give_up_after=90s"]);
+    assert_eq!(code, 0);
+}
+
+#[test]
+#[ignore = "exhaustive: .ci/full runs it"]
+fn runs_decide_whether_a_recomputed_write_is_safe() {
+    for (design, expected, verdict) in [
+        ("--library redis-py --fence version", 0, "PASSES"),
+        ("--lock postgres-for-update", 0, "PASSES"),
+        ("--lock etcd --fence token-unnumbered", 1, "an update is lost if the network delays a message."),
+    ] {
+        let (code, text, _) = reviewed(&format!("{design} --set retry_writes=recompute --set work=1s..3s"));
+        assert!(code == expected && text.contains(verdict), "{text}");
+    }
+}
+
+#[test]
+#[ignore = "exhaustive: .ci/full runs it"]
+fn a_server_also_restarts_with_a_snapshot_to_load() {
+    let settings = "--set redis_persistence=rdb --set redis_loading=5min";
+    let (code, text, _) = reviewed(&format!(
+        "--library redisson --fence version {settings} --max-outage 45s --accept-server-loss"
+    ));
+    assert_has(&text, &["until it has loaded its data"]);
+    assert_eq!(code, 3);
+}
+
+#[test]
+#[ignore = "exhaustive: .ci/full runs it"]
+fn no_screen_calls_data_safe_that_a_flush_or_a_power_loss_reaches() {
+    let (_, text, review) =
+        reviewed("--library redis-py --storage redis --fence version --set work=100ms..1s");
+    assert_has(&text, &["loses power two holders, at risk", "would delete the data with the lock"]);
+    assert_eq!(review["events"]["flush_corrupts_data"], Value::Null);
+    let (_, text, _) =
+        reviewed("--lock redis --storage postgres --fence token --set redis_persistence=always");
+    assert_has(&text, &["The data stayed correct unless Redis was flushed"]);
+}

@@ -11,6 +11,7 @@ use crate::batch::hunt::{Counterexample, Finding};
 use crate::definition::expectation::Count;
 use crate::definition::fault::kinds::is_of_clock;
 use crate::execution::row::Example;
+use crate::execution::runner::run_seed;
 
 /// A defect of the lock itself, which a fence would only hide.
 #[derive(Clone, Copy, Debug)]
@@ -84,4 +85,16 @@ pub fn data_harm(assessment: &Assessment, test: Option<&FaultTest>) -> DataHarm 
         [lost, doubled, _] if doubled > lost || doubled == lost && can_double => DataHarm::Doubled,
         _ => DataHarm::Lost,
     }
+}
+
+/// Returns the data anomaly of a run that the search of a review has found.
+pub fn harm_of(assessment: &Assessment, found: &Counterexample) -> Option<DataHarm> {
+    let config = found.parse("counterexample").ok()?.run_config(assessment.design.row(), found.seed);
+    let counts = run_seed(&config).ok()?.analysis.counts;
+    let all = [
+        (DataHarm::Lost, counts.lost_debits),
+        (DataHarm::Doubled, counts.double_debits),
+        (DataHarm::Phantom, counts.phantom_debits),
+    ];
+    all.into_iter().find_map(|(harm, count)| (count > 0).then_some(harm))
 }

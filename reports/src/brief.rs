@@ -50,7 +50,9 @@ impl<'a> Brief<'a> {
         }
         if wanted.fences.is_empty() {
             let first = rows.first().map(|(row, _)| row.workload);
-            rows.retain(|(row, _)| row.fence != FenceMode::Write && (!wanted.workloads.is_empty() || Some(row.workload) == first));
+            rows.retain(|(row, _)| {
+                row.fence != FenceMode::Write && (!wanted.workloads.is_empty() || Some(row.workload) == first)
+            });
         }
         match rows.iter().map(|(_, seeds)| *seeds).min() {
             Some(seeds) => Selection { rows, first_seed: all.first_seed }.at_most(seeds),
@@ -59,10 +61,17 @@ impl<'a> Brief<'a> {
     }
 
     /// Prepares the screen from the complete results of [`Brief::selection`].
-    pub fn new(scenario: &'a Scenario, wanted: &RowFilter, results: &'a Results, change: &'a BeforeAfter) -> Self {
+    pub fn new(
+        scenario: &'a Scenario,
+        wanted: &RowFilter,
+        results: &'a Results,
+        change: &'a BeforeAfter,
+    ) -> Self {
         let verdicts = Verdicts::of(scenario, results);
         let by_workload = workloads(results).into_iter().map(|workload| verdicts.of_workload(workload));
-        let locks = by_workload.min_by_key(|locks| !locks.iter().any(LockVerdict::has_wrong_data)).unwrap_or_default();
+        let locks = by_workload
+            .min_by_key(|locks| !locks.iter().any(LockVerdict::has_wrong_data))
+            .unwrap_or_default();
         // A token check on writes alone is never advised, so it needs a column only if it was asked for or fails alone.
         let shows_write = !wanted.fences.is_empty()
             || scenario.fences.is_some()
@@ -82,7 +91,9 @@ impl<'a> Brief<'a> {
         let mut head = vec![Block::Title(with_units(&format!("{}: {}", scenario.name, scenario.title())))];
         let mut table = vec![table::grid(&self.locks, &self.fences, self.change)];
         match lineup {
-            Some(lineup) => table.push(Block::Note(format!("Every run has the fault. etcd uses Raft. {}", lineup.conditions))),
+            Some(lineup) => {
+                table.push(Block::Note(format!("Every run has the fault. {}", lineup.conditions)))
+            }
             None => head.extend(summary::lines(injected(scenario, results))),
         }
         let defines_fences = self.example.as_ref().is_some_and(|example| example.defines_fences);
@@ -94,7 +105,10 @@ impl<'a> Brief<'a> {
         let mut closing = outcome(scenario, all, judgement, view.program);
         if let Some(example) = &self.example {
             closing.extend([
-                Block::text(format!("--all shows the full table. Next, step through the run above{}:", summary::note(scenario))),
+                Block::text(format!(
+                    "--all shows the full table. Next, step through the run above{}:",
+                    summary::note(scenario)
+                )),
                 Block::Command(command_line::short_replay(view.program, scenario, example.row, example.seed)),
             ]);
         }
@@ -105,14 +119,17 @@ impl<'a> Brief<'a> {
 
     /// Renders the HTML report on `all` rows, which opens with the same story.
     pub fn page(&self, all: &Results, program: &Program) -> String {
-        let opening = [self.story(), advice::effects(self.change).into_iter().map(Block::text).collect()].concat();
+        let opening =
+            [self.story(), advice::effects(self.change).into_iter().map(Block::text).collect()].concat();
         crate::page::page_with(self.scenario, all, program, opening, &self.explained())
     }
 
     fn story(&self) -> Vec<Block> {
         match &self.example {
             Some(example) => example.blocks.clone(),
-            None => vec![Block::text("There is no story, because no client obtained the lock and no fault fired.")],
+            None => vec![Block::text(
+                "There is no story, because no client obtained the lock and no fault fired.",
+            )],
         }
     }
 
@@ -123,18 +140,29 @@ impl<'a> Brief<'a> {
 
     /// Returns the lineup if its conditions describe these runs.
     fn unchanged_lineup(&self) -> Option<&'static Lineup> {
-        let has_fired = self.results.rows.iter().all(|row| row.faults.iter().all(|fault| !fault.applies || fault.runs == row.seeds));
+        let has_fired = self
+            .results
+            .rows
+            .iter()
+            .all(|row| row.faults.iter().all(|fault| !fault.applies || fault.runs == row.seeds));
         let names = || self.locks.iter().map(|verdict| verdict.lock.name);
-        Lineup::of(self.scenario).filter(|lineup| !self.scenario.is_modified() && has_fired && names().eq(lineup.locks))
+        Lineup::of(self.scenario)
+            .filter(|lineup| !self.scenario.is_modified() && has_fired && names().eq(lineup.locks))
     }
 
     fn conclusion(&self, lineup: Option<&Lineup>, program: &Program) -> Vec<Block> {
         let Brief { scenario, results, ref verdicts, ref locks, .. } = *self;
-        let others = workloads(results).into_iter().filter(|workload| locks.iter().all(|lock| lock.rows[0].row.workload != *workload));
-        let mut facts = Vec::from_iter(others.map(|workload| workload_in_brief(workload, &verdicts.of_workload(workload))));
+        let others = workloads(results)
+            .into_iter()
+            .filter(|workload| locks.iter().all(|lock| lock.rows[0].row.workload != *workload));
+        let mut facts = Vec::from_iter(
+            others.map(|workload| workload_in_brief(workload, &verdicts.of_workload(workload))),
+        );
         match lineup.and_then(|_| advice::linearizability(locks)) {
             Some(sentences) if locks.iter().all(|lock| !lock.stalls) => facts.push(sentences),
-            _ => facts.extend(warnings(results, verdicts).into_iter().chain(summary::costs(scenario, results))),
+            _ => {
+                facts.extend(warnings(results, verdicts).into_iter().chain(summary::costs(scenario, results)))
+            }
         }
         let clean = clean_notes(scenario, results, verdicts, program, &self.explained());
         [

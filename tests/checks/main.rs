@@ -5,6 +5,7 @@
 mod action;
 mod agreement;
 mod bad_histories;
+mod brief;
 mod browser;
 mod canary;
 mod causes;

@@ -54,14 +54,14 @@ fn slow_the_headline_scenarios_meet_their_expectations_on_one_screen() {
         let (lock, runs) = (between("--lock ", "\n"), between("\nTotals of ", " runs each"));
         let rows = rows(&format!("scenario {name} --lock {lock} --workload ledger --seeds {runs}"));
         let lost = [0, 2, 3].map(|index| rows[index]["lost_debits"].to_string()).join(" ");
-        assert!(one_line(between("\nRedis", "\n")).ends_with(&lost), "{name}: {lost}");
+        assert!(one_line(between("\nredis", "\n")).ends_with(&lost), "{name}: {lost}");
     }
 }
 
 #[test]
 fn locks_with_different_numbers_of_runs_are_compared_per_run() {
     let command = "scenario clock-step --lock redis --lock redlock --fence off";
-    let text = one_line(&run(command).stdout);
+    let text = one_line(&run(&format!("{command} --all")).stdout);
     for (row, runs) in rows(command).iter().zip([300.0, 50.0]) {
         let [holders, lost] = ["double_holders", "lost_debits"].map(|it| row[it].as_f64().unwrap() / runs);
         assert!(text.contains(&format!(" {runs} {holders:.2} {lost:.2} ")), "{text}");
@@ -103,7 +103,7 @@ fn slow_every_command_that_promises_a_failure_shows_one() {
 
 #[test]
 fn the_table_shows_the_counts_of_the_json() {
-    let command = "scenario clock-step --lock redis --seeds 9";
+    let command = "scenario clock-step --lock redis --seeds 9 --all";
     let (text, rows) = (run(command).stdout, rows(command));
     let fenced = rows[1..].iter().map(|row| row["double_holders"].as_u64().unwrap()).max().unwrap();
     let lost: Vec<String> = rows.iter().map(|row| row["lost_debits"].to_string()).collect();
@@ -115,10 +115,13 @@ fn the_table_shows_the_counts_of_the_json() {
 
 #[test]
 fn the_printed_commands_repeat_the_selected_rows() {
-    let command = "scenario gc-pause --lock raft --fence cas --workload invoice --seeds 2 --set pause=30s";
+    let command =
+        "scenario gc-pause --lock raft --fence cas --workload invoice --seeds 2 --set pause=30s --all";
     let text = run(command).stdout.replace("\\\n", "");
     let printed: Vec<&str> = text.lines().filter_map(|line| line.strip_prefix("  cargo run -- ")).collect();
-    assert!(run(printed[0]).stdout.starts_with("gc-pause, seed 0: lock etcd, fence cas, workload invoice"));
+    assert!(
+        run(printed[0]).stdout.starts_with("gc-pause, seed 0: lock etcd, fence version, workload invoice")
+    );
     assert_eq!(rows(printed[1].strip_suffix("--report report.html").unwrap()), rows(command));
 }
 
@@ -126,7 +129,7 @@ fn the_printed_commands_repeat_the_selected_rows() {
 fn a_fence_is_recommended_only_where_the_data_was_wrong_without_it() {
     let text = one_line(&run("scenario slow-downstream --seeds 3").stdout);
     assert!(text.contains("prevented by idempotency: redis-naive."), "{text}");
-    let text = one_line(&run("scenario gc-pause --lock redis --set pause=1s --seeds 3").stdout);
+    let text = one_line(&run("scenario gc-pause --lock redis --set pause=1s --seeds 3 --all").stdout);
     assert!(text.contains("redis: weak spot not reached") && !text.contains("prevented by"), "{text}");
     let text = run("scenario gc-pause --lock redis --vary pause=1s,2s --seeds 3").stdout;
     assert!(text.contains("no loss here") && !text.contains("no fence"), "{text}");
@@ -135,7 +138,13 @@ fn a_fence_is_recommended_only_where_the_data_was_wrong_without_it() {
 #[test]
 fn a_row_without_a_fault_is_inconclusive_in_every_format() {
     let command = "scenario tests/inputs/unstruck.toml --lock postgres-lease --seeds 2";
-    for flags in ["", "--quiet", "--verbose", "--require lost_debits=0"] {
+    let ran = run(command);
+    assert!(
+        ran.code == 5 && one_line(&ran.stdout).contains("postgres-lease untested untested"),
+        "{}",
+        ran.stdout
+    );
+    for flags in ["--all", "--quiet", "--verbose", "--require lost_debits=0"] {
         let ran = run(&format!("{command} {flags}"));
         let text = one_line(&ran.stdout);
         assert_eq!(ran.code, 5, "{text}");

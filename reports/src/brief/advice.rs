@@ -11,7 +11,7 @@ use crate::conclusion::standing::alternatives;
 use crate::conclusion::{listed, takeaways};
 use crate::document::Block;
 use crate::grouping::group;
-use crate::story::wording::enumeration;
+use crate::story::wording::{capitalised, enumeration};
 
 const TOKEN: FenceMode = FenceMode::ReadWrite;
 const VERSION: FenceMode = FenceMode::Cas;
@@ -30,15 +30,23 @@ pub(super) fn effects(change: &BeforeAfter) -> Vec<String> {
                  `review` tests other timings and other faults.",
                 settings.join(" with ")
             ),
+            SettingsEffect::RemedyForData(settings) => format!(
+                "{} is a remedy for the data: with {locks}, it was wrong only without that. Holders still overlap, but a \
+                 stale one cannot write to the store that holds the lock.",
+                settings.join(" with ")
+            ),
+            SettingsEffect::Stalls => format!(
+                "The failure is gone for {locks}, but some work is not done, so these runs do not show a remedy."
+            ),
             SettingsEffect::FaultTooSmall(note) => {
-                format!("No run of {locks} failed, but this is no remedy: {note}.")
+                format!("The failure is gone for {locks}, but this is no remedy: {note}.")
             }
             SettingsEffect::MilderTest(settings) => format!(
-                "No run of {locks} failed, because the test is milder with {}. That does not make a lock safer.",
+                "The failure is gone for {locks}, because the test is milder with {}. That does not make a lock safer.",
                 enumeration(settings)
             ),
             SettingsEffect::TooFewFailures => format!(
-                "No run of {locks} failed, but so few did before --set that this may be chance. Run more --seeds."
+                "The failure is gone for {locks}, but so few runs failed before --set that this may be chance. Run more --seeds."
             ),
         }
     };
@@ -46,7 +54,11 @@ pub(super) fn effects(change: &BeforeAfter) -> Vec<String> {
 }
 
 /// States what each failing lock needs. `shown` are the fences of the table.
-pub(super) fn on_failures(locks: &[LockVerdict<'_>], shown: &[FenceMode], lineup: Option<&Lineup>) -> Vec<Block> {
+pub(super) fn on_failures(
+    locks: &[LockVerdict<'_>],
+    shown: &[FenceMode],
+    lineup: Option<&Lineup>,
+) -> Vec<Block> {
     let (mut fenced, mut rest, mut blocks) = (Vec::new(), Vec::new(), Vec::new());
     for lock in locks {
         match lineup.and_then(|lineup| lineup.durability) {
@@ -62,7 +74,8 @@ pub(super) fn on_failures(locks: &[LockVerdict<'_>], shown: &[FenceMode], lineup
     let is_chance = |fence: &FenceMode| {
         locks.iter().any(|lock| lock.has_wrong_data() && lock.basis(*fence).claim() == Claim::NoneSeen)
     };
-    let lucky = Vec::from_iter(shown.iter().copied().filter(|fence| *fence != FenceMode::Off && is_chance(fence)));
+    let lucky =
+        Vec::from_iter(shown.iter().copied().filter(|fence| *fence != FenceMode::Off && is_chance(fence)));
     if !lucky.is_empty() {
         blocks.push(Block::line(format!("A zero under {} is no guarantee here.", alternatives(&lucky))));
     }
@@ -72,7 +85,9 @@ pub(super) fn on_failures(locks: &[LockVerdict<'_>], shown: &[FenceMode], lineup
 /// Advises the locks whose data a version check has saved.
 fn needs_fence(locks: &[&LockVerdict<'_>]) -> Option<String> {
     let with_tokens = Vec::from_iter(locks.iter().filter_map(|lock| Some((lock, lock.row(TOKEN)?))));
-    let failing = Vec::from_iter(with_tokens.iter().filter(|(lock, _)| !lock.supports(TOKEN)).map(|(lock, _)| lock.lock.name));
+    let failing = Vec::from_iter(
+        with_tokens.iter().filter(|(lock, _)| !lock.supports(TOKEN)).map(|(lock, _)| lock.lock.name),
+    );
     let tokens = if with_tokens.is_empty() {
         ".".to_owned()
     } else if failing.is_empty() {
@@ -82,14 +97,20 @@ fn needs_fence(locks: &[&LockVerdict<'_>]) -> Option<String> {
     } else {
         format!(". Do not rely on tokens with {}.", names(&failing))
     };
-    let (need, all) = (if locks.len() == 1 { "needs" } else { "need" }, Vec::from_iter(locks.iter().map(|verdict| verdict.lock.name)));
-    (!locks.is_empty()).then(|| format!("{} {need} a fence. Check the version on each write{tokens}", names(&all)))
+    let (need, all) = (
+        if locks.len() == 1 { "needs" } else { "need" },
+        Vec::from_iter(locks.iter().map(|verdict| verdict.lock.name)),
+    );
+    let subject = if locks.first()?.is_baseline() { capitalised(&names(&all)) } else { names(&all) };
+    Some(format!("{subject} {need} a fence. Check the version on each write{tokens}"))
 }
 
 /// Compares the runs without a fence and with a version check. Returns `None` unless all of them were decided.
 pub(super) fn linearizability(locks: &[LockVerdict<'_>]) -> Option<String> {
-    let is_decided = |row: &&RowResult| row.linearizability.ledger.unknown + row.linearizability.lock.unknown == 0;
-    let rows = |fence| locks.iter().map(|lock| lock.row(fence).filter(is_decided)).collect::<Option<Vec<_>>>();
+    let is_decided =
+        |row: &&RowResult| row.linearizability.ledger.unknown + row.linearizability.lock.unknown == 0;
+    let rows =
+        |fence| locks.iter().map(|lock| lock.row(fence).filter(is_decided)).collect::<Option<Vec<_>>>();
     let (unfenced, fenced) = (rows(FenceMode::Off)?, rows(VERSION)?);
     let those = |rows: &[&RowResult], is_wanted: fn(&RowResult) -> bool| {
         Vec::from_iter(rows.iter().filter(|row| is_wanted(row)).map(|result| result.row.lock.name))

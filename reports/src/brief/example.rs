@@ -35,7 +35,12 @@ pub(super) struct Example {
 
 impl Example {
     /// Tells what `--set` has prevented, or else the worst failure, or else how a lock met the fault.
-    pub(super) fn of(scenario: &Scenario, locks: &[LockVerdict<'_>], first_seed: u64, change: &BeforeAfter) -> Option<Example> {
+    pub(super) fn of(
+        scenario: &Scenario,
+        locks: &[LockVerdict<'_>],
+        first_seed: u64,
+        change: &BeforeAfter,
+    ) -> Option<Example> {
         let lock = locks.iter().min_by_key(|verdict| {
             let is_changed = change.effects.iter().any(|(lock, _)| *lock == verdict.lock);
             (!is_changed, verdict.is_baseline(), !verdict.has_wrong_data(), !verdict.standing.is_failure())
@@ -67,7 +72,10 @@ fn introduction(Row { lock, fence, workload }: Row) -> Block {
     Block::text(if lock.is_unlocked() {
         format!("Clients take no lock, {job}. This is one simulated run, with {fence}:")
     } else {
-        format!("Clients take a lock, {job}. This is one simulated run, with the {} lock and {fence}:", lock.name)
+        format!(
+            "Clients take a lock, {job}. This is one simulated run, with the {} lock and {fence}:",
+            lock.name
+        )
     })
 }
 
@@ -75,10 +83,13 @@ fn single(scenario: &Scenario, row: Row, seed: u64) -> Option<Example> {
     let config = scenario.run_config(row, seed);
     let output = run_compact(&config);
     let result = judge(&config, &output).ok()?;
-    let servers = cluster::has_several_servers(&output.header).then(|| cluster::observe(&config, &output)).flatten();
-    let (steps, ending) = outline(Case::simulated(Baseline::new(scenario, &config, &result), &output), servers.as_ref());
+    let servers =
+        cluster::has_several_servers(&output.header).then(|| cluster::observe(&config, &output)).flatten();
+    let (steps, ending) =
+        outline(Case::simulated(Baseline::new(scenario, &config, &result), &output), servers.as_ref());
     (!steps.is_empty()).then(|| {
-        let blocks = [introduction(row), Block::Narrative(steps)].into_iter().chain(ending.map(Block::text)).collect();
+        let blocks =
+            [introduction(row), Block::Narrative(steps)].into_iter().chain(ending.map(Block::text)).collect();
         Example { row, seed, blocks, defines_fences: false }
     })
 }
@@ -88,7 +99,8 @@ fn with_and_without_fence(scenario: &Scenario, lock: &LockVerdict<'_>, first_see
     Lineup::of(scenario)?;
     let row = Row { fence: FenceMode::Off, ..lock.rows[0].row };
     let config = scenario.run_config(row, first_seed);
-    let is_plain = config.misuse().is_none() && config.mistake().is_none() && row.workload.harm == Harm::LostDebits;
+    let is_plain =
+        config.misuse().is_none() && config.mistake().is_none() && row.workload.harm == Harm::LostDebits;
     let fence = sound_fences(row.workload).iter().copied().find(|fence| is_plain && lock.supports(*fence))?;
     let seeds = first_seed..first_seed + lock.rows[0].seeds.min(CANDIDATES);
     let stories = seeds.filter_map(|seed| Some((seed, synopsis(scenario, row, fence, seed)?)));
@@ -97,7 +109,10 @@ fn with_and_without_fence(scenario: &Scenario, lock: &LockVerdict<'_>, first_see
         introduction(row),
         Block::Narrative(story.unfenced),
         Block::Gap,
-        Block::text(format!("{FENCES_DEFINED} With a {} check, the same run ends like this:", fence_label(fence))),
+        Block::text(format!(
+            "{FENCES_DEFINED} With a {} check, the same run ends like this:",
+            fence_label(fence)
+        )),
         Block::Narrative(story.fenced),
     ];
     Some(Example { row, seed, blocks, defines_fences: true })
@@ -109,6 +124,8 @@ fn synopsis(scenario: &Scenario, row: Row, fence: FenceMode, seed: u64) -> Optio
         Some((analyse(&output.header, &output.entries).ok()?, output))
     });
     let runs = [first?, second?];
-    let [unfenced, fenced] = runs.each_ref().map(|(analysis, output)| Case::recorded(row.workload, &output.header, &output.entries, analysis));
+    let [unfenced, fenced] = runs
+        .each_ref()
+        .map(|(analysis, output)| Case::recorded(row.workload, &output.header, &output.entries, analysis));
     Synopsis::of(unfenced, fenced)
 }

@@ -19,13 +19,13 @@ pub(super) const LINEUPS: [Lineup; 4] = [
     Lineup {
         scenario: "gc-pause",
         locks: LOCKS,
-        conditions: "A paused holder cannot renew its lease, and each client that then takes the lock is a double holder.",
+        conditions: "etcd uses Raft. A paused holder cannot renew its lease, and each client that then takes the lock is a double holder.",
         durability: None,
     },
     Lineup {
         scenario: "clock-step",
         locks: LOCKS,
-        conditions: "Redlock's holder has locked only 3 of its 5 servers.",
+        conditions: "etcd uses Raft. Redlock's holder has locked only 3 of its 5 servers.",
         durability: None,
     },
     Lineup {

@@ -53,7 +53,9 @@ pub(super) fn grid(locks: &[LockVerdict<'_>], fences: &[FenceMode], change: &Bef
             // Fences share their seeds, so a column for several has the highest count, and not the sum.
             let rows = line.rows.iter().filter(|result| fences.contains(&result.row.fence));
             match rows.map(|row| read(row)).max_by_key(|total| (total.unwrap_or(0), total.is_none())) {
-                Some(Some(total)) => Label::new(unit.format(total, line.rows[0].seeds), (total > 0).then_some(signal)),
+                Some(Some(total)) => {
+                    Label::new(unit.format(total, line.rows[0].seeds), (total > 0).then_some(signal))
+                }
                 Some(None) => Label::new("untested", Signal::Unknown),
                 None if fences.iter().all(|fence| fence.promise().has_bar()) => "no token".into(),
                 None => "not run".into(),
@@ -62,12 +64,20 @@ pub(super) fn grid(locks: &[LockVerdict<'_>], fences: &[FenceMode], change: &Bef
         Column::new(title, lines.iter().map(cell))
     };
     let (unfenced, fenced): (Vec<FenceMode>, _) = fences.iter().partition(|fence| **fence == FenceMode::Off);
-    let groups = [("no fence", unfenced), ("fenced", fenced)].into_iter().filter(|(_, fences)| !fences.is_empty());
+    let groups =
+        [("no fence", unfenced), ("fenced", fenced)].into_iter().filter(|(_, fences)| !fences.is_empty());
     let title = |fence| if fence == FenceMode::Off { "no fence" } else { fence_label(fence) };
-    let runs = (unit == Unit::PerRun).then(|| ("", vec![Column::new("runs", lines.iter().map(|line| grouped(line.rows[0].seeds)))]));
+    let runs = (unit == Unit::PerRun)
+        .then(|| ("", vec![Column::new("runs", lines.iter().map(|line| grouped(line.rows[0].seeds)))]));
     let anomalies = [
-        ("double holders", groups.map(|(title, fences)| column(title, &fences, holders, Signal::Warn)).collect()),
-        (anomaly_name(&rows), fences.iter().map(|fence| column(title(*fence), &[*fence], debits, Signal::Fail)).collect()),
+        (
+            "double holders",
+            groups.map(|(title, fences)| column(title, &fences, holders, Signal::Warn)).collect(),
+        ),
+        (
+            anomaly_name(&rows),
+            fences.iter().map(|fence| column(title(*fence), &[*fence], debits, Signal::Fail)).collect(),
+        ),
     ];
     let is_compared = lines.iter().any(|line| !line.remark.is_empty());
     Block::Grid(Grid {
@@ -83,14 +93,15 @@ pub(super) fn grid(locks: &[LockVerdict<'_>], fences: &[FenceMode], change: &Bef
 
 /// Says what the fences of the table check, except those that the story has introduced.
 pub(super) fn definitions(fences: &[FenceMode], is_introduced: bool) -> Option<String> {
-    let mut checks = Vec::from_iter(fences.iter().filter_map(|fence| match fence {
+    let mut checks = Vec::from_iter(fences.iter().rev().filter_map(|fence| match fence {
         FenceMode::Off => None,
         FenceMode::ReadWrite | FenceMode::Cas if is_introduced => None,
-        FenceMode::Write => Some("the token of writes only (write)"),
+        FenceMode::Write => Some("a token on writes only"),
         FenceMode::Cas => Some("the data's version"),
-        FenceMode::Idempotency => Some("an idempotency key for each job"),
-        _ => Some("a token that rises with each holder"),
+        FenceMode::Idempotency => Some("the job's idempotency key"),
+        _ => Some("the holder's token (a number that rises with each grant)"),
     }));
     checks.dedup();
-    (!checks.is_empty()).then(|| format!("With a fence, the storage checks {}.", crate::conclusion::either(&checks)))
+    (!checks.is_empty())
+        .then(|| format!("With a fence, the storage checks {}.", crate::conclusion::either(&checks)))
 }

@@ -97,7 +97,7 @@ fn no_findings(plot: &Plot<'_>, narrator: &Narrator<'_>, analysis: &Analysis) ->
 }
 
 /// Lists the guarantees that were violated without causing an anomaly.
-fn breaches(analysis: &Analysis) -> Option<String> {
+pub(super) fn breaches(analysis: &Analysis) -> Option<String> {
     let broken = analysis.contract.broken();
     let breaches: Vec<String> = broken.into_iter().map(|promise| promise.breach().to_owned()).collect();
     let what = enumeration(&breaches);

@@ -10,8 +10,8 @@ use fencepost_scenarios::verdict::Case;
 use super::focus::Focus;
 use super::narrator::{Action, Line, Narrator};
 use super::plot::Plot;
-use super::wording::{debits, instant};
-use super::{Emphasis, Step, stall};
+use super::wording::{debits, harm, instant};
+use super::{Emphasis, Step, blame, stall};
 use crate::cluster::Cluster;
 
 const STEPS_MAX: usize = 10;
@@ -19,6 +19,7 @@ const STEPS_MAX: usize = 10;
 /// How much a step adds to the story, from most to least.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum Weight {
+    Finding,
     Decisive,
     Fault,
     Turn,
@@ -34,7 +35,14 @@ pub(crate) fn outline(case: Case<'_>, cluster: Option<&Cluster>) -> (Vec<Step>, 
     let is_subject = |line: &Line| line.hold.is_some_and(|hold| holds.contains(&hold));
     let lines = &narrator.lines;
     let harm = focus.finding.filter(|finding| finding.kind != FindingKind::Overlap);
-    let is_outcome = |line: &Line| line.action.is_some() || line.step.emphasis == Emphasis::Averted;
+    let event_of = |line: &Line| {
+        let position = plot.entries.partition_point(|entry| entry.index < line.step.index);
+        &plot.entries[position.min(plot.entries.len() - 1)].event
+    };
+    let is_outcome = |line: &Line| {
+        let has_no_success = matches!(event_of(line), Event::Info(op) | Event::Fail(op) if matches!(op.f, F::Write | F::Charge));
+        has_no_success || line.action.is_some() || line.step.emphasis == Emphasis::Averted
+    };
     let last = match harm {
         Some(finding) => lines.iter().rposition(|line| line.step.index <= finding.index),
         None if holds.len() < 2 => None,
@@ -45,11 +53,11 @@ pub(crate) fn outline(case: Case<'_>, cluster: Option<&Cluster>) -> (Vec<Step>, 
     let mut steps = Vec::new();
     let mut told = BTreeSet::new();
     for (position, line) in lines.iter().enumerate().take(last.map_or(usize::MAX, |last| last + 1)) {
-        let event = &plot.entries[plot.entries.partition_point(|entry| entry.index < line.step.index).min(plot.entries.len() - 1)].event;
+        let event = event_of(line);
         let is_finding = focus.finding.is_some_and(|finding| finding.index == line.step.index);
         let weight = match (line.step.emphasis, event) {
             _ if line.is_takeover => Some(Weight::Turn),
-            _ if is_finding => Some(Weight::Decisive),
+            _ if is_finding => Some(Weight::Finding),
             (Emphasis::Fault, _) => Some(if position < first { Weight::Turn } else { Weight::Fault }),
             _ if !is_subject(line) => None,
             _ if is_outcome(line) => Some(Weight::Decisive),
@@ -60,13 +68,21 @@ pub(crate) fn outline(case: Case<'_>, cluster: Option<&Cluster>) -> (Vec<Step>, 
             (_, Event::End(_)) => Some(Weight::Context),
             _ => None,
         };
+        let Some(weight) = weight else { continue };
         let step = shortened(plot, line, event);
-        steps.extend(weight.filter(|_| told.insert((line.hold, step.actor.clone(), step.text.clone()))).map(|weight| (!is_finding, weight, position, step)));
+        if step.emphasis == Emphasis::Fault || told.insert((line.hold, step.text.clone())) {
+            steps.push((weight, position, step));
+        }
     }
-    steps.sort_by_key(|(is_other, weight, ..)| (*is_other, *weight));
-    steps.truncate(STEPS_MAX);
-    steps.sort_by_key(|(_, _, position, _)| *position);
-    (steps.into_iter().map(|(.., step)| step).collect(), ending(plot, &focus))
+    steps.sort_by_key(|(weight, ..)| *weight);
+    let omitted = steps.split_off(STEPS_MAX.min(steps.len()));
+    steps.sort_by_key(|(_, position, _)| *position);
+    let steps = Vec::from_iter(steps.into_iter().map(|(.., step)| step));
+    let mut sentences = ending(plot, &focus, &steps);
+    if omitted.iter().any(|(.., step)| step.emphasis == Emphasis::Fault) {
+        sentences.push("Some faults are left out above.".to_owned());
+    }
+    (steps, Some(sentences.join(" ")).filter(|text| !text.is_empty()))
 }
 
 /// Returns the grants that the story follows: those of the finding, or else those before and after the outage or the fault.
@@ -83,7 +99,8 @@ fn subjects(plot: &Plot<'_>, narrator: &Narrator<'_>, focus: &Focus<'_>) -> Vec<
     let (before, after) = lines.split_at(turn.map_or(0, |turn| turn + 1));
     let blocker = plot.stall.as_ref().and_then(|stall| Some(stall.blocker?.hold));
     let holder = blocker.or_else(|| before.iter().rfind(is_acquire)?.hold);
-    let successors = after.iter().filter(is_acquire).filter_map(|line| line.hold).filter(|hold| Some(*hold) != holder);
+    let successors =
+        after.iter().filter(is_acquire).filter_map(|line| line.hold).filter(|hold| Some(*hold) != holder);
     holder.into_iter().chain(successors).take(2).collect()
 }
 
@@ -92,8 +109,12 @@ fn shortened(plot: &Plot<'_>, line: &Line, event: &Event) -> Step {
     let mut step = line.step.clone();
     let note = step.note.take().filter(|_| matches!(step.emphasis, Emphasis::Harm | Emphasis::Averted));
     match (line.action, event) {
-        (Some(Action::Acquired { token, .. }), _) if plot.cast.has_service(None) && plot.cast.header().locks.len() == 1 => {
-            let token = token.filter(|_| plot.cast.promise().has_bar()).map(|token| format!(", with {}", super::wording::token(token)));
+        (Some(Action::Acquired { token, .. }), _)
+            if plot.cast.has_service(None) && plot.cast.header().locks.len() == 1 =>
+        {
+            let token = token
+                .filter(|_| plot.cast.promise().has_bar())
+                .map(|token| format!(", with {}", super::wording::token(token)));
             let double = if line.is_overlap { " too (a double holder)" } else { "" };
             step.text = format!("takes the lock{double}{}", token.unwrap_or_default());
         }
@@ -104,7 +125,11 @@ fn shortened(plot: &Plot<'_>, line: &Line, event: &Event) -> Step {
                 Harm::DoubleDebits => format!("has its charge accepted as {}", debits(&[debit])),
             };
         }
-        (None, Event::Ok(op)) if op.f == F::Read && plot.workload.harm == Harm::LostDebits && step.emphasis == Emphasis::Plain => {
+        (None, Event::Ok(op))
+            if op.f == F::Read
+                && plot.workload.harm == Harm::LostDebits
+                && step.emphasis == Emphasis::Plain =>
+        {
             step.text = "reads the ledger".to_owned();
         }
         _ => {}
@@ -112,15 +137,23 @@ fn shortened(plot: &Plot<'_>, line: &Line, event: &Event) -> Step {
     Step { note, ..step }
 }
 
-fn ending(plot: &Plot<'_>, focus: &Focus<'_>) -> Option<String> {
-    match (focus.finding, &plot.stall) {
-        (Some(_), _) => None,
-        (None, Some(stall)) => Some(format!(
-            "From {}, no client could get the lock for {}{}.",
-            instant(stall.outage.from_ns),
-            if stall.is_open { "at least " } else { "" },
-            stall::wait(stall.outage.duration_ns())
-        )),
-        (None, None) => Some("This run had one holder at a time, and its data is correct.".to_owned()),
+/// States what the steps leave open.
+fn ending(plot: &Plot<'_>, focus: &Focus<'_>, steps: &[Step]) -> Vec<String> {
+    match focus.finding.map(|finding| finding.kind) {
+        Some(FindingKind::Overlap) => vec!["This run had a double holder, but no wrong debit.".to_owned()],
+        Some(FindingKind::DestroyedUpdate) => {
+            vec!["An update was overwritten, but no acknowledged debit was missing in the end.".to_owned()]
+        }
+        Some(_) if steps.iter().any(|step| step.emphasis == Emphasis::Harm) => Vec::new(),
+        Some(kind) => vec![format!("The result is {}.", harm(kind))],
+        None => {
+            let outage = plot.stall.as_ref().map(|stall| {
+                let bound = if stall.is_open { "at least " } else { "" };
+                let (from, wait) = (instant(stall.outage.from_ns), stall::wait(stall.outage.duration_ns()));
+                format!("From {from}, no client could get the lock for {bound}{wait}.")
+            });
+            let safe = "This run had no double holder and no wrong debit.".to_owned();
+            [blame::breaches(plot.case.analysis).unwrap_or(safe)].into_iter().chain(outage).collect()
+        }
     }
 }

@@ -284,7 +284,11 @@ impl Scenario {
             Explanation { withstands: false, reason, counterexample: Some(counterexample) }
         };
         match self.explanations.iter().find(|(it, _)| *it == lock) {
-            Some((_, written)) if self.is_modified() && (!written.withstands || self.changes_design_of(lock)) => written.counterexample.clone().map(fails_in),
+            Some((_, written))
+                if self.is_modified() && (!written.withstands || self.changes_design_of(lock)) =>
+            {
+                written.counterexample.clone().map(fails_in)
+            }
             Some((_, written)) => {
                 let reason = template::filled(&written.reason, self.parameters_of(lock));
                 Some(Explanation { reason, ..written.clone() })
@@ -296,10 +300,12 @@ impl Scenario {
     /// Returns `true` if an override changes how a lock or its client works. The length of a lease does not.
     fn changes_design_of(&self, lock: &LockInfo) -> bool {
         let bears_on_lock = |given: &&Parameter| {
-            given.name != "lease" && given.known().is_some_and(|known| known.is_of_design() && (known.family.is_none() || known.is_set_by(lock.family)))
+            given.name != "lease"
+                && given.known().is_some_and(|known| known.is_of_design() && known.is_set_by(lock.family))
         };
         let original = self.original_parameters_of(lock);
-        let is_changed = |given: &Parameter| original.get(&given.name).is_none_or(|old| old.span != given.span);
+        let is_changed =
+            |given: &Parameter| original.get(&given.name).is_none_or(|old| old.span != given.span);
         self.parameters_of(lock).iter().filter(bears_on_lock).any(is_changed)
     }
 

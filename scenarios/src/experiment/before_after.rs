@@ -11,7 +11,8 @@ use crate::definition::selection::Selection;
 use crate::execution::row::RowResult;
 use crate::execution::runner::{Options, Results, RunError, run_scenario};
 use crate::syntax::distinct::distinct;
-use crate::verdict::{Verdicts, is_stalled};
+use crate::verdict::trial::Goal;
+use crate::verdict::{Standing, Verdicts, is_stalled};
 
 /// The failing runs that a remedy must remove. A setting without any effect does that at most once in 32 attempts.
 const FAILURES_MIN: u64 = 5;
@@ -30,6 +31,10 @@ pub struct BeforeAfter {
 pub enum SettingsEffect {
     /// These settings of the lock or its client stop the failure.
     Remedy(Vec<String>),
+    /// These settings save the data. Holders still overlap, but the store that they share with the lock stops a stale one.
+    RemedyForData(Vec<String>),
+    /// The failure is gone, but work stalls or is left unfinished, which may be the only reason.
+    Stalls,
     /// The failure returns with a larger fault, as this clause says.
     FaultTooSmall(String),
     /// These settings of the fault or the load suffice to hide the failure.
@@ -44,19 +49,35 @@ impl BeforeAfter {
     ///
     /// # Errors
     /// [`RunError`].
-    pub fn of(scenario: &Scenario, after: &Results, options: &Options, tick: &(dyn Fn() + Sync)) -> Result<BeforeAfter, RunError> {
+    pub fn of(
+        scenario: &Scenario,
+        after: &Results,
+        options: &Options,
+        tick: &(dyn Fn() + Sync),
+    ) -> Result<BeforeAfter, RunError> {
         if !scenario.is_modified() {
             return Ok(BeforeAfter::default());
         }
         let before = rerun(scenario, &[], after, options, tick)?;
         let (verdicts, mut effects) = (Verdicts::of(scenario, after), Vec::new());
-        for lock in distinct(verdicts.locks().iter().filter(|verdict| verdict.is_clean).map(|verdict| verdict.lock)) {
+        for lock in distinct(after.rows.iter().map(|result| result.row.lock)) {
+            let own = || verdicts.locks().iter().filter(|verdict| verdict.lock == lock);
+            let goal = if own().all(|verdict| verdict.is_clean) {
+                Goal::Exclusion
+            } else if own().all(|verdict| verdict.standing == Standing::Guarded && !verdict.has_wrong_data())
+            {
+                Goal::Data
+            } else {
+                continue;
+            };
             let rows = Vec::from_iter(after.rows.iter().filter(|result| result.row.lock == lock).cloned());
-            let failures = failing_runs(&before, lock);
-            // A lock that stops all work has no double holder either.
-            if failures > 0 && !rows.iter().any(is_stalled) {
-                effects.extend(effect(scenario, Results { rows, ..*after }, failures, options)?.map(|effect| (lock, effect)));
-            }
+            let effect = match failing_runs(&before, lock, goal) {
+                0 => None,
+                _ if rows.iter().any(|row| row.liveness_failures > 0) => None,
+                _ if rows.iter().any(is_stalled) => Some(SettingsEffect::Stalls),
+                failures => effect(scenario, Results { rows, ..*after }, goal, failures, options)?,
+            };
+            effects.extend(effect.map(|effect| (lock, effect)));
         }
         Ok(BeforeAfter { before, effects })
     }
@@ -67,22 +88,34 @@ impl BeforeAfter {
     }
 }
 
-/// Explains the clean rows of one lock, in which `failures` runs failed before. Returns `None` if it was interrupted.
-fn effect(scenario: &Scenario, mut after: Results, mut failures: u64, options: &Options) -> Result<Option<SettingsEffect>, RunError> {
+/// Explains why one lock now meets a goal, which `failures` runs missed before. Returns `None` if it was interrupted.
+fn effect(
+    scenario: &Scenario,
+    mut after: Results,
+    goal: Goal,
+    mut failures: u64,
+    options: &Options,
+) -> Result<Option<SettingsEffect>, RunError> {
     let lock = after.rows[0].row.lock;
-    let applies = |given: &&Parameter| {
-        given.known().is_none_or(|known| known.family.is_none() || known.is_set_by(lock.family))
-    };
-    let (design, test): (Vec<_>, Vec<_>) =
-        scenario.overrides.iter().filter(applies).partition(|given| given.known().is_some_and(|known| known.is_of_design()));
-    let [design, test] = [design, test].map(|all| Vec::from_iter(all.iter().map(|given| format!("{}={}", given.name, given.written))));
+    let applies = |given: &&Parameter| given.known().is_none_or(|known| known.is_set_by(lock.family));
+    let (design, test): (Vec<_>, Vec<_>) = scenario
+        .overrides
+        .iter()
+        .filter(applies)
+        .partition(|given| given.known().is_some_and(|known| known.is_of_design()));
+    let [design, test] = [design, test]
+        .map(|all| Vec::from_iter(all.iter().map(|given| format!("{}={}", given.name, given.written))));
     if design.is_empty() {
         let is_certain = failures >= FAILURES_MIN;
-        return Ok(Some(if is_certain { SettingsEffect::MilderTest(test) } else { SettingsEffect::TooFewFailures }));
+        return Ok(Some(if is_certain {
+            SettingsEffect::MilderTest(test)
+        } else {
+            SettingsEffect::TooFewFailures
+        }));
     }
     if !test.is_empty() {
         let control = rerun(scenario, &test, &after, options, &|| {})?;
-        failures = failing_runs(&control, lock);
+        failures = failing_runs(&control, lock, goal);
         if failures == 0 {
             return Ok((!control.is_empty()).then_some(SettingsEffect::MilderTest(test)));
         }
@@ -92,17 +125,26 @@ fn effect(scenario: &Scenario, mut after: Results, mut failures: u64, options: &
     Ok((!after.interrupted).then(|| match after.rows[0].small_fault_note() {
         Some(note) => SettingsEffect::FaultTooSmall(note.to_owned()),
         None if failures < FAILURES_MIN => SettingsEffect::TooFewFailures,
+        None if goal == Goal::Data => SettingsEffect::RemedyForData(design),
         None => SettingsEffect::Remedy(design),
     }))
 }
 
 /// Runs the rows of `after` with only these overrides. It leaves out the rows that need the others.
-fn rerun(scenario: &Scenario, settings: &[String], after: &Results, options: &Options, tick: &(dyn Fn() + Sync)) -> Result<Vec<(Row, RowResult)>, RunError> {
+fn rerun(
+    scenario: &Scenario,
+    settings: &[String],
+    after: &Results,
+    options: &Options,
+    tick: &(dyn Fn() + Sync),
+) -> Result<Vec<(Row, RowResult)>, RunError> {
     let other = Scenario::parse(&scenario.name, &scenario.label, &scenario.source).ok();
-    let other = other.and_then(|mut other| settings.iter().all(|flag| other.set(flag).is_ok()).then_some(other));
+    let other =
+        other.and_then(|mut other| settings.iter().all(|flag| other.set(flag).is_ok()).then_some(other));
     let Some(other) = other else { return Ok(Vec::new()) };
     let earlier = |&RowResult { row, seeds, .. }: &RowResult| {
-        let unplaced = catalogue::lock(row.lock.client_name()).into_iter().chain(scenario.locks.iter().copied());
+        let unplaced =
+            catalogue::lock(row.lock.client_name()).into_iter().chain(scenario.locks.iter().copied());
         let mut moved = unplaced.filter(|lock| *lock != row.lock && scenario.placed(lock) == row.lock);
         let old = Row { lock: moved.next().map_or(row.lock, |lock| other.placed(lock)), ..row };
         (other.supports(old.lock, old.fence) && other.conflict(old).is_none()).then_some((row, (old, seeds)))
@@ -116,10 +158,12 @@ fn rerun(scenario: &Scenario, settings: &[String], after: &Results, options: &Op
 }
 
 /// Returns the number of runs with a lock's most frequent failure. Rows share their seeds, so they are not added.
-fn failing_runs(rows: &[(Row, RowResult)], lock: &LockInfo) -> u64 {
+fn failing_runs(rows: &[(Row, RowResult)], lock: &LockInfo, goal: Goal) -> u64 {
     let runs = |result: &RowResult| {
-        let anomalies = [Count::DoubleHolders, Count::LostDebits, Count::DoubleDebits, Count::PhantomDebits];
-        anomalies.into_iter().map(|count| result.tally(count).seeds).fold(result.liveness_failures, u64::max)
+        let of_lock = result.tally(Count::DoubleHolders).seeds.max(result.liveness_failures);
+        let of_data = [Count::LostDebits, Count::DoubleDebits, Count::PhantomDebits]
+            .map(|count| result.tally(count).seeds);
+        of_data.into_iter().fold(if goal == Goal::Data { 0 } else { of_lock }, u64::max)
     };
     rows.iter().filter(|(row, _)| row.lock == lock).map(|(_, result)| runs(result)).max().unwrap_or(0)
 }

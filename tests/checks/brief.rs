@@ -1,0 +1,103 @@
+//! The default screen of `scenario` keeps its story and stays true when a flag changes.
+
+use std::fs;
+
+use fencepost::scenarios::builtin;
+
+use crate::support::{fencepost, scratch};
+
+/// Returns the output of `scenario` on one line.
+fn screen(flags: &str) -> String {
+    let ran = fencepost(&Vec::from_iter(["scenario"].into_iter().chain(flags.split(' '))));
+    assert!([0, 5].contains(&ran.code), "{flags}: {}{}", ran.stdout, ran.stderr);
+    Vec::from_iter(ran.stdout.split_whitespace()).join(" ")
+}
+
+#[test]
+#[ignore = "exhaustive: .ci/full runs it"]
+fn every_scenario_tells_a_story() {
+    for builtin in builtin::all() {
+        let text = screen(&format!("{} --seeds 2", builtin.name));
+        let story = text
+            .split_once("This is one simulated run")
+            .and_then(|(_, rest)| rest.split_once("Totals of 2 runs"));
+        assert!(
+            story.is_some_and(|(steps, _)| steps.contains(" s client-")) && !text.contains("0*"),
+            "{text}"
+        );
+    }
+}
+
+#[test]
+fn only_a_setting_that_stops_the_failure_is_called_a_remedy() {
+    let (power, pause) = ("lost-fsync --lock redis", "gc-pause --lock redis");
+    for (scenario, flags, expected) in [
+        (power, "--seeds 12 --set redis_persistence=always", "redis_persistence=always is a remedy"),
+        (
+            power,
+            "--seeds 12 --set redis_persistence=always --set clients=4",
+            ". redis_persistence=always is a remedy",
+        ),
+        (power, "--seeds 12 --set redis_persistence=always --set clients=1", "milder with clients=1."),
+        (power, "--seeds 3 --set redis_persistence=always", "may be chance"),
+        (pause, "--seeds 6 --set pause=1s", "milder with pause=1s."),
+        (pause, "--seeds 6 --set lease=60s", "this is no remedy"),
+        (pause, "--seeds 6 --set renew=off", "redis needs a fence"),
+        (
+            "lost-fsync --lock postgres-for-update",
+            "--seeds 12 --set postgres_synchronous_commit=on",
+            "is a remedy for the data",
+        ),
+        ("clock-step --lock etcd", "--seeds 2 --set clients=4", "leases run on a monotonic clock"),
+    ] {
+        let text = screen(&format!("{scenario} {flags}"));
+        assert!(text.contains(expected) && !text.contains("weak spot"), "{text}");
+        assert_eq!(text.contains("is a remedy"), expected.contains("is a remedy"), "{text}");
+    }
+}
+
+#[test]
+fn the_line_before_a_setting_is_the_result_without_it() {
+    let line = |flags: &str| {
+        let text = screen(&format!("gc-pause --lock redis --seeds 4{flags}"));
+        Vec::from_iter(
+            text.split_once("Totals")
+                .unwrap()
+                .1
+                .split_once(" redis ")
+                .unwrap()
+                .1
+                .split(' ')
+                .take(12)
+                .map(str::to_owned),
+        )
+    };
+    let compared = line(" --set pause=1s");
+    assert_eq!(compared[..5], line("")[..5]);
+    assert_eq!(compared[5..].join(" "), "before 0 0 0 0 0 after");
+}
+
+#[test]
+fn a_report_opens_with_the_story_and_does_not_change_the_screen() {
+    let (flags, file) = ("gc-pause --lock redis --seeds 3", scratch("brief-report").join("report.html"));
+    let arguments = Vec::from_iter(["scenario"].into_iter().chain(flags.split(' ')));
+    let text = fencepost(&[&arguments[..], &["--report", file.to_str().unwrap()]].concat()).stdout;
+    assert_eq!(text, fencepost(&arguments).stdout);
+    let (html, loss) =
+        (fs::read_to_string(file).unwrap().replace('\u{a0}', " "), "outdated copy: debit 2 is LOST");
+    assert!(text.contains(loss) && html.split_once("class=\"panels\"").unwrap().0.contains(loss));
+}
+
+#[test]
+fn a_fence_has_its_label_on_the_screen_and_its_released_name_in_json() {
+    for (label, name) in [("token", "read-write"), ("version", "cas")] {
+        let both = |format: &str| {
+            [label, name]
+                .map(|fence| screen(&format!("lost-fsync --lock redis --seeds 2 --fence {fence} {format}")))
+        };
+        let ([table, same_table], [json, same_json]) = (both("--all"), both("--json -"));
+        assert!(table == same_table && table.contains(&format!("--fence {label}")), "{table}");
+        assert!(json == same_json && json.contains(&format!("\"fence\": \"{name}\"")), "{json}");
+        assert!(json.contains(&format!("--fence {name}")), "{json}");
+    }
+}

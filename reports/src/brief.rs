@@ -11,7 +11,7 @@ use fencepost_scenarios::command_line::{self, Program};
 use fencepost_scenarios::internal::BeforeAfter;
 use fencepost_scenarios::selection::{RowFilter, Selection};
 use fencepost_scenarios::verdict::{LockVerdict, Verdicts};
-use fencepost_scenarios::{Results, Scenario};
+use fencepost_scenarios::{Results, Scenario, Verdict};
 
 use crate::conclusion::{CleanNote, clean_notes, warnings, workload_in_brief};
 use crate::document::Block;
@@ -68,10 +68,13 @@ impl<'a> Brief<'a> {
         change: &'a BeforeAfter,
     ) -> Self {
         let verdicts = Verdicts::of(scenario, results);
+        let has_or_had_wrong_data = |lock: &LockVerdict<'_>| {
+            let mut before = lock.rows.iter().filter_map(|result| change.before(result.row));
+            lock.has_wrong_data() || before.any(|row| row.data() == Verdict::Fail)
+        };
         let by_workload = workloads(results).into_iter().map(|workload| verdicts.of_workload(workload));
-        let locks = by_workload
-            .min_by_key(|locks| !locks.iter().any(LockVerdict::has_wrong_data))
-            .unwrap_or_default();
+        let locks =
+            by_workload.min_by_key(|locks| !locks.iter().any(has_or_had_wrong_data)).unwrap_or_default();
         // A token check on writes alone is never advised, so it needs a column only if it was asked for or fails alone.
         let shows_write = !wanted.fences.is_empty()
             || scenario.fences.is_some()

@@ -131,7 +131,11 @@ pub(super) fn run(arguments: &Arguments, threads: usize, screen: &mut Screen) ->
     }
     scenario.check_client_settings(&locks_of(&selection)).map_err(anyhow::Error::msg)?;
     let outputs = open()?;
-    let is_brief = outputs.has_text() && !screen.is_quiet() && !arguments.all && !arguments.verbose && required.is_empty();
+    let is_brief = outputs.has_text()
+        && !screen.is_quiet()
+        && !arguments.all
+        && !arguments.verbose
+        && required.is_empty();
     let shown = Brief::selection(&scenario, &wanted(arguments), &selection);
     let needs_all = !is_brief
         || [&arguments.json, &arguments.report, &arguments.save].iter().any(|file| file.is_some())
@@ -178,8 +182,12 @@ pub(super) fn run(arguments: &Arguments, threads: usize, screen: &mut Screen) ->
     };
     let has_story = (is_brief || arguments.report.is_some()) && !results.interrupted;
     let known = (shown == selection).then_some(&results);
-    let sample = has_story.then(|| run_shown(&scenario, &shown, known, &options, screen)).transpose()?.flatten();
-    let brief = sample.as_ref().map(|(results, change)| Brief::new(&scenario, &wanted(arguments), results, change));
+    let sample = has_story
+        .then(|| run_shown(&scenario, &wanted(arguments), &shown, known, &options, screen))
+        .transpose()?
+        .flatten();
+    let brief =
+        sample.as_ref().map(|(results, change)| Brief::new(&scenario, &wanted(arguments), results, change));
     let exit = if is_complete && brief.is_some() == has_story { exit } else { exit.and(Exit::Interrupted) };
     outputs.write(Flag::Json, screen, || {
         json::document(&scenario, &results, judged, &failures, exit, &program).text()
@@ -219,14 +227,26 @@ pub(super) fn run(arguments: &Arguments, threads: usize, screen: &mut Screen) ->
 
 /// Runs the rows of the default screen unless their results are `known`, and again without `--set`. Returns `None` if
 /// that is interrupted.
-fn run_shown(scenario: &Scenario, shown: &Selection, known: Option<&Results>, options: &Options, screen: &Screen) -> anyhow::Result<Option<(Results, BeforeAfter)>> {
+fn run_shown(
+    scenario: &Scenario,
+    wanted: &RowFilter,
+    shown: &Selection,
+    known: Option<&Results>,
+    options: &Options,
+    screen: &Screen,
+) -> anyhow::Result<Option<(Results, BeforeAfter)>> {
     let results = known.cloned().map_or_else(|| run_with_progress(scenario, shown, options, screen), Ok)?;
     if results.interrupted {
         return Ok(None);
     }
-    let work = Work { name: format!("{} without --set", scenario.name), runs: shown.runs(), smaller: vec!["--quiet".to_owned()] };
+    let work = Work {
+        name: format!("{} without --set", scenario.name),
+        runs: shown.runs(),
+        smaller: vec!["--quiet".to_owned()],
+    };
     let progress = scenario.is_modified().then(|| screen.progress(work));
-    let change = BeforeAfter::of(scenario, &results, options, &|| progress.iter().for_each(Progress::tick))?;
+    let change =
+        BeforeAfter::of(scenario, wanted, &results, options, &|| progress.iter().for_each(Progress::tick))?;
     Ok((!interrupt::INTERRUPTED.load(Ordering::Relaxed)).then_some((results, change)))
 }
 

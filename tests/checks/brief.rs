@@ -29,16 +29,25 @@ fn every_scenario_tells_a_story() {
 }
 
 #[test]
-fn only_a_setting_that_stops_the_failure_is_called_a_remedy() {
+#[ignore = "slow: cargo test-slow runs it"]
+fn slow_only_a_setting_that_stops_the_failure_is_called_a_remedy() {
     let (power, pause) = ("lost-fsync --lock redis", "gc-pause --lock redis");
     for (scenario, flags, expected) in [
-        (power, "--seeds 12 --set redis_persistence=always", "redis_persistence=always is a remedy"),
         (
             power,
-            "--seeds 12 --set redis_persistence=always --set clients=4",
-            ". redis_persistence=always is a remedy",
+            "--fence off --seeds 24 --set redis_persistence=always",
+            "redis_persistence=always is a remedy",
         ),
-        (power, "--seeds 12 --set redis_persistence=always --set clients=1", "milder with clients=1."),
+        (
+            power,
+            "--fence off --seeds 24 --set redis_persistence=always --set clients=4",
+            "after redis_persistence=always is a remedy",
+        ),
+        (
+            power,
+            "--fence off --seeds 24 --set redis_persistence=always --set clients=1",
+            "milder with clients=1.",
+        ),
         (power, "--seeds 3 --set redis_persistence=always", "may be chance"),
         (pause, "--seeds 6 --set pause=1s", "milder with pause=1s."),
         (pause, "--seeds 6 --set lease=60s", "this is no remedy"),
@@ -48,6 +57,12 @@ fn only_a_setting_that_stops_the_failure_is_called_a_remedy() {
             "--seeds 12 --set postgres_synchronous_commit=on",
             "is a remedy for the data",
         ),
+        (
+            "hasty-failover --lock redis-sentinel",
+            "--fence off --seeds 12 --set sentinel_down_after=10s",
+            "depends on timing",
+        ),
+        (pause, "--seeds 6 --set lease=60s --set renew=off", "this is no remedy"),
         ("clock-step --lock etcd", "--seeds 2 --set clients=4", "leases run on a monotonic clock"),
     ] {
         let text = screen(&format!("{scenario} {flags}"));
@@ -74,6 +89,7 @@ fn the_line_before_a_setting_is_the_result_without_it() {
     };
     let compared = line(" --set pause=1s");
     assert_eq!(compared[..5], line("")[..5]);
+    assert_eq!(compared[..6], line(" --set deployment=sentinel")[..6]);
     assert_eq!(compared[5..].join(" "), "before 0 0 0 0 0 after");
 }
 

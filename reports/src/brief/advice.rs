@@ -35,6 +35,11 @@ pub(super) fn effects(change: &BeforeAfter) -> Vec<String> {
                  stale one cannot write to the store that holds the lock.",
                 settings.join(" with ")
             ),
+            SettingsEffect::DependsOnTiming(settings) => format!(
+                "{} stops the failure for {locks}, but that depends on timing: longer jobs or other faults may bring it \
+                 back. `review` searches for those.",
+                settings.join(" with ")
+            ),
             SettingsEffect::Stalls => format!(
                 "The failure is gone for {locks}, but some work is not done, so these runs do not show a remedy."
             ),

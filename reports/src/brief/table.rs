@@ -38,7 +38,7 @@ pub(super) fn grid(locks: &[LockVerdict<'_>], fences: &[FenceMode], change: &Bef
         let before = Vec::from_iter(rows.iter().filter_map(|result| change.before(result.row)));
         let (name, remark) = match before.first().map(|result| result.row.lock) {
             None => (lock.name, ""),
-            Some(_) if counts(&before) == counts(rows) => (lock.name, "same"),
+            Some(earlier) if earlier == *lock && counts(&before) == counts(rows) => (lock.name, "same"),
             Some(earlier) => {
                 lines.push(Line { name: earlier.name, remark: "before", rows: before });
                 (if earlier == *lock { "" } else { lock.name }, "after")

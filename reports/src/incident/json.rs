@@ -1,6 +1,5 @@
 //! A diagnosis as JSON. `docs/diagnosis.schema.json` describes the fields, which are added, never renamed or reused.
 
-use fencepost_scenarios::internal::flags_for_json;
 use fencepost_scenarios::internal::incident::{Effect, Explanation, Fix, Misfit, Suspect};
 use serde_json::{Value, json};
 
@@ -14,7 +13,7 @@ impl IncidentReport<'_> {
         let document = json!({
             "schema": "fencepost.diagnosis/1",
             "exit_code": it.exit().code(),
-            "flags": flags_for_json(&it.design.flags()),
+            "flags": it.design.flags(),
             "symptom": incident.symptom.name(),
             "apart_ns": incident.apart_ns,
             "stuck_ns": incident.stuck_ns,
@@ -52,7 +51,7 @@ fn fix(it: &Fix) -> Value {
         Effect::Shortens(ns) => ("shortens", Some(ns)),
         Effect::Protects => ("protects", None),
     };
-    let changes = Value::from_iter(it.change.parts().iter().map(flags_for_json));
+    let changes = Value::from_iter(it.change.parts().iter().map(ToString::to_string));
     json!({ "changes": changes, "effect": effect, "outage_ns": outage_ns })
 }
 

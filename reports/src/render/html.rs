@@ -4,6 +4,7 @@ use askama::filters::{Html, escape};
 
 use crate::document::{Block, CheckRow, Row, STEP_HEADER, Section, Table};
 use crate::signal::Label;
+use crate::story::wording::instant;
 
 /// Renders the blocks beneath a page's title.
 pub(crate) fn render(blocks: &[Block]) -> String {
@@ -55,7 +56,15 @@ fn block(block: &Block, level: usize) -> String {
         Block::Table(it) => table(it),
         Block::Catalogue(groups) => each(groups, |it| self::block(&Block::plain_catalogue(it), level)),
         Block::Grid(grid) => self::block(&grid.flattened(), level),
-        Block::Narrative(steps) => self::block(&Block::plain_steps(steps), level),
+        Block::Narrative(steps) => {
+            let rows = each(steps, |step| {
+                let [time, actor, action] =
+                    [&instant(step.time_ns), &step.actor, &step.text].map(|text| escaped(text));
+                let note = each(&step.note, |note| format!("<br><b>{}</b>", escaped(note)));
+                format!("<tr><td>{time}</td><th scope=\"row\">{actor}</th><td>{action}{note}</td></tr>\n")
+            });
+            scrolling("Story", " class=\"requests\"", &STEP_HEADER[..3], &rows)
+        }
         Block::Checks(groups) => {
             let groups = each(groups, |(title, rows)| {
                 let title = format!("<tr><th scope=\"rowgroup\" colspan=\"3\">{}</th></tr>", escaped(title));

@@ -1,7 +1,6 @@
 //! A review as JSON. `docs/review.schema.json` describes the fields, which are added, never renamed or reused.
 
 use fencepost_scenarios::Exit;
-use fencepost_scenarios::internal::flags_for_json;
 use fencepost_scenarios::review::{self, Exposure, LeaseRisk};
 use serde_json::{Value, json};
 
@@ -14,7 +13,7 @@ impl Summary<'_> {
         let document = json!({
             "schema": "fencepost.review/1",
             "exit_code": exit.code(),
-            "recommended": review::recommended(self.reviews).map(|it| flags_for_json(&it.best().design.flags())),
+            "recommended": review::recommended(self.reviews).map(|it| it.best().design.flags()),
             "ranking": Value::from_iter(review::ranked(self.reviews).into_iter().filter_map(position)),
             "reviews": self.reviews,
             "sizing": self.sizing.map(sizing),

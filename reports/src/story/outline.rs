@@ -59,12 +59,19 @@ pub(crate) fn outline(case: Case<'_>, cluster: Option<&Cluster>) -> (Vec<Step>, 
             _ if line.is_takeover => Some(Weight::Turn),
             _ if is_finding => Some(Weight::Finding),
             (Emphasis::Fault, _) => Some(if position < first { Weight::Turn } else { Weight::Fault }),
+            (_, Event::Block(block))
+                if position > first && plot.begins_delay_at(block.lock, line.step.time_ns) =>
+            {
+                Some(Weight::Context)
+            }
             _ if !is_subject(line) => None,
             _ if is_outcome(line) => Some(Weight::Decisive),
             (_, Event::End(end)) if end.cause != EndCause::Released => Some(Weight::Decisive),
             (Emphasis::Turn, _) if !matches!(event, Event::Invoke(_)) => Some(Weight::Context),
             (_, Event::Ok(op)) if op.f == F::Read && harm.is_some() => Some(Weight::Context),
-            (_, Event::Invoke(op) | Event::Ok(op)) if op.f == F::Release => Some(Weight::Context),
+            (_, Event::Invoke(op) | Event::Ok(op) | Event::Info(op)) if op.f == F::Release => {
+                Some(Weight::Context)
+            }
             (_, Event::End(_)) => Some(Weight::Context),
             _ => None,
         };
@@ -92,12 +99,16 @@ fn subjects(plot: &Plot<'_>, narrator: &Narrator<'_>, focus: &Focus<'_>) -> Vec<
     }
     let lines = &narrator.lines;
     let is_acquire = |line: &&Line| matches!(line.action, Some(Action::Acquired { .. }));
-    let turn = match &plot.stall {
-        Some(stall) => lines.iter().rposition(|line| line.step.time_ns <= stall.outage.from_ns),
-        None => lines.iter().position(|line| line.step.emphasis == Emphasis::Fault),
-    };
+    let fault = lines.iter().position(|line| line.step.emphasis == Emphasis::Fault);
+    // An outage that is over before the first fault is not what the scenario is about.
+    let stall = plot
+        .stall
+        .as_ref()
+        .filter(|stall| fault.is_none_or(|fault| lines[fault].step.time_ns <= stall.outage.to_ns));
+    let turn =
+        stall.map_or(fault, |stall| lines.iter().rposition(|line| line.step.time_ns <= stall.outage.from_ns));
     let (before, after) = lines.split_at(turn.map_or(0, |turn| turn + 1));
-    let blocker = plot.stall.as_ref().and_then(|stall| Some(stall.blocker?.hold));
+    let blocker = stall.and_then(|stall| Some(stall.blocker?.hold));
     let holder = blocker.or_else(|| before.iter().rfind(is_acquire)?.hold);
     let successors =
         after.iter().filter(is_acquire).filter_map(|line| line.hold).filter(|hold| Some(*hold) != holder);

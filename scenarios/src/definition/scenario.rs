@@ -285,7 +285,7 @@ impl Scenario {
         };
         match self.explanations.iter().find(|(it, _)| *it == lock) {
             Some((_, written))
-                if self.is_modified() && (!written.withstands || self.changes_design_of(lock)) =>
+                if self.is_modified() && (!written.withstands || self.has_override_against(lock)) =>
             {
                 written.counterexample.clone().map(fails_in)
             }
@@ -297,8 +297,9 @@ impl Scenario {
         }
     }
 
-    /// Returns `true` if an override changes how a lock or its client works. The length of a lease does not.
-    fn changes_design_of(&self, lock: &LockInfo) -> bool {
+    /// Returns `true` if an override changes how a lock or its client works, which the length of a lease does not, or
+    /// leaves the lock without contention.
+    fn has_override_against(&self, lock: &LockInfo) -> bool {
         let bears_on_lock = |given: &&Parameter| {
             given.name != "lease"
                 && given.known().is_some_and(|known| known.is_of_design() && known.is_set_by(lock.family))
@@ -306,7 +307,8 @@ impl Scenario {
         let original = self.original_parameters_of(lock);
         let is_changed =
             |given: &Parameter| original.get(&given.name).is_none_or(|old| old.span != given.span);
-        self.parameters_of(lock).iter().filter(bears_on_lock).any(is_changed)
+        let parameters = self.parameters_of(lock);
+        parameters.clients().low < 2 || parameters.iter().filter(bears_on_lock).any(is_changed)
     }
 
     fn expects_anomaly(&self, lock: &LockInfo) -> bool {

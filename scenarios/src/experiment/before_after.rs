@@ -1,16 +1,19 @@
 //! Finds what `--set` has changed, by running the same seeds without it.
 
-use fencepost_models::catalogue;
-use fencepost_models::client::lock::LockInfo;
+use std::collections::BTreeSet;
+use std::ops::RangeInclusive;
+
+use fencepost_models::client::lock::{DataPlacement, LockInfo};
 
 use super::undersized::check_fault_sizes;
 use crate::definition::expectation::Count;
 use crate::definition::parameters::Parameter;
 use crate::definition::scenario::{Row, Scenario};
-use crate::definition::selection::Selection;
+use crate::definition::selection::{RowFilter, Selection};
 use crate::execution::row::RowResult;
 use crate::execution::runner::{Options, Results, RunError, run_scenario};
 use crate::syntax::distinct::distinct;
+use crate::syntax::quantity::Kind;
 use crate::verdict::trial::Goal;
 use crate::verdict::{Standing, Verdicts, is_stalled};
 
@@ -35,6 +38,8 @@ pub enum SettingsEffect {
     RemedyForData(Vec<String>),
     /// The failure is gone, but work stalls or is left unfinished, which may be the only reason.
     Stalls,
+    /// These settings stop the failure, but perhaps only for jobs and faults of this length.
+    DependsOnTiming(Vec<String>),
     /// The failure returns with a larger fault, as this clause says.
     FaultTooSmall(String),
     /// These settings of the fault or the load suffice to hide the failure.
@@ -44,13 +49,14 @@ pub enum SettingsEffect {
 }
 
 impl BeforeAfter {
-    /// Runs the seeds of `after` again without the scenario's overrides. It is empty if there are none, or if the runs
-    /// are interrupted. `tick` is called after each of those runs.
+    /// Runs the seeds of `after`, which `wanted` has selected, again without the scenario's overrides. It is empty if
+    /// there are none, or if the runs are interrupted. `tick` is called after each of those runs.
     ///
     /// # Errors
     /// [`RunError`].
     pub fn of(
         scenario: &Scenario,
+        wanted: &RowFilter,
         after: &Results,
         options: &Options,
         tick: &(dyn Fn() + Sync),
@@ -58,7 +64,8 @@ impl BeforeAfter {
         if !scenario.is_modified() {
             return Ok(BeforeAfter::default());
         }
-        let before = rerun(scenario, &[], after, options, tick)?;
+        let controls = Controls { scenario, wanted, options };
+        let before = controls.run(&[], after, tick)?;
         let (verdicts, mut effects) = (Verdicts::of(scenario, after), Vec::new());
         for lock in distinct(after.rows.iter().map(|result| result.row.lock)) {
             let own = || verdicts.locks().iter().filter(|verdict| verdict.lock == lock);
@@ -72,10 +79,10 @@ impl BeforeAfter {
             };
             let rows = Vec::from_iter(after.rows.iter().filter(|result| result.row.lock == lock).cloned());
             let effect = match failing_runs(&before, lock, goal) {
-                0 => None,
-                _ if rows.iter().any(|row| row.liveness_failures > 0) => None,
+                0 => continue,
+                _ if rows.iter().any(|row| row.liveness_failures > 0) => continue,
                 _ if rows.iter().any(is_stalled) => Some(SettingsEffect::Stalls),
-                failures => effect(scenario, Results { rows, ..*after }, goal, failures, options)?,
+                failures => controls.explain(Results { rows, ..*after }, goal, failures)?,
             };
             effects.extend(effect.map(|effect| (lock, effect)));
         }
@@ -88,73 +95,109 @@ impl BeforeAfter {
     }
 }
 
-/// Explains why one lock now meets a goal, which `failures` runs missed before. Returns `None` if it was interrupted.
-fn effect(
-    scenario: &Scenario,
-    mut after: Results,
-    goal: Goal,
-    mut failures: u64,
-    options: &Options,
-) -> Result<Option<SettingsEffect>, RunError> {
-    let lock = after.rows[0].row.lock;
-    let applies = |given: &&Parameter| given.known().is_none_or(|known| known.is_set_by(lock.family));
-    let (design, test): (Vec<_>, Vec<_>) = scenario
-        .overrides
-        .iter()
-        .filter(applies)
-        .partition(|given| given.known().is_some_and(|known| known.is_of_design()));
-    let [design, test] = [design, test]
-        .map(|all| Vec::from_iter(all.iter().map(|given| format!("{}={}", given.name, given.written))));
-    if design.is_empty() {
-        let is_certain = failures >= FAILURES_MIN;
-        return Ok(Some(if is_certain {
-            SettingsEffect::MilderTest(test)
-        } else {
-            SettingsEffect::TooFewFailures
-        }));
-    }
-    if !test.is_empty() {
-        let control = rerun(scenario, &test, &after, options, &|| {})?;
-        failures = failing_runs(&control, lock, goal);
-        if failures == 0 {
-            return Ok((!control.is_empty()).then_some(SettingsEffect::MilderTest(test)));
-        }
-    }
-    after.rows.truncate(1);
-    check_fault_sizes(scenario, None, &mut after, options)?;
-    Ok((!after.interrupted).then(|| match after.rows[0].small_fault_note() {
-        Some(note) => SettingsEffect::FaultTooSmall(note.to_owned()),
-        None if failures < FAILURES_MIN => SettingsEffect::TooFewFailures,
-        None if goal == Goal::Data => SettingsEffect::RemedyForData(design),
-        None => SettingsEffect::Remedy(design),
-    }))
+/// What an override changes, from the weakest reason for a clean result to the strongest.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum Role {
+    /// The fault, the load or the environment.
+    Test,
+    /// A duration in the lock or its client, which some job or fault can outlast.
+    Timer,
+    /// How the lock or its client works.
+    Mechanism,
 }
 
-/// Runs the rows of `after` with only these overrides. It leaves out the rows that need the others.
-fn rerun(
-    scenario: &Scenario,
-    settings: &[String],
-    after: &Results,
-    options: &Options,
-    tick: &(dyn Fn() + Sync),
-) -> Result<Vec<(Row, RowResult)>, RunError> {
-    let other = Scenario::parse(&scenario.name, &scenario.label, &scenario.source).ok();
-    let other =
-        other.and_then(|mut other| settings.iter().all(|flag| other.set(flag).is_ok()).then_some(other));
-    let Some(other) = other else { return Ok(Vec::new()) };
-    let earlier = |&RowResult { row, seeds, .. }: &RowResult| {
-        let unplaced =
-            catalogue::lock(row.lock.client_name()).into_iter().chain(scenario.locks.iter().copied());
-        let mut moved = unplaced.filter(|lock| *lock != row.lock && scenario.placed(lock) == row.lock);
-        let old = Row { lock: moved.next().map_or(row.lock, |lock| other.placed(lock)), ..row };
-        (other.supports(old.lock, old.fence) && other.conflict(old).is_none()).then_some((row, (old, seeds)))
-    };
-    let (own, rows): (Vec<Row>, _) = after.rows.iter().filter_map(earlier).unzip();
-    if own.is_empty() {
-        return Ok(Vec::new());
+impl Role {
+    fn of(given: &Parameter) -> Role {
+        match given.known().filter(|known| known.is_of_design()) {
+            None => Role::Test,
+            Some(known) if known.kind == Kind::Duration => Role::Timer,
+            Some(_) => Role::Mechanism,
+        }
     }
-    let results = run_scenario(&other, &Selection { rows, first_seed: after.first_seed }, options, tick)?;
-    Ok(if results.interrupted { Vec::new() } else { own.into_iter().zip(results.rows).collect() })
+}
+
+/// The runs of a scenario with only some of its overrides.
+struct Controls<'a> {
+    scenario: &'a Scenario,
+    wanted: &'a RowFilter,
+    options: &'a Options,
+}
+
+impl Controls<'_> {
+    /// Explains why one lock now meets a goal, which `failures` runs missed before. Returns `None` if a control did not run.
+    fn explain(
+        &self,
+        mut after: Results,
+        goal: Goal,
+        mut failures: u64,
+    ) -> Result<Option<SettingsEffect>, RunError> {
+        let lock = after.rows[0].row.lock;
+        let applies = |given: &&Parameter| given.known().is_none_or(|known| known.is_set_by(lock.family));
+        let overrides = Vec::from_iter(self.scenario.overrides.iter().filter(applies));
+        let flags = |roles: RangeInclusive<Role>| {
+            let chosen = overrides.iter().filter(|given| roles.contains(&Role::of(given)));
+            Vec::from_iter(chosen.map(|given| format!("{}={}", given.name, given.written)))
+        };
+        // The settings are added role by role, until the failure stops.
+        let mut roles = BTreeSet::from_iter(overrides.iter().map(|given| Role::of(given)));
+        let Some(mut decisive) = roles.pop_last() else { return Ok(None) };
+        for role in roles {
+            let control = self.run(&flags(Role::Test..=role), &after, &|| {})?;
+            match failing_runs(&control, lock, goal) {
+                _ if control.is_empty() => return Ok(None),
+                0 => {
+                    decisive = role;
+                    break;
+                }
+                runs => failures = runs,
+            }
+        }
+        // A server that still loses grants has only been too slow to admit a second holder.
+        let is_exposed = lock.data != DataPlacement::WithLock
+            && after.rows.iter().any(|row| !row.contract.broken().is_empty());
+        let design = flags(Role::Timer..=decisive);
+        Ok(Some(match decisive {
+            _ if failures < FAILURES_MIN => SettingsEffect::TooFewFailures,
+            Role::Test => SettingsEffect::MilderTest(flags(Role::Test..=Role::Test)),
+            Role::Timer => {
+                after.rows.truncate(1);
+                check_fault_sizes(self.scenario, None, &mut after, self.options)?;
+                let note = after.rows[0].small_fault_note().map(str::to_owned);
+                note.map_or(SettingsEffect::DependsOnTiming(design), SettingsEffect::FaultTooSmall)
+            }
+            Role::Mechanism if is_exposed => SettingsEffect::DependsOnTiming(design),
+            Role::Mechanism if goal == Goal::Data => SettingsEffect::RemedyForData(design),
+            Role::Mechanism => SettingsEffect::Remedy(design),
+        }))
+    }
+
+    /// Runs the rows of `after` with only these overrides. It leaves out the rows that need the others.
+    fn run(
+        &self,
+        settings: &[String],
+        after: &Results,
+        tick: &(dyn Fn() + Sync),
+    ) -> Result<Vec<(Row, RowResult)>, RunError> {
+        let Some((other, selection)) = self.with_only(settings) else { return Ok(Vec::new()) };
+        let earlier = |&RowResult { row, seeds, .. }: &RowResult| {
+            let becomes = |old: &Row| Row { lock: self.scenario.placed(old.lock), ..*old } == row;
+            Some((row, (selection.rows.iter().map(|(old, _)| *old).find(becomes)?, seeds)))
+        };
+        let (own, rows): (Vec<Row>, _) = after.rows.iter().filter_map(earlier).unzip();
+        if own.is_empty() {
+            return Ok(Vec::new());
+        }
+        let results = run_scenario(&other, &Selection { rows, ..selection }, self.options, tick)?;
+        Ok(if results.interrupted { Vec::new() } else { own.into_iter().zip(results.rows).collect() })
+    }
+
+    fn with_only(&self, settings: &[String]) -> Option<(Scenario, Selection)> {
+        let mut other =
+            Scenario::parse(&self.scenario.name, &self.scenario.label, &self.scenario.source).ok()?;
+        settings.iter().try_for_each(|flag| other.set(flag)).ok()?;
+        let selection = Selection::of(&other, self.wanted).ok()?;
+        Some((other, selection))
+    }
 }
 
 /// Returns the number of runs with a lock's most frequent failure. Rows share their seeds, so they are not added.

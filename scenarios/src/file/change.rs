@@ -5,9 +5,8 @@ use std::fmt;
 use fencepost_checker::history::FenceMode;
 use fencepost_models::client::lock::LockInfo;
 
-use crate::definition::scenario::{Row, Scenario};
+use crate::definition::scenario::{Row, Scenario, fence_name};
 use crate::definition::selection::{RowFilter, Selection};
-use crate::syntax::fence_names::fence_label;
 use crate::syntax::lock_names::lock_flag;
 use crate::syntax::shell::quoted;
 
@@ -46,7 +45,7 @@ impl Change {
             }
         }
         // Accept exactly what the command line accepts.
-        let filter = RowFilter::one(new.lock.name, fence_label(new.fence), new.workload.name);
+        let filter = RowFilter::one(new.lock.name, fence_name(new.fence), new.workload.name);
         Selection::of(&changed, &filter).ok()?;
         let is_same =
             new == row && changed.parameters_of(row.lock).same_values(scenario.parameters_of(row.lock));
@@ -91,7 +90,7 @@ impl fmt::Display for Change {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Change::Set(name, value) => write!(f, "--set {}", quoted(&format!("{name}={value}"))),
-            Change::Fence(fence) => write!(f, "--fence {}", fence_label(*fence)),
+            Change::Fence(fence) => write!(f, "--fence {}", fence_name(*fence)),
             Change::Lock(lock) => f.write_str(&lock_flag(lock.name)),
             Change::All(all) => f.write_str(&Vec::from_iter(all.iter().map(Change::to_string)).join(" ")),
         }

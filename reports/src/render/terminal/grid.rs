@@ -63,7 +63,11 @@ fn numbers(grid: &Grid, gap: usize, stacked: bool, paint: Paint) -> Numbers {
         };
         let mut widths = Vec::from_iter(columns.iter().map(needed));
         let used: usize = widths.iter().sum();
-        let span = if title.is_empty() { used } else { (used + 1).max(title.len() + 1) };
+        let span = if title.is_empty() {
+            used
+        } else {
+            (used + 1).max(title.len() + if columns.len() == 1 { gap } else { 1 })
+        };
         widths[0] += span - used;
         header[0] += &format!("{title:>span$}");
         for (column, width) in columns.iter().zip(widths) {

@@ -10,14 +10,13 @@ use super::{Design, ReviewError};
 use crate::batch::hunt::{self, Hunt, HuntError, Property, Request};
 use crate::definition::design::{overrides, refusal, server_of, with_external_data};
 use crate::definition::parameters::{DEPLOYMENT, Parameters};
-use crate::definition::scenario::{Row, Scenario};
+use crate::definition::scenario::{Row, Scenario, fence_name};
 use crate::definition::selection::{RowFilter, Selection};
 use crate::definition::storage::Storage;
 use crate::file::change::Change;
 use crate::file::own_names::own_name;
 use crate::output::command_line::lock_flag;
 use crate::syntax::distinct::distinct;
-use crate::syntax::fence_names::fence_label;
 use crate::syntax::quantity::Span;
 use crate::syntax::quantity::written_duration;
 use crate::syntax::shell::quoted;
@@ -102,10 +101,10 @@ impl Design {
                  deployment={deployment}; otherwise state that the storage is separate (--separate-storage)"
             )
         } else if fence.promise().has_bar() && !checks_tokens {
-            let offered = Vec::from_iter(storage.fences().iter().map(|it| fence_label(*it))).join(" or ");
+            let offered = Vec::from_iter(storage.fences().iter().map(|it| fence_name(*it))).join(" or ");
             format!(
                 "{title} cannot compare fencing tokens, as fence {} does\nuse fence {offered}",
-                fence_label(fence)
+                fence_name(fence)
             )
         } else {
             return Ok(Design { storage: Some(storage), ..self });
@@ -160,7 +159,7 @@ impl Design {
     ) -> Result<Design, ReviewError> {
         let mut scenario = self.scenario.clone();
         settings.iter().try_for_each(|it| scenario.set(it))?;
-        let fence = fence.unwrap_or(fence_label(self.row.fence));
+        let fence = fence.unwrap_or(fence_name(self.row.fence));
         let filter = RowFilter::one(self.row.lock.name, fence, workload.unwrap_or(self.row.workload.name));
         let Design { row, scenario, .. } = Design::select(&scenario, &filter)?.remove(0);
         let design = Design { row, scenario, ..self.clone() };
@@ -216,9 +215,9 @@ impl Design {
     fn flags_with(&self, settings: &[String]) -> String {
         let Row { lock, fence, workload } = self.row;
         let mut flags = vec![lock_flag(lock.name)];
-        flags.extend((fence != FenceMode::Off).then(|| format!("--fence {}", fence_label(fence))));
+        flags.extend((fence != FenceMode::Off).then(|| format!("--fence {}", fence_name(fence))));
         let is_default = *workload == WORKLOADS[0]
-            && default_workload(&self.scenario, lock, fence_label(fence), self.storage).is_none();
+            && default_workload(&self.scenario, lock, fence_name(fence), self.storage).is_none();
         flags.extend((!is_default).then(|| format!("--workload {}", workload.name)));
         flags.extend(settings.iter().map(|it| format!("--set {}", quoted(it))));
         flags.join(" ")
@@ -236,7 +235,7 @@ impl Design {
         let work = (property == Property::Liveness).then(|| self.parameters().flag("work"));
         distinct(self.hunt_settings().into_iter().chain(work)).iter().try_for_each(|it| scenario.set(it))?;
         let request = Request {
-            fence: Some(fence_label(self.row.fence).to_owned()),
+            fence: Some(fence_name(self.row.fence).to_owned()),
             workload: Some(self.row.workload.name.to_owned()),
             property,
             ..Request::new(self.row.lock.name)

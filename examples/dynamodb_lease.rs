@@ -99,5 +99,5 @@ fn a_paused_holder_loses_debits_without_a_fence() {
 
 #[test]
 fn a_fence_rejects_the_paused_holder() {
-    fencepost::assert_safe(LOCK, "gc-pause", "read-write");
+    fencepost::assert_safe(LOCK, "gc-pause", "token");
 }

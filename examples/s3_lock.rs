@@ -13,7 +13,7 @@
 //! resolution of one second, hence the grace period. Put a nonce in the body, too: an ETag may be a content hash.
 //!
 //! ETags have no order, so this lock has no fencing tokens. To survive a paused holder, the resource needs
-//! conditional writes of its own: the `cas` fence.
+//! conditional writes of its own: the `version` fence.
 //!
 //! ```text
 //! cargo run --example s3_lock -- scenario gc-pause --lock s3-lock --set s3_grace=2s
@@ -90,5 +90,5 @@ fn a_paused_holder_loses_debits_without_a_fence() {
 
 #[test]
 fn a_fence_rejects_the_paused_holder() {
-    fencepost::assert_safe(LOCK, "gc-pause", "cas");
+    fencepost::assert_safe(LOCK, "gc-pause", "version");
 }

@@ -10,6 +10,7 @@
 //! - [`perfetto`]: a run for trace viewers.
 
 pub mod audit;
+mod brief;
 mod claim;
 pub mod cluster;
 mod compat;
@@ -18,7 +19,6 @@ mod document;
 mod fitness;
 pub mod github;
 mod grouping;
-mod brief;
 mod hunt;
 mod incident;
 mod injected;

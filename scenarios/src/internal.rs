@@ -10,7 +10,7 @@ pub use crate::experiment::builder::Builder;
 pub use crate::experiment::recurrence::{expectations_with_search, nearby_runs};
 pub use crate::file::own_names::{own_name, settings_for, translate};
 pub use crate::output::command_line::replayable_file;
-pub use crate::syntax::fence_names::{fence_label, fence_labels, flags_for_json, label_of_fence};
+pub use crate::syntax::fence_names::{fence_label, fence_labels, label_of_fence, labelled};
 pub use crate::syntax::shell::quoted;
 pub use crate::verdict::attribution::{Attribution, NeededSetting};
 pub use crate::verdict::audit::checks::is_election_check;

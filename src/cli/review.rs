@@ -14,6 +14,7 @@ use fencepost_reports::numbers::counted;
 use fencepost_reports::review::{Sizing, Summary, advice};
 use fencepost_reports::{page, terminal};
 use fencepost_scenarios::builtin::LoadError;
+use fencepost_scenarios::internal::labelled;
 use fencepost_scenarios::internal::{default_workload, settings_for};
 use fencepost_scenarios::review::{self, Design, Review, ReviewError};
 use fencepost_scenarios::runner::Options;
@@ -127,7 +128,7 @@ pub(super) fn run(arguments: &Arguments, threads: usize, screen: &mut Screen) ->
     let (mut reviews, mut outcomes, mut curves) = (Vec::new(), Vec::new(), Vec::new());
     let mut partial = None;
     let ended = designs.iter().try_for_each(|design| {
-        let progress = |it: &Design| spinner.set_message(format!("testing {}", it.flags()));
+        let progress = |it: &Design| spinner.set_message(format!("testing {}", labelled(&it.flags())));
         let started = Instant::now();
         let review = Review::until_stopped(design, advice, &options, &progress)?;
         if review.is_interrupted() {

@@ -7,6 +7,7 @@ use fencepost::models::catalogue;
 use fencepost::models::resources::fence;
 use fencepost::scenarios::builtin;
 use fencepost::scenarios::fault::kinds;
+use fencepost::scenarios::internal::label_of_fence;
 use serde_json::Value;
 
 use crate::support::{Ran, fencepost, scratch};
@@ -47,7 +48,9 @@ fn json(command: &str, key: &str) -> Vec<Value> {
 }
 
 fn claim<'a>(rows: &'a [Value], lock: &str, fence: &str) -> Option<&'a str> {
-    rows.iter().find(|row| row["lock"] == lock && row["fence"] == fence).map(|row| text(row, "claim"))
+    rows.iter()
+        .find(|row| row["lock"] == lock && label_of_fence(text(row, "fence")) == label_of_fence(fence))
+        .map(|row| text(row, "claim"))
 }
 
 /// Reads the claim from a cell of the terminal's table.
@@ -83,7 +86,7 @@ fn slow_the_terminal_the_page_and_the_json_agree() {
     let (page, document) = (dir.join("page.html"), dir.join("rows.json"));
     for (scenario, locks, fences) in SAMPLE {
         let command = format!(
-            "scenario {scenario} --workload ledger --seeds 3{}{}",
+            "scenario {scenario} --all --workload ledger --seeds 3{}{}",
             flags("lock", locks),
             flags("fence", fences)
         );
@@ -97,6 +100,7 @@ fn slow_the_terminal_the_page_and_the_json_agree() {
         let columns: Vec<&str> = header.split_whitespace().rev().skip(1).take(fences.len()).collect();
         for row in rows {
             let (lock, fence, claim) = (text(row, "lock"), text(row, "fence"), text(row, "claim"));
+            let fence = label_of_fence(fence);
             let place = format!("{command}: {lock}, {fence}\n{}", ran.stdout);
             // A long title is broken over two lines, and its last part heads the column.
             let from_right = columns.iter().position(|title| *title == fence);

@@ -107,7 +107,7 @@ fn browser_the_decision_comes_first_and_each_lock_has_its_own_counterexample() {
     browser.open(&page, "");
     assert_fits(&browser, ".decision", (390, 844));
     assert_fits(&browser, ".decision", (1024, 768));
-    assert_fits(&browser, ".comparison", (1440, 900));
+    assert_fits(&browser, ".requests", (1440, 900));
     assert!(browser.visible(".steps, .appendix table").is_empty(), "the details start collapsed");
     let assert_shown = |lock: &str, fence: &str| {
         let [failing, fixed] = &browser.visible(".exhibit figcaption")[..] else {
@@ -116,12 +116,12 @@ fn browser_the_decision_comes_first_and_each_lock_has_its_own_counterexample() {
         assert!(failing.starts_with(&format!("{lock}, fence off")) && failing.contains('✗'), "{failing}");
         assert!(fixed.starts_with(&format!("Same run with --fence {fence} ✓")), "{fixed}");
     };
-    assert_shown("redis", "read-write");
+    assert_shown("redis", "token");
     browser.click(".comparison a[href='#lock-redlock']");
-    assert_shown("redlock", "cas");
+    assert_shown("redlock", "version");
     browser.run("document.querySelector('.tabs a[href$=etcd]').focus()");
     browser.press(ENTER);
-    assert_shown("etcd", "read-write");
+    assert_shown("etcd", "token");
     browser.press("n");
     browser.open(&page, browser.run("return location.hash").as_str().unwrap());
     assert!(

@@ -46,7 +46,7 @@ fn list_shows_everything_that_has_a_name() {
     let headings: Vec<&str> =
         ran.stdout.lines().filter(|line| line.starts_with(char::is_uppercase)).collect();
     let samples =
-        ["calm", "redis-no-ttl", "redis-py", "cas", "invoice", "flush", "holder", "lease"].map(entry);
+        ["calm", "redis-no-ttl", "redis-py", "version", "invoice", "flush", "holder", "lease"].map(entry);
     insta::assert_snapshot!(format!("{}\n\n{}", headings.join("\n"), samples.join("\n\n")));
 }
 
@@ -188,7 +188,7 @@ fn scenario_errors_show_their_location() {
 
 #[test]
 fn a_scenario_without_its_own_seeds_is_not_judged() {
-    let ran = fencepost(&one_row(&["scenario", "gc-pause", "--seeds", "20"]));
+    let ran = fencepost(&one_row(&["scenario", "gc-pause", "--seeds", "20", "--all"]));
     assert_eq!(ran.code, 0);
     assert!(ran.stdout.contains("Expectations not judged"));
     assert!(ran.stdout.contains("cargo run -- replay gc-pause --seed"));
@@ -220,7 +220,7 @@ fn a_run_without_writes_is_inconclusive() {
     fs::write(&file, calm.split("[[expect]]").next().unwrap()).unwrap();
     let ran = fencepost(&["scenario", file.to_str().unwrap(), "--seeds", "3"]);
     assert_eq!(ran.code, 5, "{}", ran.stdout);
-    assert!(ran.stdout.contains("? was not tested"));
+    assert!(ran.stdout.contains("untested") && ran.stdout.contains("There is no story"), "{}", ran.stdout);
 }
 
 /// No job can finish if the lease is shorter than the work.

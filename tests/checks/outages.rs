@@ -240,7 +240,7 @@ fn a_lease_row_with_a_replica_is_advised_both_timeouts() {
 fn tokens_that_go_back_are_the_cause_of_the_rejections_that_follow() {
     assert_says(
         "replay gc-pause --seed 11 --lock consul-lock-index --fence read-write --workload ledger",
-        &["LIVENESS FAILURE", "the storage rejects valid holders", "--fence cas"],
+        &["LIVENESS FAILURE", "the storage rejects valid holders", "--fence version"],
         &["had to wait for its lease"],
     );
 }

@@ -196,7 +196,7 @@ fn hostile_links_are_refused_as_text_and_leave_a_working_page() {
         assert!(page.text("#error").contains(cause), "{}", page.text("#error"));
         assert_eq!(page.run("return document.querySelectorAll('img, #error *').length"), 0);
         page.act("#fenced");
-        assert!(page.visible("#error").is_empty() && page.setup()["fence"] == "read-write");
+        assert!(page.visible("#error").is_empty() && page.setup()["fence"] == "token");
     }
     assert_eq!(page.complaints(), [Value::Null; 0]);
 }

@@ -5,6 +5,7 @@ use std::path::Path;
 use fencepost_scenarios::Example;
 use fencepost_scenarios::command_line::Program;
 use fencepost_scenarios::hunt::{Counterexample, Report};
+use fencepost_scenarios::internal::labelled;
 
 use super::pair::Pair;
 use super::parts::{Headline, document};
@@ -25,7 +26,7 @@ pub fn page(report: &Report, saved_in: Option<&Path>, program: &Program) -> Stri
         let case = case(example, &path).filter(|_| !is_outdated);
         let pair = case.and_then(|case| Pair::new(&case, &[], &format!("f{number}"), program));
         let fix = pair.as_ref().and_then(|it| it.fix.as_ref());
-        fixes.push((fix.map_or("none".to_owned(), ToString::to_string), number.to_string()));
+        fixes.push((fix.map_or("none".to_owned(), labelled), number.to_string()));
 
         let outdated = "The current models do not reproduce this run, so it has no timeline.";
         let run = if is_outdated {

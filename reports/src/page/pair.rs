@@ -5,6 +5,7 @@ use fencepost_checker::history::Event;
 use fencepost_models::harness::config::RunConfig;
 use fencepost_models::harness::run::{self, RunOutput};
 use fencepost_scenarios::command_line::{self, Program};
+use fencepost_scenarios::internal::labelled;
 use fencepost_scenarios::trial::{Baseline, Change, Goal, Outcome};
 use fencepost_scenarios::{Example, Liveness, SeedResult, Verdict, runner, verdict};
 
@@ -169,7 +170,7 @@ impl<'a> Simulation<'a> {
             (goal != Some(Goal::Progress)).then(|| fixed.extended(self.run().history().window(&self.story)));
         let pair = Pair::single(self.exhibit(window, &format!("{id}-a"), program));
         let mut second = fixed.exhibit(window, &format!("{id}-b"), program);
-        second.title = format!("Same run with {fix}");
+        second.title = format!("Same run with {}", labelled(&fix));
         if fixed.lack_of_progress().is_none() {
             second.stage.outcome.signal = Signal::Pass;
         }

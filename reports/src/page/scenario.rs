@@ -1,6 +1,7 @@
 //! The report on a scenario: the decision, the chart, an example for each lock, and then the details.
 
 use fencepost_scenarios::command_line::{self, Program};
+use fencepost_scenarios::internal::labelled;
 use fencepost_scenarios::verdict::{LockVerdict, Verdicts};
 use fencepost_scenarios::{Results, Scenario};
 
@@ -52,7 +53,13 @@ pub fn page(scenario: &Scenario, results: &Results, program: &Program) -> String
 }
 
 /// Renders the report with an `opening` beneath its headline, which says why the `explained` locks are clean.
-pub(crate) fn page_with(scenario: &Scenario, results: &Results, program: &Program, opening: Vec<Block>, explained: &[&str]) -> String {
+pub(crate) fn page_with(
+    scenario: &Scenario,
+    results: &Results,
+    program: &Program,
+    opening: Vec<Block>,
+    explained: &[&str],
+) -> String {
     let (verdicts, measurement) = (Verdicts::of(scenario, results), scenario.measurement());
     let all = failures_first(results, &verdicts);
     let (locks, others) = all.split_first().map_or((&[][..], &[][..]), |(locks, others)| (locks, others));
@@ -62,7 +69,7 @@ pub(crate) fn page_with(scenario: &Scenario, results: &Results, program: &Progra
         && headline.signal <= Signal::Warn
         && Decision::new(locks).advice().is_none()
     {
-        headline.notes.insert(0, format!("Try {fix} next: it fixed the one run below."));
+        headline.notes.insert(0, format!("Try {} next: it fixed the one run below.", labelled(fix)));
     }
 
     let faults = [injected(scenario, results), warnings(results, &verdicts)].concat();

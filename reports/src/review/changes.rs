@@ -5,6 +5,7 @@ use fencepost_models::catalogue::Library;
 use fencepost_models::client::lock::LockInfo;
 use fencepost_models::client::profile::Lifetime;
 use fencepost_models::internal::advice::{self, Hazard};
+use fencepost_scenarios::internal::labelled;
 use fencepost_scenarios::internal::{own_name, replicated, server_of};
 use fencepost_scenarios::parameters::known;
 use fencepost_scenarios::quantity::{self, Kind};
@@ -20,7 +21,7 @@ use crate::story::wording::capitalised;
 
 /// Returns the changes as flags.
 pub(crate) fn flags(changes: &[Change]) -> String {
-    Vec::from_iter(changes.iter().map(|it| unbroken(&it.to_string()))).join(" ")
+    Vec::from_iter(changes.iter().map(|it| unbroken(&labelled(it)))).join(" ")
 }
 
 /// Returns an imperative sentence for each change that a candidate makes to the `original` design.

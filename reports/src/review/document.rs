@@ -1,5 +1,6 @@
 //! The parts of a review, from which each format takes what it has room for.
 
+use fencepost_scenarios::internal::labelled;
 use fencepost_scenarios::review::{self, Design, LeaseRisk, Review};
 
 use super::{Sizing, Summary, answer, caveats, changes, findings, gate_note, sizing, table, title};
@@ -88,7 +89,7 @@ impl Summary<'_> {
         let mut commands = findings::commands(review, self.program);
         commands.push((
             "Repeat these tests",
-            format!("{} review {}", self.program, review.original.design.flags()),
+            format!("{} review {}", self.program, labelled(&review.original.design.flags())),
         ));
         let evidence = vec![Block::Terms(findings::evidence(review)), Block::Commands(commands)];
         [

@@ -4,6 +4,7 @@ use fencepost_scenarios::Exit;
 use fencepost_scenarios::command_line::{self, Program};
 use fencepost_scenarios::fault::telling::in_full;
 use fencepost_scenarios::hunt::{Finding, Nature};
+use fencepost_scenarios::internal::labelled;
 use fencepost_scenarios::review::{Assessment, Candidate, Defect, FaultTest, Outcome, Review};
 
 use super::{answer, changes, listed, table};
@@ -157,11 +158,15 @@ pub(crate) fn failure_command(review: &Review, program: &Program) -> Option<(&'s
         ),
         _ if has_outage || it.counterexamples().next().is_some() => (
             "Save the failures as scenario files, which `replay` narrates",
-            format!("{program} review {} --save failures", it.design.flags()),
+            format!("{program} review {} --save failures", labelled(&it.design.flags())),
         ),
         _ if it.hunt_broke_tokens => (
             "Find the bad token again",
-            format!("{program} hunt {} --property contract --seeds {}", it.design.hunt_flags(), it.trials),
+            format!(
+                "{program} hunt {} --property contract --seeds {}",
+                labelled(&it.design.hunt_flags()),
+                it.trials
+            ),
         ),
         _ => return None,
     })
@@ -169,7 +174,7 @@ pub(crate) fn failure_command(review: &Review, program: &Program) -> Option<(&'s
 
 /// Returns the command that runs the full hunt on a design that has no failure left.
 pub(crate) fn hunt_command(review: &Review, program: &Program) -> Option<(&'static str, String)> {
-    let command = format!("{program} hunt {}", review.best().design.hunt_flags());
+    let command = format!("{program} hunt {}", labelled(&review.best().design.hunt_flags()));
     let purpose =
         if review.fix.is_some() { "Test the fix with a longer search" } else { "Search for longer" };
     (!review.best().needs_fix()).then_some((purpose, command))

@@ -3,6 +3,7 @@
 use fencepost_checker::history::FenceMode;
 use fencepost_models::catalogue::{RESTARTS, RETRIES};
 use fencepost_scenarios::internal::fence_label;
+use fencepost_scenarios::internal::labelled;
 use fencepost_scenarios::trial::{Baseline, Change, Goal};
 use fencepost_scenarios::verdict::{Case, Remedy};
 
@@ -83,7 +84,7 @@ pub(super) fn section(case: &Case<'_>, remedy: &Remedy, text: &str) -> Section {
 
 /// States what the runs with the fixes showed.
 fn evidence(case: &Case<'_>, run: Baseline<'_>, remedy: &Remedy) -> String {
-    let flag = |it: &Change| it.to_string().replace(' ', "\u{a0}");
+    let flag = |it: &Change| labelled(it).replace(' ', "\u{a0}");
     let flags =
         Vec::from_iter(remedy.fixes.iter().map(|fix| Vec::from_iter(fix.parts().iter().map(flag)).join(" ")));
     if remedy.stall.is_some() {

@@ -117,7 +117,9 @@ fn steps_before(plot: &Plot<'_>, [older, newer]: [Hold; 2], end: &Entry) -> Opti
                 emphasis = Emphasis::Fault;
                 match fault {
                     Nemesis::Stop { kind, .. } => format!("IS PAUSED {}", cause(*kind)),
-                    Nemesis::Resume { .. } if actor == first => "RESUMES, and still believes that it holds the lock".to_owned(),
+                    Nemesis::Resume { .. } if actor == first => {
+                        "RESUMES, and still believes that it holds the lock".to_owned()
+                    }
                     Nemesis::PowerOff { .. } => "LOSES POWER".to_owned(),
                     _ => line.step.text,
                 }

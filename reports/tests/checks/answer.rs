@@ -32,7 +32,7 @@ fn takeaway_reflects_which_fences_were_tried() {
     scenario.workloads.truncate(1);
     let with = |fences: &[FenceMode]| takeaway(&scenario, &of_lock(&scenario, "redis", fences, 10), "redis");
     assert!(with(&[FenceMode::Off]).contains("no fence was tried"));
-    assert!(with(&[FenceMode::Off, FenceMode::Cas]).contains("cas"));
+    assert!(with(&[FenceMode::Off, FenceMode::Cas]).contains("version"));
 
     // No fence can restore a write that never reached the standby.
     let scenario = builtin::find("database-failover").unwrap().scenario().unwrap();
@@ -50,7 +50,7 @@ fn a_write_fence_is_never_credited_for_read_modify_write() {
     let write = results.rows.iter().find(|row| row.row.fence == FenceMode::Write).unwrap();
     assert_eq!(write.data(), Verdict::Pass, "10 seeds show nothing");
     let text = printed(&scenario, &results, NOTHING);
-    assert!(takeaway(&scenario, &results, "zookeeper").ends_with("prevented by read-write"), "{text}");
+    assert!(takeaway(&scenario, &results, "zookeeper").ends_with("prevented by token"), "{text}");
     assert!(in_one_line(&text).contains("A fence for a ledger must also check reads"), "{text}");
 }
 

@@ -206,7 +206,7 @@ fn a_lost_quorum_is_told_as_one() {
         ("etcd", vec![fault("kill", "etcd-1"), fault("isolate", "etcd-2")], true),
         ("zookeeper", vec![fault("pause", "majority of servers")], true),
         ("redlock", vec![fault("power-off", "majority of servers")], true),
-        ("etcd", vec![fault("isolate", "holder")], false),
+        ("etcd", vec![fault("cut", "holder").replace("60s", "20s") + ", to = 'all servers'"], false),
     ] {
         let blame = blame(lock, "jobs = 6", &faults, 0);
         assert_eq!(
@@ -219,8 +219,7 @@ fn a_lost_quorum_is_told_as_one() {
 
 #[test]
 fn clients_that_share_an_owner_name_are_told_so() {
-    for (lock, parameters) in [("postgres-lease-hostname", ""), ("redis-reentrant", "owner_scope = 'shared'")]
-    {
+    for (lock, parameters) in [("postgres-lease-hostname", ""), ("kubernetes", "owner_scope = 'shared'")] {
         let blame = blame(lock, parameters, &[], 0);
         assert!(blame.contains("share one owner name") && blame.contains("unique owner name"), "{blame}");
     }

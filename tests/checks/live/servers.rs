@@ -28,7 +28,7 @@ fn real_redis_pause_loses_debits_but_none_with_cas() {
         &[
             "Measured on real servers: Redis",
             "no renewal",
-            "prevented by cas",
+            "prevented by version",
             "a check is no fix",
             "real model",
         ],

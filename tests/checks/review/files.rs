@@ -38,7 +38,7 @@ fn slow_one_command_gives_the_sql_and_a_file_that_fails_without_the_fix() {
     assert!(suite.code == 0 && suite.stdout.contains("pass  out/redisson-fixed.toml"), "{}", suite.stdout);
     assert!(names_in(&dir.join("out")).len() > 1);
 
-    fs::write(dir.join("lock.toml"), fixed.replace("fence = \"cas\"\n", "")).unwrap();
+    fs::write(dir.join("lock.toml"), fixed.replace("fence = \"version\"\n", "")).unwrap();
     let gate = run_in(&dir, "review lock.toml --junit r.xml --github");
     assert_eq!(gate.code, 1);
     assert!(gate.stdout.contains("::error file=lock.toml,title=fencepost::If the holder pauses"));
@@ -94,7 +94,7 @@ fn a_mistake_in_a_file_gets_its_line_and_a_suggestion() {
         ("lock = \"redis\"\nfense = \"cas\"", 3, "did you mean `fence`?"),
         ("lock = \"redis\"\nstorage = \"oracle\"", 3, "dynamodb"),
         ("lock = \"redlock\"\nfence = \"read-write\"", 3, "need a lock with tokens"),
-        ("lock = \"etcd\"\nfence = \"write\"\nstorage = \"s3\"", 4, "use fence cas"),
+        ("lock = \"etcd\"\nfence = \"write\"\nstorage = \"s3\"", 4, "use fence version"),
         ("lock = \"redis\"\nlease = \"5s\"", 3, "move it below `[parameters]`"),
         ("lock = \"redis\"\nmax_outage = \"5s\"", 3, "move it below `[requirements]`"),
         ("lock = \"redis\"\n[parameters]\nlease = 30", 4, "has no unit"),

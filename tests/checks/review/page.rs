@@ -19,7 +19,7 @@ fn browser_the_page_leads_with_the_decision_and_shows_each_fix() {
     assert!(ran.stdout.contains("&lt;b&gt;gc.log: the log stops"), "{}{}", ran.stdout, ran.stderr);
     let html = fs::read_to_string(&page).unwrap();
     assert!(html.contains("gc.log: the log stops") && !html.contains("<b>gc.log"));
-    assert_eq!(html.matches("<b>Same run with --fence cas</b>").count(), 2);
+    assert_eq!(html.matches("<b>Same run with --fence version</b>").count(), 2);
     assert_eq!(html.matches("outage after a crash, in seconds").count(), 1, "only a lease has a trade-off");
 
     let browser = browser();

@@ -22,7 +22,7 @@ struct Flawed(Flaw);
 pub(super) const IN_MEMORY: FenceInfo = FenceInfo {
     name: "read-write-in-memory",
     mode: FenceMode::ReadWriteInMemory,
-    summary: "a token check with a bug: a restart loses the highest token",
+    summary: "checks tokens, with a bug: a restart loses the highest token",
     rule: "has a fence with a bug (fence token-in-memory): reads and writes carry a token, and it \
            rejects any token below the highest it has seen. But it keeps that token only in memory, so a \
            restart loses it",
@@ -33,7 +33,7 @@ pub(super) const IN_MEMORY: FenceInfo = FenceInfo {
 pub(super) const LAZY: FenceInfo = FenceInfo {
     name: "read-write-lazy",
     mode: FenceMode::ReadWriteLazy,
-    summary: "a token check with a bug: a read returns before its token is durable",
+    summary: "checks tokens, with a bug: a read returns before its token is durable",
     rule: "has a fence with a bug (fence token-lazy): reads and writes carry a token, and it rejects \
            any token below the highest it has seen. But a read's token becomes durable only with the next \
            {act}, so an earlier crash loses it",
@@ -44,7 +44,7 @@ pub(super) const LAZY: FenceInfo = FenceInfo {
 pub(super) const UNNUMBERED: FenceInfo = FenceInfo {
     name: "read-write-unnumbered",
     mode: FenceMode::ReadWriteUnnumbered,
-    summary: "a token check without ordering within a token: unsafe if a holder writes twice",
+    summary: "checks tokens, but not the order within one: unsafe if a holder writes twice",
     rule: "has a fence (fence token-unnumbered): reads and writes carry a token, and it rejects any \
            token below the highest it has seen. It cannot order two requests with the same token",
     is_flawed: true,

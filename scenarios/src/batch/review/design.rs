@@ -17,6 +17,7 @@ use crate::file::change::Change;
 use crate::file::own_names::own_name;
 use crate::output::command_line::lock_flag;
 use crate::syntax::distinct::distinct;
+use crate::syntax::fence_names::fence_label;
 use crate::syntax::quantity::Span;
 use crate::syntax::quantity::written_duration;
 use crate::syntax::shell::quoted;
@@ -101,10 +102,10 @@ impl Design {
                  deployment={deployment}; otherwise state that the storage is separate (--separate-storage)"
             )
         } else if fence.promise().has_bar() && !checks_tokens {
-            let offered = Vec::from_iter(storage.fences().iter().map(|it| fence_name(*it))).join(" or ");
+            let offered = Vec::from_iter(storage.fences().iter().map(|it| fence_label(*it))).join(" or ");
             format!(
                 "{title} cannot compare fencing tokens, as fence {} does\nuse fence {offered}",
-                fence_name(fence)
+                fence_label(fence)
             )
         } else {
             return Ok(Design { storage: Some(storage), ..self });

@@ -9,7 +9,7 @@ use crate::batch::hunt::Report;
 use crate::definition::expectation::Count;
 use crate::definition::scenario::fence_name;
 use crate::execution::exit::Exit;
-use crate::syntax::fence_names::{fence_label, flags_for_json};
+use crate::syntax::fence_names::fence_label;
 use crate::verdict::design::server_loss::Fate;
 use crate::verdict::{Cause, Remedy};
 
@@ -42,7 +42,7 @@ impl Serialize for Outage {
 
 fn candidate(candidate: &Candidate, original: &Assessment) -> Value {
     let mut value = assessment(&candidate.assessment);
-    value["changes"] = candidate.changes.iter().map(flags_for_json).collect();
+    value["changes"] = candidate.changes.iter().map(ToString::to_string).collect();
     value["not_faced"] =
         candidate.assessment.not_faced(original).iter().map(|it| &*it.scenario.name).collect();
     value
@@ -56,7 +56,7 @@ fn assessment(it: &Assessment) -> Value {
         "fence": fence_name(row.fence),
         "workload": row.workload.name,
         "storage": design.storage().map(|it| it.name()),
-        "flags": flags_for_json(&design.flags()),
+        "flags": design.flags(),
         "design_file": design.text().replace(&key(fence_label(row.fence)), &key(fence_name(row.fence))),
         "passed": it.exit() == Exit::AsExpected,
         "claim": it.claim(),
@@ -112,7 +112,7 @@ fn outage_cause(cause: Cause) -> &'static str {
 
 fn outage_fixes(remedy: &Remedy) -> impl Iterator<Item = Value> {
     remedy.fixes.iter().zip(&remedy.outages_ns).map(|(fix, ns)| {
-        json!({ "changes": Value::from_iter(fix.parts().iter().map(flags_for_json)), "outage_ns": ns })
+        json!({ "changes": Value::from_iter(fix.parts().iter().map(ToString::to_string)), "outage_ns": ns })
     })
 }
 

@@ -317,8 +317,8 @@ const COMMON: &[KnownParameter] = &[
         default: "never",
         meaning: "retry policy for an unanswered write or charge: never resend it, resend an identical \
             one, or read again and recompute it",
-        detail: "A client retries only while it holds the lock. Recomputing is a client bug, because both \
-            writes may be applied unless the resource rejects the older one (fence token).",
+        detail: "A client retries only while it holds the lock. If it recomputes, both \
+            writes may be applied unless the resource rejects one of them, as with fence token or version.",
         allowed: from(0, RETRIES.len() as i64 - 1),
         drawn: Drawn::OncePerRun,
         family: None,

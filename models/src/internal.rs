@@ -7,6 +7,7 @@ use crate::systems::redis::cluster::migration;
 
 pub use crate::catalogue::library::{Notation, OwnName};
 pub use crate::catalogue::roles::{NodeRole, client_number, is_client_name};
+pub use crate::harness::behaviour::DATA;
 pub use crate::harness::run::run_for_notes;
 pub use crate::harness::system_fault::SystemFault;
 pub use crate::recording::notes::{Note, Notes};

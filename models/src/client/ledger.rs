@@ -11,13 +11,15 @@ use crate::client::lock::Lock;
 use crate::client::session::Held;
 use crate::harness::config::RunConfig;
 use crate::recording::recorder::WorkerRecorder;
-use crate::resources::access::{OwnConnection, ResourceAccess, ResourceConnection};
+use crate::resources::access::{AnyAccess, OwnConnection, ResourceAccess, ResourceConnection};
 use crate::resources::ledger::{Request, Response, SERVICE};
 
 /// A worker's connection to the ledger.
 #[derive(Debug)]
 pub struct LedgerClient {
     connection: ResourceConnection,
+    /// The connection that replaces it, if a setting has moved the data to the lock's servers.
+    shared: Option<AnyAccess>,
     recorder: WorkerRecorder,
     journal: Rc<Journal>,
     fence: FenceMode,
@@ -61,10 +63,15 @@ impl LedgerClient {
     ) -> Self {
         LedgerClient {
             connection: Rpc::new(node, node.lookup("ledger"), SERVICE, config.timeout),
+            shared: None,
             recorder: recorder.clone(),
             journal: journal.clone(),
             fence: config.fence,
         }
+    }
+
+    pub(crate) fn through(self, shared: Option<AnyAccess>) -> Self {
+        LedgerClient { shared, ..self }
     }
 
     /// Queries the ledger under the lock.
@@ -171,7 +178,11 @@ impl LedgerClient {
     ) -> Result<Response, Refusal> {
         self.recorder.record(Event::Invoke(op.clone()));
         let traced = Traced { op: op.op, worker: self.recorder.worker(), hold: op.hold, request };
-        match access.call(&self.connection, traced).await {
+        let response = match &self.shared {
+            Some(shared) => shared.call(&self.connection, traced).await,
+            None => access.call(&self.connection, traced).await,
+        };
+        match response {
             Ok(Response::Refused(reason)) => {
                 let error = Some(message(reason).to_owned());
                 self.recorder.record(Event::Fail(Op { error, ..self.recorder.completion(op) }));

@@ -16,7 +16,7 @@ use crate::base::setting::Setting;
 use crate::harness::config::RunConfig;
 use crate::harness::run::{RunOutput, Watcher};
 use crate::recording::recorder::{Recorder, WorkerRecorder};
-use crate::resources::access::ResourceAccess;
+use crate::resources::access::{AnyAccess, ResourceAccess};
 
 /// A catalogue entry for a lock. Each client variant is a separate lock.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -337,6 +337,12 @@ pub trait Service: 'static {
     /// Records the effect of a fault on grants. The harness calls this as soon as a fault begins or ends,
     /// even if no server is running.
     fn on_fault(&self, notice: &FaultEvent);
+
+    /// Creates a worker's connection to data on these servers, or returns `None` if they cannot hold any.
+    #[doc(hidden)]
+    fn connect_to_data(&self, _node: &Node, _config: &RunConfig) -> Option<AnyAccess> {
+        None
+    }
 }
 
 /// Returns the usual [`Service::declaration`]: a lease of `ttl`, a token with each grant, and no lock-delay.

@@ -114,6 +114,9 @@ pub struct Profile {
     pub replicated: Option<&'static str>,
     /// The storage system on which the lock runs, by the name that `--storage` takes.
     pub storage: Option<&'static str>,
+    /// Whether the model of that system can hold the data as well.
+    #[doc(hidden)]
+    pub can_hold_data: bool,
     /// Whether clients reach the service through a connection pooler.
     pub has_pooler: bool,
     /// The setting that adds to the lease, as a lock-delay does, or that ends an idle holder of a lock without one.
@@ -179,6 +182,7 @@ impl Profile {
             corrected: None,
             replicated: None,
             storage: None,
+            can_hold_data: false,
             has_pooler: false,
             expiry_setting: None,
             defect: None,

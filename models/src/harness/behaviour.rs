@@ -8,7 +8,7 @@ use std::time::Duration;
 use fencepost_checker::history::{CheckDepth, RestartPolicy};
 
 use crate::base::setting::Setting;
-use crate::client::lock::ClientMisuse;
+use crate::client::lock::{ClientMisuse, DataPlacement};
 use crate::client::profile::{HasProfile, Lifetime, Profile};
 use crate::harness::config::RunConfig;
 use crate::harness::mistake::MISTAKE;
@@ -58,9 +58,17 @@ pub const ON_SIGTERM: Setting =
              is `ReleaseOnCancel`: a leader that cannot renew also tries to release, and stops only afterwards.",
         );
 
+/// Whether the data is on the lock's servers.
+pub const DATA: Setting =
+    Setting::choice("data", &["default", "shared", "separate"], "whether the data is on the lock's servers")
+        .with_detail(
+            "`shared` keeps it in the lock's Redis, PostgreSQL or MySQL, which clients reach on a second connection. \
+             `separate` keeps it on a server that loses nothing. `default`: as the lock, or a review's storage, implies.",
+        );
+
 /// The settings that all lock families share.
 pub const SETTINGS: &[Setting] =
-    &[RENEW, RENEW_EVERY, DEADLINE_CHECK, RENEW_DEADLINE, ON_SIGTERM, TOKENS, MISTAKE, IDLING];
+    &[RENEW, RENEW_EVERY, DEADLINE_CHECK, RENEW_DEADLINE, ON_SIGTERM, TOKENS, MISTAKE, IDLING, DATA];
 
 const NO_LEASE: &str = "the lock has no lease";
 
@@ -171,13 +179,28 @@ impl RunConfig {
         self.lock.tokens && self.switch(&TOKENS) != Some(false)
     }
 
+    /// Returns the location of the data in this run.
+    #[doc(hidden)]
+    pub fn data(&self) -> DataPlacement {
+        let is_shared = self.settings.choice(&DATA) == "shared" && self.profile().can_hold_data;
+        match self.lock.data {
+            DataPlacement::Elsewhere if is_shared => DataPlacement::Beside,
+            placement => placement,
+        }
+    }
+
     /// Returns the name of each of the [`SETTINGS`] that the lock cannot follow, with the reason.
     pub fn unsupported(&self) -> Vec<(&'static str, &'static str)> {
         let renewal = fixes_renewal(self.profile().lifetime).unwrap_or("renew=off takes precedence");
         let (every, wanted) = (self.renew_every(), self.settings.duration(&RENEW_EVERY));
         let has_check = self.settings.choice(&DEADLINE_CHECK) == "default" || self.chosen_check().is_some();
         let precluded = self.precludes_mistake();
+        let (impossible, why) = match self.data() {
+            DataPlacement::Elsewhere => ("shared", "the model of its servers cannot hold the data"),
+            _ => ("separate", "the lock keeps the data in its own store"),
+        };
         let verdicts = [
+            (DATA.name, self.settings.choice(&DATA) != impossible, why),
             (
                 RENEW_DEADLINE.name,
                 self.settings.duration(&RENEW_DEADLINE) == self.chosen_renew_deadline().unwrap_or_default(),

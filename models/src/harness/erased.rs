@@ -1,4 +1,4 @@
-//! Type erasure for services, locks and resource access.
+//! Type erasure for services and locks.
 //!
 //! The public traits are not dyn-compatible, and the client runtime is generic over them. These adapters let
 //! the compiler instantiate that runtime once instead of once per lock family. They cost one allocation per
@@ -12,10 +12,9 @@ use fencepost_sim::{FaultEvent, Node};
 use futures_util::future::LocalBoxFuture;
 
 use super::config::RunConfig;
-use crate::base::rpc::{NoReply, Traced};
+use crate::base::rpc::NoReply;
 use crate::client::lock::{Grant, Lock, NotGranted, Renewed, RequestContext, Service};
-use crate::resources::access::{ResourceAccess, ResourceConnection};
-use crate::resources::ledger::{Request, Response};
+use crate::resources::access::{AnyAccess, ResourceAccess};
 
 type Call<'a, T, E> = LocalBoxFuture<'a, Result<T, E>>;
 
@@ -24,6 +23,7 @@ pub(super) trait DynService {
     fn client(&self, node: &Node, lock: LockId, config: &RunConfig) -> AnyLock;
     fn declaration(&self, lock: LockId, config: &RunConfig) -> history::Lock;
     fn on_fault(&self, notice: &FaultEvent);
+    fn connect_to_data(&self, node: &Node, config: &RunConfig) -> Option<AnyAccess>;
 }
 
 impl<S: Service> DynService for S {
@@ -35,6 +35,10 @@ impl<S: Service> DynService for S {
         let declared = Service::declaration(self, lock, config);
         let tokens = if config.discards_tokens() { history::TokenOrigin::None } else { declared.tokens };
         history::Lock { tokens, ..declared }
+    }
+
+    fn connect_to_data(&self, node: &Node, config: &RunConfig) -> Option<AnyAccess> {
+        Service::connect_to_data(self, node, config)
     }
 
     fn on_fault(&self, notice: &FaultEvent) {
@@ -212,49 +216,6 @@ impl Lock for AnyLock {
 
     fn margin(&self, lease: Duration) -> Option<Duration> {
         self.lock.margin(lease)
-    }
-}
-
-/// A [`ResourceAccess`] of any type.
-pub(super) struct AnyAccess(Box<dyn DynAccess>);
-
-impl AnyAccess {
-    pub(super) fn new(access: impl ResourceAccess) -> AnyAccess {
-        AnyAccess(Box::new(access))
-    }
-}
-
-trait DynAccess {
-    fn call<'a>(
-        &'a self,
-        own: &'a ResourceConnection,
-        request: Traced<Request>,
-    ) -> Call<'a, Response, NoReply>;
-    fn counts_at_release(&self) -> bool;
-}
-
-impl<W: ResourceAccess> DynAccess for W {
-    fn call<'a>(
-        &'a self,
-        own: &'a ResourceConnection,
-        request: Traced<Request>,
-    ) -> Call<'a, Response, NoReply> {
-        Box::pin(ResourceAccess::call(self, own, request))
-    }
-
-    fn counts_at_release(&self) -> bool {
-        ResourceAccess::counts_at_release(self)
-    }
-}
-
-#[deny(clippy::missing_trait_methods)]
-impl ResourceAccess for AnyAccess {
-    async fn call(&self, own: &ResourceConnection, request: Traced<Request>) -> Result<Response, NoReply> {
-        self.0.call(own, request).await
-    }
-
-    fn counts_at_release(&self) -> bool {
-        self.0.counts_at_release()
     }
 }
 

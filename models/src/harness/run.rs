@@ -175,7 +175,7 @@ fn run_erased(config: &RunConfig, watcher: Option<Watcher>, start: StartService)
         recorder.lull.enable();
     }
     let service = start(&mut world, &recorder, &config);
-    match config.lock.data {
+    match config.data() {
         DataPlacement::Elsewhere => ledger::start(&mut world, &recorder, &config),
         DataPlacement::Beside | DataPlacement::WithLock => ledger::stand_empty(&mut world),
     }
@@ -245,8 +245,8 @@ fn run_erased(config: &RunConfig, watcher: Option<Watcher>, start: StartService)
     }
     let mut struck = world.faults_fired().into_iter();
     let fired = is_possible.into_iter().map(|it| it && struck.next().unwrap_or(false));
-    let struck =
-        fired.zip(&config.faults).map(|(it, fault)| it && !misses_ledger(fault, config.lock)).collect();
+    let placed = LockInfo { data: config.data(), ..*config.lock };
+    let struck = fired.zip(&config.faults).map(|(it, fault)| it && !misses_ledger(fault, &placed)).collect();
     let (workload, engine_digest) = (config.workload, world.digest());
     RunOutput { workload, header, entries, end, struck, engine_digest }
 }
@@ -346,7 +346,10 @@ fn add_client(
             lock = lock.releasing_through(service.client(&node, id, &config));
         }
         let session = Session::new(&node, &scribe, id, lock, &config);
-        Worker::new(node, scribe, session, config.clone(), (journal.clone(), backlog.clone())).run()
+        let is_moved = config.data() != config.lock.data;
+        let shared_data = is_moved.then(|| service.connect_to_data(&node, &config)).flatten();
+        Worker::new(node, scribe, session, config.clone(), (journal.clone(), backlog.clone()), shared_data)
+            .run()
     })
 }
 

@@ -41,6 +41,7 @@ use crate::harness::config::RunConfig;
 use crate::harness::erased::AnyLock;
 use crate::harness::mistake::Mistake;
 use crate::recording::recorder::WorkerRecorder;
+use crate::resources::access::AnyAccess;
 use crate::resources::downstream::{self, Finished, Task};
 use crate::workload::Pace;
 
@@ -87,8 +88,9 @@ impl Worker {
         session: Rc<Session<AnyLock>>,
         config: Rc<RunConfig>,
         (journal, backlog): (Rc<Journal>, Rc<Backlog>),
+        shared_data: Option<AnyAccess>,
     ) -> Self {
-        let ledger = LedgerClient::with_journal(&node, &scribe, &config, &journal);
+        let ledger = LedgerClient::with_journal(&node, &scribe, &config, &journal).through(shared_data);
         let (server, timeout) = (node.lookup("downstream"), config.call_timeout());
         let downstream = Rpc::new(&node, server, downstream::SERVICE, timeout);
         Worker {

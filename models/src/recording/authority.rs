@@ -23,6 +23,9 @@ pub(crate) trait Grants: fmt::Debug {
     /// Records the server's current grants when it becomes a primary.
     fn count(&self);
 
+    /// Records what the server loses besides its grants when it becomes a replica.
+    fn on_demoted(&self) {}
+
     /// Records the effect of a fault on the server while it is a primary.
     fn on_fault(&self, notice: &FaultEvent);
 }
@@ -119,6 +122,7 @@ impl Authority {
     pub(crate) fn ends(&self, id: NodeId) {
         self.change(id, |server| server.is_primary = false);
         self.tenures.forget(history::NodeId(id.0));
+        self.servers.borrow()[&id].grants.on_demoted();
         self.record_availability(false);
     }
 

@@ -20,6 +20,8 @@ pub enum Note {
     InterruptedSlotMove,
     /// The server evicted a token counter.
     EvictedCounter,
+    /// The server deleted the ledger, in a flush or to free memory.
+    DeletedLedger,
     /// The server rejected a command because its memory was full.
     FullMemory,
     /// The server decided to end a session because its client had failed a health check.

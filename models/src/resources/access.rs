@@ -1,6 +1,9 @@
 //! A holder's access to the protected resource.
 
+use std::fmt;
 use std::future::Future;
+
+use futures_util::future::LocalBoxFuture;
 
 use crate::base::rpc::{NoReply, Rpc, Traced};
 use crate::resources::ledger::{Request, Response};
@@ -41,5 +44,55 @@ impl ResourceAccess for OwnConnection {
     async fn call(&self, own: &ResourceConnection, request: Traced<Request>) -> Result<Response, NoReply> {
         own.replace_ended();
         Ok(own.call(request).await?.reply)
+    }
+}
+
+/// A [`ResourceAccess`] of any type.
+#[doc(hidden)]
+pub struct AnyAccess(Box<dyn DynAccess>);
+
+impl AnyAccess {
+    pub(crate) fn new(access: impl ResourceAccess) -> AnyAccess {
+        AnyAccess(Box::new(access))
+    }
+}
+
+impl fmt::Debug for AnyAccess {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("AnyAccess")
+    }
+}
+
+trait DynAccess {
+    fn call<'a>(
+        &'a self,
+        own: &'a ResourceConnection,
+        request: Traced<Request>,
+    ) -> LocalBoxFuture<'a, Result<Response, NoReply>>;
+    fn counts_at_release(&self) -> bool;
+}
+
+impl<W: ResourceAccess> DynAccess for W {
+    fn call<'a>(
+        &'a self,
+        own: &'a ResourceConnection,
+        request: Traced<Request>,
+    ) -> LocalBoxFuture<'a, Result<Response, NoReply>> {
+        Box::pin(ResourceAccess::call(self, own, request))
+    }
+
+    fn counts_at_release(&self) -> bool {
+        ResourceAccess::counts_at_release(self)
+    }
+}
+
+#[deny(clippy::missing_trait_methods)]
+impl ResourceAccess for AnyAccess {
+    async fn call(&self, own: &ResourceConnection, request: Traced<Request>) -> Result<Response, NoReply> {
+        self.0.call(own, request).await
+    }
+
+    fn counts_at_release(&self) -> bool {
+        self.0.counts_at_release()
     }
 }

@@ -78,7 +78,7 @@ pub enum Request {
 }
 
 /// A response from the ledger.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Response {
     /// The record, as it was when the read was admitted.
     Record(Arc<Record>),

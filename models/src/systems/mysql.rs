@@ -36,6 +36,7 @@ use crate::harness::config::RunConfig;
 use crate::harness::requests::{OWNER_SCOPE, REQUEST_TIMEOUT};
 use crate::harness::run::run_with;
 use crate::recording::recorder::Recorder;
+use crate::resources::access::AnyAccess;
 use variants::{Algorithm, algorithm};
 
 const DISCONNECTED: &str = "disconnected by the server because of inactivity (error 4031)";
@@ -203,6 +204,10 @@ impl Service for Mysql {
 
     fn client(&self, node: &Node, lock: LockId, config: &RunConfig) -> PostgresLock {
         client(node, &Endpoint::new(&MYSQL, &[self.0.admit(node.id())]), lock, config)
+    }
+
+    fn connect_to_data(&self, node: &Node, config: &RunConfig) -> Option<AnyAccess> {
+        Some(self.0.endpoint(&MYSQL).connect_to_data(node, config))
     }
 
     fn declaration(&self, lock: LockId, config: &RunConfig) -> history::Lock {

@@ -57,6 +57,7 @@ use crate::recording::authority::Authority;
 use crate::recording::availability::Availability;
 use crate::recording::recorder::Recorder;
 use crate::recording::tenures::Tenures;
+use crate::resources::access::AnyAccess;
 use crate::resources::ledger;
 use backend::Backend;
 use database::Database;
@@ -404,6 +405,10 @@ impl Service for Postgres {
 
     fn client(&self, node: &Node, lock: LockId, config: &RunConfig) -> PostgresLock {
         PostgresLock::new(node, &[self.admit(node.id())], lock, config)
+    }
+
+    fn connect_to_data(&self, node: &Node, config: &RunConfig) -> Option<AnyAccess> {
+        Some(self.endpoint(&POSTGRES).connect_to_data(node, config))
     }
 
     fn declaration(&self, lock: LockId, config: &RunConfig) -> history::Lock {

@@ -6,6 +6,7 @@
 //! - `redis/persistence.rs`: RDB snapshots and the append-only file (AOF).
 //! - `redis/copies.rs`: `WAIT` and `WAITAOF`.
 //! - `redis/memory.rs`, `redis/flush.rs`: eviction and `FLUSHALL`.
+//! - `redis/ledger_store.rs`: the ledger, if it is on the same servers.
 //! - `redis/records.rs`: records grants in the history.
 //! - `redis/replicated.rs`, `redis/cluster.rs`, `redis/managed.rs`: deployments with replicas, on which every client runs.
 
@@ -17,6 +18,7 @@ mod cron;
 pub(crate) mod flush;
 mod group;
 mod keyspace;
+mod ledger_store;
 pub(crate) mod managed;
 mod memory;
 mod names;
@@ -53,7 +55,9 @@ use crate::harness::run::run_with;
 use crate::recording::availability::Availability;
 use crate::recording::recorder::Recorder;
 use crate::recording::tenures::Tenures;
+use crate::resources::access::AnyAccess;
 use client::variants;
+use ledger_store::LedgerStore;
 use names::lock_key;
 use primary::PrimaryLocator;
 use records::Records;
@@ -107,7 +111,8 @@ impl Service for Redis {
     type Client = AnyRedisLock;
 
     fn start(world: &mut World, recorder: &Rc<Recorder>, config: &RunConfig) -> Self {
-        let records = Server::add(world, "redis", &Tenures::new(recorder), config);
+        let records = Records::new(&Tenures::new(recorder), LedgerStore::new(recorder, config));
+        let records = Server::add(world, "redis", records, config);
         let access = Availability::new(recorder, LockId(0), records.server());
         Redis { records, access }
     }
@@ -118,6 +123,10 @@ impl Service for Redis {
             RedisLock::new(node, &PrimaryLocator::At(self.records.server()), lock, config),
             config,
         )
+    }
+
+    fn connect_to_data(&self, node: &Node, config: &RunConfig) -> Option<AnyAccess> {
+        Some(PrimaryLocator::At(self.records.server()).connect_to_data(node, config))
     }
 
     fn declaration(&self, lock: LockId, config: &RunConfig) -> history::Lock {

@@ -31,6 +31,7 @@ mod redis_node;
 mod redlock;
 mod restarts;
 mod sentinel;
+mod shared_data;
 mod stalled_disk;
 mod storage;
 mod support;

@@ -31,6 +31,14 @@ fn shrink(mut case: Case) -> Case {
     case
 }
 
+/// Returns a case and, for one in three, the same with the data on the lock's servers.
+fn with_shared_data(case: Case) -> Vec<Case> {
+    let mut shared = case.clone();
+    shared.settings.insert("data".to_owned(), 1);
+    let differs = case.seed.is_multiple_of(3) && shared.config().data() != case.config().data();
+    [case].into_iter().chain(differs.then_some(shared)).collect()
+}
+
 #[test]
 fn every_family_has_the_general_properties() {
     let seed = std::env::var("PROPTEST_RNG_SEED").map_or(0, |seed| seed.parse().unwrap());
@@ -39,7 +47,7 @@ fn every_family_has_the_general_properties() {
     let is_built_in = |family: &&_| catalogue::LOCKS.iter().any(|lock| lock.family == *family);
     for (family, index) in catalogue::families().filter(is_built_in).zip(0..) {
         let mut generator = Generator::new(seed, index);
-        let all = (0..cases(30).cases).map(|_| generator.case(family));
+        let all = (0..cases(30).cases).map(|_| generator.case(family)).flat_map(with_shared_data);
         for case in all.filter(|case| violation(case).is_some()).take(5).map(shrink) {
             let json = serde_json::to_string(&case).unwrap();
             failures.push(format!("{}: {}\nNAME {json}", case.lock, violation(&case).unwrap()));

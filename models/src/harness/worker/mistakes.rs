@@ -11,9 +11,9 @@ use super::Worker;
 use crate::client::lock::NotGranted;
 use crate::client::profile::Lifetime;
 use crate::client::session::Held;
-use crate::harness::erased::{AnyAccess, AnyLock};
+use crate::harness::erased::AnyLock;
 use crate::harness::mistake::Mistake;
-use crate::resources::access::OwnConnection;
+use crate::resources::access::{AnyAccess, OwnConnection};
 use crate::workload::Pace;
 
 /// The time in which a framework flushes its statements after the method has returned. It is an assumption.

@@ -54,6 +54,7 @@ pub(crate) fn profile(lock: &LockInfo) -> Profile {
         corrected,
         defect,
         storage: Some("mysql"),
+        can_hold_data: true,
         expiry_setting: (!lifetime.has_lease()).then_some(WAIT_TIMEOUT.name),
         idle_setting: Some(&WAIT_TIMEOUT),
         keepalive_setting: Some(KEEPALIVE.name),
@@ -93,6 +94,10 @@ pub(crate) fn profile(lock: &LockInfo) -> Profile {
             ..shared
         }
     } else {
-        Profile { omits: Some("all of Galera except that each node has its own named locks"), ..shared }
+        Profile {
+            omits: Some("all of Galera except that each node has its own named locks"),
+            can_hold_data: false,
+            ..shared
+        }
     }
 }

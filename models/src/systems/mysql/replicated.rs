@@ -20,6 +20,7 @@ use crate::harness::config::RunConfig;
 use crate::harness::requests::{OWNER_SCOPE, REQUEST_TIMEOUT};
 use crate::harness::run::run_with;
 use crate::recording::recorder::Recorder;
+use crate::resources::access::AnyAccess;
 use crate::systems::postgres::engine::{Endpoint, Group, SynchronousCommit, Topology};
 use crate::systems::postgres::{PostgresLock, ROW_LOCKED};
 
@@ -131,6 +132,10 @@ impl Service for Replicated {
     fn client(&self, node: &Node, lock: LockId, config: &RunConfig) -> PostgresLock {
         self.0.add_client(node.id());
         client(node, &Endpoint::new(&MYSQL, &self.0.servers), lock, config)
+    }
+
+    fn connect_to_data(&self, node: &Node, config: &RunConfig) -> Option<AnyAccess> {
+        Some(Endpoint::new(&MYSQL, &self.0.servers).connect_to_data(node, config))
     }
 
     fn declaration(&self, lock: LockId, config: &RunConfig) -> history::Lock {

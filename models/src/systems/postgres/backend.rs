@@ -172,8 +172,13 @@ impl Backend {
         if self.with(|it| it.has_failed) {
             return Err(FAILED_TRANSACTION);
         }
-        let is_change =
-            matches!(request.request, ledger::Request::Write { .. } | ledger::Request::Charge { .. });
+        let is_change = match request.request {
+            ledger::Request::Write { .. } | ledger::Request::Charge { .. } => true,
+            // Such a read is an `UPDATE` of the highest token. In a transaction, the lease row already orders it.
+            ledger::Request::Read { token, .. } | ledger::Request::Charged { token, .. } => {
+                token.is_some() && !self.is_in_block()
+            }
+        };
         if is_change {
             self.lock_ledger().await.inspect_err(|error| self.handle_ledger_error(*error))?;
         } else if self.database.dialect.has_current_reads {

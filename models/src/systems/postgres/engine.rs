@@ -79,7 +79,7 @@ impl Plan {
 }
 
 fn durable_ledger(recorder: &Rc<Recorder>, config: &RunConfig) -> Option<Rc<DurableLedger>> {
-    (config.lock.data != DataPlacement::Elsewhere).then(|| Rc::new(DurableLedger::new(recorder, config)))
+    (config.data() != DataPlacement::Elsewhere).then(|| Rc::new(DurableLedger::new(recorder, config)))
 }
 
 impl Postgres {
@@ -101,6 +101,11 @@ impl Postgres {
     pub(crate) fn admit(&self, client: NodeId) -> NodeId {
         self.access.add_client(client);
         self.endpoint
+    }
+
+    /// Returns the endpoint to which clients connect.
+    pub(crate) fn endpoint(&self, dialect: &'static Dialect) -> Endpoint {
+        Endpoint::new(dialect, &[self.endpoint])
     }
 }
 

@@ -10,7 +10,9 @@ use fencepost_checker::history::{self, LockId};
 use fencepost_sim::{FaultEvent, HostId, Node, NodeId, World};
 
 use super::client::PostgresLock;
+use super::dialect::POSTGRES;
 use super::engine::{Group, Topology};
+use super::link::Endpoint;
 use super::patroni::{self, Config, Deployment, Keys, Patroni, Synchronous};
 use super::{COMMIT, FSYNC, IDLE, KEEPALIVE, ROW_LOCKED, USER_TIMEOUT, plan};
 use crate::base::aims::{EVERYBODY, FaultTargets, NodeCount, NodeInfo, PRIMARY, SERVERS};
@@ -21,6 +23,7 @@ use crate::harness::config::RunConfig;
 use crate::harness::requests::{OWNER_SCOPE, REQUEST_TIMEOUT};
 use crate::harness::run::run_with;
 use crate::recording::recorder::Recorder;
+use crate::resources::access::AnyAccess;
 
 const SERVER_COUNT: u32 = 2;
 
@@ -124,6 +127,10 @@ impl Service for PostgresPatroni {
     fn client(&self, node: &Node, lock: LockId, config: &RunConfig) -> PostgresLock {
         self.group.add_client(node.id());
         PostgresLock::new(node, &self.group.servers, lock, config)
+    }
+
+    fn connect_to_data(&self, node: &Node, config: &RunConfig) -> Option<AnyAccess> {
+        Some(Endpoint::new(&POSTGRES, &self.group.servers).connect_to_data(node, config))
     }
 
     fn declaration(&self, lock: LockId, config: &RunConfig) -> history::Lock {

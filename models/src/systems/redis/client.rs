@@ -17,6 +17,7 @@
 //!
 //! `client/variants.rs` lists other real-world clients, most of which have a bug.
 
+mod access;
 pub(super) mod any;
 mod departures;
 mod getset;
@@ -98,7 +99,7 @@ impl RedisLock {
         let Some(copies) = self.copies else { return Ok(true) };
         let wait = Command::Wait { copies, timeout: self.wait };
         // `WAIT` refers to the writes of its own connection, so it cannot be resent on another.
-        match self.redis.execute_once(context, wait).await {
+        match self.redis.execute_once(&context.header(), wait).await {
             Ok(replied) => Ok(copies.is_satisfied_by(&replied.reply)),
             Err(NoReply::Error(why)) if why == RedisError::NoAppendonly.message() => {
                 Err(NotGranted::Refused(why))

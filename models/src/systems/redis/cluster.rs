@@ -28,7 +28,7 @@ use fencepost_sim::{FaultEvent, Node, NodeId, World};
 
 use super::client::RedisLock;
 use super::command::Copies;
-use super::group::{self, Group, POINTS, REPLICAS, Topology};
+use super::group::{self, Group, POINTS, REPLICAS, Recorders, Topology};
 use super::persistence::PERSISTENCE;
 use super::primary::{Directory, PrimaryLocator};
 use super::profile::LEASE;
@@ -42,7 +42,6 @@ use crate::harness::config::RunConfig;
 use crate::harness::requests;
 use crate::harness::run::run_with;
 use crate::recording::authority::Authority;
-use crate::recording::tenures::Tenures;
 use migration::MIGRATES;
 use process::Process;
 
@@ -169,7 +168,7 @@ struct Cluster {
 impl Topology for Cluster {
     fn start(
         world: &mut World,
-        tenures: &Rc<Tenures>,
+        recorders: &Recorders,
         authority: &Rc<Authority>,
         config: &RunConfig,
     ) -> Self {
@@ -185,7 +184,7 @@ impl Topology for Cluster {
         };
         // A ping is due after T / 2 and overdue after T. A primary that has failed keeps that flag for 2 T.
         let detection = settings.duration(&NODE_TIMEOUT) * 7 / 2 + Duration::from_secs(5);
-        tenures.recorder.lull.stop_heartbeats_after(detection);
+        recorders.tenures.recorder.lull.stop_heartbeats_after(detection);
         let mut add = |number: usize| {
             let (all, of_service, settings) = (layout.clone(), authority.clone(), settings.clone());
             let (is_first, mut cluster) = (Cell::new(true), cluster);
@@ -193,7 +192,7 @@ impl Topology for Cluster {
             if layout[number].1 != 0 {
                 cluster.replication.min_replicas = cluster.replication.min_replicas.min(1);
             }
-            group::add_server(world, &layout[number].0, tenures, authority, config, move |node, records| {
+            group::add_server(world, &layout[number].0, recorders, authority, config, move |node, records| {
                 let server = Server::new(&node, &records, &settings);
                 let place = (all.clone(), number);
                 Process::serve(server, of_service.clone(), cluster, place, is_first.replace(false))
@@ -204,9 +203,12 @@ impl Topology for Cluster {
         Cluster { authority: authority.clone(), nodes }
     }
 
+    fn locator(&self, node: &Node, _: &RunConfig) -> PrimaryLocator {
+        PrimaryLocator::Slot(Directory::of_cluster(node, &self.nodes))
+    }
+
     fn client(&self, node: &Node, lock: LockId, config: &RunConfig) -> RedisLock {
-        let primary = PrimaryLocator::Slot(Directory::of_cluster(node, &self.nodes));
-        let client = RedisLock::new(node, &primary, lock, config);
+        let client = RedisLock::new(node, &self.locator(node, config), lock, config);
         if config.lock.name == WAIT { client.waiting_for(Copies::in_memory(1)) } else { client }
     }
 

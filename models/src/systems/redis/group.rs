@@ -6,7 +6,9 @@ use fencepost_checker::history::{self, LockId};
 use fencepost_sim::{FaultEvent, Node, NodeId, World};
 
 use super::client::{RedisLock, variants};
+use super::ledger_store::LedgerStore;
 use super::persistence::Persistence;
+use super::primary::PrimaryLocator;
 use super::records::Records;
 use super::{AnyRedisLock, COMMAND, declaration};
 use crate::base::aims::Point;
@@ -17,6 +19,7 @@ use crate::harness::config::RunConfig;
 use crate::recording::authority::Authority;
 use crate::recording::recorder::Recorder;
 use crate::recording::tenures::Tenures;
+use crate::resources::access::AnyAccess;
 
 pub(super) const REPLICAS: Setting = Setting::count(
     "redis_replicas",
@@ -39,16 +42,22 @@ pub(super) const POINTS: &[Point] = &[
     },
 ];
 
+/// The recorders that the servers of a deployment share.
+pub(super) struct Recorders {
+    pub(super) tenures: Rc<Tenures>,
+    ledger: Option<Rc<LedgerStore>>,
+}
+
 /// Adds a server whose grants count while `authority` takes it for a primary. `start` runs each of its processes.
 pub(super) fn add_server<F: Future<Output = ()> + 'static>(
     world: &mut World,
     name: &str,
-    tenures: &Rc<Tenures>,
+    recorders: &Recorders,
     authority: &Authority,
     config: &RunConfig,
     start: impl Fn(Node, Rc<Records>) -> F + 'static,
 ) -> NodeId {
-    let records = Rc::new(Records::new(tenures));
+    let records = Rc::new(Records::new(&recorders.tenures, recorders.ledger.clone()));
     let of_process = records.clone();
     let server = world.add_node(name, move |node| start(node, of_process.clone()));
     records.set_server(server);
@@ -61,8 +70,11 @@ pub(super) fn add_server<F: Future<Output = ()> + 'static>(
 /// The servers of a deployment.
 pub(super) trait Topology: 'static {
     /// Adds the servers to the world and to `authority`.
-    fn start(world: &mut World, tenures: &Rc<Tenures>, authority: &Rc<Authority>, config: &RunConfig)
+    fn start(world: &mut World, recorders: &Recorders, authority: &Rc<Authority>, config: &RunConfig)
     -> Self;
+
+    /// Returns the way in which a client finds the primary.
+    fn locator(&self, node: &Node, config: &RunConfig) -> PrimaryLocator;
 
     /// Creates the documented client, configured for these servers.
     fn client(&self, node: &Node, lock: LockId, config: &RunConfig) -> RedisLock;
@@ -91,12 +103,17 @@ impl<T: Topology> Service for Group<T> {
     fn start(world: &mut World, recorder: &Rc<Recorder>, config: &RunConfig) -> Self {
         let tenures = Tenures::new(recorder);
         let authority = Rc::new(Authority::new(recorder, &tenures));
-        let topology = T::start(world, &tenures, &authority, config);
+        let recorders = Recorders { tenures, ledger: LedgerStore::new(recorder, config) };
+        let topology = T::start(world, &recorders, &authority, config);
         Group { authority, topology }
     }
 
     fn client(&self, node: &Node, lock: LockId, config: &RunConfig) -> AnyRedisLock {
         AnyRedisLock::new(self.documented_client(node, lock, config), config)
+    }
+
+    fn connect_to_data(&self, node: &Node, config: &RunConfig) -> Option<AnyAccess> {
+        Some(self.topology.locator(node, config).connect_to_data(node, config))
     }
 
     fn declaration(&self, lock: LockId, config: &RunConfig) -> history::Lock {

@@ -19,7 +19,7 @@ use fencepost_sim::{FaultEvent, Node, NodeId, World};
 
 use super::client::RedisLock;
 use super::command::{Command, RedisError, Reply};
-use super::group::{self, Group, POINTS, REPLICAS, Topology};
+use super::group::{self, Group, POINTS, REPLICAS, Recorders, Topology};
 use super::memory::{Memory, POLICY};
 use super::persistence::Persistence;
 use super::persistence::log::{LATENCY, Log};
@@ -37,7 +37,6 @@ use crate::harness::config::RunConfig;
 use crate::harness::requests;
 use crate::harness::run::run_with;
 use crate::recording::authority::Authority;
-use crate::recording::tenures::Tenures;
 use control::{DETECTION, DNS_DELAY, PROMOTION};
 
 const OLD_PRIMARY: Setting = Setting::choice(
@@ -226,7 +225,7 @@ struct Managed(Rc<Platform>);
 impl Topology for Managed {
     fn start(
         world: &mut World,
-        tenures: &Rc<Tenures>,
+        recorders: &Recorders,
         authority: &Rc<Authority>,
         config: &RunConfig,
     ) -> Self {
@@ -246,7 +245,7 @@ impl Topology for Managed {
                 serve(node, records, platform.clone(), settings.clone(), is_first.replace(false))
             };
             let server =
-                group::add_server(world, &format!("redis-{number}"), tenures, authority, config, start);
+                group::add_server(world, &format!("redis-{number}"), recorders, authority, config, start);
             servers.push(server);
             replication::configure(world, server, servers[0]);
         }
@@ -256,9 +255,13 @@ impl Topology for Managed {
         Managed(platform)
     }
 
-    fn client(&self, node: &Node, lock: LockId, config: &RunConfig) -> RedisLock {
+    fn locator(&self, _: &Node, config: &RunConfig) -> PrimaryLocator {
         let closes = config.settings.choice(&CLOSE_ON_REPLICA_WRITE) == "yes";
-        RedisLock::new(node, &PrimaryLocator::Endpoint { dns: self.0.dns.clone(), closes }, lock, config)
+        PrimaryLocator::Endpoint { dns: self.0.dns.clone(), closes }
+    }
+
+    fn client(&self, node: &Node, lock: LockId, config: &RunConfig) -> RedisLock {
+        RedisLock::new(node, &self.locator(node, config), lock, config)
     }
 
     fn on_fault(&self, notice: &FaultEvent) {

@@ -10,6 +10,9 @@ use crate::client::owner::OwnerId;
 /// The prefix of a lock key. The account number follows it.
 const LOCK: &str = "lock:account-";
 
+/// The key of the ledger, if Redis holds it.
+pub(super) const LEDGER_KEY: &str = "ledger";
+
 pub(super) fn lock_key(lock: LockId) -> Text {
     format!("{LOCK}{}", lock.0 + 1).into()
 }

@@ -158,7 +158,7 @@ impl Primary {
                 self.server.replace_ended();
             }
             match deadline {
-                None => self.execute_once(context, command.clone()).await,
+                None => self.execute_once(&context.header(), command.clone()).await,
                 Some(deadline) => Box::pin(self.execute_once_by(context, command.clone(), deadline)).await,
             }
         };
@@ -180,7 +180,7 @@ impl Primary {
         if deadline.interrupts {
             return self
                 .node
-                .timeout(left, self.execute_once(context, command))
+                .timeout(left, self.execute_once(&context.header(), command))
                 .await
                 .unwrap_or(Err(NoReply::TimedOut));
         }
@@ -188,20 +188,25 @@ impl Primary {
         if self.driver.has_failed() {
             self.server.connect_within(left).await?;
         }
-        self.execute_once(context, command).await
+        self.execute_once(&context.header(), command).await
+    }
+
+    /// Drops the connection if the server has ended it, as a pool does on checkout.
+    pub(super) fn replace_ended(&self) {
+        self.server.replace_ended();
     }
 
     /// Sends a command once, discovering the primary first if necessary.
     pub(super) async fn execute_once(
         &self,
-        context: &RequestContext,
+        header: &Traced<()>,
         command: Command,
     ) -> Result<Replied<Reply>, NoReply> {
         self.locate().await?;
         let replied = match self.locator {
             // Most deployments are not clusters, and this state would enlarge the future of every request.
-            PrimaryLocator::Slot(_) => Box::pin(self.follow_redirections(context, command)).await?,
-            _ => context.call(&self.server, command).await?,
+            PrimaryLocator::Slot(_) => Box::pin(self.follow_redirections(header, command)).await?,
+            _ => self.server.call(header.before(command)).await?,
         };
         let Reply::Error(error) = replied.reply else { return Ok(replied) };
         if error == RedisError::ReadOnly
@@ -227,15 +232,15 @@ impl Primary {
 
     async fn follow_redirections(
         &self,
-        context: &RequestContext,
+        header: &Traced<()>,
         command: Command,
     ) -> Result<Replied<Reply>, NoReply> {
         // `WAIT` has no key, and must go where the write went.
         let mut is_asked = command.key().is_none() && self.was_asked.get();
         for _ in 0..REDIRECTIONS_MAX {
             self.was_asked.set(is_asked);
-            let replied =
-                context.call(if is_asked { &self.importer } else { &self.server }, command.clone()).await?;
+            let node = if is_asked { &self.importer } else { &self.server };
+            let replied = node.call(header.before(command.clone())).await?;
             let Some(rejection) = Rejection::of(&replied.reply) else { return Ok(replied) };
             is_asked = matches!(rejection, Rejection::Ask(_));
             match rejection {

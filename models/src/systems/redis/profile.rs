@@ -20,6 +20,7 @@ const SENTINEL: Deployment = Deployment {
 pub(super) const LEASE: Profile = Profile {
     decisive_settings: &[PERSISTENCE.name],
     storage: Some("redis"),
+    can_hold_data: true,
     startup_setting: Some(LOADING.name),
     ..Profile::new(Lifetime::Renewable)
 };

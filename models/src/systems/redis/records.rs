@@ -9,7 +9,8 @@ use fencepost_sim::FaultEvent;
 use super::command::{Command, Reply, Script};
 use super::flush::Flushes;
 use super::keyspace::{Change, Deletion, Keyspace};
-use super::names::{deadline_of, hold_of, lock_key, lock_of, owner_id};
+use super::ledger_store::LedgerStore;
+use super::names::{LEDGER_KEY, deadline_of, hold_of, lock_key, lock_of, owner_id};
 use super::persistence::Persistence;
 use crate::base::rpc::Traced;
 use crate::client::owner::OwnerId;
@@ -28,10 +29,12 @@ pub(super) struct Records {
     /// The persistence state of the most recent process.
     persistence: RefCell<Rc<Persistence>>,
     pub(super) flushes: Rc<Flushes>,
+    /// The ledger, if this server holds a copy.
+    pub(super) ledger: Option<Rc<LedgerStore>>,
 }
 
 impl Records {
-    pub(super) fn new(tenures: &Rc<Tenures>) -> Self {
+    pub(super) fn new(tenures: &Rc<Tenures>, ledger: Option<Rc<LedgerStore>>) -> Self {
         let server = Cell::new(fencepost_sim::NodeId(0));
         let persistence = RefCell::new(Rc::new(Persistence::None));
         Records {
@@ -40,6 +43,7 @@ impl Records {
             keys: RefCell::default(),
             persistence,
             flushes: Rc::default(),
+            ledger,
         }
     }
 
@@ -58,6 +62,13 @@ impl Records {
     pub(super) fn process_started(&self, keys: &Rc<RefCell<Keyspace>>, persistence: &Rc<Persistence>) {
         self.keys.replace(Rc::downgrade(keys));
         self.persistence.replace(persistence.clone());
+    }
+
+    /// Records that clients can now reach this process's copy of the ledger.
+    pub(super) fn serve_ledger(&self) {
+        if let Some(ledger) = &self.ledger {
+            ledger.on_promoted(self.server(), self.keys.borrow().clone());
+        }
     }
 
     /// Ends the tenures that are lost with the process. A grant on disk continues, because the next process
@@ -141,6 +152,7 @@ impl Records {
                 (Some(lock), Change::Deleted { value, why, .. }) => {
                     self.record_deleted(lock, value, *why, By::default());
                 }
+                _ if **change.key() == *LEDGER_KEY => self.note(Note::DeletedLedger),
                 // The only other keys are token counters.
                 (None, Change::Deleted { why: Deletion::Evicted, .. }) => self.note(Note::EvictedCounter),
                 _ => {}
@@ -196,6 +208,13 @@ impl Grants for Records {
     fn count(&self) {
         let keys = self.keys.borrow().upgrade().expect("the server is running");
         self.has_only(&keys.borrow());
+        self.serve_ledger();
+    }
+
+    fn on_demoted(&self) {
+        if let Some(ledger) = &self.ledger {
+            ledger.on_demoted(self.server());
+        }
     }
 
     fn on_fault(&self, notice: &FaultEvent) {

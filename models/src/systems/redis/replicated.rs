@@ -12,7 +12,7 @@ use fencepost_sim::{FaultEvent, Node, NodeId, World};
 
 use super::client::RedisLock;
 use super::command::Copies;
-use super::group::{self, Group, POINTS, Topology};
+use super::group::{self, Group, POINTS, Recorders, Topology};
 use super::primary::{Directory, PrimaryLocator};
 use super::replication::{self, Member, REPLICA, Standing};
 use super::sentinel::{self, Deployment};
@@ -25,7 +25,7 @@ use crate::harness::requests;
 use crate::harness::run::run_with;
 use crate::recording::authority::Authority;
 use crate::recording::recorder::Recorder;
-use crate::recording::tenures::Tenures;
+use crate::resources::access::AnyAccess;
 
 const WAIT: &str = "redis-sentinel-wait";
 const WAIT_CONNECTED: &str = "redis-sentinel-wait-connected";
@@ -118,6 +118,10 @@ impl Service for RedisSentinel {
         self.0.documented_client(node, lock, config)
     }
 
+    fn connect_to_data(&self, node: &Node, config: &RunConfig) -> Option<AnyAccess> {
+        self.0.connect_to_data(node, config)
+    }
+
     fn declaration(&self, lock: LockId, config: &RunConfig) -> history::Lock {
         self.0.declaration(lock, config)
     }
@@ -136,25 +140,28 @@ struct Monitored {
 impl Topology for Monitored {
     fn start(
         world: &mut World,
-        tenures: &Rc<Tenures>,
+        recorders: &Recorders,
         authority: &Rc<Authority>,
         config: &RunConfig,
     ) -> Self {
-        let servers = add_servers(world, tenures, authority, config);
+        let servers = add_servers(world, recorders, authority, config);
         let sentinels = add_sentinels(world, &servers, config);
         // A Sentinel also learns of a changed role only from the next `INFO`.
         let detection = config.settings.duration(&DOWN_AFTER) + Duration::from_secs(15);
-        tenures.recorder.lull.stop_heartbeats_after(detection);
+        recorders.tenures.recorder.lull.stop_heartbeats_after(detection);
         Monitored { first_primary: servers[0], sentinels }
     }
 
-    fn client(&self, node: &Node, lock: LockId, config: &RunConfig) -> RedisLock {
-        let primary = if config.lock.name == STALE && node.name() == "client-1" {
+    fn locator(&self, node: &Node, config: &RunConfig) -> PrimaryLocator {
+        if config.lock.name == STALE && node.name() == "client-1" {
             PrimaryLocator::At(self.first_primary)
         } else {
             PrimaryLocator::Named(Directory::of_sentinels(node, &self.sentinels))
-        };
-        let client = RedisLock::new(node, &primary, lock, config);
+        }
+    }
+
+    fn client(&self, node: &Node, lock: LockId, config: &RunConfig) -> RedisLock {
+        let client = RedisLock::new(node, &self.locator(node, config), lock, config);
         match config.lock.name {
             WAIT => client.waiting_for(Copies::in_memory(1)),
             WAIT_CONNECTED => client.waiting_for(Copies::CONNECTED),
@@ -167,7 +174,7 @@ impl Topology for Monitored {
 /// Adds the servers. The first is the initial primary.
 fn add_servers(
     world: &mut World,
-    tenures: &Rc<Tenures>,
+    recorders: &Recorders,
     authority: &Rc<Authority>,
     config: &RunConfig,
 ) -> Vec<NodeId> {
@@ -179,7 +186,8 @@ fn add_servers(
             let observer = move |standing: Standing| standing.record(&authority, node.id());
             Member::serve(server, observer, replication::Config::of(&settings), is_first.replace(false))
         };
-        let server = group::add_server(world, &format!("redis-{number}"), tenures, authority, config, start);
+        let server =
+            group::add_server(world, &format!("redis-{number}"), recorders, authority, config, start);
         servers.push(server);
         replication::configure(world, server, servers[0]);
     }

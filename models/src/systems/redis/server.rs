@@ -40,7 +40,6 @@ use crate::base::setting::Settings;
 use crate::harness::config::RunConfig;
 use crate::recording::inspection::{AtGrant, Expiry, ServerState};
 use crate::recording::notes::Note;
-use crate::recording::tenures::Tenures;
 
 /// The delay before the supervisor restarts a server that exited (systemd's `RestartSec`).
 const RESTART: Duration = Duration::from_millis(100);
@@ -111,13 +110,8 @@ impl fmt::Debug for Server {
 
 impl Server {
     /// Adds a standalone server to the world, and returns its tenure recorder.
-    pub(super) fn add(
-        world: &mut World,
-        name: &str,
-        tenures: &Rc<Tenures>,
-        config: &RunConfig,
-    ) -> Rc<Records> {
-        let (records, settings) = (Rc::new(Records::new(tenures)), &config.settings);
+    pub(super) fn add(world: &mut World, name: &str, records: Records, config: &RunConfig) -> Rc<Records> {
+        let (records, settings) = (Rc::new(records), &config.settings);
         let (of_process, at_start) = (records.clone(), settings.clone());
         let node = world.add_node(name, move |node| serve(node, of_process.clone(), at_start.clone()));
         records.set_server(node);
@@ -221,6 +215,8 @@ impl Server {
             }
             if self.cron.take_due() && !self.is_read_only.get() {
                 self.expire();
+                // A flush also runs `serverCron` at once.
+                self.records.ledger.iter().for_each(|ledger| ledger.record_any_loss());
             }
             if self.persistence.before_sleep(&self.keys).await.is_err() {
                 return self.abort();
@@ -362,7 +358,7 @@ impl Server {
         }
         let (now_ms, mut changes) = (self.node.wall_ms(), self.changes.borrow_mut());
         let changed_before = changes.len();
-        let reply = self.handle(&traced.request, now_ms, &mut changes);
+        let reply = self.handle(traced, now_ms, &mut changes);
         self.memory.touch(&traced.request, &self.keys.borrow(), &changes[changed_before..], now_ms);
         if changes.len() > changed_before {
             self.persistence.feed(&changes[changed_before..]);
@@ -371,15 +367,17 @@ impl Server {
         reply
     }
 
-    fn handle(&self, command: &Command, now_ms: i64, changes: &mut Vec<Change>) -> Reply {
-        let mut keys = self.keys.borrow_mut();
+    fn handle(&self, traced: &Traced<Command>, now_ms: i64, changes: &mut Vec<Change>) -> Reply {
+        let (command, mut keys) = (&traced.request, self.keys.borrow_mut());
         if let Some(why) = self.refuses_writes() {
             keys.execute_read_only(now_ms, command, why)
         } else if self.memory.has_no_room_for(command, &keys, now_ms) {
             self.records.note(Note::FullMemory);
             Reply::Error(RedisError::Oom)
         } else {
-            keys.execute(now_ms, command, changes)
+            let of_ledger =
+                self.records.ledger.as_ref().and_then(|ledger| ledger.execute(traced, &mut keys, changes));
+            of_ledger.unwrap_or_else(|| keys.execute(now_ms, command, changes))
         }
     }
 
@@ -410,6 +408,7 @@ impl Server {
 async fn serve(node: Node, records: Rc<Records>, settings: Settings) {
     let server = Server::new(&node, &records, &settings);
     node.enter_role(PRIMARY.name);
+    records.serve_ledger();
     server.run().await;
 }
 

@@ -6,6 +6,7 @@ use std::time::Duration;
 use fencepost_checker::history::{FenceMode, RestartPolicy, RetryPolicy};
 use fencepost_models::catalogue;
 use fencepost_models::harness::config::{Reseed, RunConfig};
+use fencepost_models::internal::DATA;
 use fencepost_sim::fault::{Fault, FaultKind, Target, Trigger};
 use serde::{Deserialize, Serialize};
 
@@ -53,7 +54,7 @@ impl Case {
         (config.lease, config.limit) = (Duration::from_secs(self.lease_s), Duration::from_secs(600));
         config.fsync = Duration::ZERO..=Duration::from_millis(self.fsync_ms);
         config.turn = Some(Reseed { at: LAST_FAULT, luck: 1 });
-        for setting in lock.family.settings {
+        for setting in lock.family.settings.iter().chain([&DATA]) {
             let shortened = (setting.default.1 > LONGEST_TIMEOUT_NS).then_some(LONGEST_TIMEOUT_NS);
             if let Some(value) = self.settings.get(setting.name).copied().or(shortened) {
                 config.settings.set(setting, value, value);

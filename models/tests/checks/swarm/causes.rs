@@ -259,12 +259,13 @@ impl<'a> Causes<'a> {
 
     /// Returns `true` if the ledger can lose a change that it has acknowledged.
     pub fn can_lose_data(&self) -> bool {
-        if self.config.lock.data == DataPlacement::Elsewhere {
+        if self.config.data() == DataPlacement::Elsewhere {
             return self.has(Resource, &[DiskLoss]) && self.has(Resource, &[Crash]);
         }
         let is_replicated = choice(self.config, "patroni_synchronous_mode").is_some_and(|mode| mode != "off")
             && matches!(choice(self.config, "postgres_synchronous_commit"), Some("on" | "remote_apply"));
-        self.can_lose_state() && (!is_replicated || self.has(Server, &[DiskLoss]))
+        choice(self.config, "redis_maxmemory") == Some("allkeys-lru")
+            || self.can_lose_state() && (!is_replicated || self.has(Server, &[DiskLoss]))
     }
 
     /// Returns `true` if a fault could have changed the leader, or kept a server from reaching it.

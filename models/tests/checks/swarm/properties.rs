@@ -84,7 +84,7 @@ pub fn check(case: &Case) -> PropertyResult {
 /// Safety.
 impl Run<'_> {
     fn is_consistent(&self) -> PropertyResult {
-        if self.config.lock.data == DataPlacement::Elsewhere && !self.causes.can_lose_data() {
+        if self.config.data() == DataPlacement::Elsewhere && !self.causes.can_lose_data() {
             Witness::default().follow(&self.output);
         }
         let verdicts = linearizability::check(&self.output.header, &self.output.entries);
@@ -267,7 +267,7 @@ impl Run<'_> {
             // A row lock has no lease, so its holder can block the others indefinitely.
             "client-" => self.config.lock.family.aims.points.iter().any(|point| point.name == "row-locked"),
             "downstream" => self.config.workload.calls_downstream,
-            "ledger" => self.config.lock.data == DataPlacement::Elsewhere,
+            "ledger" => self.config.data() == DataPlacement::Elsewhere,
             "redis-" if self.case.settings.get("redis_min_replicas") == Some(&2) => true,
             // A majority can replace a silent server, but not one that still responds to some requests.
             _ => {

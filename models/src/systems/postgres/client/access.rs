@@ -2,11 +2,14 @@
 
 use std::rc::Rc;
 
+use fencepost_sim::Node;
+
 use crate::base::rpc::{NoReply, Traced};
-use crate::resources::access::{OwnConnection, ResourceAccess, ResourceConnection};
+use crate::harness::config::RunConfig;
+use crate::resources::access::{AnyAccess, OwnConnection, ResourceAccess, ResourceConnection};
 use crate::resources::ledger::{Request, Response};
 use crate::systems::postgres::Value;
-use crate::systems::postgres::link::Link;
+use crate::systems::postgres::link::{Endpoint, Link};
 
 /// The error for a failed owner check.
 const NOT_OWNER: &str = "the lock is somebody else's";
@@ -34,6 +37,13 @@ pub(super) enum Route {
         /// The row ID and the expected owner.
         mine: [Value; 2],
     },
+}
+
+impl Endpoint {
+    /// Creates a pooled connection to the ledger in this database, on which each request commits by itself.
+    pub(crate) fn connect_to_data(&self, node: &Node, config: &RunConfig) -> AnyAccess {
+        AnyAccess::new(PostgresWay(Route::Pool(Rc::new(Link::new(node, self, config.timeout)))))
+    }
 }
 
 impl ResourceAccess for PostgresWay {

@@ -40,6 +40,7 @@ pub(crate) fn profile(lock: &LockInfo) -> Profile {
         corrected: corrected(lock),
         replicated: (!has_async_replicas).then_some(with_patroni),
         storage: Some("postgres"),
+        can_hold_data: true,
         failover_setting: has_async_replicas.then_some(("patroni_ttl", Duration::from_secs(20))),
         decisive_settings: &["postgres_synchronous_commit", "patroni_synchronous_mode"],
         deployment: (!has_async_replicas).then_some(&DEPLOYMENT),

@@ -18,7 +18,10 @@ use crate::harness::run::run_with;
 use crate::recording::availability::Availability;
 use crate::recording::recorder::Recorder;
 use crate::recording::tenures::Tenures;
+use crate::resources::access::AnyAccess;
+use crate::systems::redis::ledger_store::LedgerStore;
 use crate::systems::redis::persistence::{FSYNC, LOADING, PERSISTENCE};
+use crate::systems::redis::primary::PrimaryLocator;
 use crate::systems::redis::records::Records;
 use crate::systems::redis::server::Server;
 use crate::systems::redis::{COMMAND, declaration};
@@ -83,8 +86,11 @@ impl Service for Servers {
     fn start(world: &mut World, recorder: &Rc<Recorder>, config: &RunConfig) -> Self {
         let count = config.settings.count(&COUNT) as usize;
         let tenures = Tenures::of_majority(count, recorder);
-        let servers: Vec<_> =
-            (1..=count).map(|n| Server::add(world, &format!("redis-{n}"), &tenures, config)).collect();
+        // The servers are independent, so only the first holds any data.
+        let mut ledger = LedgerStore::new(recorder, config);
+        let add =
+            |n| Server::add(world, &format!("redis-{n}"), Records::new(&tenures, ledger.take()), config);
+        let servers: Vec<_> = (1..=count).map(add).collect();
         let access =
             Availability::to_majority(recorder, LockId(0), servers.iter().map(|server| server.server()));
         Servers { servers, access }
@@ -94,6 +100,10 @@ impl Service for Servers {
         self.access.add_client(node.id());
         let servers: Vec<_> = self.servers.iter().map(|server| server.server()).collect();
         Redlock::new(node, &servers, lock, config)
+    }
+
+    fn connect_to_data(&self, node: &Node, config: &RunConfig) -> Option<AnyAccess> {
+        Some(PrimaryLocator::At(self.servers[0].server()).connect_to_data(node, config))
     }
 
     fn declaration(&self, lock: LockId, config: &RunConfig) -> history::Lock {

@@ -1,0 +1,41 @@
+//! Access to a ledger in the Redis that holds the lock.
+
+use fencepost_sim::Node;
+
+use crate::base::rpc::{NoReply, Traced};
+use crate::client::driver::Traffic;
+use crate::harness::config::RunConfig;
+use crate::resources::access::{AnyAccess, ResourceAccess, ResourceConnection};
+use crate::resources::ledger::{Request, Response};
+use crate::systems::redis::command::{Command, Reply};
+use crate::systems::redis::names::LEDGER_KEY;
+use crate::systems::redis::primary::{Primary, PrimaryLocator};
+
+/// A pooled connection, which neither resends a request nor waits for a replica.
+struct LedgerConnection(Primary);
+
+impl PrimaryLocator {
+    pub(in crate::systems::redis) fn connect_to_data(&self, node: &Node, config: &RunConfig) -> AnyAccess {
+        AnyAccess::new(LedgerConnection(Primary::new(
+            node,
+            self,
+            config,
+            Traffic::Foreground,
+            config.timeout,
+        )))
+    }
+}
+
+impl ResourceAccess for LedgerConnection {
+    async fn call(&self, _: &ResourceConnection, request: Traced<Request>) -> Result<Response, NoReply> {
+        let LedgerConnection(primary) = self;
+        let value = serde_json::to_string(&request.request).expect("a request is serializable").into();
+        // The released `Script` cannot gain a variant. This command is routed and rejected as the script would be.
+        let script = Command::GetSet { key: LEDGER_KEY.into(), value };
+        primary.replace_ended();
+        match primary.execute_once(&request.header(), script).await?.reply {
+            Reply::Bulk(text) => Ok(serde_json::from_str(&text).expect("the script returns a response")),
+            other => unreachable!("unexpected response to a ledger request: {other:?}"),
+        }
+    }
+}

@@ -2,6 +2,7 @@
 
 use fencepost_checker::history::FenceMode;
 use fencepost_scenarios::Verdict;
+use fencepost_scenarios::internal::fence_label;
 use fencepost_scenarios::matrix::advice::{ADVICE, Advice, Purpose};
 use fencepost_scenarios::matrix::{Cell, Cost, FAMILIES, Family, Fit, Matrix, Search};
 
@@ -18,8 +19,8 @@ pub(crate) const CELL_LEGEND: &str = "A * means that the service itself failed t
 
 /// The legend of the ratings and costs.
 const COLUMN_LEGEND: &str = "An efficiency lock only saves work, so one fault may cause up to {max} duplicates in \
-    10,000 jobs. A correctness lock protects data, so it is unsuitable after {lost}, or after a * unless tokens always \
-    held. Disk faults are not rated, and neither rating is a proof. One acquire waits for its round trips and fsyncs \
+    10,000 jobs. A correctness lock protects data, so it is unsuitable after {lost}. After a *, the fence alone kept \
+    the data correct. Disk faults are not rated, and neither rating is a proof. One acquire waits for its round trips and fsyncs \
     in sequence. The dead-holder wait is the longest wait for the lock after the holder's host died.";
 
 /// Column headers: the lock, two ratings and four costs.
@@ -50,16 +51,19 @@ pub(crate) fn about(matrix: &Matrix) -> String {
 }
 
 /// Says which locks and fences the searches support for protecting data.
-pub(crate) fn answer(fits: &[Fit]) -> Label {
-    let mut options =
-        group(fits.iter().filter(|fit| fit.is_recommended()).map(|fit| (fit.fence(), fit.lock.name)));
+pub(crate) fn answer(matrix: &Matrix) -> Label {
+    if matrix.interrupted {
+        return Label::new("The run was interrupted, so no lock is recommended.", Signal::Unknown);
+    }
+    let fits = matrix.fits();
+    let name = |fit: &Fit| if fit.lock.is_unlocked() { "no lock at all" } else { fit.lock.name };
+    let mut options = group(matrix.recommended().into_iter().map(|fit| (fit.fence(), name(&fit))));
     options.sort();
     let option = |(fence, locks): &(Option<FenceMode>, Vec<&str>)| match fence {
         None => either(locks),
-        Some(FenceMode::Cas) if fits.iter().any(Fit::loses_data) => {
-            "version checks, which need no lock but a storage that loses no write".to_owned()
+        Some(FenceMode::Cas) => {
+            format!("{} with a version check, in a storage that loses no write", either(locks))
         }
-        Some(FenceMode::Cas) => "version checks, which need no lock".to_owned(),
         Some(_) => format!("{} with fencing tokens on reads and writes", either(locks)),
     };
     let signal = match fits.iter().any(Fit::needs_fence) {
@@ -70,6 +74,9 @@ pub(crate) fn answer(fits: &[Fit]) -> Label {
         false => Signal::Unknown,
     };
     let text = match options.len() {
+        0 if fits.iter().any(Fit::is_recommended) => {
+            "A fence protects the data, but the lock stays stuck once its holder dies.".to_owned()
+        }
         0 => "These searches support none of these locks for protecting data.".to_owned(),
         _ => format!("Disk faults aside, use {}.", Vec::from_iter(options.iter().map(option)).join("; or ")),
     };
@@ -103,8 +110,8 @@ pub(crate) fn fault_lines(matrix: &Matrix) -> Vec<FaultLine<'_>> {
         for (heading, is_unchecked) in [(fit.lock.name, false), ("\u{a0}\u{a0}no deadline check", true)] {
             let searches = FAMILIES.iter().map(|family| matrix.search(fit.lock, family, is_unchecked));
             if !is_unchecked || searches.clone().any(|it| it.is_some()) {
-                let cells =
-                    searches.zip(&fit.cells).map(|(it, own)| (cell_label(it.map_or(*own, |it| it.cell)), it));
+                let unsearched = if matrix.interrupted { Cell::Unknown } else { Cell::NotThere };
+                let cells = searches.map(|it| (cell_label(it.map_or(unsearched, |it| it.cell)), it));
                 lines.push((heading, cells.collect()));
             }
         }
@@ -117,16 +124,11 @@ fn cell_label(cell: Cell) -> Label {
     match cell {
         Cell::NotThere => Label::new("-", None),
         Cell::Held => Label::new("no-loss", None),
-        Cell::Fenced(fence) => Label::new(check_name(fence), Signal::Warn),
-        Cell::Saved(fence) => Label::new(format!("{}*", check_name(fence)), Signal::Warn),
+        Cell::Fenced(fence) => Label::new(fence_label(fence), Signal::Warn),
+        Cell::Saved(fence) => Label::new(format!("{}*", fence_label(fence)), Signal::Warn),
         Cell::Failed => Label::new("LOST", Signal::Fail),
         Cell::Unknown => Label::new("?", Signal::Unknown),
     }
-}
-
-/// Names the check that a fence performs.
-fn check_name(fence: FenceMode) -> &'static str {
-    if fence.promise().versions { "version" } else { "token" }
 }
 
 /// Returns a lock's cells for the columns of [`FITNESS`].
@@ -135,10 +137,12 @@ pub(crate) fn fitness(fit: &Fit, cost: &Cost, duplicates_max: u64) -> [Label; 7]
     let number = |number: Option<u64>| plain(number.map_or_else(|| "-".to_owned(), |it| it.to_string()));
     let data = match (fit.is_for_correctness(), fit.fence()) {
         _ if fit.fails_without_fault() => Label::new("fails with no fault", Signal::Fail),
-        (true, Some(fence)) => Label::new(format!("no loss seen with {}", check_name(fence)), Signal::Pass),
+        (true, Some(fence)) => Label::new(format!("no loss seen with {}", fence_label(fence)), Signal::Pass),
         (true, None) => Label::new("no loss seen", None),
-        (false, _) if fit.is_saved_by_tokens() => Label::new("no loss seen with tokens*", Signal::Warn),
-        (false, _) if fit.is_inconclusive() => Label::new("inconclusive", Signal::Unknown),
+        (false, Some(fence)) if fit.keeps_data() => {
+            Label::new(format!("no loss seen with {}*", fence_label(fence)), Signal::Warn)
+        }
+        (false, _) if !fit.loses_data() => Label::new("inconclusive", Signal::Unknown),
         (false, _) => Label::new("unsuitable", Signal::Fail),
     };
     let efficiency = match fit.efficiency(duplicates_max) {

@@ -4,10 +4,10 @@ use std::path::PathBuf;
 
 use clap::Args;
 use fencepost_reports::page::matrix::page;
-use fencepost_reports::terminal::matrix::{View, text};
+use fencepost_reports::terminal::matrix::{View, cells, text};
 use fencepost_reports::terminal::pace::Work;
 use fencepost_scenarios::Exit;
-use fencepost_scenarios::matrix::{self, DUPLICATES, Document, SEEDS};
+use fencepost_scenarios::matrix::{self, DUPLICATES, Document, Matrix, Part, SEEDS};
 use fencepost_scenarios::runner::Options;
 
 use super::interrupt;
@@ -16,11 +16,18 @@ use super::program;
 use super::screen::Screen;
 use super::{scenario, values};
 
+/// The seeds of the table that precedes the default search.
+const FIRST_SEEDS: u64 = 8;
+
+const PROVISIONAL: &str = "This is a first table, from a short search. A longer one follows, and can find that a cell needs \
+    a stronger check. Press Ctrl-C to stop with the results so far.";
+
 #[derive(Debug, Args)]
 pub(super) struct Arguments {
-    /// Run each scripted scenario with the seeds 0 to N-1, and search 4N runs per cell and fence
-    #[arg(long, value_name = "N", default_value_t = SEEDS, value_parser = values::seeds, allow_negative_numbers = true)]
-    seeds: u64,
+    /// Run each scripted scenario with the seeds 0 to N-1, and search 4N runs per cell and fence [default: 100,
+    /// after a first table with 8]
+    #[arg(long, value_name = "N", value_parser = values::seeds, allow_negative_numbers = true)]
+    seeds: Option<u64>,
     /// Select any lock, or the typical locks of a family (`redis*`); repeatable
     #[arg(long = "lock", value_name = "LOCK")]
     locks: Vec<String>,
@@ -42,35 +49,51 @@ pub(super) struct Arguments {
 }
 
 pub(super) fn run(arguments: &Arguments, threads: usize, screen: &mut Screen) -> anyhow::Result<u8> {
-    let parts = matrix::parts(&[&arguments.locks[..], &arguments.libraries].concat(), arguments.seeds)?;
+    let (names, seeds) =
+        ([&arguments.locks[..], &arguments.libraries].concat(), arguments.seeds.unwrap_or(SEEDS));
+    let parts = matrix::parts(&names, seeds)?;
     let flags =
         [(Flag::Save, &arguments.save), (Flag::Json, &arguments.json), (Flag::Report, &arguments.report)];
     let outputs = Outputs::open(&flags, NO_INPUTS)?;
     if let Some(part) = parts.last() {
         scenario::print_notes(&part.scenario.client_notes(&part.scenario.locks), screen);
     }
-    let runs = parts.iter().map(matrix::Part::runs).sum();
-    let smaller = vec!["--seeds 20".to_owned()];
-    let progress = screen.progress(Work { name: "matrix".to_owned(), runs, smaller });
     interrupt::listen()?;
-    let options = Options { threads, stop: Some(&interrupt::INTERRUPTED), ..Options::default() };
-    let matrix = matrix::run(parts, arguments.seeds, &options, &|| progress.tick())?;
-    drop(progress);
-    if matrix.interrupted {
-        screen.note("interrupted: a partial matrix is not printed");
-        return Ok(Exit::Interrupted.code());
+    let (program, duplicates_max) = (screen.program.clone(), arguments.duplicates);
+    let view = View { width: screen.width, colour: screen.colour, duplicates_max, program: &program };
+    let mut first = None;
+    if arguments.seeds.is_none() && outputs.has_text() && !screen.is_quiet() {
+        let short = first.insert(search(matrix::parts(&names, FIRST_SEEDS)?, FIRST_SEEDS, threads, screen)?);
+        if !short.interrupted {
+            screen.print(&(cells(short, PROVISIONAL, view) + "\n"))?;
+        }
     }
-    let program = screen.program.clone();
-    let duplicates_max = arguments.duplicates;
+    let mut matrix = search(parts, seeds, threads, screen)?;
+    let exit = if matrix.interrupted { Exit::Interrupted } else { Exit::AsExpected };
+    if let Some(mut first) = first.filter(|_| matrix.interrupted) {
+        screen.note("interrupted: some cells rest on the short search alone");
+        first.deepen(&matrix);
+        matrix = first;
+    }
     outputs.write(Flag::Json, screen, || Document::of(&matrix, duplicates_max, &program).text());
     outputs.write(Flag::Report, screen, || page(&matrix, duplicates_max, &program::shared()));
     let evidence = || matrix.searches().flat_map(|search| &search.evidence);
     evidence().for_each(|it| outputs.save_file(&it.file, &it.counterexample.scenario));
-    let view = View { width: screen.width, colour: screen.colour, duplicates_max, program: &program };
-    let mut exit = outputs.finish(Exit::AsExpected, screen, |_| text(&matrix, view));
+    let mut exit = outputs.finish(exit, screen, |_| text(&matrix, view));
     for (it, error) in evidence().filter_map(|it| Some((it, it.counterexample.error.as_ref()?))) {
         screen.error(&format!("internal error in {}, which --save writes: {}: {error}", it.file, it.cause));
         exit = exit.and(Exit::OurFault);
     }
     Ok(exit.code())
+}
+
+fn search(parts: Vec<Part>, seeds: u64, threads: usize, screen: &Screen) -> anyhow::Result<Matrix> {
+    let smaller = Vec::from_iter((seeds > FIRST_SEEDS).then(|| format!("--seeds {FIRST_SEEDS}")));
+    let progress = screen.progress(Work {
+        name: "matrix".to_owned(),
+        runs: parts.iter().map(Part::runs).sum(),
+        smaller,
+    });
+    let options = Options { threads, stop: Some(&interrupt::INTERRUPTED), ..Options::default() };
+    Ok(matrix::run(parts, seeds, &options, &|| progress.tick())?)
 }

@@ -103,15 +103,14 @@ fn example(evidence: &Evidence, program: &Program) -> Option<Pair> {
 }
 
 fn headline(matrix: &Matrix, fits: &[Fit]) -> Headline {
-    let answer = fitness::answer(fits);
+    let answer = fitness::answer(matrix);
     let failed = fits.iter().filter(|fit| fit.needs_fence()).count();
     let mut reason = format!("Without a fence, {failed} of {} locks failed under some fault", fits.len());
     reason.extend(
         fitness::locks_that(fits, Fit::loses_data).map(|it| format!("; {it} lost data with every fence")),
     );
-    let mut notes =
+    let notes =
         vec!["Faults were searched one class at a time, and a clean search is not a proof.".to_owned()];
-    notes.extend(matrix.interrupted.then(|| "The run was interrupted.".to_owned()));
     Headline {
         kind: format!("Matrix · {}", fitness::about(matrix)),
         title: "Lock comparison".to_owned(),

@@ -26,20 +26,35 @@ pub struct View<'a> {
     pub program: &'a Program,
 }
 
-/// Renders the matrix.
-pub fn text(matrix: &Matrix, view: View<'_>) -> String {
-    let (fits, program) = (matrix.fits(), view.program);
-    let answer = Vec::from_iter(fitness::broken(&fits).into_iter().chain([fitness::answer(&fits).text]));
-    let ratings = |indices: &[usize]| fitness::ratings(matrix, view.duplicates_max, indices);
-    let advice = fitness::advice(matrix, view.duplicates_max).into_iter();
-    let mut blocks = vec![
+/// Renders only the cells, beneath a remark on how far they can be trusted.
+#[doc(hidden)]
+pub fn cells(matrix: &Matrix, remark: &str, view: View<'_>) -> String {
+    render(&opening(matrix, remark), view.width, view.colour)
+}
+
+fn opening(matrix: &Matrix, answer: &str) -> Vec<Block> {
+    vec![
         Block::Title(fitness::about(matrix)),
-        Block::text(answer.join(" ")),
+        Block::text(answer),
         Block::Gap,
         Block::text(CELLS),
         Block::Gap,
         faults(matrix),
         Block::Note(CELL_LEGEND.to_owned()),
+    ]
+}
+
+/// Renders the matrix.
+pub fn text(matrix: &Matrix, view: View<'_>) -> String {
+    let (fits, program) = (matrix.fits(), view.program);
+    let answer = Vec::from_iter(fitness::broken(&fits).into_iter().chain([fitness::answer(matrix).text]));
+    if matrix.interrupted {
+        return cells(matrix, &answer.join(" "), view);
+    }
+    let ratings = |indices: &[usize]| fitness::ratings(matrix, view.duplicates_max, indices);
+    let advice = fitness::advice(matrix, view.duplicates_max).into_iter();
+    let mut blocks = opening(matrix, &answer.join(" "));
+    blocks.extend([
         Block::Gap,
         // The ratings and the costs are separate tables, so that their headers fit 80 columns.
         Block::text("Ratings, for these searches only:"),
@@ -54,7 +69,7 @@ pub fn text(matrix: &Matrix, view: View<'_>) -> String {
             "Recommendations",
             vec![Block::bullets(advice.map(|(line, evidence)| line + &evidence.text))],
         ),
-    ];
+    ]);
     if let Some(evidence) = matrix.searches().flat_map(|search| &search.evidence).next() {
         let hint = "Each cell that needs a fence has a shrunk counterexample. Add `--save cells` to write them all, then:";
         let replay = evidence.counterexample.replay(program, &format!("cells/{}", evidence.file));

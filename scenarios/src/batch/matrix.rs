@@ -76,13 +76,13 @@ pub struct Finished {
 pub struct Matrix {
     /// The locks, in row order.
     pub locks: Vec<&'static LockInfo>,
-    /// The completed parts, in run order.
+    /// The parts whose scenarios have run, in the order of [`parts`].
     pub parts: Vec<Finished>,
     /// The cost of each lock, in row order.
     pub costs: Vec<Cost>,
     /// The number of seeds per cell.
     pub seeds: u64,
-    /// Whether the run was interrupted. Incomplete parts are omitted.
+    /// Whether the run was interrupted. The cells that it did not reach are unknown.
     pub interrupted: bool,
 }
 
@@ -239,25 +239,43 @@ impl Matrix {
         part.results.rows.iter().find(|row| row.row.lock == lock)
     }
 
-    /// Searches every cell. Returns `false` if it was interrupted.
-    fn search_cells(&mut self, options: &Options, progress: &(dyn Fn() + Sync)) -> Result<bool, RunError> {
-        let builtin: Vec<Scenario> = builtin::all().iter().map(|it| scenario(it.name)).collect();
-        let mut tasks = Vec::new();
-        for (index, finished) in self.parts.iter().enumerate() {
-            tasks.extend(plan::tasks(finished, &builtin, self.seeds).into_iter().map(|task| (index, task)));
-        }
-        let searches = in_order(&options.pool(tasks.len() as u64)?, &tasks, |(_, task)| {
-            let search = task.run(options.stop)?;
-            if !task.is_unchecked {
-                (0..search_ticks(self.seeds)).for_each(|_| progress());
+    /// Takes over the searches that a longer run of the same locks completed before it was interrupted.
+    #[doc(hidden)]
+    pub fn deepen(&mut self, partial: &Matrix) {
+        for search in self.parts.iter_mut().flat_map(|finished| &mut finished.part.searches) {
+            if let Some(deeper) = partial.search(search.lock, search.family, search.is_unchecked) {
+                search.clone_from(deeper);
             }
-            Some(search)
-        });
-        let is_complete = searches.len() == tasks.len();
-        for ((index, _), search) in tasks.iter().zip(searches) {
-            self.parts[*index].part.searches.push(search);
         }
-        Ok(is_complete)
+    }
+
+    /// Runs and searches one part after another, until that is interrupted.
+    fn add(
+        &mut self,
+        parts: Vec<Part>,
+        options: &Options,
+        progress: &(dyn Fn() + Sync),
+    ) -> Result<(), RunError> {
+        let builtin: Vec<Scenario> = builtin::all().iter().map(|it| scenario(it.name)).collect();
+        for part in parts {
+            let results = run_scenario(&part.scenario, &part.selection, options, progress)?;
+            self.interrupted |= results.interrupted;
+            if self.interrupted {
+                break;
+            }
+            let mut finished = Finished { part, results };
+            let tasks = plan::tasks(&finished, &builtin, self.seeds);
+            finished.part.searches = in_order(&options.pool(tasks.len() as u64)?, &tasks, |task| {
+                let search = task.run(options.stop)?;
+                if !task.is_unchecked {
+                    (0..search_ticks(self.seeds)).for_each(|_| progress());
+                }
+                Some(search)
+            });
+            self.interrupted = finished.part.searches.len() < tasks.len();
+            self.parts.push(finished);
+        }
+        Ok(())
     }
 }
 
@@ -274,24 +292,41 @@ pub fn run(
     // The last part lists every real lock, so the unlocked baseline comes last.
     let locks = distinct(parts.iter().rev().flat_map(|part| part.scenario.locks.iter().copied()));
     let mut matrix = Matrix { locks, parts: Vec::new(), costs: Vec::new(), seeds, interrupted: false };
-    for part in parts {
-        let results = run_scenario(&part.scenario, &part.selection, options, progress)?;
-        if results.interrupted {
-            matrix.interrupted = true;
-            return Ok(matrix);
-        }
-        matrix.parts.push(Finished { part, results });
-    }
-    if !matrix.search_cells(options, progress)? {
-        return Ok(Matrix { interrupted: true, ..matrix });
-    }
-    let costs = matrix.locks.iter().map(|lock| matrix.cost(lock, options)).collect::<Result<_, _>>()?;
-    Ok(Matrix { costs, ..matrix })
+    // These runs come first, so that a partial matrix never rates a lock that fails without a fault.
+    let (calm, faulty) = parts.into_iter().partition(|part| part.family.is_none());
+    matrix.add(calm, options, progress)?;
+    matrix.costs = matrix.locks.iter().map(|lock| matrix.cost(lock, options)).collect::<Result<_, _>>()?;
+    matrix.add(faulty, options, progress)?;
+    matrix.parts.sort_by_key(|finished| finished.part.family.is_none());
+    Ok(matrix)
 }
 
 #[cfg(test)]
 mod tests {
+    use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+
     use super::*;
+
+    #[test]
+    fn an_interruption_keeps_the_finished_cells_and_rates_nothing() {
+        static STOP: AtomicBool = AtomicBool::new(false);
+        let plan = |seeds| parts(&["redis-unchecked".to_owned()], seeds).unwrap();
+        let is_early = |part: &&Part| part.family.is_none_or(|family| *family == FAMILIES[0]);
+        let (early, ticks) = (plan(3).iter().filter(is_early).map(Part::runs).sum(), AtomicU64::new(0));
+        let tick = || STOP.store(ticks.fetch_add(1, Ordering::Relaxed) >= early, Ordering::Relaxed);
+        let options = Options { threads: 1, stop: Some(&STOP), ..Options::default() };
+        let partial = run(plan(3), 3, &options, &tick).unwrap();
+        let fit = partial.fits().remove(0);
+        assert_eq!(fit.cells[..2], [Cell::Fenced(FenceMode::ReadWrite), Cell::Unknown]);
+        assert!(partial.interrupted && !fit.is_recommended() && !fit.is_for_efficiency(DUPLICATES));
+
+        let mut first = run(plan(1), 1, &Options::default(), &|| {}).unwrap();
+        let runs = |matrix: &Matrix| Vec::from_iter(matrix.searches().map(|search| search.runs));
+        let expected = [&runs(&partial), &runs(&first)[1..]].concat();
+        assert_ne!(runs(&first), expected);
+        first.deepen(&partial);
+        assert_eq!(runs(&first), expected);
+    }
 
     #[test]
     fn a_managed_service_is_not_rated_for_a_disk_that_it_does_not_expose() {

@@ -77,11 +77,21 @@ impl Fit {
 
     /// Returns `true` if the searches support the lock, with its [`fence`](Fit::fence), for protecting data.
     pub fn is_recommended(&self) -> bool {
+        // A short search does not show that a failover keeps the data or tokens that asynchronous replicas lack.
+        let needs_servers =
+            self.lock.data != DataPlacement::Elsewhere || self.fence() != Some(FenceMode::Cas);
+        let is_exposed = needs_servers && self.lock.profile().has_async_replicas;
         // A lock apart from the data cannot do without a fence, however clean its searches.
-        // Nor does a short search show that a failover keeps what asynchronous replicas lack.
-        (self.is_for_correctness() || self.is_saved_by_tokens())
-            && !self.lock.profile().has_async_replicas
+        self.keeps_data()
+            && !is_exposed
             && (self.fence().is_some() || self.lock.data == DataPlacement::WithLock)
+    }
+
+    /// Returns `true` if the data stayed correct in every rated family, with a fence if necessary, as a review requires.
+    #[doc(hidden)]
+    pub fn keeps_data(&self) -> bool {
+        !self.fails_without_fault()
+            && self.counted().all(|cell| !matches!(cell, Cell::Failed | Cell::Unknown))
     }
 
     /// Returns `true` if a rated family broke the lock, whether or not a fence then protected the data.

@@ -72,7 +72,9 @@ pub const ADVICE: &[Advice] = &[
 impl Advice {
     /// Returns the ratings of the recommended locks that the matrix ran and could rate.
     pub fn evidence(&self, matrix: &Matrix) -> Vec<Fit> {
-        let is_rated = |fit: &Fit| self.purpose != Purpose::Correctness || !fit.is_inconclusive();
+        let is_rated = |fit: &Fit| {
+            !matrix.interrupted && (self.purpose != Purpose::Correctness || !fit.is_inconclusive())
+        };
         matrix.fits().into_iter().filter(|fit| self.locks.contains(&fit.lock.name) && is_rated(fit)).collect()
     }
 

@@ -17,6 +17,8 @@ use crate::syntax::distinct::distinct;
 use crate::syntax::quantity::{Kind, parse};
 
 const UNCHECKED: &str = "deadline_check=off";
+/// The fewest seeds of the scenario from which a review starts.
+const HEADLINE_SEEDS_MIN: u64 = 10;
 
 pub(super) fn unfenced(lock: &'static LockInfo) -> Row {
     Row { lock, fence: FenceMode::Off, workload: catalogue::workload("ledger").expect("it is built in") }
@@ -54,6 +56,7 @@ pub(super) fn tasks(finished: &Finished, builtin: &[Scenario], seeds: u64) -> Ve
     let Finished { part, results } = finished;
     let Some(family) = part.family else { return Vec::new() };
     let known_seeds = (seeds / 6).max(4);
+    let headline = family.test.map(|test| super::scenario(test.name()));
     let mut tasks = Vec::new();
     for &lock in &part.scenario.locks {
         let rows = results.rows.iter().filter(|it| it.row.lock == lock);
@@ -65,6 +68,12 @@ pub(super) fn tasks(finished: &Finished, builtin: &[Scenario], seeds: u64) -> Ve
                 && family.covers(it, lock)
         };
         known.extend(builtin.iter().filter(is_relevant).map(|it| (it.clone(), (0..known_seeds).collect())));
+        let applies =
+            |it: &&Scenario| it.faults_of(lock).iter().all(|fault| can_strike(fault, unfenced(lock)).is_ok());
+        if let Some(headline) = headline.as_ref().filter(applies) {
+            known.retain(|(other, _)| other.source != headline.source);
+            known.push((headline.clone(), (0..known_seeds.max(HEADLINE_SEEDS_MIN)).collect()));
+        }
         let unchecked = known.iter().map(|(it, seeds)| Some((without_check(it, lock)?, seeds.clone())));
         let unchecked: Option<Vec<_>> = unchecked.collect();
         let budget = seeds * SEARCH_RUNS_PER_SEED;

@@ -3,7 +3,7 @@
 use fencepost_checker::history::FenceMode;
 use fencepost_models::client::lock::LockInfo;
 
-use super::{CONTENTION, Cell, FAMILIES, Family, Fit, Matrix};
+use super::{CONTENTION, Cell, Cost, FAMILIES, Family, Fit, Matrix};
 use crate::execution::row::RowResult;
 
 impl Matrix {
@@ -12,9 +12,25 @@ impl Matrix {
         self.locks.iter().map(|lock| self.fit(lock)).collect()
     }
 
+    /// Returns the ratings of the locks that protect the data and also recover from a dead holder, as a review requires.
+    #[doc(hidden)]
+    pub fn recommended(&self) -> Vec<Fit> {
+        let recovers = |(_, cost): &(Fit, &Cost)| cost.after_death_ns != Some(Cost::UNBOUNDED);
+        self.fits()
+            .into_iter()
+            .zip(&self.costs)
+            .filter(recovers)
+            .map(|(fit, _)| fit)
+            .filter(Fit::is_recommended)
+            .collect()
+    }
+
     fn fit(&self, lock: &'static LockInfo) -> Fit {
         let counted = FAMILIES.iter().filter(|family| family.counts);
-        let duplicates = counted.filter_map(|family| self.duplicates(lock, family)).reduce(f64::max);
+        let duplicates = counted
+            .filter_map(|family| self.duplicates(lock, family))
+            .reduce(f64::max)
+            .filter(|_| !self.interrupted);
         let cells = FAMILIES.iter().map(|family| self.cell(lock, family)).collect();
         Fit::new(lock, cells, duplicates, self.row_in(CONTENTION, lock))
     }

@@ -1,5 +1,7 @@
 //! The families of faults under which the decision matrix rates each lock.
 
+use crate::definition::design::Test;
+
 /// A family of faults that violate one assumption.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Family {
@@ -11,6 +13,8 @@ pub struct Family {
     pub kinds: &'static [&'static str],
     /// The scripted scenarios. Each covers some of the locks.
     pub(crate) scenarios: &'static [&'static str],
+    /// The test of a review that belongs here, even if it needs other faults or settings to prepare its own.
+    pub(crate) test: Option<Test>,
     /// Whether the family affects a lock's ratings.
     pub counts: bool,
 }
@@ -19,6 +23,7 @@ pub struct Family {
 pub const FAMILIES: &[Family] = &[
     Family {
         name: "pause",
+        test: Some(Test::Pause),
         kinds: &["pause"],
         assumption: "no process is paused for longer than a lease",
         scenarios: &["matrix-pause", "matrix-long-pause"],
@@ -26,6 +31,7 @@ pub const FAMILIES: &[Family] = &[
     },
     Family {
         name: "delay",
+        test: None,
         kinds: &["hold-message", "slow-link", "lose-packets"],
         assumption: "no message is delayed for longer than a lease",
         scenarios: &["matrix-delay", "matrix-long-delay", "matrix-delay-in-database"],
@@ -33,6 +39,7 @@ pub const FAMILIES: &[Family] = &[
     },
     Family {
         name: "clock",
+        test: Some(Test::ClockStep),
         kinds: &["clock-step", "clock-slew", "clock-strobe"],
         assumption: "no clock jumps",
         scenarios: &["matrix-clock"],
@@ -40,6 +47,7 @@ pub const FAMILIES: &[Family] = &[
     },
     Family {
         name: "crash",
+        test: Some(Test::Failover),
         kinds: &["terminate", "kill", "power-off"],
         assumption: "no server loses a grant",
         scenarios: &[
@@ -52,6 +60,7 @@ pub const FAMILIES: &[Family] = &[
     },
     Family {
         name: "cut",
+        test: None,
         kinds: &["cut", "isolate", "flap", "partition"],
         assumption: "clients, lock servers and the data can reach each other",
         scenarios: &["matrix-cut"],
@@ -59,6 +68,7 @@ pub const FAMILIES: &[Family] = &[
     },
     Family {
         name: "disk",
+        test: Some(Test::PowerLoss),
         kinds: &["lying-fsync", "power-off"],
         assumption: "a disk keeps the writes that it has acknowledged",
         scenarios: &["matrix-disk"],

@@ -122,8 +122,11 @@ impl<'a> Brief<'a> {
 
     /// Renders the HTML report on `all` rows, which opens with the same story.
     pub fn page(&self, all: &Results, program: &Program) -> String {
-        let opening =
-            [self.story(), advice::effects(self.change).into_iter().map(Block::text).collect()].concat();
+        let opening = [
+            self.story(),
+            advice::effects(&self.change.confirmed_by(all)).into_iter().map(Block::text).collect(),
+        ]
+        .concat();
         crate::page::page_with(self.scenario, all, program, opening, &self.explained())
     }
 

@@ -180,6 +180,9 @@ pub(crate) fn clean_notes(
             standing == Standing::Withstands || standing == Standing::Unexplained && !scenario.is_builtin();
         let explanation = explanation.filter(|it| !it.withstands || is_credible);
         let text = match (&explanation, standing) {
+            (Some(it), Standing::Unexplained) if !it.withstands => {
+                "no anomaly with these settings, which either prevent the failure or miss it. To see the failure:".to_owned()
+            }
             (Some(it), _) if !it.withstands => format!("weak spot not reached: {}. To reach it:", it.reason),
             (Some(it), _) => {
                 let elsewhere = if it.counterexample.is_some() { " Fails elsewhere:" } else { "" };

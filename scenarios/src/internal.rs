@@ -3,6 +3,7 @@
 pub use crate::advice::remedy::cure::cure;
 pub use crate::batch::review::design::default_workload;
 pub use crate::batch::review::diagnosis::{DataHarm, LockDefect, cause_of, data_harm, harm_of, lock_defect};
+pub use crate::batch::review::events::Events;
 pub use crate::definition::design::{Test, behind_pooler, server_of};
 pub use crate::definition::server::AuditServer;
 pub use crate::experiment::before_after::{BeforeAfter, SettingsEffect};
@@ -31,7 +32,7 @@ pub mod job {
 
 /// The diagnosis of an incident from its symptom.
 pub mod incident {
-    pub use crate::batch::incident::{Diagnosis, Effect, Events, Explanation, Fix};
+    pub use crate::batch::incident::{Diagnosis, Effect, Explanation, Fix};
     pub use crate::definition::incident::{Incident, Suspect, Symptom};
     pub use crate::verdict::incident::{Misfit, Sighting};
 }

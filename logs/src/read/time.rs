@@ -387,7 +387,8 @@ fn with_unit(value: &Datum<'_>) -> Result<i64, String> {
     let text = value.text().unwrap_or_default();
     duration::parse(text).map_err(|cause| {
         if text.contains(',') {
-            "write a decimal point, and no thousands separator".to_owned()
+            "write a decimal point, and no thousands separator; for a table, pass --decimal-mark comma"
+                .to_owned()
         } else {
             cause.to_string()
         }

@@ -77,7 +77,7 @@ pub(super) fn on_failures(
     }
     blocks.splice(..0, needs_fence(&fenced).into_iter().chain(takeaways(&rest)).map(Block::Title));
     let is_chance = |fence: &FenceMode| {
-        locks.iter().any(|lock| lock.has_wrong_data() && lock.basis(*fence).claim() == Claim::NoneSeen)
+        locks.iter().any(|lock| !lock.is_clean && lock.basis(*fence).claim() == Claim::NoneSeen)
     };
     let lucky =
         Vec::from_iter(shown.iter().copied().filter(|fence| *fence != FenceMode::Off && is_chance(fence)));

@@ -112,7 +112,7 @@ fn describe(it: &Assessment, defect: Defect) -> String {
             "{INTACT} the lock issued a fencing token that did not increase, so the storage can accept a stale write."
         ),
         Defect::BlindRetries => format!(
-            "{INTACT} the client repeats a write whose outcome it does not know, so it can be applied twice."
+            "{INTACT} the client repeats a write whose outcome it does not know, and no run could test whether that is safe."
         ),
         Defect::Unfenced => format!(
             "{INTACT} two clients held the lock at once, and no check in the storage rules out that {}.",
@@ -184,7 +184,7 @@ fn without_fault(it: &Assessment) -> String {
     let harm = harm(it, Some(test));
     let effect = match (test.result.tally(Count::DoubleHolders).total > 0, is_corrupted) {
         _ if !it.design.has_lock() => return format!("Even with no fault, clients overlap and {harm}."),
-        (true, true) => format!("two clients hold the lock at once and {harm}"),
+        (true, true) => format!("{harm}, because two clients hold the lock at once"),
         (false, true) => harm.to_owned(),
         (false, false) => {
             "the lock does not keep clients apart, and only the check in the storage saves the data"
@@ -258,8 +258,8 @@ fn corruption(it: &Assessment) -> String {
     };
     let cause = match first.blame {
         // A crash can also make holders overlap, but that is not what loses the update.
-        Some(Blame::Resource(ResourceFault::LostWrite)) => "the storage forgets a commit and ",
-        _ if first.result.tally(Count::DoubleHolders).total > 0 => "a second client takes the lock and ",
+        Some(Blame::Resource(ResourceFault::LostWrite)) => ", because the storage forgets a commit",
+        _ if first.result.tally(Count::DoubleHolders).total > 0 => ", because a second client takes the lock",
         _ => "",
     };
     let others = Vec::from_iter(failed.map(table::event));
@@ -277,7 +277,7 @@ fn corruption(it: &Assessment) -> String {
         }
         None => " for longer than its lease, as in a long garbage collection".to_owned(),
     };
-    format!("If {}{example}, {cause}{}.{others}{}", table::event(first), harm(it, Some(first)), late_tick(it))
+    format!("If {}{example}, {}{cause}.{others}{}", table::event(first), harm(it, Some(first)), late_tick(it))
 }
 
 /// Returns a sentence with a leading space if a test repeated a scheduled job although the lock held, or else nothing.
@@ -320,10 +320,13 @@ fn gaps(it: &Assessment) -> Vec<String> {
 
 /// Returns a sentence with a leading space that states what a design's results depend on, or nothing.
 fn conditions(it: &Assessment) -> String {
-    let storage = it.design.storage().map_or("the storage", Storage::title);
+    let storage = it.design.storage().map_or("storage", Storage::title);
     let clause = |condition| match condition {
         Condition::DataWithLock => "the data is in the same store as the lock".to_owned(),
         Condition::NoPromotion => "no replica is ever promoted".to_owned(),
+        Condition::DurableStorage if it.design.sets("data") => {
+            "the data's own server never loses a write".to_owned()
+        }
         Condition::DurableStorage => format!("the {storage} that holds the data never loses a write"),
         Condition::SeparateStorage => "the data is not on the lock's servers".to_owned(),
         Condition::NoServerLoss => "no lock server dies for good".to_owned(),

@@ -3,9 +3,7 @@
 use fencepost_checker::history::FenceMode;
 use fencepost_models::catalogue::Library;
 use fencepost_scenarios::internal::{self, replicated};
-use fencepost_scenarios::quantity::Kind;
 use fencepost_scenarios::review::{Assessment, Condition, Defect, Design, FaultTest, Outcome, Review};
-use fencepost_scenarios::storage::Storage;
 use fencepost_scenarios::verdict::Claim;
 
 use super::{answer, exact, listed, table, unbroken};
@@ -89,21 +87,20 @@ fn assumed(review: &Review) -> Option<String> {
         let longer = if name == "work" && is_stretched { " or longer" } else { "" };
         Some(format!("{name}={}{longer}", design.parameters().get(name)?.written))
     });
-    let defaults =
-        Vec::from_iter(own.chain(server_defaults(design, has_lease)).chain(blocked_wait(&review.original)));
+    let mut defaults = Vec::from_iter(own.chain(server_defaults(design, has_lease)));
+    for timer in review.decisive_timers() {
+        if defaults.iter().all(|named| named.split('=').next() != timer.split('=').next()) {
+            defaults.push(timer.clone());
+        }
+    }
     let defaults = (!defaults.is_empty()).then(|| defaults.join(", ") + " (see --set).");
     let pooler = internal::behind_pooler(review.best().design.row().lock)
         .map(|it| format!("No pooler shares the lock's session; otherwise review {}.", it.name));
-    defaults.into_iter().chain(pooler).reduce(|first, second| format!("{first} {second}"))
-}
-
-/// Returns the default of `give_up_after` if a restart causes an outage of about that length, as a blocked waiter does.
-fn blocked_wait(assessment: &Assessment) -> Option<String> {
-    let (test, outage) = assessment.server_outage(internal::Fate::Restarts)?;
-    let wait_ns = test.scenario.run_config(test.result.row, 0).give_up_after.as_nanos() as u64;
-    let is_decisive = !outage.is_open && outage.ns.abs_diff(wait_ns) < wait_ns / 2;
-    (is_decisive && !assessment.design.sets("give_up_after"))
-        .then(|| format!("give_up_after={}", Kind::Duration.written(wait_ns as i64)))
+    let shared =
+        design.storage().filter(|_| design.shares_servers() && !design.sets("data")).map(|storage| {
+            format!("The data is in the lock's {}; otherwise add --separate-storage.", storage.title())
+        });
+    defaults.into_iter().chain(shared).chain(pooler).reduce(|first, second| format!("{first} {second}"))
 }
 
 /// Returns the settings of the servers that decide the results, and that the team has not given.
@@ -168,8 +165,10 @@ fn remaining(review: &Review) -> Vec<String> {
         format!("A holder that pauses for {} loses the lock to another client.", unbroken(&long_time(ns)))
     });
     let is_flushable = review.events().is_damaged_by_flush == Some(true) && !best.needs_fix();
-    let flush =
-        is_flushable.then(|| "The data is corrupted if Redis is flushed, or evicts the lock.".to_owned());
+    let flush = is_flushable.then(|| match best.design.shares_servers() {
+        true => "A flush of Redis deletes the data along with the lock.".to_owned(),
+        false => "The data is corrupted if Redis is flushed, or evicts the lock.".to_owned(),
+    });
     repeats(best)
         .into_iter()
         .chain(flush)
@@ -202,10 +201,7 @@ fn untested(review: &Review) -> Vec<String> {
     };
     let partitions =
         partitions.map(|_| format!("Your outage limit during a network partition{mid_operation}."));
-    let design = &review.best().design;
-    let flush = (design.may_share_servers() && design.storage() == Some(Storage::Redis))
-        .then(|| "A flush of Redis, which would delete the data with the lock.".to_owned());
-    tests.chain(flush).chain(partitions).chain(hangs(review.best())).collect()
+    tests.chain(partitions).chain(hangs(review.best())).collect()
 }
 
 /// Returns the known ways in which a lost connection stops work, which a short search is unlikely to find.

@@ -179,6 +179,9 @@ fn general_setting(name: &str, value: &str, time: &str) -> String {
     match (name, value) {
         ("lease", _) => format!("set the lease to {time}"),
         ("lock_at_least", _) => format!("hold the lock for at least {time}, even if the job ends sooner"),
+        ("data", "separate") => {
+            "move the data off the lock's servers, to a storage that loses no acknowledged write".to_owned()
+        }
         ("restart", "ask") => "check after a restart whether the job is already done".to_owned(),
         ("retry_writes", "never") => "stop repeating a write whose outcome is unknown".to_owned(),
         ("give_up_after", _) => {

@@ -9,6 +9,7 @@ use fencepost_checker::history::{CheckDepth, FenceMode};
 use fencepost_models::catalogue::behaviour::{DEADLINE_CHECK, MISTAKE, RENEW, has_lease};
 use fencepost_models::client::lock::DataPlacement;
 
+use crate::advice::safeguards::separate_data;
 use crate::definition::design::{Design, Test};
 use crate::execution::row::Verdict;
 use crate::file::change::Change;
@@ -99,6 +100,12 @@ impl Evidence<'_> {
             if steps.is_empty() && self.baseline.result.exclusion() != Verdict::Fail {
                 steps.extend(fences);
             }
+        } else if let Some(durable) = design.durability_fixes().filter(|_| design.shares_servers()) {
+            // Nothing else can pass while the servers lose data, so every step includes the cure for that.
+            let cure = if durable.is_empty() { vec![separate_data()] } else { durable };
+            let with_cure = |fence| Change::All([&cure[..], &[fence]].concat());
+            steps = vec![Change::All(cure.clone())];
+            steps.extend(fences.map(with_cure));
         } else if self.defects().iter().any(endangers_data) {
             if design.row.lock.data != DataPlacement::Elsewhere {
                 steps.extend(design.durability_fixes().unwrap_or_default());

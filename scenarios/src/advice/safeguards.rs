@@ -2,6 +2,7 @@
 
 use fencepost_models::catalogue::behaviour::MISTAKE;
 use fencepost_models::client::lock::LockInfo;
+use fencepost_models::internal::DATA;
 use fencepost_models::internal::advice::Hazard;
 
 use crate::definition::design::Design;
@@ -56,4 +57,9 @@ pub(super) fn no_idle_limit(lock: &LockInfo) -> Option<Change> {
 /// Returns the change that removes an application's deliberate mistake.
 pub(crate) fn no_mistake() -> Change {
     Change::Set(MISTAKE.name, "none".to_owned())
+}
+
+/// Returns the change that moves the data off the lock's servers.
+pub(super) fn separate_data() -> Change {
+    Change::Set(DATA.name, "separate".to_owned())
 }

@@ -4,7 +4,6 @@
 use fencepost_checker::finding::FindingKind;
 use fencepost_models::harness::config::RunConfig;
 use fencepost_models::harness::run::RunOutput;
-use fencepost_models::workload::Harm;
 use rayon::ThreadPool;
 
 use super::hunt::search::in_order;
@@ -361,39 +360,15 @@ fn nearest(misfits: &[Misfit]) -> Option<Misfit> {
     longest.or(misfits.iter().min()).copied()
 }
 
-/// The effects of the events that happen to most applications in an ordinary week.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct Events {
-    /// The wait for the lock after a deployment has stopped its holder. `None` if that was not tested, and `Some(None)` if
-    /// the lock passed on at once.
-    pub deployment: Option<Option<Sighting>>,
-    /// Whether the data was damaged when the lock's key was flushed or evicted. `None` if that was not tested.
-    pub is_damaged_by_flush: Option<bool>,
-}
-
-impl Events {
-    /// Tests the events on a design.
-    pub(crate) fn of(design: &Design, options: &Options) -> Result<Events, ReviewError> {
-        let runs = |symptom, suspect| {
-            let investigator = Investigator::new(design, Incident::of(symptom), options)?;
-            let form = investigator.stage.forms(suspect).pop().filter(|_| design.has_lock());
-            let runs = form.map(|it| investigator.run(&it.scenario, it.row)).transpose()?;
-            Ok::<_, ReviewError>(
-                runs.filter(|runs| runs.iter().any(|it| it.is_tested || !it.sightings.is_empty())),
-            )
-        };
-        let harm = if design.row.workload.harm == Harm::LostDebits {
-            Symptom::LostUpdate
-        } else {
-            Symptom::RanTwice
-        };
-        let worst = |runs: Runs| runs.into_iter().flat_map(|it| it.sightings).min_by_key(|it| rank(*it));
-        Ok(Events {
-            deployment: runs(Symptom::Stuck, Suspect::Deployment)?.map(worst),
-            is_damaged_by_flush: runs(harm, Suspect::CacheCleared)?
-                .map(|runs| runs.iter().any(|it| it.is_damaged))
-                // The runs keep the data on a separate server, so they cannot show that it survives a flush of its own.
-                .filter(|is_damaged| *is_damaged || !design.may_share_servers()),
-        })
-    }
+/// Returns the wait for the lock after a deployment has stopped its holder. It is `None` if that was not tested, and
+/// `Some(None)` if the lock passed on at once.
+pub(super) fn deployment_outage(
+    design: &Design,
+    options: &Options,
+) -> Result<Option<Option<Sighting>>, ReviewError> {
+    let investigator = Investigator::new(design, Incident::of(Symptom::Stuck), options)?;
+    let form = investigator.stage.forms(Suspect::Deployment).pop().filter(|_| design.has_lock());
+    let runs = form.map(|form| investigator.run(&form.scenario, form.row)).transpose()?;
+    let runs = runs.filter(|runs| runs.iter().any(|run| run.is_tested || !run.sightings.is_empty()));
+    Ok(runs.map(|runs| runs.into_iter().flat_map(|run| run.sightings).min_by_key(|sighting| rank(*sighting))))
 }

@@ -2,10 +2,13 @@
 //! missed, and then for the smallest change that passes all of it. Every budget is a count, so a review does not
 //! depend on the machine or the number of threads.
 
+mod aimed;
 mod assessment;
+mod defaults;
 pub(crate) mod design;
 pub(crate) mod diagnosis;
 mod document;
+pub(crate) mod events;
 mod failover;
 mod file;
 mod fix;
@@ -21,12 +24,12 @@ mod tests;
 use thiserror::Error;
 
 use crate::batch::hunt::HuntError;
-use crate::batch::incident::Events;
 use crate::execution::exit::Exit;
 use crate::execution::runner::{Options, RunError};
 use crate::experiment::ExperimentError;
 use crate::file::overrides::SetError;
 use crate::verdict::design::ranking::Rank;
+use events::Events;
 
 pub use crate::definition::design::Design;
 pub use crate::verdict::design::outcome::{FaultTest, HEADLINES, Outcome};
@@ -53,6 +56,8 @@ pub struct Review {
     pub alternatives: Vec<Candidate>,
     /// The effects of everyday events on the [best](Review::best) design.
     pub(crate) events: Events,
+    /// The defaults on which the original design's outages depend, as `key=value`.
+    decisive_timers: Vec<String>,
     /// Whether the searches were stopped, so that only the failures found so far are known.
     pub(crate) is_interrupted: bool,
 }
@@ -131,8 +136,16 @@ impl Review {
     #[doc(hidden)]
     pub fn scripted(design: &Design, options: &Options) -> Result<Review, ReviewError> {
         let original = Assessment::of_headlines(design, true, options)?;
-        let (rejected, alternatives, events) = Default::default();
-        Ok(Review { original, fix: None, rejected, alternatives, events, is_interrupted: false })
+        let (rejected, alternatives, events, decisive_timers) = Default::default();
+        Ok(Review {
+            original,
+            fix: None,
+            rejected,
+            alternatives,
+            events,
+            decisive_timers,
+            is_interrupted: false,
+        })
     }
 
     fn complete(
@@ -144,6 +157,7 @@ impl Review {
         self.original.search_stalls(options)?;
         self.original.run_hunt(options)?;
         self.original.challenge(None, options)?;
+        self.decisive_timers = self.original.decisive_timers();
         if self.original.needs_fix() {
             self.search(advisor, options, progress)?;
         }
@@ -172,6 +186,12 @@ impl Review {
     #[doc(hidden)]
     pub fn is_interrupted(&self) -> bool {
         self.is_interrupted
+    }
+
+    /// Returns the defaults on which the original design's outages depend, as `key=value`.
+    #[doc(hidden)]
+    pub fn decisive_timers(&self) -> &[String] {
+        &self.decisive_timers
     }
 
     /// Returns the effects of everyday events on a review's design, with its fix if it has one.

@@ -3,8 +3,9 @@
 use fencepost_checker::history::{CheckDepth, FenceMode};
 use fencepost_models::base::policy::{Resends, Timeout};
 use fencepost_models::catalogue::{self, Library, WORKLOADS, behaviour};
-use fencepost_models::client::lock::{ClientMisuse, LockInfo};
+use fencepost_models::client::lock::{ClientMisuse, DataPlacement, LockInfo};
 use fencepost_models::harness::config::RunConfig;
+use fencepost_models::harness::run::misses_ledger;
 
 use crate::definition::parameters::{DEPLOYMENT, Origin, library_defaults};
 use crate::definition::scenario::{Row, Scenario, names_deployment};
@@ -111,6 +112,16 @@ impl Scenario {
             let names: Vec<&str> = affected.map(|(name, _)| *name).collect();
             notes.push(format!("{flag} does not apply to {}: {reason}.", names.join(", ")));
         }
+        let misses_data = |lock: &&'static LockInfo| {
+            let placed = LockInfo { data: DataPlacement::Beside, ..**lock };
+            self.faults_of(lock).iter().any(|fault| misses_ledger(fault, &placed))
+                && self.shares_servers(lock)
+        };
+        if locks.iter().any(misses_data) {
+            notes.push(
+                "With data=shared, `ledger` is idle. Aim its faults at a lock server instead.".to_owned(),
+            );
+        }
         notes.extend(self.unused_settings(&locks));
         notes
     }
@@ -139,6 +150,11 @@ impl Scenario {
     pub fn client_behaviour(&self, lock: &'static LockInfo) -> [String; 3] {
         let is_fixed = |name| self.parameters_of(lock).get(name).is_some_and(|it| it.span.is_single());
         describe(&self.client_config(lock), ["lease", "renewals", "renew_every"].into_iter().all(is_fixed))
+    }
+
+    /// Returns `true` if a setting has moved the data to this lock's servers.
+    pub(crate) fn shares_servers(&self, lock: &'static LockInfo) -> bool {
+        self.client_config(lock).data() != lock.data
     }
 
     /// Returns a representative configuration. Client behaviour does not depend on the fence or workload.

@@ -5,6 +5,7 @@ use fencepost_models::catalogue::behaviour::{Mistake, has_lease};
 use fencepost_models::catalogue::{self, is_addressable};
 use fencepost_models::client::lock::{DataPlacement, LockInfo};
 use fencepost_models::client::profile::{Lifetime, Profile};
+use fencepost_models::internal::DATA;
 
 use crate::definition::parameters::{Origin, Parameter, Parameters};
 use crate::definition::scenario::{Row, Scenario};
@@ -79,15 +80,28 @@ impl Design {
     /// Returns the system that holds the data, if the team has named it or the lock implies it.
     pub fn storage(&self) -> Option<Storage> {
         let lock = self.row.lock;
-        self.storage.or(server_of(lock).filter(|_| lock.data != DataPlacement::Elsewhere))
+        self.storage
+            .or(server_of(lock).filter(|_| lock.data != DataPlacement::Elsewhere || self.sets_data("shared")))
     }
 
     /// Returns `true` if the data is in the same kind of system as the lock, and may be on the same servers.
     pub fn may_share_servers(&self) -> bool {
         let lock = self.row.lock;
         !self.is_separate
+            && !self.sets_data("separate")
             && lock.data == DataPlacement::Elsewhere
-            && self.storage.is_some_and(|it| Some(it) == server_of(lock))
+            && self.storage().is_some_and(|it| Some(it) == server_of(lock))
+    }
+
+    /// Returns `true` if the runs put the data on the lock's servers, although the lock does not need it there.
+    #[doc(hidden)]
+    pub fn shares_servers(&self) -> bool {
+        self.may_share_servers() && self.row.lock.profile().can_hold_data
+    }
+
+    /// Returns `true` if the team has chosen this value of [`DATA`].
+    pub(crate) fn sets_data(&self, placement: &str) -> bool {
+        self.parameters().get(DATA.name).is_some_and(|given| given.span.written(given.kind) == placement)
     }
 
     /// Returns `true` if the lock's servers hold the data, or may do so.
@@ -127,10 +141,12 @@ impl Design {
         overrides(&self.scenario).map(|it| self.parameters().flag(&it.name)).collect()
     }
 
-    /// Returns the settings of the design's runs: the team's, and one that keeps a long lease from slowing them.
+    /// Returns the settings of the design's runs: the team's, the place of the data, and one that keeps a long lease from slowing them.
     pub(crate) fn run_settings(&self) -> Vec<String> {
         let skip = self.skips_idling().then(|| "idling=skip".to_owned());
-        self.settings().into_iter().chain(skip).collect()
+        let shared = (self.shares_servers() && !self.sets_data("shared")).then(|| "data=shared".to_owned());
+        let own = self.settings().into_iter().filter(|flag| flag != "data=default");
+        own.chain(shared).chain(skip).collect()
     }
 
     /// Returns `true` if the lease is so long that runs skip idle polls and heartbeats, unless the team decides that.

@@ -299,7 +299,7 @@ impl Scenario {
 
     /// Returns `true` if an override changes how a lock or its client works, which the length of a lease does not, or
     /// leaves the lock without contention.
-    fn has_override_against(&self, lock: &LockInfo) -> bool {
+    pub(crate) fn has_override_against(&self, lock: &LockInfo) -> bool {
         let bears_on_lock = |given: &&Parameter| {
             given.name != "lease"
                 && given.known().is_some_and(|known| known.is_of_design() && known.is_set_by(lock.family))

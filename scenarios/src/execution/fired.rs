@@ -12,7 +12,7 @@ use crate::definition::fault::kinds;
 
 /// Returns `true` if faults were injected, and all of them into idle nodes, which a target such as `one node` can select.
 pub(super) fn hit_only_idle_nodes(config: &RunConfig, output: &RunOutput) -> bool {
-    let idle = nodes::idle(&output.header, config.workload, Some(config.lock));
+    let idle = nodes::idle(&output.header, config.workload, Some(config.data()));
     let mut hits = output.entries.iter().filter_map(|entry| match &entry.event {
         Event::Nemesis(fault) => Some(nodes::idle_target(&output.header, fault, &idle).is_some()),
         _ => None,

@@ -1,7 +1,7 @@
 //! The parts that the nodes of a history play.
 
 use fencepost_checker::history::{Header, Nemesis, NodeId};
-use fencepost_models::client::lock::{DataPlacement, LockInfo};
+use fencepost_models::client::lock::DataPlacement;
 use fencepost_models::internal::NodeRole;
 use fencepost_models::workload::WorkloadInfo;
 
@@ -16,10 +16,10 @@ pub(crate) fn is_resource(header: &Header, node: NodeId) -> bool {
 }
 
 /// Returns the nodes that receive no request: the ledger's if the lock keeps the data in its own servers, and a downstream
-/// service that the workload never calls. `lock` is `None` if only the history is known.
-pub(crate) fn idle(header: &Header, workload: &WorkloadInfo, lock: Option<&LockInfo>) -> Vec<NodeId> {
+/// service that the workload never calls. `data` is `None` if only the history is known.
+pub(crate) fn idle(header: &Header, workload: &WorkloadInfo, data: Option<DataPlacement>) -> Vec<NodeId> {
     let is_idle = |name: &String| match header.resources.iter().find(|it| it.name == *name) {
-        Some(ledger) => ledger.with_lock || lock.is_some_and(|it| it.data != DataPlacement::Elsewhere),
+        Some(ledger) => ledger.with_lock || data.is_some_and(|data| data != DataPlacement::Elsewhere),
         None => workload.aims().nodes.iter().all(|it| it.name != name),
     };
     let resources = (0..).map(NodeId).zip(&header.nodes).filter(|(node, _)| is_resource(header, *node));

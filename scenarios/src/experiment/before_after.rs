@@ -89,6 +89,19 @@ impl BeforeAfter {
         Ok(BeforeAfter { before, effects })
     }
 
+    /// Keeps only the effects that still hold in `all`, which has more rows or seeds than were compared.
+    #[must_use]
+    pub fn confirmed_by(&self, all: &Results) -> BeforeAfter {
+        let rows = Vec::from_iter(all.rows.iter().map(|result| (result.row, result.clone())));
+        let mut confirmed = self.clone();
+        confirmed.effects.retain(|(lock, effect)| {
+            let goal =
+                if matches!(effect, SettingsEffect::RemedyForData(_)) { Goal::Data } else { Goal::Exclusion };
+            failing_runs(&rows, lock, goal) == 0
+        });
+        confirmed
+    }
+
     /// Returns the result of a row without the overrides, or `None` if it cannot run without them.
     pub fn before(&self, row: Row) -> Option<&RowResult> {
         self.before.iter().find(|(own, _)| *own == row).map(|(_, result)| result)
@@ -108,7 +121,7 @@ enum Role {
 
 impl Role {
     fn of(given: &Parameter) -> Role {
-        match given.known().filter(|known| known.is_of_design()) {
+        match given.known().filter(|known| known.is_of_design() && known.name != "idling") {
             None => Role::Test,
             Some(known) if known.kind == Kind::Duration => Role::Timer,
             Some(_) => Role::Mechanism,
@@ -155,7 +168,24 @@ impl Controls<'_> {
         // A server that still loses grants has only been too slow to admit a second holder.
         let is_exposed = lock.data != DataPlacement::WithLock
             && after.rows.iter().any(|row| !row.contract.broken().is_empty());
-        let design = flags(Role::Timer..=decisive);
+        let mut design = flags(Role::Timer..=decisive);
+        // Of several switches, only those that the failure depends on get the credit.
+        for switch in flags(Role::Mechanism..=decisive) {
+            let rest = Vec::from_iter(design.iter().filter(|flag| **flag != switch).cloned());
+            if rest.len() > flags(Role::Timer..=Role::Timer).len() {
+                let control =
+                    self.run(&[flags(Role::Test..=Role::Test), rest.clone()].concat(), &after, &|| {})?;
+                let is_as_good = |((_, own), all): (&(Row, RowResult), &RowResult)| {
+                    own.contract == all.contract && !is_stalled(own) && !own.is_inconclusive()
+                };
+                if control.len() == after.rows.len()
+                    && failing_runs(&control, lock, goal) == 0
+                    && control.iter().zip(&after.rows).all(is_as_good)
+                {
+                    design = rest;
+                }
+            }
+        }
         Ok(Some(match decisive {
             _ if failures < FAILURES_MIN => SettingsEffect::TooFewFailures,
             Role::Test => SettingsEffect::MilderTest(flags(Role::Test..=Role::Test)),

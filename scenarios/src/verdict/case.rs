@@ -163,7 +163,7 @@ impl<'a> Case<'a> {
     /// Returns the node that a fault hits if that node takes no part in the run, so that the fault has no effect.
     #[doc(hidden)]
     pub fn idle_target(&self, fault: &Nemesis) -> Option<NodeId> {
-        let idle = nodes::idle(self.header, self.workload, self.run.map(|run| run.config.lock));
+        let idle = nodes::idle(self.header, self.workload, self.run.map(|run| run.config.data()));
         nodes::idle_target(self.header, fault, &idle)
     }
 

@@ -7,7 +7,7 @@ pub(crate) mod server_loss;
 use fencepost_models::client::lock::DataPlacement;
 
 use super::progress::LONG_OUTAGE_NS;
-use super::safeguards::{BlindRetry, WriteLoss};
+use super::safeguards::WriteLoss;
 use super::{Claim, has_failed, sound_fences, stuck_runs};
 use crate::definition::design::Test;
 use crate::definition::design::{Design, server_of};
@@ -55,7 +55,7 @@ pub enum Defect {
     LongOutage,
     /// The fence compares tokens, and one failed to increase.
     BadTokens,
-    /// The client repeats writes that may have been applied.
+    /// The client repeats writes that may have been applied, and no run could test that.
     BlindRetries,
     /// Holders overlap, and no sound fence protects the data.
     Unfenced,
@@ -104,7 +104,8 @@ pub enum Condition {
     DataWithLock,
     /// The data or its tokens are on a server that was tested without replicas.
     NoPromotion,
-    /// The storage was tested as a server that loses nothing, although it may hold the lock or replaces it.
+    /// The storage was tested as a server that loses nothing, although it may hold the lock, replaces it, or was moved
+    /// away from it.
     DurableStorage,
     /// The outage after a holder dies is long.
     OutageAccepted,
@@ -116,7 +117,7 @@ pub enum Condition {
 }
 
 /// Returns `true` if the storage rejects a stale holder: by a sound fence, or because it also holds the lock.
-fn is_fenced(Row { lock, fence, workload }: Row) -> bool {
+pub(crate) fn is_fenced(Row { lock, fence, workload }: Row) -> bool {
     lock.data == DataPlacement::WithLock || sound_fences(workload).contains(&fence)
 }
 
@@ -130,8 +131,8 @@ pub(crate) struct Searched {
     /// Whether liveness failed under any fault.
     pub has_stall: bool,
     pub has_bad_tokens: bool,
-    /// Whether runs have delayed a write beyond its timeout, so that they decide whether its retry is safe.
-    pub has_delayed_write: bool,
+    /// Whether the client repeats writes, and no run got it to do so.
+    pub has_untried_retry: bool,
 }
 
 impl Searched {
@@ -178,7 +179,6 @@ impl<'a> Evidence<'a> {
                 && design.max_outage_ns().is_some_and(|ns| it.ns <= ns)
         };
         let has_long_outage = self.outages().any(|(_, it)| design.is_exceeded_by(it));
-        let is_untried = |retry| retry != BlindRetry::Write || !searched.has_delayed_write;
         let write_loss = design.write_loss();
         let is_untested = write_loss == Some(WriteLoss::Unavoidable)
             || design.omitted_pooler().is_some()
@@ -193,7 +193,7 @@ impl<'a> Evidence<'a> {
             (Defect::Stalls, searched.has_stall && !self.is_broken_at_rest()),
             (Defect::LongOutage, has_long_outage),
             (Defect::BadTokens, self.has_bad_tokens()),
-            (Defect::BlindRetries, design.blind_retries().into_iter().any(is_untried)),
+            (Defect::BlindRetries, searched.has_untried_retry),
             (Defect::Unfenced, self.has_overlaps() && !is_fenced(design.row())),
             (Defect::LossyStorage, write_loss.is_some_and(|it| it != WriteLoss::Unavoidable)),
             (Defect::MarginalOutage, self.outages().any(is_marginal)),
@@ -317,7 +317,9 @@ impl<'a> Evidence<'a> {
     pub fn conditions(&self) -> Vec<Condition> {
         let (design, lock) = (self.design, self.design.row().lock);
         let is_colocated = lock.data != DataPlacement::Elsewhere;
-        let is_exposed = design.may_share_servers() || !design.has_lock() && design.storage().is_some();
+        let is_exposed = design.may_share_servers() && !design.shares_servers()
+            || design.sets_data("separate")
+            || !design.has_lock() && design.storage().is_some();
         let is_long = |it: Outage| !it.is_open && it.ns > LONG_OUTAGE_NS;
         let needs_every_server = self.server_outage(Fate::Dies).is_some_and(|(test, it)| match test.loss {
             Some(ServerLoss::TOTAL) => design.accepts_server_loss,
@@ -327,11 +329,14 @@ impl<'a> Evidence<'a> {
             (Condition::DataWithLock, is_colocated),
             (
                 Condition::NoPromotion,
-                (is_colocated || design.relies_on_tokens())
+                (is_colocated || design.shares_servers() || design.relies_on_tokens())
                     && self.faults.iter().any(FaultTest::lacks_replica),
             ),
             (Condition::DurableStorage, is_exposed && design.write_loss().is_none()),
-            (Condition::SeparateStorage, design.storage().is_none() && server_of(lock).is_some()),
+            (
+                Condition::SeparateStorage,
+                design.storage().is_none() && !design.sets_data("separate") && server_of(lock).is_some(),
+            ),
             (Condition::OutageAccepted, design.max_outage_ns().is_none() && self.outage.is_some_and(is_long)),
             (Condition::NoServerLoss, needs_every_server),
         ];

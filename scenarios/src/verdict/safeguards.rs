@@ -63,7 +63,7 @@ pub(crate) enum WriteLoss {
     Unavoidable,
 }
 
-/// A retry that can apply a write twice. That takes two faults at once, which a short hunt rarely finds.
+/// A retry that can apply a write twice. That takes a fault at the very write, which a short hunt rarely finds.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum BlindRetry {
     /// A restarted client does its job again.

@@ -73,6 +73,8 @@ pub struct LockVerdict<'r> {
     pub is_clean: bool,
     /// The basis of each of `rows`.
     bases: Vec<Basis>,
+    /// Whether the data is on the lock's servers.
+    holds_data: bool,
 }
 
 impl<'r> Verdicts<'r> {
@@ -154,7 +156,10 @@ impl<'r> LockVerdict<'r> {
         let stalls = standing == Standing::Stalled
             || if held.is_empty() { &rows } else { &held }.iter().all(|row| is_stalled(row));
         let fences = held.iter().filter(|row| stalls || !is_stalled(row)).map(|row| row.row.fence).collect();
-        LockVerdict { lock: rows[0].row.lock, rows, standing, fences, stalls, is_clean, bases }
+        let lock = rows[0].row.lock;
+        let holds_data = lock.data != DataPlacement::Elsewhere
+            || scenario.is_some_and(|scenario| scenario.shares_servers(lock));
+        LockVerdict { lock, rows, standing, fences, stalls, is_clean, bases, holds_data }
     }
 
     /// Returns the row of a fence, if it ran.
@@ -186,7 +191,7 @@ impl<'r> LockVerdict<'r> {
 
     /// Returns `true` if the data is on the lock's own server, and that server lost writes.
     pub fn has_lost_commits(&self) -> bool {
-        self.lock.data != DataPlacement::Elsewhere
+        self.holds_data
             && self.rows.iter().any(|row| !is_flawed(row) && row.blamed_seeds(Party::Resource) > 0)
     }
 
@@ -244,7 +249,11 @@ fn without_failure(scenario: Option<&Scenario>, rows: &[&RowResult], is_clean: b
         _ if any(RowResult::is_inconclusive) => Standing::Inconclusive,
         _ if any(is_stalled) || any(has_long_outage) => Standing::Stalled,
         _ if !is_clean => Standing::NotReached,
-        Some(explanation) if has_fired && !explanation.withstands => Standing::NotReached,
+        Some(explanation) if has_fired && !explanation.withstands => {
+            // The known weak spot is that of another design, and the setting may well be its remedy.
+            let is_changed = scenario.is_some_and(|scenario| scenario.has_override_against(rows[0].row.lock));
+            if is_changed { Standing::Unexplained } else { Standing::NotReached }
+        }
         _ if any(|row| !row.contract.broken().is_empty()) => Standing::Exposed,
         _ if !has_fired => Standing::NoFault,
         Some(_) if scenario.is_some_and(is_verified) => Standing::Withstands,

@@ -254,8 +254,8 @@ fn a_server_also_restarts_with_a_snapshot_to_load() {
 fn no_screen_calls_data_safe_that_a_flush_or_a_power_loss_reaches() {
     let (_, text, review) =
         reviewed("--library redis-py --storage redis --fence version --set work=100ms..1s");
-    assert_has(&text, &["loses power two holders, at risk", "would delete the data with the lock"]);
-    assert_eq!(review["events"]["flush_corrupts_data"], Value::Null);
+    assert_has(&text, &["loses power CORRUPTS DATA", "deletes the data along with the lock"]);
+    assert_eq!(review["events"]["flush_corrupts_data"], true);
     let (_, text, _) =
         reviewed("--lock redis --storage postgres --fence token --set redis_persistence=always");
     assert_has(&text, &["The data stayed correct unless Redis was flushed"]);

@@ -258,8 +258,15 @@ impl Narrator<'_> {
         let bar = recover.bar.map(|bar| format!(" with highest {}", token(bar))).unwrap_or_default();
         // Each server of a replicated database has its own copy, and two may serve clients in turn.
         let is_replicated = self.plot.design() == Some(Design::Replicated)
-            && self.plot.case.run.is_some_and(|run| run.config.lock.data != DataPlacement::Elsewhere);
-        let how = if is_replicated { "continues from one server's copy" } else { "recovers from a crash" };
+            && self.plot.case.run.is_some_and(|run| run.config.data() != DataPlacement::Elsewhere);
+        let how = match self.plot.case.run {
+            _ if is_replicated => "continues from one server's copy",
+            // Redis also loses it without a crash, to a flush or an eviction.
+            Some(run) if run.config.data() != run.config.lock.data => {
+                "continues from what its server has kept"
+            }
+            _ => "recovers from a crash",
+        };
         let text = format!("{how}{bar}: {}", contents(&recover.record, self.plot));
         let forgot = self
             .state

@@ -7,15 +7,28 @@ use fencepost_models::internal::advice::Hazard;
 use fencepost_models::workload::Harm;
 
 use super::{IDLE_NS, SECOND, duration};
+use crate::advice::safeguards::separate_data;
 use crate::definition::design::Test;
 use crate::definition::design::server_of;
 use crate::file::change::Change;
 use crate::verdict::design::{Evidence, Outage};
 
 impl Evidence<'_> {
-    /// Returns the changes for a row lock in the database that holds the data, and for conditional writes alone.
+    /// Returns the changes for a row lock in the database that holds the data, for conditional writes alone, and for
+    /// data on a server of its own.
     pub fn other_approaches(&self) -> Vec<Vec<Change>> {
-        [self.row_lock(), self.no_lock()].into_iter().flatten().collect()
+        [self.row_lock(), self.no_lock(), self.moved_data()].into_iter().flatten().collect()
+    }
+
+    fn moved_data(&self) -> Option<Vec<Change>> {
+        let design = self.design;
+        // If no setting makes the servers durable, the search for a fix has already moved the data.
+        design.durability_fixes().filter(|fixes| design.shares_servers() && !fixes.is_empty())?;
+        // Servers that lose data lose their token counter too.
+        let fences =
+            Vec::from_iter(design.available_fences().into_iter().filter(|fence| !fence.promise().has_bar()));
+        let fence = fences.first().filter(|_| !fences.contains(&design.row.fence));
+        Some(fence.copied().map(Change::Fence).into_iter().chain([separate_data()]).collect())
     }
 
     fn row_lock(&self) -> Option<Vec<Change>> {

@@ -109,4 +109,6 @@ pub enum Cause {
     Unavailable,
     /// All clients have one owner name, so each takes another's lock for its own.
     SharedOwner,
+    /// Redis deleted the data, in a flush or to free memory.
+    DeletedData,
 }

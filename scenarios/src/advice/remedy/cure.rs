@@ -71,6 +71,9 @@ pub fn cure(cause: Cause) -> Option<&'static str> {
         Cause::Flushed => {
             "Keep the lock on a Redis of its own, which no deployment or cache command flushes."
         }
+        Cause::DeletedData => {
+            "Redis deleted the data, in a flush or to free memory. Keep the data off any Redis that serves as a cache."
+        }
         Cause::ShortTimeout(_) => "Give each request several round trips before it times out.",
         Cause::Unsynced => "Sync each {item} to disk before acknowledging it.",
         Cause::UnsyncedReplica => {

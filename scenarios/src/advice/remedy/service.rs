@@ -11,6 +11,7 @@ use fencepost_models::internal::advice::Hazard;
 use fencepost_models::internal::{NodeRole, Note, Notes};
 
 use super::{Cause, Diagnosis, corrected, fences, repaired_fence};
+use crate::advice::safeguards::separate_data;
 use crate::file::change::Change;
 use crate::verdict::Case;
 use crate::verdict::safeguards::durable_variant;
@@ -53,12 +54,20 @@ pub(super) fn service(case: &Case<'_>, finding: &Finding, fault: ServiceFault) -
 }
 
 pub(super) fn resource(case: &Case<'_>, finding: &Finding, fault: ResourceFault) -> Diagnosis {
-    let is_in_service = case.model().is_some_and(|lock| lock.data != DataPlacement::Elsewhere);
+    let is_shared = case.run.is_some_and(|run| run.config.data() != run.config.lock.data);
+    let is_in_service = is_shared || case.model().is_some_and(|lock| lock.data != DataPlacement::Elsewhere);
     let blamed = Cause::Blamed(finding.blame);
     let storage = || Diagnosis::new(broken_storage(case, finding, is_in_service).unwrap_or(blamed));
     match fault {
         ResourceFault::BrokenFence => storage().with(repaired_fence(case, finding)),
-        ResourceFault::LostWrite if is_in_service => lost_state(case, finding, &case.notes()),
+        ResourceFault::LostWrite if is_in_service => {
+            let notes = case.notes();
+            let diagnosis = match notes.has(Note::DeletedLedger, finding.time_ns..=finding.time_ns) {
+                true => Diagnosis::new(Cause::DeletedData).with(case.against(Hazard::EvictedData)),
+                false => lost_state(case, finding, &notes),
+            };
+            diagnosis.with(is_shared.then(separate_data))
+        }
         ResourceFault::LostWrite => storage(),
         ResourceFault::ShowedThePast | ResourceFault::MadeUp => Diagnosis::new(blamed),
     }

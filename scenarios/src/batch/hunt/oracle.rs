@@ -114,7 +114,7 @@ impl Hunt {
     /// Runs a trial like [`observe`](Self::observe), but skips its end if that cannot reveal a violation.
     pub(super) fn screen(&self, trial: &Trial, stop: Stop) -> Option<Observation> {
         let config = self.space.config(trial);
-        let is_ledger_safe = config.lock.data == DataPlacement::Elsewhere && !self.model.targets_resource;
+        let is_ledger_safe = config.data() == DataPlacement::Elsewhere && !self.model.targets_resource;
         if self.property == Property::Data && is_ledger_safe {
             let observation = self.observe_with(runner::simulate_writes, &config, stop)?;
             // A blame can depend on later events, and must agree with that of the saved scenario.

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use fencepost_checker::history::Lock;
 use fencepost_models::base::setting::{Setting, SettingKind};
+use fencepost_models::client::lock::DataPlacement;
 use fencepost_models::harness::config::RunConfig;
 use fencepost_models::harness::run::run_compact;
 use fencepost_models::workload::Pace;
@@ -123,6 +124,11 @@ impl Space {
         let history = |it: &Scenario| panic::caught(|| run_compact(&it.run_config(self.row, 0)).entries).ok();
         let mut shortened = self.base.clone();
         shortened.set_to(timer, Span::exactly(SECOND)).is_ok() && history(&shortened) != history(&self.base)
+    }
+
+    /// Returns `true` if the data is on a node of its own.
+    pub fn has_ledger_node(&self) -> bool {
+        self.configs[0].data() == DataPlacement::Elsewhere
     }
 
     /// Returns the fault-free trial with the starting parameters.

@@ -53,7 +53,25 @@ impl Hunt {
         self.if_valid(trial).filter(|it| it.faults.iter().all(|it| self.model.allows(it, self.row())))
     }
 
-    fn if_valid(&self, trial: Trial) -> Option<Trial> {
+    /// Returns a trial without faults, with the starting parameters.
+    pub(crate) fn calm(&self, seed: u64) -> Trial {
+        self.space.baseline(seed)
+    }
+
+    /// Returns a trial without faults in which one client does one job, unless the hunt fixes a larger load.
+    pub(crate) fn single_job(&self, seed: u64) -> Trial {
+        let mut trial = self.calm(seed);
+        [Knob::Clients, Knob::Jobs]
+            .into_iter()
+            .for_each(|knob| self.space.set(&mut trial, knob, Span::exactly(1)));
+        trial
+    }
+
+    pub(crate) fn config(&self, trial: &Trial) -> RunConfig {
+        self.space.config(trial)
+    }
+
+    pub(crate) fn if_valid(&self, trial: Trial) -> Option<Trial> {
         // The reader rejects a fault on a node that these settings do not have.
         self.builder(&trial, "Known", "Known").build("known", "known").ok().map(|_| trial)
     }

@@ -1,7 +1,6 @@
 //! The places at which faults can fire, taken from the targets that a lock declares and from a fault-free run.
 
 use fencepost_models::base::aims::{CLIENTS, EVERYBODY, is_message_event};
-use fencepost_models::client::lock::DataPlacement;
 use fencepost_models::harness::run::{RunOutput, run};
 use fencepost_sim::fault::{Fault, FaultKind, Share, Target, Trigger};
 
@@ -59,7 +58,7 @@ impl Topology {
     pub fn probe(space: &Space, model: &FaultModel) -> Topology {
         let scene = Scene::of_row(space.row);
         let mut victims = [clients(space), servers(space, &scene)].concat();
-        if model.targets_resource && space.row.lock.data == DataPlacement::Elsewhere {
+        if model.targets_resource && space.has_ledger_node() {
             victims.push(Victim::new(resource(), false, true));
         }
         victims.push(Victim::new(subset(EVERYBODY.name, Share::All), false, true));
@@ -139,7 +138,7 @@ fn peers(space: &Space, victims: &[Victim]) -> Vec<Target> {
         Target::Some { role, share } => *share == Share::All && role != EVERYBODY.name && !victim.is_client,
     };
     let called = space.row.workload.aims().nodes.iter().map(|node| Target::Node(node.name.to_owned()));
-    let ledger = (space.row.lock.data == DataPlacement::Elsewhere).then(resource);
+    let ledger = space.has_ledger_node().then(resource);
     distinct(victims.iter().filter(is_peer).map(|victim| victim.target.clone()).chain(ledger).chain(called))
 }
 

@@ -83,7 +83,7 @@ pub struct Assessment {
     /// The forms of the failover test, which measure the outage after the loss of a server.
     pub(super) failovers: Vec<FaultTest>,
     pub(super) search_overlapped: bool,
-    pub(super) has_delayed_write: bool,
+    pub(super) has_untried_retry: bool,
     pub(super) prepared: Hunt,
 }
 
@@ -178,7 +178,7 @@ impl Assessment {
                 }
             }
         }
-        assessment.delay_write(is_given, options)?;
+        assessment.provoke_retries(is_given, options)?;
         assessment.diagnose_outage();
         Ok(assessment)
     }
@@ -214,7 +214,7 @@ impl Assessment {
             witnesses: Vec::new(),
             searched_runs: 0,
             search_overlapped: false,
-            has_delayed_write: false,
+            has_untried_retry: false,
             hunt: None,
             hunt_broke_tokens: false,
             liveness_hunt: None,
@@ -311,7 +311,7 @@ impl Assessment {
             hunt,
             has_loss: hunt == Some(Exit::Safety) || self.witnesses.iter().any(|it| it.is_loss),
             has_overlap: self.search_overlapped,
-            has_delayed_write: self.has_delayed_write,
+            has_untried_retry: self.has_untried_retry,
             has_stall: self.stall().is_some(),
             has_bad_tokens: self.hunt_broke_tokens || self.witnesses.iter().any(|it| !it.is_loss),
         };

@@ -95,7 +95,13 @@ impl Design {
                 "{name} keeps the data in the lock's own store, not in {title}\n{}",
                 for_external_data(lock)
             )
-        } else if let Some(deployment) = deployment_in(lock, storage).filter(|_| !self.is_separate) {
+        } else if self.sets_data("shared") && server_of(lock) != Some(storage) {
+            format!(
+                "data=shared keeps the data on the servers of {name}, not in {title}\nomit it, or the storage"
+            )
+        } else if let Some(deployment) =
+            deployment_in(lock, storage).filter(|_| !self.is_separate && !self.sets_data("separate"))
+        {
             let home = server_of(lock).map_or("", Storage::title);
             format!(
                 "{name} is modelled with its lock in {home}, but the data is in {title}\nif the lock is in {title} too, set \
@@ -119,6 +125,9 @@ impl Design {
     /// Fails if the lock keeps the data in its own store.
     pub fn with_separate_storage(self) -> Result<Design, ReviewError> {
         match self.row.lock {
+            _ if self.sets_data("shared") => Err(ReviewError::Invalid(
+                "data=shared keeps the data on the lock's servers, so the storage is not separate\nomit one of the two".to_owned(),
+            )),
             lock if lock.data == DataPlacement::Elsewhere => Ok(Design { is_separate: true, ..self }),
             lock => Err(ReviewError::Invalid(format!(
                 "{} keeps the data in the lock's own store, so the storage is not separate\n{}",
@@ -164,6 +173,7 @@ impl Design {
         let filter = RowFilter::one(self.row.lock.name, fence, workload.unwrap_or(self.row.workload.name));
         let Design { row, scenario, .. } = Design::select(&scenario, &filter)?.remove(0);
         let design = Design { row, scenario, ..self.clone() };
+        let design = if self.is_separate { design.with_separate_storage()? } else { design };
         self.storage.into_iter().try_fold(design, Design::with_storage)
     }
 
@@ -231,6 +241,11 @@ impl Design {
     }
 
     pub(super) fn hunt(&self, property: Property) -> Result<Hunt, ReviewError> {
+        self.hunt_with(property, Vec::new())
+    }
+
+    /// Prepares a hunt with these kinds of fault, or with the usual ones if there are none.
+    pub(super) fn hunt_with(&self, property: Property, faults: Vec<String>) -> Result<Hunt, ReviewError> {
         let mut scenario = hunt::defaults();
         // Some job length outlasts any timeout, so a stall that needs an invented one says nothing about the design.
         let work = (property == Property::Liveness).then(|| self.parameters().flag("work"));
@@ -239,6 +254,7 @@ impl Design {
             fence: Some(fence_name(self.row.fence).to_owned()),
             workload: Some(self.row.workload.name.to_owned()),
             property,
+            faults,
             ..Request::new(self.row.lock.name)
         };
         // No heartbeat is skipped while a link is flaky.

@@ -156,7 +156,7 @@ impl Assessment {
         is_defect.then(|| self.outage_run()).flatten()
     }
 
-    fn holder_dies(&self) -> Option<Failure> {
+    pub(super) fn holder_dies(&self) -> Option<Failure> {
         self.death_mid_operation.clone().or_else(|| self.holder_stops(&FaultKind::PowerOff))
     }
 

@@ -7,10 +7,9 @@
 use fencepost_checker::analysis::Promise;
 use fencepost_checker::history::FenceMode;
 use fencepost_models::base::setting::SettingKind;
-use fencepost_models::client::lock::DataPlacement;
 use fencepost_sim::fault::{Fault, FaultKind, Share, Target};
 
-use super::{Assessment, Design, HEADLINES, Outcome, ReviewError};
+use super::{Assessment, Design, HEADLINES, Outcome, ReviewError, aimed};
 use crate::batch::hunt::messages::is_blackout;
 use crate::batch::hunt::oracle::Observation;
 use crate::batch::hunt::search::in_order;
@@ -21,14 +20,10 @@ use crate::definition::design::Test;
 use crate::definition::fault::scene::is_client;
 use crate::definition::scenario::{Row, Scenario};
 use crate::execution::runner::{Options, RunError};
-use crate::experiment::SEEDS;
 use crate::file::builtin;
 use crate::syntax::distinct::distinct;
-use crate::syntax::quantity::{SECOND, Span, nanos};
-use crate::verdict::safeguards::BlindRetry;
+use crate::syntax::quantity::SECOND;
 
-/// The built-in scenario in which the network delays one write.
-const DELAYED_WRITE: &str = "delayed-packet";
 /// The number of seeds of each built-in scenario.
 const KNOWN_SEEDS: u64 = 3;
 /// The share of a hunt's budget that goes to other forms of each scripted fault.
@@ -69,7 +64,11 @@ impl Assessment {
         options: &Options,
     ) -> Result<(), ReviewError> {
         let (mut known, shrinks) = (known(&self.design, &self.prepared), original.is_none());
-        known.extend(self.failures_to_repeat(original).into_iter().map(|trial| (trial, None)));
+        let mut own = [self.failures_to_repeat(original), aimed::deployments(&self.prepared)].concat();
+        if self.design.shares_servers() {
+            own.extend(aimed::server_losses(&self.prepared));
+        }
+        known.extend(own.into_iter().map(|trial| (trial, None)));
         for test in Test::FAULTS.map(Some).into_iter().chain([None]) {
             if self.has_failed(test) {
                 continue;
@@ -96,25 +95,14 @@ impl Assessment {
         Ok(())
     }
 
-    /// Delays a write until its client has computed it again, which a short hunt rarely does.
-    pub(super) fn delay_write(&mut self, shrinks: bool, options: &Options) -> Result<(), ReviewError> {
-        if !self.design.blind_retries().contains(&BlindRetry::Write) {
-            return Ok(());
+    /// Gets the client to repeat a write in each way that its settings allow, so that the runs decide whether that is safe.
+    pub(super) fn provoke_retries(&mut self, shrinks: bool, options: &Options) -> Result<(), ReviewError> {
+        for retry in self.design.blind_retries() {
+            let mut trials = aimed::retries(&self.prepared, retry);
+            trials.retain(|trial| aimed::provokes(&self.prepared, trial, retry));
+            let leads = Vec::from_iter(trials.into_iter().map(|trial| (trial, None)));
+            self.has_untried_retry |= !self.follow(&leads, None, shrinks, options)?;
         }
-        let Ok(mut scenario) = builtin::load(DELAYED_WRITE) else { return Ok(()) };
-        let timeout_ns = nanos(self.design.scenario.run_config(self.design.row(), 0).timeout);
-        scenario.set_to("delay", Span { low: timeout_ns * 3 / 2, high: timeout_ns * 3 })?;
-        let row = self.design.row();
-        let store = row.lock.family.aims.all.filter(|_| row.lock.data != DataPlacement::Elsewhere);
-        let trials = (0..SEEDS).filter_map(|seed| {
-            let mut config = scenario.run_config(row, seed);
-            if let Some((fault, servers)) = config.faults.first_mut().zip(store) {
-                fault.what = FaultKind::HoldMessage { to: Target::Role(servers.name.to_owned()) };
-            }
-            self.prepared.adapted(&config, 1)
-        });
-        let leads = Vec::from_iter(trials.map(|trial| (trial, Some(DELAYED_WRITE))));
-        self.has_delayed_write = self.follow(&leads, None, shrinks, options)?;
         Ok(())
     }
 

@@ -10,6 +10,7 @@ use crate::experiment::SEEDS;
 use crate::experiment::fitting::scaled;
 use crate::experiment::probe::Probe;
 use crate::verdict::Claim;
+use crate::verdict::safeguards::BlindRetry;
 
 fn design(lock: &str, fence: &str, settings: &str) -> Design {
     let mut scenario = Design::defaults();
@@ -65,7 +66,53 @@ fn a_bad_token_that_only_the_hunt_finds_is_not_a_pass() {
 #[test]
 fn redoing_a_job_after_a_restart_never_passes() {
     let assessment = headlines(&design("postgres-for-update", "off", "restart=redo work=300ms"));
-    assert!(assessment.defects().contains(&Defect::BlindRetries));
+    assert_eq!(assessment.other_faults(), Outcome::Corrupted);
+    assert!(!assessment.defects().contains(&Defect::BlindRetries), "a run decides");
+}
+
+#[test]
+fn a_delayed_write_decides_whether_its_retry_is_safe() {
+    for (fence, load, is_lost) in [
+        ("token-unnumbered", "", true),
+        ("token-unnumbered", "clients=2 jobs=2", true),
+        ("version", "", false),
+    ] {
+        let hunt =
+            design("redis", fence, &format!("retry_writes=recompute {load}")).hunt(Property::Data).unwrap();
+        let trials = aimed::retries(&hunt, BlindRetry::Write);
+        let found = |trial| {
+            (
+                aimed::provokes(&hunt, trial, BlindRetry::Write),
+                !hunt.observe(trial, None).unwrap().violations.is_empty(),
+            )
+        };
+        assert_eq!(Vec::from_iter(trials.iter().map(found)), [(true, is_lost); 3], "{fence} {load}");
+        assert!(!aimed::provokes(&hunt, &hunt.calm(0), BlindRetry::Write));
+    }
+}
+
+#[test]
+fn a_deployment_stops_the_holder_as_its_write_commits() {
+    for lock in ["redis", "postgres-for-update", "etcd"] {
+        for (restart, is_corrupted) in [("restart=redo", true), ("restart=ask", false)] {
+            let hunt = design(lock, "version", restart).hunt(Property::Data).unwrap();
+            let runs = Vec::from_iter(
+                aimed::deployments(&hunt).iter().map(|trial| hunt.observe(trial, None).unwrap()),
+            );
+            assert!(runs.iter().all(|run| run.is_judged), "{lock} {restart}");
+            assert_eq!(runs.iter().any(|run| !run.violations.is_empty()), is_corrupted, "{lock} {restart}");
+        }
+    }
+}
+
+#[test]
+fn a_flush_is_called_harmless_only_if_the_fence_does_not_depend_on_redis() {
+    for (fence, data, is_damaged) in
+        [("version", "", false), ("token", "", true), ("version", "data=shared", true)]
+    {
+        let events = Events::of(&design("redis", fence, data), &Options::default()).unwrap();
+        assert_eq!(events.is_damaged_by_flush, Some(is_damaged), "{fence} {data}");
+    }
 }
 
 #[test]

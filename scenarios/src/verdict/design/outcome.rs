@@ -68,8 +68,8 @@ pub struct FaultTest {
     pub(crate) loss: Option<ServerLoss>,
     /// Whether work never resumed after that loss.
     pub(crate) is_standstill: bool,
-    /// Whether this fault can lose data on the lock's servers, which the runs keep on a separate one.
-    pub(crate) spares_data: bool,
+    /// Whether the settings let this fault lose data on the lock's servers, so that clean runs are chance.
+    pub(crate) endangers_data: bool,
 }
 
 impl FaultTest {
@@ -91,7 +91,7 @@ impl FaultTest {
             lacks_replica,
             loss: None,
             is_standstill: false,
-            spares_data: matches!(test, Test::Failover | Test::PowerLoss)
+            endangers_data: matches!(test, Test::Failover | Test::PowerLoss)
                 && design.may_share_servers()
                 && design.write_loss().is_some(),
         };
@@ -150,7 +150,7 @@ impl FaultTest {
             Outcome::Corrupted => Claim::Fails,
             Outcome::Inconclusive(_) | Outcome::Inapplicable(_) | Outcome::Stalled => Claim::NotTested,
             Outcome::BadToken | Outcome::NoneSeen => Claim::NoneSeen,
-            _ if self.spares_data => Claim::NoneSeen,
+            _ if self.endangers_data => Claim::NoneSeen,
             Outcome::Held => Claim::Withstands,
             Outcome::Overlapped => match Basis::of(&judged(self)) {
                 // Only the search made holders overlap. The data survived that.

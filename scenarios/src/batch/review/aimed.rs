@@ -1,0 +1,129 @@
+//! Aims faults at the writes of a design. A short hunt rarely hits those instants.
+
+use fencepost_checker::history::{Entry, Event, F, Op};
+use fencepost_models::base::aims::SERVERS;
+use fencepost_models::harness::messages::run_listing_messages;
+use fencepost_models::harness::run::run_compact;
+use fencepost_models::internal::targets::GRANT;
+use fencepost_sim::fault::{Fault, FaultKind, Share, Target, Trigger};
+use fencepost_sim::internal::Action;
+use fencepost_sim::internal::system_fault::SystemKind;
+
+use crate::batch::hunt::Hunt;
+use crate::batch::hunt::trial::{Knob, Trial};
+use crate::syntax::quantity::{MS, SECOND};
+use crate::verdict::safeguards::BlindRetry;
+
+/// The number of runs of each schedule.
+const SEEDS: u64 = 3;
+
+/// Returns deployments that stop the holder before, during and after its write.
+pub(super) fn deployments(hunt: &Hunt) -> Vec<Trial> {
+    stop_holder(hunt, &FaultKind::Terminate, Hunt::calm)
+}
+
+/// Returns trials that leave the outcome of a write unknown, so that the client retries it.
+pub(super) fn retries(hunt: &Hunt, retry: BlindRetry) -> Vec<Trial> {
+    match retry {
+        BlindRetry::Job => stop_holder(hunt, &FaultKind::Kill, Hunt::single_job),
+        BlindRetry::Write => (0..SEEDS).filter_map(|seed| delay_last_write(hunt, seed)).collect(),
+    }
+}
+
+/// Returns `true` if a trial puts a retry to the test.
+pub(super) fn provokes(hunt: &Hunt, trial: &Trial, retry: BlindRetry) -> bool {
+    let entries = run_compact(&hunt.config(trial)).entries;
+    let is_applied =
+        |op| entries.iter().any(|entry| matches!(&entry.event, Event::Apply(apply) if apply.op == op));
+    entries.iter().any(|entry| match (&entry.event, retry) {
+        (Event::Invoke(op), BlindRetry::Job) => op.retry_of.is_some_and(is_applied),
+        // If a timeout ends the lock's session, the client has no way to send the write again.
+        (Event::Info(op), BlindRetry::Write) => matches!(op.f, F::Write | F::Charge),
+        _ => false,
+    })
+}
+
+/// Returns trials in which the server that has just acknowledged a write loses power. It restarts or, if it has
+/// replicas, is replaced by one that it could not reach.
+pub(super) fn server_losses(hunt: &Hunt) -> Vec<Trial> {
+    let mut trials = Vec::new();
+    for calm in (0..SEEDS).map(|seed| hunt.calm(seed)) {
+        let Some((_, server)) = writes(hunt, &calm) else { continue };
+        let fault = |what, when, lasts_ns| Fault { what, target: server.clone(), when, lasts_ns };
+        let acknowledged = first("write-response", calm[Knob::Latency].high);
+        let power_off = |lasts_ns| fault(FaultKind::PowerOff, acknowledged.clone(), lasts_ns);
+        trials.push(Trial { faults: vec![power_off(Some(300 * MS))], ..calm.clone() });
+        if hunt.row().lock.profile().failover_setting.is_some() {
+            let cut = fault(
+                FaultKind::Cut { to: all_servers(), both_ways: true },
+                first("write-request", 0),
+                Some(2 * SECOND),
+            );
+            trials.push(Trial { faults: vec![cut, power_off(None)], ..calm });
+        }
+    }
+    trials.into_iter().filter_map(|trial| hunt.if_valid(trial)).collect()
+}
+
+/// Returns trials in which every Redis server is flushed while the holder works, or once it has written.
+pub(super) fn flushes(hunt: &Hunt) -> Vec<Trial> {
+    let flush = |(seed, event)| {
+        let (what, when) = (Action::System(SystemKind::Flush).into_kind(), first(event, 0));
+        Trial { faults: vec![Fault { what, target: all_servers(), when, lasts_ns: None }], ..hunt.calm(seed) }
+    };
+    (0..4 * SEEDS).zip([GRANT, GRANT, "write-response"].into_iter().cycle()).map(flush).collect()
+}
+
+fn stop_holder(hunt: &Hunt, what: &FaultKind, load: fn(&Hunt, u64) -> Trial) -> Vec<Trial> {
+    let mut trials = Vec::new();
+    for calm in (0..SEEDS).map(|seed| load(hunt, seed)) {
+        let (output, messages) = run_listing_messages(&hunt.config(&calm));
+        let Some(write) = output.entries.iter().find_map(write_of) else { continue };
+        let target = Target::Node(output.header.workers[write.worker.0 as usize].name.clone());
+        // A write can take several requests, of which the last commits. In the lock's transaction, the release does.
+        let requests = messages.iter().filter(|message| message.op == write.op && message.is_request).count();
+        let sent =
+            Trigger::Event { name: "write-request".to_owned(), occurrence: requests as i64, after_ns: 0 };
+        for when in [before_write(1), sent, first("release-request", 0)] {
+            let fault = Fault { what: what.clone(), target: target.clone(), when, lasts_ns: Some(SECOND) };
+            trials.extend(hunt.if_valid(Trial { faults: vec![fault], ..calm.clone() }));
+        }
+    }
+    trials
+}
+
+/// Delays a write beyond its timeout. It is the last one, because the next holder's token would fence it off.
+fn delay_last_write(hunt: &Hunt, seed: u64) -> Option<Trial> {
+    let calm = hunt.single_job(seed);
+    let (count, to) = writes(hunt, &calm)?;
+    let (what, target) = (FaultKind::HoldMessage { to }, Target::Role("holder".to_owned()));
+    let lasts_ns = Some(calm[Knob::Timeout].high * (2 + seed as i64));
+    hunt.if_valid(Trial { faults: vec![Fault { what, target, when: before_write(count), lasts_ns }], ..calm })
+}
+
+/// Returns the number of writes in a trial, and the node that receives the last one.
+fn writes(hunt: &Hunt, trial: &Trial) -> Option<(i64, Target)> {
+    let (output, messages) = run_listing_messages(&hunt.config(trial));
+    let server = messages.iter().rfind(|message| message.event == "write-request")?.server;
+    let count = output.entries.iter().filter_map(write_of).count();
+    Some((count as i64, Target::Node(output.header.nodes[server.0 as usize].clone())))
+}
+
+fn write_of(entry: &Entry) -> Option<&Op> {
+    match &entry.event {
+        Event::Invoke(op) if matches!(op.f, F::Write | F::Charge) => Some(op),
+        _ => None,
+    }
+}
+
+fn before_write(passing: i64) -> Trigger {
+    Trigger::Point { name: "before-write".to_owned(), passing }
+}
+
+fn first(event: &str, after_ns: i64) -> Trigger {
+    Trigger::Event { name: event.to_owned(), occurrence: 1, after_ns }
+}
+
+fn all_servers() -> Target {
+    Target::Some { role: SERVERS.name.to_owned(), share: Share::All }
+}

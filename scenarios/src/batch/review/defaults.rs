@@ -1,0 +1,58 @@
+//! Finds the defaults on which a design's outages depend, by repeating each outage with one timer halved.
+
+use fencepost_models::base::setting::SettingKind;
+use fencepost_models::harness::config::RunConfig;
+
+use super::{Assessment, Outage};
+use crate::definition::expectation::Measure;
+use crate::execution::runner::run_with_liveness;
+use crate::syntax::quantity::{nanos, written_duration};
+use crate::verdict::design::server_loss::Fate;
+
+/// A timer matters if halving it shortens an outage by one part in this many.
+const PARTS: u64 = 5;
+
+impl Assessment {
+    /// Returns each such default as `key=value`.
+    pub(super) fn decisive_timers(&self) -> Vec<String> {
+        let ends = |outage: &Outage| !outage.is_open;
+        let dead_holder = self.outage.filter(ends).and_then(|_| self.holder_dies());
+        let dead_holder = dead_holder.map(|run| run.scenario.run_config(run.row, run.example.seed));
+        let of_servers = [Fate::Dies, Fate::Restarts].map(|fate| {
+            let (test, _) = self.server_outage(fate).filter(|(_, outage)| ends(outage))?;
+            let seed = test.result.measure(Measure::OutageMaxMs)?.example?.seed;
+            Some(test.scenario.run_config(test.result.row, seed))
+        });
+        [dead_holder]
+            .into_iter()
+            .chain(of_servers)
+            .flatten()
+            .flat_map(|run| self.timers_behind(&run))
+            .collect()
+    }
+
+    fn timers_behind(&self, run: &RunConfig) -> Vec<String> {
+        let outage_ns = |run: &RunConfig| Some(run_with_liveness(run).ok()?.1.longest_outage_ns());
+        let Some(before_ns) = outage_ns(run) else { return Vec::new() };
+        let timers = run
+            .lock
+            .family
+            .settings
+            .iter()
+            .filter(|setting| setting.kind == SettingKind::Duration && !setting.varies);
+        let mut halved = Vec::from_iter(timers.map(|setting| {
+            let (ns, mut other) = (nanos(run.settings.duration(setting)), run.clone());
+            other.settings.set(setting, ns / 2, ns / 2);
+            (setting.name, ns, other)
+        }));
+        let impatient = RunConfig { give_up_after: run.give_up_after / 2, ..run.clone() };
+        halved.push(("give_up_after", nanos(run.give_up_after), impatient));
+        halved.retain(|(name, ns, other)| {
+            // A timer that is much longer than the outage did not end it, although a shorter one would.
+            (before_ns / PARTS..2 * before_ns).contains(&ns.unsigned_abs())
+                && !self.design.sets(name)
+                && outage_ns(other).is_some_and(|after_ns| after_ns < before_ns - before_ns / PARTS)
+        });
+        halved.into_iter().map(|(name, ns, _)| format!("{name}={}", written_duration(ns))).collect()
+    }
+}

@@ -1,0 +1,52 @@
+//! Tests the events that happen to most applications in an ordinary week.
+
+use fencepost_models::internal::FLUSH;
+
+use super::{Design, ReviewError, aimed};
+use crate::batch::hunt::Property;
+use crate::batch::hunt::trial::Trial;
+use crate::batch::incident::deployment_outage;
+use crate::execution::runner::Options;
+use crate::verdict::design::is_fenced;
+use crate::verdict::incident::Sighting;
+
+/// The effects of those events on a design.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Events {
+    /// The wait for the lock after a deployment has stopped its holder. `None` if that was not tested, and `Some(None)` if
+    /// the lock passed on at once.
+    pub deployment: Option<Option<Sighting>>,
+    /// Whether a flush of Redis damaged the data. `None` if that was not tested, or if the data survived by chance.
+    pub is_damaged_by_flush: Option<bool>,
+}
+
+impl Events {
+    pub(super) fn of(design: &Design, options: &Options) -> Result<Events, ReviewError> {
+        Ok(Events {
+            deployment: deployment_outage(design, options)?,
+            is_damaged_by_flush: flush(design, options)?,
+        })
+    }
+}
+
+fn flush(design: &Design, options: &Options) -> Result<Option<bool>, ReviewError> {
+    if !(FLUSH.is_of)(design.row().lock.family.aims) {
+        return Ok(None);
+    }
+    let hunt = design.hunt_with(Property::Data, vec!["flush".to_owned()])?;
+    let observe =
+        |trial: &Trial| hunt.observe_alone(&hunt.config(trial), options.stop).ok_or(ReviewError::Interrupted);
+    let (mut is_tested, mut is_guarded) = (false, is_fenced(design.row()) && !design.holds_data());
+    for trial in aimed::flushes(&hunt) {
+        let run = observe(&trial)?;
+        // A long job can outlast a lease by itself, and that is not the doing of the flush.
+        if !run.violations.is_empty()
+            && observe(&Trial { faults: Vec::new(), ..trial })?.violations.is_empty()
+        {
+            return Ok(Some(true));
+        }
+        is_tested |= run.is_judged;
+        is_guarded &= run.violations.is_empty() && !hunt.has_bad_tokens(&run);
+    }
+    Ok((is_tested && is_guarded).then_some(false))
+}

@@ -20,7 +20,8 @@ pub(crate) const CELL_LEGEND: &str = "A * means that the service itself failed t
 /// The legend of the ratings and costs.
 const COLUMN_LEGEND: &str = "An efficiency lock only saves work, so one fault may cause up to {max} duplicates in \
     10,000 jobs. A correctness lock protects data, so it is unsuitable after {lost}. After a *, the fence alone kept \
-    the data correct. Disk faults are not rated, and neither rating is a proof. One acquire waits for its round trips and fsyncs \
+    the data correct. Disk faults are not rated, and neither rating is a proof: `review` also searches for a stuck lock. \
+    One acquire waits for its round trips and fsyncs \
     in sequence. The dead-holder wait is the longest wait for the lock after the holder's host died.";
 
 /// Column headers: the lock, two ratings and four costs.
@@ -60,7 +61,7 @@ pub(crate) fn answer(matrix: &Matrix) -> Label {
     let mut options = group(matrix.recommended().into_iter().map(|fit| (fit.fence(), name(&fit))));
     options.sort();
     let option = |(fence, locks): &(Option<FenceMode>, Vec<&str>)| match fence {
-        None => either(locks),
+        None => format!("{}, writing through the lock to its own store", either(locks)),
         Some(FenceMode::Cas) => {
             format!("{} with a version check, in a storage that loses no write", either(locks))
         }

@@ -231,3 +231,18 @@ fn every_builtin_claim_to_withstand_a_fault_survives_a_hunt() {
     }
     assert!(claims >= 20 && refuted.is_empty(), "{claims} claims\n{}", refuted.join("\n"));
 }
+
+#[test]
+fn no_fence_withstands_a_crash_that_costs_a_lease_on_the_servers_of_the_data() {
+    let rows = |data| {
+        json(
+            &format!("scenario failover --lock redis-sentinel --lock etcd --seeds 4 --set data={data}"),
+            "rows",
+        )
+    };
+    for (data, expected) in [("separate", "withstands"), ("shared", "none-seen")] {
+        let rows = rows(data);
+        assert_eq!(claim(&rows, "redis-sentinel", "cas"), Some(expected), "{data}");
+        assert_eq!(claim(&rows, "etcd", "off"), Some("withstands"), "{data}");
+    }
+}

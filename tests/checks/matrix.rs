@@ -233,3 +233,21 @@ fn clean_searches_do_not_recommend_asynchronous_replicas() {
         assert_eq!(Fit { lock, cells, duplicates: Some(0.0) }.is_recommended(), is_recommended, "{name}");
     }
 }
+
+#[test]
+#[ignore = "exhaustive: .ci/full runs it"]
+fn even_the_shortest_search_finds_what_the_headline_scenarios_do() {
+    let document = json(&["--seeds", "1", "--lock", "redlock"]);
+    for fault in ["clock", "crash", "disk"] {
+        assert_eq!(cell(&document, "redlock", fault), ("saved", Some("cas")), "{fault}");
+    }
+}
+
+#[test]
+#[ignore = "exhaustive: .ci/full runs it"]
+fn the_default_prints_a_first_table_and_recommends_only_after_the_second() {
+    let text = fencepost(&["matrix", "--lock", "redis-unchecked"]).stdout;
+    let (first, second) = text.split_once("use redis-unchecked with a version check").expect(&text);
+    assert!(first.contains("This is a first table"), "{text}");
+    assert!(first.contains("version*") && second.contains("no loss seen with version*"), "{text}");
+}

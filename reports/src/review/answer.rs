@@ -139,6 +139,10 @@ pub(super) fn unavailable(of: &Assessment, test: Option<&FaultTest>, outage: Out
         Some(it) if it.loss() == Some(ServerLoss::TOTAL) => {
             format!("If {event}, no client obtains the lock until you replace it.")
         }
+        // The lock may well survive the server that has the data.
+        Some(it) if outage.is_open && it.loss().is_some() && of.design.shares_servers() => {
+            format!("If {event}, work does not resume.")
+        }
         Some(it) if outage.is_open && it.loss().is_some() => {
             format!("If {event}, the lock is never obtained again.")
         }
@@ -249,6 +253,7 @@ fn corruption(it: &Assessment) -> String {
             Some(Cause::RepeatedTick { .. }) => {
                 " A node that is late, or whose clock is behind, runs a finished job again."
             }
+            Some(Cause::DeletedData) => " Redis evicts the data once it has been idle for long enough.",
             _ => "",
         };
         let harm = found
@@ -256,7 +261,13 @@ fn corruption(it: &Assessment) -> String {
             .map_or("the data is corrupted", name_harm);
         return format!("A search found that {harm}{what}.{why}");
     };
+    let is_forgotten = first.blame == Some(Blame::Resource(ResourceFault::LostWrite));
+    let mut witnesses =
+        it.witnesses.iter().filter(|witness| is_forgotten && witness.test == Some(first.test().name()));
+    let is_evicted =
+        witnesses.any(|witness| internal::cause_of(it, &witness.counterexample) == Some(Cause::DeletedData));
     let cause = match first.blame {
+        _ if is_evicted => ", because Redis evicts the data once it has been idle for long enough",
         // A crash can also make holders overlap, but that is not what loses the update.
         Some(Blame::Resource(ResourceFault::LostWrite)) => ", because the storage forgets a commit",
         _ if first.result.tally(Count::DoubleHolders).total > 0 => ", because a second client takes the lock",
@@ -265,7 +276,7 @@ fn corruption(it: &Assessment) -> String {
     let others = Vec::from_iter(failed.map(table::event));
     let others = Some(either(&others)).filter(|it| !it.is_empty());
     let others = others.map(|it| format!(" The data is also corrupted if {it}.")).unwrap_or_default();
-    let is_pause = first.test() == Test::Pause && it.lease_ns > 0;
+    let is_pause = first.test() == Test::Pause && it.lease_ns > 0 && !is_forgotten;
     let example = match it.takeover().filter(|outage| outage.ns < it.lease_ns / 2) {
         _ if !is_pause => String::new(),
         // Something other than the lease ends the grant, such as a health check.

@@ -4,7 +4,7 @@ use fencepost_checker::history::FenceMode;
 use fencepost_models::catalogue::Library;
 use fencepost_scenarios::internal::{self, replicated};
 use fencepost_scenarios::review::{Assessment, Condition, Defect, Design, FaultTest, Outcome, Review};
-use fencepost_scenarios::verdict::Claim;
+use fencepost_scenarios::verdict::{Cause, Claim};
 
 use super::{answer, exact, listed, table, unbroken};
 use crate::conclusion::either;
@@ -100,7 +100,15 @@ fn assumed(review: &Review) -> Option<String> {
         design.storage().filter(|_| design.shares_servers() && !design.sets("data")).map(|storage| {
             format!("The data is in the lock's {}; otherwise add --separate-storage.", storage.title())
         });
-    defaults.into_iter().chain(shared).chain(pooler).reduce(|first, second| format!("{first} {second}"))
+    let retry = design.rereads_before_retry().then(|| {
+        "A retry first looks for its write's ID in the data, and stops if that is there.".to_owned()
+    });
+    defaults
+        .into_iter()
+        .chain(shared)
+        .chain(retry)
+        .chain(pooler)
+        .reduce(|first, second| format!("{first} {second}"))
 }
 
 /// Returns the settings of the servers that decide the results, and that the team has not given.
@@ -221,7 +229,8 @@ fn hangs(it: &Assessment) -> impl Iterator<Item = String> {
         )
     });
     let lock = it.design.row().lock;
-    let is_tested = it.tested_death_mid_operation;
+    let is_tested = it.tested_death_mid_operation
+        || it.outage_remedy.as_ref().is_some_and(|remedy| remedy.cause == Cause::OpenTransaction);
     let transaction = lock.profile().idle_setting.filter(|_| it.lease_ns > 0 && !is_tested).and_then(|idle| {
         let (name, ns) = (idle.name, it.design.parameters().get(idle.name)?.span.high);
         let length = match it.design.parameters().has_default_idle_timeout(lock) {

@@ -11,7 +11,7 @@ use crate::signal::Label;
 /// The introduction to the fault table.
 const CELLS: &str = "Each cell shows what the storage had to check so that no data was lost: nothing (no-loss), a \
     fencing token, or the record's version. LOST means that no check helped. Most \
-    applications have no deadline check, so the second line of a lock applies to them.";
+    applications have no deadline check, so a lock's second line, if any, applies to them.";
 
 /// Display options.
 #[derive(Clone, Copy, Debug)]

@@ -1,11 +1,13 @@
 //! The subject of a review: a lock, the storage that it protects, a fence, a workload and their settings.
 
+use fencepost_checker::history::RetryPolicy;
 use fencepost_models::base::policy::OwnerScope;
 use fencepost_models::catalogue::behaviour::{Mistake, has_lease};
 use fencepost_models::catalogue::{self, is_addressable};
 use fencepost_models::client::lock::{DataPlacement, LockInfo};
 use fencepost_models::client::profile::{Lifetime, Profile};
 use fencepost_models::internal::DATA;
+use fencepost_models::workload::Pace;
 
 use crate::definition::parameters::{Origin, Parameter, Parameters};
 use crate::definition::scenario::{Row, Scenario};
@@ -188,6 +190,13 @@ impl Design {
     /// Returns `true` if the client renews its lease.
     pub fn renews(&self) -> bool {
         self.scenario.run_config(self.row, 0).renew_every().is_some()
+    }
+
+    /// Returns `true` if the client checks whether a write was applied before it computes that again.
+    #[doc(hidden)]
+    pub fn rereads_before_retry(&self) -> bool {
+        self.scenario.run_config(self.row, 0).retry_writes == RetryPolicy::Recompute
+            && self.row.workload.pace != Pace::AtEachTick
     }
 
     /// Returns `true` if the design's lock ignores this setting.

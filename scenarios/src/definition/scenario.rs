@@ -4,7 +4,8 @@ use std::sync::{Arc, OnceLock};
 
 use fencepost_checker::history::FenceMode;
 use fencepost_models::catalogue::{self, base_lock, behaviour, standard_lock};
-use fencepost_models::client::lock::LockInfo;
+use fencepost_models::client::lock::{DataPlacement, LockInfo};
+use fencepost_models::internal::DATA;
 use fencepost_models::resources::fence;
 use fencepost_models::workload::WorkloadInfo;
 
@@ -300,8 +301,10 @@ impl Scenario {
     /// Returns `true` if an override changes how a lock or its client works, which the length of a lease does not, or
     /// leaves the lock without contention.
     pub(crate) fn has_override_against(&self, lock: &LockInfo) -> bool {
+        let can_move_data = lock.data == DataPlacement::Elsewhere && lock.profile().can_hold_data;
         let bears_on_lock = |given: &&Parameter| {
             given.name != "lease"
+                && (given.name != DATA.name || can_move_data)
                 && given.known().is_some_and(|known| known.is_of_design() && known.is_set_by(lock.family))
         };
         let original = self.original_parameters_of(lock);

@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 use std::ops::RangeInclusive;
 
 use fencepost_models::client::lock::{DataPlacement, LockInfo};
+use fencepost_models::internal::DATA;
 
 use super::undersized::check_fault_sizes;
 use crate::definition::expectation::Count;
@@ -123,6 +124,8 @@ impl Role {
     fn of(given: &Parameter) -> Role {
         match given.known().filter(|known| known.is_of_design() && known.name != "idling") {
             None => Role::Test,
+            // This exposes the data to the fault, so it is never a remedy.
+            Some(known) if known.name == DATA.name && given.written == "shared" => Role::Test,
             Some(known) if known.kind == Kind::Duration => Role::Timer,
             Some(_) => Role::Mechanism,
         }

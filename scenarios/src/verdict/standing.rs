@@ -1,14 +1,18 @@
 //! Judges each lock by all of its rows and by what the scenario knows about it. A zero alone supports nothing.
 
 use fencepost_checker::history::FenceMode;
+use fencepost_models::catalogue::behaviour::has_lease;
 use fencepost_models::client::lock::{DataPlacement, LockInfo};
 use fencepost_models::resources::fence;
 use fencepost_models::workload::WorkloadInfo;
+use fencepost_sim::fault::FaultKind;
 
 use super::claim::Facts;
 use super::progress::has_long_outage;
 use super::{Basis, Claim, has_failed, is_stalled, sound_fences};
 use crate::definition::expectation::{Count, Party};
+use crate::definition::fault::Template;
+use crate::definition::fault::scene::is_client;
 use crate::definition::scenario::{Row, Scenario};
 use crate::execution::row::{RowResult, Verdict};
 use crate::execution::runner::Results;
@@ -135,7 +139,12 @@ impl<'r> LockVerdict<'r> {
         let is_clean =
             !all.iter().any(|it| it.is_inconclusive() || it.is_unexpectedly_stuck() || has_failed(it));
         let is_simulated = scenario.is_none_or(|it| it.measurement().is_none());
-        let mut bases = Vec::from_iter(rows.iter().map(|row| among(row, &rows, is_simulated).basis()));
+        let is_forgetful = scenario.is_some_and(|scenario| loses_leases_beside_data(scenario, &rows));
+        let facts = rows.iter().map(|row| among(row, &rows, is_simulated));
+        let mut bases =
+            Vec::from_iter(facts.map(|facts| {
+                Facts { has_lossy_store: facts.has_lossy_store || is_forgetful, ..facts }.basis()
+            }));
         let standing = if !rows.iter().any(|row| has_failed(row)) {
             // An explanation is about the model, not about a real system.
             without_failure(scenario.filter(|_| is_simulated), all, is_clean)
@@ -209,6 +218,19 @@ impl<'r> LockVerdict<'r> {
     pub fn supports(&self, fence: FenceMode) -> bool {
         self.fences.contains(&fence) && !self.stalls
     }
+}
+
+/// Returns `true` if a crash has cost a lease on servers that also hold the data. At another instant it would cost a write.
+fn loses_leases_beside_data(scenario: &Scenario, rows: &[&RowResult]) -> bool {
+    let lock = rows[0].row.lock;
+    let is_crash = |fault: &Template| {
+        matches!(fault.what, FaultKind::PowerOff | FaultKind::Kill | FaultKind::Terminate)
+            && !is_client(&fault.target)
+    };
+    has_lease(lock)
+        && scenario.faults_of(lock).iter().any(is_crash)
+        && rows.iter().any(|row| row.blamed_seeds(Party::Service) > 0)
+        && scenario.shares_servers(lock)
 }
 
 fn is_flawed(row: &RowResult) -> bool {

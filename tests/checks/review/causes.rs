@@ -90,7 +90,9 @@ fn no_advice_leaves_the_data_on_a_full_redis() {
         let flags = format!(
             "--lock redis --storage redis --fence cas --set redis_persistence=always --set redis_maxmemory={policy}"
         );
-        assert_says(&flags, "Keep both the lock and the data", "remove the lock");
+        let text = text(&shared_review(&words(&flags)).0);
+        assert_has(&text, "Keep both the lock and the data", "remove the lock");
+        assert_eq!(text.contains("Redis evicts the data"), policy == "allkeys-lru", "{text}");
     }
 }
 

@@ -235,6 +235,7 @@ fn runs_decide_whether_a_recomputed_write_is_safe() {
     ] {
         let (code, text, _) = reviewed(&format!("{design} --set retry_writes=recompute --set work=1s..3s"));
         assert!(code == expected && text.contains(verdict), "{text}");
+        assert_has(&text, &["A retry first looks for its write's ID"]);
     }
 }
 

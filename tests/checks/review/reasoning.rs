@@ -137,8 +137,9 @@ fn slow_data_that_may_share_the_servers_of_the_lock_needs_them_to_be_durable() {
     let (ran, json) = run(&words(flags));
     assert_eq!(
         (ran.code, &json["reviews"][0]["fix"]["changes"]),
-        (5, &json!(["--set redis_persistence=always"]))
+        (1, &json!(["--set redis_persistence=always"]))
     );
+    assert_eq!(json["reviews"][0]["alternatives"][0]["changes"], json!(["--set data=separate"]));
     assert_eq!(run(&words(&format!("{flags} --separate-storage"))).0.code, 0);
     let fixes = |lock, settings, storage| {
         design(lock, "cas", settings).with_storage(storage).unwrap().durability_fixes()

@@ -268,6 +268,14 @@ impl Run<'_> {
             "client-" => self.config.lock.family.aims.points.iter().any(|point| point.name == "row-locked"),
             "downstream" => self.config.workload.calls_downstream,
             "ledger" => self.config.data() == DataPlacement::Elsewhere,
+            // No other server of Redlock has the data.
+            "redis-"
+                if node == "redis-1"
+                    && self.config.lock.family.name == "redlock"
+                    && self.config.data() != DataPlacement::Elsewhere =>
+            {
+                true
+            }
             "redis-" if self.case.settings.get("redis_min_replicas") == Some(&2) => true,
             // A majority can replace a silent server, but not one that still responds to some requests.
             _ => {

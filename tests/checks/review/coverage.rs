@@ -185,6 +185,12 @@ fn slow_the_limit_covers_the_slowest_retries() {
 }
 
 #[test]
+fn the_defaults_behind_the_outages_are_named() {
+    let (_, text, _) = reviewed("--lock postgres-for-update");
+    assert_has(&text, &["postgres_keepalives_idle=", "give_up_after=90s"]);
+}
+
+#[test]
 fn a_setting_without_effect_is_marked() {
     let (_, text, _) = reviewed("--lock postgres-for-update --set owner_scope=shared");
     assert_has(&text, &["owner_scope=shared (no effect)"]);

@@ -58,12 +58,12 @@ impl Hunt {
         self.space.baseline(seed)
     }
 
-    /// Returns a trial without faults in which one client does one job, unless the hunt fixes a larger load.
-    pub(crate) fn single_job(&self, seed: u64) -> Trial {
+    /// Returns a trial without faults in which one client does two jobs, unless the hunt fixes another load. A run
+    /// counts only if a write is applied, and a fault may prevent one.
+    pub(crate) fn lone_client(&self, seed: u64) -> Trial {
         let mut trial = self.calm(seed);
-        [Knob::Clients, Knob::Jobs]
-            .into_iter()
-            .for_each(|knob| self.space.set(&mut trial, knob, Span::exactly(1)));
+        self.space.set(&mut trial, Knob::Clients, Span::exactly(1));
+        self.space.set(&mut trial, Knob::Jobs, Span::exactly(2));
         trial
     }
 

@@ -25,7 +25,7 @@ pub(super) fn deployments(hunt: &Hunt) -> Vec<Trial> {
 /// Returns trials that leave the outcome of a write unknown, so that the client retries it.
 pub(super) fn retries(hunt: &Hunt, retry: BlindRetry) -> Vec<Trial> {
     match retry {
-        BlindRetry::Job => stop_holder(hunt, &FaultKind::Kill, Hunt::single_job),
+        BlindRetry::Job => stop_holder(hunt, &FaultKind::Kill, Hunt::lone_client),
         BlindRetry::Write => (0..SEEDS).filter_map(|seed| delay_last_write(hunt, seed)).collect(),
     }
 }
@@ -94,7 +94,7 @@ fn stop_holder(hunt: &Hunt, what: &FaultKind, load: fn(&Hunt, u64) -> Trial) -> 
 
 /// Delays a write beyond its timeout. It is the last one, because the next holder's token would fence it off.
 fn delay_last_write(hunt: &Hunt, seed: u64) -> Option<Trial> {
-    let calm = hunt.single_job(seed);
+    let calm = hunt.lone_client(seed);
     let (count, to) = writes(hunt, &calm)?;
     let (what, target) = (FaultKind::HoldMessage { to }, Target::Role("holder".to_owned()));
     let lasts_ns = Some(calm[Knob::Timeout].high * (2 + seed as i64));

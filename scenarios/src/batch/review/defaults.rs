@@ -1,5 +1,7 @@
 //! Finds the defaults on which a design's outages depend, by repeating each outage with one timer halved.
 
+use std::time::Duration;
+
 use fencepost_models::base::setting::SettingKind;
 use fencepost_models::harness::config::RunConfig;
 
@@ -16,8 +18,12 @@ impl Assessment {
     /// Returns each such default as `key=value`.
     pub(super) fn decisive_timers(&self) -> Vec<String> {
         let ends = |outage: &Outage| !outage.is_open;
-        let dead_holder = self.outage.filter(ends).and_then(|_| self.holder_dies());
-        let dead_holder = dead_holder.map(|run| run.scenario.run_config(run.row, run.example.seed));
+        let dead_holder = self.outage.filter(ends).zip(self.holder_dies()).map(|(outage, failure)| {
+            // The waiters must outlast the outage, as they do when it is measured.
+            let run = failure.scenario.run_config(failure.row, failure.example.seed);
+            let spare = Duration::from_nanos(outage.ns) * 4;
+            RunConfig { give_up_after: run.give_up_after + spare, limit: run.limit + spare, ..run }
+        });
         let of_servers = [Fate::Dies, Fate::Restarts].map(|fate| {
             let (test, _) = self.server_outage(fate).filter(|(_, outage)| ends(outage))?;
             let seed = test.result.measure(Measure::OutageMaxMs)?.example?.seed;

@@ -151,7 +151,13 @@ impl Overrun<'_> {
 
     /// Returns `true` if a fault could have held up a renewal between the start of the lease and `until_ns`.
     fn were_renewals_disrupted(&self, until_ns: u64) -> bool {
-        self.holder.was_service_disrupted(&self.grant.servers, self.since_ns(), until_ns)
+        // A service can stay slow long after a fault, as a new primary does while it waits for a replica.
+        let next_ns = self.holder.renew_every_ns.filter(|every_ns| *every_ns < self.grant.lease_ns / 2);
+        let next_ns = next_ns.map(|every_ns| self.grant.extended_at_ns.saturating_add(every_ns));
+        let is_still_slow =
+            next_ns.zip(self.grant.deadline_ns).is_some_and(|(next, deadline)| next > deadline);
+        let from_ns = if is_still_slow { 0 } else { self.since_ns() };
+        self.holder.was_service_disrupted(&self.grant.servers, from_ns, until_ns)
             || self.grant.blocked_ns >= Some(self.since_ns())
     }
 

@@ -150,6 +150,11 @@ impl<Out: Message, In: Message> Rpc<Out, In> {
         Rpc { keepalive, user_timeout, pipeline: multiplexing.map(Pipeline::new), ..self }
     }
 
+    /// Makes a request after a timeout use a new connection, on which it can overtake the earlier one.
+    pub(crate) fn pooled(self) -> Self {
+        Rpc { pipeline: None, ..self }
+    }
+
     /// Marks the requests as background traffic, which does not keep the run alive.
     #[doc(alias = "background")]
     #[must_use]

@@ -189,6 +189,12 @@ impl RunConfig {
         }
     }
 
+    /// Returns `true` if `data=shared` has moved the data to the lock's servers.
+    #[doc(hidden)]
+    pub fn is_data_moved(&self) -> bool {
+        self.data() != self.lock.data
+    }
+
     /// Returns the name of each of the [`SETTINGS`] that the lock cannot follow, with the reason.
     pub fn unsupported(&self) -> Vec<(&'static str, &'static str)> {
         let renewal = fixes_renewal(self.profile().lifetime).unwrap_or("renew=off takes precedence");

@@ -346,7 +346,7 @@ fn add_client(
             lock = lock.releasing_through(service.client(&node, id, &config));
         }
         let session = Session::new(&node, &scribe, id, lock, &config);
-        let is_moved = config.data() != config.lock.data;
+        let is_moved = config.is_data_moved();
         let shared_data = is_moved.then(|| service.connect_to_data(&node, &config)).flatten();
         Worker::new(node, scribe, session, config.clone(), (journal.clone(), backlog.clone()), shared_data)
             .run()

@@ -157,7 +157,7 @@ impl Review {
         self.original.search_stalls(options)?;
         self.original.run_hunt(options)?;
         self.original.challenge(None, options)?;
-        self.decisive_timers = self.original.decisive_timers();
+        self.decisive_timers = self.original.decisive_timers(options);
         if self.original.needs_fix() {
             self.search(advisor, options, progress)?;
         }

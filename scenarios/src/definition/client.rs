@@ -154,7 +154,7 @@ impl Scenario {
 
     /// Returns `true` if a setting has moved the data to this lock's servers.
     pub(crate) fn shares_servers(&self, lock: &'static LockInfo) -> bool {
-        self.client_config(lock).data() != lock.data
+        self.client_config(lock).is_data_moved()
     }
 
     /// Returns a representative configuration. Client behaviour does not depend on the fence or workload.

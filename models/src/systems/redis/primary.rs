@@ -134,6 +134,11 @@ impl Primary {
         }
     }
 
+    /// Uses a pool, even if the lock's library multiplexes one connection.
+    pub(super) fn pooled(self) -> Self {
+        Primary { server: self.server.pooled(), ..self }
+    }
+
     /// Sends a command through the driver and waits for the response.
     pub(super) async fn execute(
         &self,

@@ -262,9 +262,7 @@ impl Narrator<'_> {
         let how = match self.plot.case.run {
             _ if is_replicated => "continues from one server's copy",
             // Redis also loses it without a crash, to a flush or an eviction.
-            Some(run) if run.config.data() != run.config.lock.data => {
-                "continues from what its server has kept"
-            }
+            Some(run) if run.config.is_data_moved() => "continues from what its server has kept",
             _ => "recovers from a crash",
         };
         let text = format!("{how}{bar}: {}", contents(&recover.record, self.plot));

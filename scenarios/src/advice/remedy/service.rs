@@ -54,7 +54,7 @@ pub(super) fn service(case: &Case<'_>, finding: &Finding, fault: ServiceFault) -
 }
 
 pub(super) fn resource(case: &Case<'_>, finding: &Finding, fault: ResourceFault) -> Diagnosis {
-    let is_shared = case.run.is_some_and(|run| run.config.data() != run.config.lock.data);
+    let is_shared = case.run.is_some_and(|run| run.config.is_data_moved());
     let is_in_service = is_shared || case.model().is_some_and(|lock| lock.data != DataPlacement::Elsewhere);
     let blamed = Cause::Blamed(finding.blame);
     let storage = || Diagnosis::new(broken_storage(case, finding, is_in_service).unwrap_or(blamed));

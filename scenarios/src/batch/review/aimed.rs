@@ -2,6 +2,7 @@
 
 use fencepost_checker::history::{Entry, Event, F, Op};
 use fencepost_models::base::aims::SERVERS;
+use fencepost_models::client::lock::DataPlacement;
 use fencepost_models::harness::messages::run_listing_messages;
 use fencepost_models::harness::run::run_compact;
 use fencepost_models::internal::targets::GRANT;
@@ -37,8 +38,11 @@ pub(super) fn provokes(hunt: &Hunt, trial: &Trial, retry: BlindRetry) -> bool {
         |op| entries.iter().any(|entry| matches!(&entry.event, Event::Apply(apply) if apply.op == op));
     entries.iter().any(|entry| match (&entry.event, retry) {
         (Event::Invoke(op), BlindRetry::Job) => op.retry_of.is_some_and(is_applied),
-        // If a timeout ends the lock's session, the client has no way to send the write again.
-        (Event::Info(op), BlindRetry::Write) => matches!(op.f, F::Write | F::Charge),
+        (Event::Invoke(op), BlindRetry::Write) => op.retry_of.is_some() && write_of(entry).is_some(),
+        // A write through the lock shares its session. If the timeout ends that, there is no way to send the write again.
+        (Event::Info(op), BlindRetry::Write) => {
+            op.f == F::Write && hunt.row().lock.data == DataPlacement::WithLock
+        }
         _ => false,
     })
 }

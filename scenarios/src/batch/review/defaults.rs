@@ -1,5 +1,6 @@
 //! Finds the defaults on which a design's outages depend, by repeating each outage with one timer halved.
 
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use fencepost_models::base::setting::SettingKind;
@@ -7,7 +8,7 @@ use fencepost_models::harness::config::RunConfig;
 
 use super::{Assessment, Outage};
 use crate::definition::expectation::Measure;
-use crate::execution::runner::run_with_liveness;
+use crate::execution::runner::{Options, run_with_liveness};
 use crate::syntax::quantity::{nanos, written_duration};
 use crate::verdict::design::server_loss::Fate;
 
@@ -16,7 +17,7 @@ const PARTS: u64 = 5;
 
 impl Assessment {
     /// Returns each such default as `key=value`.
-    pub(super) fn decisive_timers(&self) -> Vec<String> {
+    pub(super) fn decisive_timers(&self, options: &Options) -> Vec<String> {
         let ends = |outage: &Outage| !outage.is_open;
         let dead_holder = self.outage.filter(ends).zip(self.holder_dies()).map(|(outage, failure)| {
             // The waiters must outlast the outage, as they do when it is measured.
@@ -33,6 +34,7 @@ impl Assessment {
             .into_iter()
             .chain(of_servers)
             .flatten()
+            .take_while(|_| options.stop.is_none_or(|stop| !stop.load(Ordering::Relaxed)))
             .flat_map(|run| self.timers_behind(&run))
             .collect()
     }

@@ -241,11 +241,6 @@ impl Design {
     }
 
     pub(super) fn hunt(&self, property: Property) -> Result<Hunt, ReviewError> {
-        self.hunt_with(property, Vec::new())
-    }
-
-    /// Prepares a hunt with these kinds of fault, or with the usual ones if there are none.
-    pub(super) fn hunt_with(&self, property: Property, faults: Vec<String>) -> Result<Hunt, ReviewError> {
         let mut scenario = hunt::defaults();
         // Some job length outlasts any timeout, so a stall that needs an invented one says nothing about the design.
         let work = (property == Property::Liveness).then(|| self.parameters().flag("work"));
@@ -254,7 +249,6 @@ impl Design {
             fence: Some(fence_name(self.row.fence).to_owned()),
             workload: Some(self.row.workload.name.to_owned()),
             property,
-            faults,
             ..Request::new(self.row.lock.name)
         };
         // No heartbeat is skipped while a link is flaky.

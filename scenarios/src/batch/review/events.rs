@@ -33,19 +33,23 @@ fn flush(design: &Design, options: &Options) -> Result<Option<bool>, ReviewError
     if !(FLUSH.is_of)(design.row().lock.family.aims) {
         return Ok(None);
     }
-    let hunt = design.hunt_with(Property::Data, vec!["flush".to_owned()])?;
+    let hunt = design.hunt(Property::Data)?;
     let observe =
         |trial: &Trial| hunt.observe_alone(&hunt.config(trial), options.stop).ok_or(ReviewError::Interrupted);
     let (mut is_tested, mut is_guarded) = (false, is_fenced(design.row()) && !design.holds_data());
     for trial in aimed::flushes(&hunt) {
         let run = observe(&trial)?;
+        if run.result.is_none() {
+            return Ok(None);
+        }
         // A long job can outlast a lease by itself, and that is not the doing of the flush.
         if !run.violations.is_empty()
             && observe(&Trial { faults: Vec::new(), ..trial })?.violations.is_empty()
         {
             return Ok(Some(true));
         }
-        is_tested |= run.is_judged;
+        // Without a second holder, the fence had nothing to reject.
+        is_tested |= run.is_judged && !run.overlaps.is_empty();
         is_guarded &= run.violations.is_empty() && !hunt.has_bad_tokens(&run);
     }
     Ok((is_tested && is_guarded).then_some(false))

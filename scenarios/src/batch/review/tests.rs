@@ -92,6 +92,23 @@ fn a_delayed_write_decides_whether_its_retry_is_safe() {
 }
 
 #[test]
+fn a_retry_overtakes_its_write_even_if_the_locks_library_multiplexes() {
+    let hunt = design("redisson", "off", "retry_writes=recompute data=shared").hunt(Property::Data).unwrap();
+    let trials = aimed::retries(&hunt, BlindRetry::Write);
+    assert!(trials.iter().any(|trial| aimed::provokes(&hunt, trial, BlindRetry::Write)));
+}
+
+#[test]
+#[ignore = "exhaustive: .ci/full runs it"]
+fn a_deployment_can_be_staged_for_every_lock_that_guards_a_ledger() {
+    let locks = fencepost_models::catalogue::LOCKS.iter().filter(|lock| {
+        let hunt = design(lock.name, "off", "").hunt(Property::Data).unwrap();
+        aimed::deployments(&hunt).is_empty()
+    });
+    assert_eq!(Vec::from_iter(locks.map(|lock| lock.name)), [""; 0]);
+}
+
+#[test]
 fn a_deployment_stops_the_holder_as_its_write_commits() {
     for lock in ["redis", "postgres-for-update", "etcd"] {
         for (restart, is_corrupted) in [("restart=redo", true), ("restart=ask", false)] {

@@ -16,13 +16,8 @@ struct LedgerConnection(Primary);
 
 impl PrimaryLocator {
     pub(in crate::systems::redis) fn connect_to_data(&self, node: &Node, config: &RunConfig) -> AnyAccess {
-        AnyAccess::new(LedgerConnection(Primary::new(
-            node,
-            self,
-            config,
-            Traffic::Foreground,
-            config.timeout,
-        )))
+        let primary = Primary::new(node, self, config, Traffic::Foreground, config.timeout);
+        AnyAccess::new(LedgerConnection(primary.pooled()))
     }
 }
 

@@ -71,7 +71,7 @@ pub(super) fn run(arguments: &Arguments, threads: usize, screen: &mut Screen) ->
     let mut matrix = search(parts, seeds, threads, screen)?;
     let exit = if matrix.interrupted { Exit::Interrupted } else { Exit::AsExpected };
     if let Some(mut first) = first.filter(|_| matrix.interrupted) {
-        screen.note("interrupted: some cells rest on the short search alone");
+        screen.print("Interrupted: some cells below rest on the short search alone.\n\n")?;
         first.deepen(&matrix);
         matrix = first;
     }

@@ -48,7 +48,16 @@ fn slow_only_a_setting_that_stops_the_failure_is_called_a_remedy() {
             "--fence off --seeds 24 --set redis_persistence=always --set clients=1",
             "milder with clients=1.",
         ),
-        (power, "--seeds 3 --set redis_persistence=always", "may be chance"),
+        (
+            power,
+            "--seeds 3 --set redis_persistence=always",
+            "failed without redis_persistence=always, so this may be chance",
+        ),
+        (
+            power,
+            "--fence off --seeds 24 --set deadline_check=off --set redis_persistence=always",
+            "after redis_persistence=always is a remedy",
+        ),
         (pause, "--seeds 6 --set pause=1s", "milder with pause=1s."),
         (pause, "--seeds 6 --set lease=60s", "this is no remedy"),
         (pause, "--seeds 6 --set renew=off", "redis needs a fence"),

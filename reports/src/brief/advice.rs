@@ -11,6 +11,7 @@ use crate::conclusion::standing::alternatives;
 use crate::conclusion::{listed, takeaways};
 use crate::document::Block;
 use crate::grouping::group;
+use crate::numbers::counted;
 use crate::story::wording::{capitalised, enumeration};
 
 const TOKEN: FenceMode = FenceMode::ReadWrite;
@@ -50,8 +51,10 @@ pub(super) fn effects(change: &BeforeAfter) -> Vec<String> {
                 "The failure is gone for {locks}, because the test is milder with {}. That does not make a lock safer.",
                 enumeration(settings)
             ),
-            SettingsEffect::TooFewFailures => format!(
-                "The failure is gone for {locks}, but so few runs failed before --set that this may be chance. Run more --seeds."
+            SettingsEffect::TooFewFailures(settings, runs) => format!(
+                "The failure is gone for {locks}, but only {} failed without {}, so this may be chance. Run more --seeds.",
+                counted(*runs, "run"),
+                enumeration(settings)
             ),
         }
     };

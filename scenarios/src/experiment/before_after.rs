@@ -45,8 +45,8 @@ pub enum SettingsEffect {
     FaultTooSmall(String),
     /// These settings of the fault or the load suffice to hide the failure.
     MilderTest(Vec<String>),
-    /// So few runs failed that the difference may be chance.
-    TooFewFailures,
+    /// Without these settings only this many runs failed, so the difference may be chance.
+    TooFewFailures(Vec<String>, u64),
 }
 
 impl BeforeAfter {
@@ -190,7 +190,9 @@ impl Controls<'_> {
             }
         }
         Ok(Some(match decisive {
-            _ if failures < FAILURES_MIN => SettingsEffect::TooFewFailures,
+            _ if failures < FAILURES_MIN => {
+                SettingsEffect::TooFewFailures(flags(decisive..=decisive), failures)
+            }
             Role::Test => SettingsEffect::MilderTest(flags(Role::Test..=Role::Test)),
             Role::Timer => {
                 after.rows.truncate(1);

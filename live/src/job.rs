@@ -1,61 +1,33 @@
 //! Tests an unmodified program: runs two instances of it behind proxies, and compares the data with that of serial runs.
 //!
-//! `servers` and `bench` provide the data and the processes, and `run` grants their requests through the `gate`.
-//! `serial` runs instances one after the other, from which `profile` learns what is a lock and what is data. `search`
-//! then has each schedule of the `plan` carried out as a `trial`, and asks the `judge`. The `guard` keeps the
-//! job from other servers throughout.
+//! An audit has four stages. `servers` hold the data and the requests, and `execution` runs instances on them and leaves a
+//! `record` of each run. `comparison` judges those records, and `explanation` words the result. The `search` chooses the
+//! runs, and gets them from a `lab`: real servers, or a `recording`. The `guard` keeps the job from other servers throughout.
 
-mod bench;
-mod bookkeeping;
-mod case;
-mod compare;
-mod endpoint;
-mod exchange;
-mod gate;
+mod comparison;
+mod execution;
+mod explanation;
 mod guard;
-mod instance;
-mod judge;
-mod keys;
-mod lens;
-mod mask;
-mod mistake;
-mod part;
-mod plan;
-mod profile;
+mod lab;
 mod record;
-mod run;
-mod schema;
+mod recording;
 mod search;
-mod serial;
 mod servers;
-mod share;
-mod state;
-mod story;
-mod tables;
-mod tally;
-mod timers;
-mod trace;
-mod trial;
-mod variables;
-mod watch;
 
-use std::collections::BTreeSet;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use fencepost_logs::internal::Secrets;
-use fencepost_scenarios::audit::Status;
 use fencepost_scenarios::internal::job::{
     Access, Condition, ConditionResult, Contact, Job, JobAudit, Obstacle, Schedule,
 };
 
 use crate::{Error, ProcessError, redact};
-use bench::Bench;
+use execution::LiveLab;
+use execution::bench::Bench;
 use guard::Guard;
-use profile::{Profile, Refusal};
-use schema::Schema;
-use search::Search;
-use serial::States;
-use trace::Trace;
+use recording::{RECORD_TO, Recording};
+use search::measure;
+use servers::schema::Schema;
 
 /// The user's side of a running audit.
 pub struct Operator<'a> {
@@ -138,7 +110,17 @@ impl<'a> JobAuditor<'a> {
 
     fn attempt(&mut self, mut audit: JobAudit, operator: &Operator<'_>) -> Result<JobAudit, Error> {
         let mut bench = Bench::start(self.job, &self.schemas, &self.guard, operator.stop, &mut self.secrets)?;
-        match measure(&mut bench, &mut audit, &mut self.secrets, operator.progress) {
+        let mut lab = LiveLab { bench: &mut bench, secrets: &mut self.secrets };
+        let result = match std::env::var_os(RECORD_TO) {
+            // Without pruning, so that a test can show that pruning changes no verdict.
+            Some(path) => {
+                let mut recording = Recording::of(&mut lab);
+                measure(&mut recording, &mut audit, false, operator.progress)
+                    .and_then(|()| recording.save(path.as_ref()))
+            }
+            None => measure(&mut lab, &mut audit, true, operator.progress),
+        };
+        match result {
             Err(Error::Interrupted) => audit.interrupted = true,
             other => other?,
         }
@@ -159,61 +141,4 @@ impl<'a> JobAuditor<'a> {
         self.secrets.redact_all(vec![&mut message]);
         Error::Refused(message)
     }
-}
-
-fn measure(
-    bench: &mut Bench<'_>,
-    audit: &mut JobAudit,
-    secrets: &mut Secrets,
-    progress: &dyn Fn(u64, u64),
-) -> Result<(), Error> {
-    let mut states = States::new();
-    let profile = Profile::learn(bench, &mut states);
-    states.values().for_each(|serial| serial.state.rows.learn_secrets(secrets));
-    let profile = match profile {
-        Ok(profile) => profile,
-        Err(Refusal::Fatal(error)) => return Err(error),
-        Err(Refusal::Obstacle(obstacle)) => {
-            audit.obstacle = Some(*obstacle);
-            return Ok(());
-        }
-    };
-    let stages = plan::stages(&profile, audit.job.has_rival());
-    if let Some(schedule) = audit.only {
-        let trace = stages
-            .iter()
-            .find(|it| (it.0.is_swapped, it.0.is_later_run) == (schedule.is_swapped, schedule.is_later_run));
-        let lacks = |trace: &Trace, stop| {
-            stop >= trace.exchanges.len()
-                || schedule.condition == Condition::Expiry && trace.expiry(Some(stop)).is_none()
-        };
-        if trace.is_none_or(|it| schedule.stop.is_some_and(|stop| lacks(it.1, stop))) {
-            let advice = "its requests have changed; run the audit without --schedule";
-            return Err(Error::Refused(format!("the job has no schedule {schedule}\n{advice}")));
-        }
-    }
-    audit.trace = story::alone(&profile.traces[0].exchanges, &profile);
-    audit.requests = (
-        stages.iter().map(|it| it.1.exchanges.len()).sum(),
-        stages.iter().map(|it| plan::sample(it.1).len()).sum(),
-    );
-    audit.compared = BTreeSet::from_iter(profile.touched.iter().map(|it| it.0.clone())).into_iter().collect();
-    audit.notes.extend(profile.is_redirected.then(|| {
-        "The service responds with a redirect. If that leads to a login page, pass credentials with --header.".to_owned()
-    }));
-    let result = Search { bench, profile: &profile, states, progress, starts_together: true }.run(audit);
-    audit.excluded = profile.lens.excluded.take().into_iter().collect();
-    let unused = audit.job.ignored.iter().filter(|it| !audit.excluded.contains(it));
-    audit.notes.extend(unused.map(|it| format!("--ignore {it} matches nothing that the job changes.")));
-    // A key that skipped time outlasts is compared in every other run.
-    audit.excluded.retain(|it| !audit.compared.contains(it));
-    // A stale allowance would hide the return of a defect.
-    let passed = audit
-        .results
-        .iter()
-        .filter(|it| it.status == Status::Passed && audit.job.allowed.contains(&it.condition));
-    audit.notes.extend(
-        passed.map(|it| format!("--allow {} is not needed: that condition passed.", it.condition.name())),
-    );
-    result
 }

@@ -24,6 +24,7 @@ pub(crate) fn job_audit(audit: &mut JobAudit, secrets: &mut Secrets) {
         trace,
         compared,
         excluded,
+        masked,
         notes,
         contacts,
         servers: _,
@@ -35,7 +36,7 @@ pub(crate) fn job_audit(audit: &mut JobAudit, secrets: &mut Secrets) {
     secrets.keep_readable([compared.as_slice(), excluded].concat());
     let (mut texts, mut all_differences) = (job_texts(job), Vec::new());
     let mut all_events = Vec::from_iter(trace);
-    texts.extend([compared, excluded, notes].into_iter().flatten());
+    texts.extend([compared, excluded, masked, notes].into_iter().flatten());
     for Contact { address, host, sources, is_udp: _, endpoint: _, actor: _, access: _ } in contacts {
         texts.extend([address].into_iter().chain(host).chain(sources));
     }
@@ -47,6 +48,7 @@ pub(crate) fn job_audit(audit: &mut JobAudit, secrets: &mut Secrets) {
         texts.push(explanation);
         if let Some(Finding {
             differences,
+            message,
             events,
             mistake,
             schedule: _,
@@ -57,13 +59,16 @@ pub(crate) fn job_audit(audit: &mut JobAudit, secrets: &mut Secrets) {
         {
             all_differences.extend(differences);
             all_events.extend(events);
+            texts.push(message);
             texts.extend(mistake.iter_mut().flat_map(mistake_texts));
         }
     }
     for Event { action, result, time: _, instance: _, kind: _ } in all_events {
         texts.extend([action, result]);
     }
-    for Difference { place, name, row, actual, expected, is_count, storage: _, harm: _ } in all_differences {
+    for Difference { place, name, row, actual, expected, is_count, is_message: _, storage: _, harm: _ } in
+        all_differences
+    {
         for value in [actual, expected] {
             if !*is_count {
                 secrets.learn_field(name, value);
@@ -77,10 +82,17 @@ pub(crate) fn job_audit(audit: &mut JobAudit, secrets: &mut Secrets) {
 }
 
 fn job_texts(job: &mut Job) -> Vec<&mut String> {
-    let Job { command, rival, setup, headers, request, rival_request, .. } = job;
+    let Job { command, rival, setup, checks, headers, request, rival_request, .. } = job;
     let requests = [request, rival_request].into_iter().flatten();
     let request_texts = requests.flat_map(|Trigger { path, body, method: _ }| [path, body]);
-    [command].into_iter().chain(rival).chain(setup).chain(headers).chain(request_texts).collect()
+    [command]
+        .into_iter()
+        .chain(rival)
+        .chain(setup)
+        .chain(checks)
+        .chain(headers)
+        .chain(request_texts)
+        .collect()
 }
 
 fn mistake_texts(mistake: &mut Mistake) -> Vec<&mut String> {

@@ -15,6 +15,7 @@ use std::net::{Ipv4Addr, TcpStream};
 use std::time::Duration;
 
 use fencepost_scenarios::internal::shorten;
+use serde::{Deserialize, Serialize};
 
 pub(crate) use etcd::Etcd;
 pub(crate) use mysql::Mysql;
@@ -119,7 +120,7 @@ pub(crate) fn shown<'a>(requests: impl Iterator<Item = &'a Request>, commands: O
 }
 
 /// The intent of a request, as far as the protocol shows it. Of several, the greatest stands for all.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub(crate) enum Access {
     /// It only tests the connection, or keeps its session alive.
     Ping,
@@ -166,7 +167,7 @@ impl Response {
 }
 
 /// The meaning of a response, as far as the protocol shows it.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Summary {
     pub(crate) answer: Answer,
     /// Whether the answer is the row count of a write, and so shows for certain whether that took effect.
@@ -176,7 +177,7 @@ pub(crate) struct Summary {
 }
 
 /// The class of a response. Of several results, the greatest stands for all.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub(crate) enum Answer {
     /// An acknowledgement without a value, as for `COMMIT`.
     #[default]
@@ -231,7 +232,7 @@ pub(crate) fn is_row_lock(name: &str) -> bool {
 }
 
 /// Opens a reader's connection, on which no step waits for more than a second.
-fn connect(port: u16) -> Option<TcpStream> {
+pub(crate) fn connect(port: u16) -> Option<TcpStream> {
     let timeout = Duration::from_secs(1);
     let stream = TcpStream::connect_timeout(&(Ipv4Addr::LOCALHOST, port).into(), timeout).ok()?;
     stream.set_read_timeout(Some(timeout)).ok()?;

@@ -229,11 +229,13 @@ impl JobCard<'_> {
         let mut blocks = vec![Block::section("What happened", story)];
         if !finding.differences.is_empty() {
             let mut list = vec![differences(&finding.differences, "in a serial run")];
-            // An instance that has failed may rightly have left a trace, and two may rightly have shared the work.
-            let may_be_log = |it: &Difference| match it.harm {
-                Harm::Doubled | Harm::Different => it.storage != Storage::Http,
-                Harm::Lost => it.is_count && it.storage != Storage::Http,
-                Harm::Unrefused | Harm::Stuck => false,
+            // A job that reads its own log makes it look like data.
+            let may_be_log = |difference: &Difference| {
+                let is_stored = difference.storage != Storage::Http && !difference.is_message;
+                is_stored
+                    && difference.is_count
+                    && finding.harm <= Harm::Different
+                    && self.audit.job.selected.is_empty()
             };
             list.extend((finding.is_certain && finding.differences.iter().all(may_be_log)).then(|| {
                 Block::Note("If this is only a log of attempts or runs, exclude it with --ignore.".to_owned())
@@ -271,8 +273,9 @@ impl JobCard<'_> {
 /// Returns the recipe for the storage in which the damage is.
 fn recipe(finding: &Finding) -> Option<Recipe> {
     let call = finding.differences.iter().find(|it| it.storage == Storage::Http && it.harm == Harm::Doubled);
-    let Difference { storage, harm, .. } =
-        call.or(finding.differences.first()).filter(|_| finding.is_certain && finding.harm != Harm::Stuck)?;
+    let Difference { storage, harm, .. } = call
+        .or(finding.differences.first())
+        .filter(|first| !first.is_message && finding.is_certain && finding.harm != Harm::Stuck)?;
     if matches!(finding.mistake, Some(Mistake::OtherConnection(_)))
         && let Some(recipe) = Recipe::transaction(*storage)
     {

@@ -99,6 +99,7 @@ fn the_job_audit_schema_describes_a_race_and_an_untested_job() {
     let (action, result) = ("SET owner a".to_owned(), "OK".to_owned());
     race.results[0].status = Status::Failed;
     race.results[0].finding = Some(Finding {
+        message: String::new(),
         schedule: "order:2".parse().unwrap(),
         harm: Harm::Unrefused,
         differences: Vec::new(),

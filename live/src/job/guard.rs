@@ -18,19 +18,19 @@ use std::sync::{Arc, Mutex};
 use fencepost_logs::internal::Secrets;
 use fencepost_scenarios::internal::job::{Actor, Contact, Job, Obstacle};
 
-use super::schema::Schema;
+use super::servers::schema::Schema;
 use crate::Error;
 use crate::intercept::{Address, Attempt, Interceptor, Policy};
 use crate::process::{self, Context, Process, lock};
 use rules::{Rules, Unlisted};
 use settings::Settings;
 
-pub(super) struct Guard {
+pub(crate) struct Guard {
     shared: Arc<Shared>,
     /// The thread that starts watched processes, or the reason why there is none.
     interceptor: Result<Interceptor, String>,
     /// See [`targets::outranking`].
-    pub(super) outranking: Vec<&'static str>,
+    pub(crate) outranking: Vec<&'static str>,
 }
 
 struct Shared {
@@ -64,7 +64,7 @@ impl Policy for Shared {
 
 impl Guard {
     /// Starts to watch, if that is possible, and adds the secrets in the job's `.env` files.
-    pub(super) fn new(
+    pub(crate) fn new(
         job: &Job,
         schemas: &[Schema],
         can_ask: bool,
@@ -95,12 +95,12 @@ impl Guard {
     }
 
     /// Returns the reason why connections cannot be watched, if they cannot.
-    pub(super) fn unwatched(&self) -> Option<&str> {
+    pub(crate) fn unwatched(&self) -> Option<&str> {
         self.interceptor.as_ref().err().map(String::as_str)
     }
 
     /// Like [`Process::spawn`], for a process whose connections are watched.
-    pub(super) fn spawn(
+    pub(crate) fn spawn(
         &self,
         name: &'static str,
         command: Command,
@@ -114,35 +114,35 @@ impl Guard {
     }
 
     /// Admits a port on `localhost` that the audit has opened or reserved.
-    pub(super) fn admit_port(&self, port: u16) {
+    pub(crate) fn admit_port(&self, port: u16) {
         self.shared.update(|rules| rules.own_ports.insert(port));
     }
 
     /// Attributes the following connections to an actor.
-    pub(super) fn set_actor(&self, actor: Actor) {
+    pub(crate) fn set_actor(&self, actor: Actor) {
         self.shared.update(|rules| rules.actor = actor);
     }
 
     /// Returns `true` if the current run must end at once.
-    pub(super) fn is_halted(&self) -> bool {
+    pub(crate) fn is_halted(&self) -> bool {
         self.shared.is_halted.load(Ordering::Relaxed)
     }
 
     /// Returns the reason why the audit cannot go on.
-    pub(super) fn obstacle(&self) -> Option<Obstacle> {
+    pub(crate) fn obstacle(&self) -> Option<Obstacle> {
         lock(&self.shared.rules).obstacle.clone()
     }
 
     /// Returns the addresses that have been refused until the user decides.
-    pub(super) fn questions(&self) -> Vec<Contact> {
+    pub(crate) fn questions(&self) -> Vec<Contact> {
         lock(&self.shared.rules).questions()
     }
 
-    pub(super) fn decide(&self, question: &Contact, is_allowed: bool) {
+    pub(crate) fn decide(&self, question: &Contact, is_allowed: bool) {
         self.shared.update(|rules| rules.decide(question, is_allowed));
     }
 
-    pub(super) fn contacts(&self) -> Vec<Contact> {
+    pub(crate) fn contacts(&self) -> Vec<Contact> {
         lock(&self.shared.rules).contacts()
     }
 }

@@ -1,43 +1,164 @@
-//! What has happened in a run.
+//! What has happened in a run, as plain data.
 
-use std::time::{Duration, Instant};
+pub(crate) mod exchange;
+pub(crate) mod mask;
+pub(crate) mod serial;
+pub(crate) mod state;
 
-use super::bench::Program;
-use super::exchange::Exchange;
-use super::instance::Ending;
-use super::state::State;
+use std::collections::BTreeSet;
+use std::sync::LazyLock;
+use std::time::{Duration, Instant, UNIX_EPOCH};
 
-/// Something that the audit does to the first instance.
-#[derive(Clone, Debug)]
-pub(super) enum Fault {
-    /// It is paused before the request with this text.
+use serde::{Deserialize, Serialize};
+
+use self::exchange::Exchange;
+use self::serial::Gap;
+use self::state::State;
+
+/// The instances of a trial: the one that suffers the fault, its rival, and that rival's second run.
+pub(crate) const A: usize = 0;
+pub(crate) const B: usize = 1;
+pub(crate) const B_AGAIN: usize = 2;
+
+/// The job, or its rival.
+pub(crate) type Program = usize;
+
+/// A time since the Unix epoch.
+pub(crate) type Moment = Duration;
+
+/// Returns the present, on a clock that never steps.
+pub(crate) fn now() -> Moment {
+    static START: LazyLock<(Moment, Instant)> =
+        LazyLock::new(|| (UNIX_EPOCH.elapsed().unwrap_or_default(), Instant::now()));
+    let (wall_time, instant) = *START;
+    wall_time + instant.elapsed()
+}
+
+/// Something that the audit does during a trial.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub(crate) enum Fault {
+    /// A is paused before the request with this text.
     Pause(String),
     /// Its lease, of this length if that is known, expires.
     Expiry(Option<Duration>),
     SessionEnd,
     Resume,
+    /// All have ended, and further runs get the chance to repair the data.
+    Aftermath,
 }
 
-pub(super) struct Record {
+/// The way in which an instance has ended.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) enum Ending {
+    /// It has exited with this code, or `None` on a signal.
+    Exited(Option<i32>),
+    /// The service has responded with this status, or `None` if it has closed the connection.
+    Responded(Option<u16>),
+    Killed,
+    /// It never exits, and was stopped once the data had settled.
+    Idle,
+}
+
+impl Ending {
+    pub(crate) fn is_success(&self) -> bool {
+        matches!(self, Ending::Exited(Some(0)) | Ending::Responded(Some(..400)) | Ending::Idle)
+    }
+
+    /// Returns a predicate such as `exits with 1`.
+    pub(crate) fn describe(&self) -> String {
+        match self {
+            Ending::Exited(Some(code)) => format!("exits with {code}"),
+            Ending::Exited(None) => "dies of a signal".to_owned(),
+            Ending::Responded(Some(status)) => format!("responds with {status}"),
+            Ending::Responded(None) => "closes the connection without a response".to_owned(),
+            Ending::Killed => "is killed".to_owned(),
+            Ending::Idle => "is idle, and is stopped".to_owned(),
+        }
+    }
+}
+
+/// The reason why a session waits.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) enum Wait {
+    /// For a row or a table. A timeout raises an error, which is hard to ignore.
+    Row,
+    /// For any other lock.
+    Lock,
+}
+
+/// An instance that has taken part in a trial.
+#[derive(Clone, Serialize, Deserialize)]
+pub(crate) struct Participant {
+    pub(crate) program: Program,
+    pub(crate) ending: Option<(Ending, Moment)>,
+    /// The end of its output, if it has exited with an error.
+    pub(crate) output: Vec<String>,
+}
+
+#[derive(Clone, Serialize, Deserialize)]
+pub(crate) struct Record {
     /// The exchanges that were granted, in that order.
-    pub(super) exchanges: Vec<Exchange>,
-    /// The program of each instance that has taken part, its ending, and the time of that.
-    pub(super) instances: Vec<(Program, Option<(Ending, Instant)>)>,
-    pub(super) faults: Vec<(Instant, Fault)>,
-    pub(super) state: State,
+    pub(crate) exchanges: Vec<Exchange>,
+    pub(crate) instances: Vec<Participant>,
+    pub(crate) faults: Vec<(Moment, Fault)>,
+    pub(crate) state: State,
 }
 
 impl Record {
-    pub(super) fn of(&self, instance: usize) -> Vec<&Exchange> {
-        self.exchanges.iter().filter(|it| it.instance == instance).collect()
+    pub(crate) fn of(&self, instance: usize) -> Vec<&Exchange> {
+        self.exchanges.iter().filter(|exchange| exchange.instance == instance).collect()
     }
 
-    /// Returns the time at which the first instance went on after its pause.
-    pub(super) fn resumption(&self) -> Option<Instant> {
-        self.faults.iter().find(|it| matches!(it.1, Fault::Resume)).map(|it| it.0)
+    /// Returns the time at which A went on after its pause.
+    pub(crate) fn resumption(&self) -> Option<Moment> {
+        self.faults.iter().find(|(_, fault)| matches!(fault, Fault::Resume)).map(|(time, _)| *time)
     }
 
-    pub(super) fn has_succeeded(&self, instance: usize) -> bool {
-        self.instances[instance].1.as_ref().is_some_and(|it| it.0.is_success())
+    pub(crate) fn ending(&self, instance: usize) -> Option<&Ending> {
+        self.instances[instance].ending.as_ref().map(|(ending, _)| ending)
     }
+
+    pub(crate) fn has_succeeded(&self, instance: usize) -> bool {
+        self.ending(instance).is_some_and(Ending::is_success)
+    }
+}
+
+/// A finished concurrent run, and what was seen on the way.
+#[derive(Clone, Serialize, Deserialize)]
+pub(crate) struct Trial {
+    pub(crate) record: Record,
+    pub(crate) notes: Notes,
+}
+
+#[derive(Clone, Default, Serialize, Deserialize)]
+pub(crate) struct Notes {
+    /// The time that was skipped.
+    pub(crate) gap: Option<Gap>,
+    /// The same before each run of the aftermath, if there was one.
+    pub(crate) aftermath: Option<Gap>,
+    /// The data before and after B ran during A's pause, unless a table was locked.
+    pub(crate) around_rival: Option<[State; 2]>,
+    /// The reason why B could not go on while A was paused.
+    pub(crate) rival_wait: Option<Wait>,
+    /// The time for which B was left to wait, if it never gave up.
+    pub(crate) waited: Option<Duration>,
+    /// Whether A was delayed for so long that a lease may have expired, although the condition has no expiry.
+    pub(crate) has_overrun: bool,
+    /// Whether an instance stayed blocked when no other was running.
+    pub(crate) is_stuck: bool,
+}
+
+/// What the servers know about a job, apart from its data.
+#[derive(Clone, Default, Serialize, Deserialize)]
+pub(crate) struct Surroundings {
+    /// The start of the audit, in seconds since the Unix epoch.
+    pub(crate) origin: f64,
+    pub(crate) has_connected: bool,
+    pub(crate) has_tables: bool,
+    /// The views, routines and other objects through which a query reads tables that it does not name.
+    pub(crate) indirections: BTreeSet<String>,
+    /// The channels to which the job itself listens.
+    pub(crate) subscriptions: BTreeSet<String>,
+    /// Whether a request notifies a channel whose name is computed, so that its messages are unknown.
+    pub(crate) has_unknown_channel: bool,
 }

@@ -1,327 +1,268 @@
-//! Tries the conditions from the weakest, and repeats a failure before it reports it.
+//! Chooses the experiments of an audit, from the weakest condition to the strongest.
 
-use std::time::Duration;
+mod decision;
+mod leases;
+mod plan;
+mod survey;
+
+use std::collections::BTreeMap;
 
 use fencepost_scenarios::audit::Status;
-use fencepost_scenarios::internal::job::{
-    Condition, ConditionResult, Difference, Finding, Harm, JobAudit, Mistake, Schedule,
-};
+use fencepost_scenarios::internal::job::{Condition, ConditionResult, Finding, Job, JobAudit, Schedule};
 
-use super::bench::Bench;
-use super::case::{Doubt, Verdict};
-use super::exchange::Exchange;
-use super::judge::judge;
-use super::profile::{Profile, ignore_flags};
-use super::run::Abort;
-use super::serial::{self, Order, States};
-use super::tables::Wait;
-use super::tally::{Outcome, Tally};
-use super::trace::{Hold, Lifetime, Trace};
-use super::trial::{B, Manner, Trial, conduct};
-use super::{mistake, plan, story};
+use self::leases::Leases;
+use self::plan::{sample, schedules_of, stages};
+use self::survey::{Survey, Untestable};
+use super::comparison::crash::crash_of;
+use super::comparison::footprint::Footprint;
+use super::comparison::profile::Profile;
+use super::comparison::trace::Trace;
+use super::explanation::coverage::describe_coverage;
+use super::explanation::explain_crash;
+use super::explanation::tally::{Outcome, Tally};
+use super::explanation::untested::{inconclusive, unaccounted, without_trials};
+use super::lab::{Abort, Experiment, Lab};
+use super::record::serial::States;
+use super::record::{A, B, Surroundings, Trial, Wait};
 use crate::Error;
 
-/// The longest lease that the repetition of a failure waits for, instead of skipping it.
-const SHORT_LEASE: Duration = Duration::from_secs(5);
-/// The longest timer of the database that it waits for.
-const TIMER_MAX: Duration = Duration::from_secs(60);
-
-pub(super) struct Search<'s, 'a> {
-    pub(super) bench: &'s mut Bench<'a>,
-    pub(super) profile: &'s Profile,
-    pub(super) states: States,
-    pub(super) progress: &'s dyn Fn(u64, u64),
-    pub(super) starts_together: bool,
+pub(crate) struct Search<'s> {
+    lab: &'s mut dyn Lab,
+    job: &'s Job,
+    profile: Profile,
+    states: States,
+    surroundings: Surroundings,
+    /// The trials that have been run but not yet judged, by the key of their experiment.
+    spare: BTreeMap<String, Trial>,
+    /// What the rival did in each schedule without a fault that has passed or was pruned.
+    footprints: Vec<(Schedule, Footprint)>,
+    leases: Leases,
+    crashes: Crashes,
+    has_tried_waiter: bool,
+    /// The number of serial runs that have only looked for unstable data.
+    serial_repeats: usize,
+    prunes: bool,
 }
 
-impl<'s> Search<'s, '_> {
-    /// Fills in the result of each condition as soon as it is known.
-    pub(super) fn run(&mut self, audit: &mut JobAudit) -> Result<(), Error> {
-        let (profile, has_rival, only) = (self.profile, self.bench.job.has_rival(), audit.only);
-        let plan = |condition, contended: &[Schedule]| match only {
-            Some(schedule) => Vec::from_iter((schedule.condition == condition).then_some(schedule)),
-            None => plan::schedules(profile, has_rival, condition, contended),
+/// The crashes in the schedules without a fault whose data was correct.
+#[derive(Default)]
+struct Crashes {
+    schedules: u64,
+    /// The number in which the rival crashed, other than at a lock.
+    of_rival: u64,
+    first: Option<Finding>,
+}
+
+/// Fills in an audit, each result as soon as it is known. Unless it `prunes`, equivalent schedules are run too.
+pub(crate) fn measure(
+    lab: &mut dyn Lab,
+    audit: &mut JobAudit,
+    prunes: bool,
+    progress: &dyn Fn(u64, u64),
+) -> Result<(), Error> {
+    let job = &audit.job.clone();
+    let Survey { profile, states, surroundings, spare } = match Survey::take(lab, job) {
+        Ok(survey) => survey,
+        Err(Untestable::Fatal(error)) => return Err(error),
+        Err(Untestable::Obstacle(obstacle)) => {
+            audit.obstacle = Some(*obstacle);
+            return Ok(());
+        }
+    };
+    let all = stages(&profile, job.has_rival());
+    if let Some(schedule) = audit.only {
+        let has_it = |(base, trace): &(Schedule, &Trace)| {
+            (base.is_swapped, base.is_later_run) == (schedule.is_swapped, schedule.is_later_run)
+                && schedule.stop.is_none_or(|stop| {
+                    stop < trace.exchanges.len()
+                        && (schedule.condition != Condition::Expiry || !trace.expiries(stop).is_empty())
+                })
         };
-        let (mut contended, mut finished, progress) = (Vec::new(), 0, self.progress);
+        if !all.iter().any(has_it) {
+            let advice = "its requests have changed; run the audit without --schedule";
+            return Err(Error::Refused(format!("the job has no schedule {schedule}\n{advice}")));
+        }
+    }
+    audit.requests = (
+        all.iter().map(|(_, trace)| trace.exchanges.len()).sum(),
+        all.iter().map(|(_, trace)| sample(trace).len()).sum(),
+    );
+    let (footprints, leases, crashes, has_tried_waiter, serial_repeats) = Default::default();
+    let mut search = Search {
+        lab,
+        job,
+        profile,
+        states,
+        surroundings,
+        spare,
+        footprints,
+        leases,
+        crashes,
+        has_tried_waiter,
+        serial_repeats,
+        prunes,
+    };
+    let result = search.run(audit, progress);
+    describe_coverage(audit, &search.profile, &search.states);
+    result
+}
+
+impl Search<'_> {
+    fn plan(&self, condition: Condition, only: Option<Schedule>) -> Vec<Schedule> {
+        let contended = self.footprints.iter().filter(|(_, footprint)| footprint.wait == Some(Wait::Lock));
+        let contended = Vec::from_iter(contended.map(|(schedule, _)| *schedule));
+        match only {
+            Some(schedule) => Vec::from_iter((schedule.condition == condition).then_some(schedule)),
+            None => schedules_of(&self.profile, self.job.has_rival(), condition, &contended),
+        }
+    }
+
+    fn run(&mut self, audit: &mut JobAudit, progress: &dyn Fn(u64, u64)) -> Result<(), Error> {
+        let mut finished = 0;
         for (index, condition) in Condition::ALL.into_iter().enumerate() {
-            let schedules = plan(condition, &contended);
+            let schedules = self.plan(condition, audit.only);
+            let left: usize =
+                Condition::ALL[index..].iter().map(|later| self.plan(*later, audit.only).len()).sum();
             // Whatever breaks under a weak condition would break under the stronger ones too.
-            let is_moot = !condition.is_caution() && audit.failure().is_some();
-            if is_moot || schedules.is_empty() {
-                audit.results[index] = match (is_moot, only) {
-                    (_, Some(_)) => ConditionResult::not_tested(condition, "Only one schedule was run."),
-                    (true, _) => {
-                        ConditionResult::not_tested(condition, "A weaker condition already breaks the job.")
-                    }
-                    (false, _) => without_schedules(condition, profile),
-                };
-                continue;
+            let is_moot = audit.failure().is_some_and(|failure| {
+                !condition.is_caution()
+                    || failure.condition == Condition::Order && !self.job.required.contains(&condition)
+            });
+            audit.results[index] = if condition == Condition::Errors
+                && (self.crashes.first.is_some() || self.crashes.schedules > 0 && !is_moot)
+            {
+                let (schedules, finding) = (self.crashes.schedules, self.crashes.first.take());
+                let status = if finding.is_some() { Status::Failed } else { Status::Passed };
+                ConditionResult { condition, status, explanation: String::new(), schedules, finding }
+            } else if audit.only.is_some() && schedules.is_empty() {
+                ConditionResult::not_tested(condition, "Only one schedule was run.")
+            } else if is_moot {
+                ConditionResult::not_tested(condition, "A weaker condition already breaks the job.")
+            } else {
+                self.run_condition(condition, &schedules, &|done| {
+                    progress(finished + done, finished + left as u64)
+                })?
+            };
+            if condition == Condition::Order
+                && audit.results[index].status == Status::Passed
+                && let Some(reason) = self.gap_in_evidence().filter(|_| audit.only.is_none())
+            {
+                audit.results[index] = inconclusive(condition, &reason);
             }
-            let later: usize = Condition::ALL[index + 1..].iter().map(|it| plan(*it, &contended).len()).sum();
-            let planned = finished + (schedules.len() + later) as u64;
-            audit.results[index] =
-                self.run_condition(&schedules, &mut contended, &|done| progress(finished + done, planned))?;
             finished += schedules.len() as u64;
         }
         Ok(())
     }
 
-    /// Runs the schedules of one condition, and adds to `contended` those in which B waits for a lock.
+    /// Returns the reason why interleavings that all left correct data are no pass.
+    fn gap_in_evidence(&self) -> Option<String> {
+        let Crashes { schedules, of_rival, first } = &self.crashes;
+        let crash = first.as_ref().filter(|_| of_rival == schedules);
+        let reason = crash.map(|Finding { message, .. }| {
+            format!("The rival fails in every schedule, so no race was tested. {message}")
+        });
+        reason.or_else(|| unaccounted(self.job, &self.profile, &self.surroundings))
+    }
+
     fn run_condition(
         &mut self,
+        condition: Condition,
         schedules: &[Schedule],
-        contended: &mut Vec<Schedule>,
         progress: &dyn Fn(u64),
     ) -> Result<ConditionResult, Error> {
-        let (mut tally, mut shut_out, mut has_takeover) = (Tally::default(), None, false);
+        let mut tally = None::<Tally>;
         for (done, &schedule) in (0..).zip(schedules) {
             progress(done);
-            if self.repeats(schedule, shut_out) {
-                shut_out = Some(schedule);
-                contended.push(schedule);
+            if let Some(footprint) = self.equivalent(schedule).filter(|_| self.prunes && schedules.len() > 1)
+            {
+                self.footprints.push((schedule, footprint));
                 continue;
             }
-            let outcome = self.decide(schedule)?;
-            if let Outcome::Passed(trial, _) = &outcome {
-                let (is_shut_out, wait) = (self.is_shut_out(trial), trial.notes.rival_wait);
-                has_takeover |= !is_shut_out || wait == Some(Wait::Row);
-                shut_out = (is_shut_out && wait == Some(Wait::Lock)).then_some(schedule);
-                contended.extend((wait == Some(Wait::Lock)).then_some(schedule));
+            let mut outcomes = self.run_schedule(schedule)?;
+            // A slow moment on the machine must not leave a doubt.
+            if matches!(outcomes.last(), Some(Outcome::Doubt(_, None) | Outcome::Unreached)) {
+                outcomes = self.run_schedule(schedule)?;
             }
-            tally.add(outcome, self.is_essential(schedule));
-            if tally.is_settled() {
+            // A run may well lack a request that changes no data, such as a renewal.
+            let is_essential = schedule
+                .stop
+                .is_none_or(|stop| self.profile.has_written(&self.profile.trace(schedule).exchanges[stop]));
+            for outcome in outcomes {
+                if let (Outcome::Passed(trial, _), Condition::Order) = (&outcome, condition) {
+                    self.learn_from(trial, schedule);
+                }
+                tally.get_or_insert_default().add(outcome, is_essential);
+            }
+            if tally.as_ref().is_some_and(Tally::is_settled) {
                 break;
             }
         }
-        let result = tally.result(schedules[0].condition);
-        let is_idle =
-            result.condition == Condition::Expiry && result.status == Status::Passed && !has_takeover;
-        Ok(if is_idle { self.without_takeover() } else { result })
-    }
-
-    fn trace(&self, schedule: Schedule) -> &'s Trace {
-        self.profile.trace(schedule.is_swapped, schedule.is_later_run).unwrap_or(&self.profile.traces[0])
-    }
-
-    /// Withdraws the pass of `expiry` if B never got further than it does while the lease lasts.
-    fn without_takeover(&self) -> ConditionResult {
-        let locks = || self.profile.traces.iter().flat_map(Trace::locks);
-        let is_only_leased =
-            locks().next().is_some() && locks().all(|it| matches!(it.lifetime, Lifetime::Lease(_)));
-        let reason =
-            "B did not take over after the skipped time, so the job has no lease that the audit can end.";
-        let result = ConditionResult::not_tested(Condition::Expiry, reason);
-        // Another lock may keep B out. Otherwise the end of the lease is stored in a way that the audit cannot move.
-        if is_only_leased { ConditionResult { status: Status::Inconclusive, ..result } } else { result }
-    }
-
-    /// Returns `true` if B had neither got a lock nor written when A resumed.
-    fn is_shut_out(&self, Trial { record, .. }: &Trial) -> bool {
-        let mut early = record.of(B).into_iter().filter(|it| it.granted < record.resumption());
-        let has_effect =
-            |it: &&Exchange| self.profile.has_written(it) || self.profile.acquires.has_succeeded(it);
-        !early.any(|it| has_effect(&it) && it.ended.is_some_and(|at| Some(at) < record.resumption()))
-    }
-
-    /// Returns `true` if B would find the same as in the schedule before, in which it was shut out.
-    fn repeats(&self, schedule: Schedule, shut_out: Option<Schedule>) -> bool {
-        let (trace, before) = (self.trace(schedule), schedule.stop.and_then(|it| it.checked_sub(1)));
-        schedule.condition == Condition::Order
-            && shut_out == Some(Schedule { stop: before, ..schedule })
-            && before.is_some_and(|it| trace.observations.contains_key(&it) && !trace.has_effect(it))
-    }
-
-    /// Returns `false` for a stop before a request that a run may well lack, such as a renewal.
-    fn is_essential(&self, schedule: Schedule) -> bool {
-        schedule.stop.is_none_or(|stop| self.profile.has_written(&self.trace(schedule).exchanges[stop]))
-    }
-
-    fn decide(&mut self, schedule: Schedule) -> Result<Outcome, Error> {
-        let mut outcome = self.attempt(schedule, Duration::ZERO)?;
-        // A slow moment on the machine must not leave a doubt.
-        if matches!(outcome, Outcome::Doubt(_, None) | Outcome::Unreached) {
-            outcome = self.attempt(schedule, Duration::ZERO)?;
-        }
-        if let Outcome::Failed(finding) = outcome { self.confirm(finding) } else { Ok(outcome) }
-    }
-
-    /// Repeats a failure, with real time for short leases and timers, and against new serial runs.
-    fn confirm(&mut self, first: Box<Finding>) -> Result<Outcome, Error> {
-        let schedule = first.schedule;
-        let expiry = schedule.stop.filter(|_| schedule.condition == Condition::Expiry);
-        let expiry = expiry.and_then(|stop| self.trace(schedule).expiry(Some(stop)));
-        let has_transaction = self.trace(schedule).exchanges.iter().any(|it| it.summary.is_in_transaction);
-        let timer = expiry.as_ref().and_then(|it| {
-            self.bench.servers.gate.timers.within(it.length.unwrap_or(it.gap.length), has_transaction)
-        });
-        if timer.is_some_and(|it| it > TIMER_MAX) {
-            let reason = "The data was wrong after a skipped lease, but the job sets a session timeout that may prevent that. \
-                          To test it, shorten the timeout to at most 60 s.";
-            return Ok(Outcome::Doubt(reason.to_owned(), Some(first)));
-        }
-        let short = expiry.and_then(|it| it.length).filter(|it| *it <= SHORT_LEASE);
-        let real_wait = short.or(timer).map_or(Duration::ZERO, |it| it + Duration::from_millis(500));
-        let earlier = std::mem::take(&mut self.states);
-        for _ in 0..2 {
-            let outcome = self.attempt(schedule, real_wait)?;
-            let unstable = self.instability(&earlier)?;
-            match outcome {
-                // A time that seemed fixed has moved on.
-                _ if !unstable.is_empty() && self.profile.lens.relax([&earlier, &self.states]) => {
-                    return self.decide(schedule);
-                }
-                _ if !unstable.is_empty() => {
-                    let reason = format!(
-                        "Serial runs differ from earlier ones. If that is harmless, add {}.",
-                        ignore_flags(&unstable)
-                    );
-                    return Ok(Outcome::Doubt(reason, None));
-                }
-                Outcome::Failed(finding) => {
-                    return Ok(Outcome::Failed(Box::new(Finding {
-                        skips_time: finding.skips_time && short.is_none(),
-                        ..*finding
-                    })));
-                }
-                // The job's own timers protect it.
-                Outcome::Passed(..) if !real_wait.is_zero() => return Ok(outcome),
-                _ => {}
-            }
-        }
-        Ok(Outcome::Doubt(
-            "The data was wrong in one run, but not in two repetitions.".to_owned(),
-            Some(first),
+        Ok(tally.map_or_else(
+            || without_trials(condition, &self.profile, !self.leases.is_empty()),
+            |tally| tally.result(condition),
         ))
     }
 
-    /// Returns the differences of new serial runs from `earlier` ones, which show that the data depends on chance or
-    /// on the time. A choice among a few values, such as a delay with jitter, often comes out the same twice.
-    fn instability(&mut self, earlier: &States) -> Result<Vec<Difference>, Error> {
-        let order = Order::of(&[0, self.bench.rival()]);
-        for _ in 0..2 {
-            if self.profile.disagreement(earlier, &self.states).is_empty()
-                && let Err(Abort::Fatal(error)) = serial::run(self.bench, &order, false, &mut self.states)
-            {
-                return Err(error);
+    /// Returns the outcome of each experiment of a schedule, up to the first failure.
+    fn run_schedule(&mut self, schedule: Schedule) -> Result<Vec<Outcome>, Error> {
+        let mut decide_all = || {
+            let Some(experiments) = self.experiments(schedule)? else { return Ok(vec![Outcome::Unreached]) };
+            let mut outcomes = Vec::new();
+            for experiment in experiments {
+                if !matches!(outcomes.last(), Some(Outcome::Failed(_))) {
+                    outcomes.push(self.decide(&experiment)?);
+                }
             }
-        }
-        Ok(self.profile.disagreement(earlier, &self.states))
-    }
-
-    fn attempt(&mut self, schedule: Schedule, real_wait: Duration) -> Result<Outcome, Error> {
-        match self.conduct_and_judge(schedule, real_wait) {
-            Ok(outcome) => Ok(outcome),
-            Err(Abort::Fatal(error)) => Err(error),
-            Err(Abort::Limit(problem, _)) => {
-                Ok(Outcome::Doubt(format!("In the schedule {schedule}, an instance {problem}."), None))
-            }
-        }
-    }
-
-    fn conduct_and_judge(&mut self, schedule: Schedule, real_wait: Duration) -> Result<Outcome, Abort> {
-        let (profile, trace) = (self.profile, self.trace(schedule));
-        // An instance that started early would compare a stored time with a stale reading of its clock.
-        let stores_times = trace.holds.iter().any(|it| !it.volatile.is_empty() && it.to.is_some());
-        let starts_together = self.starts_together && real_wait.is_zero() && !stores_times;
-        let mut trial =
-            conduct(self.bench, (profile, trace), schedule, Manner { starts_together, real_wait })?;
-        if trial.is_none() && starts_together {
-            trial = conduct(
-                self.bench,
-                (profile, trace),
-                schedule,
-                Manner { starts_together: false, real_wait },
-            )?;
-            self.starts_together = trial.is_none();
-        }
-        let Some(trial) = trial else { return Ok(Outcome::Unreached) };
-        let has_rival_run = trial.record.of(B).first().is_some_and(|first| {
-            trial.record.resumption().is_none_or(|resumed| first.granted < Some(resumed))
-        });
-        if !has_rival_run && !schedule.condition.is_caution() {
-            let reason = "B sent no request while A was paused, so something outside the servers holds it back, such as a \
-                          lock file. That would not stop a second host. Put such files in $TMPDIR.";
-            return Ok(Outcome::Doubt(reason.to_owned(), None));
-        }
-        let finding = |differences: Vec<Difference>| {
-            Box::new(Finding {
-                schedule,
-                harm: if trial.notes.is_stuck {
-                    Harm::Stuck
-                } else {
-                    differences.first().map_or(Harm::Different, |it| it.harm)
-                },
-                events: story::events(&trial.record, profile),
-                mistake: mistake::find(&trial.record, (profile, trace), schedule, &differences),
-                is_certain: true,
-                skips_time: schedule.condition == Condition::Expiry,
-                differences,
-            })
+            Ok(outcomes)
         };
-        Ok(match judge(self.bench, (profile, &mut self.states), schedule, &trial)? {
-            Verdict::Serial(_) if trial.notes.is_stuck => Outcome::Failed(finding(Vec::new())),
-            Verdict::Serial(caveat) => Outcome::Passed(Box::new(trial), caveat),
-            _ if trial.notes.has_overrun => Outcome::Doubt(
-                "The data was wrong, but the run took so long that the lease may have expired.".to_owned(),
-                None,
-            ),
-            Verdict::Broken(differences) => Outcome::Failed(finding(differences)),
-            Verdict::Doubt(doubt, differences) => {
-                let (reason, finding) = (explain(doubt, &differences), finding(differences));
-                let mistake = finding.mistake.filter(|it| *it == Mistake::IgnoredRowCount);
-                Outcome::Doubt(reason, Some(Box::new(Finding { mistake, is_certain: false, ..*finding })))
+        decide_all().or_else(|abort| match abort {
+            Abort::Fatal(error) => Err(error),
+            Abort::Limit(problem, _) => {
+                Ok(vec![Outcome::Doubt(format!("In the schedule {schedule}, an instance {problem}."), None)])
             }
         })
     }
-}
 
-fn explain(doubt: Doubt, differences: &[Difference]) -> String {
-    match doubt {
-        Doubt::SkippedWork => "An instance reported success although its write had no effect or was replaced, so its work may be \
-                               lost. Check the result of the write, and retry or fail. If the skip is intended, add --allow skipped-work."
-            .to_owned(),
-        Doubt::RepeatedWork => "Two instances did the same piece of work and left the data of one. If that sells or grants something \
-                                twice, it is a race. If the work is idempotent, add --allow repeated-work."
-            .to_owned(),
-        Doubt::Undelivered => "Two instances sent different values under one idempotency key. The endpoint acted on the first, but the \
-                               job stored the other. Store the value only if there is none, and send the stored one. If the \
-                               difference is harmless, add --allow repeated-work."
-            .to_owned(),
-        Doubt::Bookkeeping => format!(
-            "If the data that differs matters, as a quota does, this is a race. If it is only a fencing token, an ID, a count of \
-             attempts, a duration or a note of the conflict, add {}.",
-            ignore_flags(differences)
-        ),
+    /// Runs an experiment unless it has a spare trial, and keeps the trial for the judge.
+    fn probe(&mut self, experiment: &Experiment) -> Result<Option<&Trial>, Abort> {
+        let key = experiment.key();
+        if !self.spare.contains_key(&key) {
+            self.spare.extend(self.lab.trial(&self.profile, experiment)?.map(|trial| (key.clone(), trial)));
+        }
+        Ok(self.spare.get(&key))
     }
-}
 
-fn without_schedules(condition: Condition, profile: &Profile) -> ConditionResult {
-    let endless =
-        || profile.traces.iter().flat_map(Trace::locks).filter(|it| it.lifetime == Lifetime::Unlimited);
-    let has_year = |lock: &&Hold| {
-        let mut claimed = lock.claimed.iter().filter_map(|column| lock.row.as_ref()?.value(column));
-        claimed.any(|it| profile.lens.mask.has_unread_date(it))
-    };
-    if let Some(lock) = endless().find(has_year).filter(|_| condition == Condition::Expiry) {
-        let reason = format!(
-            "The lock ({}) seems to hold a time in a format that the audit cannot move. If it never expires, add --allow expiry.",
-            lock.name
-        );
-        return ConditionResult {
-            status: Status::Inconclusive,
-            ..ConditionResult::not_tested(condition, &reason)
-        };
+    fn learn_from(&mut self, trial: &Trial, schedule: Schedule) {
+        self.footprints.push((schedule, Footprint::of(trial)));
+        self.crashes.schedules += 1;
+        for crash in [A, B]
+            .into_iter()
+            .filter_map(|instance| crash_of(&trial.record, instance, &self.profile, &self.states))
+        {
+            self.crashes.of_rival += u64::from(crash.instance == B && !crash.is_at_lock);
+            self.crashes
+                .first
+                .get_or_insert_with(|| explain_crash(&crash, &trial.record, &self.profile, schedule));
+        }
     }
-    let reason = match condition {
-        Condition::Wait => "The rival was not seen to wait for a lock, other than a row's.",
-        Condition::Expiry if endless().next().is_some() => {
-            "The lock has no lifetime, and no time that the audit can read."
+
+    fn footprint(&self, schedule: Schedule) -> Option<Footprint> {
+        match schedule.stop {
+            Some(0) => Some(Footprint::alone(self.profile.rival_trace(schedule))),
+            _ => self
+                .footprints
+                .iter()
+                .find(|(own, _)| *own == schedule)
+                .map(|(_, footprint)| footprint.clone()),
         }
-        Condition::Expiry => "No lease was seen.",
-        Condition::Session => "No advisory or named lock was seen.",
-        Condition::Order | Condition::Kill | Condition::LostResponse => {
-            "The job takes effect in its last request."
-        }
-    };
-    ConditionResult::not_tested(condition, reason)
+    }
+
+    /// Returns the footprint of the stop before this one, if the two are the same experiment.
+    fn equivalent(&self, schedule: Schedule) -> Option<Footprint> {
+        let before = schedule.stop.filter(|_| schedule.condition == Condition::Order)?.checked_sub(1)?;
+        let footprint = self.footprint(Schedule { stop: Some(before), ..schedule })?;
+        footprint
+            .commutes_with(self.profile.trace(schedule), before, &self.surroundings.indirections)
+            .then_some(footprint)
+    }
 }

@@ -30,8 +30,11 @@ pub(super) struct Conclusion {
 /// Returns the result that decides the exit status, or the only one that was asked for.
 pub(super) fn decisive(audit: &JobAudit) -> Option<&ConditionResult> {
     let doubtful = || audit.results.iter().find(|it| audit.exit_of(it) == Exit::Inconclusive);
-    let only =
-        || audit.results.iter().find(|it| audit.only.is_some_and(|only| only.condition == it.condition));
+    let only = || {
+        let schedule = audit.only?;
+        let failed = audit.results.iter().find(|it| it.status == Status::Failed);
+        failed.or_else(|| audit.results.iter().find(|it| it.condition == schedule.condition))
+    };
     audit.failure().or_else(doubtful).or_else(only)
 }
 
@@ -63,13 +66,15 @@ impl Conclusion {
                     .map(|it| difference(it, "in a serial run"))
                     .unwrap_or_default();
                 let [cause, change] = finding.mistake.as_ref().map(mistake).unwrap_or_else(|| {
-                    [String::new(), "Make the storage reject the write, as in the recipe below.".to_owned()]
+                    let change = super::recipe(finding)
+                        .map(|_| "Make the storage reject the write, as in the recipe below.");
+                    [String::new(), change.unwrap_or_default().to_owned()]
                 });
                 new(
                     signal,
                     &headline(finding),
-                    &format!("{damage} {cause}"),
-                    if damage.is_empty() { "" } else { &change },
+                    &format!("{} {damage} {cause}", message(finding)),
+                    if finding.harm == Harm::Stuck { "" } else { &change },
                 )
             }
             _ if audit.interrupted => {
@@ -101,8 +106,12 @@ impl Conclusion {
         let schedules = counted(with(Status::Passed, false).iter().map(|it| it.schedules).sum(), "schedule");
         let first =
             |results: Vec<&ConditionResult>| results.first().and_then(|it| it.finding.as_ref()).map(headline);
-        let reason =
-            format!("In {schedules}, two instances left the data as if they had run one after the other.");
+        let result = match (audit.job.checks.is_empty(), audit.job.selected.is_empty()) {
+            (false, _) => "your checks held, and no other data was certainly wrong",
+            (true, false) => "two instances left the data of --only as if they had run one after the other",
+            (true, true) => "two instances left the data as if they had run one after the other",
+        };
+        let reason = format!("In {schedules}, {result}.");
         let doubt = with(Status::Inconclusive, false)
             .first()
             .map(|it| format!("The job may be unsafe {}.", circumstance(it.condition)));
@@ -135,7 +144,7 @@ fn lower(sentence: &str) -> String {
 
 fn circumstance(condition: Condition) -> &'static str {
     match condition {
-        Condition::Order => "when two instances run at once, with no fault",
+        Condition::Order | Condition::Errors => "when two instances run at once, with no fault",
         Condition::Wait => "when an instance stops waiting for the lock",
         Condition::Expiry => "when an instance is paused until its lease expires",
         Condition::Session => "when the session that holds its lock ends",
@@ -148,6 +157,9 @@ fn circumstance(condition: Condition) -> &'static str {
 pub(super) fn headline(finding: &Finding) -> String {
     let is_call = finding.differences.first().is_some_and(|it| it.storage == Storage::Http);
     let damage = match finding.harm {
+        Harm::Doubled if finding.differences.first().is_some_and(|first| first.is_message) => {
+            "repeats a message"
+        }
         Harm::Doubled if is_call => "repeats a call",
         Harm::Doubled => "does its work twice",
         Harm::Lost if is_call => "drops a call",
@@ -155,6 +167,8 @@ pub(super) fn headline(finding: &Finding) -> String {
         Harm::Different => "leaves wrong data",
         Harm::Unrefused => "succeeds where it should be refused",
         Harm::Stuck => "leaves its lock behind",
+        Harm::FailedCheck => "fails your check",
+        Harm::Error => "ends with an error",
     };
     format!("The job {damage} {}.", circumstance(finding.schedule.condition))
 }
@@ -162,7 +176,7 @@ pub(super) fn headline(finding: &Finding) -> String {
 /// Returns the text beside the name of a condition.
 pub(super) fn summary(result: &ConditionResult) -> String {
     match (result.status, &result.finding) {
-        (Status::Failed, Some(finding)) => headline(finding),
+        (Status::Failed, Some(finding)) => one_line(&format!("{} {}", headline(finding), message(finding))),
         (Status::Passed, _) => {
             let fault = match result.condition {
                 Condition::Order => "The requests interleave",
@@ -171,11 +185,16 @@ pub(super) fn summary(result: &ConditionResult) -> String {
                 Condition::Session => "A loses the session of its lock",
                 Condition::Kill => "A is killed",
                 Condition::LostResponse => "A loses a response",
+                Condition::Errors => "No deadlock, crash or other new error",
             };
             one_line(&format!("{fault}: {}. {}", counted(result.schedules, "schedule"), result.explanation))
         }
         _ => one_line(&result.explanation),
     }
+}
+
+fn message(finding: &Finding) -> String {
+    shorten(&one_line(&finding.message), 3 * VALUE_WIDTH)
 }
 
 fn value(text: &str) -> String {
@@ -190,11 +209,12 @@ pub(super) fn difference(it: &Difference, other: &str) -> String {
     let with = if row.is_empty() { String::new() } else { format!(" with {row}") };
     match (it.is_count, it.storage) {
         _ if it.harm == Harm::Unrefused => {
-            format!(
-                "{} reported success in changing {name}, but only {expected} {other}.",
-                number("instance")
-            )
+            format!("{} succeeded in changing {name}, but only {expected} {other}.", number("instance"))
         }
+        (true, _) if it.is_message => {
+            format!("{place} sent {}{with}, but {expected} {other}.", number("message"))
+        }
+        (false, _) if it.is_message => format!("{place} sent {actual}, but {expected} {other}."),
         (true, Storage::Http) => {
             format!("{place} got {}{with}, but {expected} {other}.", number("call"))
         }
@@ -311,9 +331,20 @@ pub(super) fn coverage(audit: &JobAudit) -> String {
     };
     let excluded = (!audit.excluded.is_empty())
         .then(|| format!(" Left out as a lock, short-lived or ignored: {}.", list(&audit.excluded)));
+    let masked = (!audit.masked.is_empty()).then(|| {
+        format!(
+            " Counted but not compared, because they are new IDs or differ between serial runs: {}.",
+            list(&audit.masked)
+        )
+    });
+    let compared = if audit.compared.is_empty() { "nothing".to_owned() } else { list(&audit.compared) };
     let api = match audit.job.endpoints.is_empty() {
         true => "",
         false => " Your API is assumed to ignore a call that repeats an Idempotency-Key.",
     };
-    format!("{requests} Compared: {}.{}{api}", list(&audit.compared), excluded.unwrap_or_default())
+    format!(
+        "{requests} Compared: {compared}.{}{}{api}",
+        masked.unwrap_or_default(),
+        excluded.unwrap_or_default()
+    )
 }

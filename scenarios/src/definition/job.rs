@@ -38,6 +38,10 @@ pub struct Job {
     pub endpoints: Vec<String>,
     /// The tables, columns, keys and fields that are not compared.
     pub ignored: Vec<String>,
+    /// The only tables, columns and keys that are compared, or none to compare all.
+    pub selected: Vec<String>,
+    /// The queries and shell commands that must succeed after each run.
+    pub checks: Vec<String>,
     /// The conditions under which a failure is accepted.
     pub allowed: Vec<Condition>,
     /// Whether an instance may report success although its write was rejected.
@@ -71,6 +75,8 @@ impl Default for Job {
             setup: None,
             endpoints: Vec::new(),
             ignored: Vec::new(),
+            selected: Vec::new(),
+            checks: Vec::new(),
             allowed: Vec::new(),
             allows_skipped_work: false,
             allows_repeated_work: false,
@@ -99,6 +105,8 @@ pub enum Setting {
     Setup,
     Http,
     Ignore,
+    Only,
+    Check,
     Allow,
     Require,
     Timeout,
@@ -109,7 +117,7 @@ pub enum Setting {
 
 impl Setting {
     /// Every setting with its key, in the order of a file.
-    pub(crate) const KEYS: [(Setting, &'static str); 16] = [
+    pub(crate) const KEYS: [(Setting, &'static str); 18] = [
         (Setting::Job, "job"),
         (Setting::Request, "request"),
         (Setting::Rival, "rival"),
@@ -120,6 +128,8 @@ impl Setting {
         (Setting::Setup, "setup"),
         (Setting::Http, "http"),
         (Setting::Ignore, "ignore"),
+        (Setting::Only, "only"),
+        (Setting::Check, "check"),
         (Setting::Allow, "allow"),
         (Setting::Require, "require"),
         (Setting::Timeout, "timeout"),
@@ -136,8 +146,8 @@ impl Setting {
 
     /// Returns `true` if it can have several values.
     pub(crate) fn is_list(self) -> bool {
-        use Setting::{Allow, AllowAddress, Header, Http, Ignore, Require, Schema};
-        matches!(self, Header | Schema | Http | Ignore | Allow | Require | AllowAddress)
+        use Setting::{Allow, AllowAddress, Check, Header, Http, Ignore, Only, Require, Schema};
+        matches!(self, Header | Schema | Http | Ignore | Only | Check | Allow | Require | AllowAddress)
     }
 }
 
@@ -179,6 +189,8 @@ impl Job {
                 );
             }
             Setting::Ignore => self.ignored.push(text),
+            Setting::Only => self.selected.push(text),
+            Setting::Check => self.checks.push(text),
             Setting::Allow if value.trim() == SKIPPED_WORK => self.allows_skipped_work = true,
             Setting::Allow if value.trim() == REPEATED_WORK => self.allows_repeated_work = true,
             Setting::Allow => {
@@ -215,6 +227,8 @@ impl Job {
             Setting::Setup => self.setup.iter().cloned().collect(),
             Setting::Http => self.endpoints.clone(),
             Setting::Ignore => self.ignored.clone(),
+            Setting::Only => self.selected.clone(),
+            Setting::Check => self.checks.clone(),
             Setting::Allow => {
                 let skipped = self.allows_skipped_work.then(|| SKIPPED_WORK.to_owned());
                 let repeated = self.allows_repeated_work.then(|| REPEATED_WORK.to_owned());
@@ -301,12 +315,14 @@ pub enum Condition {
     Kill,
     /// One loses the response to a request that took effect, and the other runs afterwards.
     LostResponse,
+    /// One fails with an error that no serial run has. The schedules are those of [`Condition::Order`].
+    Errors,
 }
 
 impl Condition {
     /// Every condition, in order.
-    pub const ALL: [Condition; 6] =
-        [Self::Order, Self::Wait, Self::Expiry, Self::Session, Self::Kill, Self::LostResponse];
+    pub const ALL: [Condition; 7] =
+        [Self::Order, Self::Wait, Self::Expiry, Self::Session, Self::Kill, Self::LostResponse, Self::Errors];
 
     /// Returns its name on the command line.
     pub fn name(self) -> &'static str {
@@ -317,12 +333,13 @@ impl Condition {
             Self::Session => "session",
             Self::Kill => "kill",
             Self::LostResponse => "lost-response",
+            Self::Errors => "errors",
         }
     }
 
-    /// Returns `true` if a failure is by default only a caution, because many jobs accept repeated or dropped work.
+    /// Returns `true` if a failure is by default only a caution, because many jobs accept repeated, dropped or refused work.
     pub fn is_caution(self) -> bool {
-        matches!(self, Self::Kill | Self::LostResponse)
+        matches!(self, Self::Kill | Self::LostResponse | Self::Errors)
     }
 
     fn among(name: &str, is_caution: bool, others: &[&'static str]) -> Result<Condition, String> {
@@ -379,7 +396,7 @@ impl FromStr for Schedule {
         let is_valid =
             |it: &Schedule| it.to_string() == text && (it.stop.is_some() || it.condition == Condition::Order);
         schedule
-            .filter(is_valid)
+            .filter(|schedule| is_valid(schedule) && schedule.condition != Condition::Errors)
             .ok_or_else(|| "expected a schedule from a report, such as expiry:3".to_owned())
     }
 }
@@ -393,7 +410,7 @@ mod tests {
         for text in ["order:lockstep", "expiry:3+swap+later+overlap", "lost-response:12"] {
             assert_eq!(text.parse::<Schedule>().unwrap().to_string(), text);
         }
-        for text in ["", "order", "order:0", "kill:lockstep", "expiry:3+swop", "pause:1"] {
+        for text in ["", "order", "order:0", "kill:lockstep", "expiry:3+swop", "pause:1", "errors:1"] {
             assert!(text.parse::<Schedule>().is_err(), "{text}");
         }
     }

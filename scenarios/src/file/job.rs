@@ -117,6 +117,8 @@ mod tests {
             "./migrate",
             "PAYMENT_URL",
             "accounts.fence",
+            "accounts",
+            "SELECT min(balance) >= 0 FROM accounts",
             "expiry",
             "kill",
             "90",

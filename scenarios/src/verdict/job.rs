@@ -29,6 +29,8 @@ pub struct JobAudit {
     pub compared: Vec<String>,
     /// The names of the data that was left out, because it belongs to a lock, expires soon or is ignored.
     pub excluded: Vec<String>,
+    /// The names of the values that were masked, because they differ between identical serial runs.
+    pub masked: Vec<String>,
     /// Sentences that qualify the results.
     pub notes: Vec<String>,
     /// The addresses outside the audit that the job or its setup tried to reach.
@@ -108,7 +110,7 @@ impl ConditionResult {
     }
 }
 
-/// A run whose data equals that of no serial order.
+/// A run whose result equals that of no serial order.
 #[derive(Clone, Debug)]
 pub struct Finding {
     /// The schedule.
@@ -117,6 +119,8 @@ pub struct Finding {
     pub harm: Harm,
     /// The differences from the closest serial order.
     pub differences: Vec<Difference>,
+    /// Sentences that state damage other than those differences: an error, or a check that fails. Can be empty.
+    pub message: String,
     /// The requests, faults and exits, in order.
     pub events: Vec<Event>,
     /// The mistake that the requests show.
@@ -140,6 +144,10 @@ pub enum Harm {
     Unrefused,
     /// The next instance never gets the lock.
     Stuck,
+    /// One of the user's checks fails.
+    FailedCheck,
+    /// An instance fails with an error, although the data is correct.
+    Error,
 }
 
 /// A value or a number of rows that differs from that of a serial run.
@@ -153,6 +161,8 @@ pub struct Difference {
     pub name: String,
     /// The values that identify the row, such as `id = 1`. Can be empty.
     pub row: String,
+    /// Whether the place is a channel of `PUBLISH` or `NOTIFY`.
+    pub is_message: bool,
     /// Whether the two values are the numbers of such rows or calls.
     pub is_count: bool,
     /// The value in this run.

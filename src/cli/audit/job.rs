@@ -44,6 +44,12 @@ pub(super) struct JobArguments {
     /// Do not compare this table, column, key or JSON field. `*` matches any text; repeatable
     #[arg(long, value_name = "NAME")]
     ignore: Vec<String>,
+    /// Compare only this table, column, key, channel or call. `*` matches any text; repeatable
+    #[arg(long, value_name = "NAME")]
+    only: Vec<String>,
+    /// A SELECT that must return true after each run, or a shell command that must exit with 0; repeatable
+    #[arg(long, value_name = "QUERY|COMMAND")]
+    check: Vec<String>,
     /// Treat the job as a service that listens on $PORT, and trigger it with this request, such as 'POST /debits'
     #[arg(long, value_name = "METHOD PATH [BODY]")]
     request: Option<String>,
@@ -56,7 +62,7 @@ pub(super) struct JobArguments {
     /// The request that triggers the rival, if that is a service or another route of the same one
     #[arg(long, value_name = "METHOD PATH [BODY]")]
     rival_request: Option<String>,
-    /// Count a caution as a failure: kill or lost-response; repeatable or comma-separated
+    /// Count a caution as a failure: kill, lost-response or errors; repeatable or comma-separated
     #[arg(long, value_name = "CONDITION", value_delimiter = ',')]
     require: Vec<String>,
     /// The time after which a run counts as hung [default: 60s]
@@ -91,6 +97,8 @@ impl JobArguments {
             (Setting::Setup, self.setup.as_slice()),
             (Setting::Http, &self.http),
             (Setting::Ignore, &self.ignore),
+            (Setting::Only, &self.only),
+            (Setting::Check, &self.check),
             (Setting::Require, &self.require),
             (Setting::Timeout, self.timeout.as_slice()),
             (Setting::MaxWait, self.max_wait.as_slice()),

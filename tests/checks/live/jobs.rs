@@ -113,88 +113,31 @@ fn real_job_example_fails_in_every_format_and_its_schedule_repeats() {
 
 #[test]
 #[ignore = "needs Redis and PostgreSQL: .ci/full runs it"]
-fn real_jobs_fail_under_their_weakest_condition_with_their_mistake() {
-    assert_cases(
-        "",
-        &[
-            ("unlocked_list", "1 order no-lock"),
-            ("extension", "1 order"),
-            ("amount_among_ids", "1 order no-lock"),
-            ("slot", "1 order"),
-            ("hash_chain", "1 order no-lock"),
-            ("double_spend", "1 order no-lock"),
-            ("early_read", "1 order read-before-lock"),
-            ("early_release", "1 order release-before-commit"),
-            ("own_key", "1 order different-locks"),
-            ("get_then_set", "1 order shared-lock"),
-            ("ignored_row_count", "1 order ignored-row-count"),
-            ("later_update", "1 order no-lock"),
-            ("ignored_timeout", "1 wait ignored-refusal"),
-            ("unfenced", "1 expiry no-fence"),
-            ("unfenced_script", "1 expiry no-fence"),
-            ("lease_row", "1 expiry no-fence"),
-            ("old_claim", "1 expiry no-fence"),
-            ("heartbeat", "1 expiry no-fence"),
-            ("unreleased", "1 expiry no-fence"),
-            ("unkeyed_call", "1 expiry no-idempotency-key"),
-            ("other_connection", "1 session other-connection"),
-        ],
-    );
-}
-
-#[test]
-#[ignore = "needs Redis and PostgreSQL: .ci/full runs it"]
-fn real_jobs_that_are_correct_pass() {
-    let names = [
-        "row_lock",
-        "gaps_in_ids",
-        "marker",
-        "session_timer",
-        "next_task",
-        "long_loop",
-        "migration",
-        "deadline_at_a_step",
-    ];
-    assert_cases("", &names.map(|it| (it, "0")));
-    assert_cases("--allow repeated-work", &[("keyed_call", "0"), ("batch", "0")]);
-    assert_cases("--ignore accounts.fence --ignore tokens", &[("token", "0")]);
-    assert_cases("--allow skipped-work", &[("checked_debit", "0")]);
-}
-
-#[test]
-#[ignore = "needs Redis and PostgreSQL: .ci/full runs it"]
-fn real_jobs_in_doubt_neither_pass_nor_fail() {
-    let cases = [
-        ("token", "5 expiry"),
-        ("checked_debit", "5 order ignored-row-count"),
-        ("drawn_id", "5 order"),
-        ("logged_skip", "5 order"),
-        ("counted_attempts", "5 order"),
-        ("unread_date", "5 expiry"),
-        ("keyed_call", "5 order"),
-        ("batch", "5 order"),
-        ("reused_code", "5 order"),
-        ("host_lock", "5 order"),
-        ("random_amount", "5"),
-        ("only_locks", "5"),
-    ];
-    assert_cases("", &cases);
-    assert_cases("--allow expiry", &[("unread_date", "0 expiry")]);
-    assert_cases("--require kill", &[("marker", "1 kill")]);
-}
-
-#[test]
-#[ignore = "needs Redis and PostgreSQL: .ci/full runs it"]
-fn real_jobs_that_divide_their_work_differ_from_those_that_repeat_it() {
-    let cases = [
-        ("shared_queue", "0"),
-        ("partial_booking", "5 order ignored-row-count"),
-        ("saved_refusal", "1 order no-lock"),
-        ("stale_batch", "1 order no-lock"),
-        ("mailed_secret", "5 order"),
-        ("traced_call", "0"),
-    ];
-    assert_cases("", &cases);
+fn real_jobs_get_their_known_verdicts() {
+    let (sandbox, mut wrong) = (Sandbox::new("job-known"), Vec::new());
+    let recorded = std::env::var("FENCEPOST_RECORD_JOBS").ok();
+    for line in include_str!("../../jobs/VERDICTS.tsv").lines().skip(1) {
+        let [name, expected, job, ref flags @ ..] = Vec::from_iter(line.split('\t'))[..] else {
+            panic!("{line}")
+        };
+        let mut command = match job.split_once('=').unwrap() {
+            ("case", function) => case(&sandbox, function, ""),
+            (_, job) => audit(&sandbox, job, ""),
+        };
+        command.current_dir(format!("{ROOT}/tests/jobs")).args(flags.iter().map(|flag| format!("--{flag}")));
+        let recording = format!("{ROOT}/tests/jobs/recordings/{name}.json");
+        match &recorded {
+            Some(prefix) if !name.starts_with(prefix) => continue,
+            Some(_) => _ = command.env("FENCEPOST_RECORD_JOB", &recording),
+            None => {}
+        }
+        let found = verdict(&sandbox, command);
+        assert!(
+            recorded.is_none() || Command::new("gzip").args(["-9fn", &recording]).status().unwrap().success()
+        );
+        wrong.extend((found != expected).then(|| format!("{name}: {found}")));
+    }
+    assert_eq!(wrong, [""; 0]);
 }
 
 #[test]
@@ -308,14 +251,10 @@ fn assert_recipes(storage: &str, recipes: &[(&str, &[(&str, &str)])]) {
     let server = if storage == "mysql" { "mysql" } else { "postgres" };
     let (mut found, mut expected) = (Vec::new(), Vec::new());
     for (recipe, omissions) in recipes {
-        let ignored = if *recipe == "token" { "--ignore tokens --ignore token --ignore attempt" } else { "" };
         for (step, verdict_start) in [("", "0")].iter().chain(*omissions) {
             let job = |step: &str| script("recipe_job", &format!("{storage} {recipe} {step}"));
-            let mut command = audit(
-                &sandbox,
-                &job(step),
-                &format!("--server {server} --http PAYMENT_URL --max-wait 1s {ignored}"),
-            );
+            let mut command =
+                audit(&sandbox, &job(step), &format!("--server {server} --http PAYMENT_URL --max-wait 1s"));
             command.args(["--setup", &job("setup")]);
             let words = verdict(&sandbox, command);
             found.push(format!("{recipe} {step}: {}", Vec::from_iter(words.split(' ').take(2)).join(" ")));

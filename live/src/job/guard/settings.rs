@@ -6,8 +6,8 @@ use std::path::{Path, PathBuf};
 use fencepost_scenarios::internal::job::Job;
 
 use crate::intercept::sockets::program;
-use crate::job::schema::Schema;
-use crate::job::variables::{HOST, OUTRANKING, is_replaced};
+use crate::job::servers::schema::Schema;
+use crate::job::servers::variables::{HOST, OUTRANKING, is_replaced};
 use crate::process::entries;
 
 const FILE_BYTES_MAX: u64 = 1 << 20;
@@ -56,7 +56,7 @@ impl Settings {
             is_replaced(&setting.name, &OUTRANKING) || job.endpoints.contains(&setting.name)
         });
         let mut settings = Settings { all: inherited, directory: directory.clone() };
-        let commands = [&job.command].into_iter().chain(&job.rival).chain(&job.setup);
+        let commands = [&job.command].into_iter().chain(&job.rival).chain(&job.setup).chain(&job.checks);
         commands.for_each(|command| settings.add_words(command.split_whitespace(), &Source::Command));
         for Schema { path, text } in schemas {
             // Other lines are data, in which an address means nothing.

@@ -8,7 +8,7 @@ use fencepost_scenarios::internal::job::AddressPattern;
 
 use super::settings::{Setting, Settings, Source};
 use crate::intercept::{Address, sockets};
-use crate::job::variables::{OUTRANKING, is_replaced};
+use crate::job::servers::variables::{OUTRANKING, is_replaced};
 
 /// A server that a job must never reach, unless the audit has started it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -22,6 +22,8 @@ pub(crate) enum Failure {
 pub(crate) struct Client {
     pub(crate) stream: TcpStream,
     received: Vec<u8>,
+    /// The channel and payload of each notification so far.
+    pub(crate) notifications: Vec<(String, String)>,
 }
 
 impl Client {
@@ -31,7 +33,7 @@ impl Client {
 
     pub(crate) fn connect_to(port: u16, password: &str, database: &str) -> Option<Self> {
         let stream = connect(port)?;
-        let mut client = Self { stream, received: Vec::new() };
+        let mut client = Self { stream, received: Vec::new(), notifications: Vec::new() };
         // These settings override any default that a client stores for the database or the role.
         let settings =
             b"user\0postgres\0application_name\0fencepost\0search_path\0pg_catalog\0TimeZone\0UTC\0\
@@ -61,6 +63,11 @@ impl Client {
                 }
                 (b'E', body) => {
                     error = Some(Failure::Refused(error_field(&body, b'C'), error_field(&body, b'M')))
+                }
+                (b'A', body) => {
+                    let mut fields = Fields(&body);
+                    let _sender = fields.i32();
+                    self.notifications.extend(fields.string().zip(fields.string()));
                 }
                 (b'Z', _) => return error.map_or(Ok(rows), Err),
                 _ => {}

@@ -1,0 +1,100 @@
+//! What the rival did while A was paused. Comparing that between trials shows what is a lock, and what is a lease.
+
+use std::collections::BTreeSet;
+
+use super::hold::Hold;
+use super::lens::Lens;
+use super::trace::Trace;
+use crate::job::record::exchange::Exchange;
+use crate::job::record::state::{Cell, Place, Rows};
+use crate::job::record::{B, Trial, Wait};
+use crate::wire::{Access, Answer};
+
+#[derive(Clone)]
+pub(crate) struct Footprint {
+    /// The rival's requests. One that was still waiting when A resumed has no end.
+    pub(crate) exchanges: Vec<Exchange>,
+    /// The rows that it added and removed, if they could be read.
+    changes: Option<Rows>,
+    pub(crate) wait: Option<Wait>,
+}
+
+/// A piece of progress, in a form that repeats from run to run.
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Mark {
+    Request(String, Option<Answer>),
+    Change(Place, Vec<Cell>),
+}
+
+impl Footprint {
+    pub(crate) fn of(Trial { record, notes }: &Trial) -> Footprint {
+        let early = record.of(B).into_iter().filter(|exchange| exchange.granted < record.resumption());
+        let cut = |exchange: &Exchange| Exchange {
+            ended: exchange.ended.filter(|time| Some(*time) < record.resumption()),
+            ..exchange.clone()
+        };
+        let changes = notes.around_rival.as_ref().map(|[before, after]| after.rows.minus(&before.rows));
+        Footprint { exchanges: early.map(cut).collect(), changes, wait: notes.rival_wait }
+    }
+
+    /// Returns that of a rival that runs before A has sent anything.
+    pub(crate) fn alone(trace: &Trace) -> Footprint {
+        Footprint { exchanges: trace.exchanges.clone(), changes: Some(trace.changes.clone()), wait: None }
+    }
+
+    pub(crate) fn marks(&self, lens: &Lens) -> BTreeSet<Mark> {
+        let request =
+            |sent: &Exchange| Mark::Request(sent.stop.shape.clone(), sent.ended.map(|_| sent.summary.answer));
+        let changed = lens.identities(&self.changes.clone().unwrap_or_default());
+        let changes = changed.iter().map(|(row, _)| Mark::Change(row.place.clone(), row.key.clone()));
+        self.exchanges.iter().map(request).chain(changes).collect()
+    }
+
+    /// Returns `true` if the rival has sent such a request, and got such a response.
+    fn repeats(&self, request: &Exchange) -> bool {
+        let mut ended = self.exchanges.iter().filter(|own| own.ended.is_some());
+        ended.any(|own| own.stop.shape == request.stop.shape && own.summary.answer == request.summary.answer)
+    }
+
+    /// Returns `true` if the rival looked at a hold without taking it, and then waited or did less than it does `alone`.
+    pub(crate) fn is_deterred(&self, (hold, trace): (&Hold, &Trace), alone: &Trace) -> bool {
+        let (commits, acquire) = (alone.commits(), trace.acquire(hold));
+        let mut writes = (0..commits.len())
+            .filter(|index| alone.has_effect(*index))
+            .flat_map(|index| alone.authors(index, &commits));
+        let looks = |own: &Exchange| {
+            own.stop.shape == acquire.stop.shape
+                || hold.row.as_ref().is_some_and(|row| own.mentions(&row.place))
+        };
+        self.exchanges.iter().any(looks)
+            && !self.repeats(acquire)
+            && (self.wait == Some(Wait::Lock) || writes.any(|index| !self.repeats(&alone.exchanges[index])))
+    }
+
+    /// Returns `true` if it makes no difference whether a request of A comes before or after all of this.
+    pub(crate) fn commutes_with(&self, trace: &Trace, index: usize, indirections: &BTreeSet<String>) -> bool {
+        let request = &trace.exchanges[index];
+        let near = Vec::from_iter(self.exchanges.iter().filter(|own| own.server == request.server));
+        let is_silent = trace.observations.contains_key(&index) && !trace.has_effect(index);
+        // A read in a transaction may take a lock, or fix the snapshot that later reads see.
+        let is_plain_read = request.access == Access::Read
+            && !request.summary.is_in_transaction
+            && !request.is_ddl()
+            && trace.commits()[..index].iter().all(|commit| *commit != Some(index))
+            && !request.stop.shape.starts_with("rollback")
+            && request.names.is_disjoint(indirections)
+            && is_silent;
+        // Any other rival that has not finished may hold locks that no state shows.
+        let is_shut_out =
+            self.wait == Some(Wait::Lock) && near.iter().all(|own| own.stop.shape == near[0].stop.shape);
+        near.is_empty()
+            || is_shut_out && is_silent && self.changes == Some(Rows::default())
+            || is_plain_read
+                && self.wait.is_none()
+                && !near.iter().any(|own| own.is_ddl())
+                && self
+                    .changes
+                    .as_ref()
+                    .is_some_and(|rows| !rows.places().iter().any(|place| request.mentions(place)))
+    }
+}

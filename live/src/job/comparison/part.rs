@@ -1,0 +1,75 @@
+//! Tells from an instance's requests and its ending whether it has done its work.
+
+use std::collections::BTreeSet;
+
+use super::profile::Profile;
+use crate::job::record::exchange::{Exchange, commits};
+use crate::job::record::{A, Program, Record};
+
+/// Whether an instance has to be part of the serial order.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Part {
+    /// It failed, or saw that it had nothing to do.
+    Optional,
+    /// It reported success after a write was rejected, or after only some of its writes.
+    Doubtful,
+    /// It has done all its work.
+    Required,
+}
+
+/// Returns the requests that were not rolled back.
+pub(crate) fn committed<'e>(exchanges: &[&'e Exchange]) -> impl Iterator<Item = &'e Exchange> {
+    exchanges.iter().zip(commits(exchanges)).filter(|it| it.1.is_some()).map(|it| *it.0)
+}
+
+/// Returns the shapes of the writes that have taken effect.
+pub(crate) fn writes(exchanges: &[&Exchange], profile: &Profile) -> BTreeSet<String> {
+    committed(exchanges).filter(|it| profile.has_written(it)).map(|it| it.stop.shape.clone()).collect()
+}
+
+/// Returns the writes that have taken effect, and those that were rejected.
+pub(crate) fn attempts<'e>(
+    exchanges: &[&'e Exchange],
+    profile: &Profile,
+) -> (Vec<&'e Exchange>, Vec<&'e Exchange>) {
+    committed(exchanges).filter(|it| profile.writes.contains(it)).partition(|it| profile.has_written(it))
+}
+
+/// Returns `true` if A has not made all its writes, so that a later run may have to finish its work.
+pub(crate) fn has_left_work(record: &Record, profile: &Profile) -> bool {
+    let done = writes(&record.of(A), profile);
+    let mut work = profile.work.iter().filter(|(program, _)| *program == record.instances[A].program);
+    !record.has_succeeded(A) && record.resumption().is_none()
+        || !work.all(|(_, shapes)| shapes.is_subset(&done))
+}
+
+impl Part {
+    pub(crate) fn of(
+        program: Program,
+        exchanges: &[&Exchange],
+        has_succeeded: bool,
+        profile: &Profile,
+    ) -> Part {
+        let (written, rejected) = attempts(exchanges, profile);
+        let is_all_work = |shapes: BTreeSet<&String>| {
+            let mut work = profile.work.iter().filter(|it| it.0 == program);
+            work.any(|it| it.1.iter().all(|shape| shapes.contains(shape)))
+        };
+        if !has_succeeded {
+            // A job can commit and then fail in its release. Row counts prove that it did.
+            let is_proven = is_all_work(
+                written.iter().filter(|it| it.summary.is_row_count).map(|it| &it.stop.shape).collect(),
+            );
+            let has_compensated = exchanges.iter().any(|it| it.summary.is_row_count && !profile.knows(it));
+            return if is_proven && !has_compensated { Part::Required } else { Part::Optional };
+        }
+        match (is_all_work(written.iter().map(|it| &it.stop.shape).collect()), written.is_empty()) {
+            (true, _) => Part::Required,
+            (false, _) if profile.is_locked_out(exchanges) && rejected.is_empty() => Part::Optional,
+            (false, true) if !is_all_work(rejected.iter().map(|it| &it.stop.shape).collect()) => {
+                Part::Optional
+            }
+            (false, _) => Part::Doubtful,
+        }
+    }
+}

@@ -1,0 +1,289 @@
+//! The rules by which a difference from a serial run is no accusation. `docs/jobs.md` lists them for users.
+
+use std::collections::BTreeMap;
+
+use fencepost_scenarios::internal::job::Difference;
+
+use super::difference::excess;
+use super::lens::values_in;
+use super::part::attempts;
+use super::profile::Profile;
+use crate::job::record::exchange::{Exchange, Server, words_of};
+use crate::job::record::serial::{Gap, Order, States};
+use crate::job::record::state::{Place, Row, Rows, State};
+use crate::job::record::{A, Ending, Record, Trial};
+use crate::wire::Access;
+
+/// A reason for a difference. Those up to [`Rule::LoggedRefusal`] let a run pass, and the others leave it undecided.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Rule {
+    /// A number is higher, and an instance drew it and made a write depend on it. Only the order of tokens matters.
+    /// For example, A draws 1 and is rejected, and B leaves `fence = 2`.
+    SkippedToken,
+    /// A number that each claim increases is higher after a takeover. It is right to count both claims.
+    /// For example, a task that was delivered again has `attempts = 2`.
+    CountedClaim,
+    /// Each instance has added at most one row that the job never reads, and their numbers have the serial sum.
+    /// For example, two runs log 1 + 1 items instead of 2 + 0.
+    SharesAddUp,
+    /// An instance that was refused its lock has only added a row that the job never reads, and that no serial run has.
+    /// For example, it logs `skipped`.
+    LoggedRefusal,
+    /// Each instance writes this data and none reads it, so it may be a log. It may also be the job's product.
+    /// For example, a run logs that it needed two attempts.
+    OwnLog,
+    /// A count is higher, although no instance crashed or repeated the work. It may count attempts, or be a quota.
+    /// For example, `INCR tries` precedes each attempt at a conditional write.
+    CountedAttempt,
+    /// IDs from a Redis counter have a gap. That matters only if they must be consecutive.
+    /// For example, the loser of `HSETNX` has drawn an ID in vain.
+    SkippedId,
+    /// No serial run writes this data, so there is nothing to compare it with.
+    /// For example, the loser stores its error in `last_error`.
+    ConflictNote,
+}
+
+impl Rule {
+    pub(crate) fn is_certain(self) -> bool {
+        self <= Rule::LoggedRefusal
+    }
+}
+
+/// A trial beside a serial order with other data.
+pub(crate) struct Mismatch<'m> {
+    pub(crate) trial: &'m Trial,
+    pub(crate) profile: &'m Profile,
+    pub(crate) states: &'m States,
+    pub(crate) actual: &'m Rows,
+    pub(crate) expected: &'m Rows,
+    pub(crate) differences: &'m [Difference],
+    /// The number of the trial's instances that the order leaves out, and the number that have not done all their work.
+    pub(crate) left_out: usize,
+    pub(crate) unfinished: usize,
+    /// Whether more instances have made some write than do in the order.
+    pub(crate) is_short: bool,
+}
+
+impl Mismatch<'_> {
+    /// Returns the least certain of the rules that together explain every difference.
+    pub(crate) fn excuse(&self) -> Option<Rule> {
+        let surplus = self.actual.minus(self.expected);
+        let stores = surplus.places().into_iter().filter(|place| place.server.is_store());
+        let logs = BTreeMap::from_iter(
+            stores.filter_map(|place| Some((&place.name, self.log_rule(place, &surplus.within(place))?))),
+        );
+        let rule = |difference: &Difference| {
+            let all = [self.number_rule(difference), logs.get(&difference.place).copied()];
+            all.into_iter()
+                .flatten()
+                .min()
+                .or_else(|| self.is_untouched(difference).then_some(Rule::ConflictNote))
+        };
+        if let Some(rules) = self.differences.iter().map(rule).collect::<Option<Vec<_>>>() {
+            return rules.into_iter().max();
+        }
+        let is_renumbered = |last| without_numbers(self.actual, last) == without_numbers(self.expected, last);
+        if drawn_numbers(&self.trial.record).is_some_and(is_renumbered) {
+            return Some(Rule::SkippedId);
+        }
+        (self.unfinished > 0 && surplus.removed().next().is_none() && self.is_novel(&surplus))
+            .then_some(Rule::ConflictNote)
+    }
+
+    fn view(&self, state: &State) -> Rows {
+        self.profile.lens.view(state, &Gap::default())
+    }
+
+    fn instances(&self) -> impl Iterator<Item = Vec<&Exchange>> {
+        (0..self.trial.record.instances.len()).map(|index| self.trial.record.of(index))
+    }
+
+    /// Returns `true` if an instance was killed, lost a response, or failed after a server's error.
+    fn has_crash(&self) -> bool {
+        let record = &self.trial.record;
+        let is_fatal =
+            |sent: &Exchange| sent.is_doomed || sent.is_error() && !record.has_succeeded(sent.instance);
+        record.ending(A) == Some(&Ending::Killed) || record.exchanges.iter().any(is_fatal)
+    }
+
+    /// Returns `true` if an instance may have stopped in the middle of its work, so that its earlier writes are debris.
+    fn is_interrupted(&self) -> bool {
+        self.has_crash() || self.instances().any(|exchanges| !attempts(&exchanges, self.profile).1.is_empty())
+    }
+
+    /// Returns `true` if no serial run has any of the added rows.
+    fn is_novel(&self, surplus: &Rows) -> bool {
+        self.states.values().all(|serial| {
+            self.view(&serial.state).added().all(|known| surplus.added().all(|row| row != known))
+        })
+    }
+
+    fn is_untouched(&self, difference: &Difference) -> bool {
+        // New rows touch all columns of their table.
+        let mut touched = self.profile.touched.iter().filter(|(place, _)| *place == difference.place);
+        !touched.any(|(place, name)| difference.is_count || *name == difference.name || name == place)
+    }
+
+    fn number_rule(&self, difference: &Difference) -> Option<Rule> {
+        excess(difference).filter(|excess| *excess > 0.0 && !self.is_short)?;
+        let is_copy_of = |other: &Difference| {
+            (&other.actual, &other.expected) == (&difference.actual, &difference.expected)
+        };
+        if self.differences.iter().any(|other| is_copy_of(other) && self.is_token(other)) {
+            return Some(Rule::SkippedToken);
+        }
+        let (mut is_count, mut is_claim) = (false, false);
+        for trace in &self.profile.traces {
+            for (&index, [before, after]) in
+                trace.observations.iter().filter(|(index, _)| trace.has_effect(**index))
+            {
+                if adds_one(&self.view(after).minus(&self.view(before)), &difference.name) {
+                    is_count = true;
+                    is_claim |= trace
+                        .holds
+                        .iter()
+                        .any(|hold| hold.from == index && hold.to.is_some() && hold.is_timed());
+                }
+            }
+        }
+        if is_claim && self.trial.notes.gap.is_some() {
+            return Some(Rule::CountedClaim);
+        }
+        let is_always_zero = values_in(self.states.values())
+            .get(&difference.name)
+            .is_some_and(|all| all.iter().all(|value| value == "0"));
+        let is_attempt =
+            is_count && (self.unfinished == 0 || self.trial.notes.gap.is_some() || !self.is_interrupted());
+        ((is_attempt || is_always_zero) && !self.has_crash()).then_some(Rule::CountedAttempt)
+    }
+
+    fn is_token(&self, Difference { name, actual, .. }: &Difference) -> bool {
+        let name = words_of(name).next_back().unwrap_or_default().to_lowercase();
+        let has = |text: &str, word: &str| words_of(text).any(|own| own.eq_ignore_ascii_case(word));
+        let condition = |write: &Exchange| match write.access {
+            Access::Script => Some(write.text.clone()),
+            _ => Some(write.text.to_lowercase().split_once(" where ")?.1.to_owned()),
+        };
+        self.instances().any(|exchanges| {
+            let draw = exchanges
+                .iter()
+                .position(|sent| sent.response.split(' ').next() == Some(actual) && has(&sent.shown, &name));
+            let later = draw.map_or(&[][..], |index| &exchanges[index + 1..]).iter();
+            later
+                .filter(|sent| self.profile.writes.contains(sent))
+                .filter_map(|sent| condition(sent))
+                .any(|text| has(&text, actual))
+        })
+    }
+
+    fn is_read(&self, place: &Place) -> bool {
+        let sent =
+            self.profile.traces.iter().flat_map(|trace| &trace.exchanges).chain(&self.trial.record.exchanges);
+        sent.filter(|request| request.mentions(place)).any(|request| {
+            let sources = request.stop.shape.split_once(" from ").map_or("", |(_, rest)| rest);
+            !self.profile.writes.contains(request)
+                || request.access == Access::Script
+                || words_of(sources).any(|word| word == place.last_name())
+        })
+    }
+
+    fn log_rule(&self, place: &Place, surplus: &Rows) -> Option<Rule> {
+        let both = self
+            .states
+            .keys()
+            .find(|order| order.programs.len() == 2 && **order == Order::of(&order.programs))?;
+        let first = self.view(&self.states[&both.prefix(1)].state);
+        let second = self.view(&self.states[both].state).minus(&first);
+        if self.is_read(place) || first.places().iter().all(|other| *other == place) {
+            return None;
+        }
+        let [own, next] = [&first, &second].map(|rows| rows.within(place));
+        let is_list = own.removed().chain(next.removed()).next().is_none()
+            && own.added().all(|row| !row.key.is_empty());
+        let added: i64 = surplus.iter().map(|(_, count)| count.max(0)).sum();
+        let is_one_each = is_list
+            && own.growth() == 1
+            && added <= self.instances().count() as i64
+            && both.programs == [0, 0];
+        let only_logs = |exchanges: &Vec<&Exchange>| {
+            let mut writes = exchanges.iter().filter(|sent| self.profile.has_written(sent));
+            self.profile.is_locked_out(exchanges) && writes.all(|sent| sent.mentions(place))
+        };
+        let is_new = surplus.growth() >= 0 && self.is_novel(surplus);
+        // A run that finds no work writes it too.
+        let is_written_idle = next != Rows::default() && second.places().len() < first.places().len();
+        let is_per_run = is_written_idle || is_list && own.growth() > 0 && own.growth() == next.growth();
+        let is_complete =
+            surplus.growth() == next.growth() * self.left_out as i64 || is_written_idle && self.has_crash();
+        let is_debris = self.left_out > 0 && !is_written_idle && (self.is_short || self.is_interrupted());
+        if is_one_each && is_new && adds_up(surplus) {
+            Some(Rule::SharesAddUp)
+        } else if is_list && is_new && added <= self.instances().filter(only_logs).count() as i64 {
+            Some(Rule::LoggedRefusal)
+        } else {
+            (is_per_run && is_complete && !is_debris || is_one_each && is_new).then_some(Rule::OwnLog)
+        }
+    }
+}
+
+/// Returns `true` if some changes increase a number by one.
+fn adds_one(changes: &Rows, name: &str) -> bool {
+    changes.added().any(|new| {
+        let old = changes.removed().find(|old| (&old.place, &old.key) == (&new.place, &new.key));
+        let number = |row: &Row, column| row.value(column).and_then(|text| text.parse::<i64>().ok());
+        let mut columns =
+            new.cells.iter().map(|(column, _)| column.as_str()).filter(|column| new.name_of(column) == name);
+        columns.any(|column| {
+            number(new, column) == old.and_then(|old| number(old, column)).unwrap_or(0).checked_add(1)
+        })
+    })
+}
+
+/// Returns `true` if each column is the same in all rows, or has the same sum in those that are added and removed.
+fn adds_up(surplus: &Rows) -> bool {
+    surplus.removed().next().is_some_and(|sample| {
+        sample.all_cells().all(|(column, value)| {
+            let amounts = surplus
+                .iter()
+                .map(|(row, count)| Some(row.value(column)?.parse::<f64>().ok()? * count as f64));
+            surplus.iter().all(|(row, _)| row.value(column) == Some(value))
+                || amounts.sum::<Option<f64>>().is_some_and(|sum| sum.abs() < 1e-9)
+        })
+    })
+}
+
+/// Returns the last number that an instance drew from a Redis counter, if it then used that number, as it would an ID.
+fn drawn_numbers(record: &Record) -> Option<u64> {
+    let draws = record
+        .exchanges
+        .iter()
+        .enumerate()
+        .filter(|it| it.1.server == Server::Redis && it.1.stop.shape.starts_with("INCR"));
+    let (last, index) =
+        draws.filter_map(|(index, it)| Some((it.response.parse::<u64>().ok()?, index))).max()?;
+    let mut later =
+        record.exchanges[index + 1..].iter().filter(|it| it.instance == record.exchanges[index].instance);
+    later
+        .any(|it| it.text.split(|it: char| !it.is_ascii_alphanumeric()).any(|word| word == last.to_string()))
+        .then_some(last)
+}
+
+/// Replaces the numbers that three instances can have drawn, up to `last`.
+fn without_numbers(rows: &Rows, last: u64) -> Rows {
+    let replace = |text: &str| {
+        let is_drawn = |digits: &str| digits.parse().is_ok_and(|it: u64| it <= last && it + 3 > last);
+        let parts = text
+            .as_bytes()
+            .chunk_by(|a, b| a.is_ascii_digit() == b.is_ascii_digit())
+            .map(String::from_utf8_lossy);
+        parts.map(|it| if is_drawn(&it) { "#".into() } else { it }).collect::<String>()
+    };
+    let mut replaced = Rows::default();
+    for (row, count) in &rows.0 {
+        let [key, cells] = [&row.key, &row.cells]
+            .map(|cells| cells.iter().map(|it| (it.0.clone(), replace(&it.1))).collect());
+        replaced
+            .add(Row { place: Place { name: replace(&row.place.name), ..row.place }, key, cells }, *count);
+    }
+    replaced
+}

@@ -1,0 +1,246 @@
+//! The servers and services of an audit, which it returns to their prepared state before each run.
+
+use std::rc::Rc;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::Duration;
+
+use fencepost_logs::internal::Secrets;
+use fencepost_scenarios::internal::job::{Actor, Job, Trigger};
+
+use super::instance::Host;
+use crate::Error;
+use crate::adapter::shell;
+use crate::job::guard::Guard;
+use crate::job::record::Program;
+use crate::job::record::exchange::Exchange;
+use crate::job::record::mask::Mask;
+use crate::job::servers::Servers;
+use crate::job::servers::gate::CLIENTS;
+use crate::job::servers::messages::notified_channels;
+use crate::job::servers::schema::Schema;
+use crate::job::servers::variables::set_variables;
+use crate::process::{self, poll};
+
+/// The least time limit for `--setup`, which may run many migrations.
+const SETUP_TIMEOUT: Duration = Duration::from_secs(300);
+
+pub(crate) struct Bench<'a> {
+    pub(crate) job: &'a Job,
+    schemas: &'a [Schema],
+    /// The running service of each client that has one. Declared before the servers, so that it ends first.
+    services: [Option<Rc<Host>>; CLIENTS],
+    pub(crate) servers: Servers,
+    pub(crate) mask: Mask,
+    /// The time without a request after which a service has finished, if it works on after its response.
+    pub(crate) quiet: Duration,
+    /// For each program that never exits, the time without a change after which it has finished.
+    pub(crate) settles_after: [Option<Duration>; 2],
+    /// Whether the processes of a trial can start together, and wait at their first request.
+    pub(crate) starts_together: bool,
+    pub(crate) has_unknown_channel: bool,
+    stop: &'a AtomicBool,
+    guard: &'a Guard,
+}
+
+impl<'a> Bench<'a> {
+    /// Prepares the data, and learns its `secrets` even if that fails, because the error can quote them.
+    pub(crate) fn start(
+        job: &'a Job,
+        schemas: &'a [Schema],
+        guard: &'a Guard,
+        stop: &'a AtomicBool,
+        secrets: &mut Secrets,
+    ) -> Result<Bench<'a>, Error> {
+        let mut bench = Bench {
+            job,
+            schemas,
+            services: Default::default(),
+            servers: Servers::start(job)?,
+            mask: Mask::new(),
+            quiet: Duration::ZERO,
+            settles_after: [None; 2],
+            starts_together: true,
+            has_unknown_channel: false,
+            stop,
+            guard,
+        };
+        bench.servers.ports.iter().flatten().for_each(|port| guard.admit_port(*port));
+        // The setup can delete or replace what the schema has stored.
+        for step in [Bench::load_schemas, Bench::set_up] {
+            let result = step(&mut bench);
+            if result.is_err() {
+                // A session of the failed program may still lock a table.
+                bench.servers.end_sessions(None);
+            }
+            if let Err(unread) = bench.servers.learn_secrets(secrets) {
+                return Err(without_output(result, unread));
+            }
+            result?;
+        }
+        Ok(bench)
+    }
+
+    /// Returns a program's command, and its request if it is a service.
+    pub(crate) fn program(&self, program: Program) -> (&'a str, Option<&'a Trigger>) {
+        let job = self.job;
+        match program {
+            0 => (&job.command, job.request.as_ref()),
+            _ => (job.rival.as_ref().unwrap_or(&job.command), job.rival_request.as_ref()),
+        }
+    }
+
+    /// Returns the program that the second of two instances runs.
+    pub(crate) fn rival(&self) -> Program {
+        usize::from(self.job.has_rival())
+    }
+
+    /// Starts a shell command, whose variables lead to the proxies of a client.
+    pub(crate) fn spawn(&self, name: &'static str, line: &str, client: usize) -> Result<Host, Error> {
+        self.spawn_with(name, line, &self.servers.ports[client])
+    }
+
+    /// Starts a shell command whose requests are neither held nor recorded.
+    pub(crate) fn spawn_past_gate(&self, name: &'static str, line: &str) -> Result<Host, Error> {
+        let ports = self.servers.direct_ports();
+        ports.iter().for_each(|port| self.guard.admit_port(*port));
+        self.spawn_with(name, line, &ports)
+    }
+
+    /// Prepares to receive the notifications of a request, which PostgreSQL sends only to those who listen.
+    pub(crate) fn listen_for(&mut self, exchange: &Exchange) -> Result<(), process::Error> {
+        let is_call = exchange.names.contains("pg_notify");
+        if let Some(tables) =
+            self.servers.tables.as_mut().filter(|_| is_call || exchange.names.contains("notify"))
+        {
+            let channels = notified_channels(&exchange.text);
+            self.has_unknown_channel |= is_call && (channels.is_empty() || channels.contains(&None));
+            tables.listen(Some(&exchange.text))?;
+        }
+        Ok(())
+    }
+
+    fn spawn_with(&self, name: &'static str, line: &str, ports: &[u16]) -> Result<Host, Error> {
+        let mut command = shell(line);
+        command.current_dir(self.job.directory());
+        set_variables(&mut command, self.job, ports, &self.guard.outranking)?;
+        Ok(Host::spawn(name, command, self.guard)?)
+    }
+
+    /// Returns `true` if a signal or a connection has ended this attempt at the audit.
+    pub(crate) fn is_stopped(&self) -> bool {
+        self.stop.load(Ordering::Relaxed) || self.guard.is_halted()
+    }
+
+    pub(crate) fn service(&self, client: usize) -> Option<Rc<Host>> {
+        self.services[client].clone()
+    }
+
+    /// Makes the next run start a client's service again, so that no effect of a fault outlasts this run.
+    pub(crate) fn discard_service(&mut self, client: usize) {
+        self.services[client] = None;
+    }
+
+    fn load_schemas(&mut self) -> Result<(), Error> {
+        self.services = Default::default();
+        self.servers.end_sessions(None);
+        self.guard.set_actor(Actor::Schema);
+        Ok(self.servers.load(self.schemas, self.guard)?)
+    }
+
+    fn set_up(&mut self) -> Result<(), Error> {
+        if let Some(line) = &self.job.setup {
+            self.guard.set_actor(Actor::Setup);
+            let setup = self.spawn("the --setup command", line, 0)?;
+            self.wait_for(&setup, self.job.timeout.max(SETUP_TIMEOUT), "finish", || false)?;
+        }
+        self.guard.set_actor(Actor::Job);
+        // A service may create its tables when it starts.
+        self.start_services()?;
+        Ok(self.servers.save()?)
+    }
+
+    /// Returns to the prepared data, with every service running.
+    pub(crate) fn reset(&mut self, skips_ids: bool) -> Result<(), Error> {
+        if !self.guard.questions().is_empty() {
+            return Err(Error::Interrupted);
+        }
+        if !self.servers.session_locks()?.is_empty() {
+            self.services = Default::default();
+        }
+        if self.services.iter().all(Option::is_none) {
+            self.servers.end_sessions(None);
+        }
+        self.start_services()?;
+        if !self.servers.restore()? {
+            self.load_schemas()?;
+            self.set_up()?;
+        }
+        Ok(self.servers.begin_run(skips_ids)?)
+    }
+
+    fn start_services(&mut self) -> Result<(), Error> {
+        for (client, program) in [0, self.rival()].into_iter().enumerate() {
+            let (line, request) = self.program(program);
+            let is_running = self.services[client].as_ref().is_some_and(|it| it.process.reap().is_none());
+            if request.is_some() && !is_running {
+                let service = self.spawn("the service", line, client)?;
+                let goal = "listen on 127.0.0.1 at the port in $PORT";
+                self.wait_for(&service, self.job.timeout, goal, || service.is_listening())?;
+                if service.process.reap().is_some() {
+                    return Err(service.process.fail(&format!("has exited, but should {goal}")).into());
+                }
+                self.services[client] = Some(Rc::new(service));
+            }
+        }
+        Ok(())
+    }
+
+    /// Waits until a process reaches its goal or exits with 0.
+    fn wait_for(
+        &mut self,
+        host: &Host,
+        limit: Duration,
+        goal: &str,
+        is_reached: impl Fn() -> bool,
+    ) -> Result<(), Error> {
+        let is_in_time = poll(limit, || self.is_stopped() || host.process.reap().is_some() || is_reached());
+        self.servers.verify()?;
+        match host.process.reap() {
+            _ if self.is_stopped() => Err(Error::Interrupted),
+            Some(status) if !status.success() => Err(host.process.fail(&format!("failed ({status})")).into()),
+            _ if is_in_time => Ok(()),
+            _ => Err(host.process.fail(&format!("did not {goal} within {} s", limit.as_secs())).into()),
+        }
+    }
+}
+
+/// Returns the error of a step after which the data could not be read. Its output may quote secrets that are unknown.
+fn without_output(step: Result<(), Error>, unread: process::Error) -> Error {
+    match step {
+        Err(Error::Process(process::Error::Failed { problem, .. })) => {
+            let problem = format!(
+                "{problem}. Its output is withheld, because the secrets in the data could not be read"
+            );
+            process::Error::Failed { problem, tail: Vec::new() }.into()
+        }
+        Err(error @ (Error::Interrupted | Error::Process(process::Error::Missing { .. }))) => error,
+        _ => unread.into(),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn no_output_is_quoted_while_the_secrets_are_unknown() {
+        let message = |error: process::Error| {
+            without_output(Err(error.into()), process::Error::Unsupported("a table is locked".to_owned()))
+                .to_string()
+        };
+        let tail = vec!["Zq7x9Lm2".to_owned()];
+        let setup = message(process::Error::Failed { problem: "the setup failed".to_owned(), tail });
+        assert!(setup.starts_with("the setup failed. ") && !setup.contains("Zq7x9Lm2"), "{setup}");
+        assert_eq!(message(process::Error::Unsupported("a.sql:1: Zq7x9Lm2".to_owned())), "a table is locked");
+    }
+}

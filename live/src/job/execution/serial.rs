@@ -1,0 +1,123 @@
+//! Runs instances one after the other.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::thread;
+use std::time::{Duration, Instant};
+
+use fencepost_logs::internal::Secrets;
+
+use super::bench::Bench;
+use super::run::{Halt, QUIET, Run, Until};
+use crate::job::comparison::lens::Lens;
+use crate::job::lab::{Abort, Purpose};
+use crate::job::record::exchange::Exchange;
+use crate::job::record::serial::{Gap, Order, Serial};
+use crate::job::record::state::State;
+
+/// The requests after each of which the state is read. Of later ones, that is done only for those of a new shape.
+const OBSERVED_MAX: usize = 100;
+
+/// The time for which the data is watched after the responses of a service.
+const LATE_WORK_MAX: Duration = Duration::from_secs(3);
+
+/// Runs an order, and learns the `secrets` in its data.
+pub(crate) fn run_serially(
+    bench: &mut Bench<'_>,
+    order: &Order,
+    purpose: Purpose,
+    secrets: &mut Secrets,
+) -> Result<Vec<Serial>, Abort> {
+    let turns = run_once(bench, order, purpose, secrets)?;
+    let last = turns.last().filter(|_| purpose == Purpose::WarmUp);
+    let Some(delay) = last.map(|turn| late_work(bench, &turn.state)).transpose()?.flatten() else {
+        return Ok(turns);
+    };
+    bench.quiet += delay + QUIET;
+    run_once(bench, order, purpose, secrets)
+}
+
+/// An observed run swaps the copies of a service, so that what depends on the process shows as a difference.
+fn run_once(
+    bench: &mut Bench<'_>,
+    order: &Order,
+    purpose: Purpose,
+    secrets: &mut Secrets,
+) -> Result<Vec<Serial>, Abort> {
+    let (mut run, mut turns) = (Run::new(bench, None, purpose == Purpose::WarmUp)?, Vec::new());
+    for (index, &program) in order.programs.iter().enumerate() {
+        if let Some((_, gap)) = order.gap.as_ref().filter(|(at, _)| *at == index) {
+            run.age(gap)?;
+        }
+        run.add(program, (index + usize::from(purpose != Purpose::Observe)) % 2);
+        let observations =
+            if purpose == Purpose::Observe { observe(&mut run, index)? } else { BTreeMap::new() };
+        run.complete(&[index])?;
+        let state = run.checked_state()?;
+        state.rows.learn_secrets(secrets);
+        let (ending, output, exchanges) = (run.ending(index).cloned(), run.output(index), sent(&run, index));
+        turns.push(Serial {
+            state,
+            exchanges,
+            observations,
+            ending,
+            output,
+            longest_sleep: run.longest_sleep,
+        });
+    }
+    if let Some(gap) = &order.aftermath {
+        run.aftermath(gap)?;
+        turns.push(Serial { state: run.checked_state()?, ..Serial::default() });
+    }
+    run.finish(0)?;
+    Ok(turns)
+}
+
+/// Returns the time for which a service goes on changing the data after a run has ended in `state`.
+fn late_work(bench: &mut Bench<'_>, state: &State) -> Result<Option<Duration>, Abort> {
+    if bench.job.request.is_none() && bench.job.rival_request.is_none() {
+        return Ok(None);
+    }
+    let lens = Lens::plain(bench.mask, bench.job);
+    let (started, mut data, mut delay) = (Instant::now(), lens.view(state, &Gap::default()), None);
+    while started.elapsed() < LATE_WORK_MAX {
+        thread::sleep(Duration::from_millis(100));
+        let Ok(state) = bench.servers.read()? else { continue };
+        let now = lens.view(&state, &Gap::default());
+        if now != data {
+            (data, delay) = (now, Some(started.elapsed()));
+        }
+    }
+    Ok(delay)
+}
+
+fn sent(run: &Run<'_, '_>, index: usize) -> Vec<Exchange> {
+    run.exchanges(index).into_iter().filter(|it| !it.is_preliminary && it.granted.is_some()).collect()
+}
+
+fn observe(run: &mut Run<'_, '_>, index: usize) -> Result<BTreeMap<usize, [State; 2]>, Abort> {
+    let (mut observations, mut shapes) = (BTreeMap::new(), BTreeSet::new());
+    let mut state = Some(run.settled_state()?);
+    while run.advance(index, Until::Next)? == Halt::Arrived {
+        let Some(Exchange { stop, .. }) = run.next_request(index) else { continue };
+        let is_observed = shapes.insert(stop.shape.clone()) || observations.len() < OBSERVED_MAX;
+        let before = match state.take() {
+            None if is_observed => run.state()?,
+            known => known.filter(|_| is_observed),
+        };
+        if run.advance(index, Until::Step)? == Halt::Idle {
+            break;
+        }
+        if let Some(before) = before {
+            // While a table is locked, its changes are not committed either.
+            let after = run.state()?.unwrap_or_else(|| before.clone());
+            state = Some(after.clone());
+            // The last is kept if the server expects the request in another form.
+            observations.insert(stop, [before, after]);
+        }
+    }
+    run.retire(index);
+    let exchanges = sent(run, index);
+    let numbered =
+        exchanges.iter().enumerate().filter_map(|(index, it)| Some((index, observations.remove(&it.stop)?)));
+    Ok(numbered.collect())
+}

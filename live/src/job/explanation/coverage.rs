@@ -1,0 +1,39 @@
+//! States what an audit has compared, masked and left out.
+
+use std::collections::BTreeSet;
+
+use fencepost_scenarios::audit::Status;
+use fencepost_scenarios::internal::job::JobAudit;
+
+use super::story::lone_story;
+use crate::job::comparison::profile::Profile;
+use crate::job::record::Ending;
+use crate::job::record::serial::States;
+
+pub(crate) fn describe_coverage(audit: &mut JobAudit, profile: &Profile, states: &States) {
+    let JobAudit { job, results, trace, compared, excluded, masked, notes, .. } = audit;
+    let lens = &profile.lens;
+    *trace = lone_story(&profile.traces[0].exchanges, profile);
+    compared.extend(BTreeSet::from_iter(profile.touched.iter().map(|(place, _)| place.clone())));
+    masked.extend(lens.noise.names());
+    let (ignored, unused): (Vec<_>, Vec<_>) =
+        job.ignored.iter().cloned().partition(|name| lens.selection.has_matched(name));
+    // A key that skipped time outlasts is compared in every other run.
+    excluded.extend(lens.excluded.take().into_iter().chain(ignored).filter(|name| !compared.contains(name)));
+    if states.values().any(|serial| matches!(serial.ending, Some(Ending::Responded(Some(300..400))))) {
+        notes.push("The service responds with a redirect. If that leads to a login page, pass credentials with --header.".to_owned());
+    }
+    if profile.traces.iter().any(|trace| trace.is_worker) {
+        notes.push("The job never exits, so each run ended once the data had stopped changing.".to_owned());
+    }
+    notes.extend(unused.iter().map(|name| format!("--ignore {name} matches nothing that the job changes.")));
+    // A stale allowance would hide the return of a defect.
+    let passed = results
+        .iter()
+        .filter(|result| result.status == Status::Passed && job.allowed.contains(&result.condition));
+    notes.extend(
+        passed.map(|result| {
+            format!("--allow {} is not needed: that condition passed.", result.condition.name())
+        }),
+    );
+}

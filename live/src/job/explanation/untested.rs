@@ -1,0 +1,89 @@
+//! The reasons why a condition was not tested, or why its runs do not add up to a pass.
+
+use fencepost_scenarios::audit::Status;
+use fencepost_scenarios::internal::job::{Condition, ConditionResult, Job, Setting};
+
+use super::wording::flags_for;
+use crate::job::comparison::hold::Hold;
+use crate::job::comparison::profile::Profile;
+use crate::job::comparison::trace::Trace;
+use crate::job::record::Surroundings;
+use crate::job::record::mask::pattern;
+use crate::job::record::state::Row;
+
+pub(crate) fn inconclusive(condition: Condition, reason: &str) -> ConditionResult {
+    ConditionResult { status: Status::Inconclusive, ..ConditionResult::not_tested(condition, reason) }
+}
+
+/// Returns the result of a condition that never arose. `has_skipped_time` tells whether a rival had the chance to take over.
+pub(crate) fn without_trials(
+    condition: Condition,
+    profile: &Profile,
+    has_skipped_time: bool,
+) -> ConditionResult {
+    let reason = match condition {
+        Condition::Expiry => return without_lease(profile, has_skipped_time),
+        Condition::Wait => "The rival was not seen to wait for a lock, other than a row's.",
+        Condition::Session => "No advisory or named lock was seen.",
+        Condition::Errors => "No interleaving left correct data.",
+        Condition::Order | Condition::Kill | Condition::LostResponse => {
+            "The job takes effect in its last request."
+        }
+    };
+    ConditionResult::not_tested(condition, reason)
+}
+
+fn without_lease(profile: &Profile, has_skipped_time: bool) -> ConditionResult {
+    let locks = Vec::from_iter(profile.traces.iter().flat_map(Trace::locks));
+    let mut endless = locks.iter().filter(|lock| !lock.is_timed() && !lock.is_of_session());
+    let has_year = |lock: &&&Hold| {
+        lock.row.iter().flat_map(Row::all_cells).any(|(column, value)| {
+            (lock.is_created || lock.volatile.contains(column)) && profile.lens.mask.has_unread_date(value)
+        })
+    };
+    if let Some(Hold { name, .. }) = endless.clone().find(has_year) {
+        let reason = format!(
+            "The lock ({name}) seems to hold a time in a format that the audit cannot move. If it never expires, add --allow expiry."
+        );
+        return inconclusive(Condition::Expiry, &reason);
+    }
+    let reason = match endless.next() {
+        _ if has_skipped_time => {
+            "No instance took over when time was skipped. If another program frees old claims, name it with --rival."
+        }
+        Some(_) => "The lock has no lifetime, and no time that the audit can read.",
+        None => "No lease was seen.",
+    };
+    // With nothing else to keep B out, the end of the lease may be stored in a way that the audit cannot move.
+    let is_only_leased =
+        has_skipped_time && !locks.is_empty() && locks.iter().all(|lock| !lock.deadlines.is_empty());
+    if is_only_leased {
+        inconclusive(Condition::Expiry, reason)
+    } else {
+        ConditionResult::not_tested(Condition::Expiry, reason)
+    }
+}
+
+/// Describes the writes that belong to neither the compared data nor a lock, unless the user has said what matters.
+pub(crate) fn unaccounted(job: &Job, profile: &Profile, surroundings: &Surroundings) -> Option<String> {
+    let holds = profile
+        .traces
+        .iter()
+        .flat_map(|trace| &trace.holds)
+        .filter(|hold| profile.is_fleeting(hold) && !hold.deters);
+    let keys = Vec::from_iter(holds.map(|hold| pattern(&hold.name).replace('#', "*")));
+    if !job.checks.is_empty() {
+        None
+    } else if let Some(key) = keys.first() {
+        let flags = flags_for(Setting::Ignore, keys.iter());
+        Some(format!(
+            "No race was found, but {key} expires too soon to be compared. Give it a longer lifetime, or add {flags}."
+        ))
+    } else {
+        (surroundings.has_unknown_channel && job.selected.is_empty()).then(|| {
+            "No race was found, but the job notifies a channel whose name it computes, so those messages were not compared. \
+             Say what matters with --only or --check."
+                .to_owned()
+        })
+    }
+}

@@ -1,0 +1,54 @@
+//! The sentences on a run that the comparison cannot decide.
+
+use std::collections::BTreeSet;
+
+use fencepost_scenarios::internal::job::{Difference, Setting, arguments};
+use fencepost_scenarios::internal::quoted;
+
+use crate::job::comparison::case::Doubt;
+use crate::job::comparison::rules::Rule;
+
+pub(crate) fn explain_doubt(doubt: Doubt, differences: &[Difference]) -> String {
+    let reason = match doubt {
+        Doubt::SkippedWork => "An instance reported success although its write had no effect or was replaced, so its work may be \
+                               lost. Check the result of the write, and retry or fail. If the skip is intended, add --allow skipped-work."
+            .to_owned(),
+        Doubt::RepeatedWork => "Two instances did the same piece of work and left the data of one. If that sells or grants something \
+                                twice, it is a race. If the work is idempotent, add --allow repeated-work."
+            .to_owned(),
+        Doubt::Undelivered => "Two instances sent different values under one idempotency key. The endpoint acted on the first, but the \
+                               job stored the other. Store the value only if there is none, and send the stored one. If the \
+                               difference is harmless, add --allow repeated-work."
+            .to_owned(),
+        Doubt::Excusable(rule) => format!(
+            "The data differs only in that {}. If that is harmless, add {}. If it matters, add {}.",
+            symptom(rule),
+            flags_for(Setting::Ignore, differences.iter().map(|difference| &difference.name)),
+            flags_for(Setting::Only, differences.iter().map(|difference| &difference.name)),
+        ),
+        Doubt::UnfitCheck => {
+            return "A check fails, but it also fails after as many serial runs. Write it so that it holds after any number of runs.".to_owned();
+        }
+    };
+    format!("{reason} Or state what must hold with --check.")
+}
+
+/// Returns a clause on the difference that a rule explains.
+pub(crate) fn symptom(rule: Rule) -> &'static str {
+    match rule {
+        Rule::SkippedToken => "a fencing token skipped a number",
+        Rule::CountedClaim => "a takeover was counted as another attempt",
+        Rule::SharesAddUp => "the instances logged other shares of the same total",
+        Rule::LoggedRefusal => "an instance logged that it was refused the lock",
+        Rule::OwnLog => "the instances stored other values in what may be a log, which they never read",
+        Rule::CountedAttempt => "a number is higher, which may count attempts or time",
+        Rule::SkippedId => "a series of IDs has a gap",
+        Rule::ConflictNote => "an instance wrote something that no serial run writes",
+    }
+}
+
+/// Returns a flag for each of the first few names.
+pub(crate) fn flags_for<'n>(setting: Setting, names: impl Iterator<Item = &'n String>) -> String {
+    let settings = BTreeSet::from_iter(names).into_iter().take(5).map(|name| (setting, name.clone()));
+    arguments(None, &Vec::from_iter(settings), quoted)
+}

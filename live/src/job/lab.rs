@@ -1,0 +1,93 @@
+//! The experiments that a search can ask for. Everything that starts a process is behind this interface.
+
+use std::time::Duration;
+
+use fencepost_scenarios::internal::job::Schedule;
+
+use super::comparison::expiry::Expiry;
+use super::comparison::profile::Profile;
+use super::record::serial::{Order, Serial, States};
+use super::record::{Surroundings, Trial};
+use crate::{Error, process};
+
+/// The reason why a run has no result.
+pub(crate) enum Abort {
+    /// It broke a limit, as this sentence says. The lines are the end of the instance's output.
+    Limit(String, Vec<String>),
+    /// The audit cannot go on.
+    Fatal(Error),
+}
+
+impl From<Error> for Abort {
+    fn from(error: Error) -> Abort {
+        Abort::Fatal(error)
+    }
+}
+
+impl From<process::Error> for Abort {
+    fn from(error: process::Error) -> Abort {
+        Abort::Fatal(error.into())
+    }
+}
+
+/// The reason for a serial run.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Purpose {
+    /// It warms caches up, and shows when the job has finished. Sequences skip some IDs, which shows where those end up.
+    WarmUp,
+    /// The state is read after each request.
+    Observe,
+    Compare,
+}
+
+/// The parameters of a trial.
+#[derive(Clone)]
+pub(crate) struct Experiment {
+    pub(crate) schedule: Schedule,
+    /// The time that passes after the fault.
+    pub(crate) expiry: Option<Expiry>,
+    /// The real time that passes before the rest of that is skipped.
+    pub(crate) real_wait: Duration,
+    /// Whether B is already waiting while the lease of a killed A runs down.
+    pub(crate) has_waiter: bool,
+    /// Whether further runs get the chance to repair the data.
+    pub(crate) has_aftermath: bool,
+}
+
+impl Experiment {
+    pub(crate) fn new(schedule: Schedule, expiry: Option<Expiry>) -> Experiment {
+        Experiment { schedule, expiry, real_wait: Duration::ZERO, has_waiter: false, has_aftermath: false }
+    }
+
+    /// Returns a text that is equal for equal experiments.
+    pub(crate) fn key(&self) -> String {
+        let Experiment { schedule, expiry, real_wait, has_waiter, has_aftermath } = self;
+        let skipped = expiry.as_ref().map_or(0, |expiry| expiry.gap.length.as_secs());
+        let waited = real_wait.as_millis();
+        format!(
+            "{schedule}, skips {skipped} s, waits {waited} ms, waiter {has_waiter}, aftermath {has_aftermath}"
+        )
+    }
+}
+
+/// A source of runs: real servers, or a recording of them.
+pub(crate) trait Lab {
+    /// Returns the result of each instance of an order, and then that of its aftermath.
+    fn serial(&mut self, order: &Order, purpose: Purpose) -> Result<Vec<Serial>, Abort>;
+
+    /// Returns `None` if A did not reach the request of the schedule.
+    fn trial(&mut self, profile: &Profile, experiment: &Experiment) -> Result<Option<Trial>, Abort>;
+
+    fn surroundings(&mut self) -> Result<Surroundings, Abort>;
+
+    /// Returns the time by which each of the database's timers has fired that fires before a lease ends.
+    fn session_timer(&mut self, lease: Duration, has_transaction: bool) -> Result<Option<Duration>, Abort>;
+
+    /// Runs an order, and adds the result of each of its prefixes.
+    fn run_into(&mut self, states: &mut States, order: &Order, purpose: Purpose) -> Result<(), Abort> {
+        let prefixes = (1..=order.programs.len()).map(|length| order.prefix(length));
+        states.insert(Order::default(), Serial::default());
+        states.extend(prefixes.chain([order.clone()]).zip(self.serial(order, purpose)?));
+        Ok(())
+    }
+}

@@ -1,0 +1,220 @@
+//! Replaces the parts of a value that differ between two correct runs: times and random identifiers.
+//!
+//! Each is replaced where it stands, so that a missing entry in a list of them still shows.
+
+use std::sync::LazyLock;
+use std::time::Duration;
+
+use chrono::{DateTime, Datelike, NaiveDateTime, TimeDelta};
+use regex::{Captures, Regex};
+
+use super::now;
+
+/// The value of a new row in a column that a sequence fills. A rollback leaves a gap in those.
+pub(crate) const SERIAL_ID: &str = "<id>";
+
+const HOUR: f64 = 3_600.0;
+/// The offset of the steps in which other times are compared. Few leases and delays end near it.
+const STEP_OFFSET: f64 = 450.0;
+/// The same for steps of five minutes. A whole number of minutes keeps its step if it was stored in the last 50 s.
+const FINE_OFFSET: f64 = 110.0;
+
+static UUID: LazyLock<Regex> =
+    LazyLock::new(|| regex("[0-9a-fA-F]{8}(?:-[0-9a-fA-F]{4}){3}-[0-9a-fA-F]{12}"));
+static WORD: LazyLock<Regex> = LazyLock::new(|| regex("[0-9A-Za-z]+"));
+static TIME: LazyLock<Regex> = LazyLock::new(|| {
+    let day_and_time = "([0-9]{4}-[0-9]{2}-[0-9]{2}[ T][0-9]{2}:[0-9]{2}:[0-9]{2})";
+    regex(&format!(
+        r"{day_and_time}(?:\.[0-9]+)?(?:Z|([+-][0-9]{{2}}):?([0-9]{{2}})?)?|([0-9]{{10,}})(?:\.[0-9]+)?"
+    ))
+});
+
+fn regex(pattern: &str) -> Regex {
+    Regex::new(pattern).expect("the pattern is valid")
+}
+
+#[derive(Clone, Copy, Default)]
+pub(crate) struct Mask {
+    /// The start of the audit, in seconds since the Unix epoch.
+    pub(crate) origin: f64,
+    /// The time by which stored times have been moved back.
+    pub(crate) age: Duration,
+    /// Whether it also takes numbers in the far future for times. That could hide an amount,
+    /// so it is used only if serial runs differ without it.
+    pub(crate) is_wide: bool,
+    /// The end of the run, if the times of the next hour are compared in steps of five minutes from it.
+    pub(crate) run_end: Option<f64>,
+}
+
+impl Mask {
+    pub(crate) fn new() -> Mask {
+        Mask { origin: now().as_secs_f64(), ..Mask::default() }
+    }
+
+    pub(crate) fn text(&self, text: &str) -> String {
+        let text = UUID.replace_all(text, "<uuid>");
+        let text = WORD.replace_all(&text, |it: &Captures<'_>| match &it[0] {
+            word if is_random(word) => "<random>".to_owned(),
+            word => word.to_owned(),
+        });
+        let text = TIME.replace_all(&text, |it: &Captures<'_>| match self.offset(it) {
+            // The audit has moved such a time if it was written before the pause, and otherwise has not.
+            Some(offset)
+                if self.run_end.is_none()
+                    && (0.0..self.age.as_secs_f64() + STEP_OFFSET).contains(&offset) =>
+            {
+                "<time>".to_owned()
+            }
+            // A due date that is moved twice must differ from one that is moved once.
+            Some(offset) if offset + STEP_OFFSET >= HOUR || offset < -self.past() => {
+                format!("<time {:+} h>", ((offset + STEP_OFFSET) / HOUR).floor())
+            }
+            Some(offset) => {
+                match self.run_end.map(|end| ((self.origin + offset - end + FINE_OFFSET) / 300.0).floor()) {
+                    Some(steps @ 1.0..) => format!("<time +{} min>", 5.0 * steps),
+                    _ => "<time>".to_owned(),
+                }
+            }
+            None => it[0].to_owned(),
+        });
+        text.into_owned()
+    }
+
+    fn past(&self) -> f64 {
+        HOUR + 2.0 * self.age.as_secs_f64()
+    }
+
+    /// Returns the seconds from the origin to a match of [`TIME`], or `None` if that is just a number.
+    fn offset(&self, time: &Captures<'_>) -> Option<f64> {
+        let Some(digits) = time.get(4) else {
+            let number = |group| time.get(group).and_then(|it| it.as_str().parse::<i64>().ok()).unwrap_or(0);
+            let zone = number(2) * 3_600 + number(2).signum() * number(3) * 60;
+            return Some((calendar(&time[1])?.and_utc().timestamp() - zone) as f64 - self.origin);
+        };
+        let offset = digits.as_str()[..10].parse::<f64>().ok()? - self.origin;
+        let reach = if self.is_wide { 87_600.0 } else { 25.0 } * HOUR;
+        (matches!(digits.len(), 10 | 13 | 16 | 19) && (-self.past()..reach).contains(&offset))
+            .then_some(offset)
+    }
+
+    /// Returns the seconds from `moment` to each time in a text that is not older than the audit.
+    pub(crate) fn times_after(&self, moment: f64, text: &str) -> Vec<f64> {
+        let offsets = TIME
+            .captures_iter(text)
+            .filter_map(|time| self.offset(&time))
+            .filter(|offset| is_recent(*offset));
+        offsets.map(|offset| self.origin + offset - moment).collect()
+    }
+
+    /// Returns `true` if a text has the present year outside any time or identifier that is recognised.
+    pub(crate) fn has_unread_date(&self, text: &str) -> bool {
+        let year = DateTime::from_timestamp(self.origin as i64, 0).unwrap_or_default().year().to_string();
+        // The year stands alone, or begins a date without separators. Five to seven digits could be a process ID.
+        let is_date = |digits: &str| digits.starts_with(&year) && !(5..8).contains(&digits.len());
+        self.text(text).split(|it: char| !it.is_ascii_digit()).any(is_date)
+    }
+
+    /// Moves back the recent times in a text, and those that `by` would reach, as if that much time had passed.
+    pub(crate) fn aged(&self, text: &str, by: Duration) -> String {
+        let (seconds, elapsed) = (by.as_secs(), now().as_secs_f64() - self.origin);
+        let shift = |time: &Captures<'_>| {
+            self.offset(time).filter(|it| is_recent(*it) && *it <= elapsed + seconds as f64)?;
+            let whole = &time[0];
+            Some(match time.get(1) {
+                Some(date) => {
+                    let earlier = calendar(date.as_str())? - TimeDelta::seconds(seconds as i64);
+                    let format = format!("%Y-%m-%d{}%H:%M:%S", &whole[10..11]);
+                    format!("{}{}", earlier.format(&format), &whole[date.len()..])
+                }
+                None => format!("{}{}", whole[..10].parse::<u64>().ok()?.checked_sub(seconds)?, &whole[10..]),
+            })
+        };
+        TIME.replace_all(text, |it: &Captures<'_>| shift(it).unwrap_or_else(|| it[0].to_owned())).into_owned()
+    }
+}
+
+/// Allows for a local time in any zone.
+fn is_recent(offset: f64) -> bool {
+    offset > -13.0 * HOUR
+}
+
+fn calendar(text: &str) -> Option<NaiveDateTime> {
+    NaiveDateTime::parse_from_str(&text.replace('T', " "), "%Y-%m-%d %H:%M:%S").ok()
+}
+
+/// Returns `true` for a long hexadecimal number or a ULID.
+fn is_random(word: &str) -> bool {
+    let has_letter = || word.contains(|it: char| it.is_ascii_alphabetic());
+    match word.len() {
+        ..16 => false,
+        26 if word.starts_with('0') && has_letter() => true,
+        length => word.chars().all(|it| it.is_ascii_hexdigit()) && (length >= 32 || has_letter()),
+    }
+}
+
+/// Returns what the names of a family of keys or paths have in common, such as `account:#`.
+pub(crate) fn pattern(name: &str) -> String {
+    let name = UUID.replace_all(name, "#");
+    let general = |it: &Captures<'_>| match &it[0] {
+        word if word.len() >= 16 || word.contains(|it: char| it.is_ascii_digit()) => "#".to_owned(),
+        word => word.to_owned(),
+    };
+    WORD.replace_all(&name, general).into_owned()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// 2026-03-01 12:00:00 UTC.
+    const MASK: Mask = Mask { origin: 1_772_366_400.0, age: Duration::ZERO, is_wide: false, run_end: None };
+
+    #[test]
+    fn volatile_parts_are_replaced_where_they_stand() {
+        let id = "0a1b2c3d-0000-4000-8000-123456789012";
+        for (text, expected) in [
+            (format!("[\"{id}\", \"{id}\"]").as_str(), "[\"<uuid>\", \"<uuid>\"]"),
+            ("2026-03-01 12:00:07.25+00", "<time>"),
+            ("2026-03-01T17:30:07+05:30", "<time>"),
+            ("at 1772366405.5, 1772366405123 and run_1772366405", "at <time>, <time> and run_<time>"),
+            ("2026-03-31 12:00:03", "<time +720 h>"),
+            ("INV-7318002 9f86d081884c7d65", "INV-7318002 <random>"),
+            (
+                "1800000000 990 2026-03-01 NULL 4111111111111111",
+                "1800000000 990 2026-03-01 NULL 4111111111111111",
+            ),
+        ] {
+            assert_eq!(MASK.text(text), expected);
+        }
+        assert_eq!(Mask { is_wide: true, ..MASK }.text("1800000000"), "<time +7676 h>");
+    }
+
+    #[test]
+    fn an_extension_by_minutes_shows_unless_the_audit_may_have_moved_the_time() {
+        let mask = Mask { run_end: Some(MASK.origin + 20.0), ..MASK };
+        assert_eq!(mask.text("1772366410 1772367300 1772368200"), "<time> <time +15 min> <time +30 min>");
+        let aged = Mask { age: Duration::from_secs(7_200), ..MASK };
+        assert_eq!(aged.text("1772359200 1772373600 1772380800"), "<time> <time> <time +4 h>");
+    }
+
+    #[test]
+    fn a_date_in_another_format_is_noticed() {
+        for text in ["Sun, 01 Mar 2026 12:00:00 GMT", "20260301120000", "01/03/2026 12:00"] {
+            assert!(MASK.has_unread_date(text), "{text}");
+        }
+        for text in ["host:20261", "12026", "0a1b2c3d-2026-4000-8000-123456789012"] {
+            assert!(!MASK.has_unread_date(text), "{text}");
+        }
+    }
+
+    #[test]
+    fn ageing_moves_only_the_times_that_the_job_has_just_written() {
+        let mask = Mask::new();
+        let (now, by) = (mask.origin as u64, Duration::from_secs(600));
+        assert_eq!(mask.aged(&format!("{}123", now + 500), by), format!("{}123", now - 100));
+        for kept in ["2000-01-01 00:00:00+00".to_owned(), (now + 7_200).to_string()] {
+            assert_eq!(mask.aged(&kept, by), kept);
+        }
+        assert_eq!(MASK.aged("2026-03-01T12:05:00.5Z", by), "2026-03-01T11:55:00.5Z");
+    }
+}

@@ -1,0 +1,92 @@
+//! Records the runs of an audit, so that tests can judge them again without any server.
+
+#[cfg(test)]
+mod tests;
+
+use std::collections::{BTreeMap, VecDeque};
+use std::path::Path;
+use std::time::Duration;
+
+use serde::de::DeserializeOwned;
+use serde::{Deserialize, Serialize};
+use serde_json::Value;
+
+use super::comparison::profile::Profile;
+use super::lab::{Abort, Experiment, Lab, Purpose};
+use super::record::serial::{Order, Serial};
+use super::record::{Surroundings, Trial};
+use crate::Error;
+use crate::process::Context;
+
+/// The variable with the path of a new file for the recording. Nothing in it is redacted, and its format can change.
+pub(crate) const RECORD_TO: &str = "FENCEPOST_RECORD_JOB";
+
+/// A lab that writes down the results of another, or without one repeats what is written.
+#[derive(Default, Serialize, Deserialize)]
+pub(crate) struct Recording<'l> {
+    #[serde(skip)]
+    source: Option<&'l mut dyn Lab>,
+    /// The results of each experiment, oldest first.
+    results: BTreeMap<String, VecDeque<Value>>,
+}
+
+impl<'l> Recording<'l> {
+    pub(crate) fn of(source: &'l mut dyn Lab) -> Self {
+        Recording { source: Some(source), ..Recording::default() }
+    }
+
+    pub(crate) fn save(&self, path: &Path) -> Result<(), Error> {
+        let save = || -> std::io::Result<()> {
+            let file = tempfile::NamedTempFile::new_in(path.parent().unwrap_or(path))?;
+            std::fs::write(&file, serde_json::to_vec(self)?)?;
+            Ok(file.persist_noclobber(path).map(drop)?)
+        };
+        Ok(save().context(format!("write {}", path.display()))?)
+    }
+
+    fn result<T: Serialize + DeserializeOwned>(
+        &mut self,
+        key: String,
+        run: impl FnOnce(&mut dyn Lab) -> Result<T, Abort>,
+    ) -> Result<T, Abort> {
+        let queue = self.results.entry(key.clone()).or_default();
+        if let Some(source) = &mut self.source {
+            let result = run(*source)?;
+            queue.extend(serde_json::to_value(&result));
+            return Ok(result);
+        }
+        let next = if queue.len() > 1 { queue.pop_front() } else { queue.front().cloned() };
+        Ok(next
+            .and_then(|value| serde_json::from_value(value).ok())
+            .ok_or(Error::Refused(format!("the recording lacks {key}")))?)
+    }
+}
+
+impl Lab for Recording<'_> {
+    fn serial(&mut self, order: &Order, purpose: Purpose) -> Result<Vec<Serial>, Abort> {
+        self.result(format!("{purpose:?} {}", serde_json::json!(order)), |lab| lab.serial(order, purpose))
+    }
+
+    fn trial(&mut self, profile: &Profile, experiment: &Experiment) -> Result<Option<Trial>, Abort> {
+        self.result(experiment.key(), |lab| {
+            let mut trial = lab.trial(profile, experiment)?;
+            // A stack trace has the paths of this machine.
+            let outputs = trial
+                .iter_mut()
+                .flat_map(|trial| &mut trial.record.instances)
+                .map(|instance| &mut instance.output);
+            outputs.for_each(|lines| lines.retain(|line| !line.contains('/')));
+            Ok(trial)
+        })
+    }
+
+    fn surroundings(&mut self) -> Result<Surroundings, Abort> {
+        self.result("surroundings".to_owned(), |lab| lab.surroundings())
+    }
+
+    fn session_timer(&mut self, lease: Duration, has_transaction: bool) -> Result<Option<Duration>, Abort> {
+        self.result(format!("timer {} {has_transaction}", lease.as_secs()), |lab| {
+            lab.session_timer(lease, has_transaction)
+        })
+    }
+}

@@ -1,0 +1,95 @@
+//! Judges the recordings of the known jobs. `CONTRIBUTING.md` says how to record them again.
+
+use std::fs::{self, File};
+use std::io::Read;
+
+use fencepost_scenarios::audit::Status;
+use fencepost_scenarios::internal::job::{Condition, ConditionResult, JobAudit, Setting};
+use flate2::read::GzDecoder;
+
+use super::Recording;
+use crate::job::search::measure;
+
+const JOBS: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../tests/jobs");
+
+/// Returns the name, the verdict and the flags of each job.
+fn known_jobs() -> Vec<Vec<String>> {
+    let table = fs::read_to_string(format!("{JOBS}/VERDICTS.tsv")).unwrap();
+    table.lines().skip(1).map(|line| line.split('\t').map(str::to_owned).collect()).collect()
+}
+
+fn judged(row: &[String], prunes: bool) -> JobAudit {
+    use Setting::{Allow, Check, Ignore, Only, Require, Rival};
+    let results = Condition::ALL.map(|condition| ConditionResult::not_tested(condition, "")).to_vec();
+    let (mut audit, mut json) = (JobAudit { results, ..JobAudit::default() }, String::new());
+    for (name, value) in row[2..].iter().filter_map(|flag| flag.split_once('=')) {
+        for setting in [Allow, Check, Ignore, Only, Require, Rival]
+            .into_iter()
+            .filter(|setting| setting.flag()[2..] == *name)
+        {
+            audit.job.set(setting, value).unwrap();
+        }
+    }
+    GzDecoder::new(File::open(format!("{JOBS}/recordings/{}.json.gz", row[0])).unwrap())
+        .read_to_string(&mut json)
+        .unwrap();
+    let mut recording: Recording<'_> = serde_json::from_str(&json).unwrap();
+    if let Err(error) = measure(&mut recording, &mut audit, prunes, &|_, _| {}) {
+        panic!("{}: {error}", row[0]);
+    }
+    audit
+}
+
+/// Returns the second column of the table, without its hyphens.
+fn verdict(audit: &JobAudit) -> String {
+    let mut words = vec![audit.exit().code().to_string()];
+    for ConditionResult { condition, status, finding, .. } in &audit.results {
+        if matches!(status, Status::Failed | Status::Inconclusive)
+            && (!condition.is_caution() || audit.job.required.contains(condition))
+        {
+            words.push(condition.name().replace('-', ""));
+            let mistakes = finding.iter().flat_map(|finding| &finding.mistake);
+            words.extend(
+                mistakes.map(|mistake| format!("{mistake:?}").split('(').next().unwrap().to_lowercase()),
+            );
+        }
+    }
+    words.join(" ")
+}
+
+#[test]
+fn known_jobs_get_their_verdicts_with_and_without_pruning() {
+    let (mut wrong, mut pruned) = (Vec::new(), 0);
+    for row in known_jobs() {
+        let [short, full] = [true, false].map(|prunes| judged(&row, prunes));
+        let statuses = |audit: &JobAudit| Vec::from_iter(audit.results.iter().map(|result| result.status));
+        if [&short, &full].iter().any(|audit| verdict(audit) != row[1].replace('-', ""))
+            || statuses(&short) != statuses(&full)
+        {
+            wrong.push(format!("{}: {}, and without pruning {}", row[0], verdict(&short), verdict(&full)));
+        }
+        pruned += full.results[0].schedules - short.results[0].schedules;
+    }
+    assert!(wrong.is_empty() && pruned > 0, "{wrong:#?}");
+}
+
+#[test]
+fn a_result_says_what_it_rests_on() {
+    for (name, expected) in [
+        ("claim_one", "NotTested, explanation: \"No instance took over"),
+        ("code_correct", "masked: [\"entries.reference\"]"),
+        ("deadlock", "deadlock detected"),
+        ("next_position", "duplicate key"),
+        ("redeem_code", "harm: Unrefused"),
+        ("run_log", "other shares of the same total"),
+        ("sweep_last", "later runs finished the work"),
+        ("token", "a fencing token skipped a number"),
+        ("logged_skip", "logged that it was refused"),
+        ("all_masked", "Nothing is left to compare"),
+        ("check_unfit", "`exit 3` exits with 3"),
+        ("fleeting_key", "--ignore quota"),
+    ] {
+        let audit = format!("{:?}", judged(known_jobs().iter().find(|row| row[0] == name).unwrap(), true));
+        assert!(audit.contains(expected), "{name}: {audit}");
+    }
+}

@@ -1,0 +1,144 @@
+//! Decides one experiment. A failure gets the chance to repair itself, and must then repeat.
+
+use std::time::Duration;
+
+use fencepost_scenarios::internal::job::{Condition, Difference, Finding, Harm, Setting};
+
+use super::Search;
+use crate::job::comparison::case::{Caveat, Doubt, Verdict};
+use crate::job::comparison::judge;
+use crate::job::comparison::part::has_left_work;
+use crate::job::explanation::outcome_of;
+use crate::job::explanation::tally::Outcome;
+use crate::job::explanation::wording::flags_for;
+use crate::job::lab::{Abort, Experiment, Purpose};
+use crate::job::record::B;
+use crate::job::record::exchange::Exchange;
+use crate::job::record::serial::{Order, States};
+
+/// The longest lease that the repetition of a failure waits for, instead of skipping it.
+const SHORT_LEASE: Duration = Duration::from_secs(5);
+/// The longest timer of the database that it waits for.
+const TIMER_MAX: Duration = Duration::from_secs(60);
+
+impl Search<'_> {
+    pub(crate) fn decide(&mut self, experiment: &Experiment) -> Result<Outcome, Abort> {
+        let (outcome, may_heal) = self.attempt(experiment)?;
+        if may_heal {
+            let settled = Experiment { has_aftermath: true, ..experiment.clone() };
+            match self.attempt(&settled)? {
+                (Outcome::Passed(trial, _), _) => return Ok(Outcome::Passed(trial, Some(Caveat::Repaired))),
+                (Outcome::Failed(finding), _) if finding.harm == Harm::Doubled => {
+                    return self.confirm(&settled, finding);
+                }
+                (doubt @ Outcome::Doubt(_, Some(_)), _) if matches!(outcome, Outcome::Failed(_)) => {
+                    return Ok(doubt);
+                }
+                _ => {}
+            }
+        }
+        if let Outcome::Failed(finding) = outcome { self.confirm(experiment, finding) } else { Ok(outcome) }
+    }
+
+    /// Also returns whether a fault has left work undone, which a later run may pick up.
+    fn attempt(&mut self, experiment: &Experiment) -> Result<(Outcome, bool), Abort> {
+        self.probe(experiment)?;
+        let Some(trial) = self.spare.remove(&experiment.key()) else {
+            return Ok((Outcome::Unreached, false));
+        };
+        let (schedule, record) = (experiment.schedule, &trial.record);
+        let is_early =
+            |first: &&Exchange| record.resumption().is_none_or(|resumed| first.granted < Some(resumed));
+        if !record.of(B).first().is_some_and(is_early) && !schedule.condition.is_caution() {
+            let reason = "B sent no request while A was paused, so something outside the servers holds it back, such as a \
+                          lock file. That would not stop a second host. Put such files in $TMPDIR.";
+            return Ok((Outcome::Doubt(reason.to_owned(), None), false));
+        }
+        let verdict = loop {
+            match judge(self.job, &self.profile, &self.states, schedule, &trial) {
+                Ok(verdict) => break verdict,
+                Err(order) => self.lab.run_into(&mut self.states, &order, Purpose::Compare)?,
+            }
+        };
+        let is_undone = match &verdict {
+            Verdict::Broken(differences) | Verdict::Refuted(differences) => {
+                !differences.iter().any(|difference| {
+                    difference.is_count && matches!(difference.harm, Harm::Doubled | Harm::Unrefused)
+                })
+            }
+            Verdict::Doubt(doubt, _) => matches!(doubt, Doubt::Excusable(_) | Doubt::SkippedWork),
+            Verdict::Serial(_) => false,
+        };
+        let has_fault = !matches!(schedule.condition, Condition::Order | Condition::Wait);
+        let may_heal =
+            is_undone && has_fault && !trial.notes.is_stuck && has_left_work(record, &self.profile);
+        Ok((outcome_of(verdict, trial, &self.profile, schedule, experiment.expiry.as_ref()), may_heal))
+    }
+
+    /// Repeats a failure, with real time for short leases and timers, and against new serial runs.
+    fn confirm(&mut self, experiment: &Experiment, first: Box<Finding>) -> Result<Outcome, Abort> {
+        let expiry = experiment.expiry.as_ref().filter(|_| first.schedule.condition == Condition::Expiry);
+        let has_transaction =
+            self.profile.trace(first.schedule).exchanges.iter().any(|sent| sent.summary.is_in_transaction);
+        let timer = expiry
+            .map(|lease| self.lab.session_timer(lease.length.unwrap_or(lease.gap.length), has_transaction));
+        let timer = timer.transpose()?.flatten();
+        if timer > Some(TIMER_MAX) {
+            let reason = "The data was wrong after a skipped lease, but the job sets a session timeout that may prevent that. \
+                          To test it, shorten the timeout to at most 60 s.";
+            return Ok(Outcome::Doubt(reason.to_owned(), Some(first)));
+        }
+        let short = expiry.and_then(|lease| lease.length).filter(|length| *length <= SHORT_LEASE);
+        let real_wait = short.or(timer).map_or(Duration::ZERO, |length| length + Duration::from_millis(500));
+        let earlier = std::mem::take(&mut self.states);
+        self.run_both()?;
+        for _ in 0..2 {
+            let (outcome, _) = self.attempt(&Experiment { real_wait, ..experiment.clone() })?;
+            if !self.instability(&earlier)?.is_empty() {
+                let unstable = self.profile.lens.reconcile([&earlier, &self.states]);
+                if unstable.is_empty() && self.profile.has_data(&self.states) {
+                    return self.decide(experiment);
+                }
+                let flags = flags_for(
+                    Setting::Ignore,
+                    unstable.iter().chain(&first.differences).map(|difference| &difference.name),
+                );
+                return Ok(Outcome::Doubt(
+                    format!("Serial runs differ from earlier ones. If that is harmless, add {flags}."),
+                    Some(first),
+                ));
+            }
+            match outcome {
+                Outcome::Failed(mut finding) => {
+                    finding.skips_time &= short.is_none();
+                    return Ok(Outcome::Failed(finding));
+                }
+                // The job's own timers protect it.
+                Outcome::Passed(..) if !real_wait.is_zero() => return Ok(outcome),
+                _ => {}
+            }
+        }
+        Ok(Outcome::Doubt(
+            "The data was wrong in one run, but not in two repetitions.".to_owned(),
+            Some(first),
+        ))
+    }
+
+    fn run_both(&mut self) -> Result<(), Abort> {
+        self.lab.run_into(
+            &mut self.states,
+            &Order::of(&[0, usize::from(self.job.has_rival())]),
+            Purpose::Compare,
+        )
+    }
+
+    /// Returns the differences of new serial runs from `earlier` ones, which show that the data depends on chance or
+    /// on the time. A choice among a few values, such as a delay with jitter, often comes out the same twice.
+    fn instability(&mut self, earlier: &States) -> Result<Vec<Difference>, Abort> {
+        while self.profile.lens.disagreement([earlier, &self.states]).is_empty() && self.serial_repeats < 2 {
+            self.serial_repeats += 1;
+            self.run_both()?;
+        }
+        Ok(self.profile.lens.disagreement([earlier, &self.states]))
+    }
+}

@@ -1,0 +1,233 @@
+//! Runs a job serially to learn whether it can be tested, and against a rival to learn what its locks are.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use fencepost_scenarios::internal::job::{Job, Obstacle, Schedule, Setting};
+
+use super::plan::stages;
+use crate::job::comparison::footprint::Footprint;
+use crate::job::comparison::hold::Hold;
+use crate::job::comparison::lens::Lens;
+use crate::job::comparison::profile::Profile;
+use crate::job::comparison::trace::Trace;
+use crate::job::explanation::wording::flags_for;
+use crate::job::lab::{Abort, Experiment, Lab, Purpose};
+use crate::job::record::mask::Mask;
+use crate::job::record::serial::{Order, Serial, States};
+use crate::job::record::state::Rows;
+use crate::job::record::{Ending, Surroundings, Trial};
+use crate::{Error, ProcessError};
+
+/// The exit codes of a shell for a command that it cannot run.
+const NOT_A_COMMAND: [i32; 2] = [126, 127];
+
+pub(crate) struct Survey {
+    pub(crate) profile: Profile,
+    pub(crate) states: States,
+    pub(crate) surroundings: Surroundings,
+    /// The trials that have been run but not yet judged, by the key of their experiment.
+    pub(crate) spare: BTreeMap<String, Trial>,
+}
+
+/// The reason why there is no survey.
+pub(crate) enum Untestable {
+    Obstacle(Box<Obstacle>),
+    Fatal(Error),
+}
+
+fn obstacle(problem: &str, advice: &str, output: &[String]) -> Untestable {
+    let (problem, advice) = (problem.to_owned(), advice.to_owned());
+    Untestable::Obstacle(Box::new(Obstacle {
+        problem,
+        advice,
+        output: output.to_vec(),
+        differences: Vec::new(),
+    }))
+}
+
+impl From<Abort> for Untestable {
+    fn from(abort: Abort) -> Untestable {
+        match abort {
+            Abort::Fatal(error) => Untestable::Fatal(error),
+            Abort::Limit(problem, output) => obstacle(
+                &format!("Without a rival, an instance {problem}."),
+                "It must do a small piece of work, and then exit, respond, or poll without changing the data. If it is slow, \
+                 raise --timeout. A service needs --request, and a client of MySQL needs --server mysql.",
+                &output,
+            ),
+        }
+    }
+}
+
+impl Survey {
+    /// Runs each order of two instances twice.
+    pub(crate) fn take(lab: &mut dyn Lab, job: &Job) -> Result<Survey, Untestable> {
+        let rival = usize::from(job.has_rival());
+        let orders = BTreeSet::from([[0, rival], [rival, 0]].map(|programs| Order::of(&programs)));
+        let (mut first, mut states) = (States::new(), States::new());
+        orders.iter().try_for_each(|order| lab.run_into(&mut first, order, Purpose::WarmUp))?;
+        orders.iter().try_for_each(|order| lab.run_into(&mut states, order, Purpose::Observe))?;
+        let surroundings = lab.surroundings()?;
+        check_endings(&states, &surroundings)?;
+        // The IDs that the warm-up has skipped may have changed what the job does.
+        let outline = |serial: &Serial| {
+            (serial.ending.clone(), serial.state.rows.growth(), serial.state.rows.iter().count())
+        };
+        if first.values().map(outline).ne(states.values().map(outline)) {
+            orders.iter().try_for_each(|order| lab.run_into(&mut first, order, Purpose::Compare))?;
+        }
+        let mask = Mask { origin: surroundings.origin, ..Mask::default() };
+        let learn = |traces: Vec<Trace>| {
+            let mut lens = Lens::new(mask, job, &traces, &states, &surroundings.subscriptions);
+            let unstable = lens.reconcile([&first, &states]);
+            (Profile::new(traces, lens, &states), unstable)
+        };
+        let turns = orders.iter().flat_map(|order| [order.prefix(1), order.clone()]);
+        let (mut draft, _) = learn(turns.map(|order| Trace::new(&order, &states, &mask)).collect());
+        let spare = find_locks(lab, &mut draft, job.has_rival())?;
+        let (profile, mut differences) = learn(draft.traces);
+        if !differences.is_empty() {
+            differences.dedup();
+            let problem =
+                "Two serial runs leave different rows, so there is nothing to compare a concurrent run with."
+                    .to_owned();
+            let advice = format!(
+                "If that data may differ, add {}, or name the data that matters with --only.",
+                flags_for(Setting::Ignore, differences.iter().map(|difference| &difference.name))
+            );
+            return Err(Untestable::Obstacle(Box::new(Obstacle {
+                problem,
+                advice,
+                differences,
+                output: Vec::new(),
+            })));
+        }
+        check_data(job, &profile, &states)?;
+        Ok(Survey { profile, states, surroundings, spare })
+    }
+}
+
+/// Pauses A just after it has taken each kind of hold, and marks those that deter B. Returns the trials.
+fn find_locks(
+    lab: &mut dyn Lab,
+    profile: &mut Profile,
+    has_rival: bool,
+) -> Result<BTreeMap<String, Trial>, Abort> {
+    let kind = |hold: &Hold, trace: &Trace| {
+        (trace.acquire(hold).stop.shape.clone(), hold.row.as_ref().map(|row| row.place.general()))
+    };
+    let (mut trials, mut tried, mut locks) = (BTreeMap::new(), BTreeSet::new(), BTreeSet::new());
+    for (base, trace) in stages(profile, has_rival) {
+        for hold in
+            trace.holds.iter().filter(|hold| !hold.deters && (hold.is_released || profile.is_fleeting(hold)))
+        {
+            let experiment = Experiment::new(Schedule { stop: Some(hold.from + 1), ..base }, None);
+            if hold.from + 1 == trace.exchanges.len() || !tried.insert(kind(hold, trace)) {
+                continue;
+            }
+            let trial = match trials
+                .remove(&experiment.key())
+                .map_or_else(|| lab.trial(profile, &experiment), |trial| Ok(Some(trial)))
+            {
+                Ok(Some(trial)) => trial,
+                // The search runs this schedule again, and reports that.
+                Ok(None) | Err(Abort::Limit(..)) => continue,
+                Err(fatal) => return Err(fatal),
+            };
+            locks.extend(
+                Footprint::of(&trial)
+                    .is_deterred((hold, trace), profile.rival_trace(base))
+                    .then(|| kind(hold, trace)),
+            );
+            trials.insert(experiment.key(), trial);
+        }
+    }
+    for trace in &mut profile.traces {
+        for index in 0..trace.holds.len() {
+            trace.holds[index].deters |= locks.contains(&kind(&trace.holds[index], trace));
+        }
+    }
+    Ok(trials)
+}
+
+/// Refuses a job that does not work even when it runs alone.
+fn check_endings(states: &States, surroundings: &Surroundings) -> Result<(), Untestable> {
+    for (program, name) in ["job", "rival"].into_iter().enumerate() {
+        let mut own = states
+            .iter()
+            .filter(|(order, _)| order.programs.last() == Some(&program))
+            .map(|(_, serial)| serial);
+        let Some(Serial { ending: Some(ending), output, .. }) = own.clone().next() else { continue };
+        if matches!(ending, Ending::Exited(Some(code)) if NOT_A_COMMAND.contains(code)) {
+            let problem = format!("the shell cannot run the {name}: it {}", ending.describe());
+            return Err(Untestable::Fatal(ProcessError::Failed { problem, tail: output.clone() }.into()));
+        }
+        if !surroundings.has_connected {
+            let advice = "It must take their addresses from REDIS_URL and DATABASE_URL, or from variables such as PGHOST \
+                          and REDIS_PORT.";
+            let problem =
+                format!("The job {} and connects to none of the audit's servers.", ending.describe());
+            return Err(obstacle(&problem, advice, output));
+        }
+        if !own.clone().any(Serial::has_succeeded) {
+            let advice = match surroundings.has_tables {
+                true => "It must succeed once on the prepared data, and finish its work before it ends.",
+                false => "The database is empty. If it needs tables, add --schema or --setup.",
+            };
+            return Err(obstacle(
+                &format!("The {name} {} even when it runs alone.", ending.describe()),
+                advice,
+                output,
+            ));
+        }
+        if program > 0 && own.all(|serial| serial.exchanges.is_empty()) {
+            let advice = "Like the job, it must take their addresses from its environment.";
+            return Err(obstacle(
+                "The rival reads and writes no data on the audit's servers.",
+                advice,
+                output,
+            ));
+        }
+    }
+    let Some((order, failure)) =
+        states.iter().find_map(|(order, serial)| Some((order, serial.state.failed_check.as_ref()?)))
+    else {
+        return Ok(());
+    };
+    let runs = if order.programs.len() == 1 { "one run" } else { "two serial runs" };
+    let advice = "A check must hold after every serial run. A query holds if it returns only true, as `SELECT NOT EXISTS (...)` \
+                  does, and a command if it exits with 0.";
+    Err(obstacle(&format!("{failure} That is after {runs}, without any race."), advice, &[]))
+}
+
+/// Refuses a job of which nothing would be compared or checked.
+fn check_data(job: &Job, profile: &Profile, states: &States) -> Result<(), Untestable> {
+    let has_changes = states.values().any(|serial| serial.state.rows != Rows::default());
+    let masked = Vec::from_iter(profile.lens.noise.names()).join(", ");
+    if let Some(name) = job.selected.iter().find(|name| !profile.lens.selection.has_matched(name)) {
+        let places =
+            states.values().flat_map(|serial| serial.state.rows.places()).map(|place| place.name.as_str());
+        let places = Vec::from_iter(BTreeSet::from_iter(places).into_iter().take(10)).join(", ");
+        let advice = if has_changes {
+            format!("The job changes {places}.")
+        } else {
+            "The job changes no data at all.".to_owned()
+        };
+        Err(obstacle(&format!("--only {name} matches nothing that a serial run changes."), &advice, &[]))
+    } else if profile.has_data(states) || has_changes && !job.checks.is_empty() {
+        Ok(())
+    } else if masked.is_empty() {
+        let advice = "Prepare work for it with --schema or --setup, and pass the variable of each HTTP service that it \
+                      calls to --http. Locks, keys that expire during a run, and what --ignore names do not count as data.";
+        Err(obstacle(
+            "The job changes no row or key and makes no call.",
+            advice,
+            &states[&Order::of(&[0])].output,
+        ))
+    } else {
+        let problem = format!(
+            "Nothing is left to compare: the job changes only {masked}, which differs between identical serial runs."
+        );
+        Err(obstacle(&problem, "State what must hold with --check, or give the job fixed inputs.", &[]))
+    }
+}

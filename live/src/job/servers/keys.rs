@@ -1,0 +1,191 @@
+//! Reads, restores and ages the keys of a job's Redis server.
+
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use crate::job::record::exchange::Server;
+use crate::job::record::mask::Mask;
+use crate::job::record::state::{Place, Row, Rows, State};
+use crate::process::{Error, Result};
+use crate::wire::redis::{Frame, Redis};
+
+/// Runs the function `visit` on each key of each database.
+const EACH_KEY: &str = "
+for db = 0, 15 do
+    redis.call('select', db)
+    for _, key in ipairs(redis.call('keys', '*')) do visit(db, key) end
+end
+return out";
+
+/// Defines a function that returns each field of a hash that expires, followed by its time to live. Redis has them since 7.4.
+const EXPIRING_FIELDS: &str = "
+local function expiring_fields(key)
+    local found = {}
+    for _, field in ipairs(redis.call('type', key).ok == 'hash' and redis.call('hkeys', key) or {}) do
+        local ttl = redis.pcall('hpttl', key, 'fields', 1, field)[1]
+        if not ttl then break end
+        if ttl >= 0 then table.insert(found, field) table.insert(found, ttl) end
+    end
+    return found
+end";
+
+/// Returns the database, name, type, time to live and content of each key, and the time to live of each field.
+const READ: &str = "
+local out = {}
+local function visit(db, key)
+    local kind, items = redis.call('type', key).ok, {}
+    if kind == 'string' then items = {redis.call('get', key)}
+    elseif kind == 'hash' then items = redis.call('hgetall', key)
+    elseif kind == 'zset' then items = redis.call('zrange', key, 0, -1, 'withscores')
+    elseif kind == 'set' then items = redis.call('smembers', key)
+    elseif kind == 'list' then items = redis.call('lrange', key, 0, -1)
+    elseif kind == 'stream' then
+        for i, entry in ipairs(redis.call('xrange', key, '-', '+')) do items[i] = table.concat(entry[2], ' ') end
+    elseif kind ~= 'none' then items = {redis.sha1hex(redis.call('dump', key))} end
+    out[#out + 1] = {db, key, kind, redis.call('pttl', key), items, expiring_fields(key)}
+end";
+
+/// Returns all keys as one text, which [`RESTORE`] takes.
+const SAVE: &str = "
+local out = {}
+local function hex(text) return (text:gsub('.', function(c) return string.format('%02x', c:byte()) end)) end
+local function visit(db, key)
+    out[#out + 1] = db .. ',' .. hex(key) .. ',' .. math.max(redis.call('pttl', key), 0) .. ',' .. hex(redis.call('dump', key))
+end";
+
+const RESTORE: &str = "
+local function raw(text) return (text:gsub('..', function(c) return string.char(tonumber(c, 16)) end)) end
+redis.call('flushall')
+for db, key, ttl, value in ARGV[1]:gmatch('(%d+),(%x*),(%d+),(%x+)') do
+    redis.call('select', db)
+    redis.call('restore', raw(key), ttl, raw(value))
+end
+return 0";
+
+const SHORTEN_LIFETIMES: &str = "
+local out = 0
+local function visit(db, key)
+    local ttl = redis.call('pttl', key)
+    if ttl >= 0 then redis.call('pexpire', key, string.format('%d', ttl - ARGV[1])) end
+    local fields = expiring_fields(key)
+    for i = 1, #fields, 2 do
+        redis.call('hpexpire', key, string.format('%d', math.max(fields[i + 1] - ARGV[1], 0)), 'fields', 1, fields[i])
+    end
+end";
+
+const REWRITE: &str = "
+local db, key, member, value = unpack(ARGV)
+redis.call('select', db)
+local kind = redis.call('type', key).ok
+if kind == 'string' then redis.call('set', key, value, 'keepttl')
+elseif kind == 'hash' then redis.call('hset', key, member, value)
+elseif kind == 'zset' then redis.call('zadd', key, value, member) end
+return 0";
+
+pub(crate) struct Keys {
+    wire: Redis,
+    /// The prepared data, as rows and in the form of [`SAVE`].
+    initial: Rows,
+    saved: String,
+}
+
+impl Keys {
+    pub(crate) fn new(port: u16) -> Keys {
+        Keys { wire: Redis::new([port].into_iter(), None), initial: Rows::default(), saved: String::new() }
+    }
+
+    fn run(&self, script: &str, arguments: &[&str]) -> Result<Vec<Frame>> {
+        let failure =
+            |reason: &str| Error::Unsupported(format!("cannot read or reset the job's Redis: {reason}"));
+        match self.wire.call(0, &[&["EVAL", script, "0"], arguments].concat()) {
+            Some(Frame::List(items)) => Ok(items),
+            Some(Frame::Error(error)) => Err(failure(&error)),
+            Some(_) => Ok(Vec::new()),
+            None => Err(failure("it did not respond within 1 s\nprepare fewer keys")),
+        }
+    }
+
+    /// Makes the current keys those that [`Keys::restore`] returns to.
+    pub(crate) fn save(&mut self) -> Result<()> {
+        self.saved =
+            Vec::from_iter(self.run(&[SAVE, EACH_KEY].concat(), &[])?.iter().map(Frame::to_string)).join(" ");
+        self.initial = self.read_all()?.rows;
+        Ok(())
+    }
+
+    pub(crate) fn restore(&self) -> Result<()> {
+        self.run(RESTORE, &[&self.saved]).map(drop)
+    }
+
+    pub(crate) fn clear(&self) -> Result<()> {
+        self.run(RESTORE, &[""]).map(drop)
+    }
+
+    pub(crate) fn read(&self) -> Result<State> {
+        let state = self.read_all()?;
+        Ok(State { rows: state.rows.minus(&self.initial), ..state })
+    }
+
+    pub(crate) fn read_all(&self) -> Result<State> {
+        let mut state = State::default();
+        for key in self.run(&[EXPIRING_FIELDS, READ, EACH_KEY].concat(), &[])? {
+            let Frame::List(key) = key else { continue };
+            let [
+                Frame::Number(db),
+                name,
+                kind,
+                Frame::Number(ttl_ms),
+                Frame::List(items),
+                Frame::List(fields),
+            ] = &key[..]
+            else {
+                continue;
+            };
+            let name = if *db == 0 { name.to_string() } else { format!("db{db} {name}") };
+            state
+                .lifetimes
+                .extend(u64::try_from(*ttl_ms).map(|ms| (name.clone(), Duration::from_millis(ms))));
+            for field in fields.chunks(2) {
+                if let [field, Frame::Number(ms)] = field {
+                    state
+                        .lifetimes
+                        .insert(format!("{name} {field}"), Duration::from_millis(ms.unsigned_abs()));
+                }
+            }
+            let place = Place { server: Server::Redis, name };
+            let cell = |column: &str, value: &Frame| vec![(column.to_owned(), value.to_string())];
+            let kind = kind.to_string();
+            // The order of a list is left out: that two instances append in turn is no damage.
+            for item in items.chunks(if matches!(kind.as_str(), "hash" | "zset") { 2 } else { 1 }) {
+                let (key, cells) = match (kind.as_str(), item) {
+                    (_, [member, value]) => (cell("member", member), cell("value", value)),
+                    ("string", _) => (Vec::new(), cell("value", &item[0])),
+                    _ => (cell("member", &item[0]), Vec::new()),
+                };
+                state.rows.add(Row { place: place.clone(), key, cells }, 1);
+            }
+        }
+        Ok(state)
+    }
+
+    /// Shortens the life of every key, and moves back the times in the keys whose patterns are among `places`.
+    pub(crate) fn age(&self, by: Duration, places: &BTreeSet<Place>, mask: &Mask) -> Result<()> {
+        self.run(&[EXPIRING_FIELDS, SHORTEN_LIFETIMES, EACH_KEY].concat(), &[&by.as_millis().to_string()])?;
+        let is_timed = |row: &&Row| places.contains(&row.place.general());
+        for row in self.read()?.rows.added().filter(is_timed) {
+            // Binary data has been escaped, and cannot be written back.
+            let Some(value) = row.value("value").filter(|it| !it.contains('\\')) else { continue };
+            let (name, aged) = (&row.place.name, mask.aged(value, by));
+            if aged == value {
+                continue;
+            }
+            let in_db = name
+                .strip_prefix("db")
+                .and_then(|it| it.split_once(' '))
+                .filter(|it| it.0.parse::<u8>().is_ok());
+            let (db, key) = in_db.unwrap_or(("0", name));
+            self.run(REWRITE, &[db, key, row.value("member").unwrap_or_default(), &aged])?;
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,78 @@
+//! Records what a job sends with `PUBLISH` and `NOTIFY`. Like a call, a message cannot be taken back.
+
+use std::io::{BufRead, BufReader, Write};
+use std::net::TcpStream;
+use std::time::Duration;
+
+use fencepost_logs::internal::pattern;
+
+use crate::wire::connect;
+
+/// The channel and payload of a message.
+pub(crate) type Message = (String, String);
+
+/// Follows Redis through `MONITOR`. A subscriber would change the number that `PUBLISH` returns.
+pub(crate) struct Publications {
+    monitor: BufReader<TcpStream>,
+    messages: Vec<Message>,
+}
+
+impl Publications {
+    pub(crate) fn start(port: u16) -> Option<Publications> {
+        let mut stream = connect(port)?;
+        stream.set_read_timeout(Some(Duration::from_secs(30))).ok()?;
+        stream.write_all(b"MONITOR\r\n").ok()?;
+        let mut publications = Publications { monitor: BufReader::new(stream), messages: Vec::new() };
+        publications.read()?;
+        Some(publications)
+    }
+
+    /// Returns all messages so far, or `None` if the connection has failed.
+    pub(crate) fn read(&mut self) -> Option<Vec<Message>> {
+        self.monitor.get_mut().write_all(b"PING\r\n").ok()?;
+        loop {
+            match (&mut self.monitor).lines().next()?.ok()?.as_str() {
+                "+PONG" => return Some(self.messages.clone()),
+                line => self.messages.extend(publication(line)),
+            }
+        }
+    }
+}
+
+/// Reads a line such as `+1.5 [0 lua] "publish" "orders" "7"`.
+fn publication(line: &str) -> Option<Message> {
+    let (_, words) = line.strip_suffix('"')?.split_once("] \"")?;
+    let [command, channel, payload] = Vec::from_iter(words.splitn(3, "\" \""))[..] else { return None };
+    let is_publish = ["publish", "spublish"].iter().any(|name| command.eq_ignore_ascii_case(name));
+    is_publish.then(|| (channel.to_owned(), payload.replace("\\\"", "\"")))
+}
+
+/// Returns the channel of each notification in some SQL, or `None` for one that is computed.
+pub(crate) fn notified_channels(sql: &str) -> Vec<Option<String>> {
+    let notifications =
+        pattern!(r#"(?i)\bnotify\s+(?:"([^"]+)"|(\w+))|\bpg_notify\s*\(\s*(?:'([^']+)'(?:::\w+)?\s*,)?"#);
+    let channel = |found: regex::Captures<'_>| {
+        let quoted = found.get(1).or(found.get(3)).map(|name| name.as_str().to_owned());
+        quoted.or_else(|| Some(found.get(2)?.as_str().to_lowercase()))
+    };
+    notifications.captures_iter(sql).map(channel).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn messages_are_found_in_scripts_and_in_sql() {
+        let found = publication(r#"+1.5 [0 lua] "PUBLISH" "a" "{\"n\": 1}""#);
+        assert_eq!(found, Some(("a".to_owned(), r#"{"n": 1}"#.to_owned())));
+        assert_eq!(publication(r#"+1.5 [0 lua] "set" "publish" "1""#), None);
+        let channels = notified_channels(
+            r#"NOTIFY Paid; notify "B"; SELECT pg_notify('C', 'x'), pg_notify('d' || id, '')"#,
+        );
+        assert_eq!(
+            Vec::from_iter(channels.iter().map(Option::as_deref)),
+            [Some("paid"), Some("B"), Some("C"), None]
+        );
+    }
+}

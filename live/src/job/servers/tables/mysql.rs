@@ -1,0 +1,206 @@
+//! The statements with which the audit manages a job's MySQL database.
+
+use std::path::Path;
+
+use super::{Answer, Dialect, QUERY_TIMEOUT, Refusal};
+use crate::job::guard::Guard;
+use crate::job::record::Wait;
+use crate::process::{Error, Result};
+use crate::server::Cluster;
+use crate::wire::mysql::{Client, DATABASE, Failure};
+use crate::wire::sql::script;
+
+/// These override any global value that the job sets.
+const SESSION: &str = "SET GLOBAL time_zone = '+00:00'; SET autocommit = 1, transaction_isolation = 'READ-COMMITTED', \
+    foreign_key_checks = 0, innodb_lock_wait_timeout = 1, lock_wait_timeout = 1, wait_timeout = 28800, \
+    time_zone = '+00:00', sql_mode = 'NO_AUTO_VALUE_ON_ZERO', max_execution_time = 0, information_schema_stats_expiry = 0";
+
+const COLUMNS: &str = "
+    SELECT CONCAT('`', REPLACE(c.table_schema, '`', '``'), '`.`', REPLACE(c.table_name, '`', '``'), '`'),
+        CONCAT_WS('.', NULLIF(c.table_schema, DATABASE()), c.table_name), c.column_name, c.column_key = 'PRI',
+        c.extra LIKE '%auto_increment%'
+    FROM information_schema.columns c JOIN information_schema.tables t USING (table_schema, table_name)
+    WHERE c.table_schema IN (:own) AND t.table_type = 'BASE TABLE' AND c.generation_expression = ''
+    ORDER BY c.table_name, c.ordinal_position";
+
+const FINGERPRINT: &str = "
+    SELECT CONCAT_WS(' ', table_name, column_name, column_type, is_nullable) FROM information_schema.columns
+        WHERE table_schema IN (:own)
+    UNION ALL SELECT CONCAT(table_name, index_name) FROM information_schema.statistics WHERE table_schema IN (:own)
+    UNION ALL SELECT trigger_name FROM information_schema.triggers WHERE trigger_schema IN (:own)
+    UNION ALL SELECT routine_name FROM information_schema.routines WHERE routine_schema IN (:own) ORDER BY 1";
+
+const SESSION_LOCKS: &str = "
+    SELECT CONCAT('named lock ', l.object_name), SUBSTRING_INDEX(p.host, ':', -1)
+    FROM performance_schema.metadata_locks l JOIN performance_schema.threads t ON t.thread_id = l.owner_thread_id
+    JOIN performance_schema.processlist p ON p.id = t.processlist_id
+    WHERE l.lock_status = 'GRANTED' AND l.object_type = 'USER LEVEL LOCK'";
+
+pub(crate) struct Mysql {
+    port: u16,
+    user: &'static str,
+    client: Client,
+}
+
+fn connect(port: u16, user: &str) -> Answer<Client> {
+    let client = Client::connect(port, user).ok_or(Failure::Broken)?;
+    client.stream.set_read_timeout(Some(QUERY_TIMEOUT)).map_err(|_| Failure::Broken)?;
+    Ok(client)
+}
+
+impl From<Failure> for Refusal {
+    fn from(failure: Failure) -> Refusal {
+        match failure {
+            Failure::Refused(1205, _) => Refusal::Locked,
+            Failure::Refused(_, message) => Refusal::Other(message),
+            Failure::Broken => Refusal::Other("the connection to MySQL has failed".to_owned()),
+        }
+    }
+}
+
+impl Mysql {
+    pub(crate) fn new(port: u16, user: &'static str) -> Answer<Mysql> {
+        let mut client = connect(port, user)?;
+        client.query(SESSION)?;
+        Ok(Mysql { port, user, client })
+    }
+
+    /// Returns the schemas that are not part of the server itself.
+    fn schemas(&mut self) -> Answer<Vec<String>> {
+        let system = ["information_schema", "mysql", "performance_schema", "sys"];
+        Ok(self
+            .query("SHOW DATABASES")?
+            .concat()
+            .into_iter()
+            .filter(|name| !system.contains(&name.as_str()))
+            .collect())
+    }
+
+    /// Runs a query in which `:own` stands for those schemas.
+    fn query_catalogue(&mut self, sql: &str) -> Answer<Vec<Vec<String>>> {
+        let schemas = Vec::from_iter(self.schemas()?.iter().map(|name| self.literal(name)));
+        self.query(&sql.replace(":own", &schemas.join(", ")))
+    }
+}
+
+impl Dialect for Mysql {
+    fn query(&mut self, sql: &str) -> Answer<Vec<Vec<String>>> {
+        Ok(self.client.query(sql)?.rows)
+    }
+
+    fn recreate(&mut self) -> Answer<()> {
+        for name in self.schemas()? {
+            self.query(&format!("DROP DATABASE {}", self.quote(&name)))?;
+        }
+        self.query(&format!("CREATE DATABASE {DATABASE}"))?;
+        *self = Mysql::new(self.port, self.user)?;
+        Ok(())
+    }
+
+    fn load(&mut self, _: &Cluster, _: &Guard, path: &Path, text: &str) -> Result<()> {
+        let mut client = connect(self.port, self.user)?;
+        for (line, statement) in script(text) {
+            if let Err(Refusal::Other(message)) = client.query(statement).map_err(Refusal::from) {
+                let path = path.display();
+                return Err(Error::Unsupported(format!(
+                    "{path}:{line}: {message}\nMySQL has not loaded {path}"
+                )));
+            }
+        }
+        // `USE` would put the tables where the job does not look.
+        match client.query("SELECT DATABASE()").map_err(Refusal::from)?.rows.concat().concat() {
+            name if name == DATABASE => Ok(()),
+            name => Err(Error::Unsupported(format!(
+                "{}: the file selects the database {name}\nremove its CREATE DATABASE and USE statements",
+                path.display()
+            ))),
+        }
+    }
+
+    fn columns(&mut self) -> Answer<Vec<Vec<String>>> {
+        self.query_catalogue(COLUMNS)
+    }
+
+    fn fingerprint(&mut self) -> Answer<String> {
+        Ok(self.query_catalogue(FINGERPRINT)?.concat().join(","))
+    }
+
+    fn sequence_resets(&mut self, skipped: u64) -> Answer<Vec<String>> {
+        let statements = self.query_catalogue(&format!(
+            "SELECT CONCAT('ALTER TABLE `', REPLACE(table_schema, '`', '``'), '`.`', REPLACE(table_name, '`', '``'),
+                '` AUTO_INCREMENT = ', COALESCE(auto_increment, 1) + {skipped})
+            FROM information_schema.columns JOIN information_schema.tables USING (table_schema, table_name)
+            WHERE table_schema IN (:own) AND extra LIKE '%auto_increment%'"
+        ))?;
+        Ok(statements.concat())
+    }
+
+    fn indirections(&mut self) -> Answer<Vec<Vec<String>>> {
+        self.query_catalogue(
+            "SELECT table_name FROM information_schema.views WHERE table_schema IN (:own)
+            UNION SELECT routine_name FROM information_schema.routines WHERE routine_schema IN (:own)",
+        )
+    }
+
+    fn query_as_user(&mut self, sql: &str) -> Answer<Vec<Vec<String>>> {
+        let mut client = connect(self.port, self.user)?;
+        client.query("SET SESSION TRANSACTION READ ONLY")?;
+        Ok(client.query(sql)?.rows)
+    }
+
+    fn defaults(&mut self) -> Answer<String> {
+        // No job relies on the server's own default of eight hours.
+        Ok(self
+            .query("SELECT CONCAT('wait_timeout = ', NULLIF(@@GLOBAL.wait_timeout, 28800))")?
+            .concat()
+            .concat())
+    }
+
+    fn session_locks(&mut self) -> Answer<Vec<Vec<String>>> {
+        self.query(SESSION_LOCKS)
+    }
+
+    fn wait_of(&mut self, port: u16) -> Answer<Option<Wait>> {
+        let state = self.query(&format!(
+            "SELECT p.state FROM performance_schema.processlist p
+            JOIN performance_schema.threads t ON t.processlist_id = p.id
+            WHERE p.host LIKE '%:{port}' AND (p.state LIKE '% lock' AND p.state <> 'System lock'
+                OR t.thread_id IN (SELECT requesting_thread_id FROM performance_schema.data_lock_waits))"
+        ))?;
+        Ok(state.concat().first().map(|it| if it == "User lock" { Wait::Lock } else { Wait::Row }))
+    }
+
+    fn end_sessions(&mut self, port: Option<u16>) -> Answer<bool> {
+        let port = port.map_or("%".to_owned(), |it| it.to_string());
+        let sessions = format!(
+            "FROM performance_schema.processlist WHERE host LIKE '%:{port}' AND id <> CONNECTION_ID()"
+        );
+        let ids = self.query(&format!("SELECT id {sessions}"))?.concat();
+        for id in &ids {
+            // It fails if the session has ended by itself.
+            let _ = self.query(&format!("KILL {id}"));
+        }
+        Ok(ids.is_empty())
+    }
+
+    fn quote(&self, column: &str) -> String {
+        format!("`{}`", column.replace('`', "``"))
+    }
+
+    fn text(&self, column: &str) -> String {
+        format!("CAST({} AS BINARY)", self.quote(column))
+    }
+
+    /// MySQL may group by only the first kilobyte of a value.
+    fn group(&self, text: &str) -> String {
+        format!("SHA2({text}, 256)")
+    }
+
+    fn literal(&self, value: &str) -> String {
+        format!("'{}'", value.replace('\\', "\\\\").replace('\'', "''"))
+    }
+
+    fn overriding(&self) -> &'static str {
+        ""
+    }
+}

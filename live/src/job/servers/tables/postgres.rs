@@ -1,0 +1,281 @@
+//! The statements with which the audit manages a job's PostgreSQL database.
+
+use std::io::{Seek, Write};
+use std::path::Path;
+use std::process::Stdio;
+
+use fencepost_logs::internal::pattern;
+
+use super::{Answer, Dialect, QUERY_TIMEOUT, Refusal};
+use crate::job::guard::Guard;
+use crate::job::record::Wait;
+use crate::job::servers::messages::{Message, notified_channels};
+use crate::process::{Context, Error, Result, poll};
+use crate::server::{Cluster, psql};
+use crate::wire::postgres::{Client, Failure};
+
+pub(crate) const DATABASE: &str = "fencepost";
+
+/// The role `replica` fires neither triggers nor foreign keys. The other settings override any that the job stores.
+const SESSION: &str = "SET session_replication_role = replica; SET lock_timeout = 200; SET statement_timeout = 0; \
+    SET idle_in_transaction_session_timeout = 0; SET DateStyle = ISO; SET client_encoding = UTF8; SET jit = off; \
+    SET application_name = fencepost_reader; \
+    SELECT set_config(name, '0', false) FROM pg_settings WHERE name = 'idle_session_timeout'";
+
+const COLUMNS: &str = "
+    SELECT 'ONLY ' || c.oid::regclass, regexp_replace(c.oid::regclass::text, '^public[.]|\"', '', 'g'), a.attname,
+        EXISTS (SELECT FROM pg_index WHERE indrelid = c.oid AND indisprimary AND a.attnum = ANY (indkey))::int,
+        EXISTS (SELECT FROM pg_depend d JOIN pg_class s ON s.oid = d.objid AND s.relkind = 'S'
+            WHERE d.refclassid = 'pg_class'::regclass AND d.refobjid = c.oid AND d.refobjsubid = a.attnum)::int
+    FROM pg_class c JOIN pg_attribute a ON a.attrelid = c.oid
+    WHERE c.oid >= 16384 AND c.relkind = 'r' AND c.relpersistence <> 't'
+        AND a.attnum > 0 AND NOT a.attisdropped AND a.attgenerated = ''
+    ORDER BY c.oid, a.attnum";
+
+const FINGERPRINT: &str = "
+    WITH own AS (SELECT oid FROM pg_namespace WHERE nspname !~ '^pg_|^information_schema$')
+    SELECT md5(string_agg(item, ',' ORDER BY item)) FROM (
+        SELECT concat(oid, relname, relnatts, relchecks) FROM pg_class WHERE relnamespace IN (TABLE own)
+        UNION ALL SELECT concat(attrelid, attname, atttypid, attnotnull) FROM pg_attribute
+            WHERE attrelid IN (SELECT oid FROM pg_class WHERE relnamespace IN (TABLE own))
+        UNION ALL SELECT oid::text FROM pg_constraint WHERE connamespace IN (TABLE own)
+        UNION ALL SELECT oid::text FROM pg_proc WHERE oid >= 16384
+        UNION ALL SELECT oid::text FROM pg_type WHERE typnamespace IN (TABLE own)
+        UNION ALL SELECT oid::text FROM pg_trigger
+        UNION ALL SELECT oid::text FROM own
+    ) AS catalogue (item)";
+
+const DATABASES: &str = "SELECT datname FROM pg_database WHERE datallowconn AND NOT datistemplate";
+
+/// Returns each sequence with its step, its bounds, and an expression for the first ID that its column has not used.
+const SEQUENCES: &str = "
+    SELECT c.oid::regclass, s.seqincrement, s.seqmin, s.seqmax, coalesce((
+        SELECT format('(SELECT max(%I)::numeric + 1 FROM %s)', a.attname, a.attrelid::regclass)
+        FROM pg_depend d JOIN pg_attribute a ON (a.attrelid, a.attnum) = (d.refobjid, d.refobjsubid)
+        WHERE d.objid = c.oid AND d.refclassid = 'pg_class'::regclass AND s.seqincrement > 0
+            AND a.atttypid = ANY ('{int2,int4,int8}'::regtype[]) LIMIT 1), 'NULL')
+    FROM pg_sequence s JOIN pg_class c ON c.oid = s.seqrelid WHERE c.relpersistence <> 't'";
+
+const SESSION_LOCKS: &str = "
+    SELECT 'advisory lock ' || CASE l.objsubid WHEN 1 THEN (l.classid::int8 << 32 | l.objid::int8)::text
+        ELSE format('(%s, %s)', l.classid::int4, l.objid::int4) END, a.client_port
+    FROM pg_locks l JOIN pg_stat_activity a USING (pid) WHERE l.granted AND l.locktype = 'advisory'";
+
+pub(crate) struct Postgres {
+    port: u16,
+    password: &'static str,
+    client: Client,
+    /// Whether this session is the one for [`DATABASE`].
+    is_main: bool,
+}
+
+fn connect(port: u16, password: &str, database: &str) -> Answer<Client> {
+    let mut client = None;
+    poll(QUERY_TIMEOUT / 10, || {
+        client = Client::connect_to(port, password, database);
+        client.is_some()
+    });
+    let client = client.ok_or(Failure::Broken)?;
+    client.stream.set_read_timeout(Some(QUERY_TIMEOUT)).map_err(|_| Failure::Broken)?;
+    Ok(client)
+}
+
+/// Words the last lines of `psql` after it has failed to load a file.
+fn load_error(lines: &[String], path: &Path) -> String {
+    let start = lines.iter().rposition(|line| line.contains(" ERROR: ")).unwrap_or(0);
+    let path = path.display().to_string();
+    let message = lines[start..].join("\n").replace("psql:<stdin>", &path);
+    // `psql` quotes a statement that was not understood, but cuts off the labels by which secrets are recognised.
+    let excerpt = pattern!(r"(?m)^LINE ([0-9]+): .*\n *\^$");
+    let advice =
+        if excerpt.is_match(&message) { ". If it is written for MySQL, add --server mysql" } else { "" };
+    let message = excerpt.replace(&message, "The error is on line $1 of the statement.");
+    format!("{message}\nPostgreSQL has not loaded {path}{advice}")
+}
+
+impl From<Failure> for Refusal {
+    fn from(failure: Failure) -> Refusal {
+        match failure {
+            Failure::Refused(code, _) if code == "55P03" => Refusal::Locked,
+            Failure::Refused(_, message) => Refusal::Other(message),
+            Failure::Broken => Refusal::Other("the connection to PostgreSQL has failed".to_owned()),
+        }
+    }
+}
+
+impl Postgres {
+    pub(crate) fn new(port: u16, password: &'static str) -> Answer<Postgres> {
+        let mut client = connect(port, password, "postgres")?;
+        // No fault loses the page cache, so nothing needs to wait for the disk.
+        for setting in ["fsync = off", "autovacuum = off", "timezone = 'UTC'"] {
+            client.query(&format!("ALTER SYSTEM SET {setting}"))?;
+        }
+        client.query("SELECT pg_reload_conf()")?;
+        Ok(Postgres { port, password, client, is_main: true })
+    }
+}
+
+impl Dialect for Postgres {
+    fn query(&mut self, sql: &str) -> Answer<Vec<Vec<String>>> {
+        Ok(self.client.query(sql)?)
+    }
+
+    fn recreate(&mut self) -> Answer<()> {
+        self.client = connect(self.port, self.password, "postgres")?;
+        for name in self.query(DATABASES)?.concat().iter().filter(|name| *name != "postgres") {
+            self.query(&format!("DROP DATABASE {} WITH (FORCE)", self.quote(name)))?;
+        }
+        let has_own_tables = !self.columns()?.is_empty();
+        self.query(&format!("CREATE DATABASE {DATABASE}"))?;
+        self.client = connect(self.port, self.password, DATABASE)?;
+        if has_own_tables {
+            self.query("DROP DATABASE postgres WITH (FORCE)")?;
+            self.query("CREATE DATABASE postgres")?;
+        }
+        self.query(SESSION).map(drop)
+    }
+
+    /// Uses `psql`, because a dump has its commands and the data of `COPY`.
+    fn load(&mut self, cluster: &Cluster, guard: &Guard, path: &Path, text: &str) -> Result<()> {
+        let mut command = psql(cluster)?;
+        command.args(["-d", DATABASE, "-v", "ON_ERROR_STOP=1", "-f", "-"]);
+        // The guard has checked this text, and the path may be a pipe that cannot be read again.
+        let mut file = tempfile::tempfile().context("create a temporary file")?;
+        file.write_all(text.as_bytes()).and_then(|()| file.rewind()).context("write a temporary file")?;
+        // A file can name another server with `\connect`.
+        guard.admit_port(cluster.port(0));
+        let process = guard.spawn("psql", command, Some((file.into(), Stdio::null())))?;
+        poll(QUERY_TIMEOUT, || process.reap().is_some());
+        if process.reap().is_some_and(|status| status.success()) {
+            return Ok(());
+        }
+        process.kill();
+        process.tail.wait_for_end();
+        Err(Error::Unsupported(load_error(&process.tail.last_lines(), path)))
+    }
+
+    fn columns(&mut self) -> Answer<Vec<Vec<String>>> {
+        self.query(COLUMNS)
+    }
+
+    fn fingerprint(&mut self) -> Answer<String> {
+        Ok(self.query(FINGERPRINT)?.concat().concat())
+    }
+
+    /// Test data often sets its IDs by hand, so a sequence also moves past those.
+    fn sequence_resets(&mut self, skipped: u64) -> Answer<Vec<String>> {
+        let mut calls = Vec::new();
+        for row in self.query(SEQUENCES)? {
+            let [name, step, low, high, unused] = &row[..] else { continue };
+            let next = format!(
+                "greatest(last_value::numeric + is_called::int * {step}, {unused}) + {skipped} * {step}"
+            );
+            let next = self
+                .query(&format!("SELECT least(greatest({next}, {low}), {high}) FROM {name}"))?
+                .concat()
+                .concat();
+            calls.push(format!("SELECT setval({}, {next}, false)", self.literal(name)));
+        }
+        Ok(vec![calls.join(";")])
+    }
+
+    fn indirections(&mut self) -> Answer<Vec<Vec<String>>> {
+        self.query(
+            "SELECT relname FROM pg_class WHERE oid >= 16384 AND (relkind NOT IN ('r', 'i') OR relhassubclass OR relrowsecurity)
+            UNION SELECT proname FROM pg_proc WHERE oid >= 16384",
+        )
+    }
+
+    fn other_databases(&mut self, known: &[&String]) -> Answer<Vec<(String, Box<dyn Dialect>)>> {
+        let names = if self.is_main { self.query(DATABASES)?.concat() } else { Vec::new() };
+        let open = |name: String| -> Answer<(String, Box<dyn Dialect>)> {
+            let mut client = connect(self.port, self.password, &name)?;
+            client.query(SESSION)?;
+            Ok((name, Box::new(Postgres { client, is_main: false, ..*self })))
+        };
+        names.into_iter().filter(|name| name != DATABASE && !known.contains(&name)).map(open).collect()
+    }
+
+    fn listen(&mut self, sql: Option<&str>) -> Answer<()> {
+        let sql = match sql {
+            Some(sql) => sql.to_owned(),
+            None => self.query("SELECT prosrc FROM pg_proc WHERE oid >= 16384")?.concat().join(";"),
+        };
+        for channel in notified_channels(&sql).into_iter().flatten() {
+            self.query(&format!("LISTEN {}", self.quote(&channel)))?;
+        }
+        Ok(())
+    }
+
+    fn take_notifications(&mut self) -> Vec<Message> {
+        std::mem::take(&mut self.client.notifications)
+    }
+
+    fn query_as_user(&mut self, sql: &str) -> Answer<Vec<Vec<String>>> {
+        let mut client = connect(self.port, self.password, DATABASE)?;
+        client.query("SET default_transaction_read_only = on; SET search_path = public")?;
+        Ok(client.query(sql)?)
+    }
+
+    fn defaults(&mut self) -> Answer<String> {
+        Ok(self.query("SELECT unnest(setconfig) FROM pg_db_role_setting")?.concat().join(";"))
+    }
+
+    fn session_locks(&mut self) -> Answer<Vec<Vec<String>>> {
+        self.query(SESSION_LOCKS)
+    }
+
+    fn wait_of(&mut self, port: u16) -> Answer<Option<Wait>> {
+        let event = self.query(&format!(
+            "SELECT wait_event FROM pg_stat_activity WHERE client_port = {port} AND pg_blocking_pids(pid) <> '{{}}'"
+        ))?;
+        Ok(event.concat().first().map(|it| if it == "advisory" { Wait::Lock } else { Wait::Row }))
+    }
+
+    fn end_sessions(&mut self, port: Option<u16>) -> Answer<bool> {
+        let condition = port.map_or("> 0".to_owned(), |port| format!("= {port}"));
+        let sessions = format!(
+            "FROM pg_stat_activity WHERE client_port {condition} AND pid <> pg_backend_pid() AND application_name <> 'fencepost_reader'"
+        );
+        Ok(self.query(&format!("SELECT pg_terminate_backend(pid) {sessions}"))?.is_empty())
+    }
+
+    fn quote(&self, column: &str) -> String {
+        format!("\"{}\"", column.replace('"', "\"\""))
+    }
+
+    fn text(&self, column: &str) -> String {
+        format!("{}::text COLLATE \"C\"", self.quote(column))
+    }
+
+    fn group(&self, text: &str) -> String {
+        text.to_owned()
+    }
+
+    fn literal(&self, value: &str) -> String {
+        format!("E'{}'", value.replace('\\', "\\\\").replace('\'', "''"))
+    }
+
+    fn overriding(&self) -> &'static str {
+        "OVERRIDING SYSTEM VALUE"
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_schema_error_has_no_excerpt_and_suggests_mysql_only_for_a_statement() {
+        let lines = ["psql:<stdin>:7: ERROR:  no", "LINE 2: ...7x9Lm2@db' frm", "   ^"].map(str::to_owned);
+        assert_eq!(
+            load_error(&lines, Path::new("a.sql")),
+            "a.sql:7: ERROR:  no\nThe error is on line 2 of the statement.\n\
+             PostgreSQL has not loaded a.sql. If it is written for MySQL, add --server mysql"
+        );
+        assert_eq!(
+            load_error(&lines[..1], Path::new("a.sql")),
+            "a.sql:7: ERROR:  no\nPostgreSQL has not loaded a.sql"
+        );
+    }
+}

@@ -1,0 +1,105 @@
+//! The variables that lead a job to the audit's servers. `docs/jobs.md` lists them.
+
+use std::process::Command;
+
+use fencepost_scenarios::internal::job::Job;
+use fencepost_scenarios::storage::Storage;
+
+use super::tables::postgres::DATABASE;
+use crate::process::Result;
+use crate::server::secret;
+
+pub(crate) const HOST: &str = "127.0.0.1";
+
+/// A part of a server's address.
+#[derive(Clone, Copy)]
+enum Part {
+    RedisUrl,
+    RedisPort,
+    Url,
+    JdbcUrl,
+    Host,
+    Port,
+    Database,
+    User,
+    Password,
+}
+
+const REPLACED: [(Part, &str); 9] = [
+    (Part::RedisUrl, "REDIS_URL SPRING_DATA_REDIS_URL"),
+    (Part::RedisPort, "REDIS_PORT"),
+    (Part::Url, "DATABASE_URL DB_URL"),
+    (Part::JdbcUrl, "JDBC_DATABASE_URL SPRING_DATASOURCE_URL"),
+    (Part::Host, "REDIS_HOST PGHOST MYSQL_HOST DB_HOST"),
+    (Part::Port, "PGPORT MYSQL_PORT MYSQL_TCP_PORT DB_PORT"),
+    (Part::Database, "PGDATABASE MYSQL_DATABASE DB_DATABASE DB_NAME"),
+    (Part::User, "PGUSER MYSQL_USER DB_USERNAME DB_USER SPRING_DATASOURCE_USERNAME"),
+    (Part::Password, "PGPASSWORD MYSQL_PWD MYSQL_PASSWORD DB_PASSWORD SPRING_DATASOURCE_PASSWORD"),
+];
+
+/// The variables that Prisma's migrations and Rails' databases prefer to `DATABASE_URL`. They are set even if they are
+/// not inherited, because a `.env` file would otherwise supply them.
+pub(crate) const OUTRANKING: [&str; 5] =
+    ["DIRECT_URL", "PRIMARY_DATABASE_URL", "QUEUE_DATABASE_URL", "CACHE_DATABASE_URL", "CABLE_DATABASE_URL"];
+
+/// The variables with which a driver would leave the audit's servers, whatever their URLs say.
+const REMOVED: [&str; 10] = [
+    "PGHOSTADDR",
+    "PGSERVICE",
+    "PGSSLMODE",
+    "PGOPTIONS",
+    "MYSQL_UNIX_PORT",
+    "DB_SOCKET",
+    "REDIS_PASSWORD",
+    "REDIS_USERNAME",
+    "REDISCLI_AUTH",
+    "SPRING_DATA_REDIS_PASSWORD",
+];
+
+/// Returns `true` if the job does not inherit the address of a server in this variable. `outranking` is the list
+/// that [`set_variables`] gets.
+pub(crate) fn is_replaced(name: &str, outranking: &[&'static str]) -> bool {
+    let replaced = REPLACED.iter().flat_map(|(_, names)| names.split(' '));
+    replaced.chain(outranking.iter().copied()).chain(REMOVED).any(|own| own == name)
+}
+
+/// Points a command at the `ports` of Redis, the database and each endpoint.
+pub(crate) fn set_variables(
+    command: &mut Command,
+    job: &Job,
+    ports: &[u16],
+    outranking: &[&str],
+) -> Result<()> {
+    let (scheme, user, password) = match job.database {
+        Storage::Mysql => ("mysql", secret()?, ""),
+        _ => ("postgresql", "postgres", secret()?),
+    };
+    let (redis_port, port) = (ports[0], ports[1]);
+    let login = if password.is_empty() { user.to_owned() } else { format!("{user}:{password}") };
+    let value = |part| match part {
+        Part::RedisUrl => format!("redis://{HOST}:{redis_port}"),
+        Part::RedisPort => redis_port.to_string(),
+        Part::Url => format!("{scheme}://{login}@{HOST}:{port}/{DATABASE}"),
+        Part::JdbcUrl => format!("jdbc:{scheme}://{HOST}:{port}/{DATABASE}?user={user}&password={password}"),
+        Part::Host => HOST.to_owned(),
+        Part::Port => port.to_string(),
+        Part::Database => DATABASE.to_owned(),
+        Part::User => user.to_owned(),
+        Part::Password => password.to_owned(),
+    };
+    for name in REMOVED {
+        command.env_remove(name);
+    }
+    for (part, names) in REPLACED {
+        command.envs(names.split(' ').map(|name| (name, value(part))));
+    }
+    command.envs(outranking.iter().map(|name| (name, value(Part::Url))));
+    for (name, port) in job.endpoints.iter().zip(&ports[2..]) {
+        command.env(name, format!("http://{HOST}:{port}"));
+    }
+    // A call to the endpoint must not go to the user's HTTP proxy.
+    let exempt = ["no_proxy", "NO_PROXY"].into_iter().find_map(|name| std::env::var(name).ok());
+    let exempt = exempt.map_or(HOST.to_owned(), |others| format!("{HOST},{others}"));
+    command.envs([("no_proxy", exempt.as_str()), ("NO_PROXY", &exempt), ("TZ", "UTC")]);
+    Ok(())
+}

@@ -13,7 +13,7 @@ use self::mistake::find_mistake;
 use self::story::story_of;
 use self::tally::Outcome;
 use self::wording::explain_doubt;
-use super::comparison::case::Verdict;
+use super::comparison::case::{Doubt, Verdict};
 use super::comparison::crash::Crash;
 use super::comparison::expiry::Expiry;
 use super::comparison::profile::Profile;
@@ -54,7 +54,9 @@ pub(crate) fn outcome_of(
         }
         Verdict::Doubt(doubt, differences) => {
             let (reason, finding) = (explain_doubt(doubt, &differences), finding(differences));
-            let mistake = finding.mistake.filter(|mistake| *mistake == Mistake::IgnoredRowCount);
+            let mistake = finding
+                .mistake
+                .filter(|mistake| *mistake == Mistake::IgnoredRowCount && doubt == Doubt::SkippedWork);
             Outcome::Doubt(reason, Some(Box::new(Finding { mistake, is_certain: false, ..finding })))
         }
     }

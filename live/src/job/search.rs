@@ -217,9 +217,10 @@ impl Search<'_> {
         };
         decide_all().or_else(|abort| match abort {
             Abort::Fatal(error) => Err(error),
-            Abort::Limit(problem, _) => {
-                Ok(vec![Outcome::Doubt(format!("In the schedule {schedule}, an instance {problem}."), None)])
-            }
+            Abort::Limit(problem, _) => Ok(vec![Outcome::Doubt(
+                format!("In the schedule {schedule}, an instance {problem}. If it is slow, raise --timeout."),
+                None,
+            )]),
         })
     }
 

@@ -321,7 +321,7 @@ fn with_direction(mut differences: Vec<Difference>, profile: &Profile) -> Vec<Di
             difference.harm = if excess * step > 0.0 { Harm::Doubled } else { Harm::Lost };
         }
     }
-    // A call cannot be taken back, so it matters most.
-    differences.sort_by_key(|it| (it.harm, it.storage != Storage::Http));
+    // A call cannot be taken back, so it matters most. A count that is one too high may only count attempts.
+    differences.sort_by_key(|it| (it.harm, it.storage != Storage::Http, excess(it) == Some(1.0)));
     differences
 }

@@ -8,6 +8,7 @@ use fencepost_scenarios::internal::job::Schedule;
 use super::difference::{differences, excess};
 use super::hold::Hold;
 use super::lens::Lens;
+use super::noise::VARIES;
 use super::trace::Trace;
 use crate::job::record::Program;
 use crate::job::record::exchange::Exchange;
@@ -151,6 +152,32 @@ impl Profile {
             .as_ref()
             .is_some_and(|row| self.lens.selection.apply(row).is_some() && self.lens.is_transient(row));
         is_wanted && !hold.is_released
+    }
+
+    /// Returns the name of a masked number that one run has left, and that the next has read and replaced.
+    pub(crate) fn masked_input(&self) -> Option<String> {
+        let follower = &self.traces[1];
+        let is_lock =
+            |row: &Row| follower.locks().flat_map(|lock| &lock.row).any(|own| own.place == row.place);
+        follower.changes.removed().filter(|row| !is_lock(row)).find_map(|old| {
+            let mut masked = self.lens.selection.apply(old)?;
+            self.lens.noise.apply(&mut masked);
+            let new =
+                follower.changes.added().find(|new| (&new.place, &new.key) == (&old.place, &old.key))?;
+            let is_read = |value: &str| {
+                follower
+                    .exchanges
+                    .iter()
+                    .any(|sent| sent.mentions(&old.place) && sent.response.split(' ').next() == Some(value))
+            };
+            let mut replaced = old
+                .cells
+                .iter()
+                .filter(|(column, value)| new.value(column) != Some(value) && value.parse::<f64>().is_ok());
+            let (column, _) =
+                replaced.find(|(column, value)| masked.value(column) == Some(VARIES) && is_read(value))?;
+            Some(old.name_of(column))
+        })
     }
 
     /// Returns `true` if an instance has tried to take a lock, and has never got one.

@@ -1,6 +1,6 @@
 //! The rules by which a difference from a serial run is no accusation. `docs/jobs.md` lists them for users.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use fencepost_scenarios::internal::job::Difference;
 
@@ -11,7 +11,7 @@ use super::profile::Profile;
 use crate::job::record::exchange::{Exchange, Server, words_of};
 use crate::job::record::serial::{Gap, Order, States};
 use crate::job::record::state::{Place, Row, Rows, State};
-use crate::job::record::{A, Ending, Record, Trial};
+use crate::job::record::{A, B, Ending, Record, Trial};
 use crate::wire::Access;
 
 /// A reason for a difference. Those up to [`Rule::LoggedRefusal`] let a run pass, and the others leave it undecided.
@@ -41,6 +41,9 @@ pub(crate) enum Rule {
     /// No serial run writes this data, so there is nothing to compare it with.
     /// For example, the loser stores its error in `last_error`.
     ConflictNote,
+    /// A had only claimed its item when B did another, so the items were done in an order that no serial run has.
+    /// For example, the second of two orders gets the last unit in stock.
+    Overtaken,
 }
 
 impl Rule {
@@ -65,8 +68,40 @@ pub(crate) struct Mismatch<'m> {
 }
 
 impl Mismatch<'_> {
-    /// Returns the least certain of the rules that together explain every difference.
     pub(crate) fn excuse(&self) -> Option<Rule> {
+        let rule = self.rule_for_data();
+        if !rule.is_some_and(Rule::is_certain) && self.is_overtaken() { Some(Rule::Overtaken) } else { rule }
+    }
+
+    fn is_overtaken(&self) -> bool {
+        let (Trial { record, notes }, alone) = (self.trial, &self.profile.traces[0]);
+        let Some([before, after]) = &notes.around_rival else { return false };
+        let of_rival = after.rows.minus(&before.rows);
+        let early =
+            Vec::from_iter(record.of(A).into_iter().filter(|sent| sent.granted < record.resumption()));
+        let shared =
+            of_rival.places().into_iter().filter(|place| early.iter().any(|sent| sent.mentions(place)));
+        let [queue] = Vec::from_iter(shared)[..] else { return false };
+        let is_claim = |sent: &&Exchange| {
+            (sent.locks_rows() || self.profile.has_written(sent))
+                && record
+                    .of(B)
+                    .iter()
+                    .any(|other| other.stop == sent.stop && other.summary.answer == sent.summary.answer)
+        };
+        // Had B taken the item that a lone instance takes, both would have done the same one.
+        let [taken, usual] = [&of_rival, &alone.changes]
+            .map(|rows| BTreeSet::from_iter(rows.within(queue).removed().map(|row| row.key.clone())));
+        self.left_out == 0
+            && notes.gap.is_none()
+            && record.instances.iter().all(|instance| instance.program == alone.program)
+            && early.iter().filter(|sent| sent.mentions(queue)).all(is_claim)
+            && !taken.is_empty()
+            && !usual.is_subset(&taken)
+    }
+
+    /// Returns the least certain of the rules that together explain every difference.
+    fn rule_for_data(&self) -> Option<Rule> {
         let surplus = self.actual.minus(self.expected);
         let stores = surplus.places().into_iter().filter(|place| place.server.is_store());
         let logs = BTreeMap::from_iter(

@@ -60,12 +60,18 @@ fn attempt(
         let earlier = run.add(trace.program, 0);
         run.complete(&[earlier])?;
     }
+    // The proxy decides the fault of a request on its arrival, which for the first one is at the start.
+    let doomed = schedule.stop.filter(|_| schedule.condition == Condition::LostResponse);
+    doomed.into_iter().for_each(|index| run.doom(&trace.exchanges[index].stop));
     let mut script =
         Script { run, profile, trace, experiment, schedule, notes: Notes::default(), runs_twice: false };
     if starts_together && !script.start()? || !script.play()? {
         return Ok(None);
     }
     let Script { mut run, mut notes, runs_twice, .. } = script;
+    if doomed.is_some() && !run.exchanges(A).iter().any(|exchange| exchange.is_doomed) {
+        return Ok(None);
+    }
     if experiment.has_aftermath {
         run.aftermath(notes.aftermath.insert(notes.gap.clone().unwrap_or_default()))?;
     }
@@ -98,9 +104,6 @@ impl Script<'_, '_> {
     fn play(&mut self) -> Result<bool, Abort> {
         let Some(index) = self.schedule.stop else { return self.lockstep().map(|()| true) };
         let request = &self.trace.exchanges[index];
-        if self.schedule.condition == Condition::LostResponse {
-            self.run.doom(&request.stop);
-        }
         if !self.reach(&request.stop)? {
             return Ok(false);
         }
@@ -129,9 +132,13 @@ impl Script<'_, '_> {
     /// The instances take turns until one has to wait for the other.
     fn lockstep(&mut self) -> Result<(), Abort> {
         let mut started = None;
-        // Workers would take turns for ever.
-        let longest = self.profile.traces.iter().map(|trace| trace.exchanges.len()).max().unwrap_or_default();
-        for instance in [A, B].into_iter().cycle().take(4 * longest + 4) {
+        // Workers would take turns at polling for ever.
+        let workers = self.profile.traces.iter().filter(|trace| trace.is_worker);
+        let last_effect = workers
+            .map(|trace| (0..trace.exchanges.len()).rfind(|index| trace.has_effect(*index)).unwrap_or(0))
+            .max();
+        for instance in [A, B].into_iter().cycle().take(last_effect.map_or(usize::MAX, |index| 2 * index + 2))
+        {
             if self.run.advance(instance, Until::Step)? != Halt::Arrived {
                 break;
             }

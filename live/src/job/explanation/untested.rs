@@ -74,6 +74,12 @@ pub(crate) fn unaccounted(job: &Job, profile: &Profile, surroundings: &Surroundi
     let keys = Vec::from_iter(holds.map(|hold| pattern(&hold.name).replace('#', "*")));
     if !job.checks.is_empty() {
         None
+    } else if let Some(name) = profile.masked_input() {
+        let flags = flags_for(Setting::Ignore, [&name].into_iter());
+        Some(format!(
+            "The job reads and overwrites {name}, which differs between serial runs, so a lost update there would not show. \
+             State what must hold with --check, or add {flags}."
+        ))
     } else if let Some(key) = keys.first() {
         let flags = flags_for(Setting::Ignore, keys.iter());
         Some(format!(

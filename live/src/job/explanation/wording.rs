@@ -20,6 +20,10 @@ pub(crate) fn explain_doubt(doubt: Doubt, differences: &[Difference]) -> String 
                                job stored the other. Store the value only if there is none, and send the stored one. If the \
                                difference is harmless, add --allow repeated-work."
             .to_owned(),
+        Doubt::Excusable(Rule::Overtaken) => format!(
+            "B did a later item before A did its own, and the data depends on that order. If the order matters, add {}.",
+            flags_for(Setting::Only, differences.iter().map(|difference| &difference.place)),
+        ),
         Doubt::Excusable(rule) => format!(
             "The data differs only in that {}. If that is harmless, add {}. If it matters, add {}.",
             symptom(rule),
@@ -42,6 +46,7 @@ pub(crate) fn symptom(rule: Rule) -> &'static str {
         Rule::LoggedRefusal => "an instance logged that it was refused the lock",
         Rule::OwnLog => "the instances stored other values in what may be a log, which they never read",
         Rule::CountedAttempt => "a number is higher, which may count attempts or time",
+        Rule::Overtaken => "the instances did their items in another order",
         Rule::SkippedId => "a series of IDs has a gap",
         Rule::ConflictNote => "an instance wrote something that no serial run writes",
     }

@@ -205,8 +205,10 @@ fn check_data(job: &Job, profile: &Profile, states: &States) -> Result<(), Untes
     let has_changes = states.values().any(|serial| serial.state.rows != Rows::default());
     let masked = Vec::from_iter(profile.lens.noise.names()).join(", ");
     if let Some(name) = job.selected.iter().find(|name| !profile.lens.selection.has_matched(name)) {
-        let places =
-            states.values().flat_map(|serial| serial.state.rows.places()).map(|place| place.name.as_str());
+        let places = states
+            .values()
+            .flat_map(|serial| serial.state.rows.places())
+            .map(|place| place.general().name.replace('#', "*"));
         let places = Vec::from_iter(BTreeSet::from_iter(places).into_iter().take(10)).join(", ");
         let advice = if has_changes {
             format!("The job changes {places}.")

@@ -102,7 +102,10 @@ fn a_retry_overtakes_its_write_even_if_the_locks_library_multiplexes() {
 #[ignore = "exhaustive: .ci/full runs it"]
 fn a_deployment_can_be_staged_for_every_lock_that_guards_a_ledger() {
     let locks = fencepost_models::catalogue::LOCKS.iter().filter(|lock| {
-        let hunt = design(lock.name, "off", "").hunt(Property::Data).unwrap();
+        // Without an append-only file, a client that sends WAITAOF never gets its lock.
+        let has_aof = lock.family.settings.iter().any(|setting| setting.name == "redis_persistence");
+        let settings = if has_aof { "redis_persistence=always" } else { "" };
+        let hunt = design(lock.name, "off", settings).hunt(Property::Data).unwrap();
         aimed::deployments(&hunt).is_empty()
     });
     assert_eq!(Vec::from_iter(locks.map(|lock| lock.name)), [""; 0]);

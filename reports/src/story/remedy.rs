@@ -42,6 +42,10 @@ pub(super) fn text(
         (cause, Blame::Resource(ResourceFault::BrokenFence)) => return cure(plot, cause, "token"),
         (cause, Blame::Resource(_)) => return cure(plot, cause, "write"),
         (Cause::Blamed(_), Blame::Service(fault)) => blamed::service(fault).to_owned(),
+        (Cause::NotRenewed { may_outlast_lease }, _) if remedy.is_renewal_futile() => {
+            let still = if may_outlast_lease { ", although jobs that outlast the lease do need it" } else { "" };
+            format!("Renewal alone would not have saved this run{still}.")
+        }
         (cause, _) => cure(plot, cause, "grant"),
     };
     let sentences = [Some(text), first_check(plot, remedy, finding), backstop(plot, remedy, finding)];

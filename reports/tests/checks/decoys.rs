@@ -114,6 +114,7 @@ fn a_pause_is_blamed_only_for_the_losses_of_the_paused_holder() {
     let [by_pause, by_long_job] =
         [0, 1].map(|seed| blame("redis-py", "lease = '10s', work = '1s..10500ms', jobs = 8", &pause, seed));
     assert!(by_pause.contains("client-2") && !by_pause.contains("No fault is needed"), "{by_pause}");
+    assert!(by_pause.contains("Renewal alone would not have saved this run"), "{by_pause}");
     assert!(by_long_job.contains("client-3") && by_long_job.contains("No fault is needed"), "{by_long_job}");
 }
 

@@ -49,6 +49,8 @@ pub struct Remedy {
     pub stall: Option<Stall>,
     /// The settings that the failure needs.
     pub(crate) settings: Vec<NeededSetting>,
+    /// The candidates that were run without success.
+    futile: Vec<Change>,
 }
 
 /// Returns the property that a fix for `finding` must restore, or a fix for a stall if there is no finding.
@@ -92,7 +94,7 @@ impl Remedy {
         goal: Goal,
         stall: Option<Stall>,
     ) -> Remedy {
-        let (candidates, mut fixes, mut failures) = (distinct(candidates), Vec::new(), 0);
+        let (candidates, mut fixes, mut futile) = (distinct(candidates), Vec::new(), Vec::new());
         // A fix may end the run before a harmless fault is due.
         let result = case.run.map(|run| SeedResult { struck: case.needed_faults(), ..run.result.clone() });
         let run = case.run.zip(result.as_ref()).map(|(run, result)| Baseline { result, ..run });
@@ -100,7 +102,7 @@ impl Remedy {
             match run.map(|run| run.trial(change, goal, case.liveness.as_ref())) {
                 Some(Ok(liveness)) => fixes.push((change.clone(), liveness.longest_outage_ns())),
                 None | Some(Err(Outcome::NotApplicable)) => {}
-                Some(Err(_)) => failures += 1,
+                Some(Err(_)) => futile.push(change.clone()),
             }
         }
         if goal == Goal::Progress {
@@ -112,7 +114,13 @@ impl Remedy {
         let (fixes, outages_ns): (Vec<_>, _) = fixes.into_iter().unzip();
         let cause = stall::refined(case, cause, stall.as_ref(), &fixes);
         let settings = case.attribution.map(|it| it.settings.clone()).unwrap_or_default();
-        Remedy { cause, goal, candidates, fixes, failures, outages_ns, stall, settings }
+        Remedy { cause, goal, candidates, fixes, failures: futile.len(), outages_ns, stall, settings, futile }
+    }
+
+    /// Returns `true` if the seed was run again with renewals, and still failed.
+    #[doc(hidden)]
+    pub fn is_renewal_futile(&self) -> bool {
+        self.futile.contains(&Change::Set("renew", "on".to_owned()))
     }
 
     /// Returns the settings at whose default a diagnosed failure stops.

@@ -11,6 +11,8 @@ use crate::experiment::fitting::scaled;
 use crate::experiment::probe::Probe;
 use crate::verdict::Claim;
 use crate::verdict::safeguards::BlindRetry;
+use fencepost_checker::history::Event;
+use fencepost_models::harness::run::run_compact;
 
 fn design(lock: &str, fence: &str, settings: &str) -> Design {
     let mut scenario = Design::defaults();
@@ -95,7 +97,21 @@ fn a_delayed_write_decides_whether_its_retry_is_safe() {
 fn a_retry_overtakes_its_write_even_if_the_locks_library_multiplexes() {
     let hunt = design("redisson", "off", "retry_writes=recompute data=shared").hunt(Property::Data).unwrap();
     let trials = aimed::retries(&hunt, BlindRetry::Write);
-    assert!(trials.iter().any(|trial| aimed::provokes(&hunt, trial, BlindRetry::Write)));
+    let is_overtaken = |trial| {
+        let entries = run_compact(&hunt.config(trial)).entries;
+        let applied = |op| {
+            entries.iter().position(|entry| matches!(&entry.event, Event::Apply(apply) if apply.op == op))
+        };
+        entries.iter().any(|entry| match &entry.event {
+            Event::Invoke(retry) => {
+                applied(retry.op).is_some_and(|index| retry.retry_of.and_then(applied) > Some(index))
+            }
+            _ => false,
+        })
+    };
+    assert!(
+        trials.iter().any(|trial| aimed::provokes(&hunt, trial, BlindRetry::Write) && is_overtaken(trial))
+    );
 }
 
 #[test]

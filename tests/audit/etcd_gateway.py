@@ -4,6 +4,7 @@ correct            The release deletes the key only if it is still the one that 
 unchecked-release  The release deletes the key without comparing.
 queue              Each waiter has a key, and the oldest key holds the lock. This is correct too.
 unchecked-queue    A waiter looks only for older keys, and not for its own.
+slow-queue         Like unchecked-queue, but it joins the queue late, and takes a free lock with that one request.
 """
 
 from __future__ import annotations
@@ -56,7 +57,7 @@ class Lock:
         response = self.if_created_at(0, {"request_put": {"key": self.key, "lease": lease}})
         if not response.get("succeeded") or time.monotonic() > sent + self.ttl / 2:
             return False
-        self.revision, self.held_until = int(response["header"]["revision"]), sent + self.ttl
+        self.revision, self.held_until = (int(response["header"]["revision"]), sent + self.ttl)
         return True
 
     def release(self) -> bool:
@@ -68,16 +69,29 @@ class Lock:
 
 class Queue(Lock):
     def acquire(self, wait_ms: int) -> bool:
-        deadline, name = time.monotonic() + wait_ms / 1000, self.setup["lock"]
+        started = time.monotonic()
+        deadline, name = started + wait_ms / 1000, self.setup["lock"]
         lease = self.post("lease/grant", {"TTL": self.ttl})["ID"]
         self.key, first, last = (base64.b64encode(f"{name}{it}".encode()).decode() for it in (f"/{lease}", "/", "0"))
-        self.revision = int(self.post("kv/put", {"key": self.key, "lease": lease})["header"]["revision"])
+        if self.variant == "slow-queue":
+            time.sleep(self.ttl / 6)
+            steps = [
+                {"request_put": {"key": self.key, "lease": lease}},
+                {"request_range": {"key": first, "range_end": last}},
+            ]
+            joined = self.post("kv/txn", {"success": steps})
+            self.revision = int(joined["header"]["revision"])
+            if len(joined["responses"][1]["response_range"]["kvs"]) == 1:
+                self.held_until = started + self.ttl
+                return True
+        else:
+            self.revision = int(self.post("kv/put", {"key": self.key, "lease": lease})["header"]["revision"])
         while True:
             sent = time.monotonic()
             self.post("lease/keepalive", {"ID": lease})
             keys = self.post("kv/range", {"key": first, "range_end": last}).get("kvs", [])
             oldest = min((int(key["create_revision"]) for key in keys), default=math.inf)
-            if oldest == self.revision or (oldest > self.revision and self.variant == "unchecked-queue"):
+            if oldest == self.revision or (oldest > self.revision and self.variant != "queue"):
                 self.held_until = sent + self.ttl
                 if self.variant == "queue":
                     # A last request that decides nothing, as for a log message.
@@ -91,7 +105,7 @@ class Queue(Lock):
 
 def main() -> None:
     variant = sys.argv[1]
-    if variant not in ("correct", "unchecked-release", "queue", "unchecked-queue"):
+    if variant not in ("correct", "unchecked-release", "queue", "unchecked-queue", "slow-queue"):
         sys.exit(__doc__)
     for line in sys.stdin:
         request = json.loads(line)

@@ -66,12 +66,12 @@ impl ExperimentOutcome {
             is_late,
             has_crashed,
         };
-        outcome.discount(lag);
+        outcome.discount(lag, trial.profile.lease());
         Ok(outcome)
     }
 
     /// Turns the results that the machine's `lag` could explain into doubts.
-    fn discount(&mut self, lag: Duration) {
+    fn discount(&mut self, lag: Duration, lease: Duration) {
         let reason = format!("the machine was {} late; lower --parallel or raise --lease", span(lag));
         let Observations { passed, findings, doubts, .. } = &mut self.observations;
         for finding in findings.extract_if(.., |it| it.tolerance.is_some_and(|it| lag > it)) {
@@ -84,6 +84,8 @@ impl ExperimentOutcome {
             Experiment::Cycle if has_retried_first_acquire(&self.log) => Check::AcquireOwner,
             // A missed renewal would pass for a client that does not renew.
             Experiment::Overstay if self.log.tenures().len() > 1 => Check::RenewOwner,
+            // B releases the lock half a lease after the fault, so a wrong grant that is reported later looks right.
+            Experiment::StaleWaiter(_) if lag > lease / 2 && findings.is_empty() => Check::Exclusion,
             _ => return,
         };
         doubts.push((spoilt, reason));

@@ -114,6 +114,13 @@ fn real_etcd_waiter_that_has_lost_its_place_is_found() {
 
 #[test]
 #[ignore = "needs etcd: .ci/full runs it"]
+fn real_etcd_waiter_that_is_slow_to_join_the_queue_is_found() {
+    let card = card("etcd", "etcd_gateway.py slow-queue", 1);
+    assert_blames(&card, "exclusion", "Range");
+}
+
+#[test]
+#[ignore = "needs etcd: .ci/full runs it"]
 fn real_etcd_waiter_whose_last_request_decides_nothing_is_not_accused() {
     audit("etcd", "etcd_gateway.py queue", &[]);
 }

@@ -9,7 +9,7 @@ use crate::audit::finding::span;
 use crate::audit::log::{A, B, CLIENTS, Caller, Phase, Scope};
 use crate::audit::trial::{Abort, HANG, Step, Trial};
 use crate::process::lock;
-use crate::tap::Exchange;
+use crate::tap::{Exchange, Traffic};
 use crate::testbed::POLL;
 
 /// A waiter that timed out would try again, and so hide a lost wake-up.
@@ -46,13 +46,18 @@ pub(super) fn dead(trial: &mut Trial<'_>) -> Step {
     trial.let_go(B).map(drop)
 }
 
-/// Begins an acquire of A while B holds the lock, and gives it the time to take its place.
+/// Begins an acquire of A while B holds the lock, and returns once A has taken its place.
 pub(super) fn begin_waiting(trial: &mut Trial<'_>, wait: Duration) -> Step {
-    let (lease, since) = (trial.profile.lease(), Instant::now());
+    let (profile, lease, since) = (trial.profile, trial.profile.lease(), Instant::now());
     trial.begin(A, Phase::Acquire, wait)?;
-    let is_attempt = |it: &Exchange| it.client == A && it.sent > since && it.is_significant();
-    if !trial.wait_for(lease / 2, |it| it.exchanges.iter().any(is_attempt))? {
-        return Err(Abort::Missed("A sent no request within half of B's lease".to_owned()));
+    // Its first request may only open a session, and a slow client joins the queue much later.
+    let is_waiting = |traffic: &Traffic| {
+        let own = traffic.exchanges.iter().filter(|exchange| exchange.client == A && exchange.sent > since);
+        let sent = Vec::from_iter(own.flat_map(Exchange::significant).map(|request| &request.signature));
+        !sent.is_empty() && profile.waiting.iter().all(|target| sent.contains(&&target.signature))
+    };
+    if !trial.wait_for(lease * 3 / 4, is_waiting)? {
+        return Err(Abort::Missed("A was not yet waiting when most of B's lease had passed".to_owned()));
     }
     trial.sleep(lease / 8)
 }

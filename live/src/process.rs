@@ -43,6 +43,8 @@ struct State {
     /// `None` once the child is reaped, after which its ID may belong to another process.
     watchdog: Option<Watchdog>,
     stopped_groups: Vec<u32>,
+    /// The descendant that was runnable at the last check.
+    runnable: Option<u32>,
 }
 
 impl Process {
@@ -58,7 +60,7 @@ impl Process {
         let (stdin, stdout) = pipes.unwrap_or((Stdio::null(), stderr.try_clone()?.into()));
         let child = os::spawn_group(command.stdin(stdin).stdout(stdout).stderr(stderr))?;
         watchdog.watch(&[child.id()]);
-        let state = State { child, watchdog: Some(watchdog), stopped_groups: Vec::new() };
+        let state = State { child, watchdog: Some(watchdog), stopped_groups: Vec::new(), runnable: None };
         Ok(Self { name: name.to_owned(), tail, state: Mutex::new(state) })
     }
 
@@ -82,7 +84,9 @@ impl Process {
 
     /// Returns `true` if a thread of the child or of a descendant is running, or waiting for a processor or a disk.
     pub(crate) fn is_busy(&self) -> bool {
-        groups::is_any_runnable(lock(&self.state).child.id())
+        let state = &mut *lock(&self.state);
+        state.runnable = groups::find_runnable(state.child.id(), state.runnable);
+        state.runnable.is_some()
     }
 
     /// Kills the child and its descendants, and waits until they have exited.

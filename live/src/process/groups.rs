@@ -1,6 +1,7 @@
 //! Finds descendants that have left a child's process group, as PostgreSQL's backends do.
 
 use std::fs;
+use std::io::Read;
 use std::path::Path;
 use std::process::Command;
 
@@ -39,14 +40,23 @@ fn descendants_in(table: &[Entry], group: u32) -> Vec<u32> {
     groups
 }
 
-pub(super) fn is_any_runnable(group: u32) -> bool {
-    let table = process_table();
-    let groups = descendants_in(&table, group);
-    table.iter().filter(|it| groups.contains(&it.group)).any(|process| {
-        // On Linux, the state of a process is that of its first thread.
-        let mut threads = super::entries(Path::new(&format!("/proc/{}/task", process.id)));
-        process.is_runnable || threads.any(|thread| read_stat(&thread).is_some_and(|it| it.is_runnable))
+/// Returns a runnable process among the descendants of a group. Trying the `last` one first saves listing all processes.
+pub(super) fn find_runnable(group: u32, last: Option<u32>) -> Option<u32> {
+    last.filter(|id| has_runnable_thread(*id)).or_else(|| {
+        let table = process_table();
+        let groups = descendants_in(&table, group);
+        let mut members = table.iter().filter(|process| groups.contains(&process.group));
+        members
+            .find(|process| process.is_runnable || has_runnable_thread(process.id))
+            .map(|process| process.id)
     })
+}
+
+/// On Linux, the state of a process is only that of its first thread.
+fn has_runnable_thread(id: u32) -> bool {
+    super::entries(Path::new(&format!("/proc/{id}/task")))
+        .filter_map(|path| read_stat(&path))
+        .any(|thread| thread.is_runnable)
 }
 
 /// Kills the group of each process whose environment has this entry. A daemon has no other tie to its ancestors.
@@ -76,8 +86,10 @@ fn read_proc() -> Vec<Entry> {
 
 fn read_stat(directory: &Path) -> Option<Entry> {
     let id = directory.file_name()?.to_str()?.parse().ok()?;
-    let stat = fs::read(directory.join("stat")).ok()?;
-    parse(id, String::from_utf8_lossy(&stat).rsplit_once(')')?.1)
+    // The fields that matter come first, after a name of at most 64 bytes.
+    let mut stat = [0; 128];
+    let length = fs::File::open(directory.join("stat")).ok()?.read(&mut stat).ok()?;
+    parse(id, String::from_utf8_lossy(&stat[..length]).rsplit_once(')')?.1)
 }
 
 fn run_ps() -> Vec<Entry> {

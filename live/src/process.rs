@@ -12,6 +12,7 @@ mod tail;
 mod tests;
 mod watchdog;
 
+use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, ExitStatus, Stdio};
 use std::sync::{Mutex, MutexGuard, PoisonError};
@@ -43,8 +44,8 @@ struct State {
     /// `None` once the child is reaped, after which its ID may belong to another process.
     watchdog: Option<Watchdog>,
     stopped_groups: Vec<u32>,
-    /// The descendant that was runnable at the last check.
-    runnable: Option<u32>,
+    /// The processes that are known not to descend from the child.
+    unrelated: BTreeSet<u32>,
 }
 
 impl Process {
@@ -60,7 +61,8 @@ impl Process {
         let (stdin, stdout) = pipes.unwrap_or((Stdio::null(), stderr.try_clone()?.into()));
         let child = os::spawn_group(command.stdin(stdin).stdout(stdout).stderr(stderr))?;
         watchdog.watch(&[child.id()]);
-        let state = State { child, watchdog: Some(watchdog), stopped_groups: Vec::new(), runnable: None };
+        let state =
+            State { child, watchdog: Some(watchdog), stopped_groups: Vec::new(), unrelated: BTreeSet::new() };
         Ok(Self { name: name.to_owned(), tail, state: Mutex::new(state) })
     }
 
@@ -85,8 +87,7 @@ impl Process {
     /// Returns `true` if a thread of the child or of a descendant is running, or waiting for a processor or a disk.
     pub(crate) fn is_busy(&self) -> bool {
         let state = &mut *lock(&self.state);
-        state.runnable = groups::find_runnable(state.child.id(), state.runnable);
-        state.runnable.is_some()
+        groups::is_any_runnable(state.child.id(), &mut state.unrelated)
     }
 
     /// Kills the child and its descendants, and waits until they have exited.

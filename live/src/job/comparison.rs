@@ -10,6 +10,7 @@ pub(crate) mod footprint;
 pub(crate) mod hold;
 pub(crate) mod lens;
 pub(crate) mod noise;
+pub(crate) mod overwrite;
 pub(crate) mod part;
 pub(crate) mod profile;
 pub(crate) mod rules;
@@ -22,6 +23,7 @@ use std::collections::BTreeSet;
 use fencepost_scenarios::internal::job::{Condition, Job, Schedule};
 
 use self::case::{Case, Caveat, Comparison, Doubt, Verdict};
+use self::overwrite::masked_overwrite;
 use self::part::Part;
 use self::profile::Profile;
 use super::record::exchange::commits;
@@ -75,8 +77,11 @@ pub(crate) fn judge(
     schedule: Schedule,
     trial: &Trial,
 ) -> Result<Verdict, Box<Order>> {
-    let verdict = compare(job, profile, states, schedule, trial)?;
     let Trial { record, notes } = trial;
+    let verdict = match (compare(job, profile, states, schedule, trial)?, masked_overwrite(record, profile)) {
+        (Verdict::Serial(_), Some(name)) => Verdict::Doubt(Doubt::MaskedOverwrite(name), Vec::new()),
+        (verdict, _) => verdict,
+    };
     if record.state.failed_check.is_none() {
         let is_decided = matches!(verdict, Verdict::Doubt(..)) && !job.checks.is_empty();
         return Ok(if is_decided { Verdict::Serial(Some(Caveat::Checked)) } else { verdict });

@@ -53,7 +53,7 @@ pub(crate) fn outcome_of(
             failed(Finding { harm: Harm::FailedCheck, message, ..finding(differences) })
         }
         Verdict::Doubt(doubt, differences) => {
-            let (reason, finding) = (explain_doubt(doubt, &differences), finding(differences));
+            let (reason, finding) = (explain_doubt(&doubt, &differences), finding(differences));
             let mistake = finding
                 .mistake
                 .filter(|mistake| *mistake == Mistake::IgnoredRowCount && doubt == Doubt::SkippedWork);

@@ -85,9 +85,8 @@ pub(crate) trait Lab {
 
     /// Runs an order, and adds the result of each of its prefixes.
     fn run_into(&mut self, states: &mut States, order: &Order, purpose: Purpose) -> Result<(), Abort> {
-        let prefixes = (1..=order.programs.len()).map(|length| order.prefix(length));
         states.insert(Order::default(), Serial::default());
-        states.extend(prefixes.chain([order.clone()]).zip(self.serial(order, purpose)?));
+        states.extend(order.steps().zip(self.serial(order, purpose)?));
         Ok(())
     }
 }

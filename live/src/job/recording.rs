@@ -55,6 +55,7 @@ impl<'l> Recording<'l> {
             queue.extend(serde_json::to_value(&result));
             return Ok(result);
         }
+        // A search that prunes has fewer passes as evidence, and so may repeat a serial run more often.
         let next = if queue.len() > 1 { queue.pop_front() } else { queue.front().cloned() };
         Ok(next
             .and_then(|value| serde_json::from_value(value).ok())

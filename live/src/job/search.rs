@@ -3,6 +3,7 @@
 mod decision;
 mod leases;
 mod plan;
+mod pruning;
 mod survey;
 
 use std::collections::BTreeMap;
@@ -12,6 +13,7 @@ use fencepost_scenarios::internal::job::{Condition, ConditionResult, Finding, Jo
 
 use self::leases::Leases;
 use self::plan::{sample, schedules_of, stages};
+use self::pruning::Neighbours;
 use self::survey::{Survey, Untestable};
 use super::comparison::crash::crash_of;
 use super::comparison::footprint::Footprint;
@@ -39,8 +41,8 @@ pub(crate) struct Search<'s> {
     leases: Leases,
     crashes: Crashes,
     has_tried_waiter: bool,
-    /// The number of serial runs that have only looked for unstable data.
-    serial_repeats: usize,
+    /// The number of runs since the survey that could have shown unstable data.
+    stable_runs: usize,
     prunes: bool,
 }
 
@@ -70,24 +72,12 @@ pub(crate) fn measure(
         }
     };
     let all = stages(&profile, job.has_rival());
-    if let Some(schedule) = audit.only {
-        let has_it = |(base, trace): &(Schedule, &Trace)| {
-            (base.is_swapped, base.is_later_run) == (schedule.is_swapped, schedule.is_later_run)
-                && schedule.stop.is_none_or(|stop| {
-                    stop < trace.exchanges.len()
-                        && (schedule.condition != Condition::Expiry || !trace.expiries(stop).is_empty())
-                })
-        };
-        if !all.iter().any(has_it) {
-            let advice = "its requests have changed; run the audit without --schedule";
-            return Err(Error::Refused(format!("the job has no schedule {schedule}\n{advice}")));
-        }
-    }
+    let only = audit.only.map(|schedule| locate(schedule, &all)).transpose()?;
     audit.requests = (
         all.iter().map(|(_, trace)| trace.exchanges.len()).sum(),
         all.iter().map(|(_, trace)| sample(trace).len()).sum(),
     );
-    let (footprints, leases, crashes, has_tried_waiter, serial_repeats) = Default::default();
+    let (footprints, leases, crashes, has_tried_waiter, stable_runs) = Default::default();
     let mut search = Search {
         lab,
         job,
@@ -99,12 +89,30 @@ pub(crate) fn measure(
         leases,
         crashes,
         has_tried_waiter,
-        serial_repeats,
+        stable_runs,
         prunes,
     };
-    let result = search.run(audit, progress);
+    let result = search.run(audit, only, progress);
+    for finding in audit.results.iter_mut().flat_map(|result| &mut result.finding) {
+        finding.schedule = search.profile.numbered(finding.schedule);
+    }
     describe_coverage(audit, &search.profile, &search.states);
     result
+}
+
+/// Finds the request that the user's schedule names.
+fn locate(schedule: Schedule, stages: &[(Schedule, &Trace)]) -> Result<Schedule, Error> {
+    let stage = stages.iter().find(|(base, _)| {
+        (base.is_swapped, base.is_later_run) == (schedule.is_swapped, schedule.is_later_run)
+    });
+    let located = stage.and_then(|(_, trace)| {
+        let Some(number) = schedule.stop else { return Some(schedule) };
+        let stop = *trace.numbering().get(number)?;
+        (schedule.condition != Condition::Expiry || !trace.expiries(stop).is_empty())
+            .then_some(Schedule { stop: Some(stop), ..schedule })
+    });
+    let advice = "its requests have changed; run the audit without --schedule";
+    located.ok_or_else(|| Error::Refused(format!("the job has no schedule {schedule}\n{advice}")))
 }
 
 impl Search<'_> {
@@ -117,24 +125,22 @@ impl Search<'_> {
         }
     }
 
-    fn run(&mut self, audit: &mut JobAudit, progress: &dyn Fn(u64, u64)) -> Result<(), Error> {
+    fn run(
+        &mut self,
+        audit: &mut JobAudit,
+        only: Option<Schedule>,
+        progress: &dyn Fn(u64, u64),
+    ) -> Result<(), Error> {
         let mut finished = 0;
         for (index, condition) in Condition::ALL.into_iter().enumerate() {
-            let schedules = self.plan(condition, audit.only);
-            let left: usize =
-                Condition::ALL[index..].iter().map(|later| self.plan(*later, audit.only).len()).sum();
+            let schedules = self.plan(condition, only);
+            let left: usize = Condition::ALL[index..].iter().map(|later| self.plan(*later, only).len()).sum();
             // Whatever breaks under a weak condition would break under the stronger ones too.
             let is_moot = audit.failure().is_some_and(|failure| {
                 !condition.is_caution()
                     || failure.condition == Condition::Order && !self.job.required.contains(&condition)
             });
-            audit.results[index] = if condition == Condition::Errors
-                && (self.crashes.first.is_some() || self.crashes.schedules > 0 && !is_moot)
-            {
-                let (schedules, finding) = (self.crashes.schedules, self.crashes.first.take());
-                let status = if finding.is_some() { Status::Failed } else { Status::Passed };
-                ConditionResult { condition, status, explanation: String::new(), schedules, finding }
-            } else if audit.only.is_some() && schedules.is_empty() {
+            audit.results[index] = if only.is_some() && schedules.is_empty() {
                 ConditionResult::not_tested(condition, "Only one schedule was run.")
             } else if is_moot {
                 ConditionResult::not_tested(condition, "A weaker condition already breaks the job.")
@@ -143,15 +149,35 @@ impl Search<'_> {
                     progress(finished + done, finished + left as u64)
                 })?
             };
-            if condition == Condition::Order
-                && audit.results[index].status == Status::Passed
-                && let Some(reason) = self.gap_in_evidence().filter(|_| audit.only.is_none())
-            {
-                audit.results[index] = inconclusive(condition, &reason);
-            }
             finished += schedules.len() as u64;
         }
+        self.conclude_interleavings(audit);
         Ok(())
+    }
+
+    /// Completes `order`, and `errors`, which shares its runs. This comes last, because any condition can widen the masks.
+    fn conclude_interleavings(&mut self, audit: &mut JobAudit) {
+        let mut results = audit.results.iter_mut();
+        let [Some(order), Some(errors)] = [Condition::Order, Condition::Errors]
+            .map(|condition| results.find(|result| result.condition == condition))
+        else {
+            return;
+        };
+        let has_passed = order.status == Status::Passed;
+        if let Some(reason) = self.gap_in_evidence().filter(|_| has_passed && audit.only.is_none()) {
+            *order = inconclusive(Condition::Order, &reason);
+        }
+        let (schedules, finding) = (self.crashes.schedules, self.crashes.first.take());
+        if has_passed || finding.is_some() {
+            let status = if finding.is_some() { Status::Failed } else { Status::Passed };
+            *errors = ConditionResult {
+                condition: Condition::Errors,
+                status,
+                explanation: String::new(),
+                schedules,
+                finding,
+            };
+        }
     }
 
     /// Returns the reason why interleavings that all left correct data are no pass.
@@ -218,7 +244,10 @@ impl Search<'_> {
         decide_all().or_else(|abort| match abort {
             Abort::Fatal(error) => Err(error),
             Abort::Limit(problem, _) => Ok(vec![Outcome::Doubt(
-                format!("In the schedule {schedule}, an instance {problem}. If it is slow, raise --timeout."),
+                format!(
+                    "In the schedule {}, an instance {problem}. If it is slow, raise --timeout.",
+                    self.profile.numbered(schedule)
+                ),
                 None,
             )]),
         })
@@ -236,6 +265,7 @@ impl Search<'_> {
     fn learn_from(&mut self, trial: &Trial, schedule: Schedule) {
         self.footprints.push((schedule, Footprint::of(trial)));
         self.crashes.schedules += 1;
+        self.stable_runs += 1;
         for crash in [A, B]
             .into_iter()
             .filter_map(|instance| crash_of(&trial.record, instance, &self.profile, &self.states))
@@ -262,8 +292,14 @@ impl Search<'_> {
     fn equivalent(&self, schedule: Schedule) -> Option<Footprint> {
         let before = schedule.stop.filter(|_| schedule.condition == Condition::Order)?.checked_sub(1)?;
         let footprint = self.footprint(Schedule { stop: Some(before), ..schedule })?;
-        footprint
-            .commutes_with(self.profile.trace(schedule), before, &self.surroundings.indirections)
-            .then_some(footprint)
+        let (profile, indirections) = (&self.profile, &self.surroundings.indirections);
+        let neighbours = Neighbours {
+            profile,
+            indirections,
+            trace: profile.trace(schedule),
+            index: before,
+            rival: &footprint,
+        };
+        neighbours.commute().then_some(footprint)
     }
 }

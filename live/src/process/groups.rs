@@ -1,5 +1,6 @@
 //! Finds descendants that have left a child's process group, as PostgreSQL's backends do.
 
+use std::collections::BTreeSet;
 use std::fs;
 use std::io::Read;
 use std::path::Path;
@@ -40,16 +41,22 @@ fn descendants_in(table: &[Entry], group: u32) -> Vec<u32> {
     groups
 }
 
-/// Returns a runnable process among the descendants of a group. Trying the `last` one first saves listing all processes.
-pub(super) fn find_runnable(group: u32, last: Option<u32>) -> Option<u32> {
-    last.filter(|id| has_runnable_thread(*id)).or_else(|| {
-        let table = process_table();
-        let groups = descendants_in(&table, group);
-        let mut members = table.iter().filter(|process| groups.contains(&process.group));
-        members
-            .find(|process| process.is_runnable || has_runnable_thread(process.id))
-            .map(|process| process.id)
-    })
+/// Returns `true` if a descendant of a group is runnable. The caller asks many times a second, so it keeps the IDs of
+/// the `unrelated` processes, whose state need not be read again.
+pub(super) fn is_any_runnable(group: u32, unrelated: &mut BTreeSet<u32>) -> bool {
+    let table = if cfg!(target_os = "linux") {
+        let current =
+            BTreeSet::from_iter(super::entries(Path::new("/proc")).filter_map(|directory| id_of(&directory)));
+        unrelated.retain(|id| current.contains(id));
+        current.difference(unrelated).filter_map(|id| read_stat(Path::new(&format!("/proc/{id}")))).collect()
+    } else {
+        run_ps()
+    };
+    let groups = descendants_in(&table, group);
+    let (members, others): (Vec<_>, Vec<_>) =
+        table.iter().partition(|process| groups.contains(&process.group));
+    unrelated.extend(others.iter().map(|process| process.id));
+    members.iter().any(|process| process.is_runnable || has_runnable_thread(process.id))
 }
 
 /// On Linux, the state of a process is only that of its first thread.
@@ -84,8 +91,12 @@ fn read_proc() -> Vec<Entry> {
     super::entries(Path::new("/proc")).filter_map(|directory| read_stat(&directory)).collect()
 }
 
+fn id_of(directory: &Path) -> Option<u32> {
+    directory.file_name()?.to_str()?.parse().ok()
+}
+
 fn read_stat(directory: &Path) -> Option<Entry> {
-    let id = directory.file_name()?.to_str()?.parse().ok()?;
+    let id = id_of(directory)?;
     // The fields that matter come first, after a name of at most 64 bytes.
     let mut stat = [0; 128];
     let length = fs::File::open(directory.join("stat")).ok()?.read(&mut stat).ok()?;

@@ -38,7 +38,7 @@ pub(crate) enum Caveat {
     Repaired,
 }
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Doubt {
     /// An instance reported success although it did not do its work. That can be a deliberate skip.
     SkippedWork,
@@ -50,6 +50,8 @@ pub(crate) enum Doubt {
     UnfitCheck,
     /// The data has a value that was sent only in a call that its idempotency key made the endpoint drop.
     Undelivered,
+    /// An instance has overwritten this masked number after a stale read of it.
+    MaskedOverwrite(String),
 }
 
 /// A trial, prepared for comparisons.
@@ -182,12 +184,7 @@ impl<'c> Case<'c> {
         if let Some(equal) = admissible.iter().filter(|it| it.is_equal).max_by_key(|it| it.successes) {
             return self.weigh_equal(equal, &admissible, states);
         }
-        // The server has refused the work of an instance that it failed, so that work is not what is missing.
-        let has_error = self
-            .record
-            .exchanges
-            .iter()
-            .any(|sent| sent.is_error() && !self.record.has_succeeded(sent.instance));
+        let has_error = self.has_failed_on_error();
         let closest = admissible
             .iter()
             .min_by_key(|it| (it.is_short, it.differences.len(), has_error.then_some(it.successes)));
@@ -210,7 +207,14 @@ impl<'c> Case<'c> {
         }
     }
 
+    /// The server has refused the work of an instance that it failed, so that work is not what is missing.
+    /// For example, a count is too high because the loser of a unique key had already increased it.
+    fn has_failed_on_error(&self) -> bool {
+        self.record.exchanges.iter().any(|sent| sent.is_error() && !self.record.has_succeeded(sent.instance))
+    }
+
     /// States that more instances have done the same work with success than succeed in any order, if they have.
+    /// For example, both accept a one-time code, which matters more than the refusal that is then not counted.
     fn surplus_successes(&self, orders: &[&Comparison], states: &States) -> Option<Vec<Difference>> {
         let best =
             orders.iter().max_by_key(|comparison| (comparison.successes, comparison.order.programs.len()))?;
@@ -226,19 +230,13 @@ impl<'c> Case<'c> {
 
     /// Decides a trial whose data equals only that of an order in which an instance does less, or is refused.
     fn weigh_equal(&self, equal: &Comparison, others: &[&Comparison], states: &States) -> Verdict {
-        // Once the lease has expired, both have work to do, and that of one is missing.
-        let after_gap = others.iter().filter(|it| !it.is_short && !it.is_equal && it.order.gap.is_some());
-        if let Some(it) =
-            after_gap.min_by_key(|it| (it.excuse.is_none(), it.differences.len())).filter(|_| equal.is_short)
-        {
-            return it.verdict();
+        if let Some(due) = due_again(equal, others) {
+            return due.verdict();
         }
         if equal.successes < self.successes(Part::Doubtful) {
             return self.weigh_unrefused(equal, others, states);
         }
-        // If the result depends on which rival comes first, the other one's write has been replaced.
-        let swapped = Order::of(&Vec::from_iter(equal.order.programs.iter().rev().copied()));
-        match others.iter().find(|it| it.order == swapped && !it.is_equal && it.is_short) {
+        match replaced_rival(equal, others) {
             Some(it) if !self.job.allows_skipped_work => {
                 Verdict::Doubt(Doubt::SkippedWork, it.differences.clone())
             }
@@ -257,7 +255,8 @@ impl<'c> Case<'c> {
         }
     }
 
-    /// Decides a trial in which more instances succeed than in any order with the same data.
+    /// Decides a trial in which more instances succeed than in any order with the same data. That is a failure only if
+    /// each did all the work, as when both spend one balance. Two instances that divide a batch rightly both succeed.
     fn weigh_unrefused(&self, equal: &Comparison, others: &[&Comparison], states: &States) -> Verdict {
         // An instance that is refused can write too, so the order with the most instances has all the writes.
         let longest = others.iter().filter(|it| it.is_equal).max_by_key(|it| it.order.programs.len());
@@ -290,6 +289,7 @@ impl<'c> Case<'c> {
 
     /// Returns `true` if the data is that of the start of an order, whose later instances only take other rows from
     /// the prepared data. A lost update differs from that, because each run changes the same row.
+    /// For example, both instances mark the first of two tasks as done, and the second is left for the next run.
     fn leaves_work_pending(&self, order: &Order, states: &States) -> bool {
         let is_start = |length| self.view(&states[&order.prefix(length)]) == self.data;
         let rest = self.view(&states[order]).minus(&self.data);
@@ -312,6 +312,23 @@ impl<'c> Case<'c> {
         };
         differences(&self.data, &before).into_iter().take(1).map(counted).collect()
     }
+}
+
+/// Returns an order in which the passing of time gives both instances work. If both wrote, the work of one is missing.
+/// For example, a fee is due again once its marker has expired, but the late holder overwrites the second one.
+fn due_again<'c>(equal: &Comparison, others: &[&'c Comparison]) -> Option<&'c Comparison> {
+    let after_gap = others
+        .iter()
+        .copied()
+        .filter(|other| !other.is_short && !other.is_equal && other.order.gap.is_some());
+    after_gap.min_by_key(|other| (other.excuse.is_none(), other.differences.len())).filter(|_| equal.is_short)
+}
+
+/// Returns the reverse order, if the first of two rivals wins in each. If both wrote, one write has been replaced.
+/// For example, two users book one seat, and both are told that they have it.
+fn replaced_rival<'c>(equal: &Comparison, others: &[&'c Comparison]) -> Option<&'c Comparison> {
+    let swapped = Order::of(&Vec::from_iter(equal.order.programs.iter().rev().copied()));
+    others.iter().copied().find(|other| other.order == swapped && !other.is_equal && other.is_short)
 }
 
 /// Tells a lost change of a number from a doubled one by the direction in which serial runs move it.

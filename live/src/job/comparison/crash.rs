@@ -3,7 +3,8 @@
 use super::profile::Profile;
 use super::trace::Trace;
 use crate::job::record::exchange::Exchange;
-use crate::job::record::serial::States;
+use crate::job::record::mask::pattern;
+use crate::job::record::serial::{Serial, States};
 use crate::job::record::{Ending, Record};
 use crate::wire::Answer;
 
@@ -44,8 +45,14 @@ pub(crate) fn crash_of<'r>(
             && !profile.has_written(sent)
             && sent.summary.answer != Answer::Yes
     };
+    // An uncaught exception exits with 1, as many refusals do, so the last line must agree too.
+    let last_line = record.instances[instance].output.last().map(|line| pattern(line));
+    let ends_alike = |serial: &Serial| {
+        serial.ending.as_ref() == Some(ending)
+            && (last_line.is_none() || last_line == serial.output.last().map(|line| pattern(line)))
+    };
     let is_orderly = match ending {
-        _ if own_runs().any(|(_, serial)| serial.ending.as_ref() == Some(ending)) => true,
+        _ if own_runs().any(|(_, serial)| ends_alike(serial)) => true,
         Ending::Responded(Some(status)) => *status < 500,
         Ending::Exited(Some(_)) => is_at_lock || exchanges.iter().any(is_rejected),
         _ => false,

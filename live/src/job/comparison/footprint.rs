@@ -8,14 +8,14 @@ use super::trace::Trace;
 use crate::job::record::exchange::Exchange;
 use crate::job::record::state::{Cell, Place, Rows};
 use crate::job::record::{B, Trial, Wait};
-use crate::wire::{Access, Answer};
+use crate::wire::Answer;
 
 #[derive(Clone)]
 pub(crate) struct Footprint {
     /// The rival's requests. One that was still waiting when A resumed has no end.
     pub(crate) exchanges: Vec<Exchange>,
     /// The rows that it added and removed, if they could be read.
-    changes: Option<Rows>,
+    pub(crate) changes: Option<Rows>,
     pub(crate) wait: Option<Wait>,
 }
 
@@ -58,43 +58,13 @@ impl Footprint {
 
     /// Returns `true` if the rival looked at a hold without taking it, and then waited or did less than it does `alone`.
     pub(crate) fn is_deterred(&self, (hold, trace): (&Hold, &Trace), alone: &Trace) -> bool {
-        let (commits, acquire) = (alone.commits(), trace.acquire(hold));
-        let mut writes = (0..commits.len())
-            .filter(|index| alone.has_effect(*index))
-            .flat_map(|index| alone.authors(index, &commits));
+        let acquire = trace.acquire(hold);
         let looks = |own: &Exchange| {
             own.stop.shape == acquire.stop.shape
                 || hold.row.as_ref().is_some_and(|row| own.mentions(&row.place))
         };
         self.exchanges.iter().any(looks)
             && !self.repeats(acquire)
-            && (self.wait == Some(Wait::Lock) || writes.any(|index| !self.repeats(&alone.exchanges[index])))
-    }
-
-    /// Returns `true` if it makes no difference whether a request of A comes before or after all of this.
-    pub(crate) fn commutes_with(&self, trace: &Trace, index: usize, indirections: &BTreeSet<String>) -> bool {
-        let request = &trace.exchanges[index];
-        let near = Vec::from_iter(self.exchanges.iter().filter(|own| own.server == request.server));
-        let is_silent = trace.observations.contains_key(&index) && !trace.has_effect(index);
-        // A read in a transaction may take a lock, or fix the snapshot that later reads see.
-        let is_plain_read = request.access == Access::Read
-            && !request.summary.is_in_transaction
-            && !request.is_ddl()
-            && trace.commits()[..index].iter().all(|commit| *commit != Some(index))
-            && !request.stop.shape.starts_with("rollback")
-            && request.names.is_disjoint(indirections)
-            && is_silent;
-        // Any other rival that has not finished may hold locks that no state shows.
-        let is_shut_out =
-            self.wait == Some(Wait::Lock) && near.iter().all(|own| own.stop.shape == near[0].stop.shape);
-        near.is_empty()
-            || is_shut_out && is_silent && self.changes == Some(Rows::default())
-            || is_plain_read
-                && self.wait.is_none()
-                && !near.iter().any(|own| own.is_ddl())
-                && self
-                    .changes
-                    .as_ref()
-                    .is_some_and(|rows| !rows.places().iter().any(|place| request.mentions(place)))
+            && (self.wait == Some(Wait::Lock) || alone.effective_requests().any(|write| !self.repeats(write)))
     }
 }

@@ -110,12 +110,10 @@ fn hold_of(versions: &[Version], observations: &Observations, mask: &Mask) -> Op
             let (deadlines, stamps): (Vec<f64>, Vec<f64>) =
                 ahead(text, version).into_iter().partition(is_future);
             let end = value(&last.new, column);
+            // A deadline that the job ends early is a release, as in `SET locked_until = now()`.
             let is_pulled_back =
                 !deadlines.is_empty() && end.is_none_or(|end| !ahead(end, last).iter().any(is_future));
-            // An amount that is reserved and then freed is data, unlike an owner or a flag.
-            let is_restored = end.is_some()
-                && end == value(&first.old, column)
-                && (text == "1" || text.parse::<f64>().is_err());
+            let is_restored = end.is_some() && end == value(&first.old, column) && is_flag_or_owner(text);
             hold.is_released |= hold.is_deleted || is_pulled_back || is_restored;
             hold.is_stamped |= !stamps.is_empty();
             hold.stores_time |= hold.is_stamped || !deadlines.is_empty();
@@ -129,6 +127,11 @@ fn hold_of(versions: &[Version], observations: &Observations, mask: &Mask) -> Op
         .filter_map(|[_, state]| row.lifetime_names().find_map(|name| state.lifetimes.get(&name)));
     hold.deadlines.extend(lifetimes.max().map(|lifetime| rounded(lifetime.as_secs_f64())));
     (hold.is_released || hold.is_timed()).then_some(hold)
+}
+
+/// An amount that is reserved and then freed, such as `reserved = 40`, is data. `locked = 1` and `owner = 'a'` are not.
+fn is_flag_or_owner(text: &str) -> bool {
+    text == "1" || text.parse::<f64>().is_err()
 }
 
 /// Allows for a first reading that is a little late.

@@ -180,6 +180,11 @@ impl Lens {
             .any(|name| self.lifetimes.get(&pattern(&name)).is_some_and(|length| *length <= self.transient))
     }
 
+    /// Returns `true` if a key is no longer compared once some time has been skipped.
+    pub(crate) fn expires_within(&self, key: &str, gap: &Gap) -> bool {
+        self.lifetimes.get(&pattern(key)).is_some_and(|length| *length <= self.transient + gap.length)
+    }
+
     fn exclude(&self, name: &str) -> bool {
         self.excluded.borrow_mut().insert(self.mask.text(name));
         true

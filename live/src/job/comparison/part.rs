@@ -4,16 +4,18 @@ use std::collections::BTreeSet;
 
 use super::profile::Profile;
 use crate::job::record::exchange::{Exchange, commits};
+use crate::job::record::state::Row;
 use crate::job::record::{A, Program, Record};
 
 /// Whether an instance has to be part of the serial order.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Part {
-    /// It failed, or saw that it had nothing to do.
+    /// It failed, or saw that it had nothing to do. For example, it was refused the lock and exited with 0.
     Optional,
-    /// It reported success after a write was rejected, or after only some of its writes.
+    /// It reported success after a write was rejected, or after only some of its writes. For example, its `UPDATE`
+    /// matched no row, which it may or may not have noticed.
     Doubtful,
-    /// It has done all its work.
+    /// It has done all its work, even if it then failed. For example, it committed, and its release raised an error.
     Required,
 }
 
@@ -39,7 +41,12 @@ pub(crate) fn attempts<'e>(
 pub(crate) fn has_left_work(record: &Record, profile: &Profile) -> bool {
     let done = writes(&record.of(A), profile);
     let mut work = profile.work.iter().filter(|(program, _)| *program == record.instances[A].program);
+    // A script's response need not show that it refused, but the task then stays in a place that a lone run clears.
+    let cleared = profile.traces.iter().flat_map(|trace| &trace.holds).filter(|hold| hold.is_deleted);
+    let remains =
+        |row: &Row| record.state.rows.added().any(|left| (&left.place, &left.key) == (&row.place, &row.key));
     !record.has_succeeded(A) && record.resumption().is_none()
+        || cleared.flat_map(|hold| &hold.row).any(remains)
         || !work.all(|(_, shapes)| shapes.is_subset(&done))
 }
 

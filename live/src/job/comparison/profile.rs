@@ -8,7 +8,6 @@ use fencepost_scenarios::internal::job::Schedule;
 use super::difference::{differences, excess};
 use super::hold::Hold;
 use super::lens::Lens;
-use super::noise::VARIES;
 use super::trace::Trace;
 use crate::job::record::Program;
 use crate::job::record::exchange::Exchange;
@@ -134,6 +133,11 @@ impl Profile {
             && states.values().any(|it| self.lens.view(&it.state, &Gap::default()).0.keys().any(is_data))
     }
 
+    /// Returns `true` if the prepared data has a key that expires, or if that is unknown.
+    pub(crate) fn has_prepared_lifetimes(&self) -> bool {
+        self.traces[0].observations.get(&0).is_none_or(|[before, _]| !before.lifetimes.is_empty())
+    }
+
     /// Returns `true` if a write has taken effect, or will with its transaction.
     pub(crate) fn has_written(&self, exchange: &Exchange) -> bool {
         self.writes.has_succeeded(exchange)
@@ -154,32 +158,6 @@ impl Profile {
         is_wanted && !hold.is_released
     }
 
-    /// Returns the name of a masked number that one run has left, and that the next has read and replaced.
-    pub(crate) fn masked_input(&self) -> Option<String> {
-        let follower = &self.traces[1];
-        let is_lock =
-            |row: &Row| follower.locks().flat_map(|lock| &lock.row).any(|own| own.place == row.place);
-        follower.changes.removed().filter(|row| !is_lock(row)).find_map(|old| {
-            let mut masked = self.lens.selection.apply(old)?;
-            self.lens.noise.apply(&mut masked);
-            let new =
-                follower.changes.added().find(|new| (&new.place, &new.key) == (&old.place, &old.key))?;
-            let is_read = |value: &str| {
-                follower
-                    .exchanges
-                    .iter()
-                    .any(|sent| sent.mentions(&old.place) && sent.response.split(' ').next() == Some(value))
-            };
-            let mut replaced = old
-                .cells
-                .iter()
-                .filter(|(column, value)| new.value(column) != Some(value) && value.parse::<f64>().is_ok());
-            let (column, _) =
-                replaced.find(|(column, value)| masked.value(column) == Some(VARIES) && is_read(value))?;
-            Some(old.name_of(column))
-        })
-    }
-
     /// Returns `true` if an instance has tried to take a lock, and has never got one.
     pub(crate) fn is_locked_out(&self, exchanges: &[&Exchange]) -> bool {
         exchanges.iter().any(|sent| self.acquires.contains(sent))
@@ -190,6 +168,13 @@ impl Profile {
     pub(crate) fn trace(&self, schedule: Schedule) -> &Trace {
         &self.traces
             [(2 * usize::from(schedule.is_swapped) + usize::from(schedule.is_later_run)) % self.traces.len()]
+    }
+
+    /// Returns a schedule as `--schedule` takes it.
+    pub(crate) fn numbered(&self, schedule: Schedule) -> Schedule {
+        let stop =
+            self.trace(schedule).numbering().into_iter().position(|index| Some(index) == schedule.stop);
+        Schedule { stop, ..schedule }
     }
 
     /// Returns what the other instance does if it goes first.

@@ -8,6 +8,7 @@ use super::difference::excess;
 use super::lens::values_in;
 use super::part::attempts;
 use super::profile::Profile;
+use super::trace::Trace;
 use crate::job::record::exchange::{Exchange, Server, words_of};
 use crate::job::record::serial::{Gap, Order, States};
 use crate::job::record::state::{Place, Row, Rows, State};
@@ -38,6 +39,9 @@ pub(crate) enum Rule {
     /// IDs from a Redis counter have a gap. That matters only if they must be consecutive.
     /// For example, the loser of `HSETNX` has drawn an ID in vain.
     SkippedId,
+    /// After a takeover, a place to which each claim adds rows has those of a second claim, or some that no serial run has.
+    /// For example, a queue's list of events says `stalled`, and `active` twice.
+    LoggedTakeover,
     /// No serial run writes this data, so there is nothing to compare it with.
     /// For example, the loser stores its error in `last_error`.
     ConflictNote,
@@ -112,6 +116,7 @@ impl Mismatch<'_> {
             all.into_iter()
                 .flatten()
                 .min()
+                .or_else(|| self.is_of_takeover(difference, &surplus).then_some(Rule::LoggedTakeover))
                 .or_else(|| self.is_untouched(difference).then_some(Rule::ConflictNote))
         };
         if let Some(rules) = self.differences.iter().map(rule).collect::<Option<Vec<_>>>() {
@@ -159,6 +164,33 @@ impl Mismatch<'_> {
         !touched.any(|(place, name)| difference.is_count || *name == difference.name || name == place)
     }
 
+    /// Returns the change of the data by each of some requests of the serial runs.
+    fn changes_by(&self, is_selected: fn(&Trace, usize) -> bool) -> impl Iterator<Item = Rows> {
+        let observations = self.profile.traces.iter().flat_map(move |trace| {
+            trace.observations.iter().filter(move |(index, _)| is_selected(trace, **index))
+        });
+        observations.map(|(_, [before, after])| self.view(after).minus(&self.view(before)))
+    }
+
+    fn is_of_takeover(&self, difference: &Difference, surplus: &Rows) -> bool {
+        let place = surplus
+            .places()
+            .into_iter()
+            .find(|place| place.name == difference.place && place.server.is_store());
+        let Some(place) = place.filter(|_| difference.is_count && self.trial.notes.gap.is_some()) else {
+            return false;
+        };
+        let claims = Vec::from_iter(
+            self.changes_by(Trace::is_claim).map(|rows| rows.within(place)).filter(|rows| rows.growth() > 0),
+        );
+        let surplus = surplus.within(place);
+        let is_changed = |old: &Row| surplus.added().any(|new| new.key == old.key);
+        let is_of_claim = |row: &Row| claims.iter().flat_map(Rows::added).any(|own| own == row);
+        let others =
+            Vec::from_iter(surplus.added().filter(|row| !is_of_claim(row)).map(|row| (row.clone(), 1)));
+        !claims.is_empty() && surplus.removed().all(is_changed) && self.is_novel(&others.into())
+    }
+
     fn number_rule(&self, difference: &Difference) -> Option<Rule> {
         excess(difference).filter(|excess| *excess > 0.0 && !self.is_short)?;
         let is_copy_of = |other: &Difference| {
@@ -167,21 +199,9 @@ impl Mismatch<'_> {
         if self.differences.iter().any(|other| is_copy_of(other) && self.is_token(other)) {
             return Some(Rule::SkippedToken);
         }
-        let (mut is_count, mut is_claim) = (false, false);
-        for trace in &self.profile.traces {
-            for (&index, [before, after]) in
-                trace.observations.iter().filter(|(index, _)| trace.has_effect(**index))
-            {
-                if adds_one(&self.view(after).minus(&self.view(before)), &difference.name) {
-                    is_count = true;
-                    is_claim |= trace
-                        .holds
-                        .iter()
-                        .any(|hold| hold.from == index && hold.to.is_some() && hold.is_timed());
-                }
-            }
-        }
-        if is_claim && self.trial.notes.gap.is_some() {
+        let counts = |changes: Rows| adds_one(&changes, &difference.name);
+        let is_count = self.changes_by(Trace::has_effect).any(counts);
+        if self.trial.notes.gap.is_some() && self.changes_by(Trace::is_claim).any(counts) {
             return Some(Rule::CountedClaim);
         }
         let is_always_zero = values_in(self.states.values())

@@ -79,11 +79,31 @@ impl Trace {
         if writes.is_empty() { vec![committed.last().copied().unwrap_or(index)] } else { writes }
     }
 
+    /// Returns the requests that have an effect, by themselves or with their transaction.
+    pub(crate) fn effective_requests(&self) -> impl Iterator<Item = &Exchange> {
+        let commits = self.commits();
+        let effects = (0..commits.len()).filter(|index| self.has_effect(*index));
+        effects.flat_map(move |index| self.authors(index, &commits)).map(|index| &self.exchanges[index])
+    }
+
+    /// Returns the index of each request by its number in `--schedule`. Those for the catalogue come last, so that
+    /// a schedule from a release that did not count them still names the same request.
+    pub(crate) fn numbering(&self) -> Vec<usize> {
+        let mut indices = Vec::from_iter(0..self.exchanges.len());
+        indices.sort_by_key(|index| self.exchanges[*index].is_of_catalogue);
+        indices
+    }
+
     /// Returns `true` if an exchange has changed a record or a session's locks.
     pub(crate) fn has_effect(&self, index: usize) -> bool {
         self.observations
             .get(&index)
             .is_some_and(|[old, new]| old.rows != new.rows || old.session_locks != new.session_locks)
+    }
+
+    /// Returns `true` if an exchange stores something with a time, which the job changes again once the work is done.
+    pub(crate) fn is_claim(&self, index: usize) -> bool {
+        self.holds.iter().any(|hold| hold.from == index && hold.to.is_some() && hold.is_timed())
     }
 
     /// Returns the length of the shortest lease that the job releases.

@@ -25,7 +25,7 @@ pub(crate) fn without_trials(
         Condition::Expiry => return without_lease(profile, has_skipped_time),
         Condition::Wait => "The rival was not seen to wait for a lock, other than a row's.",
         Condition::Session => "No advisory or named lock was seen.",
-        Condition::Errors => "No interleaving left correct data.",
+        Condition::Errors => "The interleavings did not all pass.",
         Condition::Order | Condition::Kill | Condition::LostResponse => {
             "The job takes effect in its last request."
         }
@@ -74,12 +74,6 @@ pub(crate) fn unaccounted(job: &Job, profile: &Profile, surroundings: &Surroundi
     let keys = Vec::from_iter(holds.map(|hold| pattern(&hold.name).replace('#', "*")));
     if !job.checks.is_empty() {
         None
-    } else if let Some(name) = profile.masked_input() {
-        let flags = flags_for(Setting::Ignore, [&name].into_iter());
-        Some(format!(
-            "The job reads and overwrites {name}, which differs between serial runs, so a lost update there would not show. \
-             State what must hold with --check, or add {flags}."
-        ))
     } else if let Some(key) = keys.first() {
         let flags = flags_for(Setting::Ignore, keys.iter());
         Some(format!(

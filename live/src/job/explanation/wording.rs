@@ -8,7 +8,7 @@ use fencepost_scenarios::internal::quoted;
 use crate::job::comparison::case::Doubt;
 use crate::job::comparison::rules::Rule;
 
-pub(crate) fn explain_doubt(doubt: Doubt, differences: &[Difference]) -> String {
+pub(crate) fn explain_doubt(doubt: &Doubt, differences: &[Difference]) -> String {
     let reason = match doubt {
         Doubt::SkippedWork => "An instance reported success although its write had no effect or was replaced, so its work may be \
                                lost. Check the result of the write, and retry or fail. If the skip is intended, add --allow skipped-work."
@@ -26,9 +26,14 @@ pub(crate) fn explain_doubt(doubt: Doubt, differences: &[Difference]) -> String 
         ),
         Doubt::Excusable(rule) => format!(
             "The data differs only in that {}. If that is harmless, add {}. If it matters, add {}.",
-            symptom(rule),
+            symptom(*rule),
             flags_for(Setting::Ignore, differences.iter().map(|difference| &difference.name)),
             flags_for(Setting::Only, differences.iter().map(|difference| &difference.name)),
+        ),
+        Doubt::MaskedOverwrite(name) => format!(
+            "An instance read {name}, and overwrote it after the other had changed it. That value differs between serial runs, so \
+             a lost update would not show. If the last write may win, add {}.",
+            flags_for(Setting::Ignore, [name].into_iter()),
         ),
         Doubt::UnfitCheck => {
             return "A check fails, but it also fails after as many serial runs. Write it so that it holds after any number of runs.".to_owned();
@@ -47,6 +52,7 @@ pub(crate) fn symptom(rule: Rule) -> &'static str {
         Rule::OwnLog => "the instances stored other values in what may be a log, which they never read",
         Rule::CountedAttempt => "a number is higher, which may count attempts or time",
         Rule::Overtaken => "the instances did their items in another order",
+        Rule::LoggedTakeover => "a takeover left records of its own",
         Rule::SkippedId => "a series of IDs has a gap",
         Rule::ConflictNote => "an instance wrote something that no serial run writes",
     }

@@ -76,6 +76,9 @@ pub(crate) struct Exchange {
     #[serde(skip)]
     pub(crate) scripted: Vec<Request>,
     pub(crate) access: Access,
+    /// Whether it concerns only the catalogue, and no rows.
+    #[serde(default)]
+    pub(crate) is_of_catalogue: bool,
     /// The identifiers of its SQL, or the patterns of its arguments and of those in its script.
     pub(crate) names: BTreeSet<String>,
     /// The text for a reader, in which a script is replaced by what it did.
@@ -105,7 +108,11 @@ pub(crate) fn words_of(text: &str) -> impl DoubleEndedIterator<Item = &str> {
 fn names_in(server: Server, request: &Request) -> Vec<String> {
     match server.is_database() {
         true => words_of(&request.signature).map(str::to_lowercase).collect(),
-        false => request.text.split([' ', ';']).take(REQUEST_WIDTH).map(pattern).collect(),
+        false => {
+            // Any argument of a read may be a key, but those of a long write are mostly its payload.
+            let count = if request.access == Access::Read { usize::MAX } else { REQUEST_WIDTH };
+            request.text.split([' ', ';']).take(count).map(pattern).collect()
+        }
     }
 }
 
@@ -140,6 +147,7 @@ impl Exchange {
             },
             text,
             access: requests.iter().map(|request| request.access).max().unwrap_or(Access::Other),
+            is_of_catalogue: requests.iter().all(|request| request.role == Role::Chatter),
             names: requests.iter().flat_map(|request| names_in(server, request)).collect(),
             may_block: requests.iter().any(|it| it.role == Role::MayBlock) || server.is_database(),
             awaited: requests.iter().map(|it| it.id).collect(),
@@ -190,6 +198,17 @@ impl Exchange {
     pub(crate) fn locks_rows(&self) -> bool {
         self.server.is_database()
             && ["for update", "for no key update"].iter().any(|it| self.stop.shape.contains(it))
+    }
+
+    /// Returns `true` if it only reads the tables or keys that it names, and takes no lock that could hold up a write.
+    pub(crate) fn is_plain_read(&self, indirections: &BTreeSet<String>) -> bool {
+        let may_lock = |name: &String| {
+            ["for", "share", "get_lock"].contains(&name.as_str()) || name.contains("_advisory_")
+        };
+        let is_select = || self.stop.shape.split("; ").all(|statement| statement.starts_with("select"));
+        self.access == Access::Read
+            && self.names.is_disjoint(indirections)
+            && (!self.server.is_database() || is_select() && !self.names.iter().any(may_lock))
     }
 
     /// Returns `true` if it names a table, or a key with the same pattern.

@@ -42,6 +42,11 @@ impl Order {
         }
     }
 
+    /// Returns the order up to each of its instances, and then with its aftermath.
+    pub(crate) fn steps(&self) -> impl Iterator<Item = Order> {
+        (1..=self.programs.len()).map(|length| self.prefix(length)).chain([self.clone()])
+    }
+
     /// Returns all the time that is skipped.
     pub(crate) fn skipped(&self) -> Gap {
         Gap::total(self.gap.as_ref().map(|(_, gap)| gap), self.aftermath.as_ref())

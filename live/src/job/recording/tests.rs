@@ -4,7 +4,7 @@ use std::fs::{self, File};
 use std::io::Read;
 
 use fencepost_scenarios::audit::Status;
-use fencepost_scenarios::internal::job::{Condition, ConditionResult, JobAudit, Setting};
+use fencepost_scenarios::internal::job::{Condition, ConditionResult, JobAudit, Schedule, Setting};
 use flate2::read::GzDecoder;
 
 use super::Recording;
@@ -18,10 +18,10 @@ fn known_jobs() -> Vec<Vec<String>> {
     table.lines().skip(1).map(|line| line.split('\t').map(str::to_owned).collect()).collect()
 }
 
-fn judged(row: &[String], prunes: bool) -> JobAudit {
+fn judged(row: &[String], prunes: bool, only: Option<Schedule>) -> JobAudit {
     use Setting::{Allow, Check, Ignore, Only, Require, Rival};
     let results = Condition::ALL.map(|condition| ConditionResult::not_tested(condition, "")).to_vec();
-    let (mut audit, mut json) = (JobAudit { results, ..JobAudit::default() }, String::new());
+    let (mut audit, mut json) = (JobAudit { results, only, ..JobAudit::default() }, String::new());
     for (name, value) in row[2..].iter().filter_map(|flag| flag.split_once('=')) {
         for setting in [Allow, Check, Ignore, Only, Require, Rival]
             .into_iter()
@@ -61,7 +61,7 @@ fn verdict(audit: &JobAudit) -> String {
 fn known_jobs_get_their_verdicts_with_and_without_pruning() {
     let (mut wrong, mut pruned) = (Vec::new(), 0);
     for row in known_jobs() {
-        let [short, full] = [true, false].map(|prunes| judged(&row, prunes));
+        let [short, full] = [true, false].map(|prunes| judged(&row, prunes, None));
         let statuses = |audit: &JobAudit| Vec::from_iter(audit.results.iter().map(|result| result.status));
         if [&short, &full].iter().any(|audit| verdict(audit) != row[1].replace('-', ""))
             || statuses(&short) != statuses(&full)
@@ -85,11 +85,26 @@ fn a_result_says_what_it_rests_on() {
         ("sweep_last", "later runs finished the work"),
         ("token", "a fencing token skipped a number"),
         ("logged_skip", "logged that it was refused"),
+        ("claim_counted", "counted as another attempt"),
+        ("claim_logged", "a takeover left records of its own"),
+        ("brief_damage", "expires too soon to show"),
+        ("crashing_rival", "The rival fails in every schedule"),
+        ("masked_total", "overwrote it after the other had changed it"),
+        ("host_lock", "Errors, status: NotTested"),
         ("all_masked", "Nothing is left to compare"),
         ("check_unfit", "`exit 3` exits with 3"),
         ("fleeting_key", "--ignore quota"),
     ] {
-        let audit = format!("{:?}", judged(known_jobs().iter().find(|row| row[0] == name).unwrap(), true));
+        let audit =
+            format!("{:?}", judged(known_jobs().iter().find(|row| row[0] == name).unwrap(), true, None));
         assert!(audit.contains(expected), "{name}: {audit}");
     }
+}
+
+#[test]
+fn a_read_of_the_catalogue_does_not_shift_the_number_of_a_schedule() {
+    let row = known_jobs().into_iter().find(|row| row[0] == "catalogue").unwrap();
+    let failing = |only| judged(&row, true, only).results[0].finding.as_ref().unwrap().schedule;
+    let schedule = failing(None);
+    assert_eq!((schedule.to_string().as_str(), failing(Some(schedule))), ("order:2", schedule));
 }

@@ -12,9 +12,9 @@ use crate::job::explanation::outcome_of;
 use crate::job::explanation::tally::Outcome;
 use crate::job::explanation::wording::flags_for;
 use crate::job::lab::{Abort, Experiment, Purpose};
-use crate::job::record::B;
 use crate::job::record::exchange::Exchange;
-use crate::job::record::serial::{Order, States};
+use crate::job::record::serial::{Gap, Order, Serial, States};
+use crate::job::record::{B, Notes};
 
 /// The longest lease that the repetition of a failure waits for, instead of skipping it.
 const SHORT_LEASE: Duration = Duration::from_secs(5);
@@ -24,20 +24,72 @@ const TIMER_MAX: Duration = Duration::from_secs(60);
 impl Search<'_> {
     pub(crate) fn decide(&mut self, experiment: &Experiment) -> Result<Outcome, Abort> {
         let (outcome, may_heal) = self.attempt(experiment)?;
-        if may_heal {
-            let settled = Experiment { has_aftermath: true, ..experiment.clone() };
-            match self.attempt(&settled)? {
-                (Outcome::Passed(trial, _), _) => return Ok(Outcome::Passed(trial, Some(Caveat::Repaired))),
-                (Outcome::Failed(finding), _) if finding.harm == Harm::Doubled => {
-                    return self.confirm(&settled, finding);
-                }
-                (doubt @ Outcome::Doubt(_, Some(_)), _) if matches!(outcome, Outcome::Failed(_)) => {
-                    return Ok(doubt);
-                }
-                _ => {}
-            }
+        match outcome {
+            _ if may_heal => self.decide_settled(experiment, outcome),
+            Outcome::Failed(finding) => self.confirm(experiment, finding),
+            _ => Ok(outcome),
         }
-        if let Outcome::Failed(finding) = outcome { self.confirm(experiment, finding) } else { Ok(outcome) }
+    }
+
+    /// Judges the data after further runs. The `early` outcome stands if they have not changed the damage.
+    fn decide_settled(&mut self, experiment: &Experiment, early: Outcome) -> Result<Outcome, Abort> {
+        let settled = Experiment { has_aftermath: true, ..experiment.clone() };
+        let damage =
+            |finding: &Finding| finding.differences.first().map(|first| (first.name.clone(), first.harm));
+        match (self.attempt(&settled)?.0, early) {
+            (Outcome::Passed(trial, _), early) => {
+                let Some(key) = self.key_lost_in_aftermath(&trial.notes) else {
+                    return Ok(Outcome::Passed(trial, Some(Caveat::Repaired)));
+                };
+                let Outcome::Failed(finding) = early else { return Ok(early) };
+                let flags = flags_for(Setting::Ignore, [key].into_iter());
+                let reason = format!(
+                    "The data was wrong, and {key} expires too soon to show whether later runs repair it. Give that key a longer \
+                     lifetime, or add {flags}."
+                );
+                Ok(Outcome::Doubt(
+                    reason,
+                    Some(Box::new(Finding { is_certain: false, mistake: None, ..*finding })),
+                ))
+            }
+            (Outcome::Failed(late), Outcome::Failed(early)) if damage(&late) != damage(&early) => {
+                self.confirm(&settled, late)
+            }
+            (Outcome::Failed(late), Outcome::Doubt(..)) if late.harm == Harm::Doubled => {
+                self.confirm(&settled, late)
+            }
+            (doubt @ Outcome::Doubt(_, Some(_)), Outcome::Failed(_)) => Ok(doubt),
+            (_, Outcome::Failed(early)) => self.confirm(experiment, early),
+            (_, early) => Ok(early),
+        }
+    }
+
+    /// Returns a key that is compared right after a fault, but no longer once more time has passed.
+    fn key_lost_in_aftermath(&self, notes: &Notes) -> Option<&String> {
+        let [early, late] =
+            [None, notes.aftermath.as_ref()].map(|aftermath| Gap::total(notes.gap.as_ref(), aftermath));
+        let (lens, mut keys) = (&self.profile.lens, self.profile.touched.iter().map(|(place, _)| place));
+        keys.find(|key| lens.expires_within(key, &late) && !lens.expires_within(key, &early))
+    }
+
+    /// Adds the states of an order. Time that passes while no data has a lifetime or a lease needs no run of its own.
+    fn add_order(&mut self, order: &Order) -> Result<(), Abort> {
+        let is_timeless = |(index, gap): &(usize, Gap)| {
+            self.states.get(&order.prefix(*index)).is_some_and(|Serial { state, .. }| {
+                state.lifetimes.is_empty()
+                    && !self.profile.has_prepared_lifetimes()
+                    && state.rows.added().all(|row| !gap.places.contains(&row.place.general()))
+            })
+        };
+        let plain = |order: &Order| Order { gap: None, ..order.clone() };
+        if !order.gap.as_ref().is_some_and(is_timeless) || !self.states.contains_key(&plain(order)) {
+            return self.lab.run_into(&mut self.states, order, Purpose::Compare);
+        }
+        for step in order.steps() {
+            let serial = self.states[&plain(&step)].clone();
+            self.states.insert(step, serial);
+        }
+        Ok(())
     }
 
     /// Also returns whether a fault has left work undone, which a later run may pick up.
@@ -57,7 +109,7 @@ impl Search<'_> {
         let verdict = loop {
             match judge(self.job, &self.profile, &self.states, schedule, &trial) {
                 Ok(verdict) => break verdict,
-                Err(order) => self.lab.run_into(&mut self.states, &order, Purpose::Compare)?,
+                Err(order) => self.add_order(&order)?,
             }
         };
         let is_undone = match &verdict {
@@ -90,10 +142,17 @@ impl Search<'_> {
         }
         let short = expiry.and_then(|lease| lease.length).filter(|length| *length <= SHORT_LEASE);
         let real_wait = short.or(timer).map_or(Duration::ZERO, |length| length + Duration::from_millis(500));
-        let earlier = std::mem::take(&mut self.states);
+        let condition = first.schedule.condition;
+        let is_decisive = !self.job.allowed.contains(&condition)
+            && (!condition.is_caution() || self.job.required.contains(&condition));
+        // A result that cannot change the exit code is only checked for unstable data.
+        let repeats = is_decisive || !real_wait.is_zero();
+        let earlier = if repeats { std::mem::take(&mut self.states) } else { self.states.clone() };
         self.run_both()?;
         for _ in 0..2 {
-            let (outcome, _) = self.attempt(&Experiment { real_wait, ..experiment.clone() })?;
+            let repetition =
+                repeats.then(|| self.attempt(&Experiment { real_wait, ..experiment.clone() })).transpose()?;
+            let outcome = repetition.map_or_else(|| Outcome::Failed(first.clone()), |(outcome, _)| outcome);
             if !self.instability(&earlier)?.is_empty() {
                 let unstable = self.profile.lens.reconcile([&earlier, &self.states]);
                 if unstable.is_empty() && self.profile.has_data(&self.states) {
@@ -135,8 +194,8 @@ impl Search<'_> {
     /// Returns the differences of new serial runs from `earlier` ones, which show that the data depends on chance or
     /// on the time. A choice among a few values, such as a delay with jitter, often comes out the same twice.
     fn instability(&mut self, earlier: &States) -> Result<Vec<Difference>, Abort> {
-        while self.profile.lens.disagreement([earlier, &self.states]).is_empty() && self.serial_repeats < 2 {
-            self.serial_repeats += 1;
+        while self.profile.lens.disagreement([earlier, &self.states]).is_empty() && self.stable_runs < 2 {
+            self.stable_runs += 1;
             self.run_both()?;
         }
         Ok(self.profile.lens.disagreement([earlier, &self.states]))

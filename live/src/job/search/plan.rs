@@ -22,12 +22,8 @@ pub(crate) fn sample(trace: &Trace) -> Vec<usize> {
 
 /// Returns each trace whose requests are faulted, with a schedule that selects it.
 pub(crate) fn stages(profile: &Profile, has_rival: bool) -> Vec<(Schedule, &Trace)> {
-    let effects = |trace: &'_ Trace| {
-        let commits = trace.commits();
-        let authors =
-            (0..commits.len()).filter(|it| trace.has_effect(*it)).flat_map(|it| trace.authors(it, &commits));
-        BTreeSet::from_iter(authors.map(|it| trace.exchanges[it].stop.shape.clone()))
-    };
+    let effects =
+        |trace: &Trace| BTreeSet::from_iter(trace.effective_requests().map(|sent| sent.stop.shape.clone()));
     // A job that creates a row the first time updates it from then on, in code that the first run does not reach.
     let has_later_path = !has_rival && !effects(&profile.traces[1]).is_subset(&effects(&profile.traces[0]));
     let stages = [(true, false, false), (has_rival, true, false), (has_later_path, false, true)];

@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use crate::job::record::exchange::Server;
 use crate::job::record::mask::Mask;
+use crate::job::record::now;
 use crate::job::record::state::{Place, Row, Rows, State};
 use crate::process::{Error, Result};
 use crate::wire::redis::{Frame, Redis};
@@ -17,8 +18,18 @@ for db = 0, 15 do
 end
 return out";
 
-/// Defines a function that returns each field of a hash that expires, followed by its time to live. Redis has them since 7.4.
-const EXPIRING_FIELDS: &str = "
+/// Defines `pending`, which returns the ID, consumer, idle time and group of each unacknowledged entry of a stream, and
+/// `expiring_fields`, which returns each field of a hash that expires, followed by its time to live (Redis 7.4).
+const FUNCTIONS: &str = "
+local function pending(key)
+    local found = {}
+    for _, group in ipairs(redis.call('type', key).ok == 'stream' and redis.call('xinfo', 'groups', key) or {}) do
+        for _, entry in ipairs(redis.call('xpending', key, group[2], '-', '+', group[6])) do
+            table.insert(found, {id = entry[1], consumer = entry[2], idle = entry[3], group = group[2]})
+        end
+    end
+    return found
+end
 local function expiring_fields(key)
     local found = {}
     for _, field in ipairs(redis.call('type', key).ok == 'hash' and redis.call('hkeys', key) or {}) do
@@ -30,6 +41,9 @@ local function expiring_fields(key)
 end";
 
 /// Returns the database, name, type, time to live and content of each key, and the time to live of each field.
+///
+/// The unacknowledged entries of a stream appear as a hash of claims. An idle time would differ in each reading, so the
+/// argument stands for the time of their delivery.
 const READ: &str = "
 local out = {}
 local function visit(db, key)
@@ -43,6 +57,9 @@ local function visit(db, key)
         for i, entry in ipairs(redis.call('xrange', key, '-', '+')) do items[i] = table.concat(entry[2], ' ') end
     elseif kind ~= 'none' then items = {redis.sha1hex(redis.call('dump', key))} end
     out[#out + 1] = {db, key, kind, redis.call('pttl', key), items, expiring_fields(key)}
+    for _, entry in ipairs(pending(key)) do
+        out[#out + 1] = {db, 'pending ' .. key, 'hash', -1, {entry.group .. ' ' .. entry.id, ARGV[1]}, {}}
+    end
 end";
 
 /// Returns all keys as one text, which [`RESTORE`] takes.
@@ -71,6 +88,9 @@ local function visit(db, key)
     for i = 1, #fields, 2 do
         redis.call('hpexpire', key, string.format('%d', math.max(fields[i + 1] - ARGV[1], 0)), 'fields', 1, fields[i])
     end
+    for _, entry in ipairs(pending(key)) do
+        redis.call('xclaim', key, entry.group, entry.consumer, 0, entry.id, 'idle', string.format('%d', entry.idle + ARGV[1]), 'justid')
+    end
 end";
 
 const REWRITE: &str = "
@@ -87,11 +107,18 @@ pub(crate) struct Keys {
     /// The prepared data, as rows and in the form of [`SAVE`].
     initial: Rows,
     saved: String,
+    /// The start of the audit, in seconds since the Unix epoch.
+    origin: String,
 }
 
 impl Keys {
     pub(crate) fn new(port: u16) -> Keys {
-        Keys { wire: Redis::new([port].into_iter(), None), initial: Rows::default(), saved: String::new() }
+        Keys {
+            wire: Redis::new([port].into_iter(), None),
+            initial: Rows::default(),
+            saved: String::new(),
+            origin: now().as_secs().to_string(),
+        }
     }
 
     fn run(&self, script: &str, arguments: &[&str]) -> Result<Vec<Frame>> {
@@ -128,7 +155,7 @@ impl Keys {
 
     pub(crate) fn read_all(&self) -> Result<State> {
         let mut state = State::default();
-        for key in self.run(&[EXPIRING_FIELDS, READ, EACH_KEY].concat(), &[])? {
+        for key in self.run(&[FUNCTIONS, READ, EACH_KEY].concat(), &[&self.origin])? {
             let Frame::List(key) = key else { continue };
             let [
                 Frame::Number(db),
@@ -170,7 +197,7 @@ impl Keys {
 
     /// Shortens the life of every key, and moves back the times in the keys whose patterns are among `places`.
     pub(crate) fn age(&self, by: Duration, places: &BTreeSet<Place>, mask: &Mask) -> Result<()> {
-        self.run(&[EXPIRING_FIELDS, SHORTEN_LIFETIMES, EACH_KEY].concat(), &[&by.as_millis().to_string()])?;
+        self.run(&[FUNCTIONS, SHORTEN_LIFETIMES, EACH_KEY].concat(), &[&by.as_millis().to_string()])?;
         let is_timed = |row: &&Row| places.contains(&row.place.general());
         for row in self.read()?.rows.added().filter(is_timed) {
             // Binary data has been escaped, and cannot be written back.

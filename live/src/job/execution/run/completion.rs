@@ -1,0 +1,68 @@
+//! Runs instances to their ends.
+
+use std::collections::BTreeMap;
+use std::time::{Duration, Instant};
+
+use super::{Halt, Run, STUCK_AFTER, Until};
+use crate::job::lab::Abort;
+use crate::job::record::serial::{AFTERMATH_RUNS, Gap};
+use crate::job::record::{Ending, Fault};
+
+impl Run<'_, '_> {
+    /// Runs the instances to their ends, each for as long as it can go on.
+    pub(crate) fn complete(&mut self, instances: &[usize]) -> Result<(), Abort> {
+        // A worker has finished only if no other has changed the data since it was found idle.
+        let mut idle_at = BTreeMap::new();
+        let is_done = |run: &Self, idle_at: &BTreeMap<_, _>, index| {
+            run.ending(index).is_some() || idle_at.get(&index) == Some(&run.changes.count())
+        };
+        while !instances.iter().all(|index| is_done(self, &idle_at, *index)) {
+            for &index in instances {
+                if idle_at.get(&index) != Some(&self.changes.count())
+                    && self.advance(index, Until::End)? == Halt::Idle
+                {
+                    idle_at.insert(index, self.changes.count());
+                }
+            }
+        }
+        idle_at.into_keys().for_each(|index| self.retire(index));
+        Ok(())
+    }
+
+    /// Stops a worker that is idle.
+    pub(crate) fn retire(&mut self, index: usize) {
+        if self.ending(index).is_none() {
+            self.stop(index, Ending::Idle);
+        }
+    }
+
+    /// Runs an instance that has no rival. Kills it and returns `false` if it stays blocked for longer than `patience`.
+    pub(crate) fn finish_alone(&mut self, index: usize, patience: Duration) -> Result<bool, Abort> {
+        let mut blocked = None;
+        while let Halt::Blocked(_) = self.advance(index, Until::End)? {
+            if blocked.get_or_insert_with(Instant::now).elapsed() > patience {
+                self.kill(index);
+                return Ok(false);
+            }
+        }
+        self.retire(index);
+        Ok(true)
+    }
+
+    /// Lets time pass and the job run again, as it would in production. The rival, which may be a sweeper, comes first.
+    pub(crate) fn aftermath(&mut self, gap: &Gap) -> Result<(), Abort> {
+        self.note(Fault::Aftermath);
+        // An instance that was started early and not needed still occupies a client.
+        for index in 0..self.instances.len() {
+            if self.ending(index).is_none() && !self.is_service(index) {
+                self.kill(index);
+            }
+        }
+        for program in [self.bench.rival(), 0].into_iter().cycle().take(AFTERMATH_RUNS as usize) {
+            self.age(gap)?;
+            let index = self.add(program, 1);
+            self.finish_alone(index, STUCK_AFTER)?;
+        }
+        Ok(())
+    }
+}

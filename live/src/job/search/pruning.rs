@@ -1,0 +1,96 @@
+//! Finds the stops that are the same experiment as the stop before them.
+
+use std::collections::BTreeSet;
+
+use crate::job::comparison::footprint::Footprint;
+use crate::job::comparison::profile::Profile;
+use crate::job::comparison::trace::Trace;
+use crate::job::record::exchange::Exchange;
+use crate::job::record::state::Rows;
+
+/// One request of A, and what the rival did when A was paused before it.
+pub(crate) struct Neighbours<'n> {
+    pub(crate) profile: &'n Profile,
+    pub(crate) indirections: &'n BTreeSet<String>,
+    pub(crate) trace: &'n Trace,
+    pub(crate) index: usize,
+    pub(crate) rival: &'n Footprint,
+}
+
+impl Neighbours<'_> {
+    /// Returns `true` if it makes no difference whether the request comes before or after all that the rival did.
+    pub(crate) fn commute(&self) -> bool {
+        let is_independent = self.near().next().is_none() || self.reads_other_data();
+        is_independent && !self.is_clock_read() || self.is_rival_shut_out()
+    }
+
+    fn request(&self) -> &Exchange {
+        &self.trace.exchanges[self.index]
+    }
+
+    /// Returns the rival's requests to the same server.
+    fn near(&self) -> impl Iterator<Item = &Exchange> {
+        self.rival.exchanges.iter().filter(|sent| sent.server == self.request().server)
+    }
+
+    /// Returns the earlier requests of the transaction to which the request belongs.
+    fn transaction(&self) -> impl Iterator<Item = &Exchange> {
+        let Exchange { node, session, .. } = *self.request();
+        let earlier = self.trace.exchanges[..self.index].iter().rev();
+        earlier
+            .filter(move |sent| (sent.node, sent.session) == (node, session))
+            .take_while(|sent| sent.summary.is_in_transaction)
+    }
+
+    /// Returns the rows that the request changes, unless those are unknown, or it takes or frees a session's lock.
+    fn changes(&self) -> Option<Rows> {
+        let [before, after] = self.trace.observations.get(&self.index)?;
+        (before.session_locks == after.session_locks).then(|| after.rows.minus(&before.rows))
+    }
+
+    /// A time that A takes before the rival runs is older than the rival's, although it is stored later.
+    fn is_clock_read(&self) -> bool {
+        let next = self.trace.exchanges.get(self.index + 1).map(|sent| &sent.text);
+        next.into_iter()
+            .chain([&self.request().response])
+            .any(|text| !self.profile.lens.mask.times_after(0.0, text).is_empty())
+    }
+
+    /// A reads only what a rival that has finished left alone, such as a table of settings.
+    fn reads_other_data(&self) -> bool {
+        let (request, Some(changes)) = (self.request(), &self.rival.changes) else { return false };
+        // The first read of a transaction can fix the snapshot that later ones see.
+        let has_snapshot = !request.summary.is_in_transaction
+            || self.transaction().any(|sent| sent.is_plain_read(self.indirections) && !sent.is_of_catalogue);
+        request.is_plain_read(self.indirections)
+            && has_snapshot
+            && self.changes() == Some(Rows::default())
+            && self.rival.wait.is_none()
+            && !self.near().any(Exchange::is_ddl)
+            && !changes.places().iter().any(|place| request.mentions(place))
+    }
+
+    /// The rival has only read and then waited or been refused, and A changes neither what it read nor what keeps it out.
+    fn is_rival_shut_out(&self) -> bool {
+        let (request, Some(changes)) = (self.request(), self.changes()) else { return false };
+        let is_refused = |sent: &Exchange| {
+            self.profile.acquires.contains(sent) && !self.profile.acquires.has_succeeded(sent)
+        };
+        let is_passive = |sent: &Exchange| {
+            sent.ended.is_none() || is_refused(sent) || sent.is_plain_read(self.indirections)
+        };
+        let may_see =
+            |sent: &Exchange, place| sent.mentions(place) || !sent.names.is_disjoint(self.indirections);
+        let frees_rows = request.names.contains("rollback")
+            || request.names.contains("commit")
+            || !request.summary.is_in_transaction && self.transaction().next().is_some();
+        self.rival.changes == Some(Rows::default())
+            && self.near().all(is_passive)
+            && !frees_rows
+            && (!request.is_ddl() || request.summary.is_in_transaction)
+            && changes
+                .places()
+                .into_iter()
+                .all(|place| !place.server.is_channel() && !self.near().any(|sent| may_see(sent, place)))
+    }
+}

@@ -2,6 +2,7 @@
 //!
 //! Everything here is a function of records: it starts no process and reads no clock.
 
+pub(crate) mod batch;
 pub(crate) mod case;
 pub(crate) mod crash;
 pub(crate) mod difference;
@@ -22,6 +23,7 @@ use std::collections::BTreeSet;
 
 use fencepost_scenarios::internal::job::{Condition, Job, Schedule};
 
+use self::batch::as_split_batch;
 use self::case::{Case, Caveat, Comparison, Doubt, Verdict};
 use self::overwrite::masked_overwrite;
 use self::part::Part;
@@ -142,6 +144,13 @@ fn compare(
         comparisons.push(comparison);
     }
     let verdict = case.weigh(&comparisons, states);
+    let may_be_batch = job.has_rival()
+        && schedule.condition == Condition::Order
+        && [A, B].into_iter().all(|instance| trial.record.has_succeeded(instance))
+        && comparisons.iter().all(|comparison| !comparison.is_equal);
+    if may_be_batch && let Some(split) = as_split_batch(&trial.record, &profile.lens, states)? {
+        return Ok(split);
+    }
     let is_left_to_kill = schedule.condition == Condition::Session
         && !matches!(verdict, Verdict::Doubt(Doubt::SkippedWork, _))
         && is_like_kill(&trial.record, profile);

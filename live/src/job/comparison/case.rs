@@ -36,6 +36,8 @@ pub(crate) enum Caveat {
     Checked,
     /// The data was right only after further runs.
     Repaired,
+    /// The order has one program both before and after the other.
+    SplitBatch,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -50,6 +52,8 @@ pub(crate) enum Doubt {
     UnfitCheck,
     /// The data has a value that was sent only in a call that its idempotency key made the endpoint drop.
     Undelivered,
+    /// As with [`Caveat::SplitBatch`], except in data that each run writes.
+    SplitBatch,
     /// An instance has overwritten this masked number after a stale read of it.
     MaskedOverwrite(String),
 }

@@ -134,7 +134,10 @@ impl Evidence<'_> {
         let released = self.trace.locks().filter_map(|it| Some((it.to?, it)));
         let (release, lock) =
             released.filter(|it| self.stop.is_some_and(|stop| it.0 < stop)).max_by_key(|it| it.0)?;
-        if self.trace.locks().any(|it| self.stop.is_some_and(|stop| it.covers(stop))) {
+        // Keeping a lock for longer would not stop a rival that never takes it.
+        if self.grant(B).is_none()
+            || self.trace.locks().any(|it| self.stop.is_some_and(|stop| it.covers(stop)))
+        {
             return None;
         }
         let commits = self.trace.commits();

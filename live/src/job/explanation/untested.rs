@@ -47,6 +47,17 @@ fn without_lease(profile: &Profile, has_skipped_time: bool) -> ConditionResult {
         );
         return inconclusive(Condition::Expiry, &reason);
     }
+    let is_used_by = |program| {
+        let mut requests =
+            profile.traces.iter().filter(|trace| trace.program == program).flat_map(|trace| &trace.exchanges);
+        requests.any(|sent| {
+            locks.iter().any(|lock| lock.row.as_ref().is_none_or(|row| sent.mentions(&row.place)))
+        })
+    };
+    if is_used_by(profile.traces[0].program) != is_used_by(profile.traces[1].program) {
+        let reason = "Only one of the two programs uses the lock. To test its lease, audit that program without a rival.";
+        return ConditionResult::not_tested(Condition::Expiry, reason);
+    }
     let reason = match endless.next() {
         _ if has_skipped_time => {
             "No instance took over when time was skipped. If another program frees old claims, name it with --rival."

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 
+use fencepost_logs::internal::pattern;
 use fencepost_scenarios::internal::job::{Difference, Setting, arguments};
 use fencepost_scenarios::internal::quoted;
 
@@ -35,6 +36,11 @@ pub(crate) fn explain_doubt(doubt: &Doubt, differences: &[Difference]) -> String
              a lost update would not show. If the last write may win, add {}.",
             flags_for(Setting::Ignore, [name].into_iter()),
         ),
+        Doubt::SplitBatch => format!(
+            "One program seems to have run between two items of the other, which no serial run shows. If the difference is \
+             harmless, add {}.",
+            flags_for(Setting::Ignore, differences.iter().map(|difference| &difference.name)),
+        ),
         Doubt::UnfitCheck => {
             return "A check fails, but it also fails after as many serial runs. Write it so that it holds after any number of runs.".to_owned();
         }
@@ -58,8 +64,11 @@ pub(crate) fn symptom(rule: Rule) -> &'static str {
     }
 }
 
-/// Returns a flag for each of the first few names.
+/// Returns a flag for each of the first few names. The flags see real names, so a masked part becomes `*`.
 pub(crate) fn flags_for<'n>(setting: Setting, names: impl Iterator<Item = &'n String>) -> String {
-    let settings = BTreeSet::from_iter(names).into_iter().take(5).map(|name| (setting, name.clone()));
+    let settings = BTreeSet::from_iter(names)
+        .into_iter()
+        .take(5)
+        .map(|name| (setting, pattern!("<[^>]*>").replace_all(name, "*").into_owned()));
     arguments(None, &Vec::from_iter(settings), quoted)
 }

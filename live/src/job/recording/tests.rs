@@ -91,6 +91,8 @@ fn a_result_says_what_it_rests_on() {
         ("crashing_rival", "The rival fails in every schedule"),
         ("masked_total", "overwrote it after the other had changed it"),
         ("host_lock", "Errors, status: NotTested"),
+        ("follow_up", "ran between two items"),
+        ("follow_up", "Only one of the two programs uses the lock"),
         ("all_masked", "Nothing is left to compare"),
         ("check_unfit", "`exit 3` exits with 3"),
         ("fleeting_key", "--ignore quota"),

@@ -1,0 +1,48 @@
+//! Explains a trial in which the rival has run between two items of a batch.
+//!
+//! For example, a worker finishes a task, a producer adds another, and the same worker does that too. Neither order of
+//! the two has that result, but it is right if a worker before and a worker after the producer leave it.
+
+use super::case::{Caveat, Doubt, Verdict};
+use super::difference::differences;
+use super::lens::Lens;
+use crate::job::record::serial::{Gap, Order, States};
+use crate::job::record::state::Place;
+use crate::job::record::{Program, Record};
+
+/// Returns the verdict if the data is that of one program running before and after the other.
+///
+/// # Errors
+/// Returns an order that must be added to `states` first.
+pub(crate) fn as_split_batch(
+    record: &Record,
+    lens: &Lens,
+    states: &States,
+) -> Result<Option<Verdict>, Box<Order>> {
+    let gap = lens.with_real_time(Gap::default(), [&record.state; 2]);
+    let after = |programs: &[Program]| {
+        let order = Order::of(programs);
+        states.get(&order).map(|serial| lens.view(&serial.state, &gap)).ok_or(Box::new(order))
+    };
+    let data = lens.view(&record.state, &gap);
+    for [worker, other] in [[0, 1], [1, 0]] {
+        // A second run stands for the rest of a batch only if it would otherwise find no work.
+        let first = after(&[worker])?;
+        let idle = after(&[worker, worker])?.minus(&first);
+        if idle.places().len() >= first.places().len() {
+            continue;
+        }
+        let split = after(&[worker, other, worker])?;
+        if data == split {
+            return Ok(Some(Verdict::Serial(Some(Caveat::SplitBatch))));
+        }
+        // What even an idle run writes is about that run, so one run has less of it than two.
+        let whole = after(&[other, worker])?;
+        let is_per_run =
+            |place: &&Place| idle.places().contains(place) && data.within(place) == whole.within(place);
+        if data.minus(&split).places().iter().all(is_per_run) {
+            return Ok(Some(Verdict::Doubt(Doubt::SplitBatch, differences(&data, &whole))));
+        }
+    }
+    Ok(None)
+}

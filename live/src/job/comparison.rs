@@ -2,6 +2,7 @@
 //!
 //! Everything here is a function of records: it starts no process and reads no clock.
 
+pub(crate) mod arithmetic;
 pub(crate) mod batch;
 pub(crate) mod case;
 pub(crate) mod crash;
@@ -25,6 +26,7 @@ use fencepost_scenarios::internal::job::{Condition, Job, Schedule};
 
 use self::batch::as_split_batch;
 use self::case::{Case, Caveat, Comparison, Doubt, Verdict};
+use self::difference::can_be_checked;
 use self::overwrite::masked_overwrite;
 use self::part::Part;
 use self::profile::Profile;
@@ -85,7 +87,8 @@ pub(crate) fn judge(
         (verdict, _) => verdict,
     };
     if record.state.failed_check.is_none() {
-        let is_decided = matches!(verdict, Verdict::Doubt(..)) && !job.checks.is_empty();
+        let is_decided = matches!(&verdict, Verdict::Doubt(_, differences) if can_be_checked(differences))
+            && !job.checks.is_empty();
         return Ok(if is_decided { Verdict::Serial(Some(Caveat::Checked)) } else { verdict });
     }
     if schedule.condition == Condition::Session && is_like_kill(record, profile) {

@@ -166,6 +166,17 @@ fn real_jobs_on_mysql() {
 }
 
 #[test]
+#[ignore = "needs MySQL: .ci/full runs it"]
+fn real_jobs_are_compared_in_a_second_mysql_schema() {
+    let sandbox = Sandbox::new("job-schemas");
+    let moved = "CREATE DATABASE billing; RENAME TABLE accounts TO billing.accounts;
+        CREATE VIEW accounts AS SELECT * FROM billing.accounts;";
+    fs::write(sandbox.path("moved.sql"), moved).unwrap();
+    let ran = sandbox.run(case(&sandbox, "debit", "--server mysql --schema moved.sql"), 1);
+    assert_says(&ran.stdout, &["billing.accounts.balance is 990, but 980"]);
+}
+
+#[test]
 #[ignore = "needs Redis and PostgreSQL: .ci/full runs it"]
 fn real_jobs_as_services_and_with_rivals() {
     let sandbox = Sandbox::new("job-rivals");

@@ -52,6 +52,8 @@ pub(crate) enum Doubt {
     UnfitCheck,
     /// The data has a value that was sent only in a call that its idempotency key made the endpoint drop.
     Undelivered,
+    /// Repeated work has left more random values than a serial run has, as when each instance creates a secret and sends it.
+    SecondRandomValue,
     /// As with [`Caveat::SplitBatch`], except in data that each run writes.
     SplitBatch,
     /// An instance has overwritten this masked number after a stale read of it.
@@ -189,9 +191,23 @@ impl<'c> Case<'c> {
             return self.weigh_equal(equal, &admissible, states);
         }
         let has_error = self.has_failed_on_error();
-        let closest = admissible
-            .iter()
-            .min_by_key(|it| (it.is_short, it.differences.len(), has_error.then_some(it.successes)));
+        // A reader expects the result of the program that finished first to stand.
+        let ends = self.record.instances.iter().filter_map(|instance| {
+            instance
+                .ending
+                .as_ref()
+                .filter(|(ending, _)| ending.is_success())
+                .map(|(_, time)| (time, instance.program))
+        });
+        let winner = ends.min().map_or(0, |(_, program)| program);
+        let closest = admissible.iter().min_by_key(|it| {
+            (
+                it.is_short,
+                it.order.programs.first().is_some_and(|first| *first != winner),
+                it.differences.len(),
+                has_error.then_some(it.successes),
+            )
+        });
         let differences = closest.map(|it| it.differences.clone()).unwrap_or_default();
         if comparisons.iter().any(|it| it.is_equal) {
             Verdict::Doubt(Doubt::SkippedWork, differences)
@@ -240,12 +256,18 @@ impl<'c> Case<'c> {
         if equal.successes < self.successes(Part::Doubtful) {
             return self.weigh_unrefused(equal, others, states);
         }
+        let random_values = |state| self.profile.lens.count_random_values(state, &self.gap);
         match replaced_rival(equal, others) {
             Some(it) if !self.job.allows_skipped_work => {
                 Verdict::Doubt(Doubt::SkippedWork, it.differences.clone())
             }
             _ if self.record.state.keeps_undelivered() && !self.job.allows_repeated_work => {
                 Verdict::Doubt(Doubt::Undelivered, Vec::new())
+            }
+            _ if random_values(&self.record.state) > random_values(&states[&equal.order].state)
+                && !self.job.allows_repeated_work =>
+            {
+                Verdict::Doubt(Doubt::SecondRandomValue, Vec::new())
             }
             _ => {
                 let share = Share::of(self.record, &self.turns(&equal.order, states), self.profile);

@@ -4,6 +4,7 @@ use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+use fencepost_logs::internal::pattern;
 use fencepost_scenarios::internal::job::{Difference, Job};
 
 use super::difference::differences;
@@ -11,7 +12,7 @@ use super::hold::Hold;
 use super::noise::Noise;
 use super::selection::Selection;
 use super::trace::Trace;
-use crate::job::record::mask::{Mask, SERIAL_ID, pattern};
+use crate::job::record::mask::{Mask, SERIAL_ID, pattern, without_times};
 use crate::job::record::serial::{Gap, Order, Serial, States};
 use crate::job::record::state::{Cell, Place, Row, Rows, State};
 
@@ -193,6 +194,22 @@ impl Lens {
     /// Returns the data of a state. `gap` is the time that has been skipped on the way to it.
     pub(crate) fn view(&self, state: &State, gap: &Gap) -> Rows {
         self.view_at(state, gap, state.time)
+    }
+
+    /// Returns the number of different identifiers and codes that the masks hide in the compared data.
+    pub(crate) fn count_random_values(&self, state: &State, gap: &Gap) -> usize {
+        let codes_in = |rows: &Rows| {
+            let texts = rows.added().flat_map(Row::all_cells).map(|(_, text)| without_times(text));
+            let text = Vec::from_iter(texts).join(" ");
+            let words = pattern!(r"[\w.+/-]{6,}").find_iter(&text).map(|word| word.as_str().to_owned());
+            // A measurement is no identifier.
+            BTreeSet::from_iter(words.filter(|word| !word.contains('.') || word.parse::<f64>().is_err()))
+        };
+        let view = self.view(state, gap);
+        let places = view.places();
+        let compared = state.rows.added().filter(|row| places.contains(&row.place));
+        let unmasked = Vec::from_iter(compared.filter_map(|row| Some((self.selection.apply(row)?, 1))));
+        codes_in(&unmasked.into()).difference(&codes_in(&view)).count()
     }
 
     /// Returns `true` if two states differ only because a time lies at the edge of a step of five minutes.

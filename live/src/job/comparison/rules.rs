@@ -4,15 +4,16 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use fencepost_scenarios::internal::job::Difference;
 
+use super::arithmetic::{adds_one, adds_up, drawn_numbers, is_regrouped, without_numbers};
 use super::difference::excess;
 use super::lens::values_in;
 use super::part::attempts;
 use super::profile::Profile;
 use super::trace::Trace;
-use crate::job::record::exchange::{Exchange, Server, words_of};
+use crate::job::record::exchange::{Exchange, words_of};
 use crate::job::record::serial::{Gap, Order, States};
-use crate::job::record::state::{Place, Row, Rows, State};
-use crate::job::record::{A, B, Ending, Record, Trial};
+use crate::job::record::state::{Cell, Place, Row, Rows, State};
+use crate::job::record::{A, B, Ending, Trial};
 use crate::wire::Access;
 
 /// A reason for a difference. Those up to [`Rule::LoggedRefusal`] let a run pass, and the others leave it undecided.
@@ -45,6 +46,12 @@ pub(crate) enum Rule {
     /// No serial run writes this data, so there is nothing to compare it with.
     /// For example, the loser stores its error in `last_error`.
     ConflictNote,
+    /// Counts that the job never reads have the serial sum, so they may only say which path each instance took.
+    /// For example, a cache has two misses instead of a miss and a hit.
+    CountedPath,
+    /// The same values are spread over the rows or calls in another way, as after another division of a batch.
+    /// For example, two orders have each other's invoice numbers, or two calls have one ID each instead of one having both.
+    Regrouped,
     /// A had only claimed its item when B did another, so the items were done in an order that no serial run has.
     /// For example, the second of two orders gets the last unit in stock.
     Overtaken,
@@ -74,7 +81,11 @@ pub(crate) struct Mismatch<'m> {
 impl Mismatch<'_> {
     pub(crate) fn excuse(&self) -> Option<Rule> {
         let rule = self.rule_for_data();
-        if !rule.is_some_and(Rule::is_certain) && self.is_overtaken() { Some(Rule::Overtaken) } else { rule }
+        if !rule.is_some_and(|rule| rule.is_certain() || rule == Rule::Regrouped) && self.is_overtaken() {
+            Some(Rule::Overtaken)
+        } else {
+            rule
+        }
     }
 
     fn is_overtaken(&self) -> bool {
@@ -107,9 +118,15 @@ impl Mismatch<'_> {
     /// Returns the least certain of the rules that together explain every difference.
     fn rule_for_data(&self) -> Option<Rule> {
         let surplus = self.actual.minus(self.expected);
-        let stores = surplus.places().into_iter().filter(|place| place.server.is_store());
+        let of_place = |place: &Place| {
+            let rows = surplus.within(place);
+            let is_shared =
+                || self.profile.traces.iter().all(|trace| trace.program == 0) && is_regrouped(&rows);
+            let log = place.server.is_store().then(|| self.log_rule(place, &rows)).flatten();
+            log.or_else(|| is_shared().then_some(Rule::Regrouped))
+        };
         let logs = BTreeMap::from_iter(
-            stores.filter_map(|place| Some((&place.name, self.log_rule(place, &surplus.within(place))?))),
+            surplus.places().into_iter().filter_map(|place| Some((&place.name, of_place(place)?))),
         );
         let rule = |difference: &Difference| {
             let all = [self.number_rule(difference), logs.get(&difference.place).copied()];
@@ -121,6 +138,9 @@ impl Mismatch<'_> {
         };
         if let Some(rules) = self.differences.iter().map(rule).collect::<Option<Vec<_>>>() {
             return rules.into_iter().max();
+        }
+        if self.counts_other_paths(&surplus) {
+            return Some(Rule::CountedPath);
         }
         let is_renumbered = |last| without_numbers(self.actual, last) == without_numbers(self.expected, last);
         if drawn_numbers(&self.trial.record).is_some_and(is_renumbered) {
@@ -170,6 +190,27 @@ impl Mismatch<'_> {
             trace.observations.iter().filter(move |(index, _)| is_selected(trace, **index))
         });
         observations.map(|(_, [before, after])| self.view(after).minus(&self.view(before)))
+    }
+
+    fn counts_other_paths(&self, surplus: &Rows) -> bool {
+        let changes = Vec::from_iter(self.changes_by(Trace::has_effect));
+        let (mut sum, mut rest) = (0.0, Rows::default());
+        for (row, copies) in surplus.iter() {
+            let is_count =
+                |(column, _): &Cell| changes.iter().any(|rows| adds_one(rows, &row.name_of(column)));
+            let (counts, cells): (Vec<_>, Vec<_>) = row.cells.iter().cloned().partition(is_count);
+            if counts.is_empty() || self.is_read(&row.place) {
+                return false;
+            }
+            sum += counts
+                .iter()
+                .map(|(_, value)| value.parse().unwrap_or(f64::NAN) * copies as f64)
+                .sum::<f64>();
+            if !cells.is_empty() {
+                rest.add(Row { cells, ..row.clone() }, copies);
+            }
+        }
+        self.left_out == 0 && sum == 0.0 && rest == Rows::default()
     }
 
     fn is_of_takeover(&self, difference: &Difference, surplus: &Rows) -> bool {
@@ -279,66 +320,4 @@ impl Mismatch<'_> {
             (is_per_run && is_complete && !is_debris || is_one_each && is_new).then_some(Rule::OwnLog)
         }
     }
-}
-
-/// Returns `true` if some changes increase a number by one.
-fn adds_one(changes: &Rows, name: &str) -> bool {
-    changes.added().any(|new| {
-        let old = changes.removed().find(|old| (&old.place, &old.key) == (&new.place, &new.key));
-        let number = |row: &Row, column| row.value(column).and_then(|text| text.parse::<i64>().ok());
-        let mut columns =
-            new.cells.iter().map(|(column, _)| column.as_str()).filter(|column| new.name_of(column) == name);
-        columns.any(|column| {
-            number(new, column) == old.and_then(|old| number(old, column)).unwrap_or(0).checked_add(1)
-        })
-    })
-}
-
-/// Returns `true` if each column is the same in all rows, or has the same sum in those that are added and removed.
-fn adds_up(surplus: &Rows) -> bool {
-    surplus.removed().next().is_some_and(|sample| {
-        sample.all_cells().all(|(column, value)| {
-            let amounts = surplus
-                .iter()
-                .map(|(row, count)| Some(row.value(column)?.parse::<f64>().ok()? * count as f64));
-            surplus.iter().all(|(row, _)| row.value(column) == Some(value))
-                || amounts.sum::<Option<f64>>().is_some_and(|sum| sum.abs() < 1e-9)
-        })
-    })
-}
-
-/// Returns the last number that an instance drew from a Redis counter, if it then used that number, as it would an ID.
-fn drawn_numbers(record: &Record) -> Option<u64> {
-    let draws = record
-        .exchanges
-        .iter()
-        .enumerate()
-        .filter(|it| it.1.server == Server::Redis && it.1.stop.shape.starts_with("INCR"));
-    let (last, index) =
-        draws.filter_map(|(index, it)| Some((it.response.parse::<u64>().ok()?, index))).max()?;
-    let mut later =
-        record.exchanges[index + 1..].iter().filter(|it| it.instance == record.exchanges[index].instance);
-    later
-        .any(|it| it.text.split(|it: char| !it.is_ascii_alphanumeric()).any(|word| word == last.to_string()))
-        .then_some(last)
-}
-
-/// Replaces the numbers that three instances can have drawn, up to `last`.
-fn without_numbers(rows: &Rows, last: u64) -> Rows {
-    let replace = |text: &str| {
-        let is_drawn = |digits: &str| digits.parse().is_ok_and(|it: u64| it <= last && it + 3 > last);
-        let parts = text
-            .as_bytes()
-            .chunk_by(|a, b| a.is_ascii_digit() == b.is_ascii_digit())
-            .map(String::from_utf8_lossy);
-        parts.map(|it| if is_drawn(&it) { "#".into() } else { it }).collect::<String>()
-    };
-    let mut replaced = Rows::default();
-    for (row, count) in &rows.0 {
-        let [key, cells] = [&row.key, &row.cells]
-            .map(|cells| cells.iter().map(|it| (it.0.clone(), replace(&it.1))).collect());
-        replaced
-            .add(Row { place: Place { name: replace(&row.place.name), ..row.place }, key, cells }, *count);
-    }
-    replaced
 }

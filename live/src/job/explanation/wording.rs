@@ -7,6 +7,7 @@ use fencepost_scenarios::internal::job::{Difference, Setting, arguments};
 use fencepost_scenarios::internal::quoted;
 
 use crate::job::comparison::case::Doubt;
+use crate::job::comparison::difference::can_be_checked;
 use crate::job::comparison::rules::Rule;
 
 pub(crate) fn explain_doubt(doubt: &Doubt, differences: &[Difference]) -> String {
@@ -22,7 +23,9 @@ pub(crate) fn explain_doubt(doubt: &Doubt, differences: &[Difference]) -> String
                                difference is harmless, add --allow repeated-work."
             .to_owned(),
         Doubt::Excusable(Rule::Overtaken) => format!(
-            "B did a later item before A did its own, and the data depends on that order. If the order matters, add {}.",
+            "B did a later item before A did its own, and the data depends on that order. If that is harmless, add {}. \
+             If it matters, add {}.",
+            flags_for(Setting::Ignore, differences.iter().map(|difference| &difference.name)),
             flags_for(Setting::Only, differences.iter().map(|difference| &difference.place)),
         ),
         Doubt::Excusable(rule) => format!(
@@ -36,6 +39,10 @@ pub(crate) fn explain_doubt(doubt: &Doubt, differences: &[Difference]) -> String
              a lost update would not show. If the last write may win, add {}.",
             flags_for(Setting::Ignore, [name].into_iter()),
         ),
+        Doubt::SecondRandomValue => "Two instances did the same piece of work, and each used a random value of its own where serial \
+                                     runs share one. Store the value only if there is none, and use the stored one. If the difference \
+                                     is harmless, add --allow repeated-work."
+            .to_owned(),
         Doubt::SplitBatch => format!(
             "One program seems to have run between two items of the other, which no serial run shows. If the difference is \
              harmless, add {}.",
@@ -45,7 +52,11 @@ pub(crate) fn explain_doubt(doubt: &Doubt, differences: &[Difference]) -> String
             return "A check fails, but it also fails after as many serial runs. Write it so that it holds after any number of runs.".to_owned();
         }
     };
-    format!("{reason} Or state what must hold with --check.")
+    if can_be_checked(differences) {
+        format!("{reason} Or state what must hold with --check.")
+    } else {
+        reason
+    }
 }
 
 /// Returns a clause on the difference that a rule explains.
@@ -59,6 +70,8 @@ pub(crate) fn symptom(rule: Rule) -> &'static str {
         Rule::CountedAttempt => "a number is higher, which may count attempts or time",
         Rule::Overtaken => "the instances did their items in another order",
         Rule::LoggedTakeover => "a takeover left records of its own",
+        Rule::CountedPath => "one count is higher and another lower, which may be metrics",
+        Rule::Regrouped => "the same values are spread over the rows or calls in another way",
         Rule::SkippedId => "a series of IDs has a gap",
         Rule::ConflictNote => "an instance wrote something that no serial run writes",
     }

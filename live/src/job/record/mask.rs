@@ -133,6 +133,12 @@ impl Mask {
     }
 }
 
+/// Removes each time that is a word of its own. The digits in an identifier stay.
+pub(crate) fn without_times(text: &str) -> String {
+    static WHOLE: LazyLock<Regex> = LazyLock::new(|| regex(&format!(r"(?:^|[^\w-])(?:{})\b", TIME.as_str())));
+    WHOLE.replace_all(text, " ").into_owned()
+}
+
 /// Allows for a local time in any zone.
 fn is_recent(offset: f64) -> bool {
     offset > -13.0 * HOUR

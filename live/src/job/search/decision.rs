@@ -114,9 +114,10 @@ impl Search<'_> {
         };
         let is_undone = match &verdict {
             Verdict::Broken(differences) | Verdict::Refuted(differences) => {
-                !differences.iter().any(|difference| {
+                let is_duplicate = |difference: &Difference| {
                     difference.is_count && matches!(difference.harm, Harm::Doubled | Harm::Unrefused)
-                })
+                };
+                !differences.iter().any(is_duplicate)
             }
             Verdict::Doubt(doubt, _) => matches!(doubt, Doubt::Excusable(_) | Doubt::SkippedWork),
             Verdict::Serial(_) => false,

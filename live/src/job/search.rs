@@ -93,6 +93,7 @@ pub(crate) fn measure(
         prunes,
     };
     let result = search.run(audit, only, progress);
+    search.conclude_interleavings(audit);
     for finding in audit.results.iter_mut().flat_map(|result| &mut result.finding) {
         finding.schedule = search.profile.numbered(finding.schedule);
     }
@@ -151,11 +152,10 @@ impl Search<'_> {
             };
             finished += schedules.len() as u64;
         }
-        self.conclude_interleavings(audit);
         Ok(())
     }
 
-    /// Completes `order`, and `errors`, which shares its runs. This comes last, because any condition can widen the masks.
+    /// Completes `order`, and `errors`, which shares its runs.
     fn conclude_interleavings(&mut self, audit: &mut JobAudit) {
         let mut results = audit.results.iter_mut();
         let [Some(order), Some(errors)] = [Condition::Order, Condition::Errors]

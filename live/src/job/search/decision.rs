@@ -78,6 +78,8 @@ impl Search<'_> {
             self.states.get(&order.prefix(*index)).is_some_and(|Serial { state, .. }| {
                 state.lifetimes.is_empty()
                     && !self.profile.has_prepared_lifetimes()
+                    // Even a stream's entries that the setup has left pending grow older.
+                    && gap.places.iter().all(|place| place.server.is_database())
                     && state.rows.added().all(|row| !gap.places.contains(&row.place.general()))
             })
         };

@@ -1,6 +1,6 @@
 //! Finds the stops that are the same experiment as the stop before them.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use crate::job::comparison::footprint::Footprint;
 use crate::job::comparison::profile::Profile;
@@ -21,7 +21,27 @@ impl Neighbours<'_> {
     /// Returns `true` if it makes no difference whether the request comes before or after all that the rival did.
     pub(crate) fn commute(&self) -> bool {
         let is_independent = self.near().next().is_none() || self.reads_other_data();
-        is_independent && !self.is_clock_read() || self.is_rival_shut_out()
+        (is_independent && !self.is_clock_read() || self.is_rival_shut_out()) && !self.may_disconnect()
+    }
+
+    /// Closing a connection frees its locks without a request. A has certainly not done so only if it uses it again.
+    fn may_disconnect(&self) -> bool {
+        let (sent, later) = self.trace.exchanges.split_at(self.index + 1);
+        let last = BTreeMap::from_iter(
+            sent.iter().map(|exchange| (exchange.session, exchange.summary.is_in_transaction)),
+        );
+        let in_transaction = last.into_iter().filter_map(|(session, is_open)| is_open.then_some(session));
+        let states = self
+            .trace
+            .observations
+            .range(..=self.index)
+            .next_back()
+            .into_iter()
+            .flat_map(|(_, states)| states);
+        let with_lock = states.flat_map(|state| &state.session_locks).map(|(_, session)| *session);
+        in_transaction
+            .chain(with_lock)
+            .any(|session| later.iter().all(|exchange| exchange.session != session))
     }
 
     fn request(&self) -> &Exchange {

@@ -231,8 +231,7 @@ impl JobCard<'_> {
             let mut list = vec![differences(&finding.differences, "in a serial run")];
             // A job that reads its own log makes it look like data.
             let may_be_log = |difference: &Difference| {
-                let is_stored = difference.storage != Storage::Http && !difference.is_message;
-                is_stored
+                difference.is_stored()
                     && difference.is_count
                     && finding.harm <= Harm::Different
                     && self.audit.job.selected.is_empty()

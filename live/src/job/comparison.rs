@@ -18,6 +18,7 @@ pub(crate) mod profile;
 pub(crate) mod rules;
 pub(crate) mod selection;
 pub(crate) mod share;
+pub(crate) mod time_limit;
 pub(crate) mod trace;
 
 use std::collections::BTreeSet;
@@ -26,7 +27,6 @@ use fencepost_scenarios::internal::job::{Condition, Job, Schedule};
 
 use self::batch::as_split_batch;
 use self::case::{Case, Caveat, Comparison, Doubt, Verdict};
-use self::difference::can_be_checked;
 use self::overwrite::masked_overwrite;
 use self::part::Part;
 use self::profile::Profile;
@@ -87,7 +87,7 @@ pub(crate) fn judge(
         (verdict, _) => verdict,
     };
     if record.state.failed_check.is_none() {
-        let is_decided = matches!(&verdict, Verdict::Doubt(_, differences) if can_be_checked(differences))
+        let is_decided = matches!(&verdict, Verdict::Doubt(doubt, differences) if doubt.can_be_checked(differences))
             && !job.checks.is_empty();
         return Ok(if is_decided { Verdict::Serial(Some(Caveat::Checked)) } else { verdict });
     }

@@ -52,20 +52,30 @@ pub(crate) struct Experiment {
     pub(crate) has_waiter: bool,
     /// Whether further runs get the chance to repair the data.
     pub(crate) has_aftermath: bool,
+    /// Whether A resumes once B has had the time for its work, instead of when B has ended.
+    pub(crate) is_brief: bool,
 }
 
 impl Experiment {
     pub(crate) fn new(schedule: Schedule, expiry: Option<Expiry>) -> Experiment {
-        Experiment { schedule, expiry, real_wait: Duration::ZERO, has_waiter: false, has_aftermath: false }
+        Experiment {
+            schedule,
+            expiry,
+            real_wait: Duration::ZERO,
+            has_waiter: false,
+            has_aftermath: false,
+            is_brief: false,
+        }
     }
 
     /// Returns a text that is equal for equal experiments.
     pub(crate) fn key(&self) -> String {
-        let Experiment { schedule, expiry, real_wait, has_waiter, has_aftermath } = self;
+        let Experiment { schedule, expiry, real_wait, has_waiter, has_aftermath, is_brief } = self;
+        let brief = if *is_brief { ", brief" } else { "" };
         let skipped = expiry.as_ref().map_or(0, |expiry| expiry.gap.length.as_secs());
         let waited = real_wait.as_millis();
         format!(
-            "{schedule}, skips {skipped} s, waits {waited} ms, waiter {has_waiter}, aftermath {has_aftermath}"
+            "{schedule}, skips {skipped} s, waits {waited} ms, waiter {has_waiter}, aftermath {has_aftermath}{brief}"
         )
     }
 }

@@ -142,6 +142,8 @@ pub(crate) struct Notes {
     pub(crate) rival_wait: Option<Wait>,
     /// The time for which B was left to wait, if it never gave up.
     pub(crate) waited: Option<Duration>,
+    /// The time from the arrival of A's first request to the end of its pause.
+    pub(crate) age_at_resumption: Option<Duration>,
     /// Whether A was delayed for so long that a lease may have expired, although the condition has no expiry.
     pub(crate) has_overrun: bool,
     /// Whether an instance stayed blocked when no other was running.

@@ -224,7 +224,7 @@ impl Search<'_> {
             }
         }
         Ok(tally.map_or_else(
-            || without_trials(condition, &self.profile, !self.leases.is_empty()),
+            || without_trials(condition, &self.profile, &self.surroundings, !self.leases.is_empty()),
             |tally| tally.result(condition),
         ))
     }

@@ -254,6 +254,11 @@ impl Job {
         self.schemas.iter().map(|it| parent.map_or_else(|| it.into(), |parent| parent.join(it))).collect()
     }
 
+    /// Returns `true` if a failure under this condition fails the audit.
+    pub fn is_decisive(&self, condition: Condition) -> bool {
+        !self.allowed.contains(&condition) && (!condition.is_caution() || self.required.contains(&condition))
+    }
+
     /// Returns `true` if the second instance does something else than the first.
     pub fn has_rival(&self) -> bool {
         self.rival.is_some() || self.rival_request.is_some()

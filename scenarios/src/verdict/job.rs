@@ -58,12 +58,11 @@ impl JobAudit {
     /// Returns the exit status of one result alone.
     pub fn exit_of(&self, result: &ConditionResult) -> Exit {
         let ConditionResult { condition, status, .. } = result;
-        let is_allowed = self.job.allowed.contains(condition);
+        let is_decisive = self.job.is_decisive(*condition);
         match status {
-            _ if condition.is_caution() && !self.job.required.contains(condition) => Exit::AsExpected,
-            Status::Failed if !is_allowed => Exit::Safety,
+            Status::Failed if is_decisive => Exit::Safety,
             // Without the order runs, nothing has been shown.
-            Status::Inconclusive if !is_allowed || *condition == Condition::Order => Exit::Inconclusive,
+            Status::Inconclusive if is_decisive || *condition == Condition::Order => Exit::Inconclusive,
             _ => Exit::AsExpected,
         }
     }
@@ -171,6 +170,13 @@ pub struct Difference {
     pub expected: String,
     /// The kind of damage.
     pub harm: Harm,
+}
+
+impl Difference {
+    /// Returns `true` for a row or a key, and `false` for a call or a message.
+    pub fn is_stored(&self) -> bool {
+        self.storage != Storage::Http && !self.is_message
+    }
 }
 
 /// A mistake in the job's code. The fields name a lock, a table or a key.

@@ -33,6 +33,11 @@ pub(crate) fn as_split_batch(
             continue;
         }
         let split = after(&[worker, other, worker])?;
+        // Both have succeeded in the trial, so neither may be refused in the order that explains it.
+        let succeeds = |programs: &[Program]| states[&Order::of(programs)].has_succeeded();
+        if !succeeds(&[worker]) || !succeeds(&[worker, other]) {
+            continue;
+        }
         if data == split {
             return Ok(Some(Verdict::Serial(Some(Caveat::SplitBatch))));
         }

@@ -60,6 +60,16 @@ pub(crate) enum Doubt {
     MaskedOverwrite(String),
 }
 
+impl Doubt {
+    /// Returns `false` if it may concern a call or a message. The user's checks see only the stored data.
+    pub(crate) fn can_be_checked(&self, differences: &[Difference]) -> bool {
+        !matches!(self, Doubt::Undelivered | Doubt::SecondRandomValue)
+            && differences
+                .iter()
+                .all(|difference| difference.is_stored() || difference.harm == Harm::Unrefused)
+    }
+}
+
 /// A trial, prepared for comparisons.
 pub(crate) struct Case<'c> {
     job: &'c Job,

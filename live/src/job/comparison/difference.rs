@@ -1,7 +1,6 @@
 //! States how the data of one run differs from that of another.
 
 use fencepost_scenarios::internal::job::{Difference, Harm};
-use fencepost_scenarios::storage::Storage;
 
 use super::noise::VARIES;
 use crate::job::record::mask::SERIAL_ID;
@@ -57,12 +56,6 @@ pub(crate) fn differences(actual: &Rows, expected: &Rows) -> Vec<Difference> {
     found.sort_by_key(|it| it.harm);
     found.dedup();
     found
-}
-
-/// Returns `false` if a call or a message differs. The user's checks see only the stored data.
-pub(crate) fn can_be_checked(differences: &[Difference]) -> bool {
-    let is_stored = |difference: &Difference| difference.storage != Storage::Http && !difference.is_message;
-    differences.iter().all(|difference| is_stored(difference) || difference.harm == Harm::Unrefused)
 }
 
 /// Returns the amount by which a number is higher than expected, or `None` for any other difference.

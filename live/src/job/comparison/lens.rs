@@ -181,9 +181,12 @@ impl Lens {
             .any(|name| self.lifetimes.get(&pattern(&name)).is_some_and(|length| *length <= self.transient))
     }
 
-    /// Returns `true` if a key is no longer compared once some time has been skipped.
+    /// Returns `true` if a key or one of its fields is no longer compared after a gap. Its name can have masked parts.
     pub(crate) fn expires_within(&self, key: &str, gap: &Gap) -> bool {
-        self.lifetimes.get(&pattern(key)).is_some_and(|length| *length <= self.transient + gap.length)
+        let parts = Vec::from_iter(pattern!("<[^>]*>").split(key).map(|part| regex::escape(&pattern(part))));
+        let key_or_field = regex::Regex::new(&format!("^{}(?: |$)", parts.join(".*")));
+        let mut brief = self.lifetimes.iter().filter(|(_, length)| **length <= self.transient + gap.length);
+        brief.any(|(name, _)| key_or_field.as_ref().is_ok_and(|names| names.is_match(name)))
     }
 
     fn exclude(&self, name: &str) -> bool {

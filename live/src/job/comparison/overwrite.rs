@@ -6,6 +6,7 @@ use super::noise::VARIES;
 use super::profile::Profile;
 use crate::job::record::Record;
 use crate::job::record::exchange::{Exchange, commits, words_of};
+use crate::job::record::mask::pattern;
 use crate::job::record::state::{Place, Row};
 
 /// Returns the masked number that an instance has read, and then overwritten after another instance has changed it.
@@ -45,7 +46,7 @@ fn is_overwritten(record: &Record, profile: &Profile, place: &Place, column: &st
     let committed =
         all.iter().zip(commits(&all)).filter_map(|(sent, commit)| Some((*sent, all[commit?].granted)));
     let writes = Vec::from_iter(committed.filter(|(sent, _)| concerns(sent) && profile.has_written(sent)));
-    writes.iter().filter(|(write, _)| !is_increment(write, column)).any(|(write, _)| {
+    writes.iter().filter(|(write, _)| !is_increment(write, place, column)).any(|(write, _)| {
         let is_input = |sent: &&Exchange| {
             concerns(sent) && !profile.writes.contains(sent) && sent.granted < write.granted
         };
@@ -58,12 +59,14 @@ fn is_overwritten(record: &Record, profile: &Profile, place: &Place, column: &st
 }
 
 /// Returns `true` if the server adds to the stored number, so that the write does not depend on a read.
-fn is_increment(write: &Exchange, column: &str) -> bool {
+fn is_increment(write: &Exchange, place: &Place, column: &str) -> bool {
     if !write.server.is_database() {
-        return write
-            .names
-            .iter()
-            .any(|name| ["INCR", "DECR", "HINCR", "ZINCR"].iter().any(|start| name.starts_with(start)));
+        let commands =
+            write.shown.split([';', '[']).map(|command| Vec::from_iter(command.split_whitespace().take(2)));
+        let own = commands.filter(|words| words.get(1).is_some_and(|key| pattern(key) == place.last_name()));
+        let names = Vec::from_iter(own.map(|words| words[0].to_uppercase()));
+        let has = |parts: [&str; 2]| names.iter().any(|name| parts.iter().any(|part| name.contains(part)));
+        return has(["INCR", "DECR"]) && !has(["SET", "ZADD"]);
     }
     let mut rests = write.stop.shape.split(column).skip(1);
     rests.any(|rest| rest.trim_start_matches([' ', '"', '`', ',', '?', ')']).starts_with(['+', '-']))

@@ -36,6 +36,8 @@ pub(crate) enum Until<'s> {
     Step,
     /// This request, which is held.
     Stop(&'s Stop),
+    /// Its first sleep after this time.
+    Sleep(Instant),
     End,
 }
 

@@ -7,12 +7,13 @@ use fencepost_scenarios::internal::job::{Condition, Schedule};
 use super::bench::Bench;
 use super::run::{Halt, Run, STUCK_AFTER, Until};
 use crate::job::comparison::profile::Profile;
+use crate::job::comparison::time_limit::Lifetime;
 use crate::job::comparison::trace::Trace;
 use crate::job::lab::{Abort, Experiment};
 use crate::job::record::exchange::{Exchange, Stop, commits};
 use crate::job::record::serial::Gap;
 use crate::job::record::state::Row;
-use crate::job::record::{A, B, B_AGAIN, Fault, Notes, Trial, Wait};
+use crate::job::record::{A, B, B_AGAIN, Fault, Notes, Trial, Wait, now};
 
 struct Script<'r, 'a> {
     run: Run<'r, 'a>,
@@ -33,7 +34,8 @@ pub(crate) fn conduct(
     // An instance that started early would compare a stored time with a stale reading of its clock.
     let stores_times =
         profile.trace(experiment.schedule).holds.iter().any(|hold| hold.stores_time && hold.to.is_some());
-    let starts_together = bench.starts_together && experiment.real_wait.is_zero() && !stores_times;
+    let starts_together =
+        bench.starts_together && experiment.real_wait.is_zero() && (!stores_times || experiment.is_brief);
     let mut trial = attempt(bench, profile, experiment, starts_together)?;
     if trial.is_none() && starts_together {
         trial = attempt(bench, profile, experiment, false)?;
@@ -177,8 +179,7 @@ impl Script<'_, '_> {
             _ => {}
         }
         let before = self.run.state()?;
-        let mut halt =
-            self.run.advance(B, self.rival_stop(index).as_ref().map_or(Until::End, Until::Stop))?;
+        let mut halt = self.run_rival(index)?;
         if self.schedule.condition == Condition::Wait {
             halt = self.let_rival_wait(halt, paused)?;
         }
@@ -193,8 +194,21 @@ impl Script<'_, '_> {
         if matches!(self.schedule.condition, Condition::Order | Condition::Wait) {
             self.note_delay(paused.elapsed());
         }
+        self.notes.age_at_resumption = self.run.exchanges(A).first().map(|first| now() - first.arrived);
         self.run.note(Fault::Resume);
         self.run.complete(&[A, B, B_AGAIN][..2 + usize::from(self.runs_twice)]).map(|()| true)
+    }
+
+    fn run_rival(&mut self, index: usize) -> Result<Halt, Abort> {
+        let lifetime = Lifetime::of(self.profile.rival_trace(self.schedule), self.profile);
+        match (self.rival_stop(index), lifetime) {
+            (_, Some(lifetime)) if self.experiment.is_brief => {
+                self.run.advance(B, Until::Next)?;
+                self.run.advance(B, Until::Sleep(Instant::now() + lifetime.working))
+            }
+            (Some(stop), _) => self.run.advance(B, Until::Stop(&stop)),
+            (None, _) => self.run.advance(B, Until::End),
+        }
     }
 
     /// Returns the request before which B stops, if the two are to overlap.

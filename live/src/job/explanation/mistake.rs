@@ -95,8 +95,7 @@ impl Evidence<'_> {
 
     fn ignored_row_count(&self, differences: &[Difference]) -> Option<Mistake> {
         // No rollback takes back a call or a message that came before the write.
-        let can_roll_back =
-            !differences.iter().any(|first| first.is_message || first.storage == Storage::Http);
+        let can_roll_back = differences.iter().all(Difference::is_stored);
         let goes_on = |instance| {
             let exchanges = self.record.of(instance);
             let committed = Vec::from_iter(committed(&exchanges));

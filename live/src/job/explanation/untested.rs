@@ -19,10 +19,11 @@ pub(crate) fn inconclusive(condition: Condition, reason: &str) -> ConditionResul
 pub(crate) fn without_trials(
     condition: Condition,
     profile: &Profile,
+    surroundings: &Surroundings,
     has_skipped_time: bool,
 ) -> ConditionResult {
     let reason = match condition {
-        Condition::Expiry => return without_lease(profile, has_skipped_time),
+        Condition::Expiry => return without_lease(profile, surroundings, has_skipped_time),
         Condition::Wait => "The rival was not seen to wait for a lock, other than a row's.",
         Condition::Session => "No advisory or named lock was seen.",
         Condition::Errors => "The interleavings did not all pass.",
@@ -33,7 +34,7 @@ pub(crate) fn without_trials(
     ConditionResult::not_tested(condition, reason)
 }
 
-fn without_lease(profile: &Profile, has_skipped_time: bool) -> ConditionResult {
+fn without_lease(profile: &Profile, surroundings: &Surroundings, has_skipped_time: bool) -> ConditionResult {
     let locks = Vec::from_iter(profile.traces.iter().flat_map(Trace::locks));
     let mut endless = locks.iter().filter(|lock| !lock.is_timed() && !lock.is_of_session());
     let has_year = |lock: &&&Hold| {
@@ -51,7 +52,9 @@ fn without_lease(profile: &Profile, has_skipped_time: bool) -> ConditionResult {
         let mut requests =
             profile.traces.iter().filter(|trace| trace.program == program).flat_map(|trace| &trace.exchanges);
         requests.any(|sent| {
-            locks.iter().any(|lock| lock.row.as_ref().is_none_or(|row| sent.mentions(&row.place)))
+            locks.iter().any(|lock| {
+                lock.row.as_ref().is_none_or(|row| sent.may_reach(&row.place, &surroundings.indirections))
+            })
         })
     };
     if is_used_by(profile.traces[0].program) != is_used_by(profile.traces[1].program) {

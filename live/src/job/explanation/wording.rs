@@ -3,11 +3,10 @@
 use std::collections::BTreeSet;
 
 use fencepost_logs::internal::pattern;
-use fencepost_scenarios::internal::job::{Difference, Setting, arguments};
+use fencepost_scenarios::internal::job::{Difference, Setting};
 use fencepost_scenarios::internal::quoted;
 
 use crate::job::comparison::case::Doubt;
-use crate::job::comparison::difference::can_be_checked;
 use crate::job::comparison::rules::Rule;
 
 pub(crate) fn explain_doubt(doubt: &Doubt, differences: &[Difference]) -> String {
@@ -52,7 +51,7 @@ pub(crate) fn explain_doubt(doubt: &Doubt, differences: &[Difference]) -> String
             return "A check fails, but it also fails after as many serial runs. Write it so that it holds after any number of runs.".to_owned();
         }
     };
-    if can_be_checked(differences) {
+    if doubt.can_be_checked(differences) {
         format!("{reason} Or state what must hold with --check.")
     } else {
         reason

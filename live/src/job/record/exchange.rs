@@ -77,7 +77,6 @@ pub(crate) struct Exchange {
     pub(crate) scripted: Vec<Request>,
     pub(crate) access: Access,
     /// Whether it concerns only the catalogue, and no rows.
-    #[serde(default)]
     pub(crate) is_of_catalogue: bool,
     /// The identifiers of its SQL, or the patterns of its arguments and of those in its script.
     pub(crate) names: BTreeSet<String>,
@@ -87,6 +86,8 @@ pub(crate) struct Exchange {
     pub(crate) may_block: bool,
     /// The requests that still lack a response.
     pub(crate) awaited: Vec<u64>,
+    #[serde(skip)]
+    pub(crate) arrived: Moment,
     pub(crate) granted: Option<Moment>,
     /// The time of the last response, or of the end of the connection.
     pub(crate) ended: Option<Moment>,
@@ -151,6 +152,7 @@ impl Exchange {
             names: requests.iter().flat_map(|request| names_in(server, request)).collect(),
             may_block: requests.iter().any(|it| it.role == Role::MayBlock) || server.is_database(),
             awaited: requests.iter().map(|it| it.id).collect(),
+            arrived: now(),
             granted: None,
             ended: None,
             response: String::new(),
@@ -214,6 +216,11 @@ impl Exchange {
     /// Returns `true` if it names a table, or a key with the same pattern.
     pub(crate) fn mentions(&self, place: &Place) -> bool {
         self.server == place.server && self.names.contains(&place.last_name())
+    }
+
+    /// Returns `true` if it names a place, or a view or routine that may lead there.
+    pub(crate) fn may_reach(&self, place: &Place, indirections: &BTreeSet<String>) -> bool {
+        self.mentions(place) || self.server == place.server && !self.names.is_disjoint(indirections)
     }
 
     pub(crate) fn is_ddl(&self) -> bool {

@@ -87,6 +87,7 @@ fn a_result_says_what_it_rests_on() {
         ("logged_skip", "logged that it was refused"),
         ("claim_counted", "counted as another attempt"),
         ("claim_logged", "a takeover left records of its own"),
+        ("timed_poller", "pauses before GET paused"),
         ("brief_damage", "expires too soon to show"),
         ("crashing_rival", "The rival fails in every schedule"),
         ("masked_total", "overwrote it after the other had changed it"),

@@ -8,6 +8,7 @@ use super::Search;
 use crate::job::comparison::case::{Caveat, Doubt, Verdict};
 use crate::job::comparison::judge;
 use crate::job::comparison::part::has_left_work;
+use crate::job::comparison::time_limit::is_cut_short;
 use crate::job::explanation::outcome_of;
 use crate::job::explanation::tally::Outcome;
 use crate::job::explanation::wording::flags_for;
@@ -114,6 +115,18 @@ impl Search<'_> {
                 Err(order) => self.add_order(&order)?,
             }
         };
+        // In a real wait, the job's timers are meant to fire.
+        let is_timeless = schedule.condition != Condition::Wait && experiment.real_wait.is_zero();
+        if matches!(verdict, Verdict::Serial(_))
+            && is_timeless
+            && is_cut_short(&trial, &self.profile, schedule)
+        {
+            if !experiment.is_brief {
+                return self.attempt(&Experiment { is_brief: true, ..experiment.clone() });
+            }
+            let reason = "The job seems to have a time limit of its own, which ended while an instance was paused. Let it run for longer.";
+            return Ok((Outcome::Doubt(reason.to_owned(), None), false));
+        }
         let is_undone = match &verdict {
             Verdict::Broken(differences) | Verdict::Refuted(differences) => {
                 let is_duplicate = |difference: &Difference| {
@@ -145,11 +158,8 @@ impl Search<'_> {
         }
         let short = expiry.and_then(|lease| lease.length).filter(|length| *length <= SHORT_LEASE);
         let real_wait = short.or(timer).map_or(Duration::ZERO, |length| length + Duration::from_millis(500));
-        let condition = first.schedule.condition;
-        let is_decisive = !self.job.allowed.contains(&condition)
-            && (!condition.is_caution() || self.job.required.contains(&condition));
         // A result that cannot change the exit code is only checked for unstable data.
-        let repeats = is_decisive || !real_wait.is_zero();
+        let repeats = self.job.is_decisive(first.schedule.condition) || !real_wait.is_zero();
         let earlier = if repeats { std::mem::take(&mut self.states) } else { self.states.clone() };
         self.run_both()?;
         for _ in 0..2 {

@@ -99,8 +99,6 @@ impl Neighbours<'_> {
         let is_passive = |sent: &Exchange| {
             sent.ended.is_none() || is_refused(sent) || sent.is_plain_read(self.indirections)
         };
-        let may_see =
-            |sent: &Exchange, place| sent.mentions(place) || !sent.names.is_disjoint(self.indirections);
         let frees_rows = request.names.contains("rollback")
             || request.names.contains("commit")
             || !request.summary.is_in_transaction && self.transaction().next().is_some();
@@ -108,9 +106,9 @@ impl Neighbours<'_> {
             && self.near().all(is_passive)
             && !frees_rows
             && (!request.is_ddl() || request.summary.is_in_transaction)
-            && changes
-                .places()
-                .into_iter()
-                .all(|place| !place.server.is_channel() && !self.near().any(|sent| may_see(sent, place)))
+            && changes.places().into_iter().all(|place| {
+                !place.server.is_channel()
+                    && !self.near().any(|sent| sent.may_reach(place, self.indirections))
+            })
     }
 }

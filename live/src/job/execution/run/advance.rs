@@ -84,6 +84,9 @@ impl Run<'_, '_> {
             if let Some(wait) = self.probe(index, &in_flight, &mut watch)? {
                 return Ok(Halt::Blocked(wait));
             }
+            if matches!(until, Until::Sleep(time) if Instant::now() > time) && watch.asleep > 2 * PROBE {
+                return Ok(Halt::Arrived);
+            }
         }
     }
 

@@ -3,31 +3,32 @@
 //! An audit has four stages. `servers` hold the data and the requests, and `execution` runs instances on them and leaves a
 //! `record` of each run. `comparison` judges those records, and `explanation` words the result. The `search` chooses the
 //! runs, and gets them from a `lab`: real servers, or a `recording`. The `guard` keeps the job from other servers throughout.
+//! After a failure, `fix` repeats the search with changes that are made from outside the job.
 
+mod attempt;
 mod comparison;
 mod execution;
 mod explanation;
+mod fix;
 mod guard;
 mod lab;
 mod record;
 mod recording;
 mod search;
 mod servers;
+mod variants;
 
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use fencepost_logs::internal::Secrets;
-use fencepost_scenarios::internal::job::{
-    Access, Condition, ConditionResult, Contact, Job, JobAudit, Obstacle, Schedule,
-};
+use fencepost_scenarios::internal::job::{Access, Contact, Job, JobAudit, Obstacle, Schedule};
 
 use crate::{Error, ProcessError, redact};
-use execution::LiveLab;
+use attempt::Attempt;
 use execution::bench::Bench;
 use guard::Guard;
-use recording::{RECORD_TO, Recording};
-use search::measure;
 use servers::schema::Schema;
+use variants::variants_of;
 
 /// The user's side of a running audit.
 pub struct Operator<'a> {
@@ -37,6 +38,8 @@ pub struct Operator<'a> {
     pub progress: &'a dyn Fn(u64, u64),
     /// Returns `true` if the job may reach an address outside the audit.
     pub ask: &'a dyn Fn(&Contact) -> bool,
+    /// Gets the redacted verdict, with the secrets so far, before any fix is tried. Without such a search, it is not called.
+    pub announce: &'a dyn Fn(&JobAudit, &Secrets),
 }
 
 /// An audit of one job.
@@ -54,7 +57,7 @@ impl<'a> JobAuditor<'a> {
     /// Fails if a schema cannot be read, or if the job is to be isolated and its connections cannot be watched.
     pub fn new(job: &'a Job, can_ask: bool) -> Result<Self, Error> {
         let schemas: Vec<Schema> =
-            job.schema_paths().into_iter().map(Schema::read).collect::<Result<_, _>>()?;
+            job.schema_paths().into_iter().map(|path| Schema::read(path, job)).collect::<Result<_, _>>()?;
         // Among the guard's settings, a password that the command repeats would pass for an ordinary word.
         let mut secrets = Secrets::inherited().clone();
         redact::learn_job(job, &mut secrets);
@@ -64,6 +67,11 @@ impl<'a> JobAuditor<'a> {
     /// Returns the reason why the job's connections cannot be watched, if they cannot.
     pub fn unwatched(&self) -> Option<&str> {
         self.guard.unwatched()
+    }
+
+    /// Returns the job file, the SQL files, and the files that those include.
+    pub fn inputs(&self) -> impl Iterator<Item = &std::path::PathBuf> {
+        self.schemas.iter().flat_map(Schema::files).chain(&self.job.file)
     }
 
     /// Returns the secrets that have been found so far.
@@ -77,21 +85,25 @@ impl<'a> JobAuditor<'a> {
     /// Fails if a server that the job needs is missing, or if the data cannot be prepared.
     pub fn run(&mut self, only: Option<Schedule>, operator: &Operator<'_>) -> Result<JobAudit, Error> {
         let mut audit = self.run_guarded(only, operator).map_err(|error| self.redacted(error))?;
-        audit.unwatched = self.unwatched().map(str::to_owned);
-        audit.contacts = self.guard.contacts();
-        redact::job_audit(&mut audit, &mut self.secrets);
+        publish(&mut audit, &self.guard, &mut self.secrets);
         Ok(audit)
     }
 
     /// Starts again after each question, and discards the results of a job that has tried to reach a database.
     fn run_guarded(&mut self, only: Option<Schedule>, operator: &Operator<'_>) -> Result<JobAudit, Error> {
-        let results = Condition::ALL.map(|it| ConditionResult::not_tested(it, "The audit ended before it."));
-        let untested =
-            JobAudit { job: self.job.clone(), only, results: results.to_vec(), ..JobAudit::default() };
+        let untested = JobAudit::untested(self.job, only);
         while self.guard.obstacle().is_none() {
             let result = self.attempt(untested.clone(), operator);
             let is_stopped = || operator.stop.load(Ordering::Relaxed);
             match (result, self.guard.questions().first()) {
+                // The verdict has been announced, and nothing in the search for a fix changes it.
+                (Ok(mut audit), _) if !audit.fixes.is_empty() => {
+                    let stopped = audit.fixes.last_mut().zip(self.guard.obstacle());
+                    stopped
+                        .into_iter()
+                        .for_each(|(fix, obstacle)| fix.evidence += &format!(" {}", obstacle.problem));
+                    return Ok(audit);
+                }
                 _ if self.guard.obstacle().is_some() => {}
                 (_, Some(question)) if !is_stopped() => self.guard.decide(question, (operator.ask)(question)),
                 // The setup or the service may be sound, and have failed only because of the refusal.
@@ -108,24 +120,18 @@ impl<'a> JobAuditor<'a> {
         Ok(JobAudit { obstacle: self.guard.obstacle(), ..untested })
     }
 
-    fn attempt(&mut self, mut audit: JobAudit, operator: &Operator<'_>) -> Result<JobAudit, Error> {
-        let mut bench = Bench::start(self.job, &self.schemas, &self.guard, operator.stop, &mut self.secrets)?;
-        let mut lab = LiveLab { bench: &mut bench, secrets: &mut self.secrets };
-        let result = match std::env::var_os(RECORD_TO) {
-            // Without pruning, so that a test can show that pruning changes no verdict.
-            Some(path) => {
-                let mut recording = Recording::of(&mut lab);
-                measure(&mut recording, &mut audit, false, operator.progress)
-                    .and_then(|()| recording.save(path.as_ref()))
-            }
-            None => measure(&mut lab, &mut audit, true, operator.progress),
-        };
-        match result {
-            Err(Error::Interrupted) => audit.interrupted = true,
-            other => other?,
+    fn attempt(&mut self, audit: JobAudit, operator: &Operator<'_>) -> Result<JobAudit, Error> {
+        let (guard, variants) = (&self.guard, &variants_of(self.job, audit.only));
+        let bench = Bench::start(&variants[0].job, &self.schemas, guard, operator.stop, &mut self.secrets)?;
+        let mut attempt = Attempt { bench, variants, progress: operator.progress };
+        let (mut audit, studies) = attempt.judge(&audit)?;
+        if guard.obstacle().is_none() && guard.questions().is_empty() {
+            audit.fixes = attempt.try_fixes(&audit, &studies, |secrets| {
+                let (mut verdict, mut secrets) = (audit.clone(), secrets.clone());
+                publish(&mut verdict, guard, &mut secrets);
+                (operator.announce)(&verdict, &secrets);
+            });
         }
-        let contacted = bench.servers.gate.log().contacted.clone();
-        audit.servers = bench.servers.versions(&contacted);
         Ok(audit)
     }
 
@@ -141,4 +147,11 @@ impl<'a> JobAuditor<'a> {
         self.secrets.redact_all(vec![&mut message]);
         Error::Refused(message)
     }
+}
+
+/// Adds what the guard has seen to an audit, and redacts it.
+fn publish(audit: &mut JobAudit, guard: &Guard, secrets: &mut Secrets) {
+    audit.unwatched = guard.unwatched().map(str::to_owned);
+    audit.contacts = guard.contacts();
+    redact::job_audit(audit, secrets);
 }

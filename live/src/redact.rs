@@ -3,16 +3,37 @@
 use fencepost_logs::internal::Secrets;
 use fencepost_scenarios::audit::{Audit, Step};
 use fencepost_scenarios::internal::job::{
-    ConditionResult, Contact, Difference, Event, Finding, Job, JobAudit, Mistake, Obstacle, Trigger,
+    ConditionResult, Contact, Cycle, Difference, Event, Finding, Fix, Job, JobAudit, Mistake, Obstacle,
+    Preparation, Trigger,
 };
 
 /// Learns the secrets in the commands, requests and headers of a job.
 pub(crate) fn learn_job(job: &Job, secrets: &mut Secrets) {
-    let headers = job.headers.iter().filter_map(|header| header.split_once(':'));
+    learn_headers(&job.headers, secrets);
+    let steps = job
+        .preparations
+        .iter()
+        .filter_map(|step| if let Preparation::Request(_, request) = step { Some(request) } else { None });
+    steps.chain(&job.request).chain(&job.rival_request).for_each(|request| learn_request(request, secrets));
+    job_texts(&mut job.clone()).into_iter().for_each(|text| secrets.learn(text));
+}
+
+pub(crate) fn learn_request(request: &Trigger, secrets: &mut Secrets) {
+    learn_headers(&request.headers, secrets);
+    request_texts(&mut request.clone()).for_each(|text| secrets.learn(text));
+}
+
+fn learn_headers(lines: &[String], secrets: &mut Secrets) {
+    let headers = lines.iter().filter_map(|header| header.split_once(':'));
     // The scheme of `Authorization` is no secret, so that header is read as text.
     let headers = headers.map(|(name, value)| (name.trim().to_owned(), value.trim().to_owned()));
     secrets.learn_settings(&Vec::from_iter(headers.filter(|(_, value)| !value.contains(' '))));
-    job_texts(&mut job.clone()).into_iter().for_each(|text| secrets.learn(text));
+}
+
+fn request_texts(
+    Trigger { path, headers, body, method: _ }: &mut Trigger,
+) -> impl Iterator<Item = &mut String> {
+    [path, body].into_iter().chain(headers)
 }
 
 /// Redacts every text of a job's audit. The patterns name each field, so that a new one cannot be forgotten.
@@ -27,6 +48,8 @@ pub(crate) fn job_audit(audit: &mut JobAudit, secrets: &mut Secrets) {
         masked,
         notes,
         contacts,
+        fixes,
+        variety: _,
         servers: _,
         only: _,
         requests: _,
@@ -37,6 +60,9 @@ pub(crate) fn job_audit(audit: &mut JobAudit, secrets: &mut Secrets) {
     let (mut texts, mut all_differences) = (job_texts(job), Vec::new());
     let mut all_events = Vec::from_iter(trace);
     texts.extend([compared, excluded, masked, notes].into_iter().flatten());
+    for Fix { change, sql, consequence, evidence, status: _ } in fixes {
+        texts.extend([change, consequence, evidence].into_iter().chain(sql));
+    }
     for Contact { address, host, sources, is_udp: _, endpoint: _, actor: _, access: _ } in contacts {
         texts.extend([address].into_iter().chain(host).chain(sources));
     }
@@ -50,6 +76,7 @@ pub(crate) fn job_audit(audit: &mut JobAudit, secrets: &mut Secrets) {
             differences,
             message,
             events,
+            cycle,
             mistake,
             schedule: _,
             harm: _,
@@ -60,10 +87,13 @@ pub(crate) fn job_audit(audit: &mut JobAudit, secrets: &mut Secrets) {
             all_differences.extend(differences);
             all_events.extend(events);
             texts.push(message);
+            texts.extend(
+                cycle.iter_mut().flat_map(|Cycle { story, data, anomaly: _, storage: _ }| [story, data]),
+            );
             texts.extend(mistake.iter_mut().flat_map(mistake_texts));
         }
     }
-    for Event { action, result, time: _, instance: _, kind: _ } in all_events {
+    for Event { action, result, time: _, instance: _, kind: _, cycle_step: _ } in all_events {
         texts.extend([action, result]);
     }
     for Difference { place, name, row, actual, expected, is_count, is_message: _, storage: _, harm: _ } in
@@ -82,17 +112,20 @@ pub(crate) fn job_audit(audit: &mut JobAudit, secrets: &mut Secrets) {
 }
 
 fn job_texts(job: &mut Job) -> Vec<&mut String> {
-    let Job { command, rival, setup, checks, headers, request, rival_request, .. } = job;
-    let requests = [request, rival_request].into_iter().flatten();
-    let request_texts = requests.flat_map(|Trigger { path, body, method: _ }| [path, body]);
-    [command]
-        .into_iter()
-        .chain(rival)
-        .chain(setup)
-        .chain(checks)
-        .chain(headers)
-        .chain(request_texts)
-        .collect()
+    let Job {
+        command, rival, setup, checks, headers, request, rival_request, preparations, responses, ..
+    } = job;
+    let mut texts =
+        Vec::from_iter([command].into_iter().chain(rival).chain(setup).chain(checks).chain(headers));
+    texts.extend([request, rival_request].into_iter().flatten().flat_map(request_texts));
+    texts.extend(responses.iter_mut().map(|response| &mut response.body));
+    for step in preparations {
+        match step {
+            Preparation::Request(_, request) => texts.extend(request_texts(request)),
+            Preparation::Sql(sql) => texts.push(sql),
+        }
+    }
+    texts
 }
 
 fn mistake_texts(mistake: &mut Mistake) -> Vec<&mut String> {

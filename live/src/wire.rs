@@ -89,6 +89,21 @@ pub(crate) trait Decoder: Send {
     }
 }
 
+/// Changes the SQL that a client sends on one connection, and adds statements of its own.
+pub(crate) trait Editor {
+    /// Returns the messages that a chunk completes, with their SQL edited. It keeps back those of an unfinished request.
+    fn edit(&mut self, chunk: &[u8], edit: &dyn Fn(&str) -> String) -> Vec<u8>;
+
+    /// Returns the messages that run a statement between two of the client's requests.
+    fn statement(&self, sql: &str) -> Vec<u8>;
+
+    /// Removes the response to such a statement from `received`. Returns `None` until it is complete.
+    fn result(&mut self, received: &mut Vec<u8>) -> Option<Result<(), String>>;
+
+    /// Makes a response say that no transaction is open, where drivers act on that.
+    fn hide_transaction(&self, _response: &mut [u8]) {}
+}
+
 /// A request of a client.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Request {
@@ -102,6 +117,8 @@ pub(crate) struct Request {
     pub(crate) access: Access,
     /// The keys or tables in which it stores something, or the first key of its script, as far as they are known.
     pub(crate) keys: Vec<String>,
+    /// The text of each SQL statement. Only long literals are cut.
+    pub(crate) statements: Vec<String>,
 }
 
 /// Returns requests on one line. Their scripts are shown by the `commands` that they ran, if those are known.

@@ -1,23 +1,22 @@
 //! The report card of a team's own job, in every format.
 
 pub(crate) mod addresses;
+mod cause;
+mod fixes;
 mod json;
 mod timeline;
 mod wording;
 
-use fencepost_checker::history::FenceMode;
 use fencepost_scenarios::Exit;
 use fencepost_scenarios::audit::Status;
 use fencepost_scenarios::internal::job::{
-    ConditionResult, Difference, Event, EventKind, Finding, Harm, JobAudit, Mistake,
+    ConditionResult, Difference, Event, EventKind, Finding, Harm, JobAudit, Variety,
 };
-use fencepost_scenarios::storage::Storage;
 use quick_junit::SerializeError;
 
 use crate::audit::{CheckOutcome, one_line};
-use crate::document::{Block, CheckRow, Problem, Section, TestStatus, TestSuite};
+use crate::document::{Block, CheckRow, Problem, TestStatus, TestSuite};
 use crate::page::parts::{Headline, document};
-use crate::recipe::Recipe;
 use crate::render;
 use crate::signal::Label;
 use crate::story::wording::enumeration;
@@ -38,14 +37,27 @@ pub struct JobCard<'a> {
 
 impl JobCard<'_> {
     /// Renders the conclusion, the run that shows it, and one line for each condition. `is_verbose` adds the runs
-    /// behind cautions, all steps of a recipe, and the requests of a lone instance.
+    /// behind cautions, and the requests of a lone instance.
     pub fn text(&self, is_verbose: bool, width: usize, colour: bool) -> String {
-        render::terminal::render(&[self.opening(), self.body(is_verbose)].concat(), width, colour)
+        render::terminal::render(&[self.opening(), self.body(is_verbose, Vec::new())].concat(), width, colour)
+    }
+
+    /// Renders the fixes, which follow that text. `is_verbose` adds a recipe, if one addresses the failure.
+    pub fn fixes_text(&self, is_verbose: bool, width: usize, colour: bool) -> String {
+        let blocks = fixes::blocks(self.audit, is_verbose);
+        if blocks.is_empty() {
+            String::new()
+        } else {
+            format!("\n{}", render::terminal::render(&blocks, width, colour).trim_start_matches('\n'))
+        }
     }
 
     /// Renders GitHub-flavoured Markdown.
     pub fn markdown(&self) -> String {
-        render::markdown::render(&[self.opening(), self.body(true)].concat(), 2)
+        render::markdown::render(
+            &[self.opening(), self.body(true, fixes::blocks(self.audit, true))].concat(),
+            2,
+        )
     }
 
     /// Renders a self-contained HTML page.
@@ -61,7 +73,7 @@ impl JobCard<'_> {
             answer: conclusion.answer,
             notes: Vec::new(),
         };
-        document(self.title(), headline, &self.body(true))
+        document(self.title(), headline, &self.body(true, fixes::blocks(self.audit, true)))
     }
 
     /// Renders JUnit XML, with one test case for each condition.
@@ -75,7 +87,11 @@ impl JobCard<'_> {
             let (outcome, summary) = (self.outcome(result), wording::summary(result));
             let status = match (audit.exit_of(result), &result.finding) {
                 (Exit::Safety, Some(finding)) => {
-                    let details = render::terminal::render(&self.finding(finding, true), JUNIT_WIDTH, false);
+                    let details = render::terminal::render(
+                        &[self.finding(finding), fixes::blocks(audit, false)].concat(),
+                        JUNIT_WIDTH,
+                        false,
+                    );
                     TestStatus::Failed(Problem::new("safety", summary, Some(details)))
                 }
                 (Exit::Inconclusive, _) => TestStatus::error("inconclusive", &summary),
@@ -132,7 +148,7 @@ impl JobCard<'_> {
         blocks
     }
 
-    fn body(&self, is_verbose: bool) -> Vec<Block> {
+    fn body(&self, is_verbose: bool, fixes: Vec<Block>) -> Vec<Block> {
         let audit = self.audit;
         if let Some(obstacle) = &audit.obstacle {
             let differences = differences(&obstacle.differences, "in the first run");
@@ -146,9 +162,9 @@ impl JobCard<'_> {
             return sections.into_iter().flatten().collect();
         }
         let decisive = wording::decisive(audit);
-        let mut blocks = Vec::from_iter(
-            decisive.iter().flat_map(|it| &it.finding).flat_map(|it| self.finding(it, is_verbose)),
-        );
+        let mut blocks =
+            Vec::from_iter(decisive.iter().flat_map(|it| &it.finding).flat_map(|it| self.finding(it)));
+        blocks.extend(fixes);
         blocks.extend([Block::Gap, self.conditions(), Block::Gap, Block::text(wording::coverage(audit))]);
         blocks.extend(audit.notes.iter().map(|it| Block::led("Note:", one_line(it))));
         let others = audit
@@ -165,11 +181,12 @@ impl JobCard<'_> {
         }
         for (result, finding) in others {
             let title = format!("{}: {}", result.condition.name(), wording::headline(finding));
-            let advice = finding.mistake.as_ref().map(|it| Block::text(wording::mistake(it).join(" ")));
+            let cause = Some(cause::cause(finding)).filter(|text| !text.is_empty());
+            let advice = cause::advice(finding).map(|text| Block::led("Untested:", text));
             blocks.push(Block::details(
                 title,
                 "",
-                advice.into_iter().chain(self.finding(finding, false)).collect(),
+                cause.map(Block::text).into_iter().chain(advice).chain(self.finding(finding)).collect(),
             ));
         }
         blocks.extend(
@@ -208,8 +225,8 @@ impl JobCard<'_> {
         format!("{} --schedule {}", self.command, finding.schedule)
     }
 
-    /// Returns the story of a run, its differences, the recipe, and the command that repeats it.
-    fn finding(&self, finding: &Finding, has_full_recipe: bool) -> Vec<Block> {
+    /// Returns the story of a run, its differences, and the command that repeats it.
+    fn finding(&self, finding: &Finding) -> Vec<Block> {
         let cast = match (self.audit.job.has_rival(), finding.schedule.is_swapped) {
             (false, _) => "A and B are two instances of the job.",
             (true, false) => "A is the job, and B the rival.",
@@ -217,6 +234,10 @@ impl JobCard<'_> {
         };
         let remarks = [
             Some(cast),
+            (self.audit.variety == Variety::Both).then_some(match finding.schedule.is_equal {
+                true => "Their placeholders have equal values.",
+                false => "Their placeholders have different values.",
+            }),
             finding.events.iter().any(|it| it.instance == 2).then_some("B2 is a second run of B."),
             finding.schedule.is_later_run.then_some("The job has already run once."),
             finding.skips_time.then_some("The audit skips the time of the pause."),
@@ -241,22 +262,6 @@ impl JobCard<'_> {
             }));
             blocks.push(Block::section("What differs", list));
         }
-        if let Some(recipe) =
-            recipe(finding).filter(|_| has_full_recipe || !finding.schedule.condition.is_caution())
-        {
-            // A lock's recipe needs its read as well as its write.
-            let count = 1 + usize::from(matches!(finding.mistake, Some(Mistake::OtherConnection(_))));
-            let code = Vec::from_iter(recipe.steps.iter().filter_map(|it| it.code));
-            let code =
-                code[code.len().saturating_sub(count)..].iter().map(|it| Block::code(it.language, it.text));
-            let rest = Block::Note("For all of its steps, add --verbose or --report FILE.html.".to_owned());
-            let short = [Block::text(recipe.change)].into_iter().chain(code).chain([rest]).collect();
-            let title = format!("Recipe: {}{}", recipe.title[..1].to_lowercase(), &recipe.title[1..]);
-            blocks.push(Block::Section(Section::new(
-                title,
-                if has_full_recipe { recipe.document() } else { short },
-            )));
-        }
         let mut rerun = vec![Block::Command(self.rerun(finding))];
         rerun.extend((!self.variables.is_empty()).then(|| {
             Block::Note(format!(
@@ -269,20 +274,6 @@ impl JobCard<'_> {
     }
 }
 
-/// Returns the recipe for the storage in which the damage is.
-fn recipe(finding: &Finding) -> Option<Recipe> {
-    let call = finding.differences.iter().find(|it| it.storage == Storage::Http && it.harm == Harm::Doubled);
-    let Difference { storage, harm, .. } = call
-        .or(finding.differences.first())
-        .filter(|first| !first.is_message && finding.is_certain && finding.harm != Harm::Stuck)?;
-    if matches!(finding.mistake, Some(Mistake::OtherConnection(_)))
-        && let Some(recipe) = Recipe::transaction(*storage)
-    {
-        return Some(recipe);
-    }
-    Recipe::fence(*storage, if *harm == Harm::Doubled { FenceMode::Idempotency } else { FenceMode::Cas })
-}
-
 fn differences(differences: &[Difference], other: &str) -> Block {
     let shown = differences.iter().take(DIFFERENCES_SHOWN).map(|it| wording::difference(it, other));
     let rest = differences.len().saturating_sub(DIFFERENCES_SHOWN);
@@ -291,6 +282,11 @@ fn differences(differences: &[Difference], other: &str) -> Block {
 
 fn actor(event: &Event) -> &'static str {
     ["A", "B", "B2"].get(event.instance).filter(|_| event.kind != EventKind::Omission).unwrap_or(&"")
+}
+
+/// Returns the text of an event, after its number in the cycle.
+fn action(event: &Event) -> String {
+    event.cycle_step.map(|step| format!("[{step}] ")).unwrap_or_default() + &one_line(&event.action)
 }
 
 fn steps(events: &[Event]) -> Block {
@@ -302,7 +298,7 @@ fn steps(events: &[Event]) -> Block {
         };
         let (time, result) =
             (format!("{:.3} s", it.time.as_secs_f64()), format!("{}{meaning}", one_line(&it.result)));
-        [time, actor(it).to_owned(), one_line(&it.action), result]
+        [time, actor(it).to_owned(), action(it), result]
     };
     Block::Steps(events.iter().map(cells).collect())
 }

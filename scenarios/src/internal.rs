@@ -22,11 +22,14 @@ pub use crate::verdict::stall::disabled_node;
 /// The settings and results of `audit --job`.
 pub mod job {
     pub use crate::definition::address::AddressPattern;
-    pub use crate::definition::job::{Condition, Job, Schedule, Setting, Trigger};
+    pub use crate::definition::job::{
+        CannedResponse, Condition, Job, Preparation, Schedule, Setting, Trigger, fill_placeholders,
+    };
     pub use crate::file::job::arguments;
     pub use crate::verdict::contact::{Access, Actor, Contact};
+    pub use crate::verdict::fix::{Anomaly, Cycle, Fix, FixStatus};
     pub use crate::verdict::job::{
-        ConditionResult, Difference, Event, EventKind, Finding, Harm, JobAudit, Mistake, Obstacle,
+        ConditionResult, Difference, Event, EventKind, Finding, Harm, JobAudit, Mistake, Obstacle, Variety,
     };
 }
 

@@ -12,6 +12,7 @@ mod claim;
 pub(crate) mod contact;
 pub(crate) mod design;
 pub(crate) mod fit;
+pub(crate) mod fix;
 pub(crate) mod incident;
 pub(crate) mod job;
 pub(crate) mod judge;

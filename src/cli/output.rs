@@ -195,7 +195,7 @@ impl Outputs {
     }
 
     /// Prints a part of the text, unless a document replaces it.
-    pub(super) fn print(&self, screen: &mut Screen, render: impl FnOnce(&Screen) -> String) {
+    pub(super) fn print(&self, screen: &Screen, render: impl FnOnce(&Screen) -> String) {
         if self.has_text() && !self.has_stdout_failed.get() {
             let text = render(screen);
             let printed = screen.print(&text);

@@ -76,12 +76,12 @@ impl Screen {
     }
 
     /// Writes to stdout, with control characters and CI commands escaped.
-    pub(super) fn print(&mut self, text: &str) -> anyhow::Result<()> {
+    pub(super) fn print(&self, text: &str) -> anyhow::Result<()> {
         self.print_verbatim(&escape::terminal(text, self.colour))
     }
 
     /// Writes to stdout and flushes. Fails with [`ClosedPipe`] if the reader has closed it.
-    pub(super) fn print_verbatim(&mut self, text: &str) -> anyhow::Result<()> {
+    pub(super) fn print_verbatim(&self, text: &str) -> anyhow::Result<()> {
         let mut stdout = io::stdout().lock();
         match stdout.write_all(text.as_bytes()).and_then(|()| stdout.flush()) {
             Ok(()) => Ok(()),

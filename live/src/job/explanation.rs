@@ -1,47 +1,49 @@
 //! Turns judged records into findings and sentences. Like the comparison, it starts no process.
 
 pub(crate) mod coverage;
+pub(crate) mod cycle;
 pub(crate) mod mistake;
 pub(crate) mod story;
 pub(crate) mod tally;
+pub(crate) mod touch;
 pub(crate) mod untested;
 pub(crate) mod wording;
 
 use fencepost_scenarios::internal::job::{Condition, Difference, Finding, Harm, Mistake, Schedule};
 
+use self::cycle::History;
 use self::mistake::find_mistake;
 use self::story::story_of;
 use self::tally::Outcome;
 use self::wording::explain_doubt;
 use super::comparison::case::{Doubt, Verdict};
 use super::comparison::crash::Crash;
-use super::comparison::expiry::Expiry;
 use super::comparison::profile::Profile;
+use super::lab::Experiment;
 use super::record::{A, Participant, Record, Trial};
 
-/// Explains a verdict. `expiry` is the advance of time in the trial.
+/// Explains a verdict.
 pub(crate) fn outcome_of(
     verdict: Verdict,
     trial: Trial,
     profile: &Profile,
-    schedule: Schedule,
-    expiry: Option<&Expiry>,
+    experiment: &Experiment,
 ) -> Outcome {
+    let (schedule, expiry) = (experiment.schedule, experiment.expiry.as_ref());
     let Trial { record, notes } = &trial;
-    let finding = |differences: Vec<Difference>| Finding {
-        harm: if notes.is_stuck {
-            Harm::Stuck
-        } else {
-            differences.first().map_or(Harm::Different, |first| first.harm)
-        },
-        mistake: find_mistake(record, profile, schedule, expiry, &differences),
-        is_certain: true,
-        differences,
-        ..plain_finding(record, profile, schedule)
+    let finding = |differences: Vec<Difference>| {
+        let mistake = find_mistake(record, profile, schedule, expiry, &differences);
+        let plain = plain_finding(record, profile, schedule, &differences);
+        let harm = plain.differences.first().map_or(Harm::Different, |first| first.harm);
+        Finding { harm, mistake, is_certain: true, ..plain }
     };
     let failed = |finding: Finding| Outcome::Failed(Box::new(finding));
     match verdict {
-        _ if notes.is_stuck => failed(finding(Vec::new())),
+        _ if notes.is_stuck => {
+            let cause = "The lock outlives its lease, because each of B's attempts to take it extends it.";
+            let message = if experiment.has_waiter { cause } else { "" }.to_owned();
+            failed(Finding { harm: Harm::Stuck, message, ..finding(Vec::new()) })
+        }
         Verdict::Serial(caveat) => Outcome::Passed(Box::new(trial), caveat),
         _ if notes.has_overrun => Outcome::Doubt(
             "The data was wrong, but the run took so long that the lease may have expired.".to_owned(),
@@ -56,10 +58,17 @@ pub(crate) fn outcome_of(
             let (reason, finding) = (explain_doubt(&doubt, &differences), finding(differences));
             let mistake = finding
                 .mistake
+                .clone()
                 .filter(|mistake| *mistake == Mistake::IgnoredRowCount && doubt == Doubt::SkippedWork);
-            Outcome::Doubt(reason, Some(Box::new(Finding { mistake, is_certain: false, ..finding })))
+            Outcome::Doubt(reason, Some(Box::new(without_accusation(finding, mistake))))
         }
     }
+}
+
+/// Returns a finding that names no anomaly, because its run may be correct.
+pub(crate) fn without_accusation(mut finding: Finding, mistake: Option<Mistake>) -> Finding {
+    finding.events.iter_mut().for_each(|event| event.cycle_step = None);
+    Finding { mistake, cycle: None, is_certain: false, ..finding }
 }
 
 /// States a crash in the server's own words, or else in the job's.
@@ -69,7 +78,7 @@ pub(crate) fn explain_crash(
     profile: &Profile,
     schedule: Schedule,
 ) -> Finding {
-    let Participant { ending, output, .. } = &record.instances[crash.instance];
+    let Participant { ending, output, refusal, .. } = &record.instances[crash.instance];
     let (actor, ending) = (
         if crash.instance == A { "A" } else { "B" },
         String::from_iter(ending.iter().map(|(ending, _)| ending.describe())),
@@ -79,18 +88,32 @@ pub(crate) fn explain_crash(
     let message = match (crash.error, own_words) {
         (Some(request), _) => format!("{actor} {ending} after the server reports \"{}\".", request.response),
         (None, Some(line)) => format!("{actor} {ending} after it prints \"{}\".", line.trim()),
-        (None, None) => format!("{actor} {ending}."),
+        (None, None) => refusal
+            .as_ref()
+            .map_or(format!("{actor} {ending}."), |text| format!("{actor} responds with \"{text}\".")),
     };
-    Finding { message, ..plain_finding(record, profile, schedule) }
+    Finding { message, ..plain_finding(record, profile, schedule, &[]) }
 }
 
-fn plain_finding(record: &Record, profile: &Profile, schedule: Schedule) -> Finding {
+fn plain_finding(
+    record: &Record,
+    profile: &Profile,
+    schedule: Schedule,
+    differences: &[Difference],
+) -> Finding {
+    let history = History::of(record, profile, differences);
+    // After a crash, the instances run one after the other.
+    let race = history.race().filter(|_| !schedule.condition.is_caution());
+    let differences = history.ranked_differences(race);
+    let (cycle, steps) = race.map(|race| history.tell(race)).unzip();
+    let causes = differences.first().map(|first| history.causes_of(first));
     Finding {
         schedule,
         harm: Harm::Error,
-        differences: Vec::new(),
+        differences,
+        cycle,
         message: String::new(),
-        events: story_of(record, profile),
+        events: story_of(record, profile, &causes.into_iter().chain(steps).flatten().collect()),
         mistake: None,
         is_certain: false,
         skips_time: schedule.condition == Condition::Expiry,

@@ -11,6 +11,7 @@ mod targets;
 #[cfg(test)]
 mod tests;
 
+use std::net::SocketAddr;
 use std::process::{Command, Stdio};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex};
@@ -20,6 +21,7 @@ use fencepost_scenarios::internal::job::{Actor, Contact, Job, Obstacle};
 
 use super::servers::schema::Schema;
 use crate::Error;
+use crate::intercept::sockets::receivers;
 use crate::intercept::{Address, Attempt, Interceptor, Policy};
 use crate::process::{self, Context, Process, lock};
 use rules::{Rules, Unlisted};
@@ -116,6 +118,18 @@ impl Guard {
     /// Admits a port on `localhost` that the audit has opened or reserved.
     pub(crate) fn admit_port(&self, port: u16) {
         self.shared.update(|rules| rules.own_ports.insert(port));
+    }
+
+    /// Returns the TCP addresses on which the watched processes listen.
+    pub(crate) fn listeners(&self) -> Vec<SocketAddr> {
+        let sockets = lock(&self.shared.rules).own_sockets.clone();
+        let listening = |(inode, address)| match address {
+            Address::Ip(address) => {
+                receivers(address, false).iter().any(|socket| socket.inode == inode).then_some(address)
+            }
+            Address::Unix(_) => None,
+        };
+        sockets.into_iter().filter_map(listening).collect()
     }
 
     /// Attributes the following connections to an actor.

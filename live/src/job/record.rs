@@ -2,6 +2,7 @@
 
 pub(crate) mod exchange;
 pub(crate) mod mask;
+pub(crate) mod patch;
 pub(crate) mod serial;
 pub(crate) mod state;
 
@@ -93,6 +94,8 @@ pub(crate) struct Participant {
     pub(crate) ending: Option<(Ending, Moment)>,
     /// The end of its output, if it has exited with an error.
     pub(crate) output: Vec<String>,
+    /// The status and the start of the body, if its request has failed.
+    pub(crate) refusal: Option<String>,
 }
 
 #[derive(Clone, Serialize, Deserialize)]
@@ -159,6 +162,9 @@ pub(crate) struct Surroundings {
     pub(crate) has_tables: bool,
     /// The views, routines and other objects through which a query reads tables that it does not name.
     pub(crate) indirections: BTreeSet<String>,
+    /// The name of each partition, with that of a table to which it belongs.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(crate) partitions: Vec<[String; 2]>,
     /// The channels to which the job itself listens.
     pub(crate) subscriptions: BTreeSet<String>,
     /// Whether a request notifies a channel whose name is computed, so that its messages are unknown.

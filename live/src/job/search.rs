@@ -25,7 +25,7 @@ use super::explanation::tally::{Outcome, Tally};
 use super::explanation::untested::{inconclusive, unaccounted, without_trials};
 use super::lab::{Abort, Experiment, Lab};
 use super::record::serial::States;
-use super::record::{A, B, Surroundings, Trial, Wait};
+use super::record::{A, B, Record, Surroundings, Trial, Wait};
 use crate::Error;
 
 pub(crate) struct Search<'s> {
@@ -43,7 +43,27 @@ pub(crate) struct Search<'s> {
     has_tried_waiter: bool,
     /// The number of runs since the survey that could have shown unstable data.
     stable_runs: usize,
-    prunes: bool,
+    /// The latest run of each schedule that did not pass or had a crash.
+    suspects: BTreeMap<String, Record>,
+    scope: Scope,
+}
+
+/// The schedules that a search runs.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Scope {
+    /// Equivalent ones too.
+    Exhaustive,
+    Pruned,
+    /// Only those that can change the exit code, without these conditions. A failure is not repeated. This tests a fix.
+    Decisive([Option<Condition>; 2]),
+}
+
+/// What a search has learnt, for choosing and testing fixes.
+pub(crate) struct Study {
+    pub(crate) profile: Profile,
+    pub(crate) states: States,
+    /// The run behind the audit's failure.
+    pub(crate) failed: Option<Record>,
 }
 
 /// The crashes in the schedules without a fault whose data was correct.
@@ -55,20 +75,20 @@ struct Crashes {
     first: Option<Finding>,
 }
 
-/// Fills in an audit, each result as soon as it is known. Unless it `prunes`, equivalent schedules are run too.
+/// Fills in an audit, each result as soon as it is known. Returns `None` if the job cannot be tested.
 pub(crate) fn measure(
     lab: &mut dyn Lab,
     audit: &mut JobAudit,
-    prunes: bool,
+    scope: Scope,
     progress: &dyn Fn(u64, u64),
-) -> Result<(), Error> {
+) -> Result<Option<Study>, Error> {
     let job = &audit.job.clone();
     let Survey { profile, states, surroundings, spare } = match Survey::take(lab, job) {
         Ok(survey) => survey,
         Err(Untestable::Fatal(error)) => return Err(error),
         Err(Untestable::Obstacle(obstacle)) => {
             audit.obstacle = Some(*obstacle);
-            return Ok(());
+            return Ok(None);
         }
     };
     let all = stages(&profile, job.has_rival());
@@ -90,15 +110,18 @@ pub(crate) fn measure(
         crashes,
         has_tried_waiter,
         stable_runs,
-        prunes,
+        suspects: BTreeMap::new(),
+        scope,
     };
     let result = search.run(audit, only, progress);
     search.conclude_interleavings(audit);
+    let failure = audit.failure().and_then(|result| result.finding.as_ref());
+    let failed = failure.and_then(|finding| search.suspects.remove(&finding.schedule.to_string()));
     for finding in audit.results.iter_mut().flat_map(|result| &mut result.finding) {
         finding.schedule = search.profile.numbered(finding.schedule);
     }
     describe_coverage(audit, &search.profile, &search.states);
-    result
+    result.map(|()| Some(Study { profile: search.profile, states: search.states, failed }))
 }
 
 /// Finds the request that the user's schedule names.
@@ -120,7 +143,12 @@ impl Search<'_> {
     fn plan(&self, condition: Condition, only: Option<Schedule>) -> Vec<Schedule> {
         let contended = self.footprints.iter().filter(|(_, footprint)| footprint.wait == Some(Wait::Lock));
         let contended = Vec::from_iter(contended.map(|(schedule, _)| *schedule));
+        let is_needless = |skipped: [_; 2]| {
+            skipped.contains(&Some(condition))
+                || condition != Condition::Order && !self.job.is_decisive(condition)
+        };
         match only {
+            _ if matches!(self.scope, Scope::Decisive(skipped) if is_needless(skipped)) => Vec::new(),
             Some(schedule) => Vec::from_iter((schedule.condition == condition).then_some(schedule)),
             None => schedules_of(&self.profile, self.job.has_rival(), condition, &contended),
         }
@@ -199,7 +227,8 @@ impl Search<'_> {
         let mut tally = None::<Tally>;
         for (done, &schedule) in (0..).zip(schedules) {
             progress(done);
-            if let Some(footprint) = self.equivalent(schedule).filter(|_| self.prunes && schedules.len() > 1)
+            if let Some(footprint) =
+                self.equivalent(schedule).filter(|_| self.scope != Scope::Exhaustive && schedules.len() > 1)
             {
                 self.footprints.push((schedule, footprint));
                 continue;
@@ -270,6 +299,7 @@ impl Search<'_> {
             .into_iter()
             .filter_map(|instance| crash_of(&trial.record, instance, &self.profile, &self.states))
         {
+            self.suspects.insert(schedule.to_string(), trial.record.clone());
             self.crashes.of_rival += u64::from(crash.instance == B && !crash.is_at_lock);
             self.crashes
                 .first

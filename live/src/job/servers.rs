@@ -2,8 +2,10 @@
 
 pub(crate) mod endpoint;
 pub(crate) mod gate;
+pub(crate) mod handshake;
 pub(crate) mod keys;
 pub(crate) mod messages;
+pub(crate) mod relay;
 pub(crate) mod schema;
 pub(crate) mod tables;
 pub(crate) mod timers;
@@ -24,7 +26,7 @@ use self::keys::Keys;
 use self::messages::Publications;
 use self::schema::Schema;
 use self::tables::mysql::Mysql;
-use self::tables::postgres::Postgres;
+use self::tables::postgres::{DATABASE, Postgres};
 use self::tables::{Answer, Dialect, Refusal, Tables};
 use super::guard::Guard;
 use super::record::exchange::Server;
@@ -71,7 +73,7 @@ pub(crate) struct Servers {
     network: Network,
     /// The ports of each client's proxies: Redis, the database, and each endpoint.
     pub(crate) ports: Vec<Vec<u16>>,
-    database: Server,
+    pub(crate) database: Server,
     keys: Option<Keys>,
     publications: Option<Publications>,
     pub(crate) tables: Option<Tables>,
@@ -121,6 +123,10 @@ impl Servers {
             endpoints: job.endpoints.iter().map(endpoint).collect::<Result<_>>()?,
             backends,
         };
+        servers
+            .endpoints
+            .iter()
+            .for_each(|(_, endpoint)| lock(&endpoint.state).canned.clone_from(&job.responses));
         (0..CLIENTS).try_for_each(|client| servers.add_client(client)).context("start a proxy")?;
         Ok(servers)
     }
@@ -174,10 +180,19 @@ impl Servers {
             return Ok(());
         };
         tables.recreate()?;
-        for schema in schemas {
-            tables.dialect.load(cluster, guard, &schema.path, &schema.text)?;
+        for (index, schema) in schemas.iter().enumerate() {
+            if !tables.dialect.load(cluster, guard, schema)? {
+                return self.load(schemas, guard);
+            }
+            if index == 0 {
+                tables.dialect.adopt_database()?;
+            }
         }
         Ok(())
+    }
+
+    pub(crate) fn database_name(&self) -> &str {
+        self.tables.as_ref().map_or(DATABASE, |tables| tables.dialect.database())
     }
 
     /// Makes the current data that to which each run returns.
@@ -200,7 +215,7 @@ impl Servers {
 
     /// Resets the sequences, and forgets the calls and messages so far.
     pub(crate) fn begin_run(&mut self, skips_ids: bool) -> Result<()> {
-        self.endpoints.iter().for_each(|(_, endpoint)| *lock(&endpoint.state) = Effects::default());
+        self.endpoints.iter().for_each(|(_, endpoint)| lock(&endpoint.state).forget_calls());
         let monitor = |redis: &Cluster| Publications::start(redis.port(0)).ok_or_else(unmonitored);
         (self.publications, self.started) =
             (self.backends[0].cluster().map(monitor).transpose()?, Instant::now());
@@ -211,6 +226,11 @@ impl Servers {
     pub(crate) fn restore(&mut self) -> Result<bool> {
         self.keys.iter().try_for_each(Keys::restore)?;
         Ok(self.tables.as_mut().is_none_or(|it| matches!(it.restore(), Ok(true))))
+    }
+
+    /// Makes the endpoints act as if each call had an idempotency key that is derived from its body, or ends that.
+    pub(crate) fn derive_keys(&self, is_on: bool) {
+        self.endpoints.iter().for_each(|(_, endpoint)| lock(&endpoint.state).derives_keys = is_on);
     }
 
     pub(crate) fn has_tables(&self) -> bool {

@@ -6,7 +6,7 @@ use serde_json::Value;
 const MAX_HEADERS: usize = 64;
 
 /// A request or response. It is complete with its first JSON value, because a watch's body never ends.
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub(crate) struct Parsed {
     /// The method of a request.
     pub(crate) method: String,
@@ -16,7 +16,8 @@ pub(crate) struct Parsed {
     pub(crate) body: Value,
     /// The body as text.
     pub(crate) text: String,
-    pub(crate) idempotency_key: Option<String>,
+    /// Each header, with its name in lower case.
+    pub(crate) headers: Vec<(String, String)>,
 }
 
 #[derive(Default)]
@@ -61,6 +62,15 @@ impl Parser {
         Some(())
     }
 
+    /// Returns the message whose body ends with the connection.
+    pub(crate) fn finish(self) -> Option<Parsed> {
+        let (body, text) = (
+            serde_json::from_slice(&self.body).unwrap_or_default(),
+            String::from_utf8_lossy(&self.body).into_owned(),
+        );
+        Some(Parsed { body, text, ..self.head? })
+    }
+
     /// Returns the number of bytes that it has read, and the part that follows them.
     fn step(&mut self) -> Option<Status<(usize, Part)>> {
         let mut headers = [EMPTY_HEADER; MAX_HEADERS];
@@ -98,7 +108,11 @@ impl Parser {
             let code = response.code?;
             // `100 Continue` precedes the real response.
             let start = format!("{code} {}", response.reason.unwrap_or_default());
-            self.head = (code >= 200).then(|| Parsed { start, ..Parsed::default() });
+            self.head = (code >= 200).then(|| Parsed {
+                start,
+                headers: owned(response.headers),
+                ..Parsed::default()
+            });
             let until_closed = if matches!(code, ..200 | 204 | 304) { 0 } else { usize::MAX };
             (length, framing(response.headers, until_closed)?)
         } else {
@@ -106,18 +120,23 @@ impl Parser {
             let Some(length) = complete(request.parse(&self.buffer).ok()?) else {
                 return Some(Status::Partial);
             };
-            let key =
-                request.headers.iter().find(|it| it.name.to_ascii_lowercase().ends_with("idempotency-key"));
             self.head = Some(Parsed {
                 method: request.method?.to_owned(),
                 start: request.path?.to_owned(),
-                idempotency_key: key.map(|it| String::from_utf8_lossy(it.value).into_owned()),
+                headers: owned(request.headers),
                 ..Parsed::default()
             });
             (length, framing(request.headers, 0)?)
         };
         Some(Status::Complete((length, part)))
     }
+}
+
+fn owned(headers: &[Header]) -> Vec<(String, String)> {
+    headers
+        .iter()
+        .map(|header| (header.name.to_lowercase(), String::from_utf8_lossy(header.value).into_owned()))
+        .collect()
 }
 
 fn complete<T>(status: Status<T>) -> Option<T> {

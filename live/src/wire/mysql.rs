@@ -2,6 +2,7 @@
 
 mod client;
 mod decoder;
+mod editor;
 mod packet;
 mod reply;
 mod state;
@@ -14,6 +15,7 @@ use super::{Decoder, Snapshot, Wire};
 use crate::process::lock;
 pub(crate) use client::{Client, Failure};
 pub(crate) use decoder::Connection;
+pub(crate) use editor::Messages;
 use state::Reader;
 
 /// The database that clients use.

@@ -2,6 +2,7 @@
 
 mod client;
 mod decoder;
+mod editor;
 mod message;
 mod state;
 #[cfg(test)]
@@ -13,6 +14,7 @@ use super::{Decoder, Snapshot, Wire};
 use crate::process::lock;
 pub(crate) use client::{Client, Failure};
 pub(crate) use decoder::Connection;
+pub(crate) use editor::Messages;
 use state::Reader;
 
 /// The servers of one PostgreSQL cluster.

@@ -12,7 +12,7 @@ use std::time::Duration;
 
 use super::{Decoder, Record, Request, Snapshot, Wire, connect};
 use crate::process::lock;
-pub(crate) use decoder::Resp;
+pub(crate) use decoder::{READS, Resp};
 pub(crate) use frame::Frame;
 pub(crate) use monitor::Monitor;
 

@@ -1,12 +1,14 @@
 //! Summarises SQL from its tokens, without parsing it.
 
 mod rows;
+mod script;
 mod token;
 
 use std::mem;
 
 use crate::wire::{Access, Request, Role, shorten};
 pub(super) use rows::{Session, Stored, Tables};
+pub(crate) use script::script;
 use token::{Token, next_token};
 
 /// The characters shown of a request or response.
@@ -69,7 +71,7 @@ const BEFORE_PARENTHESIS: [&str; 12] =
     ["and", "any", "cast", "count", "exists", "from", "in", "join", "on", "or", "select", "where"];
 
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(super) enum Dialect {
+pub(crate) enum Dialect {
     Postgres,
     Mysql,
 }
@@ -117,6 +119,7 @@ impl Activity {
             role: role.unwrap_or(Role::Chatter),
             access: batch.iter().map(Statement::access).max().unwrap_or(Access::Read),
             keys: batch.iter().filter_map(Statement::stored_table).collect(),
+            statements: batch.iter().map(|statement| statement.text.clone()).collect(),
         }
     }
 
@@ -137,7 +140,7 @@ impl Activity {
 }
 
 /// Shortens SQL. An ORM lists every column, and what matters most, such as `FOR UPDATE`, comes last.
-fn condense(sql: &str) -> String {
+pub(crate) fn condense(sql: &str) -> String {
     const LIST_WIDTH: usize = 80;
     let columns =
         sql.split_once(" FROM ").filter(|it| it.0.starts_with("SELECT ") && it.0.len() > LIST_WIDTH);
@@ -193,27 +196,17 @@ pub(super) fn statements(dialect: Dialect, sql: &str, parameters: &[Option<Strin
     statements
 }
 
-/// Splits a MySQL script as the `mysql` program does, and returns each statement after the number of its first line.
-pub(crate) fn script(text: &str) -> Vec<(usize, &str)> {
-    let (mut statements, mut delimiter) = (Vec::new(), ";");
-    let (mut start, mut at, mut line) = (None, 0, 1);
-    while at < text.len() {
-        let rest = &text[at..];
-        let (token, mut length) = next_token(rest, Dialect::Mysql);
-        if start.is_none() && rest[..length].eq_ignore_ascii_case("delimiter") {
-            length = rest.find('\n').unwrap_or(rest.len());
-            delimiter = rest[..length].split_whitespace().nth(1).unwrap_or(";");
-        } else if rest.starts_with(delimiter) {
-            statements.extend(start.take().map(|(line, from)| (line, &text[from..at])));
-            length = delimiter.len();
-        } else if token != Token::Space || rest.starts_with("/*!") {
-            start.get_or_insert((line, at));
+/// Replaces each statement for which `edit` returns a text. That gets the statement, and its signature in lower case.
+pub(crate) fn rewrite(dialect: Dialect, sql: &str, edit: impl Fn(&str, &str) -> Option<String>) -> String {
+    let mut rewritten = sql.to_owned();
+    for span in script(sql, dialect).into_iter().rev() {
+        let statement = &sql[span.clone()];
+        if let Some(text) = edit(statement, &statements(dialect, statement, &[])[0].signature.to_lowercase())
+        {
+            rewritten.replace_range(span, &text);
         }
-        line += rest[..length].matches('\n').count();
-        at += length;
     }
-    statements.extend(start.map(|(line, from)| (line, &text[from..])));
-    statements
+    rewritten
 }
 
 fn summarise(dialect: Dialect, tokens: &[(Token, &str)], parameters: &[Option<String>]) -> Statement {
@@ -304,20 +297,6 @@ fn classify_mysql(words: &[&str]) -> Kind {
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    #[test]
-    fn a_script_is_split_at_its_current_delimiter() {
-        let text = "-- a; b\nINSERT INTO t VALUES ('é;', \"\\\";\");\n/*!40101 SET x = 1 */;\nDELIMITER $$\n\
-                    CREATE PROCEDURE p() BEGIN\n  SELECT 1;\nEND$$\ndelimiter ;\n# c;\nSELECT `a;b`";
-        let expected = [
-            (2, "INSERT INTO t VALUES ('é;', \"\\\";\")"),
-            (3, "/*!40101 SET x = 1 */"),
-            (5, "CREATE PROCEDURE p() BEGIN\n  SELECT 1;\nEND"),
-            (10, "SELECT `a;b`"),
-        ];
-        assert_eq!(script(text), expected);
-        assert_eq!(script(" ;\n-- only a comment"), []);
-    }
 
     #[test]
     fn long_sql_keeps_its_table_and_its_end() {

@@ -1,12 +1,15 @@
 //! A job's audit as JSON. `docs/job-audit.schema.json` describes the fields, which are added, never renamed or reused.
 
+use super::cause::{anomaly_names, mistake_name};
+use super::fixes::{self, recipe};
 use fencepost_scenarios::internal::job::{
-    Access, Actor, ConditionResult, Contact, Difference, Event, Finding, Harm, Obstacle,
+    Access, Actor, ConditionResult, Contact, Cycle, Difference, Event, Finding, Fix, FixStatus, Harm,
+    Obstacle,
 };
 use serde_json::{Value, json};
 
 use super::wording::{self, Conclusion};
-use super::{JobCard, actor, recipe};
+use super::{JobCard, actor};
 
 impl JobCard<'_> {
     /// Renders JSON.
@@ -23,6 +26,7 @@ impl JobCard<'_> {
             "servers": audit.servers,
             "not_tested": audit.obstacle.as_ref().map(obstacle),
             "checks": Value::from_iter(audit.results.iter().map(|it| self.check(it))),
+            "fixes": Value::from_iter(fixes::listed(audit).iter().map(fix)),
             "trace": steps(&audit.trace),
             "requests": audit.requests.0,
             "requests_sampled": audit.requests.1,
@@ -52,7 +56,8 @@ impl JobCard<'_> {
                     Harm::Error => "error",
                 },
                 "message": it.message,
-                "mistake": it.mistake.as_ref().map(wording::mistake_name),
+                "cycle": it.cycle.as_ref().map(cycle),
+                "mistake": it.mistake.as_ref().map(mistake_name),
                 "recipe": recipe(it).map(|it| it.title),
                 "skips_time": it.skips_time,
                 "differences": differences(&it.differences),
@@ -69,6 +74,26 @@ impl JobCard<'_> {
             "finding": result.finding.as_ref().map(finding),
         })
     }
+}
+
+fn cycle(cycle: &Cycle) -> Value {
+    let [name, _] = anomaly_names(cycle.anomaly);
+    json!({ "anomaly": name, "data": cycle.data, "story": cycle.story })
+}
+
+fn fix(fix: &Fix) -> Value {
+    json!({
+        "status": match fix.status {
+            FixStatus::Works => "works",
+            FixStatus::Partial => "partial",
+            FixStatus::Untested => "untested",
+            FixStatus::Fails => "fails",
+        },
+        "change": fix.change,
+        "sql": fix.sql,
+        "evidence": fix.evidence,
+        "consequence": fix.consequence,
+    })
 }
 
 fn contact(contact: &Contact) -> Value {
@@ -102,6 +127,6 @@ fn differences(differences: &[Difference]) -> Value {
 }
 
 fn steps(events: &[Event]) -> Value {
-    let step = |it: &Event| json!({ "time_ns": it.time.as_nanos() as u64, "actor": actor(it), "action": it.action, "result": it.result });
+    let step = |it: &Event| json!({ "time_ns": it.time.as_nanos() as u64, "actor": actor(it), "action": it.action, "result": it.result, "cycle_step": it.cycle_step });
     events.iter().map(step).collect()
 }

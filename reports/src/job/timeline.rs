@@ -51,17 +51,18 @@ pub(super) fn draw(events: &[Event]) -> String {
             EventKind::Fault | EventKind::Loss => "fault",
             _ => "step",
         };
+        let mark = if event.cycle_step.is_some() { " cycle" } else { "" };
         let (x, y, room) = (x(event.instance), y(row), (column - 40) / CHARACTER);
-        let (action, result) = (one_line(&event.action), one_line(&event.result));
+        let (action, result) = (super::action(event), one_line(&event.result));
         let result = if result.is_empty() { result } else { format!(" → {}", shorten(&result, room / 3)) };
         let label = escaped(&(shorten(&action, room - result.chars().count()) + &result));
         let _ = writeln!(
             svg,
-            "<g class=\"{class}\"><circle cx=\"{x}\" cy=\"{y}\" r=\"4\"/><text x=\"{}\" y=\"{}\">{label}</text></g>",
+            "<g class=\"{class}{mark}\"><circle cx=\"{x}\" cy=\"{y}\" r=\"4\"/><text x=\"{}\" y=\"{}\">{label}</text></g>",
             x + 14,
             y + 4
         );
     }
     svg + "</svg></div><figcaption>Time runs downwards. Blue: the instance holds its lock. Amber: it has lost the lock. \
-           Red: a write. Purple: a pause or a fault.</figcaption></figure>"
+           Red: a write. Purple: a pause or a fault. Bold and numbered: a request of the cycle.</figcaption></figure>"
 }

@@ -3,12 +3,13 @@
 use fencepost_scenarios::Exit;
 use fencepost_scenarios::audit::Status;
 use fencepost_scenarios::internal::job::{
-    Condition, ConditionResult, Difference, Finding, Harm, JobAudit, Mistake,
+    Condition, ConditionResult, Difference, Finding, Harm, JobAudit, Variety,
 };
 use fencepost_scenarios::internal::shorten;
 use fencepost_scenarios::storage::Storage;
 
 use super::addresses;
+use super::cause::cause;
 use crate::audit::one_line;
 use crate::numbers::counted;
 use crate::signal::Signal;
@@ -17,7 +18,7 @@ use crate::signal::Signal;
 const VALUE_WIDTH: usize = 160;
 const NAMES_SHOWN: usize = 6;
 
-/// The first lines of a report: what is wrong, why, and what to change.
+/// The first lines of a report: what is wrong, and why.
 pub(super) struct Conclusion {
     pub(super) signal: Signal,
     pub(super) answer: String,
@@ -65,24 +66,14 @@ impl Conclusion {
                     .first()
                     .map(|it| difference(it, "in a serial run"))
                     .unwrap_or_default();
-                let [cause, change] = finding.mistake.as_ref().map(mistake).unwrap_or_else(|| {
-                    let change = super::recipe(finding)
-                        .map(|_| "Make the storage reject the write, as in the recipe below.");
-                    [String::new(), change.unwrap_or_default().to_owned()]
-                });
-                new(
-                    signal,
-                    &headline(finding),
-                    &format!("{} {damage} {cause}", message(finding)),
-                    if finding.harm == Harm::Stuck { "" } else { &change },
-                )
+                new(signal, &headline(finding), &format!("{} {damage}", message(finding)), &cause(finding))
             }
             _ if audit.interrupted => {
                 new(Signal::Unknown, "Interrupted.", "No failure was found before the interruption.", "")
             }
             Some(result) if result.status != Status::Passed => {
                 let answer =
-                    format!("Inconclusive: the job may be unsafe {}.", circumstance(result.condition));
+                    format!("Inconclusive: the job may be unsafe {}.", result.condition.circumstance());
                 new(Signal::Unknown, &answer, &result.explanation, "")
             }
             Some(_) => new(
@@ -111,10 +102,20 @@ impl Conclusion {
             (true, false) => "two instances left the data of --only as if they had run one after the other",
             (true, true) => "two instances left the data as if they had run one after the other",
         };
-        let reason = format!("In {schedules}, {result}.");
+        let variety = match audit.variety {
+            Variety::AsGiven => "",
+            Variety::Duplicate => {
+                " The second request only repeated the first, and the service refused it or did less for it. Two different \
+                                   requests were not tried. To try them, put {{instance}} in the reference, key or user."
+            }
+            Variety::Both => {
+                " Their placeholders had different values in some schedules, and equal ones in the others."
+            }
+        };
+        let reason = format!("In {schedules}, {result}.{variety}");
         let doubt = with(Status::Inconclusive, false)
             .first()
-            .map(|it| format!("The job may be unsafe {}.", circumstance(it.condition)));
+            .map(|it| format!("The job may be unsafe {}.", it.condition.circumstance()));
         let (signal, answer, advice) =
             match (first(with(Status::Failed, false)).or(doubt), first(with(Status::Failed, true))) {
                 (Some(allowed), _) => (Signal::Warn, "The job has only failures that you allow.", allowed),
@@ -142,17 +143,6 @@ fn lower(sentence: &str) -> String {
     format!("{}{}", sentence[..1].to_lowercase(), &sentence[1..])
 }
 
-fn circumstance(condition: Condition) -> &'static str {
-    match condition {
-        Condition::Order | Condition::Errors => "when two instances run at once, with no fault",
-        Condition::Wait => "when an instance stops waiting for the lock",
-        Condition::Expiry => "when an instance is paused until its lease expires",
-        Condition::Session => "when the session that holds its lock ends",
-        Condition::Kill => "when an instance is killed",
-        Condition::LostResponse => "when a response is lost",
-    }
-}
-
 /// States the damage and its condition.
 pub(super) fn headline(finding: &Finding) -> String {
     let is_call = finding.differences.first().is_some_and(|it| it.storage == Storage::Http);
@@ -170,7 +160,7 @@ pub(super) fn headline(finding: &Finding) -> String {
         Harm::FailedCheck => "fails your check",
         Harm::Error => "ends with an error",
     };
-    format!("The job {damage} {}.", circumstance(finding.schedule.condition))
+    format!("The job {damage} {}.", finding.schedule.condition.circumstance())
 }
 
 /// Returns the text beside the name of a condition.
@@ -233,83 +223,6 @@ pub(super) fn difference(it: &Difference, other: &str) -> String {
         (false, _) if row.is_empty() => format!("In one row, {name} is {actual}, but {expected} {other}."),
         (false, _) => format!("In the row with {row}, {name} is {actual}, but {expected} {other}."),
     }
-}
-
-/// Returns the name of a mistake in JSON.
-pub(super) fn mistake_name(mistake: &Mistake) -> &'static str {
-    match mistake {
-        Mistake::ReadBeforeLock(_) => "read-before-lock",
-        Mistake::ReleaseBeforeCommit(_) => "release-before-commit",
-        Mistake::WriteAfterRelease(_) => "write-after-release",
-        Mistake::DifferentLocks(..) => "different-locks",
-        Mistake::OneSidedLock(_) => "one-sided-lock",
-        Mistake::IgnoredRefusal(_) => "ignored-refusal",
-        Mistake::IgnoredRowCount => "ignored-row-count",
-        Mistake::SharedLock(_) => "shared-lock",
-        Mistake::NoLock => "no-lock",
-        Mistake::OtherConnection(_) => "other-connection",
-        Mistake::NoFence(_) => "no-fence",
-        Mistake::NoIdempotencyKey => "no-idempotency-key",
-    }
-}
-
-/// Returns a sentence that states a mistake, and one that says what to change.
-pub(super) fn mistake(mistake: &Mistake) -> [String; 2] {
-    let (cause, change) = match mistake {
-        Mistake::ReadBeforeLock(place) => (
-            format!("The job reads {place} before it takes the lock, so the value can be stale."),
-            "Take the lock first, and then read.",
-        ),
-        Mistake::ReleaseBeforeCommit(lock) => (
-            format!(
-                "The job releases its lock ({lock}) before it commits, so the next holder reads old data."
-            ),
-            "Commit before you release the lock.",
-        ),
-        Mistake::WriteAfterRelease(lock) => (
-            format!("The job writes after it has released its lock ({lock})."),
-            "Keep the lock until the last write is committed.",
-        ),
-        Mistake::DifferentLocks(first, second) => (
-            format!("The instances take different locks: {first} and {second}."),
-            "Name the lock after the data, so that every writer takes the same one.",
-        ),
-        Mistake::OneSidedLock(lock) => (
-            format!("Only one of the two takes the lock ({lock})."),
-            "Make every writer of this data take the lock.",
-        ),
-        Mistake::IgnoredRefusal(lock) => (
-            format!("An instance is refused the lock ({lock}), and goes on without it."),
-            "Check the result of the acquire, and stop if it failed.",
-        ),
-        Mistake::IgnoredRowCount => (
-            "A write matches no row, and the job goes on as if it had.".to_owned(),
-            "Check the row count, and roll back if it is 0.",
-        ),
-        Mistake::SharedLock(lock) => (
-            format!("Both instances obtain the lock ({lock}) at once."),
-            "Check and take it in one atomic step, such as SET with NX or an INSERT under a unique key.",
-        ),
-        Mistake::NoLock => (
-            "No lock was seen between the job's read and its write.".to_owned(),
-            "Lock the data before you read it, or make the storage reject the second write.",
-        ),
-        Mistake::OtherConnection(lock) => (
-            format!(
-                "The write does not use the connection that holds the lock ({lock}), so it outlives the lock."
-            ),
-            "Take the lock and write in one transaction, on one connection.",
-        ),
-        Mistake::NoFence(lock) => (
-            format!("The storage accepts a write from an instance whose lease ({lock}) has expired."),
-            "Make the storage reject that write, as in the recipe below. A longer lease only makes this rarer.",
-        ),
-        Mistake::NoIdempotencyKey => (
-            "Nothing tells the endpoint that the second call repeats the first.".to_owned(),
-            "Send an Idempotency-Key that is the same in every attempt at this piece of work.",
-        ),
-    };
-    [one_line(&cause), change.to_owned()]
 }
 
 /// States how much of the job was faulted, and which data was compared.

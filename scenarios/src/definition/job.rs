@@ -1,5 +1,7 @@
 //! A team's own program, and the way in which `fencepost audit --job` runs it.
 
+mod request;
+
 use std::fmt;
 use std::path::PathBuf;
 use std::str::FromStr;
@@ -9,6 +11,7 @@ use crate::definition::address::AddressPattern;
 use crate::definition::storage::Storage;
 use crate::syntax::nearest::did_you_mean;
 use crate::syntax::quantity::{self, Kind, nanos, written_duration};
+pub use request::{CannedResponse, Preparation, Trigger, fill_placeholders};
 
 /// The value of `allow` that accepts an instance whose write is rejected, and which still reports success.
 const SKIPPED_WORK: &str = "skipped-work";
@@ -26,7 +29,9 @@ pub struct Job {
     pub rival: Option<String>,
     /// The request that triggers the rival.
     pub rival_request: Option<Trigger>,
-    /// The header lines of both requests.
+    /// The steps that seed a service or log in to it, in order.
+    pub preparations: Vec<Preparation>,
+    /// The header lines of all requests.
     pub headers: Vec<String>,
     /// PostgreSQL or MySQL.
     pub database: Storage,
@@ -36,6 +41,8 @@ pub struct Job {
     pub setup: Option<String>,
     /// The variables that each receive the URL of a recording HTTP endpoint.
     pub endpoints: Vec<String>,
+    /// The bodies with which those respond.
+    pub responses: Vec<CannedResponse>,
     /// The tables, columns, keys and fields that are not compared.
     pub ignored: Vec<String>,
     /// The only tables, columns and keys that are compared, or none to compare all.
@@ -58,6 +65,8 @@ pub struct Job {
     pub is_isolated: bool,
     /// The addresses outside the audit that may be reached without asking.
     pub allowed_addresses: Vec<AddressPattern>,
+    /// Whether the audit ends with its verdict, and tries no fix.
+    pub skips_fixes: bool,
     /// The file that has these settings. Commands and paths are relative to its directory.
     pub file: Option<PathBuf>,
 }
@@ -86,6 +95,9 @@ impl Default for Job {
             max_wait: Duration::from_secs(11),
             is_isolated: false,
             allowed_addresses: Vec::new(),
+            preparations: Vec::new(),
+            responses: Vec::new(),
+            skips_fixes: false,
             file: None,
         }
     }
@@ -99,11 +111,13 @@ pub enum Setting {
     Request,
     Rival,
     RivalRequest,
+    Prepare,
     Header,
     Server,
     Schema,
     Setup,
     Http,
+    HttpResponse,
     Ignore,
     Only,
     Check,
@@ -113,20 +127,23 @@ pub enum Setting {
     MaxWait,
     Isolate,
     AllowAddress,
+    NoFixes,
 }
 
 impl Setting {
     /// Every setting with its key, in the order of a file.
-    pub(crate) const KEYS: [(Setting, &'static str); 18] = [
+    pub(crate) const KEYS: [(Setting, &'static str); 21] = [
         (Setting::Job, "job"),
         (Setting::Request, "request"),
         (Setting::Rival, "rival"),
         (Setting::RivalRequest, "rival_request"),
+        (Setting::Prepare, "prepare"),
         (Setting::Header, "header"),
         (Setting::Server, "server"),
         (Setting::Schema, "schema"),
         (Setting::Setup, "setup"),
         (Setting::Http, "http"),
+        (Setting::HttpResponse, "http_response"),
         (Setting::Ignore, "ignore"),
         (Setting::Only, "only"),
         (Setting::Check, "check"),
@@ -136,6 +153,7 @@ impl Setting {
         (Setting::MaxWait, "max_wait"),
         (Setting::Isolate, "isolate"),
         (Setting::AllowAddress, "allow_address"),
+        (Setting::NoFixes, "no_fixes"),
     ];
 
     /// Returns the flag, with its dashes.
@@ -144,10 +162,30 @@ impl Setting {
         format!("--{}", key.replace('_', "-"))
     }
 
+    /// Returns `true` if its flag takes no value, and its key is `true` or `false`.
+    pub(crate) fn is_switch(self) -> bool {
+        matches!(self, Setting::Isolate | Setting::NoFixes)
+    }
+
     /// Returns `true` if it can have several values.
     pub(crate) fn is_list(self) -> bool {
-        use Setting::{Allow, AllowAddress, Check, Header, Http, Ignore, Only, Require, Schema};
-        matches!(self, Header | Schema | Http | Ignore | Only | Check | Allow | Require | AllowAddress)
+        use Setting::{
+            Allow, AllowAddress, Check, Header, Http, HttpResponse, Ignore, Only, Prepare, Require, Schema,
+        };
+        matches!(
+            self,
+            Prepare
+                | Header
+                | Schema
+                | Http
+                | HttpResponse
+                | Ignore
+                | Only
+                | Check
+                | Allow
+                | Require
+                | AllowAddress
+        )
     }
 }
 
@@ -161,11 +199,17 @@ impl Job {
             return Err("the value is empty\ngive one, or leave the setting out".to_owned());
         }
         let text = value.to_owned();
+        let switch = || {
+            value
+                .parse::<bool>()
+                .map_err(|_| "this is neither true nor false\nwrite one of those, without quotes")
+        };
         match setting {
             Setting::Job => self.command = text,
             Setting::Request => self.request = Some(value.parse()?),
             Setting::Rival => self.rival = Some(text),
             Setting::RivalRequest => self.rival_request = Some(value.parse()?),
+            Setting::Prepare => self.preparations.push(value.parse()?),
             Setting::Header if value.contains(':') && !value.contains(char::is_control) => {
                 self.headers.push(text)
             }
@@ -188,9 +232,13 @@ impl Job {
                     "this is not the name of an environment variable\nfor example: PAYMENT_URL".to_owned()
                 );
             }
+            Setting::HttpResponse => self.responses.push(value.parse()?),
             Setting::Ignore => self.ignored.push(text),
             Setting::Only => self.selected.push(text),
             Setting::Check => self.checks.push(text),
+            Setting::Allow | Setting::Require if value.contains(',') => {
+                value.split(',').try_for_each(|part| self.set(setting, part))?
+            }
             Setting::Allow if value.trim() == SKIPPED_WORK => self.allows_skipped_work = true,
             Setting::Allow if value.trim() == REPEATED_WORK => self.allows_repeated_work = true,
             Setting::Allow => {
@@ -199,10 +247,8 @@ impl Job {
             Setting::Require => self.required.push(Condition::among(value, true, &[])?),
             Setting::Timeout => self.timeout = duration(value)?,
             Setting::MaxWait => self.max_wait = duration(value)?,
-            Setting::Isolate => {
-                self.is_isolated =
-                    value.parse().map_err(|_| "this is neither true nor false\nwrite `isolate = true`")?;
-            }
+            Setting::Isolate => self.is_isolated = switch()?,
+            Setting::NoFixes => self.skips_fixes = switch()?,
             Setting::AllowAddress => self.allowed_addresses.push(value.trim().parse()?),
         }
         Ok(())
@@ -219,6 +265,9 @@ impl Job {
             Setting::Request => self.request.iter().map(Trigger::to_string).collect(),
             Setting::Rival => self.rival.iter().cloned().collect(),
             Setting::RivalRequest => self.rival_request.iter().map(Trigger::to_string).collect(),
+            Setting::Prepare => self.preparations.iter().map(Preparation::to_string).collect(),
+            Setting::HttpResponse => self.responses.iter().map(CannedResponse::to_string).collect(),
+            Setting::NoFixes => Vec::from_iter(self.skips_fixes.then(|| true.to_string())),
             Setting::Header => self.headers.clone(),
             Setting::Server => {
                 Vec::from_iter((self.database != default.database).then(|| self.database.name().to_owned()))
@@ -272,39 +321,6 @@ fn duration(text: &str) -> Result<Duration, String> {
     ns.map(Duration::from_nanos).ok_or_else(|| "this is not a positive duration\nfor example: 30s".to_owned())
 }
 
-/// The HTTP request that makes a service run its job once.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Trigger {
-    /// The method, in upper case.
-    pub method: String,
-    /// The path and the query.
-    pub path: String,
-    /// The body, which can be empty.
-    pub body: String,
-}
-
-impl FromStr for Trigger {
-    type Err = String;
-
-    fn from_str(text: &str) -> Result<Trigger, String> {
-        let (method, rest) = text.trim().split_once(' ').unwrap_or_default();
-        let rest = rest.trim_start();
-        let (path, body) = rest.split_once(char::is_whitespace).unwrap_or((rest, ""));
-        if !method.chars().all(|it| it.is_ascii_alphabetic()) || !path.starts_with('/') {
-            return Err("a request is a method, a path and an optional body\n\
-                        for example: POST /debits {\"amount\": 10}"
-                .to_owned());
-        }
-        Ok(Trigger { method: method.to_uppercase(), path: path.to_owned(), body: body.trim().to_owned() })
-    }
-}
-
-impl fmt::Display for Trigger {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(format!("{} {} {}", self.method, self.path, self.body).trim_end())
-    }
-}
-
 /// A circumstance under which two instances run, from the weakest to the strongest.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Condition {
@@ -342,6 +358,18 @@ impl Condition {
         }
     }
 
+    /// Returns a clause that says when it arises.
+    pub fn circumstance(self) -> &'static str {
+        match self {
+            Self::Order | Self::Errors => "when two instances run at once, with no fault",
+            Self::Wait => "when an instance stops waiting for the lock",
+            Self::Expiry => "when an instance is paused until its lease expires",
+            Self::Session => "when the session that holds its lock ends",
+            Self::Kill => "when an instance is killed",
+            Self::LostResponse => "when a response is lost",
+        }
+    }
+
     /// Returns `true` if a failure is by default only a caution, because many jobs accept repeated, dropped or refused work.
     pub fn is_caution(self) -> bool {
         matches!(self, Self::Kill | Self::LostResponse | Self::Errors)
@@ -374,13 +402,20 @@ pub struct Schedule {
     pub is_later_run: bool,
     /// Whether A resumes when B is about to send the same request, instead of when B has finished.
     pub overlaps: bool,
+    /// Whether both instances get the same values for their placeholders.
+    pub is_equal: bool,
 }
 
 impl fmt::Display for Schedule {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let stop = self.stop.map_or("lockstep".to_owned(), |index| (index + 1).to_string());
         write!(f, "{}:{stop}", self.condition.name())?;
-        let options = [(self.is_swapped, "swap"), (self.is_later_run, "later"), (self.overlaps, "overlap")];
+        let options = [
+            (self.is_swapped, "swap"),
+            (self.is_later_run, "later"),
+            (self.overlaps, "overlap"),
+            (self.is_equal, "equal"),
+        ];
         options.iter().filter(|it| it.0).try_for_each(|it| write!(f, "+{}", it.1))
     }
 }
@@ -397,6 +432,7 @@ impl FromStr for Schedule {
             is_swapped: parts.contains(&"swap"),
             is_later_run: parts.contains(&"later"),
             overlaps: parts.contains(&"overlap"),
+            is_equal: parts.contains(&"equal"),
         });
         let is_valid =
             |it: &Schedule| it.to_string() == text && (it.stop.is_some() || it.condition == Condition::Order);

@@ -40,7 +40,7 @@ impl Job {
         let line = |(setting, key): (Setting, &str)| {
             let mut values = Vec::from_iter(self.values(setting).into_iter().map(toml::Value::String));
             let value = if values.len() > 1 { toml::Value::Array(values) } else { values.pop()? };
-            let value = if setting == Setting::Isolate { self.is_isolated.into() } else { value };
+            let value = if setting.is_switch() { true.into() } else { value };
             Some(format!("{key} = {value}\n"))
         };
         let head = "# Test this job with `fencepost audit FILE`. Commands run in the directory of this file.";
@@ -59,10 +59,20 @@ pub fn arguments(
     mut quote: impl FnMut(&str) -> String,
 ) -> String {
     let flags = settings.iter().map(|(setting, value)| match setting {
-        Setting::Isolate => setting.flag(),
+        _ if setting.is_switch() => setting.flag(),
         _ => format!("{} {}", setting.flag(), quote(value)),
     });
     Vec::from_iter(file.map(quoted).into_iter().chain(flags)).join(" ")
+}
+
+/// Returns the text of a value that this setting accepts without quotes.
+fn unquoted(setting: Setting, value: &DeValue<'_>) -> Option<String> {
+    match (setting, value) {
+        (Setting::Timeout | Setting::MaxWait, DeValue::Integer(seconds)) => Some(seconds.to_string()),
+        (Setting::Timeout | Setting::MaxWait, DeValue::Float(seconds)) => Some(seconds.to_string()),
+        (_, DeValue::Boolean(is_on)) if setting.is_switch() => Some(is_on.to_string()),
+        _ => None,
+    }
 }
 
 fn document<'t>(reader: &mut Reader<'t>, table: &'t DeTable<'t>) -> Job {
@@ -80,21 +90,22 @@ fn document<'t>(reader: &mut Reader<'t>, table: &'t DeTable<'t>) -> Job {
         let key = key(name, Value::Line, Absent::Means(""), "", "\"python3 debit.py\"");
         let entry = if setting == Setting::Job { file.require(reader, &key) } else { file.take(&key) };
         let Some(entry) = entry else { continue };
-        if let (Setting::Isolate, DeValue::Boolean(is_isolated)) = (setting, entry.value) {
-            job.is_isolated = *is_isolated;
+        let mut set = |reader: &mut Reader<'t>, text: &str, at| {
+            if let Err(error) = job.set(setting, text) {
+                let (cause, help) = error.split_once('\n').unwrap_or((&error, ""));
+                reader.report(Problem::new(at, format!("`{name}` is invalid")).label(cause).help(help));
+            }
+        };
+        if let Some(text) = unquoted(setting, entry.value) {
+            set(reader, &text, entry.at);
             continue;
         }
         let pieces = match entry.value {
             DeValue::Array(_) if setting.is_list() => reader.pieces(&entry, "a string"),
-            _ if setting == Setting::Isolate => reader.string(&entry, "true or false").map(|it| vec![it]),
+            _ if setting.is_switch() => reader.string(&entry, "true or false").map(|it| vec![it]),
             _ => reader.string(&entry, "a string in quotes").map(|it| vec![it]),
         };
-        for piece in pieces.into_iter().flatten() {
-            if let Err(error) = job.set(setting, piece.text) {
-                let (cause, help) = error.split_once('\n').unwrap_or((&error, ""));
-                reader.report(Problem::new(piece.at, format!("`{name}` is invalid")).label(cause).help(help));
-            }
-        }
+        pieces.into_iter().flatten().for_each(|piece| set(reader, piece.text, piece.at));
     }
     file.finish(reader);
     job
@@ -111,11 +122,13 @@ mod tests {
             "post /a {\"n\": 1}",
             "node b.js",
             "GET /b",
+            "login = POST /login\nX-Key: 1\n\nuser={{instance}}",
             "X-Tenant: 1",
             "mysql",
             "schema.sql",
             "./migrate",
             "PAYMENT_URL",
+            "GET /a/* {}",
             "accounts.fence",
             "accounts",
             "SELECT min(balance) >= 0 FROM accounts",
@@ -125,6 +138,7 @@ mod tests {
             "31s",
             "true",
             "localhost:9200",
+            "true",
         ];
         let mut job = Job::default();
         for ((setting, name), value) in Setting::KEYS.into_iter().zip(values) {
@@ -134,6 +148,16 @@ mod tests {
         job.set(Setting::Allow, "skipped-work").unwrap();
         job.set(Setting::Allow, "repeated-work").unwrap();
         assert_eq!(Job::parse("job.toml", &job.text()).unwrap(), job);
+    }
+
+    #[test]
+    fn a_key_accepts_what_its_flag_accepts() {
+        let text = format!(
+            "{}\njob = 'a'\ntimeout = 90\nmax_wait = 1.5\nrequire = 'kill, errors'",
+            FORMAT_KEY.line()
+        );
+        let job = Job::parse("job.toml", &text).unwrap();
+        assert_eq!((job.timeout.as_secs(), job.max_wait.as_millis(), job.required.len()), (90, 1_500, 2));
     }
 
     #[test]

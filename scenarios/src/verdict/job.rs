@@ -7,6 +7,7 @@ use super::contact::Contact;
 use crate::Exit;
 use crate::definition::job::{Condition, Job, Schedule};
 use crate::definition::storage::Storage;
+use crate::verdict::fix::{Cycle, Fix};
 
 /// The results of a job's audit.
 #[derive(Clone, Debug, Default)]
@@ -31,6 +32,10 @@ pub struct JobAudit {
     pub excluded: Vec<String>,
     /// The names of the values that were masked, because they differ between identical serial runs.
     pub masked: Vec<String>,
+    /// The requests that the two instances were given.
+    pub variety: Variety,
+    /// The changes that were considered for the failure, in the order in which they were tried.
+    pub fixes: Vec<Fix>,
     /// Sentences that qualify the results.
     pub notes: Vec<String>,
     /// The addresses outside the audit that the job or its setup tried to reach.
@@ -42,6 +47,13 @@ pub struct JobAudit {
 }
 
 impl JobAudit {
+    /// Returns an audit that has not begun.
+    pub fn untested(job: &Job, only: Option<Schedule>) -> JobAudit {
+        let results = Condition::ALL
+            .map(|condition| ConditionResult::not_tested(condition, "The audit ended before it."));
+        JobAudit { job: job.clone(), only, results: results.to_vec(), ..JobAudit::default() }
+    }
+
     /// Returns the exit status. Every report takes its conclusion from it.
     pub fn exit(&self) -> Exit {
         let is_decided = |it: &ConditionResult| {
@@ -71,6 +83,18 @@ impl JobAudit {
     pub fn failure(&self) -> Option<&ConditionResult> {
         self.results.iter().find(|it| self.exit_of(it) == Exit::Safety)
     }
+}
+
+/// The relation between the requests of the two instances.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum Variety {
+    /// They were as the user gave them.
+    #[default]
+    AsGiven,
+    /// They were equal, and the service did less for the second, as it would for a duplicate.
+    Duplicate,
+    /// Their placeholders had different values in some schedules, and equal ones in others.
+    Both,
 }
 
 /// The reason why a job cannot be tested.
@@ -122,6 +146,8 @@ pub struct Finding {
     pub message: String,
     /// The requests, faults and exits, in order.
     pub events: Vec<Event>,
+    /// The cycle of dependencies among those requests.
+    pub cycle: Option<Cycle>,
     /// The mistake that the requests show.
     pub mistake: Option<Mistake>,
     /// Whether the differences are certainly damage, and so call for a recipe.
@@ -221,6 +247,8 @@ pub struct Event {
     pub result: String,
     /// The part that it plays.
     pub kind: EventKind,
+    /// Its number in the story of the cycle, if it is part of that.
+    pub cycle_step: Option<usize>,
 }
 
 /// The part that an event plays in a run.

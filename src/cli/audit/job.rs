@@ -1,9 +1,12 @@
 //! `fencepost audit --job`: runs two instances of a team's own program against each other.
 
+use std::cell::Cell;
+use std::path::{self, Path};
+
 use anyhow::{anyhow, bail, ensure};
 use clap::Args;
 use fencepost_live::internal::{JobAuditor, Operator};
-use fencepost_logs::internal::Placeholders;
+use fencepost_logs::internal::{Placeholders, Secrets};
 use fencepost_reports::internal::{JobCard, unwatched};
 use fencepost_scenarios::Exit;
 use fencepost_scenarios::internal::job::{self, Job, Schedule, Setting};
@@ -35,6 +38,9 @@ pub(super) struct JobArguments {
     /// A variable that receives the URL of an HTTP endpoint, whose calls count like writes; repeatable
     #[arg(long, value_name = "VARIABLE")]
     http: Vec<String>,
+    /// The body with which that endpoint responds, to all calls or to some; repeatable
+    #[arg(long, value_name = "[METHOD PATH] BODY")]
+    http_response: Vec<String>,
     /// Refuse connections to anything but the audit's servers and endpoints. Other databases are always refused
     #[arg(long)]
     isolate: bool,
@@ -50,12 +56,15 @@ pub(super) struct JobArguments {
     /// A SELECT that must return true after each run, or a shell command that must exit with 0; repeatable
     #[arg(long, value_name = "QUERY|COMMAND")]
     check: Vec<String>,
-    /// Treat the job as a service that listens on $PORT, and trigger it with this request, such as 'POST /debits'
+    /// Treat the job as a service that listens on $PORT, and trigger it with this request, such as 'POST /debits'. {{instance}} in it is 1 or 2
     #[arg(long, value_name = "METHOD PATH [BODY]")]
     request: Option<String>,
     /// A header of that request; repeatable
     #[arg(long, value_name = "NAME: VALUE")]
     header: Vec<String>,
+    /// A request or SQL that seeds the started service or logs in. Later requests can use {{NAME.field}}; repeatable
+    #[arg(long, value_name = "[NAME =] REQUEST|SQL")]
+    prepare: Vec<String>,
     /// Run this command against the job, instead of a second instance
     #[arg(long, value_name = "COMMAND")]
     rival: Option<String>,
@@ -71,6 +80,9 @@ pub(super) struct JobArguments {
     /// The time for which the rival is left waiting for the lock, to see whether it gives up [default: 11s]
     #[arg(long, value_name = "DURATION")]
     max_wait: Option<String>,
+    /// End with the verdict, instead of then trying fixes on the unmodified job
+    #[arg(long)]
+    no_fixes: bool,
     /// Run only this schedule from a report, such as expiry:3
     #[arg(long, value_name = "SCHEDULE")]
     schedule: Option<Schedule>,
@@ -86,16 +98,18 @@ impl JobArguments {
     }
 
     fn settings(&self) -> Vec<(Setting, String)> {
-        let isolate = self.isolate.then(|| true.to_string());
+        let [isolate, no_fixes] = [self.isolate, self.no_fixes].map(|is_on| is_on.then(|| true.to_string()));
         let all = [
             (Setting::Job, self.job.as_slice()),
             (Setting::Request, self.request.as_slice()),
             (Setting::Rival, self.rival.as_slice()),
             (Setting::RivalRequest, self.rival_request.as_slice()),
+            (Setting::Prepare, &self.prepare),
             (Setting::Header, &self.header),
             (Setting::Schema, &self.schema),
             (Setting::Setup, self.setup.as_slice()),
             (Setting::Http, &self.http),
+            (Setting::HttpResponse, &self.http_response),
             (Setting::Ignore, &self.ignore),
             (Setting::Only, &self.only),
             (Setting::Check, &self.check),
@@ -104,6 +118,7 @@ impl JobArguments {
             (Setting::MaxWait, self.max_wait.as_slice()),
             (Setting::Isolate, isolate.as_slice()),
             (Setting::AllowAddress, &self.allow_address),
+            (Setting::NoFixes, no_fixes.as_slice()),
         ];
         all.into_iter()
             .flat_map(|(setting, values)| values.iter().map(move |it| (setting, it.clone())))
@@ -111,17 +126,15 @@ impl JobArguments {
     }
 }
 
-pub(super) fn run(arguments: &super::Arguments, screen: &mut Screen) -> anyhow::Result<Exit> {
-    let own = &arguments.job;
-    let mut settings = own.settings();
-    settings.extend(arguments.subject.server.iter().map(|it| (Setting::Server, it.clone())));
-    settings.extend(arguments.allow.iter().map(|it| (Setting::Allow, it.clone())));
+/// Applies the flags to the job file.
+fn job_of(own: &JobArguments, settings: &[(Setting, String)]) -> anyhow::Result<Job> {
     let mut job = match &own.file {
         Some(path) => Job::load(path)?,
         None if own.job.is_some() => Job::default(),
         None => bail!("no job is selected\nadd --job 'COMMAND', or name a job file"),
     };
-    for (setting, value) in &settings {
+    for (setting, value) in settings {
+        let value = &if *setting == Setting::Schema { schema_path(value, &job)? } else { value.clone() };
         job.set(*setting, value).map_err(|error| anyhow!("{} {value}: {error}", setting.flag()))?;
     }
     let has_request = job.request.is_some() || job.rival_request.is_some();
@@ -133,22 +146,69 @@ pub(super) fn run(arguments: &super::Arguments, screen: &mut Screen) -> anyhow::
         job.rival.is_some() || job.request.is_some() || !has_request,
         "--rival-request names no service\nadd --request if the job is one, or --rival with the command that starts one"
     );
+    ensure!(
+        has_request || job.preparations.is_empty(),
+        "--prepare needs a service\nadd --request, or prepare the data with --setup"
+    );
+    ensure!(
+        job.responses.is_empty() || !job.endpoints.is_empty(),
+        "--http-response has no effect without an endpoint\nadd --http, or remove it"
+    );
+    Ok(job)
+}
+
+/// Resolves a path from the command line against the current directory. One that exists only beside the job file works too.
+fn schema_path(path: &str, job: &Job) -> std::io::Result<String> {
+    let is_beside_file =
+        job.directory() == Path::new(".") || !Path::new(path).exists() && job.directory().join(path).exists();
+    Ok(if is_beside_file { path.to_owned() } else { path::absolute(path)?.display().to_string() })
+}
+
+pub(super) fn run(arguments: &super::Arguments, screen: &mut Screen) -> anyhow::Result<Exit> {
+    let own = &arguments.job;
+    let mut settings = own.settings();
+    settings.extend(arguments.subject.server.iter().map(|it| (Setting::Server, it.clone())));
+    settings.extend(arguments.allow.iter().map(|it| (Setting::Allow, it.clone())));
+    let job = job_of(own, &settings)?;
     if own.print {
         screen.print(&job.text())?;
         return Ok(Exit::AsExpected);
     }
 
-    let outputs = Outputs::open(&arguments.outputs(), job.schema_paths().iter().chain(&job.file))?;
     let mut auditor = JobAuditor::new(&job, consent::can_ask())?;
+    let outputs = Outputs::open(&arguments.outputs(), auditor.inputs())?;
     if let Some(reason) = auditor.unwatched() {
         screen.warn(&unwatched(reason));
     }
     interrupt::listen()?;
     let progress = Progress::new(screen, "starting the servers, and running the job alone");
+    let redacted_flags = |secrets: &Secrets| {
+        let mut placeholders = Placeholders::new(secrets, quoted);
+        (
+            job::arguments(own.file.as_deref(), &settings, |value| placeholders.quote(value)),
+            placeholders.names(),
+        )
+    };
+    let is_announced = Cell::new(false);
+    let print_verdict = |card: &JobCard<'_>, screen: &Screen| {
+        if !is_announced.replace(true) {
+            outputs.print(screen, |screen| card.text(arguments.verbose, screen.width, screen.colour));
+        }
+    };
     let operator = Operator {
         stop: &INTERRUPTED,
         progress: &|finished, planned| progress.show(finished, planned),
         ask: &|contact| progress.suspend(|| consent::ask(contact, screen.width)),
+        announce: &|audit, secrets| {
+            let (flags, variables) = &redacted_flags(secrets);
+            progress.suspend(|| {
+                print_verdict(
+                    &JobCard { audit, command: format!("{} audit {flags}", program::started()), variables },
+                    screen,
+                );
+                screen.note("audit: trying fixes on the unmodified job; --no-fixes skips this");
+            });
+        },
     };
     let audit = auditor.run(own.schedule, &operator);
     drop(progress);
@@ -159,9 +219,7 @@ pub(super) fn run(arguments: &super::Arguments, screen: &mut Screen) -> anyhow::
             return Ok(error.exit());
         }
     };
-    let mut placeholders = Placeholders::new(auditor.secrets(), quoted);
-    let flags = job::arguments(own.file.as_deref(), &settings, |value| placeholders.quote(value));
-    let variables = &placeholders.names();
+    let (flags, variables) = &redacted_flags(auditor.secrets());
     let [card, shared] = [program::started(), program::shared()].map(|program| JobCard {
         audit: &audit,
         command: format!("{program} audit {flags}"),
@@ -171,5 +229,6 @@ pub(super) fn run(arguments: &super::Arguments, screen: &mut Screen) -> anyhow::
     outputs.try_write(Flag::Junit, screen, || shared.junit());
     outputs.write(Flag::Markdown, screen, || shared.markdown());
     outputs.write(Flag::Report, screen, || shared.page());
-    Ok(outputs.finish(audit.exit(), screen, |it| card.text(arguments.verbose, it.width, it.colour)))
+    print_verdict(&card, screen);
+    Ok(outputs.finish(audit.exit(), screen, |it| card.fixes_text(arguments.verbose, it.width, it.colour)))
 }

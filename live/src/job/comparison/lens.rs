@@ -12,6 +12,7 @@ use super::hold::Hold;
 use super::noise::Noise;
 use super::selection::Selection;
 use super::trace::Trace;
+use crate::job::record::Surroundings;
 use crate::job::record::mask::{Mask, SERIAL_ID, pattern, without_times};
 use crate::job::record::serial::{Gap, Order, Serial, States};
 use crate::job::record::state::{Cell, Place, Row, Rows, State};
@@ -81,20 +82,21 @@ impl Lens {
         }
     }
 
-    /// Learns from instances that ran alone, and from the states that they left. `channels` are those to which they listen.
+    /// Learns from instances that ran alone, and from the states that they left.
     pub(crate) fn new(
         mask: Mask,
         job: &Job,
         traces: &[Trace],
         ends: &States,
-        channels: &BTreeSet<String>,
+        Surroundings { subscriptions, partitions, .. }: &Surroundings,
     ) -> Lens {
         let mut lens = Lens { is_precise: true, ..Lens::plain(mask, job) };
+        lens.selection.partitions.clone_from(partitions);
         let lasting = BTreeSet::from_iter(
             ends.values().flat_map(|serial| serial.state.rows.iter()).map(|(row, _)| identity(row)),
         );
         let is_heard = |place: &Place| {
-            place.server.is_channel() && channels.iter().any(|name| pattern(name) == place.last_name())
+            place.server.is_channel() && subscriptions.iter().any(|name| pattern(name) == place.last_name())
         };
         lens.coordination.extend(lasting.iter().filter(|(place, _)| is_heard(place)).cloned());
         for trace in traces {

@@ -13,6 +13,8 @@ pub(crate) struct Selection {
     /// The values of each flag, with their patterns.
     ignored: Vec<(String, Regex)>,
     selected: Vec<(String, Regex)>,
+    /// The name of each partition, with another name by which it can be selected.
+    pub(crate) partitions: Vec<[String; 2]>,
     /// The values that have matched something.
     matched: RefCell<BTreeSet<String>>,
 }
@@ -25,7 +27,7 @@ impl Selection {
         };
         let [ignored, selected] =
             [&job.ignored, &job.selected].map(|names| names.iter().filter_map(compile).collect());
-        Selection { ignored, selected, matched: RefCell::default() }
+        Selection { ignored, selected, partitions: Vec::new(), matched: RefCell::default() }
     }
 
     pub(crate) fn has_matched(&self, value: &str) -> bool {
@@ -33,9 +35,16 @@ impl Selection {
     }
 
     fn matches(&self, patterns: &[(String, Regex)], name: &str) -> bool {
-        let values = Vec::from_iter(
-            patterns.iter().filter(|(_, pattern)| pattern.is_match(name)).map(|(value, _)| value),
-        );
+        let in_parent = |[partition, parent]: &[String; 2]| {
+            let column =
+                name.strip_prefix(partition).filter(|rest| rest.is_empty() || rest.starts_with('.'))?;
+            Some(format!("{parent}{column}"))
+        };
+        let aliases = Vec::from_iter(self.partitions.iter().filter_map(in_parent));
+        let is_match =
+            |pattern: &Regex| pattern.is_match(name) || aliases.iter().any(|alias| pattern.is_match(alias));
+        let values =
+            Vec::from_iter(patterns.iter().filter(|(_, pattern)| is_match(pattern)).map(|(value, _)| value));
         self.matched.borrow_mut().extend(values.iter().copied().cloned());
         !values.is_empty()
     }

@@ -1,5 +1,8 @@
 //! The servers and services of an audit, which it returns to their prepared state before each run.
 
+mod fix;
+mod service;
+
 use std::rc::Rc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
@@ -8,15 +11,18 @@ use fencepost_logs::internal::Secrets;
 use fencepost_scenarios::internal::job::{Actor, Job, Trigger};
 
 use super::instance::Host;
+use super::placeholder::Identity;
 use crate::Error;
 use crate::adapter::shell;
 use crate::job::guard::Guard;
 use crate::job::record::Program;
 use crate::job::record::exchange::Exchange;
 use crate::job::record::mask::Mask;
+use crate::job::record::patch::Patch;
 use crate::job::servers::Servers;
 use crate::job::servers::gate::CLIENTS;
 use crate::job::servers::messages::notified_channels;
+use crate::job::servers::relay::Relays;
 use crate::job::servers::schema::Schema;
 use crate::job::servers::variables::set_variables;
 use crate::process::{self, poll};
@@ -38,20 +44,29 @@ pub(crate) struct Bench<'a> {
     /// Whether the processes of a trial can start together, and wait at their first request.
     pub(crate) starts_together: bool,
     pub(crate) has_unknown_channel: bool,
+    /// The values of the placeholders for the job and for its rival, and whether both get the first.
+    identities: [Identity; 2],
+    pub(crate) is_equal: bool,
+    pub(crate) refuses_tls_in_url: bool,
+    /// The secrets that are known so far. The data, and the responses of a service, add to them.
+    pub(crate) secrets: &'a mut Secrets,
+    /// The fix that is being tried, and the relays through which it changes the job's requests.
+    patch: Option<Patch>,
+    pub(crate) relays: Option<Relays>,
     stop: &'a AtomicBool,
     guard: &'a Guard,
 }
 
 impl<'a> Bench<'a> {
-    /// Prepares the data, and learns its `secrets` even if that fails, because the error can quote them.
+    /// Starts the servers.
     pub(crate) fn start(
         job: &'a Job,
         schemas: &'a [Schema],
         guard: &'a Guard,
         stop: &'a AtomicBool,
-        secrets: &mut Secrets,
+        secrets: &'a mut Secrets,
     ) -> Result<Bench<'a>, Error> {
-        let mut bench = Bench {
+        let bench = Bench {
             job,
             schemas,
             services: Default::default(),
@@ -61,32 +76,48 @@ impl<'a> Bench<'a> {
             settles_after: [None; 2],
             starts_together: true,
             has_unknown_channel: false,
+            identities: [1, 2].map(Identity::new),
+            is_equal: false,
+            refuses_tls_in_url: false,
+            secrets,
+            patch: None,
+            relays: None,
             stop,
             guard,
         };
         bench.servers.ports.iter().flatten().for_each(|port| guard.admit_port(*port));
+        Ok(bench)
+    }
+
+    /// Prepares the data, and learns its secrets even if that fails, because the error can quote them.
+    pub(crate) fn prepare(&mut self) -> Result<(), Error> {
         // The setup can delete or replace what the schema has stored.
         for step in [Bench::load_schemas, Bench::set_up] {
-            let result = step(&mut bench);
+            let result = step(self);
             if result.is_err() {
                 // A session of the failed program may still lock a table.
-                bench.servers.end_sessions(None);
+                self.servers.end_sessions(None);
             }
-            if let Err(unread) = bench.servers.learn_secrets(secrets) {
+            if let Err(unread) = self.servers.learn_secrets(self.secrets) {
                 return Err(without_output(result, unread));
             }
             result?;
         }
-        Ok(bench)
+        Ok(())
+    }
+
+    fn identity(&self, program: Program) -> &Identity {
+        &self.identities[if self.is_equal { 0 } else { program }]
     }
 
     /// Returns a program's command, and its request if it is a service.
-    pub(crate) fn program(&self, program: Program) -> (&'a str, Option<&'a Trigger>) {
+    pub(crate) fn program(&self, program: Program) -> (String, Option<&'a Trigger>) {
         let job = self.job;
-        match program {
+        let (line, request) = match program {
             0 => (&job.command, job.request.as_ref()),
             _ => (job.rival.as_ref().unwrap_or(&job.command), job.rival_request.as_ref()),
-        }
+        };
+        (self.identity(program).command(line), request)
     }
 
     /// Returns the program that the second of two instances runs.
@@ -96,7 +127,8 @@ impl<'a> Bench<'a> {
 
     /// Starts a shell command, whose variables lead to the proxies of a client.
     pub(crate) fn spawn(&self, name: &'static str, line: &str, client: usize) -> Result<Host, Error> {
-        self.spawn_with(name, line, &self.servers.ports[client])
+        let ports = self.relays.as_ref().map_or(&self.servers.ports, |relays| &relays.ports);
+        self.spawn_with(name, line, &ports[client])
     }
 
     /// Starts a shell command whose requests are neither held nor recorded.
@@ -122,7 +154,14 @@ impl<'a> Bench<'a> {
     fn spawn_with(&self, name: &'static str, line: &str, ports: &[u16]) -> Result<Host, Error> {
         let mut command = shell(line);
         command.current_dir(self.job.directory());
-        set_variables(&mut command, self.job, ports, &self.guard.outranking)?;
+        set_variables(
+            &mut command,
+            self.job,
+            ports,
+            self.servers.database_name(),
+            self.refuses_tls_in_url,
+            &self.guard.outranking,
+        )?;
         Ok(Host::spawn(name, command, self.guard)?)
     }
 
@@ -156,6 +195,8 @@ impl<'a> Bench<'a> {
         self.guard.set_actor(Actor::Job);
         // A service may create its tables when it starts.
         self.start_services()?;
+        self.prepare_service()?;
+        self.add_constraint()?;
         Ok(self.servers.save()?)
     }
 
@@ -178,30 +219,13 @@ impl<'a> Bench<'a> {
         Ok(self.servers.begin_run(skips_ids)?)
     }
 
-    fn start_services(&mut self) -> Result<(), Error> {
-        for (client, program) in [0, self.rival()].into_iter().enumerate() {
-            let (line, request) = self.program(program);
-            let is_running = self.services[client].as_ref().is_some_and(|it| it.process.reap().is_none());
-            if request.is_some() && !is_running {
-                let service = self.spawn("the service", line, client)?;
-                let goal = "listen on 127.0.0.1 at the port in $PORT";
-                self.wait_for(&service, self.job.timeout, goal, || service.is_listening())?;
-                if service.process.reap().is_some() {
-                    return Err(service.process.fail(&format!("has exited, but should {goal}")).into());
-                }
-                self.services[client] = Some(Rc::new(service));
-            }
-        }
-        Ok(())
-    }
-
     /// Waits until a process reaches its goal or exits with 0.
     fn wait_for(
         &mut self,
         host: &Host,
         limit: Duration,
         goal: &str,
-        is_reached: impl Fn() -> bool,
+        mut is_reached: impl FnMut() -> bool,
     ) -> Result<(), Error> {
         let is_in_time = poll(limit, || self.is_stopped() || host.process.reap().is_some() || is_reached());
         self.servers.verify()?;

@@ -25,7 +25,7 @@ pub(crate) fn failed_check(bench: &mut Bench<'_>) -> Result<Option<String>, Erro
 /// Quotes no value, because nothing would show that it is a secret.
 fn failed_query(bench: &mut Bench<'_>, query: &str) -> Option<String> {
     let Some(tables) = &mut bench.servers.tables else { return Some("needs a database".to_owned()) };
-    let values = match tables.dialect.query_as_user(query) {
+    let values = match tables.dialect.query_as_user(query, true) {
         Ok(rows) => rows.concat(),
         Err(Refusal::Other(message)) => return Some(format!("fails: {message}")),
         Err(Refusal::Locked) => return Some("waits for a lock that the job has left behind".to_owned()),

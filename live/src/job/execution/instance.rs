@@ -1,23 +1,24 @@
 //! The processes of a job: a command that runs once, or a service that runs the job for each request.
 
-use std::io::{self, Read, Write};
-use std::net::TcpStream;
 use std::process::Command;
-use std::sync::{Arc, Mutex};
-use std::time::Duration;
+use std::sync::Arc;
 
 use fencepost_scenarios::internal::job::Trigger;
 
+use super::client::send_request;
 use crate::job::guard::Guard;
-use crate::job::record::Ending;
-use crate::process::{Context, Directory, Process, Result, background, kill_marked, lock};
+use crate::process::{Context, Directory, Process, Result, background, kill_marked};
 use crate::proxy::connect;
 use crate::server::Port;
+use crate::wire::http::Parsed;
 
 /// The variable by which the descendants of an instance are found, even after they have left its process group.
 const MARK: &str = "FENCEPOST_SCRATCH";
 /// The output after which a process counts as a flood.
 const OUTPUT_BYTES_MAX: u64 = 256 << 20;
+
+/// The place where a response appears, or `None` if the service closes the connection.
+pub(crate) type PendingResponse = Arc<std::sync::OnceLock<Option<Parsed>>>;
 
 /// A process with its own temporary directory, as on a host of its own. Dropping it ends all its descendants.
 pub(crate) struct Host {
@@ -53,34 +54,16 @@ impl Host {
         self.process.tail.last_lines()
     }
 
-    /// Sends a request to the service, and returns the place where its ending will appear.
-    pub(crate) fn trigger(
-        &self,
-        request: &Trigger,
-        headers: &[String],
-    ) -> Result<Arc<Mutex<Option<Ending>>>> {
-        let (Trigger { method, path, body }, port) = (request, self.port.number);
-        let kind = if body.starts_with(['{', '[']) {
-            "application/json"
-        } else {
-            "application/x-www-form-urlencoded"
-        };
-        let defaults = [format!("Host: 127.0.0.1:{port}"), format!("Content-Type: {kind}")];
-        let name = |header: &str| header.split(':').next().map(str::to_lowercase);
-        let defaults = defaults.iter().filter(|it| headers.iter().all(|own| name(own) != name(it)));
-        let lines = String::from_iter(defaults.chain(headers).map(|it| format!("{it}\r\n")));
-        let text = format!(
-            "{method} {path} HTTP/1.1\r\n{lines}Content-Length: {}\r\nConnection: close\r\n\r\n{body}",
-            body.len()
-        );
-        let ending = Arc::<Mutex<_>>::default();
-        let result = Arc::clone(&ending);
-        let send = move || {
-            let status = connect(port).and_then(|stream| status_of(stream, &text)).ok().flatten();
-            *lock(&result) = Some(Ending::Responded(status));
-        };
-        background(send).context("send a request")?;
-        Ok(ending)
+    pub(crate) fn port(&self) -> u16 {
+        self.port.number
+    }
+
+    /// Sends a request to the service in the background.
+    pub(crate) fn trigger(&self, request: Trigger) -> Result<PendingResponse> {
+        let (pending, port) = (PendingResponse::default(), self.port());
+        let response = Arc::clone(&pending);
+        background(move || _ = response.set(send_request(port, &request, None))).context("send a request")?;
+        Ok(pending)
     }
 }
 
@@ -89,14 +72,4 @@ impl Drop for Host {
         self.process.kill();
         kill_marked(&format!("{MARK}={}", self.directory.path().display()));
     }
-}
-
-fn status_of(mut stream: TcpStream, request: &str) -> io::Result<Option<u16>> {
-    stream.write_all(request.as_bytes())?;
-    let mut start = [0; "HTTP/1.1 200".len()];
-    stream.read_exact(&mut start)?;
-    // A handler may go on working while it sends the body.
-    stream.set_read_timeout(Some(Duration::from_secs(1)))?;
-    let _ = io::copy(&mut stream, &mut io::sink());
-    Ok(String::from_utf8_lossy(&start).split(' ').nth(1).and_then(|it| it.parse().ok()))
 }

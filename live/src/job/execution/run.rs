@@ -4,13 +4,14 @@ mod advance;
 mod completion;
 
 use std::rc::Rc;
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use super::bench::Bench;
 use super::check::failed_check;
+use super::client::{ending_of, excerpt_of};
 use super::idle::Changes;
-use super::instance::Host;
+use super::instance::{Host, PendingResponse};
 use crate::Error;
 use crate::job::comparison::lens::Lens;
 use crate::job::comparison::profile::Habits;
@@ -56,8 +57,7 @@ struct Instance {
     program: Program,
     client: usize,
     host: Option<Rc<Host>>,
-    /// The place where a service's response appears.
-    response: Option<Arc<Mutex<Option<Ending>>>>,
+    response: Option<PendingResponse>,
     ending: Option<(Ending, Moment)>,
 }
 
@@ -123,13 +123,14 @@ impl<'r, 'a> Run<'r, 'a> {
             return Ok(());
         }
         self.gate.log().owners[instance.client] = index;
+        self.bench.relays.iter().for_each(|relays| relays.begin_turn(instance.client));
         let (line, request) = self.bench.program(instance.program);
         let host = match request.zip(self.bench.service(instance.client)) {
             Some((request, service)) => {
-                instance.response = Some(service.trigger(request, &self.bench.job.headers)?);
+                instance.response = Some(service.trigger(self.bench.request_of(instance.program, request)?)?);
                 service
             }
-            None => Rc::new(self.bench.spawn("the job", line, instance.client)?),
+            None => Rc::new(self.bench.spawn("the job", &line, instance.client)?),
         };
         instance.host = Some(host);
         self.deadline = self.deadline.max(Instant::now() + self.bench.job.timeout);
@@ -146,6 +147,12 @@ impl<'r, 'a> Run<'r, 'a> {
 
     pub(crate) fn output(&self, index: usize) -> Vec<String> {
         self.instances[index].host.iter().flat_map(|it| it.output()).collect()
+    }
+
+    /// Returns the status and the start of the body with which a service has refused an instance's request.
+    pub(crate) fn refusal(&self, index: usize) -> Option<String> {
+        let response = self.instances[index].response.as_ref()?.get()?.as_ref();
+        response.filter(|_| !ending_of(response).is_success()).map(excerpt_of)
     }
 
     /// Returns the exchanges of an instance, in the order of their arrival.
@@ -235,7 +242,7 @@ impl<'r, 'a> Run<'r, 'a> {
             let Instance { program, ending, .. } = &self.instances[index];
             let has_failed = matches!(ending, Some((Ending::Exited(code), _)) if *code != Some(0));
             let output = if has_failed { self.output(index) } else { Vec::new() };
-            Participant { program: *program, ending: ending.clone(), output }
+            Participant { program: *program, ending: ending.clone(), output, refusal: self.refusal(index) }
         };
         let instances = (0..count).map(participant).collect();
         let mut exchanges = self.clean_up();
@@ -264,6 +271,10 @@ impl<'r, 'a> Run<'r, 'a> {
                 self.bench.discard_service(instance.client);
             }
         }
+        self.bench
+            .relays
+            .iter()
+            .for_each(|relays| (0..CLIENTS).for_each(|client| _ = relays.end_turn(client)));
         self.gate.open()
     }
 }

@@ -4,8 +4,6 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::thread;
 use std::time::{Duration, Instant};
 
-use fencepost_logs::internal::Secrets;
-
 use super::bench::Bench;
 use super::run::{Halt, QUIET, Run, Until};
 use crate::job::comparison::lens::Lens;
@@ -20,29 +18,23 @@ const OBSERVED_MAX: usize = 100;
 /// The time for which the data is watched after the responses of a service.
 const LATE_WORK_MAX: Duration = Duration::from_secs(3);
 
-/// Runs an order, and learns the `secrets` in its data.
+/// Runs an order, and learns the secrets in its data.
 pub(crate) fn run_serially(
     bench: &mut Bench<'_>,
     order: &Order,
     purpose: Purpose,
-    secrets: &mut Secrets,
 ) -> Result<Vec<Serial>, Abort> {
-    let turns = run_once(bench, order, purpose, secrets)?;
+    let turns = run_once(bench, order, purpose)?;
     let last = turns.last().filter(|_| purpose == Purpose::WarmUp);
     let Some(delay) = last.map(|turn| late_work(bench, &turn.state)).transpose()?.flatten() else {
         return Ok(turns);
     };
     bench.quiet += delay + QUIET;
-    run_once(bench, order, purpose, secrets)
+    run_once(bench, order, purpose)
 }
 
 /// An observed run swaps the copies of a service, so that what depends on the process shows as a difference.
-fn run_once(
-    bench: &mut Bench<'_>,
-    order: &Order,
-    purpose: Purpose,
-    secrets: &mut Secrets,
-) -> Result<Vec<Serial>, Abort> {
+fn run_once(bench: &mut Bench<'_>, order: &Order, purpose: Purpose) -> Result<Vec<Serial>, Abort> {
     let (mut run, mut turns) = (Run::new(bench, None, purpose == Purpose::WarmUp)?, Vec::new());
     for (index, &program) in order.programs.iter().enumerate() {
         if let Some((_, gap)) = order.gap.as_ref().filter(|(at, _)| *at == index) {
@@ -53,7 +45,7 @@ fn run_once(
             if purpose == Purpose::Observe { observe(&mut run, index)? } else { BTreeMap::new() };
         run.complete(&[index])?;
         let state = run.checked_state()?;
-        state.rows.learn_secrets(secrets);
+        state.rows.learn_secrets(run.bench.secrets);
         let (ending, output, exchanges) = (run.ending(index).cloned(), run.output(index), sent(&run, index));
         turns.push(Serial {
             state,
@@ -61,6 +53,7 @@ fn run_once(
             observations,
             ending,
             output,
+            refusal: run.refusal(index),
             longest_sleep: run.longest_sleep,
         });
     }

@@ -3,15 +3,16 @@
 use std::collections::BTreeSet;
 
 use fencepost_scenarios::audit::Status;
-use fencepost_scenarios::internal::job::JobAudit;
+use fencepost_scenarios::internal::job::{JobAudit, Variety};
 
 use super::story::lone_story;
+use crate::job::comparison::part::writes;
 use crate::job::comparison::profile::Profile;
 use crate::job::record::Ending;
 use crate::job::record::serial::States;
 
 pub(crate) fn describe_coverage(audit: &mut JobAudit, profile: &Profile, states: &States) {
-    let JobAudit { job, results, trace, compared, excluded, masked, notes, .. } = audit;
+    let JobAudit { job, results, trace, compared, excluded, masked, notes, variety, .. } = audit;
     let lens = &profile.lens;
     *trace = lone_story(&profile.traces[0].exchanges, profile);
     compared.extend(BTreeSet::from_iter(profile.touched.iter().map(|(place, _)| place.clone())));
@@ -27,6 +28,11 @@ pub(crate) fn describe_coverage(audit: &mut JobAudit, profile: &Profile, states:
         notes.push("The job never exits, so each run ended once the data had stopped changing.".to_owned());
     }
     notes.extend(unused.iter().map(|name| format!("--ignore {name} matches nothing that the job changes.")));
+    let [first, second] =
+        [0, 1].map(|turn| writes(&Vec::from_iter(&profile.traces[turn].exchanges), profile));
+    if job.request.is_some() && !job.has_rival() && !first.is_subset(&second) {
+        *variety = Variety::Duplicate;
+    }
     // A stale allowance would hide the return of a defect.
     let passed = results
         .iter()

@@ -168,8 +168,11 @@ impl Evidence<'_> {
             }
             [None, None] => None,
             _ => {
-                let never_tries =
-                    |instance| !self.record.of(instance).iter().any(|it| self.profile.acquires.contains(it));
+                let never_tries = |instance| {
+                    let sent = self.record.of(instance);
+                    !sent.iter().any(|request| self.profile.acquires.contains(request))
+                        && sent.iter().any(|request| self.profile.has_written(request))
+                };
                 self.lock_name().filter(|_| [A, B].into_iter().any(never_tries)).map(Mistake::OneSidedLock)
             }
         }

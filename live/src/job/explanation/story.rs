@@ -6,6 +6,7 @@ use std::time::Duration;
 use fencepost_scenarios::internal::job::{Event, EventKind};
 use fencepost_scenarios::quantity::written_duration;
 
+use super::cycle::telling::Highlights;
 use crate::job::comparison::profile::Profile;
 use crate::job::record::exchange::Exchange;
 use crate::job::record::{A, Ending, Fault, Moment, Record};
@@ -17,7 +18,7 @@ const STEPS_MAX: usize = 28;
 const TRACE_MAX: usize = 100;
 
 fn event(instance: usize, action: String, result: String, kind: EventKind) -> Event {
-    Event { time: Duration::ZERO, instance, action, result, kind }
+    Event { time: Duration::ZERO, instance, action, result, kind, cycle_step: None }
 }
 
 fn request(exchange: &Exchange, profile: &Profile) -> Event {
@@ -49,15 +50,17 @@ fn omission(at: &Event, count: usize) -> Event {
         action: format!("({count} more steps)"),
         result: String::new(),
         kind: EventKind::Omission,
+        cycle_step: None,
         ..at.clone()
     }
 }
 
-pub(crate) fn story_of(record: &Record, profile: &Profile) -> Vec<Event> {
+pub(crate) fn story_of(record: &Record, profile: &Profile, highlights: &Highlights) -> Vec<Event> {
     let mut events = Vec::new();
     for (index, exchange) in record.exchanges.iter().enumerate() {
         let Some(granted) = exchange.granted else { continue };
-        let step = request(exchange, profile);
+        let step =
+            Event { cycle_step: highlights.get(&index).copied().flatten(), ..request(exchange, profile) };
         // A request that has waited for the other instance takes effect at its end.
         let next = record.exchanges.get(index + 1).filter(|it| it.instance != exchange.instance);
         let has_waited = next.is_some_and(|next| exchange.ended.is_none() || next.granted < exchange.ended);
@@ -100,10 +103,26 @@ pub(crate) fn story_of(record: &Record, profile: &Profile) -> Vec<Event> {
         } else {
             ending.describe()
         };
+        let action = record.instances[instance]
+            .refusal
+            .as_ref()
+            .map_or(action, |text| format!("responds with {text}"));
         events.push((*time, event(instance, action, String::new(), EventKind::Exit), None));
     }
     events.sort_by_key(|it| it.0);
-    shortened(timed(folded(events)))
+    let events = folded(events);
+    let times = Vec::from_iter(
+        highlights
+            .keys()
+            .flat_map(|index| [record.exchanges[*index].granted, record.exchanges[*index].ended]),
+    );
+    let essential = events
+        .iter()
+        .enumerate()
+        .filter(|(_, (time, _))| times.contains(&Some(*time)))
+        .map(|(index, _)| index)
+        .collect();
+    shortened(timed(events), essential)
 }
 
 fn timed(events: Vec<(Moment, Event)>) -> Vec<Event> {
@@ -119,7 +138,7 @@ fn folded(events: Vec<(Moment, Event, Option<&String>)>) -> Vec<(Moment, Event)>
     let polls = events.chunk_by(|(_, first, attempt), (_, second, next)| {
         attempt == next
             && first.instance == second.instance
-            && [first, second].iter().all(|it| it.kind == EventKind::Request)
+            && [first, second].iter().all(|it| it.kind == EventKind::Request && it.cycle_step.is_none())
     });
     let counted = polls.map(|poll| {
         let (time, mut event, _) = poll[0].clone();
@@ -131,7 +150,8 @@ fn folded(events: Vec<(Moment, Event, Option<&String>)>) -> Vec<(Moment, Event)>
     counted.collect()
 }
 
-fn shortened(events: Vec<Event>) -> Vec<Event> {
+/// Leaves out steps of a long story, but none with an index that is `essential`.
+fn shortened(events: Vec<Event>, mut essential: BTreeSet<usize>) -> Vec<Event> {
     if events.len() <= STEPS_MAX {
         return events;
     }
@@ -150,7 +170,8 @@ fn shortened(events: Vec<Event>) -> Vec<Event> {
         .filter(|(rank, _)| *rank < STEPS_MAX || rank + CONTEXT >= near.len())
         .map(|it| *it.1);
     let (mut story, mut next) = (Vec::new(), 0);
-    for index in kept {
+    essential.extend(kept);
+    for index in essential {
         if index > next + 1 {
             story.push(omission(&events[next], index - next));
             next = index;
@@ -164,6 +185,13 @@ fn shortened(events: Vec<Event>) -> Vec<Event> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_long_story_keeps_its_essential_steps() {
+        let steps = (0..99).map(|index| event(A, index.to_string(), String::new(), EventKind::Request));
+        let story = shortened(steps.collect(), [50].into());
+        assert!(story.len() < STEPS_MAX && story.iter().any(|step| step.action == "50"));
+    }
 
     #[test]
     fn requests_that_only_look_alike_are_not_folded() {

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use fencepost_logs::internal::pattern;
-use fencepost_scenarios::internal::job::{Difference, Setting};
+use fencepost_scenarios::internal::job::{Difference, Setting, arguments};
 use fencepost_scenarios::internal::quoted;
 
 use crate::job::comparison::case::Doubt;

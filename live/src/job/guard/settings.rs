@@ -58,7 +58,7 @@ impl Settings {
         let mut settings = Settings { all: inherited, directory: directory.clone() };
         let commands = [&job.command].into_iter().chain(&job.rival).chain(&job.setup).chain(&job.checks);
         commands.for_each(|command| settings.add_words(command.split_whitespace(), &Source::Command));
-        for Schema { path, text } in schemas {
+        for Schema { path, text, .. } in schemas {
             // Other lines are data, in which an address means nothing.
             let words = text.lines().filter(|line| line.starts_with("\\c")).flat_map(str::split_whitespace);
             settings.add_words(words, &Source::File(path.display().to_string()));

@@ -70,6 +70,9 @@ pub(crate) struct Exchange {
     pub(crate) session: u16,
     pub(crate) stop: Stop,
     pub(crate) text: String,
+    /// The whole text of each SQL statement.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(crate) statements: Vec<String>,
     /// The text without what changes in each attempt, such as a time or a random owner.
     pub(crate) attempt: String,
     /// The requests, if one of them runs a script.
@@ -139,6 +142,7 @@ impl Exchange {
             node,
             session,
             stop: Stop { shape: Vec::from_iter(requests.iter().map(shape)).join("; "), occurrence: 0 },
+            statements: requests.iter().flat_map(|request| request.statements.clone()).collect(),
             attempt: Mask::new().text(&text),
             scripted: if has_script { requests.to_vec() } else { Vec::new() },
             shown: if has_script {

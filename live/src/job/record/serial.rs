@@ -72,6 +72,8 @@ pub(crate) struct Serial {
     pub(crate) ending: Option<Ending>,
     pub(crate) longest_sleep: Duration,
     pub(crate) output: Vec<String>,
+    /// The status and the start of the body, if its request has failed.
+    pub(crate) refusal: Option<String>,
 }
 
 impl Serial {

@@ -4,14 +4,14 @@ use std::time::Duration;
 
 use fencepost_scenarios::internal::job::{Condition, Difference, Finding, Harm, Setting};
 
-use super::Search;
+use super::{Scope, Search};
 use crate::job::comparison::case::{Caveat, Doubt, Verdict};
 use crate::job::comparison::judge;
 use crate::job::comparison::part::has_left_work;
 use crate::job::comparison::time_limit::is_cut_short;
-use crate::job::explanation::outcome_of;
 use crate::job::explanation::tally::Outcome;
 use crate::job::explanation::wording::flags_for;
+use crate::job::explanation::{outcome_of, without_accusation};
 use crate::job::lab::{Abort, Experiment, Purpose};
 use crate::job::record::exchange::Exchange;
 use crate::job::record::serial::{Gap, Order, Serial, States};
@@ -35,8 +35,9 @@ impl Search<'_> {
     /// Judges the data after further runs. The `early` outcome stands if they have not changed the damage.
     fn decide_settled(&mut self, experiment: &Experiment, early: Outcome) -> Result<Outcome, Abort> {
         let settled = Experiment { has_aftermath: true, ..experiment.clone() };
-        let damage =
-            |finding: &Finding| finding.differences.first().map(|first| (first.name.clone(), first.harm));
+        let damage = |finding: &Finding| {
+            finding.differences.iter().map(|difference| (difference.harm, difference.name.clone())).min()
+        };
         match (self.attempt(&settled)?.0, early) {
             (Outcome::Passed(trial, _), early) => {
                 let Some(key) = self.key_lost_in_aftermath(&trial.notes) else {
@@ -48,15 +49,14 @@ impl Search<'_> {
                     "The data was wrong, and {key} expires too soon to show whether later runs repair it. Give that key a longer \
                      lifetime, or add {flags}."
                 );
-                Ok(Outcome::Doubt(
-                    reason,
-                    Some(Box::new(Finding { is_certain: false, mistake: None, ..*finding })),
-                ))
+                Ok(Outcome::Doubt(reason, Some(Box::new(without_accusation(*finding, None)))))
             }
             (Outcome::Failed(late), Outcome::Failed(early)) if damage(&late) != damage(&early) => {
                 self.confirm(&settled, late)
             }
-            (Outcome::Failed(late), Outcome::Doubt(..)) if late.harm == Harm::Doubled => {
+            (Outcome::Failed(late), Outcome::Doubt(..))
+                if matches!(damage(&late), Some((Harm::Doubled, _))) =>
+            {
                 self.confirm(&settled, late)
             }
             (doubt @ Outcome::Doubt(_, Some(_)), Outcome::Failed(_)) => Ok(doubt),
@@ -140,7 +140,10 @@ impl Search<'_> {
         let has_fault = !matches!(schedule.condition, Condition::Order | Condition::Wait);
         let may_heal =
             is_undone && has_fault && !trial.notes.is_stuck && has_left_work(record, &self.profile);
-        Ok((outcome_of(verdict, trial, &self.profile, schedule, experiment.expiry.as_ref()), may_heal))
+        if !matches!(verdict, Verdict::Serial(_)) {
+            self.suspects.insert(schedule.to_string(), record.clone());
+        }
+        Ok((outcome_of(verdict, trial, &self.profile, experiment), may_heal))
     }
 
     /// Repeats a failure, with real time for short leases and timers, and against new serial runs.
@@ -158,6 +161,9 @@ impl Search<'_> {
         }
         let short = expiry.and_then(|lease| lease.length).filter(|length| *length <= SHORT_LEASE);
         let real_wait = short.or(timer).map_or(Duration::ZERO, |length| length + Duration::from_millis(500));
+        if matches!(self.scope, Scope::Decisive(_)) && real_wait.is_zero() {
+            return Ok(Outcome::Failed(first));
+        }
         // A result that cannot change the exit code is only checked for unstable data.
         let repeats = self.job.is_decisive(first.schedule.condition) || !real_wait.is_zero();
         let earlier = if repeats { std::mem::take(&mut self.states) } else { self.states.clone() };

@@ -28,8 +28,14 @@ pub(crate) fn stages(profile: &Profile, has_rival: bool) -> Vec<(Schedule, &Trac
     let has_later_path = !has_rival && !effects(&profile.traces[1]).is_subset(&effects(&profile.traces[0]));
     let stages = [(true, false, false), (has_rival, true, false), (has_later_path, false, true)];
     let stage = |(_, is_swapped, is_later_run)| {
-        let schedule =
-            Schedule { condition: Condition::Order, stop: None, is_swapped, is_later_run, overlaps: false };
+        let schedule = Schedule {
+            condition: Condition::Order,
+            stop: None,
+            is_swapped,
+            is_later_run,
+            overlaps: false,
+            is_equal: false,
+        };
         (schedule, profile.trace(schedule))
     };
     stages.into_iter().filter(|it| it.0).map(stage).collect()

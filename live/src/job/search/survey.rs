@@ -20,6 +20,7 @@ use crate::{Error, ProcessError};
 
 /// The exit codes of a shell for a command that it cannot run.
 const NOT_A_COMMAND: [i32; 2] = [126, 127];
+const NO_CONNECTION: &str = "It must take the addresses of its servers from REDIS_URL and DATABASE_URL, or from variables such as PGHOST and REDIS_PORT.";
 
 pub(crate) struct Survey {
     pub(crate) profile: Profile,
@@ -78,7 +79,7 @@ impl Survey {
         }
         let mask = Mask { origin: surroundings.origin, ..Mask::default() };
         let learn = |traces: Vec<Trace>| {
-            let mut lens = Lens::new(mask, job, &traces, &states, &surroundings.subscriptions);
+            let mut lens = Lens::new(mask, job, &traces, &states, &surroundings);
             let unstable = lens.reconcile([&first, &states]);
             (Profile::new(traces, lens, &states), unstable)
         };
@@ -150,6 +151,13 @@ fn find_locks(
     Ok(trials)
 }
 
+fn advice_after_failure(surroundings: &Surroundings) -> &'static str {
+    match surroundings.has_tables {
+        true => "It must succeed once on the prepared data, and finish its work before it ends.",
+        false => "The database is empty. If it needs tables, add --schema or --setup.",
+    }
+}
+
 /// Refuses a job that does not work even when it runs alone.
 fn check_endings(states: &States, surroundings: &Surroundings) -> Result<(), Untestable> {
     for (program, name) in ["job", "rival"].into_iter().enumerate() {
@@ -157,23 +165,36 @@ fn check_endings(states: &States, surroundings: &Surroundings) -> Result<(), Unt
             .iter()
             .filter(|(order, _)| order.programs.last() == Some(&program))
             .map(|(_, serial)| serial);
-        let Some(Serial { ending: Some(ending), output, .. }) = own.clone().next() else { continue };
+        let Some(Serial { ending: Some(ending), output, refusal, .. }) = own.clone().next() else { continue };
         if matches!(ending, Ending::Exited(Some(code)) if NOT_A_COMMAND.contains(code)) {
             let problem = format!("the shell cannot run the {name}: it {}", ending.describe());
             return Err(Untestable::Fatal(ProcessError::Failed { problem, tail: output.clone() }.into()));
         }
+        if let Some(refusal) = refusal.as_ref().filter(|_| !own.clone().any(Serial::has_succeeded)) {
+            let advice = match ending {
+                Ending::Responded(Some(401 | 403)) => {
+                    "Pass credentials with --header, or log in with --prepare."
+                }
+                Ending::Responded(Some(..500)) => {
+                    "Correct the request, or create the data that it needs with --prepare."
+                }
+                _ if !surroundings.has_connected => NO_CONNECTION,
+                _ => advice_after_failure(surroundings),
+            };
+            let request = ["request", "second request"][program];
+            return Err(obstacle(
+                &format!("The {request} fails even when it runs alone: {refusal}"),
+                advice,
+                output,
+            ));
+        }
         if !surroundings.has_connected {
-            let advice = "It must take their addresses from REDIS_URL and DATABASE_URL, or from variables such as PGHOST \
-                          and REDIS_PORT.";
             let problem =
                 format!("The job {} and connects to none of the audit's servers.", ending.describe());
-            return Err(obstacle(&problem, advice, output));
+            return Err(obstacle(&problem, NO_CONNECTION, output));
         }
         if !own.clone().any(Serial::has_succeeded) {
-            let advice = match surroundings.has_tables {
-                true => "It must succeed once on the prepared data, and finish its work before it ends.",
-                false => "The database is empty. If it needs tables, add --schema or --setup.",
-            };
+            let advice = advice_after_failure(surroundings);
             return Err(obstacle(
                 &format!("The {name} {} even when it runs alone.", ending.describe()),
                 advice,

@@ -5,6 +5,8 @@ use std::io::{self, Read, Write};
 use std::net::{Ipv4Addr, TcpListener, TcpStream};
 use std::sync::{Arc, Mutex};
 
+use fencepost_scenarios::internal::job::CannedResponse;
+
 use crate::process::{background, lock};
 use crate::proxy::connect;
 use crate::wire::http::{Parsed, Parser};
@@ -46,6 +48,40 @@ impl<T> Drop for Listening<T> {
     }
 }
 
+/// The ends of the names that APIs give to an idempotency key, in lower case and without punctuation.
+const KEY_NAMES: [&str; 8] = [
+    "idempotencykey",
+    "idempotencekey",
+    "idempotencytoken",
+    "paypalrequestid",
+    "repeatabilityrequestid",
+    "amznclienttoken",
+    "clientrequesttoken",
+    "messagededuplicationid",
+];
+
+/// Returns the key in a call's headers, in a top-level field of its JSON, or in its form or query.
+fn idempotency_key(call: &Parsed) -> Option<String> {
+    let headers = call.headers.iter().map(|(name, value)| (name.as_str(), value.clone()));
+    let fields = call.body.as_object().into_iter().flatten().filter(|(_, value)| !value.is_null());
+    let fields =
+        fields.map(|(name, value)| (name.as_str(), value.as_str().map_or(value.to_string(), str::to_owned)));
+    let forms =
+        [call.start.split_once('?').map(|(_, query)| query), call.body.is_null().then_some(&call.text)];
+    let pairs =
+        forms.into_iter().flatten().flat_map(|form| form.split('&')).filter_map(|pair| pair.split_once('='));
+    let is_key =
+        |name: &str| KEY_NAMES.iter().any(|end| name.to_lowercase().replace(['-', '_'], "").ends_with(end));
+    let mut all = headers.chain(fields).chain(pairs.map(|(name, value)| (name, value.to_owned())));
+    all.find(|(name, value)| is_key(name) && !value.is_empty()).map(|(_, value)| value)
+}
+
+pub(crate) fn random_uuid() -> String {
+    let random = || u128::from(getrandom::u64().unwrap_or_default());
+    // Validators check the bits of version 4.
+    uuid((random() & !0xf000 | 0x4000) << 64 | random() >> 2 | 1 << 63)
+}
+
 /// The effects of the calls so far.
 #[derive(Default)]
 pub(crate) struct Effects {
@@ -55,12 +91,29 @@ pub(crate) struct Effects {
     pub(crate) undelivered: Vec<String>,
     /// The body of the first call with each path and idempotency key, and the response to it.
     responses: BTreeMap<(String, String), (String, String)>,
+    pub(crate) canned: Vec<CannedResponse>,
+    /// Whether each call counts as if it had a key that is derived from its body.
+    pub(crate) derives_keys: bool,
 }
 
 impl Effects {
+    pub(crate) fn forget_calls(&mut self) {
+        (self.calls, self.undelivered, self.responses) = Default::default();
+    }
+
+    fn respond(&self, call: &Parsed, default: &str) -> String {
+        let canned = self.canned.iter().filter(|response| response.applies_to(&call.method, &call.start));
+        let body = canned
+            .max_by_key(|response| response.target.as_ref().map(|(_, path)| path.len()))
+            .map_or(default, |response| &response.body);
+        body.replace("{{uuid}}", &random_uuid())
+    }
+
     /// Applies a call, and returns the body of its response.
     fn apply(&mut self, call: Parsed) -> String {
-        let key = call.idempotency_key.map(|key| (call.start.clone(), key));
+        let derived = (self.derives_keys && matches!(call.method.as_str(), "POST" | "PATCH"))
+            .then(|| call.text.clone());
+        let key = derived.or_else(|| idempotency_key(&call)).map(|key| (call.start.clone(), key));
         if let Some((first, response)) = key.as_ref().and_then(|key| self.responses.get(key)) {
             let values = call.text.split(|it: char| !it.is_ascii_alphanumeric());
             self.undelivered
@@ -69,14 +122,13 @@ impl Effects {
         }
         let target = format!("{} {}", call.method, call.start);
         match call.method.as_str() {
-            "GET" | "HEAD" | "OPTIONS" => return "{}".to_owned(),
+            "GET" | "HEAD" | "OPTIONS" => return self.respond(&call, "{}"),
             // These are idempotent by definition.
             "PUT" | "DELETE" => self.calls.retain(|it| it.0 != target),
             _ => {}
         }
         self.calls.push((target, call.text.clone()));
-        let random = || u128::from(getrandom::u64().unwrap_or_default());
-        let response = format!("{{\"id\": \"{}\"}}", uuid(random() << 64 | random()));
+        let response = self.respond(&call, r#"{"id": "{{uuid}}"}"#);
         self.responses.extend(key.map(|key| (key, (call.text, response.clone()))));
         response
     }
@@ -116,7 +168,8 @@ impl Decoder for Calls {
         let request = |call: Parsed| {
             self.last_id += 1;
             self.pending.push_back(self.last_id);
-            let key = call.idempotency_key.map(|it| format!(" (Idempotency-Key: {it})")).unwrap_or_default();
+            let key =
+                idempotency_key(&call).map(|key| format!(" (Idempotency-Key: {key})")).unwrap_or_default();
             let signature = format!("{} {}", call.method, call.start);
             let text = format!("{signature} {}{key}", call.text).trim_end().to_owned();
             Request {
@@ -126,6 +179,7 @@ impl Decoder for Calls {
                 role: Role::Immediate,
                 access: Access::Other,
                 keys: Vec::new(),
+                statements: Vec::new(),
             }
         };
         calls.into_iter().map(request).collect()
@@ -148,12 +202,41 @@ mod tests {
     use super::*;
 
     #[test]
+    fn a_key_can_be_a_field_but_a_tracing_id_is_none() {
+        for (text, key) in [
+            (r#"{"idempotencyKey": "a"}"#, Some("a")),
+            ("n=1&idempotency_key=b", Some("b")),
+            (r#"{"idempotency_key": null, "request_id": "c", "metadata": {"idempotency_key": "d"}}"#, None),
+        ] {
+            let call = Parsed {
+                body: serde_json::from_str(text).unwrap_or_default(),
+                text: text.to_owned(),
+                ..Parsed::default()
+            };
+            assert_eq!(idempotency_key(&call).as_deref(), key);
+        }
+    }
+
+    #[test]
+    fn the_most_specific_canned_response_is_sent() {
+        let canned =
+            ["GET /orders/*/state 1", "{\"ok\": true}", "GET /orders/* 2"].map(|text| text.parse().unwrap());
+        let mut effects = Effects { canned: canned.to_vec(), ..Effects::default() };
+        let get = |path: &str| {
+            effects.apply(Parsed { method: "GET".into(), start: path.into(), ..Parsed::default() })
+        };
+        assert_eq!(["/orders/7/state?a=b", "/orders/7", "/"].map(get), ["1", "2", "{\"ok\": true}"]);
+    }
+
+    #[test]
     fn a_call_counts_again_unless_it_is_idempotent() {
         let mut effects = Effects::default();
         let mut call = |method: &str, key: Option<&str>| {
-            let (method, idempotency_key) = (method.to_owned(), key.map(str::to_owned));
-            let response =
-                effects.apply(Parsed { method, idempotency_key, start: "/a".into(), ..Parsed::default() });
+            let (method, headers) = (
+                method.to_owned(),
+                Vec::from_iter(key.map(|key| ("paypal-request-id".to_owned(), key.to_owned()))),
+            );
+            let response = effects.apply(Parsed { method, headers, start: "/a".into(), ..Parsed::default() });
             (effects.calls.len(), response)
         };
         assert_eq!([call("GET", None).0, call("POST", None).0, call("POST", None).0], [0, 1, 2]);

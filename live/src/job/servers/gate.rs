@@ -5,6 +5,7 @@ use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use super::endpoint::Calls;
+use super::handshake::{Greeted, Handshakes};
 use super::timers::Timers;
 use crate::job::record::exchange::{Exchange, Server, Stop};
 use crate::job::record::now;
@@ -23,6 +24,7 @@ pub(crate) struct Gate {
     /// The server behind each node of the network.
     servers: Vec<Server>,
     pub(crate) timers: Arc<Timers>,
+    pub(crate) handshakes: Arc<Mutex<Handshakes>>,
     monitor: Mutex<Monitor>,
     log: Mutex<Log>,
     changed: Condvar,
@@ -56,7 +58,14 @@ pub(crate) struct Log {
 impl Gate {
     pub(crate) fn new(servers: Vec<Server>, redis_port: u16) -> Gate {
         let monitor = Mutex::new(Monitor::new(redis_port));
-        Gate { servers, timers: Arc::default(), monitor, log: Mutex::default(), changed: Condvar::new() }
+        Gate {
+            servers,
+            timers: Arc::default(),
+            handshakes: Arc::default(),
+            monitor,
+            log: Mutex::default(),
+            changed: Condvar::new(),
+        }
     }
 
     pub(crate) fn log(&self) -> MutexGuard<'_, Log> {
@@ -136,12 +145,18 @@ impl Observer for Gate {
     fn decoder(&self, node: usize) -> Option<Box<dyn Decoder>> {
         let server = self.servers[node];
         self.log().contacted.insert(server);
-        Some(match server {
+        let decoder = match server {
             Server::Redis => Box::<wire::redis::Resp>::default(),
             Server::Postgres => self.timers.watch(Box::<wire::postgres::Connection>::default()),
             Server::Mysql => self.timers.watch(Box::<wire::mysql::Connection>::default()),
             _ => Box::<Calls>::default(),
-        })
+        };
+        Some(Box::new(Greeted {
+            decoder,
+            server,
+            handshakes: Arc::clone(&self.handshakes),
+            previous: Vec::new(),
+        }))
     }
 
     fn arrive(

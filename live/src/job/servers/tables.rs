@@ -7,12 +7,12 @@ pub(crate) mod mysql;
 pub(crate) mod postgres;
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::path::Path;
 use std::time::Duration;
 
 use fencepost_logs::internal::Secrets;
 
 use super::messages::Message;
+use super::schema::Schema;
 use crate::job::guard::Guard;
 use crate::job::record::Wait;
 use crate::job::record::exchange::Server;
@@ -57,8 +57,19 @@ pub(crate) trait Dialect {
     /// Replaces all databases by an empty one.
     fn recreate(&mut self) -> Answer<()>;
 
-    /// Runs the text of an SQL file.
-    fn load(&mut self, cluster: &Cluster, guard: &Guard, path: &Path, text: &str) -> Result<()>;
+    /// Runs an SQL file. Returns `false` if it has created a role that the file needs, so that loading must start again.
+    fn load(&mut self, cluster: &Cluster, guard: &Guard, schema: &Schema) -> Result<bool>;
+
+    /// Returns the name of the database that the job's variables select.
+    fn database(&self) -> &str;
+
+    /// Selects the only database that has tables, if there is one. A dump can create its own.
+    fn adopt_database(&mut self) -> Answer<()>;
+
+    /// Returns the name of each partition with that of each table to which it belongs.
+    fn partitions(&mut self) -> Answer<Vec<Vec<String>>> {
+        Ok(Vec::new())
+    }
 
     /// Returns one row for each column that can be written: the table's name in SQL and for people, the column's name,
     /// whether it is part of the primary key, and whether it is a serial ID.
@@ -88,8 +99,8 @@ pub(crate) trait Dialect {
         Vec::new()
     }
 
-    /// Runs a user's query as the job would, in a session that cannot write.
-    fn query_as_user(&mut self, sql: &str) -> Answer<Vec<Vec<String>>>;
+    /// Runs a user's SQL as the job would, in a session of its own.
+    fn query_as_user(&mut self, sql: &str, is_read_only: bool) -> Answer<Vec<Vec<String>>>;
 
     /// Returns the settings that apply to every new session.
     fn defaults(&mut self) -> Answer<String>;
@@ -213,10 +224,16 @@ impl Tables {
             self.saved.insert(name, (table, copy));
         }
         self.sequence_resets = [self.dialect.sequence_resets(0)?, self.dialect.sequence_resets(SKIPPED_IDS)?];
-        self.fingerprint = self.dialect.fingerprint()?;
+        self.accept_definitions()?;
         self.dialect.listen(None)?;
         self.notifications.clear();
         self.others()?.try_for_each(Tables::save)
+    }
+
+    /// Keeps the DDL so far from making [`Tables::restore`] fail.
+    pub(crate) fn accept_definitions(&mut self) -> Answer<()> {
+        self.fingerprint = self.dialect.fingerprint()?;
+        Ok(())
     }
 
     pub(crate) fn learn_secrets(&mut self, secrets: &mut Secrets) -> Answer<()> {

@@ -5,7 +5,6 @@ use std::process::Command;
 use fencepost_scenarios::internal::job::Job;
 use fencepost_scenarios::storage::Storage;
 
-use super::tables::postgres::DATABASE;
 use crate::process::Result;
 use crate::server::secret;
 
@@ -23,9 +22,10 @@ enum Part {
     Database,
     User,
     Password,
+    SslMode,
 }
 
-const REPLACED: [(Part, &str); 9] = [
+const REPLACED: [(Part, &str); 10] = [
     (Part::RedisUrl, "REDIS_URL SPRING_DATA_REDIS_URL"),
     (Part::RedisPort, "REDIS_PORT"),
     (Part::Url, "DATABASE_URL DB_URL"),
@@ -35,6 +35,7 @@ const REPLACED: [(Part, &str); 9] = [
     (Part::Database, "PGDATABASE MYSQL_DATABASE DB_DATABASE DB_NAME"),
     (Part::User, "PGUSER MYSQL_USER DB_USERNAME DB_USER SPRING_DATASOURCE_USERNAME"),
     (Part::Password, "PGPASSWORD MYSQL_PWD MYSQL_PASSWORD DB_PASSWORD SPRING_DATASOURCE_PASSWORD"),
+    (Part::SslMode, "PGSSLMODE DB_SSLMODE"),
 ];
 
 /// The variables that Prisma's migrations and Rails' databases prefer to `DATABASE_URL`. They are set even if they are
@@ -43,10 +44,9 @@ pub(crate) const OUTRANKING: [&str; 5] =
     ["DIRECT_URL", "PRIMARY_DATABASE_URL", "QUEUE_DATABASE_URL", "CACHE_DATABASE_URL", "CABLE_DATABASE_URL"];
 
 /// The variables with which a driver would leave the audit's servers, whatever their URLs say.
-const REMOVED: [&str; 10] = [
+const REMOVED: [&str; 9] = [
     "PGHOSTADDR",
     "PGSERVICE",
-    "PGSSLMODE",
     "PGOPTIONS",
     "MYSQL_UNIX_PORT",
     "DB_SOCKET",
@@ -64,10 +64,14 @@ pub(crate) fn is_replaced(name: &str, outranking: &[&'static str]) -> bool {
 }
 
 /// Points a command at the `ports` of Redis, the database and each endpoint.
+///
+/// The URL has `sslmode` only on request. Some drivers reject that parameter, and some jobs append to the URL.
 pub(crate) fn set_variables(
     command: &mut Command,
     job: &Job,
     ports: &[u16],
+    database: &str,
+    refuses_tls_in_url: bool,
     outranking: &[&str],
 ) -> Result<()> {
     let (scheme, user, password) = match job.database {
@@ -76,14 +80,16 @@ pub(crate) fn set_variables(
     };
     let (redis_port, port) = (ports[0], ports[1]);
     let login = if password.is_empty() { user.to_owned() } else { format!("{user}:{password}") };
+    let query = if refuses_tls_in_url { "?sslmode=disable" } else { "" };
     let value = |part| match part {
         Part::RedisUrl => format!("redis://{HOST}:{redis_port}"),
         Part::RedisPort => redis_port.to_string(),
-        Part::Url => format!("{scheme}://{login}@{HOST}:{port}/{DATABASE}"),
-        Part::JdbcUrl => format!("jdbc:{scheme}://{HOST}:{port}/{DATABASE}?user={user}&password={password}"),
+        Part::Url => format!("{scheme}://{login}@{HOST}:{port}/{database}{query}"),
+        Part::JdbcUrl => format!("jdbc:{scheme}://{HOST}:{port}/{database}?user={user}&password={password}"),
         Part::Host => HOST.to_owned(),
         Part::Port => port.to_string(),
-        Part::Database => DATABASE.to_owned(),
+        Part::Database => database.to_owned(),
+        Part::SslMode => "disable".to_owned(),
         Part::User => user.to_owned(),
         Part::Password => password.to_owned(),
     };

@@ -85,7 +85,7 @@ impl Method {
             _ => Access::Other,
         };
         let keys = Vec::from_iter((self.name == "Put").then(|| message.text(KEY)));
-        Request { id, text, signature: self.name.clone(), role, access, keys }
+        Request { id, text, signature: self.name.clone(), role, access, keys, statements: Vec::new() }
     }
 
     pub(super) fn response(&self, id: u64, message: Message) -> Response {

@@ -46,8 +46,8 @@ impl Client {
         self.receive()
     }
 
-    pub(crate) fn send(&mut self, sql: &str) -> Result<(), Failure> {
-        self.write(0, &[&[COM_QUERY], sql.as_bytes()].concat()).ok_or(Failure::Broken)
+    pub(crate) fn send(&mut self, sql: impl AsRef<[u8]>) -> Result<(), Failure> {
+        self.write(0, &[&[COM_QUERY], sql.as_ref()].concat()).ok_or(Failure::Broken)
     }
 
     pub(crate) fn receive(&mut self) -> Result<Table, Failure> {

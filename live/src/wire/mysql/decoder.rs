@@ -8,13 +8,13 @@ use super::reply::{Expected, Reply, Table};
 use crate::wire::sql::{Activity, Dialect, Kind, Statement, WIDTH, statements};
 use crate::wire::{Answer, Decoder, Request, Response, Summary, shorten};
 
-const QUIT: u64 = 0x01;
-const QUERY: u64 = 0x03;
+pub(super) const QUIT: u64 = 0x01;
+pub(super) const QUERY: u64 = 0x03;
 const FIELD_LIST: u64 = 0x04;
 const KILL: u64 = 0x0c;
 const PING: u64 = 0x0e;
 const CHANGE_USER: u64 = 0x11;
-const PREPARE: u64 = 0x16;
+pub(super) const PREPARE: u64 = 0x16;
 const EXECUTE: u64 = 0x17;
 const SEND_LONG_DATA: u64 = 0x18;
 const CLOSE: u64 = 0x19;

@@ -52,7 +52,7 @@ const KEY_FIRST: &[&str] = &[
     "HSET", "INCR", "LPOP", "LPUSH", "LREM", "PERSIST", "PEXPIRE", "PSETEX", "PTTL", "RPOP", "RPUSH", "SADD",
     "SET", "SREM", "TTL", "UNLINK", "WATCH", "ZADD", "ZCARD", "ZRANGE", "ZRANK", "ZREM", "ZSCORE",
 ];
-const READS: &[&str] = &[
+pub(crate) const READS: &[&str] = &[
     "EXISTS",
     "EXPIRETIME",
     "GET",
@@ -298,7 +298,7 @@ pub(super) fn describe(id: u64, name: &str, arguments: &[String]) -> Request {
         (Access::Script, [_, count, key, ..]) if count != "0" => vec![key.clone()],
         _ => Vec::new(),
     };
-    Request { id, text: words.join(" "), signature, role, access, keys }
+    Request { id, text: words.join(" "), signature, role, access, keys, statements: Vec::new() }
 }
 
 #[cfg(test)]

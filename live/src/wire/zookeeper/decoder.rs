@@ -91,7 +91,15 @@ impl Connection {
         let watch = if access == Access::Subscribe { " with a watch" } else { "" };
         let text = format!("{name} {path}{watch}").trim_end().to_owned();
         let keys = Vec::from_iter((access == Access::Store).then_some(path));
-        Some(Request { id: self.last_id, text, signature: name.to_owned(), role, access, keys })
+        Some(Request {
+            id: self.last_id,
+            text,
+            signature: name.to_owned(),
+            role,
+            access,
+            keys,
+            statements: Vec::new(),
+        })
     }
 
     /// Returns `None` for the handshake and for the event of a watch.

@@ -5,11 +5,12 @@ use std::time::{Duration, Instant};
 
 use super::{Halt, QUIET, Run, Until};
 use crate::Error;
+use crate::job::execution::client::ending_of;
 use crate::job::execution::watch::{PROBE, Watch};
 use crate::job::lab::Abort;
 use crate::job::record::exchange::Exchange;
 use crate::job::record::{Ending, Wait, now};
-use crate::process::{lock, poll};
+use crate::process::poll;
 
 /// The most requests of one run.
 const REQUESTS_MAX: usize = 10_000;
@@ -70,6 +71,12 @@ impl Run<'_, '_> {
                     _ => Duration::ZERO,
                 };
                 if self.ending(index).is_some() || watch.quiet_since.elapsed() >= quiet {
+                    drop(log);
+                    let relays = self.bench.relays.as_ref().filter(|_| self.ending(index).is_none());
+                    if relays.is_some_and(|relays| !relays.end_turn(self.instances[index].client)) {
+                        gate.wait(gate.log());
+                        continue;
+                    }
                     self.instances[index].ending.get_or_insert((ending, now()));
                     return Ok(Halt::Ended);
                 }
@@ -125,7 +132,7 @@ impl Run<'_, '_> {
     fn poll_ending(&self, index: usize) -> Option<Ending> {
         let instance = &self.instances[index];
         let current = || match &instance.response {
-            Some(response) => lock(response).clone(),
+            Some(response) => response.get().map(|response| ending_of(response.as_ref())),
             None => Some(Ending::Exited(instance.host.as_ref()?.process.reap()?.code())),
         };
         self.ending(index).cloned().or_else(current)

@@ -1,19 +1,22 @@
 //! The statements with which the audit manages a job's MySQL database.
 
-use std::path::Path;
+use fencepost_logs::internal::pattern;
 
 use super::{Answer, Dialect, QUERY_TIMEOUT, Refusal};
 use crate::job::guard::Guard;
 use crate::job::record::Wait;
-use crate::process::{Error, Result};
+use crate::job::servers::schema::{Schema, raw_bytes};
+use crate::process::Result;
 use crate::server::Cluster;
 use crate::wire::mysql::{Client, DATABASE, Failure};
-use crate::wire::sql::script;
 
 /// These override any global value that the job sets.
 const SESSION: &str = "SET GLOBAL time_zone = '+00:00'; SET autocommit = 1, transaction_isolation = 'READ-COMMITTED', \
     foreign_key_checks = 0, innodb_lock_wait_timeout = 1, lock_wait_timeout = 1, wait_timeout = 28800, \
     time_zone = '+00:00', sql_mode = 'NO_AUTO_VALUE_ON_ZERO', max_execution_time = 0, information_schema_stats_expiry = 0";
+
+/// The errors of a dump that concern only its own server: an unknown setting, and an account that exists or does not.
+const TOLERATED: [u64; 4] = [1193, 1133, 1396, 1410];
 
 const COLUMNS: &str = "
     SELECT CONCAT('`', REPLACE(c.table_schema, '`', '``'), '`.`', REPLACE(c.table_name, '`', '``'), '`'),
@@ -40,6 +43,7 @@ pub(crate) struct Mysql {
     port: u16,
     user: &'static str,
     client: Client,
+    database: String,
 }
 
 fn connect(port: u16, user: &str) -> Answer<Client> {
@@ -62,7 +66,14 @@ impl Mysql {
     pub(crate) fn new(port: u16, user: &'static str) -> Answer<Mysql> {
         let mut client = connect(port, user)?;
         client.query(SESSION)?;
-        Ok(Mysql { port, user, client })
+        Ok(Mysql { port, user, client, database: DATABASE.to_owned() })
+    }
+
+    /// Opens a session with the settings that the job gets.
+    fn session(&self) -> Answer<Client> {
+        let mut client = connect(self.port, self.user)?;
+        client.query(&format!("USE {}", self.quote(&self.database)))?;
+        Ok(client)
     }
 
     /// Returns the schemas that are not part of the server itself.
@@ -97,24 +108,39 @@ impl Dialect for Mysql {
         Ok(())
     }
 
-    fn load(&mut self, _: &Cluster, _: &Guard, path: &Path, text: &str) -> Result<()> {
-        let mut client = connect(self.port, self.user)?;
-        for (line, statement) in script(text) {
-            if let Err(Refusal::Other(message)) = client.query(statement).map_err(Refusal::from) {
-                let path = path.display();
-                return Err(Error::Unsupported(format!(
-                    "{path}:{line}: {message}\nMySQL has not loaded {path}"
-                )));
+    fn load(&mut self, _: &Cluster, _: &Guard, schema: &Schema) -> Result<bool> {
+        let mut client = self.session()?;
+        for (offset, statement) in schema.statements() {
+            let is_of_server = || {
+                pattern!(r"(?i)^(?:/\*![0-9]+ )?(?:set|grant|(?:create|drop)\s+user)\s").is_match(statement)
+            };
+            match client.send(raw_bytes(statement)).and_then(|()| client.receive()) {
+                Ok(_) => {}
+                Err(Failure::Refused(code, _)) if TOLERATED.contains(&code) && is_of_server() => {}
+                Err(Failure::Refused(_, message)) => {
+                    let (cause, line) = message.rsplit_once(" at line ").unwrap_or((&message, ""));
+                    let skipped = line.parse::<usize>().unwrap_or(0).saturating_sub(1);
+                    return Err(schema.refusal(schema.lines_after(offset, skipped), cause));
+                }
+                Err(Failure::Broken) => return Err(schema.refusal(offset, "MySQL has closed the connection")),
             }
         }
-        // `USE` would put the tables where the job does not look.
-        match client.query("SELECT DATABASE()").map_err(Refusal::from)?.rows.concat().concat() {
-            name if name == DATABASE => Ok(()),
-            name => Err(Error::Unsupported(format!(
-                "{}: the file selects the database {name}\nremove its CREATE DATABASE and USE statements",
-                path.display()
-            ))),
+        Ok(true)
+    }
+
+    fn database(&self) -> &str {
+        &self.database
+    }
+
+    fn adopt_database(&mut self) -> Answer<()> {
+        let filled = self.query_catalogue(
+            "SELECT DISTINCT table_schema FROM information_schema.tables WHERE table_schema IN (:own)",
+        )?;
+        if let [name] = &filled.concat()[..] {
+            self.query(&format!("USE {}", self.quote(name)))?;
+            self.database.clone_from(name);
         }
+        Ok(())
     }
 
     fn columns(&mut self) -> Answer<Vec<Vec<String>>> {
@@ -142,9 +168,9 @@ impl Dialect for Mysql {
         )
     }
 
-    fn query_as_user(&mut self, sql: &str) -> Answer<Vec<Vec<String>>> {
-        let mut client = connect(self.port, self.user)?;
-        client.query("SET SESSION TRANSACTION READ ONLY")?;
+    fn query_as_user(&mut self, sql: &str, is_read_only: bool) -> Answer<Vec<Vec<String>>> {
+        let mut client = self.session()?;
+        client.query(&format!("SET transaction_read_only = {is_read_only}"))?;
         Ok(client.query(sql)?.rows)
     }
 

@@ -1,7 +1,7 @@
 //! The statements with which the audit manages a job's PostgreSQL database.
 
+use std::collections::BTreeSet;
 use std::io::{Seek, Write};
-use std::path::Path;
 use std::process::Stdio;
 
 use fencepost_logs::internal::pattern;
@@ -10,6 +10,7 @@ use super::{Answer, Dialect, QUERY_TIMEOUT, Refusal};
 use crate::job::guard::Guard;
 use crate::job::record::Wait;
 use crate::job::servers::messages::{Message, notified_channels};
+use crate::job::servers::schema::{Schema, raw_bytes};
 use crate::process::{Context, Error, Result, poll};
 use crate::server::{Cluster, psql};
 use crate::wire::postgres::{Client, Failure};
@@ -31,6 +32,10 @@ const COLUMNS: &str = "
     WHERE c.oid >= 16384 AND c.relkind = 'r' AND c.relpersistence <> 't'
         AND a.attnum > 0 AND NOT a.attisdropped AND a.attgenerated = ''
     ORDER BY c.oid, a.attnum";
+
+const PARTITIONS: &str = "
+    SELECT regexp_replace(c.oid::regclass::text, '^public[.]|\"', '', 'g'), regexp_replace(a.relid::text, '^public[.]|\"', '', 'g')
+    FROM pg_class c, pg_partition_ancestors(c.oid) a WHERE c.relispartition AND c.relkind = 'r' AND a.relid <> c.oid";
 
 const FINGERPRINT: &str = "
     WITH own AS (SELECT oid FROM pg_namespace WHERE nspname !~ '^pg_|^information_schema$')
@@ -65,7 +70,10 @@ pub(crate) struct Postgres {
     port: u16,
     password: &'static str,
     client: Client,
-    /// Whether this session is the one for [`DATABASE`].
+    /// The roles that were created because an SQL file names them.
+    created_roles: BTreeSet<String>,
+    database: String,
+    /// Whether that is the database of the job's variables.
     is_main: bool,
 }
 
@@ -81,16 +89,23 @@ fn connect(port: u16, password: &str, database: &str) -> Answer<Client> {
 }
 
 /// Words the last lines of `psql` after it has failed to load a file.
-fn load_error(lines: &[String], path: &Path) -> String {
-    let start = lines.iter().rposition(|line| line.contains(" ERROR: ")).unwrap_or(0);
-    let path = path.display().to_string();
-    let message = lines[start..].join("\n").replace("psql:<stdin>", &path);
+fn load_error(lines: &[String], schema: &Schema) -> Error {
+    let start = lines.iter().rposition(|line| line.starts_with("psql:<stdin>:")).unwrap_or(0);
+    let output = lines[start..].join("\n");
     // `psql` quotes a statement that was not understood, but cuts off the labels by which secrets are recognised.
-    let excerpt = pattern!(r"(?m)^LINE ([0-9]+): .*\n *\^$");
-    let advice =
-        if excerpt.is_match(&message) { ". If it is written for MySQL, add --server mysql" } else { "" };
-    let message = excerpt.replace(&message, "The error is on line $1 of the statement.");
-    format!("{message}\nPostgreSQL has not loaded {path}{advice}")
+    let (place, excerpt) =
+        (pattern!(r"^psql:<stdin>:([0-9]+): "), pattern!(r"(?m)\nLINE ([0-9]+): .*\n *\^$"));
+    let number = |regex: &regex::Regex| {
+        regex.captures(&output).and_then(|found| found[1].parse().ok()).unwrap_or(1_usize)
+    };
+    // Its own number is that of the statement's last line.
+    let end = schema.lines_after(0, number(place));
+    let statement = schema.statements().map(|(offset, _)| offset).take_while(|offset| *offset < end).last();
+    let offset = schema.lines_after(statement.unwrap_or(0), number(excerpt).saturating_sub(1));
+    schema.refusal(
+        offset.min(schema.lines_after(0, number(place).saturating_sub(1))),
+        &place.replace(&excerpt.replace(&output, ""), ""),
+    )
 }
 
 impl From<Failure> for Refusal {
@@ -111,7 +126,14 @@ impl Postgres {
             client.query(&format!("ALTER SYSTEM SET {setting}"))?;
         }
         client.query("SELECT pg_reload_conf()")?;
-        Ok(Postgres { port, password, client, is_main: true })
+        Ok(Postgres {
+            port,
+            password,
+            client,
+            created_roles: BTreeSet::new(),
+            database: DATABASE.to_owned(),
+            is_main: true,
+        })
     }
 }
 
@@ -127,7 +149,7 @@ impl Dialect for Postgres {
         }
         let has_own_tables = !self.columns()?.is_empty();
         self.query(&format!("CREATE DATABASE {DATABASE}"))?;
-        self.client = connect(self.port, self.password, DATABASE)?;
+        (self.client, self.database) = (connect(self.port, self.password, DATABASE)?, DATABASE.to_owned());
         if has_own_tables {
             self.query("DROP DATABASE postgres WITH (FORCE)")?;
             self.query("CREATE DATABASE postgres")?;
@@ -136,22 +158,59 @@ impl Dialect for Postgres {
     }
 
     /// Uses `psql`, because a dump has its commands and the data of `COPY`.
-    fn load(&mut self, cluster: &Cluster, guard: &Guard, path: &Path, text: &str) -> Result<()> {
+    fn load(&mut self, cluster: &Cluster, guard: &Guard, schema: &Schema) -> Result<bool> {
         let mut command = psql(cluster)?;
-        command.args(["-d", DATABASE, "-v", "ON_ERROR_STOP=1", "-f", "-"]);
+        command.env("PGDATABASE", &self.database).args(["-v", "ON_ERROR_STOP=1", "-f", "-"]);
         // The guard has checked this text, and the path may be a pipe that cannot be read again.
         let mut file = tempfile::tempfile().context("create a temporary file")?;
-        file.write_all(text.as_bytes()).and_then(|()| file.rewind()).context("write a temporary file")?;
+        file.write_all(&raw_bytes(&schema.text))
+            .and_then(|()| file.rewind())
+            .context("write a temporary file")?;
         // A file can name another server with `\connect`.
         guard.admit_port(cluster.port(0));
         let process = guard.spawn("psql", command, Some((file.into(), Stdio::null())))?;
-        poll(QUERY_TIMEOUT, || process.reap().is_some());
+        if !poll(QUERY_TIMEOUT, || process.reap().is_some()) {
+            let (path, seconds) = (schema.path.display(), QUERY_TIMEOUT.as_secs());
+            return Err(Error::Unsupported(format!(
+                "{path} has not loaded within {seconds} s\nprepare fewer rows"
+            )));
+        }
         if process.reap().is_some_and(|status| status.success()) {
-            return Ok(());
+            return Ok(true);
         }
         process.kill();
         process.tail.wait_for_end();
-        Err(Error::Unsupported(load_error(&process.tail.last_lines(), path)))
+        let lines = process.tail.last_lines();
+        let role =
+            lines.iter().find_map(|line| pattern!(r#"ERROR: +role "(.+)" does not exist$"#).captures(line));
+        if let Some(role) = role.filter(|role| self.created_roles.insert(role[1].to_owned())) {
+            self.query(&format!("CREATE ROLE {}", self.quote(&role[1])))?;
+            return Ok(false);
+        }
+        Err(load_error(&lines, schema))
+    }
+
+    fn database(&self) -> &str {
+        &self.database
+    }
+
+    fn adopt_database(&mut self) -> Answer<()> {
+        if !self.columns()?.is_empty() {
+            return Ok(());
+        }
+        let mut filled = Vec::new();
+        for (name, mut other) in self.other_databases(&[])? {
+            filled.extend((!other.columns()?.is_empty()).then_some(name));
+        }
+        if let [name] = &filled[..] {
+            (self.client, self.database) = (connect(self.port, self.password, name)?, name.clone());
+            self.query(SESSION)?;
+        }
+        Ok(())
+    }
+
+    fn partitions(&mut self) -> Answer<Vec<Vec<String>>> {
+        self.query(PARTITIONS)
     }
 
     fn columns(&mut self) -> Answer<Vec<Vec<String>>> {
@@ -191,9 +250,18 @@ impl Dialect for Postgres {
         let open = |name: String| -> Answer<(String, Box<dyn Dialect>)> {
             let mut client = connect(self.port, self.password, &name)?;
             client.query(SESSION)?;
-            Ok((name, Box::new(Postgres { client, is_main: false, ..*self })))
+            Ok((
+                name.clone(),
+                Box::new(Postgres {
+                    client,
+                    created_roles: BTreeSet::new(),
+                    database: name,
+                    is_main: false,
+                    ..*self
+                }),
+            ))
         };
-        names.into_iter().filter(|name| name != DATABASE && !known.contains(&name)).map(open).collect()
+        names.into_iter().filter(|name| *name != self.database && !known.contains(&name)).map(open).collect()
     }
 
     fn listen(&mut self, sql: Option<&str>) -> Answer<()> {
@@ -211,9 +279,11 @@ impl Dialect for Postgres {
         std::mem::take(&mut self.client.notifications)
     }
 
-    fn query_as_user(&mut self, sql: &str) -> Answer<Vec<Vec<String>>> {
-        let mut client = connect(self.port, self.password, DATABASE)?;
-        client.query("SET default_transaction_read_only = on; SET search_path = public")?;
+    fn query_as_user(&mut self, sql: &str, is_read_only: bool) -> Answer<Vec<Vec<String>>> {
+        let mut client = connect(self.port, self.password, &self.database)?;
+        client.query(&format!(
+            "SET default_transaction_read_only = {is_read_only}; SET search_path = public"
+        ))?;
         Ok(client.query(sql)?)
     }
 
@@ -266,16 +336,12 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_schema_error_has_no_excerpt_and_suggests_mysql_only_for_a_statement() {
-        let lines = ["psql:<stdin>:7: ERROR:  no", "LINE 2: ...7x9Lm2@db' frm", "   ^"].map(str::to_owned);
-        assert_eq!(
-            load_error(&lines, Path::new("a.sql")),
-            "a.sql:7: ERROR:  no\nThe error is on line 2 of the statement.\n\
-             PostgreSQL has not loaded a.sql. If it is written for MySQL, add --server mysql"
-        );
-        assert_eq!(
-            load_error(&lines[..1], Path::new("a.sql")),
-            "a.sql:7: ERROR:  no\nPostgreSQL has not loaded a.sql"
-        );
+    fn a_schema_error_has_the_line_of_its_cause_and_no_excerpt() {
+        let file = tempfile::NamedTempFile::new().unwrap();
+        std::fs::write(&file, "SELECT 1;\nSELECT\n'7x9Lm2@db' frm\nt;\nSELECT 2;").unwrap();
+        let schema = Schema::read(file.path().to_owned(), &Default::default()).unwrap();
+        let lines = ["psql:<stdin>:4: ERROR:  no", "LINE 2: ...7x9Lm2@db' frm", "   ^"].map(str::to_owned);
+        assert!(load_error(&lines, &schema).to_string().contains(":3: ERROR:  no\ncorrect"));
+        assert!(load_error(&lines[..1], &schema).to_string().contains(":2: ERROR:  no\ncorrect"));
     }
 }

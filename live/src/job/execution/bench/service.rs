@@ -1,0 +1,137 @@
+//! Starts the two copies of a service, and seeds it or logs in as a client would.
+
+use std::rc::Rc;
+use std::time::{Duration, Instant};
+
+use fencepost_scenarios::internal::job::{Preparation, Trigger};
+
+use super::Bench;
+use crate::job::execution::client::{ending_of, excerpt_of, send_request};
+use crate::job::execution::instance::Host;
+use crate::job::execution::placeholder::{Identity, preparation_steps};
+use crate::job::record::{Ending, Program};
+use crate::job::servers::tables::Refusal;
+use crate::{Error, redact};
+
+/// The time for which a service may sleep with only other ports open. It can open one for metrics first.
+const OTHER_PORT_PATIENCE: Duration = Duration::from_secs(2);
+/// The interval at which its ports are read.
+const PORT_SAMPLING: Duration = Duration::from_millis(200);
+
+impl Bench<'_> {
+    pub(super) fn start_services(&mut self) -> Result<(), Error> {
+        for (client, program) in [0, self.rival()].into_iter().enumerate() {
+            let (line, request) = self.program(program);
+            let is_running = self.services[client].as_ref().is_some_and(|host| host.process.reap().is_none());
+            if request.is_some() && !is_running {
+                self.services[client] = Some(Rc::new(self.start_service(&line, client)?));
+            }
+        }
+        Ok(())
+    }
+
+    fn start_service(&mut self, line: &str, client: usize) -> Result<Host, Error> {
+        let (guard, earlier) = (self.guard, self.guard.listeners());
+        let service = self.spawn("the service", line, client)?;
+        let (mut opened, mut sampled, mut asleep) = (Vec::new(), Instant::now(), Duration::ZERO);
+        let goal = "listen on 127.0.0.1 at the port in $PORT";
+        self.wait_for(&service, self.job.timeout, goal, || {
+            if sampled.elapsed() > PORT_SAMPLING {
+                opened = guard
+                    .listeners()
+                    .iter()
+                    .filter(|address| !earlier.contains(address))
+                    .map(ToString::to_string)
+                    .collect();
+                asleep += PORT_SAMPLING * u32::from(!opened.is_empty() && !service.process.is_busy());
+                sampled = Instant::now();
+            }
+            asleep > OTHER_PORT_PATIENCE || service.is_listening()
+        })?;
+        let problem = if service.process.reap().is_some() {
+            format!("has exited, but should {goal}")
+        } else if asleep > OTHER_PORT_PATIENCE {
+            format!(
+                "listens on {}, but should {goal}, because two copies run at once. Pass $PORT to its own flag or variable, \
+                 as in --job 'APP_PORT=$PORT ./serve'",
+                opened.join(" and ")
+            )
+        } else {
+            return Ok(service);
+        };
+        Err(service.process.fail(&problem).into())
+    }
+
+    /// Runs the steps of `--prepare`.
+    pub(super) fn prepare_service(&mut self) -> Result<(), Error> {
+        self.identities.iter_mut().for_each(Identity::log_out);
+        for (number, (step, is_personal)) in (1..).zip(preparation_steps(self.job)) {
+            for instance in 0..=usize::from(is_personal) {
+                let result = match step {
+                    _ if self.is_stopped() => return Err(Error::Interrupted),
+                    Preparation::Sql(sql) => self.run_sql(sql, instance),
+                    Preparation::Request(name, request) => {
+                        self.call(name.as_ref(), request, instance, is_personal)
+                    }
+                };
+                let whose = if instance > 0 { " for the second instance" } else { "" };
+                result.map_err(|problem| {
+                    Error::Refused(format!("step {number} of --prepare{whose}: {problem}"))
+                })?;
+            }
+        }
+        Ok(())
+    }
+
+    fn run_sql(&mut self, template: &str, instance: usize) -> Result<(), String> {
+        let sql = self.identities[instance].fill(template, self.job, &|value| value.replace('\'', "''"))?;
+        let tables = self.servers.tables.as_mut().ok_or("SQL needs a database\ninstall its server")?;
+        match tables.dialect.query_as_user(&sql, false) {
+            Ok(_) => Ok(()),
+            Err(Refusal::Locked) => {
+                Err("the service holds a lock that it needs\nmove the SQL to --schema".to_owned())
+            }
+            Err(Refusal::Other(message)) => Err(format!("{message}\ncorrect the SQL")),
+        }
+    }
+
+    fn call(
+        &mut self,
+        name: Option<&String>,
+        template: &Trigger,
+        instance: usize,
+        is_personal: bool,
+    ) -> Result<(), String> {
+        let request = self.identities[instance].request(template, self.job, true)?;
+        redact::learn_request(&request, self.secrets);
+        let service = self.services.iter().flatten().next().ok_or("there is no service\nadd --request")?;
+        let (method, path) = (&template.method, &template.path);
+        let response = match send_request(service.port(), &request, Some(self.job.timeout)) {
+            Some(response) if ending_of(Some(&response)).is_success() => response,
+            failed => {
+                let result = failed.as_ref().map(excerpt_of).unwrap_or("no response".to_owned());
+                let advice = match ending_of(failed.as_ref()) {
+                    Ending::Responded(Some(..500)) => {
+                        "correct the request, or add the steps that it needs".to_owned()
+                    }
+                    _ => format!("the service's output ends with:\n{}", service.output().join("\n")),
+                };
+                return Err(format!("{method} {path} got {result}\n{advice}"));
+            }
+        };
+        if !is_personal {
+            let shares_session = self.identities[1].has_cookies_of(&self.identities[0]);
+            self.identities[1].receive(name, &response, shares_session);
+        }
+        self.identities[instance].receive(name, &response, true);
+        self.identities[instance].learn_secrets(self.secrets);
+        Ok(())
+    }
+
+    /// Completes the request that triggers a program.
+    pub(crate) fn request_of(&mut self, program: Program, template: &Trigger) -> Result<Trigger, Error> {
+        let request = self.identity(program).request(template, self.job, false).map_err(Error::Refused)?;
+        redact::learn_request(&request, self.secrets);
+        Ok(request)
+    }
+}

@@ -1,0 +1,255 @@
+//! Gives each instance its own values for the placeholders in its requests, and its own cookies.
+
+use std::collections::BTreeMap;
+
+use fencepost_logs::internal::Secrets;
+use fencepost_scenarios::internal::job::{Job, Preparation, Setting, Trigger, fill_placeholders};
+use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
+use serde_json::Value;
+
+use super::client::header_name;
+use crate::job::servers::endpoint::random_uuid;
+use crate::wire::http::Parsed;
+
+/// The placeholders that differ between the instances by themselves.
+const BUILT_IN: [&str; 2] = ["instance", "uuid"];
+const RESERVED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'.').remove(b'_').remove(b'/');
+
+/// Returns the first part of each placeholder in a text, such as `login` for `{{login.token}}`.
+fn sources(text: &str) -> Vec<String> {
+    let mut names = Vec::new();
+    fill_placeholders(text, |name| {
+        names.extend(name.split(['.', '[']).next().map(str::to_owned));
+        None
+    });
+    names
+}
+
+fn uses(text: &str, names: &[&str]) -> bool {
+    sources(text).iter().any(|source| names.contains(&source.as_str()))
+}
+
+/// Returns each step of the preparation, and whether it runs once for each instance.
+pub(crate) fn preparation_steps(job: &Job) -> Vec<(&Preparation, bool)> {
+    let (mut personal, mut steps) = (BUILT_IN.to_vec(), Vec::new());
+    for step in &job.preparations {
+        let is_personal = uses(&step.to_string(), &personal);
+        if let (Preparation::Request(Some(name), _), true) = (step, is_personal) {
+            personal.push(name);
+        }
+        steps.push((step, is_personal));
+    }
+    steps
+}
+
+/// Returns `true` if the two instances can get different values.
+pub(crate) fn has_placeholders(job: &Job) -> bool {
+    let settings = [
+        Setting::Job,
+        Setting::Rival,
+        Setting::Request,
+        Setting::RivalRequest,
+        Setting::Header,
+        Setting::Prepare,
+    ];
+    settings.into_iter().flat_map(|setting| job.values(setting)).any(|text| uses(&text, &BUILT_IN))
+}
+
+/// What one client of a service knows.
+pub(crate) struct Identity {
+    number: usize,
+    uuid: String,
+    /// The responses that have a name.
+    responses: BTreeMap<String, Parsed>,
+    cookies: BTreeMap<String, String>,
+}
+
+fn cookies_of(response: &Parsed) -> impl Iterator<Item = (&str, &str)> {
+    let lines = response.headers.iter().filter(|(name, _)| name == "set-cookie");
+    lines.filter_map(|(_, line)| line.split(';').next()?.trim().split_once('='))
+}
+
+/// Looks up a path such as `items.0.id`, `header.location` or `cookie.session`. An empty one is the whole body.
+fn value_in(response: &Parsed, path: &str) -> Option<String> {
+    let pointer = String::from_iter(
+        path.split(['.', '[', ']']).filter(|part| !part.is_empty()).map(|part| format!("/{part}")),
+    );
+    match (response.body.pointer(&pointer), path.split_once('.')) {
+        (Some(Value::String(text)), _) => Some(text.clone()),
+        _ if path.is_empty() => Some(response.text.trim().to_owned()),
+        (Some(value), _) => (!value.is_null()).then(|| value.to_string()),
+        (_, Some(("header", name))) => response
+            .headers
+            .iter()
+            .find(|(own, _)| own.eq_ignore_ascii_case(name))
+            .map(|(_, value)| value.clone()),
+        (_, Some(("cookie", name))) => {
+            cookies_of(response).find(|(own, _)| *own == name).map(|(_, value)| value.to_owned())
+        }
+        _ => None,
+    }
+}
+
+/// Returns the paths of the values in some JSON. Unlike those values, they are no secrets.
+fn paths_in(value: &Value, path: &str) -> Vec<String> {
+    match value {
+        Value::Object(fields) => {
+            fields.iter().flat_map(|(name, field)| paths_in(field, &format!("{path}.{name}"))).collect()
+        }
+        Value::Array(items) => {
+            items.iter().take(1).flat_map(|item| paths_in(item, &format!("{path}.0"))).collect()
+        }
+        _ => vec![path.to_owned()],
+    }
+}
+
+impl Identity {
+    pub(crate) fn new(number: usize) -> Identity {
+        Identity { number, uuid: random_uuid(), responses: BTreeMap::new(), cookies: BTreeMap::new() }
+    }
+
+    pub(crate) fn log_out(&mut self) {
+        (self.responses, self.cookies) = Default::default();
+    }
+
+    /// Remembers a response. One that was sent to the other client replaces no cookie, because that would merge their sessions.
+    pub(crate) fn receive(&mut self, name: Option<&String>, response: &Parsed, takes_cookies: bool) {
+        let cookies = cookies_of(response).filter(|_| takes_cookies);
+        self.cookies.extend(cookies.map(|(name, value)| (name.to_owned(), value.to_owned())));
+        self.responses.extend(name.map(|name| (name.clone(), response.clone())));
+    }
+
+    pub(crate) fn has_cookies_of(&self, other: &Identity) -> bool {
+        self.cookies == other.cookies
+    }
+
+    pub(crate) fn learn_secrets(&self, secrets: &mut Secrets) {
+        self.responses.values().for_each(|response| secrets.learn(&response.text));
+        self.cookies.values().for_each(|value| secrets.learn_field("password", value));
+    }
+
+    fn built_in(&self, name: &str) -> Option<String> {
+        BUILT_IN
+            .into_iter()
+            .zip([self.number.to_string(), self.uuid.clone()])
+            .find(|(own, _)| *own == name)
+            .map(|(_, value)| value)
+    }
+
+    /// Fills in a shell command. It gets no value from a response, which a shell could take for code.
+    pub(crate) fn command(&self, line: &str) -> String {
+        fill_placeholders(line, |name| self.built_in(name))
+    }
+
+    /// Fills in a text, or returns the problem and on a second line what would be right.
+    pub(crate) fn fill(
+        &self,
+        text: &str,
+        job: &Job,
+        escape: &dyn Fn(&str) -> String,
+    ) -> Result<String, String> {
+        let mut problem = None;
+        let filled = fill_placeholders(text, |name| {
+            let (source, path) = name.split_at(name.find(['.', '[']).unwrap_or(name.len()));
+            let response = self.responses.get(source);
+            let value = self.built_in(name).or_else(|| value_in(response?, path.trim_start_matches('.')));
+            // Without any preparation, braces can only be the request's own data.
+            if value.is_none() && !job.preparations.is_empty() {
+                let known = match response {
+                    Some(response) => paths_in(&response.body, source),
+                    None => BUILT_IN
+                        .map(str::to_owned)
+                        .into_iter()
+                        .chain(self.responses.keys().cloned())
+                        .collect(),
+                };
+                problem = Some(format!(
+                    "the placeholder {{{{{name}}}}} has no value\navailable: {}",
+                    known[..known.len().min(20)].join(", ")
+                ));
+            }
+            value.map(|value| escape(&value))
+        });
+        problem.map_or(Ok(filled), Err)
+    }
+
+    /// Completes a request. A step of the preparation lacks the shared headers that have no value yet, and those that
+    /// are an instance's own, because it would use up an idempotency key.
+    pub(crate) fn request(
+        &self,
+        template: &Trigger,
+        job: &Job,
+        is_preparation: bool,
+    ) -> Result<Trigger, String> {
+        let in_header = |line: &String| self.fill(line, job, &|value| value.replace(char::is_control, " "));
+        let in_url = |value: &str| utf8_percent_encode(value, RESERVED).to_string();
+        let in_json = |value: &str| {
+            let quoted = Value::from(value).to_string();
+            quoted[1..quoted.len() - 1].to_owned()
+        };
+        let shared = job.headers.iter().filter(|line| {
+            template.headers.iter().all(|own| header_name(own) != header_name(line))
+                && !(is_preparation && (uses(line, &BUILT_IN) || in_header(line).is_err()))
+        });
+        let mut headers: Vec<String> =
+            shared.chain(&template.headers).map(in_header).collect::<Result<_, _>>()?;
+        if !self.cookies.is_empty() && headers.iter().all(|line| header_name(line) != "cookie") {
+            let pairs = Vec::from_iter(self.cookies.iter().map(|(name, value)| format!("{name}={value}")));
+            headers.push(format!("Cookie: {}", pairs.join("; ")));
+        }
+        Ok(Trigger {
+            method: template.method.clone(),
+            path: self.fill(&template.path, job, &in_url)?,
+            headers,
+            body: self.fill(
+                &template.body,
+                job,
+                if template.body.starts_with(['{', '[']) { &in_json } else { &in_url },
+            )?,
+        })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn job() -> Job {
+        let mut job = Job::default();
+        for step in ["POST /shops", "login = POST /login u={{instance}}", "POST /carts/{{login.ids.0}}"] {
+            job.set(Setting::Prepare, step).unwrap();
+        }
+        job.headers = ["X-Name: {{login.name}}", "X-Key: k{{instance}}"].map(str::to_owned).to_vec();
+        job
+    }
+
+    #[test]
+    fn a_step_runs_for_each_instance_if_it_uses_a_value_of_one() {
+        assert_eq!(Vec::from_iter(preparation_steps(&job()).iter().map(|step| step.1)), [false, true, true]);
+    }
+
+    #[test]
+    fn a_value_stays_text_wherever_it_goes() {
+        let mut identity = Identity::new(2);
+        let fill = |identity: &Identity, text: &str, is_step| {
+            identity.request(&text.parse().unwrap(), &job(), is_step)
+        };
+        assert_eq!(fill(&identity, "POST /login", true).unwrap().headers, [""; 0]);
+        let (body, headers) = (
+            serde_json::json!({"name": "a\"&\n", "ids": [7]}),
+            vec![("set-cookie".into(), "s=1; Path=/".into())],
+        );
+        identity.receive(Some(&"login".to_owned()), &Parsed { body, headers, ..Parsed::default() }, true);
+        assert_eq!(
+            fill(
+                &identity,
+                r#"PUT /{{login.ids[0]}}?n={{login.name}} ["{{login.name}}", {{login.cookie.s}}]"#,
+                false
+            )
+            .unwrap()
+            .to_string(),
+            "PUT /7?n=a%22%26%0A\nX-Name: a\"& \nX-Key: k2\nCookie: s=1\n\n[\"a\\\"&\\n\", 1]"
+        );
+        assert!(fill(&identity, "GET /{{login.id}}", false).unwrap_err().contains("login.ids.0"));
+    }
+}

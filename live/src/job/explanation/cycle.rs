@@ -1,0 +1,266 @@
+//! Finds the cycle of dependencies between the instances of a failed run, after Adya's "Weak Consistency" (1999).
+//!
+//! An instance that reads data without seeing the other's write must come first in any serial order. If it must also
+//! come second, there is no such order. The cycle explains a verdict, and never changes it.
+
+pub(crate) mod telling;
+
+use std::collections::BTreeMap;
+
+use fencepost_scenarios::internal::job::{Anomaly, Difference};
+
+use super::touch::{Term, Touch, Verb, touches_of};
+use crate::job::comparison::profile::Profile;
+use crate::job::record::exchange::{Exchange, Server, commits, words_of};
+use crate::job::record::state::Place;
+use crate::job::record::{A, Moment, Record};
+use crate::wire::Answer;
+
+/// The most requests of one shape that are examined at each end of an instance's run.
+const PASSES_MAX: usize = 20;
+
+/// A read or a write in a run.
+pub(crate) struct Operation<'r> {
+    /// The index of its exchange in the record.
+    pub(crate) index: usize,
+    pub(crate) sent: &'r Exchange,
+    pub(crate) touch: Touch,
+    /// The time from which a write was visible. It is `None` for a read, and for a write without effect.
+    pub(crate) committed: Option<Moment>,
+}
+
+/// A read that has missed a write of the other instance.
+#[derive(Clone, Copy)]
+pub(crate) struct StaleRead<'h> {
+    pub(crate) read: &'h Operation<'h>,
+    pub(crate) write: &'h Operation<'h>,
+}
+
+/// A stale read, and the later operation of its instance that closes the cycle. In a deadlock, `read` and `write` are
+/// the requests that wait.
+#[derive(Clone, Copy)]
+pub(crate) struct Race<'h> {
+    pub(crate) anomaly: Anomaly,
+    pub(crate) read: &'h Operation<'h>,
+    pub(crate) write: &'h Operation<'h>,
+    pub(crate) act: &'h Operation<'h>,
+}
+
+/// The operations of a run, other than those on locks.
+pub(crate) struct History<'r> {
+    pub(crate) record: &'r Record,
+    pub(crate) operations: Vec<Operation<'r>>,
+    profile: &'r Profile,
+    differences: Vec<Difference>,
+}
+
+impl Operation<'_> {
+    fn meets(&self, other: &Operation<'_>) -> bool {
+        self.sent.server == other.sent.server && self.touch.meets(&other.touch)
+    }
+
+    fn is_rival_of(&self, other: &Operation<'_>) -> bool {
+        (self.sent.instance == A) != (other.sent.instance == A)
+    }
+
+    /// Returns `true` if it is a read whose response says that no row matches.
+    pub(crate) fn finds_nothing(&self) -> bool {
+        matches!(self.sent.summary.answer, Answer::Nothing | Answer::No) != self.touch.is_negated
+    }
+}
+
+impl<'r> History<'r> {
+    pub(crate) fn of(record: &'r Record, profile: &'r Profile, differences: &[Difference]) -> History<'r> {
+        let all = Vec::from_iter(&record.exchanges);
+        let passes = BTreeMap::from_iter(
+            all.iter().map(|sent| ((sent.instance, &sent.stop.shape), sent.stop.occurrence)),
+        );
+        let mut operations = Vec::new();
+        for (index, (&sent, commit)) in all.iter().zip(commits(&all)).enumerate() {
+            let is_of_lock = (profile.acquires.contains(sent) || profile.releases.contains(sent))
+                && !profile.writes.contains(sent);
+            let left = passes[&(sent.instance, &sent.stop.shape)].saturating_sub(sent.stop.occurrence);
+            if is_of_lock || sent.stop.occurrence.min(left) >= PASSES_MAX {
+                continue;
+            }
+            let effect = commit
+                .filter(|_| profile.has_written(sent) || sent.is_ddl())
+                .and_then(|commit| all[commit].granted);
+            let operation = |touch: Touch| Operation {
+                index,
+                sent,
+                committed: effect.filter(|_| touch.verb != Verb::Read),
+                touch,
+            };
+            operations.extend(touches_of(sent, profile).into_iter().map(operation));
+        }
+        History { record, operations, profile, differences: differences.to_vec() }
+    }
+
+    fn writes(&self) -> impl Iterator<Item = &Operation<'r>> {
+        self.operations.iter().filter(|operation| operation.committed.is_some())
+    }
+
+    /// Returns the first request of the transaction to which a request belongs.
+    pub(crate) fn transaction_start(&self, operation: &Operation<'r>) -> &'r Exchange {
+        let Exchange { node, session, .. } = *operation.sent;
+        let earlier = self.record.exchanges[..operation.index]
+            .iter()
+            .rev()
+            .filter(|sent| (sent.node, sent.session) == (node, session));
+        earlier.take_while(|sent| sent.summary.is_in_transaction).last().unwrap_or(operation.sent)
+    }
+
+    /// Returns each read with the first write that it has missed.
+    pub(crate) fn stale_reads(&self) -> Vec<StaleRead<'_>> {
+        let with_snapshots = |has_snapshots: bool| {
+            let reads = self
+                .operations
+                .iter()
+                .filter(|read| read.touch.verb == Verb::Read && read.sent.ended.is_some());
+            Vec::from_iter(reads.filter_map(|read| {
+                let is_of_snapshot =
+                    has_snapshots && read.sent.server == Server::Mysql && !read.sent.locks_rows();
+                let time = if is_of_snapshot { self.transaction_start(read) } else { read.sent }.ended;
+                let write = self
+                    .writes()
+                    .find(|write| write.is_rival_of(read) && write.meets(read) && time < write.committed)?;
+                Some(StaleRead { read, write })
+            }))
+        };
+        // By default, MySQL shows a transaction the data as of its first read.
+        let certain = with_snapshots(false);
+        if certain.iter().any(|stale| self.races_of(*stale, &certain).next().is_some()) {
+            certain
+        } else {
+            with_snapshots(true)
+        }
+    }
+
+    /// Returns `true` if an operation is on the table, key or endpoint of a difference.
+    pub(crate) fn concerns(&self, operation: &Operation<'_>, difference: &Difference) -> bool {
+        let (server, place) = (operation.sent.server, &operation.touch.place);
+        let general = |name: &str| Place { server, name: name.to_owned() }.last_name();
+        let name = difference.place.split(" at ").next().unwrap_or_default();
+        server.storage() == difference.storage
+            && general(name) == general(&self.profile.lens.mask.text(place))
+    }
+
+    fn is_damaged(&self, operation: &Operation<'_>) -> bool {
+        self.differences.iter().any(|difference| self.concerns(operation, difference))
+    }
+
+    /// Returns the wrong value that `act` has written over the other's change.
+    fn lost_value(
+        &self,
+        StaleRead { read, write }: StaleRead<'_>,
+        act: &Operation<'_>,
+    ) -> Option<&Difference> {
+        let is_lost = |difference: &&Difference| {
+            let column = words_of(&difference.name)
+                .next_back()
+                .filter(|_| act.sent.server.is_database())
+                .unwrap_or_default()
+                .to_lowercase();
+            !difference.is_count
+                && self.concerns(act, difference)
+                && act.touch.overwritten.contains(&column)
+                && [read, write].iter().all(|operation| operation.touch.has_column(&column))
+        };
+        self.differences.iter().find(is_lost).filter(|_| act.meets(write) && act.committed > write.committed)
+    }
+
+    /// Returns the cycles that begin with one stale read.
+    fn races_of<'h>(&'h self, stale: StaleRead<'h>, all: &[StaleRead<'h>]) -> impl Iterator<Item = Race<'h>> {
+        let StaleRead { read, write } = stale;
+        let later = move || {
+            self.operations
+                .iter()
+                .filter(move |act| act.sent.instance == read.sent.instance && act.index >= read.index)
+        };
+        let rival_writes = move || self.writes().filter(move |other| other.is_rival_of(read));
+        let shares_row = later().any(|act| act.touch.verb == Verb::Change && act.meets(write));
+        later().filter_map(move |act| {
+            let is_missed =
+                all.iter().any(|other| other.read.is_rival_of(read) && other.write.index == act.index);
+            let both_insert =
+                [write, act].iter().all(|operation| operation.touch.verb == Verb::Insert) && act.meets(read);
+            let anomaly = if act.touch.verb == Verb::Read {
+                let sees_rival =
+                    rival_writes().any(|other| other.meets(act) && other.committed < act.sent.granted);
+                (sees_rival && !act.meets(write)).then_some(Anomaly::ReadSkew)?
+            } else if act.committed.is_none() && !act.sent.is_error() {
+                return None;
+            } else if self.lost_value(stale, act).is_some() {
+                Anomaly::LostUpdate
+            } else if both_insert && is_test_for_absence(read) {
+                Anomaly::DuplicateInsert
+            } else if is_missed && !shares_row {
+                Anomaly::WriteSkew
+            } else {
+                rival_writes()
+                    .any(|other| other.touch.place == act.touch.place)
+                    .then_some(Anomaly::CheckThenAct)?
+            };
+            Some(Race { anomaly, read, write, act })
+        })
+    }
+
+    /// Returns the cycle that best accounts for the differences.
+    pub(crate) fn race(&self) -> Option<Race<'_>> {
+        let stale = self.stale_reads();
+        let best = stale.iter().flat_map(|read| self.races_of(*read, &stale)).max_by_key(
+            |&Race { anomaly, read, write, act }| {
+                let is_refreshed = self.operations.iter().any(|again| {
+                    (again.touch.verb, again.sent.instance) == (Verb::Read, read.sent.instance)
+                        && (read.index + 1..act.index).contains(&again.index)
+                        && again.meets(write)
+                });
+                let is_harmful = self.is_damaged(act) || act.sent.is_error();
+                let weight = match anomaly {
+                    Anomaly::LostUpdate => 5,
+                    Anomaly::DuplicateInsert | Anomaly::WriteSkew if is_harmful => 4,
+                    Anomaly::CheckThenAct if is_harmful && act.sent.server == Server::Http => 3,
+                    Anomaly::CheckThenAct => 1 + u8::from(act.meets(write) || is_harmful),
+                    _ => 0,
+                };
+                (weight, !is_refreshed, write.index < act.index, is_harmful, std::cmp::Reverse(act.index))
+            },
+        );
+        self.deadlock().filter(|_| self.differences.is_empty()).or(best)
+    }
+
+    /// The audit lets a second request start only while the first is blocked. If both wait and one fails, each waited for the other.
+    fn deadlock(&self) -> Option<Race<'_>> {
+        let holds_locks =
+            |operation: &&Operation<'r>| !std::ptr::eq(self.transaction_start(operation), operation.sent);
+        self.operations.iter().filter(|victim| victim.sent.is_error()).filter(holds_locks).find_map(
+            |victim| {
+                let overlaps = |other: &&Operation<'_>| {
+                    other.sent.granted < victim.sent.ended && victim.sent.granted < other.sent.ended
+                };
+                let other = self
+                    .operations
+                    .iter()
+                    .filter(overlaps)
+                    .filter(holds_locks)
+                    .find(|other| other.is_rival_of(victim))?;
+                // The server must have said so too, because a lock's timeout looks the same.
+                victim.sent.response.to_lowercase().contains("deadlock").then_some(Race {
+                    anomaly: Anomaly::Deadlock,
+                    read: other,
+                    write: victim,
+                    act: victim,
+                })
+            },
+        )
+    }
+}
+
+/// Returns `true` for a read that finds no row with some values, or that finds the highest number in use.
+fn is_test_for_absence(read: &Operation<'_>) -> bool {
+    let Touch { terms, aggregates, .. } = &read.touch;
+    terms.iter().all(|term| matches!(term, Term::Equal(_) | Term::Filter(_)))
+        && (aggregates.contains_key("max")
+            || read.finds_nothing() && aggregates.keys().all(|name| name == "count"))
+}

@@ -1,0 +1,153 @@
+//! Tells a cycle in one sentence, and picks the requests and the difference that go with it.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use fencepost_scenarios::internal::job::{Anomaly, Cycle, Difference, Harm};
+
+use super::{History, Operation, Race, StaleRead};
+use crate::job::explanation::touch::Verb;
+use crate::job::record::exchange::Server;
+use crate::job::record::{A, B};
+
+/// The requests that a story must show, by their indices in the record. Those of the cycle have a number.
+pub(crate) type Highlights = BTreeMap<usize, Option<usize>>;
+
+fn actor(operation: &Operation<'_>) -> &'static str {
+    ["A", "B", "B2"][operation.sent.instance]
+}
+
+fn place_name(Operation { touch, .. }: &Operation<'_>) -> String {
+    if touch.table.is_empty() { touch.place.clone() } else { touch.table.replace(['"', '`'], "") }
+}
+
+impl History<'_> {
+    /// Returns the differences with the business data first: what cannot be taken back, then the data of the cycle, then
+    /// what the job reads. A log is written last, and never read.
+    pub(crate) fn ranked_differences(&self, race: Option<Race<'_>>) -> Vec<Difference> {
+        let mut differences = self.differences.clone();
+        let Some(race @ Race { read, write, act, .. }) = race else { return differences };
+        let lost = self.lost_value(StaleRead { read, write }, act);
+        differences.sort_by_cached_key(|difference| {
+            let uses = || self.operations.iter().filter(|operation| self.concerns(operation, difference));
+            (
+                difference.is_stored() || difference.harm != Harm::Doubled,
+                lost != Some(difference),
+                !(difference.harm == Harm::Unrefused
+                    || difference.is_count && self.concerns(read, difference)),
+                !uses().any(|operation| operation.touch.verb == Verb::Read),
+                difference.harm,
+                uses().next().map_or(usize::MAX, |first| first.index),
+            )
+        });
+        for difference in differences
+            .iter_mut()
+            .filter(|difference| difference.harm == Harm::Unrefused && !self.concerns(write, difference))
+        {
+            let (place, name, storage) = (place_name(write), self.data_of(race), write.sent.server.storage());
+            *difference = Difference {
+                place,
+                name,
+                storage,
+                row: String::new(),
+                is_message: false,
+                ..difference.clone()
+            };
+        }
+        differences
+    }
+
+    /// Returns the column that the instances contend for, or else its table or key.
+    fn data_of(&self, Race { read, write, act, .. }: Race<'_>) -> String {
+        let shared = Vec::from_iter(
+            write.touch.columns.iter().flatten().filter(|column| read.touch.has_column(column)),
+        );
+        match (self.lost_value(StaleRead { read, write }, act), &shared[..]) {
+            (Some(lost), _) if read.sent.server.is_database() => lost.name.clone(),
+            (_, [column]) => format!("{}.{column}", place_name(write)),
+            _ => place_name(write),
+        }
+    }
+
+    /// Returns each instance's first writes to the place of a difference.
+    pub(crate) fn causes_of(&self, difference: &Difference) -> Highlights {
+        let writes = |instance| {
+            self.writes()
+                .filter(move |write| write.sent.instance == instance && self.concerns(write, difference))
+        };
+        [A, B]
+            .into_iter()
+            .flat_map(|instance| writes(instance).take(2))
+            .map(|write| (write.index, None))
+            .collect()
+    }
+
+    pub(crate) fn tell(&self, race: Race<'_>) -> (Cycle, Highlights) {
+        let Race { anomaly, read, write, act } = race;
+        // In a deadlock, this is the request that took the lock. Otherwise it is the other instance's own check.
+        let counterpart = |own: &Operation<'_>, before: &Operation<'_>| {
+            let is_fit = |other: &Operation<'_>| {
+                (other.touch.verb == Verb::Read && !other.sent.locks_rows()) != (anomaly == Anomaly::Deadlock)
+            };
+            self.operations.iter().rfind(|other| {
+                other.sent.instance == before.sent.instance
+                    && other.index < before.index
+                    && other.meets(own)
+                    && is_fit(other)
+            })
+        };
+        let [first, second] = match anomaly {
+            Anomaly::Deadlock => [counterpart(read, write), counterpart(write, read)],
+            Anomaly::WriteSkew | Anomaly::DuplicateInsert => [counterpart(act, write), None],
+            _ => [None; 2],
+        };
+        let indices = BTreeSet::from_iter(
+            [read, write, act]
+                .map(|own| own.index)
+                .into_iter()
+                .chain(first.iter().chain(&second).map(|own| own.index)),
+        );
+        let highlights = Highlights::from_iter(indices.into_iter().zip((1..).map(Some)));
+        let cite = |own: Option<&Operation<'_>>| {
+            own.and_then(|own| highlights[&own.index]).map(|step| format!(" [{step}]")).unwrap_or_default()
+        };
+        let [at_read, at_write, at_act, at_first, at_second] =
+            [cite(Some(read)), cite(Some(write)), cite(Some(act)), cite(first), cite(second)];
+        let (reader, writer, data, target) = (actor(read), actor(write), self.data_of(race), place_name(act));
+        let key = |own: &Operation<'_>| if own.sent.server == Server::Redis { "the key " } else { "" };
+        let (name, data, target) =
+            (data.clone(), format!("{}{data}", key(write)), format!("{}{target}", key(act)));
+        let start = match write.index < read.index {
+            true => format!(
+                "{writer} changed {data}{at_write}, {reader} read it without seeing that change{at_read}"
+            ),
+            false => format!("{reader} read {data}{at_read}, {writer} changed it{at_write}"),
+        };
+        let story = match anomaly {
+            Anomaly::LostUpdate => {
+                format!("{start}, and {reader} wrote a value computed from its old read{at_act}.")
+            }
+            Anomaly::CheckThenAct => {
+                let deed = if act.sent.server == Server::Http { "called" } else { "wrote to" };
+                format!("{start}, and {reader}, relying on its old read, {deed} {target}{at_act}.")
+            }
+            Anomaly::ReadSkew => {
+                format!("{start}, and {reader} then read {target} with {writer}'s change in it{at_act}.")
+            }
+            Anomaly::DuplicateInsert => format!(
+                "{reader}{at_read} and {writer}{at_first} both checked {data} before either had added its row. Then {writer} inserted one{at_write}, \
+                 and {reader} {} another{at_act}.",
+                if act.committed.is_some() { "inserted" } else { "tried to insert" }
+            ),
+            Anomaly::WriteSkew => format!(
+                "{reader} read {data}{at_read} without seeing {writer}'s write{at_write}, and {writer} read {target}{at_first} without seeing \
+                 {reader}'s{at_act}. They wrote different rows, so neither had to wait."
+            ),
+            Anomaly::Deadlock => format!(
+                "{reader} waited for a lock in {}{at_read} that {writer} held{at_first}, and {writer} waited for one in {target}{at_write} that \
+                 {reader} held{at_second}.",
+                place_name(read)
+            ),
+        };
+        (Cycle { anomaly, story, data: name, storage: read.sent.server.storage() }, highlights)
+    }
+}

@@ -1,0 +1,326 @@
+//! Finds the tables, columns and conditions of an SQL statement.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use fencepost_logs::internal::pattern;
+use sqlparser::ast::{
+    Assignment, BinaryOperator, Expr, FromTable, InTarget, Insert, OnConflict, OnConflictAction, OnInsert,
+    Query, Select, SelectItem, SetExpr, Statement, TableFactor, TableWithJoins, UnaryOperator, Value,
+};
+use sqlparser::dialect::{Dialect, MySqlDialect, PostgreSqlDialect};
+use sqlparser::parser::Parser;
+
+use super::{Term, Touch, Verb};
+use crate::job::record::exchange::{Server, words_of};
+
+/// The longest statement that is parsed. The depth of its tree, and so of the stack, grows with its length.
+const LENGTH_MAX: usize = 20_000;
+const STACK_BYTES: usize = 256 << 20;
+
+pub(crate) fn sql_touches(text: &str, server: Server) -> Vec<Touch> {
+    let parse = || {
+        let dialect: &dyn Dialect =
+            if server == Server::Mysql { &MySqlDialect {} } else { &PostgreSqlDialect {} };
+        let mut found = Touches::default();
+        Parser::parse_sql(dialect, text)
+            .unwrap_or_default()
+            .iter()
+            .for_each(|statement| found.statement(statement));
+        found.all
+    };
+    // Without optimisation, the parser's frames are too large for an ordinary stack.
+    let thread = (text.len() <= LENGTH_MAX).then(|| std::thread::Builder::new().stack_size(STACK_BYTES));
+    std::thread::scope(|scope| thread?.spawn_scoped(scope, parse).ok()?.join().ok()).unwrap_or_default()
+}
+
+fn names_in(sql: &impl ToString) -> BTreeSet<String> {
+    words_of(&pattern!("'[^']*'").replace_all(&sql.to_string(), "")).map(str::to_lowercase).collect()
+}
+
+/// Returns the last part of a name, without quotes and in lower case.
+fn bare(name: &impl ToString) -> String {
+    words_of(&name.to_string()).next_back().unwrap_or_default().to_lowercase()
+}
+
+fn unqualified(sql: &impl ToString) -> String {
+    pattern!(r#"('[^']*')|(?:"[^"]*"|`[^`]*`|\b[A-Za-z_]\w*)\."#)
+        .replace_all(&sql.to_string(), "$1")
+        .into_owned()
+}
+
+fn unwrapped(expr: &Expr) -> &Expr {
+    match expr {
+        Expr::Nested(inner) | Expr::Cast { expr: inner, .. } => unwrapped(inner),
+        _ => expr,
+    }
+}
+
+fn is_column(expr: &Expr) -> bool {
+    matches!(unwrapped(expr), Expr::Identifier(_) | Expr::CompoundIdentifier(_))
+}
+
+/// Returns a value that has only one spelling, so that another text means another row.
+fn identifying_value(expr: &Expr) -> Option<String> {
+    let Expr::Value(value) = unwrapped(expr) else { return None };
+    let text = value.to_string().trim_matches('\'').to_lowercase();
+    (pattern!(r"^[\w@-]+$").is_match(&text) && !matches!(value.value, Value::Boolean(_))).then_some(text)
+}
+
+fn conjuncts(expr: &Expr) -> Vec<&Expr> {
+    match unwrapped(expr) {
+        Expr::BinaryOp { left, op: BinaryOperator::And, right } => {
+            [conjuncts(left), conjuncts(right)].concat()
+        }
+        other => vec![other],
+    }
+}
+
+fn term_of(expr: &Expr) -> Term {
+    use BinaryOperator::{Eq, Gt, GtEq, Lt, LtEq, NotEq, PGOverlap};
+    let filter = Term::Filter(unqualified(expr));
+    match expr {
+        Expr::BinaryOp { left, op, right } => {
+            let is_mirrored = is_column(right);
+            let (own, given) = if is_mirrored { (right, left) } else { (left, right) };
+            let sql = unqualified(own);
+            match op {
+                _ if is_column(given) => Term::Other,
+                Eq if matches!(unwrapped(given), Expr::Value(value) if matches!(value.value, Value::Boolean(_))) => {
+                    filter
+                }
+                NotEq => filter,
+                Eq if matches!(**own, Expr::Identifier(_) | Expr::CompoundIdentifier(_)) => Term::Equal(sql),
+                Eq => Term::Equal(format!("({sql})")),
+                PGOverlap => Term::Overlaps(sql),
+                Lt | LtEq | Gt | GtEq if matches!(op, Lt | LtEq) != is_mirrored => {
+                    Term::Below(sql, matches!(op, LtEq | GtEq))
+                }
+                Lt | LtEq | Gt | GtEq => Term::Above(sql, matches!(op, LtEq | GtEq)),
+                _ => Term::Other,
+            }
+        }
+        Expr::IsNull(_) | Expr::IsNotNull(_) | Expr::IsTrue(_) | Expr::IsFalse(_) => filter,
+        Expr::UnaryOp { op: UnaryOperator::Not, expr } if is_column(expr) => filter,
+        _ if is_column(expr) => filter,
+        _ => Term::Other,
+    }
+}
+
+/// Describes the rows that a condition selects from a table.
+fn selected(table: &impl ToString, alias: &str, condition: Option<&Expr>) -> Touch {
+    let mut touch = Touch { place: bare(table), table: table.to_string(), ..Touch::default() };
+    for expr in condition.map(conjuncts).unwrap_or_default() {
+        touch.terms.push(term_of(expr));
+        if let Expr::BinaryOp { left, op: BinaryOperator::Eq, right } = expr {
+            let column = match &**left {
+                Expr::Identifier(column) => Some(column),
+                Expr::CompoundIdentifier(parts) => {
+                    parts.last().filter(|_| parts.iter().any(|part| bare(part) == bare(&alias)))
+                }
+                _ => None,
+            };
+            touch.values.extend(column.map(bare).zip(identifying_value(right)));
+        }
+    }
+    touch
+}
+
+fn assigning(touch: Touch, assignments: &[Assignment]) -> Touch {
+    let column = |assignment: &Assignment| bare(&assignment.target);
+    let is_overwrite = |assignment: &&Assignment| {
+        is_column(&assignment.value) || !names_in(&assignment.value).contains(&column(assignment))
+    };
+    Touch {
+        verb: Verb::Change,
+        columns: Some(assignments.iter().map(column).collect()),
+        overwritten: assignments.iter().filter(is_overwrite).map(column).collect(),
+        ..touch
+    }
+}
+
+#[derive(Default)]
+struct Touches {
+    all: Vec<Touch>,
+}
+
+impl Touches {
+    fn statement(&mut self, statement: &Statement) {
+        match statement {
+            Statement::Query(query) => {
+                self.query(query, query.locks.is_empty());
+                let is_negated =
+                    pattern!(r"(?i)^SELECT (?:NOT EXISTS|count\([^()]*\) = 0)").is_match(&query.to_string());
+                self.all.iter_mut().for_each(|touch| touch.is_negated = is_negated);
+            }
+            Statement::Insert(insert) => self.insert(insert),
+            Statement::Update(update) => {
+                update.assignments.iter().for_each(|assignment| self.subqueries(&assignment.value));
+                let rows = self.rows(std::slice::from_ref(&update.table), update.selection.as_ref());
+                self.all
+                    .extend(rows.into_iter().take(1).map(|(touch, _)| assigning(touch, &update.assignments)));
+            }
+            Statement::Delete(delete) => {
+                let (FromTable::WithFromKeyword(from) | FromTable::WithoutKeyword(from)) = &delete.from;
+                let rows = self.rows(from, delete.selection.as_ref());
+                self.all
+                    .extend(rows.into_iter().take(1).map(|(touch, _)| Touch { verb: Verb::Change, ..touch }));
+            }
+            _ => {}
+        }
+    }
+
+    fn insert(&mut self, insert: &Insert) {
+        let mut touch = Touch { verb: Verb::Insert, ..selected(&insert.table, "", None) };
+        if let Some(source) = &insert.source {
+            self.query(source, false);
+            if let SetExpr::Values(values) = &*source.body
+                && let [row] = &values.rows[..]
+            {
+                let cells = insert.columns.iter().zip(&row.content);
+                touch.values.extend(
+                    cells.filter_map(|(column, value)| Some((bare(column), identifying_value(value)?))),
+                );
+            }
+        }
+        let assignments = match &insert.on {
+            Some(OnInsert::DuplicateKeyUpdate(assignments)) => assignments,
+            Some(OnInsert::OnConflict(OnConflict { action: OnConflictAction::DoUpdate(update), .. })) => {
+                &update.assignments
+            }
+            _ => return self.all.push(touch),
+        };
+        self.all.push(assigning(Touch { values: BTreeMap::new(), ..touch }, assignments));
+    }
+
+    fn query(&mut self, query: &Query, can_lock: bool) {
+        query.with.iter().flat_map(|with| &with.cte_tables).for_each(|cte| self.query(&cte.query, false));
+        self.body(&query.body, can_lock);
+    }
+
+    fn body(&mut self, body: &SetExpr, can_lock: bool) {
+        match body {
+            SetExpr::Select(select) => self.select(select, can_lock),
+            SetExpr::Query(query) => self.query(query, false),
+            SetExpr::SetOperation { left, right, .. } => {
+                [left, right].into_iter().for_each(|side| self.body(side, false))
+            }
+            SetExpr::Values(values) => {
+                values.rows.iter().flat_map(|row| &row.content).for_each(|value| self.subqueries(value))
+            }
+            SetExpr::Insert(inner) | SetExpr::Update(inner) | SetExpr::Delete(inner) => self.statement(inner),
+            _ => {}
+        }
+    }
+
+    fn select(&mut self, select: &Select, can_lock: bool) {
+        let (mut columns, mut aggregates) = (Some(names_in(select)), BTreeMap::new());
+        for item in &select.projection {
+            match item {
+                SelectItem::UnnamedExpr(expr) | SelectItem::ExprWithAlias { expr, .. } => {
+                    self.subqueries(expr)
+                }
+                _ => columns = None,
+            }
+            let text = unqualified(item);
+            let calls = pattern!(r"(?i)\b(count|sum|min|max|avg|\w+_agg)\(([^()]*)").captures_iter(&text);
+            aggregates.extend(calls.map(|call| (call[1].to_lowercase(), call[2].to_owned())));
+        }
+        let rows = self.rows(&select.from, select.selection.as_ref());
+        let (is_joined, can_lock) =
+            (rows.len() > 1, can_lock && aggregates.is_empty() && select.distinct.is_none());
+        for (mut touch, alias) in rows {
+            touch.terms.extend(is_joined.then_some(Term::Other));
+            let lock_clause = can_lock
+                .then(|| if is_joined { format!("FOR UPDATE OF {alias}") } else { "FOR UPDATE".to_owned() });
+            self.all.push(Touch {
+                columns: columns.clone(),
+                aggregates: aggregates.clone(),
+                lock_clause,
+                ..touch
+            });
+        }
+    }
+
+    /// Returns the rows that a condition selects from each table, with the name by which the statement refers to it.
+    fn rows(&mut self, from: &[TableWithJoins], condition: Option<&Expr>) -> Vec<(Touch, String)> {
+        condition.into_iter().for_each(|expr| self.subqueries(expr));
+        let mut rows = Vec::new();
+        for factor in from.iter().flat_map(|table| {
+            [&table.relation].into_iter().chain(table.joins.iter().map(|join| &join.relation))
+        }) {
+            match factor {
+                TableFactor::Table { name, alias, .. } => {
+                    let alias = alias.as_ref().map_or(unqualified(name), |alias| alias.name.to_string());
+                    rows.push((selected(name, &alias, condition), alias));
+                }
+                TableFactor::Derived { subquery, .. } => self.query(subquery, false),
+                _ => {}
+            }
+        }
+        rows
+    }
+
+    fn subqueries(&mut self, expr: &Expr) {
+        match unwrapped(expr) {
+            Expr::Subquery(subquery)
+            | Expr::Exists { subquery, .. }
+            | Expr::In { target: InTarget::Subquery(subquery), .. } => self.query(subquery, false),
+            Expr::BinaryOp { left, right, .. } => {
+                [left, right].into_iter().for_each(|side| self.subqueries(side))
+            }
+            Expr::UnaryOp { expr, .. } => self.subqueries(expr),
+            _ => {}
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn first(sql: &str) -> Touch {
+        sql_touches(sql, Server::Postgres).remove(0)
+    }
+
+    #[test]
+    fn statements_meet_unless_their_columns_or_rows_differ() {
+        let read = first(
+            r#"SELECT "w"."balance" FROM public."Wallets" "w" LEFT JOIN users u ON true WHERE "w"."id" = '1' AND u.id = 2"#,
+        );
+        assert_eq!(read.lock_clause.as_deref(), Some(r#"FOR UPDATE OF "w""#));
+        for (sql, meets, overwrites) in [
+            ("UPDATE wallets SET balance = 5 WHERE id = 1::int", true, true),
+            ("UPDATE wallets SET balance = balance - 5 WHERE id = $1", true, false),
+            ("UPDATE wallets SET balance = 5 WHERE id = 2", false, true),
+            ("UPDATE wallets SET note = 'balance'", false, false),
+            ("INSERT INTO wallets (id) VALUES (3)", false, false),
+            ("WITH gone AS (DELETE FROM wallets RETURNING 1) SELECT 1", true, false),
+        ] {
+            assert_eq!(
+                (read.meets(&first(sql)), first(sql).overwritten.contains("balance")),
+                (meets, overwrites),
+                "{sql}"
+            );
+        }
+    }
+
+    #[test]
+    fn the_terms_of_a_check_are_found_in_a_subquery() {
+        let check = first(
+            "SELECT EXISTS (SELECT 1 FROM b WHERE (lower(b.room) = 'a.b' AND 9 > b.low) AND b.high >= 3 AND NOT b.gone)",
+        );
+        let terms = [
+            Term::Equal("(lower(room))".into()),
+            Term::Below("low".into(), false),
+            Term::Above("high".into(), true),
+            Term::Filter("NOT gone".into()),
+        ];
+        assert_eq!((&check.terms[..], check.lock_clause), (&terms[..], None));
+    }
+
+    #[test]
+    fn deep_sql_does_not_exhaust_the_stack() {
+        assert_eq!(first(&format!("SELECT 1{} FROM t", "+1".repeat(LENGTH_MAX / 2 - 10))).place, "t");
+        assert!(sql_touches(&format!("SELECT {}", "(".repeat(999)), Server::Mysql).is_empty());
+    }
+}

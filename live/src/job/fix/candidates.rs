@@ -1,0 +1,258 @@
+//! Chooses the fixes that could break the cycle of a failed run, from the narrowest. It starts no process.
+
+use std::collections::BTreeMap;
+
+use fencepost_scenarios::internal::job::{Anomaly, Condition, Finding, Fix, Harm, Mistake};
+use fencepost_scenarios::storage::Storage;
+
+use super::constraint::constraint_for;
+use crate::job::comparison::profile::Profile;
+use crate::job::explanation::cycle::{History, Operation, Race, StaleRead};
+use crate::job::explanation::touch::Verb;
+use crate::job::record::exchange::{Exchange, Server, words_of};
+use crate::job::record::patch::Patch;
+use crate::job::search::Study;
+use crate::wire::sql::condense;
+
+/// A fix as the report words it, and the patch that has the same effect.
+pub(crate) struct Candidate {
+    pub(crate) fix: Fix,
+    pub(crate) patch: Patch,
+}
+
+impl Candidate {
+    pub(crate) fn new(change: &str, sql: Vec<String>, consequence: &str, patch: Patch) -> Candidate {
+        Candidate {
+            fix: Fix {
+                change: change.to_owned(),
+                sql,
+                consequence: consequence.to_owned(),
+                ..Fix::default()
+            },
+            patch,
+        }
+    }
+}
+
+pub(crate) fn candidates_for(finding: &Finding, Study { profile, failed, .. }: &Study) -> Vec<Candidate> {
+    let Some(record) = failed else { return Vec::new() };
+    let history = History::of(record, profile, &finding.differences);
+    let mut candidates =
+        Vec::from_iter(late_release(finding, profile).into_iter().chain(idempotency_key(finding)));
+    let Some(race) =
+        history.race().filter(|race| finding.cycle.is_some() && !race.read.touch.table.is_empty())
+    else {
+        return candidates;
+    };
+    let section = Section::of(&history, race);
+    // The audit ends a transaction or a lock of its own when the instance ends, which a worker never does.
+    let has_end = profile.traces.iter().all(|trace| !trace.is_worker);
+    let is_atomic = section.fits_one_transaction() && (has_end || section.is_in_transaction());
+    let is_deadlock = race.anomaly == Anomaly::Deadlock;
+    candidates.extend(section.row_locks().filter(|_| is_atomic && !is_deadlock));
+    if race.act.touch.verb == Verb::Insert && race.act.committed.is_some() {
+        candidates.extend(constraint_for(race.read, race.anomaly, &record.state));
+    }
+    if is_atomic && section.is_postgres() {
+        candidates.push(section.transaction_lock());
+    } else if has_end && finding.schedule.condition != Condition::Session {
+        candidates.push(section.session_lock());
+    }
+    candidates.extend((is_atomic && !is_deadlock).then(|| section.isolation()));
+    candidates
+}
+
+fn late_release(finding: &Finding, profile: &Profile) -> Option<Candidate> {
+    let (Mistake::ReleaseBeforeCommit(name) | Mistake::WriteAfterRelease(name)) = finding.mistake.as_ref()?
+    else {
+        return None;
+    };
+    let trace = profile.trace(finding.schedule);
+    let lock = trace.locks().find(|lock| lock.name == *name)?;
+    let release =
+        Some(&trace.exchanges[lock.to?]).filter(|sent| sent.server == Server::Redis && !trace.is_worker)?;
+    let (acquire, response) = (trace.acquire(lock).stop.shape.clone(), release.response.parse().ok()?);
+    let patch = Patch::LateRelease { acquire, release: release.stop.shape.clone(), response };
+    Some(Candidate::new(
+        &format!("Release the lock ({name}) only after the last write is committed."),
+        Vec::new(),
+        "",
+        patch,
+    ))
+}
+
+fn idempotency_key(finding: &Finding) -> Option<Candidate> {
+    let call = finding
+        .differences
+        .iter()
+        .find(|call| call.storage == Storage::Http && call.harm == Harm::Doubled)?;
+    let change = format!(
+        "Send {} with an Idempotency-Key that is the same in every attempt at this piece of work.",
+        call.place
+    );
+    let consequence = "The audit derived the key from the body. Use the ID of the work instead, and check that your API honours such a key.";
+    Some(Candidate::new(&change, Vec::new(), consequence, Patch::IdempotencyKey))
+}
+
+fn signature(sent: &Exchange, statement: usize) -> String {
+    sent.stop.shape.split("; ").nth(statement).unwrap_or_default().to_owned()
+}
+
+/// The part of each instance that must not overlap with the other's.
+struct Section<'h> {
+    history: &'h History<'h>,
+    race: Race<'h>,
+    /// The reads that have missed a write, and after which their instance has written.
+    reads: Vec<StaleRead<'h>>,
+    /// The first and the last operation of each instance.
+    spans: Vec<[&'h Operation<'h>; 2]>,
+}
+
+impl<'h> Section<'h> {
+    fn of(history: &'h History<'h>, race: Race<'h>) -> Section<'h> {
+        let (mut reads, mut spans) = (Vec::new(), Vec::new());
+        for last in [race.act, if race.anomaly == Anomaly::Deadlock { race.read } else { race.write }] {
+            let is_earlier = |own: &Operation<'_>| {
+                own.sent.instance == last.sent.instance
+                    && own.index <= last.index
+                    && !own.touch.table.is_empty()
+            };
+            let own =
+                Vec::from_iter(history.stale_reads().into_iter().filter(|stale| is_earlier(stale.read)));
+            spans.push([own.first().map_or(last, |stale| stale.read), last]);
+            reads.extend(own);
+        }
+        Section { history, race, reads, spans }
+    }
+
+    fn is_postgres(&self) -> bool {
+        self.race.read.sent.server == Server::Postgres
+    }
+
+    fn is_in_transaction(&self) -> bool {
+        self.spans.iter().all(|[first, _]| first.sent.summary.is_in_transaction)
+    }
+
+    /// Returns `true` if each instance writes on the connection of its read, and commits nothing in between.
+    fn fits_one_transaction(&self) -> bool {
+        self.spans.iter().all(|[first, last]| {
+            let is_own =
+                |sent: &&Exchange| (sent.instance, sent.server) == (first.sent.instance, first.sent.server);
+            let is_commit = |sent: &Exchange| ["commit", "rollback"].contains(&sent.stop.shape.as_str());
+            let mut between = self.history.record.exchanges[first.index..=last.index].iter().filter(is_own);
+            between.all(|sent| sent.session == first.sent.session && !is_commit(sent))
+        })
+    }
+
+    /// Returns the signature and the text of the first query in the transaction of each instance.
+    fn starts(&self) -> BTreeMap<String, String> {
+        let start = |[first, _]: &[&'h Operation<'h>; 2]| {
+            let sent = self.history.transaction_start(first);
+            let is_query = |shape: &str| !matches!(words_of(shape).next(), Some("begin" | "start" | "set"));
+            let index = sent.stop.shape.split("; ").position(is_query)?;
+            Some((signature(sent, index), condense(sent.statements.get(index)?)))
+        };
+        self.spans.iter().rev().filter_map(start).collect()
+    }
+
+    /// Returns the SQL of a transaction that begins with some statements.
+    fn transaction(&self, statements: impl IntoIterator<Item = String>) -> Vec<String> {
+        let end = ["-- the rest of the work".to_owned(), "COMMIT".to_owned()];
+        match self.is_in_transaction() {
+            true => statements.into_iter().collect(),
+            false => ["BEGIN".to_owned()].into_iter().chain(statements).chain(end).collect(),
+        }
+    }
+
+    /// Completes the sentence for a change to a transaction that the job may not have.
+    fn within_transaction(&self, change: &str) -> String {
+        let table = &self.race.read.touch.place;
+        match self.is_in_transaction() {
+            true => format!("In the transaction that uses {table}, {change}."),
+            false => format!(
+                "Read {table} and make the writes in one transaction on one connection, and {change}."
+            ),
+        }
+    }
+
+    fn row_locks(&self) -> Option<Candidate> {
+        self.race.read.touch.lock_clause.as_ref()?;
+        let (mut suffixes, mut sql) = (BTreeMap::new(), Vec::new());
+        for StaleRead { read: Operation { sent, touch, .. }, .. } in &self.reads {
+            if let Some(clause) = touch
+                .lock_clause
+                .as_ref()
+                .filter(|_| !suffixes.contains_key(&signature(sent, touch.statement)))
+            {
+                suffixes.insert(signature(sent, touch.statement), clause.clone());
+                sql.push(format!("{} {clause}", condense(&sent.statements[touch.statement])));
+            }
+        }
+        let change = self.within_transaction(if sql.len() > 1 {
+            "add FOR UPDATE to these reads"
+        } else {
+            "add FOR UPDATE to the read"
+        });
+        let patch =
+            Patch::Transaction { starts: suffixes.keys().cloned().collect(), opening: Vec::new(), suffixes };
+        Some(Candidate::new(
+            &change,
+            self.transaction(sql),
+            "A second caller waits until the first commits, and then reads its result.",
+            patch,
+        ))
+    }
+
+    fn opened_with(&self, opening: Vec<String>) -> Patch {
+        Patch::Transaction { starts: self.starts().into_keys().collect(), opening, suffixes: BTreeMap::new() }
+    }
+
+    fn transaction_lock(&self) -> Candidate {
+        let lock = format!("SELECT pg_advisory_xact_lock(hashtext('{}'))", self.race.read.touch.place);
+        Candidate::new(
+            &self.within_transaction("take an advisory lock before the first query"),
+            self.transaction([lock.clone()].into_iter().chain(self.starts().into_values().take(1))),
+            "Every writer of this data must take the lock, and they then run one at a time. To let unrelated work overlap, \
+             add the ID of what they share to its name.",
+            self.opened_with(vec![lock]),
+        )
+    }
+
+    fn session_lock(&self) -> Candidate {
+        let table = &self.race.read.touch.place;
+        let [lock, unlock] = match self.is_postgres() {
+            true => ["lock", "unlock"].map(|verb| format!("SELECT pg_advisory_{verb}(hashtext('{table}'))")),
+            false => [format!("SELECT GET_LOCK('{table}', -1)"), format!("SELECT RELEASE_LOCK('{table}')")],
+        };
+        let rest = ["-- the rest of the work, and its commit".to_owned(), unlock];
+        Candidate::new(
+            "Hold an advisory lock from before this query until the last write is committed.",
+            [lock.clone()].into_iter().chain(self.starts().into_values().take(1)).chain(rest).collect(),
+            "Every writer of this data must take the lock, and release it after an error too. Run all of this on one connection: \
+             the audit held the lock on another, and so did not test the loss of that session.",
+            Patch::SessionLock { starts: self.starts().into_keys().collect(), sql: lock },
+        )
+    }
+
+    fn isolation(&self) -> Candidate {
+        // A snapshot is enough where PostgreSQL refuses the second write to one row. MySQL does not.
+        let has_snapshot =
+            self.is_postgres() && matches!(self.race.anomaly, Anomaly::LostUpdate | Anomaly::ReadSkew);
+        let level = if has_snapshot { "REPEATABLE READ" } else { "SERIALIZABLE" };
+        let (opening, sql) = match self.is_postgres() {
+            true => (
+                vec![format!("SET TRANSACTION ISOLATION LEVEL {level}")],
+                vec![format!("BEGIN ISOLATION LEVEL {level}")],
+            ),
+            false => ["SET SESSION", "SET"]
+                .map(|set| vec![format!("{set} TRANSACTION ISOLATION LEVEL {level}"), "BEGIN".to_owned()])
+                .into(),
+        };
+        Candidate::new(
+            &self.within_transaction(&format!("raise the isolation level to {level}")),
+            sql,
+            "One of two callers then gets SQLSTATE 40001, from any statement or from the commit. Retry its whole transaction.",
+            self.opened_with(opening),
+        )
+    }
+}

@@ -1,0 +1,96 @@
+//! Notices a client that wants TLS or compression, behind which the proxies would see no request.
+
+use std::collections::BTreeSet;
+use std::sync::{Arc, Mutex};
+
+use crate::job::record::exchange::Server;
+use crate::process::lock;
+use crate::wire::{Decoder, Request, Response};
+
+/// PostgreSQL's `SSLRequest`.
+const SSL_REQUEST: [u8; 8] = [0, 0, 0, 8, 4, 210, 22, 47];
+/// MySQL's capabilities for TLS, and for zlib or zstd.
+const MYSQL_TLS: u32 = 1 << 11;
+const MYSQL_COMPRESSION: u32 = 1 << 5 | 1 << 26;
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Demand {
+    Compression,
+    Tls(Server),
+    /// A client of MySQL has left after the greeting, which says that there is no TLS. A test of the port does that too.
+    Unspoken,
+}
+
+impl Demand {
+    /// Returns a sentence on the problem, and one on what to do.
+    pub(crate) fn explain(self) -> [String; 2] {
+        let advice = "Turn TLS off in the job's own settings for the audit.";
+        match self {
+            Demand::Compression => [
+                "The job compresses its connection to MySQL, so the audit cannot read its requests.".to_owned(),
+                "Turn the driver's compression off for the audit.".to_owned(),
+            ],
+            Demand::Tls(server) => [
+                format!("The job insists on TLS for its {} connection, but the audit's servers have none.", server.storage().name()),
+                advice.to_owned(),
+            ],
+            Demand::Unspoken => [
+                "The job leaves MySQL without logging in, as a client does that insists on TLS. The audit's servers have none.".to_owned(),
+                advice.to_owned(),
+            ],
+        }
+    }
+}
+
+#[derive(Default)]
+pub(crate) struct Handshakes {
+    pub(crate) demands: BTreeSet<Demand>,
+    has_mysql_login: bool,
+}
+
+/// A decoder that also watches how its connection begins.
+pub(crate) struct Greeted {
+    pub(crate) decoder: Box<dyn Decoder>,
+    pub(crate) server: Server,
+    pub(crate) handshakes: Arc<Mutex<Handshakes>>,
+    /// The start of the last chunk from the client.
+    pub(crate) previous: Vec<u8>,
+}
+
+impl Greeted {
+    /// An empty chunk is the end of the connection.
+    fn inspect(&self, chunk: &[u8]) {
+        let Handshakes { demands, has_mysql_login } = &mut *lock(&self.handshakes);
+        let demand = match (self.server, &self.previous[..], chunk) {
+            (Server::Mysql, [], []) => (!*has_mysql_login).then_some(Demand::Unspoken),
+            (Server::Mysql, [], [_, _, _, _, login @ ..]) => {
+                *has_mysql_login = true;
+                demands.remove(&Demand::Unspoken);
+                let has =
+                    |flag| login.first_chunk().is_some_and(|flags| u32::from_le_bytes(*flags) & flag != 0);
+                has(MYSQL_TLS)
+                    .then_some(Demand::Tls(Server::Mysql))
+                    .or(has(MYSQL_COMPRESSION).then_some(Demand::Compression))
+            }
+            (Server::Postgres, previous, [] | [b'X' | 0x16, ..]) if previous == SSL_REQUEST => {
+                Some(Demand::Tls(Server::Postgres))
+            }
+            // This is the start of a TLS handshake.
+            (server, [], [0x16, 3, ..]) => Some(Demand::Tls(server)),
+            _ => None,
+        };
+        demands.extend(demand);
+    }
+}
+
+impl Decoder for Greeted {
+    fn requests(&mut self, chunk: &[u8]) -> Vec<Request> {
+        self.inspect(chunk);
+        self.previous = chunk.iter().take(SSL_REQUEST.len()).copied().collect();
+        self.decoder.requests(chunk)
+    }
+
+    fn responses(&mut self, chunk: &[u8]) -> Vec<Response> {
+        self.decoder.responses(chunk)
+    }
+}

@@ -1,0 +1,78 @@
+//! Edits the SQL in a client's messages.
+
+use std::mem;
+
+use super::message::{error_field, take};
+use crate::wire::Editor;
+
+#[derive(Default)]
+pub(crate) struct Messages {
+    has_started: bool,
+    sent: Vec<u8>,
+    /// The edited messages of a request that has not ended.
+    batch: Vec<u8>,
+    error: Option<String>,
+}
+
+fn message(kind: u8, body: &[u8]) -> Vec<u8> {
+    [(kind != 0).then_some(kind).as_slice(), &(body.len() as u32 + 4).to_be_bytes(), body].concat()
+}
+
+/// Edits one of the strings with which a body begins.
+fn edited(body: &[u8], index: usize, edit: &dyn Fn(&str) -> String) -> Option<Vec<u8>> {
+    let mut fields = Vec::from_iter(body.splitn(index + 2, |byte| *byte == 0));
+    let sql = edit(str::from_utf8(fields.get(index)?).ok()?);
+    fields[index] = sql.as_bytes();
+    Some(fields.join(&0))
+}
+
+impl Editor for Messages {
+    fn edit(&mut self, chunk: &[u8], edit: &dyn Fn(&str) -> String) -> Vec<u8> {
+        let mut complete = Vec::new();
+        self.sent.extend(chunk);
+        while let Ok(Some((kind, body))) = take(&mut self.sent, self.has_started) {
+            self.has_started |= body.starts_with(&[0, 3]);
+            let body = match kind {
+                b'Q' => edited(&body, 0, edit).unwrap_or(body),
+                b'P' => edited(&body, 1, edit).unwrap_or(body),
+                // The session must last until the added statements have run.
+                b'X' => continue,
+                _ => body,
+            };
+            self.batch.extend(message(kind, &body));
+            if !b"PBDEC".contains(&kind) {
+                complete.append(&mut self.batch);
+            }
+        }
+        complete
+    }
+
+    /// A simple query would destroy the client's unnamed statement.
+    fn statement(&self, sql: &str) -> Vec<u8> {
+        let messages = [
+            (b'C', "Sfencepost\0"),
+            (b'P', &format!("fencepost\0{sql}\0\0\0")),
+            (b'B', "fencepost\0fencepost\0\0\0\0\0\0\0"),
+            (b'E', "fencepost\0\0\0\0\0"),
+            (b'C', "Pfencepost\0"),
+            (b'S', ""),
+        ];
+        messages.map(|(kind, body)| message(kind, body.as_bytes())).concat()
+    }
+
+    fn result(&mut self, received: &mut Vec<u8>) -> Option<Result<(), String>> {
+        loop {
+            match take(received, true).ok()?? {
+                (b'E', body) => self.error = Some(error_field(&body, b'M')),
+                (b'Z', _) => return Some(mem::take(&mut self.error).map_or(Ok(()), Err)),
+                _ => {}
+            }
+        }
+    }
+
+    fn hide_transaction(&self, response: &mut [u8]) {
+        if let [.., b'Z', 0, 0, 0, 5, status] = response {
+            *status = b'I';
+        }
+    }
+}

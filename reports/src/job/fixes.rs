@@ -1,0 +1,95 @@
+//! The fixes that were tried on a job, and the advice that could not be.
+
+use fencepost_checker::history::FenceMode;
+use fencepost_scenarios::audit::Status;
+use fencepost_scenarios::internal::job::{Anomaly, Finding, Fix, FixStatus, JobAudit, Mistake};
+use fencepost_scenarios::storage::Storage;
+
+use super::cause::advice;
+use super::wording::decisive;
+use crate::audit::one_line;
+use crate::document::Block;
+use crate::recipe::Recipe;
+use crate::signal::{Label, Signal};
+
+/// The width at which SQL is broken.
+const SQL_WIDTH: usize = 72;
+
+fn failure(audit: &JobAudit) -> Option<&Finding> {
+    decisive(audit).filter(|result| result.status == Status::Failed)?.finding.as_ref()
+}
+
+/// Returns the fixes from the best. Advice is added if none works, or if the job's own locking has a mistake.
+pub(super) fn listed(audit: &JobAudit) -> Vec<Fix> {
+    let mut fixes = audit.fixes.clone();
+    let is_solved = fixes.iter().any(|fix| fix.status == FixStatus::Works);
+    let needs_advice = |finding: &&Finding| match finding.mistake {
+        None | Some(Mistake::NoLock | Mistake::NoFence(_)) => !is_solved,
+        // The search tries this very advice.
+        Some(Mistake::ReleaseBeforeCommit(_) | Mistake::WriteAfterRelease(_) | Mistake::NoIdempotencyKey) => {
+            fixes.is_empty()
+        }
+        Some(_) => true,
+    };
+    let change = failure(audit).filter(needs_advice).and_then(advice);
+    fixes.extend(change.map(|change| Fix { change, ..Fix::default() }));
+    fixes.sort_by_key(|fix| fix.status);
+    fixes
+}
+
+pub(super) fn blocks(audit: &JobAudit, has_recipe: bool) -> Vec<Block> {
+    let fixes = Vec::from_iter(listed(audit).iter().map(described)).join(&Block::Gap);
+    let mut blocks = Vec::from_iter((!fixes.is_empty()).then(|| Block::section("Fixes", fixes)));
+    let recipe = failure(audit).filter(|_| has_recipe).and_then(recipe);
+    blocks.extend(recipe.map(|recipe| {
+        Block::details(
+            format!("{}: a general recipe, untested on this job", recipe.title),
+            "",
+            recipe.document(),
+        )
+    }));
+    blocks
+}
+
+fn described(Fix { change, sql, consequence, status, evidence }: &Fix) -> Vec<Block> {
+    let label = match status {
+        FixStatus::Works => Label::new("Works:", Signal::Pass),
+        FixStatus::Partial => Label::new("Not enough:", Signal::Warn),
+        FixStatus::Untested => Label::new("Untested:", Signal::Unknown),
+        FixStatus::Fails => {
+            return vec![Block::led(
+                Label::new("Does not work:", Signal::Fail),
+                one_line(&format!("{change} {evidence}")),
+            )];
+        }
+    };
+    let code = (!sql.is_empty()).then(|| {
+        Block::code("sql", Vec::from_iter(sql.iter().map(|statement| laid_out(statement))).join("\n"))
+    });
+    let remarks = Some(one_line(&format!("{evidence} {consequence}"))).filter(|text| !text.is_empty());
+    [Block::led(label, one_line(change))].into_iter().chain(code).chain(remarks.map(Block::text)).collect()
+}
+
+/// Indents a statement, and breaks it between words that are not in quotes.
+fn laid_out(statement: &str) -> String {
+    let mut text = " ".to_owned();
+    for word in one_line(statement).split(' ') {
+        let is_quoted = ['\'', '"', '`'].into_iter().any(|quote| text.matches(quote).count() % 2 == 1);
+        let is_full = text.lines().next_back().is_some_and(|line| line.len() + word.len() > SQL_WIDTH);
+        text.extend([if is_full && !is_quoted { "\n    " } else { " " }, word]);
+    }
+    if statement.starts_with("--") { text } else { text + ";" }
+}
+
+/// Returns the recipe that addresses a failure, if one does.
+pub(super) fn recipe(finding: &Finding) -> Option<Recipe> {
+    match (&finding.mistake, &finding.cycle) {
+        _ if !finding.is_certain => None,
+        (Some(Mistake::NoIdempotencyKey), _) => Recipe::fence(Storage::Http, FenceMode::Idempotency),
+        (Some(Mistake::OtherConnection(_)), Some(cycle)) => Recipe::transaction(cycle.storage),
+        (_, Some(cycle)) if cycle.anomaly == Anomaly::LostUpdate => {
+            Recipe::fence(cycle.storage, FenceMode::Cas)
+        }
+        _ => None,
+    }
+}

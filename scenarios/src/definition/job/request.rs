@@ -1,0 +1,189 @@
+//! The requests with which an audit drives a service, and the responses that its endpoints give.
+
+use std::fmt;
+use std::str::FromStr;
+
+/// The first words of the SQL that can prepare a service.
+const SQL_VERBS: [&str; 6] = ["insert", "update", "delete", "select", "with", "call"];
+
+/// Replaces each `{{name}}` for which `value` returns a text. Others stay, because they can be part of a request's data.
+pub fn fill_placeholders(text: &str, mut value: impl FnMut(&str) -> Option<String>) -> String {
+    let fill = |part: &str| {
+        let placeholder = part.strip_suffix("}}").and_then(|open| open.rsplit_once("{{"));
+        placeholder
+            .and_then(|(before, name)| Some(before.to_owned() + &value(name.trim())?))
+            .unwrap_or(part.to_owned())
+    };
+    text.split_inclusive("}}").map(fill).collect()
+}
+
+fn is_name(text: &str) -> bool {
+    !text.is_empty() && text.chars().all(|letter| letter.is_ascii_alphanumeric() || "_-".contains(letter))
+}
+
+/// An HTTP request to a service.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Trigger {
+    /// The method, in upper case.
+    pub method: String,
+    /// The path and the query.
+    pub path: String,
+    /// The header lines of this request alone.
+    pub headers: Vec<String>,
+    /// The body, which can be empty.
+    pub body: String,
+}
+
+impl FromStr for Trigger {
+    type Err = String;
+
+    fn from_str(text: &str) -> Result<Trigger, String> {
+        let (method, rest) = text.trim().split_once(' ').unwrap_or_default();
+        let rest = rest.trim_start();
+        let is_in_placeholder = |at: usize| rest[..at].rfind("{{") > rest[..at].rfind("}}");
+        let end =
+            rest.match_indices(char::is_whitespace).map(|(at, _)| at).find(|at| !is_in_placeholder(*at));
+        let (path, mut body) = rest.split_at(end.unwrap_or(rest.len()));
+        if !method.chars().all(|letter| letter.is_ascii_alphabetic()) || !path.starts_with('/') {
+            return Err("a request is a method, a path and an optional body\n\
+                        for example: POST /debits {\"amount\": 10}"
+                .to_owned());
+        }
+        let mut headers = Vec::new();
+        while let Some(lines) = body.trim_start_matches([' ', '\r']).strip_prefix('\n')
+            && let Some(line) = lines.lines().next()
+            && line.trim().split_once(": ").is_some_and(|(name, _)| is_name(name))
+        {
+            headers.push(line.trim().to_owned());
+            body = &lines[line.len()..];
+        }
+        Ok(Trigger {
+            method: method.to_uppercase(),
+            path: path.to_owned(),
+            headers,
+            body: body.trim().to_owned(),
+        })
+    }
+}
+
+impl fmt::Display for Trigger {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let Trigger { method, path, headers, body } = self;
+        let middle =
+            if headers.is_empty() { " ".to_owned() } else { format!("\n{}\n\n", headers.join("\n")) };
+        f.write_str(format!("{method} {path}{middle}{body}").trim_end())
+    }
+}
+
+/// A step that runs once a service has started, and before the data is saved.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Preparation {
+    /// A request, after the name by which later ones refer to its response.
+    Request(Option<String>, Trigger),
+    /// SQL for the job's database.
+    Sql(String),
+}
+
+impl FromStr for Preparation {
+    type Err = String;
+
+    fn from_str(text: &str) -> Result<Preparation, String> {
+        let text = text.trim();
+        let named =
+            text.split_once('=').map(|(name, rest)| (name.trim(), rest)).filter(|(name, _)| is_name(name));
+        let is_sql =
+            text.split_whitespace().next().is_some_and(|verb| SQL_VERBS.contains(&&*verb.to_lowercase()));
+        match named.map_or(text, |(_, rest)| rest).parse() {
+            Ok(request) => Ok(Preparation::Request(named.map(|(name, _)| name.to_owned()), request)),
+            Err(_) if is_sql && named.is_none() => Ok(Preparation::Sql(text.to_owned())),
+            Err(_) => Err("a step is a request, which can have a name, or SQL that changes rows\n\
+                           for example: login = POST /login {\"user\": \"a\"}"
+                .to_owned()),
+        }
+    }
+}
+
+impl fmt::Display for Preparation {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Preparation::Request(Some(name), request) => write!(f, "{name} = {request}"),
+            Preparation::Request(None, request) => request.fmt(f),
+            Preparation::Sql(sql) => f.write_str(sql),
+        }
+    }
+}
+
+/// A body with which the endpoints of `--http` respond.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct CannedResponse {
+    /// The method and the path of the calls that get it, or `None` for all. `*` in the path matches any text.
+    pub target: Option<(String, String)>,
+    /// The body.
+    pub body: String,
+}
+
+impl CannedResponse {
+    /// Returns `true` if it is meant for such a call, with or without its query.
+    pub fn applies_to(&self, method: &str, path: &str) -> bool {
+        let Some((own_method, pattern)) = &self.target else { return true };
+        let matches = |path: &str| match Vec::from_iter(pattern.split('*'))[..] {
+            [first, ref middle @ .., last] => (path.strip_prefix(first))
+                .and_then(|rest| {
+                    middle.iter().try_fold(rest, |rest, part| rest.split_once(part).map(|(_, after)| after))
+                })
+                .is_some_and(|rest| rest.ends_with(last)),
+            _ => pattern == path,
+        };
+        own_method == method && (matches(path) || path.split('?').next().is_some_and(matches))
+    }
+}
+
+impl FromStr for CannedResponse {
+    type Err = String;
+
+    fn from_str(text: &str) -> Result<CannedResponse, String> {
+        match text.parse() {
+            Ok(Trigger { method, path, headers, body }) if headers.is_empty() => {
+                Ok(CannedResponse { target: Some((method, path)), body })
+            }
+            _ if text.trim().starts_with(['{', '[']) => {
+                Ok(CannedResponse { target: None, body: text.trim().to_owned() })
+            }
+            _ => Err("a response is JSON, or a method, a path and a body\n\
+                      for example: POST /charges {\"status\": \"paid\"}"
+                .to_owned()),
+        }
+    }
+}
+
+impl fmt::Display for CannedResponse {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        self.target.iter().try_for_each(|(method, path)| write!(f, "{method} {path} "))?;
+        f.write_str(&self.body)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_request_can_have_headers_of_its_own() {
+        let request: Trigger = "post /a/{{ b.id }}\r\n  X-Key: 1\r\n\r\nnote: x".parse().unwrap();
+        assert_eq!(
+            (&*request.path, &request.headers[..], &*request.body),
+            ("/a/{{ b.id }}", &["X-Key: 1".to_owned()][..], "note: x")
+        );
+        assert_eq!(request.to_string().parse(), Ok(request));
+        assert!(matches!("DELETE /a?b=1".parse(), Ok(Preparation::Request(None, _))));
+        assert!(matches!("DELETE FROM a WHERE b = 1".parse(), Ok(Preparation::Sql(_))));
+    }
+
+    #[test]
+    fn only_known_placeholders_are_filled() {
+        let filled = fill_placeholders(r#"{"a": {"b": {{n}}}}, "Hi {{name}} {{ n }}""#, |name| {
+            (name == "n").then(|| "1".to_owned())
+        });
+        assert_eq!(filled, r#"{"a": {"b": 1}}, "Hi {{name}} 1""#);
+    }
+}

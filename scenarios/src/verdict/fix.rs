@@ -1,0 +1,62 @@
+//! The cause of a race in a job, and the changes that were tried against it.
+
+use crate::definition::storage::Storage;
+
+/// The requests by which each of two instances comes before the other, so that no serial order explains them.
+#[derive(Clone, Debug)]
+pub struct Cycle {
+    /// Its standard name.
+    pub anomaly: Anomaly,
+    /// A sentence that tells it, with the numbers of its events in brackets.
+    pub story: String,
+    /// The table, column or key that the instances contend for.
+    pub data: String,
+    /// The system that has that data.
+    pub storage: Storage,
+}
+
+/// A kind of cycle.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Anomaly {
+    /// An instance overwrites a value that the other has changed since it was read.
+    LostUpdate,
+    /// Each instance changes other rows of what both have read.
+    WriteSkew,
+    /// Both find that a row is missing, and both insert it.
+    DuplicateInsert,
+    /// An instance acts on a check that the other has made obsolete.
+    CheckThenAct,
+    /// An instance reads some data before the other's changes, and some after them.
+    ReadSkew,
+    /// Each waits for a lock that the other holds.
+    Deadlock,
+}
+
+/// A change to a job, and the result of auditing the job with it.
+#[derive(Clone, Debug, Default)]
+pub struct Fix {
+    /// A sentence that says what to do.
+    pub change: String,
+    /// The statements to add or to use instead.
+    pub sql: Vec<String>,
+    /// Sentences on what the caller must then handle.
+    pub consequence: String,
+    /// The result.
+    pub status: FixStatus,
+    /// Sentences on the evidence for that result. Can be empty.
+    pub evidence: String,
+}
+
+/// The result of trying a fix.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub enum FixStatus {
+    /// The job passes, and its serial runs are unchanged.
+    Works,
+    /// The condition that failed now passes, but a stronger one fails.
+    Partial,
+    /// It was not tried, or its audit had no verdict.
+    #[default]
+    Untested,
+    /// The condition still fails, or the serial runs have changed.
+    Fails,
+}

@@ -92,7 +92,7 @@ enum Command {
     /// Run a scenario on real servers, with a real lock library
     Live(live::Arguments),
     /// Test your own job or a real lock library, by faulting each of its requests
-    Audit(audit::Arguments),
+    Audit(Box<audit::Arguments>),
     /// Look up scenarios, locks, libraries, faults and settings
     List(list::Arguments),
     /// Narrate one run step by step

@@ -10,7 +10,7 @@ use std::process::Command;
 use fencepost_reports::internal::JobCard;
 use fencepost_scenarios::audit::Status;
 use fencepost_scenarios::internal::job::{
-    Condition, ConditionResult, Event, EventKind, Finding, Harm, JobAudit, Mistake, Obstacle,
+    Anomaly, Condition, ConditionResult, Cycle, Event, EventKind, Finding, Harm, JobAudit, Mistake, Obstacle,
 };
 use serde_json::{Map, Value, json};
 
@@ -103,7 +103,20 @@ fn the_job_audit_schema_describes_a_race_and_an_untested_job() {
         schedule: "order:2".parse().unwrap(),
         harm: Harm::Unrefused,
         differences: Vec::new(),
-        events: vec![Event { time: Default::default(), instance: 0, action, result, kind: EventKind::Write }],
+        events: vec![Event {
+            time: Default::default(),
+            instance: 0,
+            action,
+            result,
+            kind: EventKind::Write,
+            cycle_step: Some(1),
+        }],
+        cycle: Some(Cycle {
+            anomaly: Anomaly::LostUpdate,
+            story: String::new(),
+            data: "owner".to_owned(),
+            storage: "redis".parse().unwrap(),
+        }),
         mistake: Some(Mistake::NoLock),
         is_certain: true,
         skips_time: false,

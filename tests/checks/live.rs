@@ -6,6 +6,8 @@ mod addresses;
 mod audit_stores;
 mod consensus;
 mod evidence;
+mod job_fixes;
+mod job_setup;
 mod jobs;
 mod known_failures;
 mod library_table;

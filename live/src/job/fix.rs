@@ -49,9 +49,15 @@ impl FixSearch<'_, '_> {
                     ),
                 ),
             });
-            // These rest on an assumption about the user's data or API, so they always get an alternative.
-            is_solved |= status == FixStatus::Works
-                && !matches!(patch, Patch::Constraint { .. } | Patch::IdempotencyKey);
+            let (status, evidence) = match (&patch, status) {
+                // The right key may be one that only the job's code can derive.
+                (Patch::IdempotencyKey, FixStatus::Fails) => {
+                    (FixStatus::Untested, format!("The audit's own key was not enough. {evidence}"))
+                }
+                _ => (status, evidence),
+            };
+            // A constraint rests on an assumption about the user's data, so it always gets an alternative.
+            is_solved |= status == FixStatus::Works && !matches!(patch, Patch::Constraint { .. });
             fixes.push(Fix { status, evidence, ..fix });
         }
         fixes

@@ -9,9 +9,13 @@ use super::{Sandbox, assert_says, eventually};
 use crate::json_schema::{assert_described, published};
 use crate::support::{Ran, send};
 
-const ROOT: &str = env!("CARGO_MANIFEST_DIR");
+pub(super) const ROOT: &str = env!("CARGO_MANIFEST_DIR");
 
 pub(super) fn audit(sandbox: &Sandbox, job: &str, flags: &str) -> Command {
+    audit_with_fixes(sandbox, job, &format!("{flags} --no-fixes"))
+}
+
+pub(super) fn audit_with_fixes(sandbox: &Sandbox, job: &str, flags: &str) -> Command {
     let mut command = sandbox.command(&format!("audit {flags}"));
     // Each of the many processes would otherwise compile its imports, or write into the source tree.
     command.env("PYTHONPYCACHEPREFIX", concat!(env!("CARGO_TARGET_TMPDIR"), "/pycache"));
@@ -60,7 +64,9 @@ fn bad_settings_are_refused_before_anything_runs() {
     let sandbox = Sandbox::new("job-refusals");
     fs::write(sandbox.path("job.toml"), "format = 'fencepost.job/1'\njob = 'true'\nschema = 'a.sql'\n")
         .unwrap();
-    fs::write(sandbox.path("a.sql"), b"\xff\xfeS\0").unwrap();
+    fs::write(sandbox.path("a.sql"), b"SELECT\0").unwrap();
+    fs::write(sandbox.path("outer.sql"), "\\ir inner.sql").unwrap();
+    fs::write(sandbox.path("inner.sql"), "SELECT 1;").unwrap();
     for (line, reason) in [
         ("--schema a.sql", "add --job"),
         ("--job true --library redis-py", "cannot be used with"),
@@ -72,8 +78,10 @@ fn bad_settings_are_refused_before_anything_runs() {
         ("--job true --schedule expiry", "such as expiry:3"),
         ("--job true --allow-address https://a", "for example: localhost:9200"),
         ("--job true --schema missing.sql", "cannot read missing.sql"),
-        ("job.toml", "a.sql: this is not UTF-8 text"),
-        ("job.toml --json a.sql", "a file that the command reads"),
+        ("job.toml", "a.sql:1: this is not text"),
+        ("--job true --prepare SELECT", "needs a service"),
+        ("--job true --http-response {}", "without an endpoint"),
+        ("--job true --schema outer.sql --json inner.sql", "a file that the command reads"),
     ] {
         let ran = sandbox.run(sandbox.command(&format!("audit {line}")), 2);
         assert_says(&ran.stderr, &[reason]);
@@ -84,7 +92,8 @@ fn bad_settings_are_refused_before_anything_runs() {
 #[test]
 fn the_example_file_is_what_print_writes() {
     let sandbox = Sandbox::new("job-print");
-    let ran = sandbox.run(audit(&sandbox, "python3 broken.py", "--schema schema.sql --isolate --print"), 0);
+    let ran = sandbox
+        .run(audit_with_fixes(&sandbox, "python3 broken.py", "--schema schema.sql --isolate --print"), 0);
     assert_eq!(ran.stdout, include_str!("../../../examples/job/broken.toml"));
 }
 
@@ -99,7 +108,13 @@ fn real_job_example_fails_in_every_format_and_its_schedule_repeats() {
     {
         assert_says(
             output,
-            &["loses an update when two instances run at once", "before it commits", "order:5"],
+            &[
+                "loses an update when two instances run at once",
+                "before it commits",
+                "order:5",
+                "id = 1 FOR UPDATE",
+                "It prevents this race",
+            ],
         );
     }
     let card: Value = serde_json::from_str(&sandbox.read("a.json")).unwrap();

@@ -224,7 +224,7 @@ impl<'r> History<'r> {
                     Anomaly::CheckThenAct => 1 + u8::from(act.meets(write) || is_harmful),
                     _ => 0,
                 };
-                (weight, !is_refreshed, write.index < act.index, is_harmful, std::cmp::Reverse(act.index))
+                (weight, write.index < act.index, !is_refreshed, is_harmful, std::cmp::Reverse(act.index))
             },
         );
         self.deadlock().filter(|_| self.differences.is_empty()).or(best)

@@ -239,14 +239,13 @@ impl<'h> Section<'h> {
         let has_snapshot =
             self.is_postgres() && matches!(self.race.anomaly, Anomaly::LostUpdate | Anomaly::ReadSkew);
         let level = if has_snapshot { "REPEATABLE READ" } else { "SERIALIZABLE" };
+        let set = format!("SET TRANSACTION ISOLATION LEVEL {level}");
         let (opening, sql) = match self.is_postgres() {
-            true => (
-                vec![format!("SET TRANSACTION ISOLATION LEVEL {level}")],
-                vec![format!("BEGIN ISOLATION LEVEL {level}")],
-            ),
-            false => ["SET SESSION", "SET"]
-                .map(|set| vec![format!("{set} TRANSACTION ISOLATION LEVEL {level}"), "BEGIN".to_owned()])
-                .into(),
+            true => (vec![set], vec![format!("BEGIN ISOLATION LEVEL {level}")]),
+            // MySQL sets the level only between transactions, so the one that is still empty begins again.
+            false => {
+                (vec!["COMMIT".to_owned(), set.clone(), "BEGIN".to_owned()], vec![set, "BEGIN".to_owned()])
+            }
         };
         Candidate::new(
             &self.within_transaction(&format!("raise the isolation level to {level}")),

@@ -4,11 +4,12 @@ use std::fs::{self, File};
 use std::io::Read;
 
 use fencepost_scenarios::audit::Status;
-use fencepost_scenarios::internal::job::{Condition, ConditionResult, JobAudit, Schedule, Setting};
+use fencepost_scenarios::internal::job::{ConditionResult, JobAudit, Schedule, Setting};
 use flate2::read::GzDecoder;
 
 use super::Recording;
-use crate::job::search::measure;
+use crate::job::fix::candidates::candidates_for;
+use crate::job::search::{Scope, measure};
 
 const JOBS: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../tests/jobs");
 
@@ -18,10 +19,10 @@ fn known_jobs() -> Vec<Vec<String>> {
     table.lines().skip(1).map(|line| line.split('\t').map(str::to_owned).collect()).collect()
 }
 
+/// Returns the audit, with the candidates for a fix as if none had been tried.
 fn judged(row: &[String], prunes: bool, only: Option<Schedule>) -> JobAudit {
     use Setting::{Allow, Check, Ignore, Only, Require, Rival};
-    let results = Condition::ALL.map(|condition| ConditionResult::not_tested(condition, "")).to_vec();
-    let (mut audit, mut json) = (JobAudit { results, only, ..JobAudit::default() }, String::new());
+    let (mut audit, mut json) = (JobAudit::untested(&Default::default(), only), String::new());
     for (name, value) in row[2..].iter().filter_map(|flag| flag.split_once('=')) {
         for setting in [Allow, Check, Ignore, Only, Require, Rival]
             .into_iter()
@@ -34,8 +35,11 @@ fn judged(row: &[String], prunes: bool, only: Option<Schedule>) -> JobAudit {
         .read_to_string(&mut json)
         .unwrap();
     let mut recording: Recording<'_> = serde_json::from_str(&json).unwrap();
-    if let Err(error) = measure(&mut recording, &mut audit, prunes, &|_, _| {}) {
-        panic!("{}: {error}", row[0]);
+    let scope = if prunes { Scope::Pruned } else { Scope::Exhaustive };
+    let study = measure(&mut recording, &mut audit, scope, &|_, _| {})
+        .unwrap_or_else(|error| panic!("{}: {error}", row[0]));
+    if let Some((finding, study)) = audit.failure().and_then(|result| result.finding.as_ref()).zip(study) {
+        audit.fixes = candidates_for(finding, &study).into_iter().map(|candidate| candidate.fix).collect();
     }
     audit
 }
@@ -113,4 +117,36 @@ fn a_read_of_the_catalogue_does_not_shift_the_number_of_a_schedule() {
     let failing = |only| judged(&row, true, only).results[0].finding.as_ref().unwrap().schedule;
     let schedule = failing(None);
     assert_eq!((schedule.to_string().as_str(), failing(Some(schedule))), ("order:2", schedule));
+}
+
+#[test]
+fn a_failure_has_its_anomaly_its_business_data_and_a_fitting_candidate() {
+    for (name, anomaly, place, candidate) in [
+        ("code_racy", "LostUpdate", "wallets", "WHERE id = 1 FOR UPDATE"),
+        ("early_release", "LostUpdate", "accounts", "Release the lock (lock:1)"),
+        ("with_heartbeat", "LostUpdate", "total", "[]"),
+        ("sign_up", "DuplicateInsert", "guests", "ON guests ((lower(email)))"),
+        ("next_number", "DuplicateInsert", "receipts", "ON receipts (year, number)"),
+        (
+            "overlap",
+            "WriteSkew",
+            "bookings",
+            "(room WITH =, tstzrange(starts, ends) WITH &&) WHERE (NOT is_cancelled)",
+        ),
+        ("on_call", "WriteSkew", "staff", "SERIALIZABLE"),
+        ("redeem_code", "CheckThenAct", "codes", "pg_advisory_lock"),
+        ("unkeyed_call", "CheckThenAct", "POST /calls", "Idempotency-Key"),
+        ("deadlock", "Deadlock", "", "pg_advisory_xact_lock"),
+    ] {
+        let audit = judged(known_jobs().iter().find(|row| row[0] == name).unwrap(), true, None);
+        let finding = audit.failure().unwrap().finding.as_ref().unwrap();
+        let (cycle, fixes) = (finding.cycle.as_ref().expect(name), format!("{:?}", audit.fixes));
+        let first = finding.differences.first().map_or("", |first| &first.place);
+        assert_eq!((format!("{:?}", cycle.anomaly).as_str(), first), (anomaly, place), "{name}");
+        assert!(fixes.contains(candidate), "{name}: {fixes}");
+        for step in 1..=4 {
+            let is_marked = finding.events.iter().any(|event| event.cycle_step == Some(step));
+            assert_eq!(cycle.story.contains(&format!("[{step}]")), is_marked, "{name}");
+        }
+    }
 }

@@ -81,7 +81,7 @@ impl Store for Mysql {
         if !start.is_empty() {
             writer.client.query(start).unwrap();
         }
-        writer.client.send(&bind(last, parameters)).unwrap();
+        writer.client.send(bind(last, parameters)).unwrap();
         writer.is_counted = !["COMMIT;", "ROLLBACK;"].iter().any(|end| request.ends_with(end));
     }
 

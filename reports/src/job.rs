@@ -253,6 +253,7 @@ impl JobCard<'_> {
             // A job that reads its own log makes it look like data.
             let may_be_log = |difference: &Difference| {
                 difference.is_stored()
+                    && finding.cycle.as_ref().is_none_or(|cycle| cycle.data != difference.place)
                     && difference.is_count
                     && finding.harm <= Harm::Different
                     && self.audit.job.selected.is_empty()

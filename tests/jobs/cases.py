@@ -84,6 +84,19 @@ def unlocked_list() -> None:
     sql("UPDATE accounts SET devices = %s WHERE id = 1", json.dumps([*devices, OWNER]))
 
 
+def transfer_from_snapshot() -> None:
+    """In MySQL, the first read fixes the snapshot of the later ones."""
+    with transaction():
+        sql("SELECT count(*) FROM tasks")
+        for account, amount in ((1, -10), (2, 10)):
+            old = sql("SELECT balance FROM accounts WHERE id = %s", account)
+            sql("UPDATE accounts SET balance = %s WHERE id = %s", old + amount, account)
+
+
+def second_account() -> None:
+    sql("INSERT INTO accounts (id, balance) VALUES (2, 0)")
+
+
 def early_read() -> None:
     old = balance()
     with lock():

@@ -34,7 +34,8 @@ pub(crate) struct FixSearch<'s, 'a> {
 impl FixSearch<'_, '_> {
     /// Tries the candidates in order. An error or a signal only leaves some of them untested.
     pub(crate) fn run(&mut self, job: &Job, candidates: Vec<Candidate>) -> Vec<Fix> {
-        let (started, mut fixes, mut is_solved) = (Instant::now(), Vec::new(), false);
+        let (started, mut fixes, mut constraints, mut is_solved) =
+            (Instant::now(), Vec::new(), Vec::new(), false);
         for Candidate { fix, patch } in candidates {
             if is_solved && (started.elapsed() > ALTERNATIVES_WITHIN || self.bench.is_stopped()) {
                 break;
@@ -56,11 +57,12 @@ impl FixSearch<'_, '_> {
                 }
                 _ => (status, evidence),
             };
-            // A constraint rests on an assumption about the user's data, so it always gets an alternative.
-            is_solved |= status == FixStatus::Works && !matches!(patch, Patch::Constraint { .. });
-            fixes.push(Fix { status, evidence, ..fix });
+            // A constraint rests on an assumption about the user's data, so an alternative is listed before it.
+            let is_constraint = matches!(patch, Patch::Constraint { .. });
+            is_solved |= status == FixStatus::Works && !is_constraint;
+            if is_constraint { &mut constraints } else { &mut fixes }.push(Fix { status, evidence, ..fix });
         }
-        fixes
+        [fixes, constraints].concat()
     }
 
     fn attempt(&mut self, job: &Job, patch: &Patch) -> Result<(FixStatus, String), Error> {

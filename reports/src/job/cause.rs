@@ -1,6 +1,6 @@
 //! Names the anomaly and the mistake of a failed run, and gives the advice that follows from them.
 
-use fencepost_scenarios::internal::job::{Anomaly, Cycle, Finding, Mistake};
+use fencepost_scenarios::internal::job::{Anomaly, Cycle, Finding, Harm, Mistake};
 use fencepost_scenarios::storage::Storage;
 
 use crate::audit::one_line;
@@ -31,6 +31,11 @@ pub(super) fn cause(finding: &Finding) -> String {
 /// Returns what to change, as far as the requests show that.
 pub(super) fn advice(finding: &Finding) -> Option<String> {
     match (&finding.mistake, &finding.cycle) {
+        (_, Some(Cycle { anomaly: Anomaly::DuplicateInsert, data, .. })) if finding.harm == Harm::Error => {
+            Some(one_line(&format!(
+                "The server has refused the second row of {data}, so the data is safe. Catch that error, and run the check again."
+            )))
+        }
         (None | Some(Mistake::NoLock | Mistake::NoFence(_)), Some(cycle)) => {
             Some(one_line(&advice_on_cycle(cycle)))
         }

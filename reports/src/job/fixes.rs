@@ -2,7 +2,7 @@
 
 use fencepost_checker::history::FenceMode;
 use fencepost_scenarios::audit::Status;
-use fencepost_scenarios::internal::job::{Anomaly, Finding, Fix, FixStatus, JobAudit, Mistake};
+use fencepost_scenarios::internal::job::{Anomaly, Finding, Fix, FixStatus, Harm, JobAudit, Mistake};
 use fencepost_scenarios::storage::Storage;
 
 use super::cause::advice;
@@ -19,12 +19,12 @@ fn failure(audit: &JobAudit) -> Option<&Finding> {
     decisive(audit).filter(|result| result.status == Status::Failed)?.finding.as_ref()
 }
 
-/// Returns the fixes from the best. Advice is added if none works, or if the job's own locking has a mistake.
+/// Returns the fixes from the best. Advice is added if none works, if the job's own locking has a mistake, or after an error.
 pub(super) fn listed(audit: &JobAudit) -> Vec<Fix> {
     let mut fixes = audit.fixes.clone();
     let is_solved = fixes.iter().any(|fix| fix.status == FixStatus::Works);
     let needs_advice = |finding: &&Finding| match finding.mistake {
-        None | Some(Mistake::NoLock | Mistake::NoFence(_)) => !is_solved,
+        None | Some(Mistake::NoLock | Mistake::NoFence(_)) => !is_solved || finding.harm == Harm::Error,
         // The search tries this very advice.
         Some(Mistake::ReleaseBeforeCommit(_) | Mistake::WriteAfterRelease(_) | Mistake::NoIdempotencyKey) => {
             fixes.is_empty()
@@ -56,13 +56,9 @@ fn described(Fix { change, sql, consequence, status, evidence }: &Fix) -> Vec<Bl
         FixStatus::Works => Label::new("Works:", Signal::Pass),
         FixStatus::Partial => Label::new("Not enough:", Signal::Warn),
         FixStatus::Untested => Label::new("Untested:", Signal::Unknown),
-        FixStatus::Fails => {
-            return vec![Block::led(
-                Label::new("Does not work:", Signal::Fail),
-                one_line(&format!("{change} {evidence}")),
-            )];
-        }
+        FixStatus::Fails => Label::new("Does not work:", Signal::Fail),
     };
+    let consequence = if *status == FixStatus::Fails { "" } else { consequence };
     let code = (!sql.is_empty()).then(|| {
         Block::code("sql", Vec::from_iter(sql.iter().map(|statement| laid_out(statement))).join("\n"))
     });

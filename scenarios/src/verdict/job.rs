@@ -34,7 +34,7 @@ pub struct JobAudit {
     pub masked: Vec<String>,
     /// The requests that the two instances were given.
     pub variety: Variety,
-    /// The changes that were considered for the failure, in the order in which they were tried.
+    /// The changes that were considered for the failure.
     pub fixes: Vec<Fix>,
     /// Sentences that qualify the results.
     pub notes: Vec<String>,

@@ -370,7 +370,10 @@ fn replaced_rival<'c>(equal: &Comparison, others: &[&'c Comparison]) -> Option<&
 /// Tells a lost change of a number from a doubled one by the direction in which serial runs move it.
 fn with_direction(mut differences: Vec<Difference>, profile: &Profile) -> Vec<Difference> {
     for difference in &mut differences {
-        if let Some((step, excess)) = profile.steps.get(&difference.name).zip(excess(difference)) {
+        let steps = profile.steps.iter().filter(|((name, _), _)| *name == difference.name);
+        if let Some(((_, step), excess)) =
+            steps.max_by_key(|((_, row), _)| *row == difference.row).zip(excess(difference))
+        {
             difference.harm = if excess * step > 0.0 { Harm::Doubled } else { Harm::Lost };
         }
     }

@@ -55,8 +55,8 @@ pub(crate) struct Profile {
     pub(crate) work: Vec<(Program, BTreeSet<String>)>,
     /// The place and the name of each difference between the prepared data and that after a serial run.
     pub(crate) touched: BTreeSet<(String, String)>,
-    /// The amount by which a second run changes each number that it changes.
-    pub(crate) steps: BTreeMap<String, f64>,
+    /// The amount by which a second run changes each number that it changes, by its name and its row.
+    pub(crate) steps: BTreeMap<(String, String), f64>,
 }
 
 impl Profile {
@@ -74,7 +74,7 @@ impl Profile {
         }
         let both = states.keys().find(|order| order.programs.len() == 2);
         for change in both.into_iter().flat_map(|both| differences(&view(both), &view(&both.prefix(1)))) {
-            profile.steps.extend(excess(&change).map(|step| (change.name, step)));
+            profile.steps.extend(excess(&change).map(|step| ((change.name, change.row), step)));
         }
         profile.learn_requests();
         profile

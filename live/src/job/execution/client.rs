@@ -3,7 +3,7 @@
 use std::io::{Read, Write};
 use std::time::Duration;
 
-use fencepost_logs::internal::Secrets;
+use fencepost_logs::internal::{Secrets, pattern};
 use fencepost_scenarios::internal::job::Trigger;
 use fencepost_scenarios::internal::shorten;
 
@@ -55,5 +55,11 @@ pub(crate) fn excerpt_of(Parsed { start, text, .. }: &Parsed) -> String {
     // Cutting the text could separate a secret from its label.
     let mut body = text.clone();
     Secrets::inherited().clone().redact_all(vec![&mut body]);
+    if body.trim_start().starts_with('<') {
+        body = pattern!(r"(?is)<style.*?</style>|<script.*?</script>|<[^>]*>")
+            .replace_all(&body, " ")
+            .into_owned();
+    }
+    let body = if start.ends_with(body.trim()) { "" } else { &body };
     shorten(&Vec::from_iter(start.split_whitespace().chain(body.split_whitespace())).join(" "), EXCERPT_WIDTH)
 }

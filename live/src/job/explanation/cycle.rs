@@ -111,30 +111,21 @@ impl<'r> History<'r> {
         earlier.take_while(|sent| sent.summary.is_in_transaction).last().unwrap_or(operation.sent)
     }
 
-    /// Returns each read with the first write that it has missed.
+    /// Returns each read with a write that it has missed.
     pub(crate) fn stale_reads(&self) -> Vec<StaleRead<'_>> {
-        let with_snapshots = |has_snapshots: bool| {
-            let reads = self
-                .operations
-                .iter()
-                .filter(|read| read.touch.verb == Verb::Read && read.sent.ended.is_some());
-            Vec::from_iter(reads.filter_map(|read| {
-                let is_of_snapshot =
-                    has_snapshots && read.sent.server == Server::Mysql && !read.sent.locks_rows();
-                let time = if is_of_snapshot { self.transaction_start(read) } else { read.sent }.ended;
-                let write = self
-                    .writes()
-                    .find(|write| write.is_rival_of(read) && write.meets(read) && time < write.committed)?;
-                Some(StaleRead { read, write })
-            }))
-        };
-        // By default, MySQL shows a transaction the data as of its first read.
-        let certain = with_snapshots(false);
-        if certain.iter().any(|stale| self.races_of(*stale, &certain).next().is_some()) {
-            certain
-        } else {
-            with_snapshots(true)
-        }
+        let reads =
+            self.operations.iter().filter(|read| read.touch.verb == Verb::Read && read.sent.ended.is_some());
+        Vec::from_iter(reads.filter_map(|read| {
+            // By default, MySQL shows a transaction the data as of its first read.
+            let is_of_snapshot = read.sent.server == Server::Mysql && !read.sent.locks_rows();
+            let time = if is_of_snapshot { self.transaction_start(read) } else { read.sent }.ended;
+            let missed = self
+                .writes()
+                .filter(|write| write.is_rival_of(read) && write.meets(read) && time < write.committed);
+            // Where a read names no key, the write of the same pass through the code is the likeliest to have its row.
+            let write = missed.min_by_key(|write| write.sent.stop.occurrence != read.sent.stop.occurrence)?;
+            Some(StaleRead { read, write })
+        }))
     }
 
     /// Returns `true` if an operation is on the table, key or endpoint of a difference.
@@ -162,7 +153,14 @@ impl<'r> History<'r> {
                 .filter(|_| act.sent.server.is_database())
                 .unwrap_or_default()
                 .to_lowercase();
+            let mut key = difference.row.split(", ").filter_map(|cell| cell.split_once(" = "));
             !difference.is_count
+                && key.all(|(column, value)| {
+                    act.touch
+                        .values
+                        .get(column)
+                        .is_none_or(|own| own.eq_ignore_ascii_case(value) || value.parse::<i64>().is_err())
+                })
                 && self.concerns(act, difference)
                 && act.touch.overwritten.contains(&column)
                 && [read, write].iter().all(|operation| operation.touch.has_column(&column))
@@ -198,9 +196,9 @@ impl<'r> History<'r> {
             } else if is_missed && !shares_row {
                 Anomaly::WriteSkew
             } else {
-                rival_writes()
-                    .any(|other| other.touch.place == act.touch.place)
-                    .then_some(Anomaly::CheckThenAct)?
+                let precedes =
+                    |other: &Operation<'_>| other.touch.place == act.touch.place && other.index < act.index;
+                (is_missed || rival_writes().any(precedes)).then_some(Anomaly::CheckThenAct)?
             };
             Some(Race { anomaly, read, write, act })
         })
@@ -224,7 +222,14 @@ impl<'r> History<'r> {
                     Anomaly::CheckThenAct => 1 + u8::from(act.meets(write) || is_harmful),
                     _ => 0,
                 };
-                (weight, write.index < act.index, !is_refreshed, is_harmful, std::cmp::Reverse(act.index))
+                (
+                    weight,
+                    read.sent.ended < write.committed,
+                    write.index < act.index,
+                    !is_refreshed,
+                    is_harmful,
+                    std::cmp::Reverse(act.index),
+                )
             },
         );
         self.deadlock().filter(|_| self.differences.is_empty()).or(best)

@@ -14,6 +14,9 @@ use crate::job::record::patch::Patch;
 use crate::job::search::Study;
 use crate::wire::sql::condense;
 
+/// The most statements of one form that a fix shows.
+const REPEATS_SHOWN: usize = 3;
+
 /// A fix as the report words it, and the patch that has the same effect.
 pub(crate) struct Candidate {
     pub(crate) fix: Fix,
@@ -49,7 +52,7 @@ pub(crate) fn candidates_for(finding: &Finding, Study { profile, failed, .. }: &
     let has_end = profile.traces.iter().all(|trace| !trace.is_worker);
     let is_atomic = section.fits_one_transaction() && (has_end || section.is_in_transaction());
     let is_deadlock = race.anomaly == Anomaly::Deadlock;
-    candidates.extend(section.row_locks().filter(|_| is_atomic && !is_deadlock));
+    candidates.extend(section.row_locks().into_iter().filter(|_| is_atomic && !is_deadlock));
     if race.act.touch.verb == Verb::Insert && race.act.committed.is_some() {
         candidates.extend(constraint_for(race.read, race.anomaly, &record.state));
     }
@@ -175,32 +178,60 @@ impl<'h> Section<'h> {
         }
     }
 
-    fn row_locks(&self) -> Option<Candidate> {
-        self.race.read.touch.lock_clause.as_ref()?;
-        let (mut suffixes, mut sql) = (BTreeMap::new(), Vec::new());
-        for StaleRead { read: Operation { sent, touch, .. }, .. } in &self.reads {
-            if let Some(clause) = touch
-                .lock_clause
-                .as_ref()
-                .filter(|_| !suffixes.contains_key(&signature(sent, touch.statement)))
-            {
-                suffixes.insert(signature(sent, touch.statement), clause.clone());
-                sql.push(format!("{} {clause}", condense(&sent.statements[touch.statement])));
+    /// Locks the last read of each instance, and then, if there are more, all that were stale.
+    fn row_locks(&self) -> Vec<Candidate> {
+        let Race { read, write, act, .. } = self.race;
+        let all = Vec::from_iter(self.reads.iter().map(|stale| stale.read));
+        let other = all.iter().copied().rfind(|own| {
+            own.sent.instance == write.sent.instance
+                && [read, act].iter().any(|part| own.touch.place == part.touch.place)
+        });
+        let suffixes = |reads: Vec<&Operation<'_>>| {
+            BTreeMap::from_iter(reads.iter().filter_map(|own| {
+                Some((signature(own.sent, own.touch.statement), own.touch.lock_clause.clone()?))
+            }))
+        };
+        let mut choices = vec![suffixes(other.into_iter().chain([read]).collect()), suffixes(all)];
+        choices.dedup();
+        choices
+            .into_iter()
+            .filter(|_| read.touch.lock_clause.is_some())
+            .map(|suffixes| self.locking(suffixes))
+            .collect()
+    }
+
+    /// The patch changes every statement of a form, wherever the code sends it, so the fix shows each of them.
+    fn locking(&self, suffixes: BTreeMap<String, String>) -> Candidate {
+        let mut statements = Vec::<(String, usize, String)>::new();
+        for Operation { sent, touch, .. } in &self.history.operations {
+            let form = signature(sent, touch.statement);
+            let Some(clause) = suffixes.get(&form).filter(|_| sent.stop.occurrence < REPEATS_SHOWN) else {
+                continue;
+            };
+            if !statements.iter().any(|(known, pass, _)| (known, *pass) == (&form, sent.stop.occurrence)) {
+                statements.push((
+                    form,
+                    sent.stop.occurrence,
+                    format!("{} {clause}", condense(&sent.statements[touch.statement])),
+                ));
             }
         }
-        let change = self.within_transaction(if sql.len() > 1 {
-            "add FOR UPDATE to these reads"
+        let change = self.within_transaction(if statements.len() > 1 {
+            "add FOR UPDATE to every read like these"
         } else {
             "add FOR UPDATE to the read"
         });
-        let patch =
-            Patch::Transaction { starts: suffixes.keys().cloned().collect(), opening: Vec::new(), suffixes };
-        Some(Candidate::new(
+        let snapshot = if self.is_postgres() {
+            ""
+        } else {
+            " Its reads without FOR UPDATE can still see an older snapshot."
+        };
+        Candidate::new(
             &change,
-            self.transaction(sql),
-            "A second caller waits until the first commits, and then reads its result.",
-            patch,
-        ))
+            self.transaction(statements.into_iter().map(|(_, _, sql)| sql)),
+            &format!("A second caller waits there until the first commits.{snapshot}"),
+            Patch::Transaction { starts: suffixes.keys().cloned().collect(), opening: Vec::new(), suffixes },
+        )
     }
 
     fn opened_with(&self, opening: Vec<String>) -> Patch {

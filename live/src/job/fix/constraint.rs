@@ -35,7 +35,15 @@ pub(crate) fn constraint_for(check: &Operation<'_>, anomaly: Anomaly, state: &St
             format!("DROP INDEX {name} ON {table}")
         };
         let add = vec![format!("CREATE UNIQUE INDEX {name} ON {table} ({}){filter}", keys.join(", "))];
-        ("Add a unique constraint.", add, remove, if is_postgres { "SQLSTATE 23505" } else { "error 1062" })
+        (
+            format!(
+                "If {place} must never have two such rows with the same {}, add a unique constraint.",
+                keys.join(" and ")
+            ),
+            add,
+            remove,
+            if is_postgres { "SQLSTATE 23505" } else { "error 1062" },
+        )
     } else {
         let range = range_of(&bounds, place, state).filter(|_| is_postgres && check.finds_nothing())?;
         let equal = String::from_iter(keys.iter().map(|key| format!("{key} WITH =, ")));
@@ -44,17 +52,17 @@ pub(crate) fn constraint_for(check: &Operation<'_>, anomaly: Anomaly, state: &St
         );
         let add = vec!["CREATE EXTENSION IF NOT EXISTS btree_gist".to_owned(), exclusion];
         (
-            "Add an exclusion constraint.",
+            format!("If such rows of {place} must never overlap, add an exclusion constraint."),
             add,
             format!("ALTER TABLE {table} DROP CONSTRAINT {place}_no_overlap"),
             "SQLSTATE 23P01",
         )
     };
     let consequence = format!(
-        "Catch the error of the second insert ({error}), and run the check again. Use this fix only if two such rows are never \
-         valid, which the prepared data cannot show."
+        "Catch the error of the second insert ({error}), and run the check again. The audit cannot tell such a rule from a limit \
+         that happens to be 1 in the prepared data."
     );
-    Some(Candidate::new(change, add.clone(), &consequence, Patch::Constraint { add, remove }))
+    Some(Candidate::new(&change, add.clone(), &consequence, Patch::Constraint { add, remove }))
 }
 
 /// Returns the range that a check for an overlap tests. The stored rows show its type.

@@ -91,6 +91,7 @@ fn a_result_says_what_it_rests_on() {
         ("logged_skip", "logged that it was refused"),
         ("claim_counted", "counted as another attempt"),
         ("claim_logged", "a takeover left records of its own"),
+        ("transfer_from_snapshot", "A read it from the older snapshot"),
         ("timed_poller", "pauses before GET paused"),
         ("brief_damage", "expires too soon to show"),
         ("crashing_rival", "The rival fails in every schedule"),
@@ -124,6 +125,7 @@ fn a_failure_has_its_anomaly_its_business_data_and_a_fitting_candidate() {
     for (name, anomaly, place, candidate) in [
         ("code_racy", "LostUpdate", "wallets", "WHERE id = 1 FOR UPDATE"),
         ("early_release", "LostUpdate", "accounts", "Release the lock (lock:1)"),
+        ("transfer_from_snapshot", "LostUpdate", "accounts", "WHERE id = 2 FOR UPDATE"),
         ("with_heartbeat", "LostUpdate", "total", "[]"),
         ("sign_up", "DuplicateInsert", "guests", "ON guests ((lower(email)))"),
         ("next_number", "DuplicateInsert", "receipts", "ON receipts (year, number)"),

@@ -165,11 +165,17 @@ fn check_endings(states: &States, surroundings: &Surroundings) -> Result<(), Unt
             .iter()
             .filter(|(order, _)| order.programs.last() == Some(&program))
             .map(|(_, serial)| serial);
-        let Some(Serial { ending: Some(ending), output, refusal, .. }) = own.clone().next() else { continue };
+        let Some(Serial { ending: Some(ending), output, refusal, exchanges, .. }) = own.clone().next() else {
+            continue;
+        };
         if matches!(ending, Ending::Exited(Some(code)) if NOT_A_COMMAND.contains(code)) {
             let problem = format!("the shell cannot run the {name}: it {}", ending.describe());
             return Err(Untestable::Fatal(ProcessError::Failed { problem, tail: output.clone() }.into()));
         }
+        let error = exchanges.iter().find(|sent| sent.is_error());
+        let cause = error
+            .map(|sent| format!(" The server reported \"{}\" for: {}", sent.response, sent.shown))
+            .unwrap_or_default();
         if let Some(refusal) = refusal.as_ref().filter(|_| !own.clone().any(Serial::has_succeeded)) {
             let advice = match ending {
                 Ending::Responded(Some(401 | 403)) => {
@@ -183,7 +189,7 @@ fn check_endings(states: &States, surroundings: &Surroundings) -> Result<(), Unt
             };
             let request = ["request", "second request"][program];
             return Err(obstacle(
-                &format!("The {request} fails even when it runs alone: {refusal}"),
+                &format!("The {request} fails even when it runs alone: {refusal}.{cause}"),
                 advice,
                 output,
             ));
@@ -196,7 +202,7 @@ fn check_endings(states: &States, surroundings: &Surroundings) -> Result<(), Unt
         if !own.clone().any(Serial::has_succeeded) {
             let advice = advice_after_failure(surroundings);
             return Err(obstacle(
-                &format!("The {name} {} even when it runs alone.", ending.describe()),
+                &format!("The {name} {} even when it runs alone.{cause}", ending.describe()),
                 advice,
                 output,
             ));

@@ -33,7 +33,7 @@ impl History<'_> {
                 difference.is_stored() || difference.harm != Harm::Doubled,
                 lost != Some(difference),
                 !(difference.harm == Harm::Unrefused
-                    || difference.is_count && self.concerns(read, difference)),
+                    || difference.harm == Harm::Doubled && self.concerns(read, difference)),
                 !uses().any(|operation| operation.touch.verb == Verb::Read),
                 difference.harm,
                 uses().next().map_or(usize::MAX, |first| first.index),
@@ -117,6 +117,11 @@ impl History<'_> {
         let (name, data, target) =
             (data.clone(), format!("{}{data}", key(write)), format!("{}{target}", key(act)));
         let start = match write.index < read.index {
+            true if read.sent.ended > write.committed => {
+                format!(
+                    "{writer} changed {data}{at_write}, {reader} read it from the older snapshot of its transaction{at_read}"
+                )
+            }
             true => format!(
                 "{writer} changed {data}{at_write}, {reader} read it without seeing that change{at_read}"
             ),
@@ -148,6 +153,10 @@ impl History<'_> {
                 place_name(read)
             ),
         };
+        // A write without its commit would look as if it had been rolled back.
+        let ends = [write, act]
+            .map(|own| self.record.exchanges.iter().position(|sent| sent.granted == own.committed));
+        let highlights = ends.into_iter().flatten().map(|index| (index, None)).chain(highlights).collect();
         (Cycle { anomaly, story, data: name, storage: read.sent.server.storage() }, highlights)
     }
 }

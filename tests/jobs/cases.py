@@ -97,6 +97,13 @@ def second_account() -> None:
     sql("INSERT INTO accounts (id, balance) VALUES (2, 0)")
 
 
+def unlocked_charge() -> None:
+    if sql("SELECT state FROM tasks WHERE id = 1") != "new":
+        sys.exit("It is paid.")
+    call({"task": 1})
+    sql("UPDATE tasks SET state = 'done' WHERE id = 1")
+
+
 def early_read() -> None:
     old = balance()
     with lock():

@@ -9,10 +9,13 @@ use super::fix::candidates::candidates_for;
 use super::record::exchange::Server;
 use super::recording::{RECORD_TO, Recording};
 use super::search::{Scope, Study, measure};
-use super::servers::handshake::Demand;
+use super::servers::handshake::{Demand, Handshakes};
 use super::variants::{Variant, measure_variants};
 use crate::process::lock;
 use crate::{Error, ProcessError};
+
+/// The verdict, and what the search has learnt about each variant.
+type Judged = Result<(JobAudit, Vec<Study>), Error>;
 
 pub(crate) struct Attempt<'a> {
     pub(crate) bench: Bench<'a>,
@@ -21,40 +24,33 @@ pub(crate) struct Attempt<'a> {
 }
 
 impl Attempt<'_> {
-    /// Returns the verdict, and what the search has learnt about each variant.
-    pub(crate) fn judge(&mut self, untested: &JobAudit) -> Result<(JobAudit, Vec<Study>), Error> {
-        let result = self.search(untested.clone());
-        let demands = std::mem::take(&mut lock(&self.bench.servers.gate.handshakes).demands);
-        let output = match &result {
-            Ok((JobAudit { obstacle: Some(obstacle), .. }, _)) => obstacle.output.clone(),
-            Err(Error::Process(ProcessError::Failed { tail, .. })) => tail.clone(),
-            Err(Error::Refused(message)) => message.lines().map(str::to_owned).collect(),
-            // Whatever the data showed, such requests were never held.
-            Ok(_) if demands.contains(&Demand::Compression) => Vec::new(),
-            _ => return result,
-        };
-        match demands.first() {
-            None => result,
-            Some(Demand::Tls(Server::Postgres)) if !self.bench.refuses_tls_in_url => {
-                self.bench.refuses_tls_in_url = true;
-                // A driver may also reject the parameter, and TLS is then still the problem.
-                match self.judge(untested) {
-                    Ok((audit, studies)) if audit.obstacle.is_none() || self.has_requests() => {
-                        Ok((audit, studies))
-                    }
-                    Err(Error::Interrupted) => Err(Error::Interrupted),
-                    _ => Ok((refused(untested, Demand::Tls(Server::Postgres), output), Vec::new())),
-                }
+    /// Audits the job, a second time if its driver has required TLS.
+    pub(crate) fn judge(&mut self, untested: &JobAudit) -> Judged {
+        let (mut result, mut handshakes) = self.watched_search(untested);
+        if output_of_failure(&result).is_some() && handshakes.demands.contains(&Demand::Tls(Server::Postgres))
+        {
+            self.bench.refuses_tls_in_url = true;
+            let (second, later) = self.watched_search(untested);
+            // A driver may also reject the parameter, and TLS is then still the problem.
+            if later.logins > handshakes.logins || output_of_failure(&second).is_none() {
+                (result, handshakes) = (second, later);
             }
-            Some(demand) => Ok((refused(untested, *demand, output), Vec::new())),
         }
+        // Whatever the data has shown, compressed requests were never held.
+        let is_unread = result.is_ok() && handshakes.demands.contains(&Demand::Compression);
+        let output = output_of_failure(&result).or(is_unread.then(Vec::new));
+        let Some((demand, output)) = handshakes.demands.first().zip(output) else { return result };
+        let [problem, advice] = demand.explain();
+        let obstacle = Some(Obstacle { problem, advice, output, differences: Vec::new() });
+        Ok((JobAudit { obstacle, ..untested.clone() }, Vec::new()))
     }
 
-    fn has_requests(&self) -> bool {
-        !self.bench.servers.gate.log().activity.is_empty()
+    fn watched_search(&mut self, untested: &JobAudit) -> (Judged, Handshakes) {
+        let result = self.search(untested.clone());
+        (result, std::mem::take(&mut lock(&self.bench.servers.gate.handshakes)))
     }
 
-    fn search(&mut self, mut audit: JobAudit) -> Result<(JobAudit, Vec<Study>), Error> {
+    fn search(&mut self, mut audit: JobAudit) -> Judged {
         self.bench.prepare()?;
         let search = |bench: &mut Bench<'_>, audit: &mut JobAudit| match std::env::var_os(RECORD_TO) {
             // Without pruning, so that a test can show that pruning changes no verdict.
@@ -96,10 +92,12 @@ impl Attempt<'_> {
     }
 }
 
-fn refused(untested: &JobAudit, demand: Demand, output: Vec<String>) -> JobAudit {
-    let [problem, advice] = demand.explain();
-    JobAudit {
-        obstacle: Some(Obstacle { problem, advice, output, differences: Vec::new() }),
-        ..untested.clone()
+/// Returns the job's last words if it could not be tested.
+fn output_of_failure(result: &Judged) -> Option<Vec<String>> {
+    match result {
+        Ok((audit, _)) => audit.obstacle.as_ref().map(|obstacle| obstacle.output.clone()),
+        Err(Error::Process(ProcessError::Failed { tail, .. })) => Some(tail.clone()),
+        Err(Error::Refused(message)) => Some(message.lines().map(str::to_owned).collect()),
+        Err(_) => None,
     }
 }

@@ -9,7 +9,7 @@ pub(crate) mod touch;
 pub(crate) mod untested;
 pub(crate) mod wording;
 
-use fencepost_scenarios::internal::job::{Condition, Difference, Finding, Harm, Mistake, Schedule};
+use fencepost_scenarios::internal::job::{Anomaly, Condition, Difference, Finding, Harm, Mistake, Schedule};
 
 use self::cycle::History;
 use self::mistake::find_mistake;
@@ -34,7 +34,10 @@ pub(crate) fn outcome_of(
     let finding = |differences: Vec<Difference>| {
         let mistake = find_mistake(record, profile, schedule, expiry, &differences);
         let plain = plain_finding(record, profile, schedule, &differences);
-        let harm = plain.differences.first().map_or(Harm::Different, |first| first.harm);
+        let is_lost = plain.cycle.as_ref().is_some_and(|cycle| cycle.anomaly == Anomaly::LostUpdate);
+        let harm = plain.differences.first().map_or(Harm::Different, |first| {
+            if is_lost && first.is_stored() { Harm::Lost } else { first.harm }
+        });
         Finding { harm, mistake, is_certain: true, ..plain }
     };
     let failed = |finding: Finding| Outcome::Failed(Box::new(finding));

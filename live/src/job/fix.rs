@@ -31,45 +31,58 @@ pub(crate) struct FixSearch<'s, 'a> {
     pub(crate) progress: &'s dyn Fn(u64, u64),
 }
 
+struct Assessment {
+    status: FixStatus,
+    evidence: String,
+    /// Whether the loser of a race fails with an error.
+    has_errors: bool,
+}
+
+fn assessed(status: FixStatus, evidence: &str) -> Assessment {
+    Assessment { status, evidence: evidence.to_owned(), has_errors: false }
+}
+
 impl FixSearch<'_, '_> {
     /// Tries the candidates in order. An error or a signal only leaves some of them untested.
     pub(crate) fn run(&mut self, job: &Job, candidates: Vec<Candidate>) -> Vec<Fix> {
-        let (started, mut fixes, mut constraints, mut is_solved) =
-            (Instant::now(), Vec::new(), Vec::new(), false);
-        for Candidate { fix, patch } in candidates {
+        let (started, mut fixes, mut fallbacks) = (Instant::now(), Vec::<Fix>::new(), Vec::new());
+        for candidate in candidates {
+            let is_solved = fixes.iter().any(|fix| fix.status == FixStatus::Works);
             if is_solved && (started.elapsed() > ALTERNATIVES_WITHIN || self.bench.is_stopped()) {
                 break;
             }
-            let (status, evidence) = self.attempt(job, &patch).unwrap_or_else(|error| match error {
-                Error::Interrupted => (FixStatus::Untested, "The search was stopped.".to_owned()),
-                error => (
-                    FixStatus::Untested,
-                    format!(
-                        "It could not be applied: {}.",
-                        error.to_string().lines().next().unwrap_or_default()
-                    ),
-                ),
-            });
-            let (status, evidence) = match (&patch, status) {
+            let Assessment { status, evidence, has_errors } =
+                self.attempt(job, &candidate).unwrap_or_else(|error| {
+                    let cause = error.to_string().lines().next().unwrap_or_default().to_owned();
+                    match error {
+                        Error::Interrupted => assessed(FixStatus::Untested, "The search was stopped."),
+                        _ => assessed(FixStatus::Untested, &format!("It could not be applied: {cause}.")),
+                    }
+                });
+            // A constraint assumes something about the user's data, and an error needs more code. Both get an alternative.
+            let is_fallback = has_errors || matches!(candidate.patch, Patch::Constraint { .. });
+            let fix = match (&candidate.patch, status) {
                 // The right key may be one that only the job's code can derive.
-                (Patch::IdempotencyKey, FixStatus::Fails) => {
-                    (FixStatus::Untested, format!("The audit's own key was not enough. {evidence}"))
-                }
-                _ => (status, evidence),
+                (Patch::IdempotencyKey, FixStatus::Fails) => Fix {
+                    evidence: format!("The audit's own key was not enough. {evidence}"),
+                    ..candidate.fix
+                },
+                _ => Fix { status, evidence, ..candidate.fix },
             };
-            // A constraint rests on an assumption about the user's data, so an alternative is listed before it.
-            let is_constraint = matches!(patch, Patch::Constraint { .. });
-            is_solved |= status == FixStatus::Works && !is_constraint;
-            if is_constraint { &mut constraints } else { &mut fixes }.push(Fix { status, evidence, ..fix });
+            if is_fallback { fallbacks.push(fix) } else { fixes.push(fix) }
         }
-        [fixes, constraints].concat()
+        [fixes, fallbacks].concat()
     }
 
-    fn attempt(&mut self, job: &Job, patch: &Patch) -> Result<(FixStatus, String), Error> {
+    fn attempt(
+        &mut self,
+        job: &Job,
+        Candidate { patch, has_key, .. }: &Candidate,
+    ) -> Result<Assessment, Error> {
         if self.bench.is_stopped() {
             return Err(Error::Interrupted);
         }
-        self.bench.apply(patch)?;
+        self.bench.apply(patch, *has_key)?;
         // The audit cannot move the job's writes to the connection that has this lock.
         let session = matches!(patch, Patch::SessionLock { .. }).then_some(Condition::Session);
         // A job can give up only on a lock of its own, and each such wait takes seconds.
@@ -90,48 +103,46 @@ impl FixSearch<'_, '_> {
             return Err(Error::Refused(message));
         }
         if self.studies.iter().zip(&studies).any(|(before, after)| !before.has_serial_runs_of(after)) {
-            return Ok((FixStatus::Fails, "It changes what the job does even without a race.".to_owned()));
+            return Ok(assessed(FixStatus::Fails, "It changes what the job does even without a race."));
         }
         Ok(self.weigh(&audit))
     }
 
-    fn weigh(&self, audit: &JobAudit) -> (FixStatus, String) {
+    fn weigh(&self, audit: &JobAudit) -> Assessment {
         if let Some(obstacle) = &audit.obstacle {
-            return (FixStatus::Untested, format!("With it, the audit could not run. {}", obstacle.problem));
+            return assessed(
+                FixStatus::Untested,
+                &format!("With it, the audit could not run. {}", obstacle.problem),
+            );
         }
-        let is_mended = audit
-            .results
-            .iter()
-            .any(|result| result.condition == self.condition && result.status == Status::Passed);
-        match audit.failure() {
-            Some(failure) if is_mended => (
-                FixStatus::Partial,
-                format!(
-                    "It prevents this race, but the job then fails {}.",
-                    failure.condition.circumstance()
+        if let Some(failure) = audit.failure() {
+            let circumstance = failure.condition.circumstance();
+            return match audit
+                .results
+                .iter()
+                .any(|result| result.condition == self.condition && result.status == Status::Passed)
+            {
+                true => assessed(
+                    FixStatus::Partial,
+                    &format!("It prevents this race, but the job then fails {circumstance}."),
                 ),
-            ),
-            Some(failure) => {
-                (FixStatus::Fails, format!("The job still fails {}.", failure.condition.circumstance()))
-            }
-            None if audit.exit() == Exit::AsExpected => {
-                let (errors, others): (Vec<_>, Vec<_>) =
-                    audit.results.iter().partition(|result| result.condition == Condition::Errors);
-                let schedules: u64 = others.iter().map(|result| result.schedules).sum();
-                let errors = errors
-                    .iter()
-                    .flat_map(|result| &result.finding)
-                    .map(|finding| format!(" In a race, {}", finding.message));
-                (
-                    FixStatus::Works,
-                    format!(
-                        "With it, the job passed every schedule ({schedules}).{}",
-                        String::from_iter(errors)
-                    ),
-                )
-            }
-            None => (FixStatus::Untested, "With it, the audit was inconclusive.".to_owned()),
+                false => assessed(FixStatus::Fails, &format!("The job still fails {circumstance}.")),
+            };
         }
+        if audit.exit() != Exit::AsExpected {
+            let doubt = audit.results.iter().find(|result| audit.exit_of(result) == Exit::Inconclusive);
+            let reason = doubt.map_or("", |result| &result.explanation);
+            return assessed(FixStatus::Untested, &format!("With it, the audit was inconclusive. {reason}"));
+        }
+        let (errors, others): (Vec<_>, Vec<_>) =
+            audit.results.iter().partition(|result| result.condition == Condition::Errors);
+        let schedules: u64 = others.iter().map(|result| result.schedules).sum();
+        let error = errors.iter().find_map(|result| result.finding.as_ref());
+        let remark =
+            error.map(|finding| format!(" The caller must handle an error: in a race, {}", finding.message));
+        let evidence =
+            format!("With it, the job passed every schedule ({schedules}).{}", remark.unwrap_or_default());
+        Assessment { status: FixStatus::Works, evidence, has_errors: error.is_some() }
     }
 }
 

@@ -40,7 +40,9 @@ pub(crate) fn measure_variants<'a>(
     mut search: impl FnMut(&mut Bench<'a>, &mut JobAudit) -> Result<Option<Study>, Error>,
 ) -> Result<Vec<Study>, Error> {
     let (blank, mut studies) = (audit.clone(), Vec::new());
-    for Variant { job, is_equal } in variants {
+    // A placeholder in the preparation need not reach the request.
+    let is_distinct = bench.has_distinct_instances();
+    for Variant { job, is_equal } in &variants[if is_distinct { 0 } else { variants.len() - 1 }..] {
         (bench.job, bench.is_equal) = (job, *is_equal);
         let mut own = JobAudit { job: job.clone(), ..blank.clone() };
         let study = search(bench, &mut own);
@@ -51,7 +53,7 @@ pub(crate) fn measure_variants<'a>(
         if !studies.is_empty() {
             merge(&mut own, audit);
         }
-        let variety = if has_placeholders(job) { Variety::Both } else { own.variety };
+        let variety = if is_distinct { Variety::Both } else { own.variety };
         *audit = JobAudit { job: blank.job.clone(), variety, ..own };
         studies.extend(study?);
         if audit.obstacle.is_some() || audit.failure().is_some() {

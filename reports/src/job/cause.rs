@@ -36,6 +36,9 @@ pub(super) fn advice(finding: &Finding) -> Option<String> {
                 "The server has refused the second row of {data}, so the data is safe. Catch that error, and run the check again."
             )))
         }
+        _ if finding.harm == Harm::Stuck => Some(
+            "Give the lock its lifetime in the request that takes it, and only if that succeeds.".to_owned(),
+        ),
         (None | Some(Mistake::NoLock | Mistake::NoFence(_)), Some(cycle)) => {
             Some(one_line(&advice_on_cycle(cycle)))
         }
@@ -53,7 +56,7 @@ fn advice_on_cycle(Cycle { anomaly, data, storage, .. }: &Cycle) -> String {
             "Check and change the key {data} in one step, such as SET with NX, LMOVE or a Lua script, and do the work only if that step succeeds."
         ),
         (Anomaly::LostUpdate, _) => format!("Compute {data} in the UPDATE itself, or read it with FOR UPDATE in the transaction that writes it."),
-        (Anomaly::CheckThenAct, _) => format!("Lock {data} from the check until the commit, or change it first with a conditional write and go on only if that matches."),
+        (Anomaly::CheckThenAct, _) => format!("Change {data} first, in an UPDATE whose WHERE clause repeats the check, and do the work only if that matches a row."),
         (Anomaly::DuplicateInsert, _) => format!("Let a unique constraint on {data} refuse the second row, and run the check again after that error."),
         (Anomaly::WriteSkew | Anomaly::ReadSkew, _) => format!("Read {data} and make the writes in one SERIALIZABLE transaction, and retry it if it fails."),
     }

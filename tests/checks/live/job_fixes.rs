@@ -60,7 +60,7 @@ fn real_jobs_get_tested_fixes_or_advice_that_is_labelled() {
         ("python3 cases.py debit", "--schema schema.sql --server mysql", ("works", "FOR UPDATE")),
         ("python3 cases.py debit", "--schema schema.sql --no-fixes", ("untested", "accounts.balance")),
         (
-            "python3 cases.py unkeyed_call",
+            "python3 cases.py unlocked_charge",
             "--schema schema.sql --http PAYMENT_URL",
             ("works", "Idempotency-Key"),
         ),

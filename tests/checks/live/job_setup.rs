@@ -79,3 +79,19 @@ fn real_jobs_behind_a_login_are_driven_as_a_client_would() {
     let ran = sandbox.run(audit(&sandbox, "python3 -m http.server --bind 127.0.0.1 0", "job.toml"), 2);
     assert_says(&ran.stderr, &["listens on 127.0.0.1:"]);
 }
+
+#[test]
+#[ignore = "needs PostgreSQL: .ci/full runs it"]
+fn real_jobs_keep_the_secrets_of_a_table_of_settings() {
+    let sandbox = Sandbox::new("job-settings");
+    fs::write(sandbox.path("a.csv"), "mail_api_key,Zq7x9Lm2").unwrap();
+    fs::write(
+        sandbox.path("a.sql"),
+        "CREATE TABLE settings (name text, value text);\n\\copy settings FROM 'a.csv' CSV\n",
+    )
+    .unwrap();
+    let job = "SELECT value FROM settings;\nINSERT INTO settings VALUES ('smtp_password', 'Wk3v8Tp5');";
+    fs::write(sandbox.path("job.sql"), job).unwrap();
+    let ran = sandbox.run(audit(&sandbox, "psql -Xf job.sql", "--schema a.sql --verbose"), 0);
+    assert_says(&ran.stdout, &["*** (SELECT 1)", "'smtp_password', '***'"]);
+}

@@ -116,9 +116,9 @@ impl<'r> History<'r> {
         let reads =
             self.operations.iter().filter(|read| read.touch.verb == Verb::Read && read.sent.ended.is_some());
         Vec::from_iter(reads.filter_map(|read| {
-            // By default, MySQL shows a transaction the data as of its first read.
-            let is_of_snapshot = read.sent.server == Server::Mysql && !read.sent.locks_rows();
-            let time = if is_of_snapshot { self.transaction_start(read) } else { read.sent }.ended;
+            let start = self.transaction_start(read);
+            // A query that waits for a lock has taken its snapshot before that.
+            let time = if read.sent.reads_snapshot() { start.granted } else { read.sent.ended };
             let missed = self
                 .writes()
                 .filter(|write| write.is_rival_of(read) && write.meets(read) && time < write.committed);
@@ -179,8 +179,8 @@ impl<'r> History<'r> {
         let rival_writes = move || self.writes().filter(move |other| other.is_rival_of(read));
         let shares_row = later().any(|act| act.touch.verb == Verb::Change && act.meets(write));
         later().filter_map(move |act| {
-            let is_missed =
-                all.iter().any(|other| other.read.is_rival_of(read) && other.write.index == act.index);
+            let is_missed = act.sent.is_error()
+                || all.iter().any(|other| other.read.is_rival_of(read) && other.write.index == act.index);
             let both_insert =
                 [write, act].iter().all(|operation| operation.touch.verb == Verb::Insert) && act.meets(read);
             let anomaly = if act.touch.verb == Verb::Read {
@@ -191,9 +191,9 @@ impl<'r> History<'r> {
                 return None;
             } else if self.lost_value(stale, act).is_some() {
                 Anomaly::LostUpdate
-            } else if both_insert && is_test_for_absence(read) {
+            } else if both_insert && is_missed && is_test_for_absence(read) {
                 Anomaly::DuplicateInsert
-            } else if is_missed && !shares_row {
+            } else if is_missed && !shares_row && act.committed.is_some() {
                 Anomaly::WriteSkew
             } else {
                 let precedes =
@@ -224,8 +224,8 @@ impl<'r> History<'r> {
                 };
                 (
                     weight,
-                    read.sent.ended < write.committed,
                     write.index < act.index,
+                    read.sent.ended < write.committed,
                     !is_refreshed,
                     is_harmful,
                     std::cmp::Reverse(act.index),

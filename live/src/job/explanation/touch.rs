@@ -18,7 +18,7 @@ pub(crate) enum Verb {
     Read,
     /// It changes or deletes what exists.
     Change,
-    /// It adds a row, or makes a call.
+    /// It adds a row, makes a call or sends a message.
     Insert,
 }
 
@@ -112,6 +112,7 @@ fn key_touches(command: &str, may_write: bool) -> Vec<Touch> {
     let name = words.next().unwrap_or_default().to_uppercase();
     let verb = match name.as_str() {
         "WATCH" | "EXPIRE" | "PEXPIRE" => return Vec::new(),
+        "PUBLISH" | "SPUBLISH" => Verb::Insert,
         _ if !may_write || crate::wire::redis::READS.contains(&name.as_str()) => Verb::Read,
         _ => Verb::Change,
     };

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use fencepost_scenarios::internal::job::{Anomaly, Condition, Finding, Fix, Harm, Mistake};
+use fencepost_scenarios::internal::job::{Anomaly, Condition, Difference, Finding, Fix, Harm, Mistake};
 use fencepost_scenarios::storage::Storage;
 
 use super::constraint::constraint_for;
@@ -21,6 +21,8 @@ const REPEATS_SHOWN: usize = 3;
 pub(crate) struct Candidate {
     pub(crate) fix: Fix,
     pub(crate) patch: Patch,
+    /// Whether calls get an idempotency key too.
+    pub(crate) has_key: bool,
 }
 
 impl Candidate {
@@ -32,6 +34,7 @@ impl Candidate {
                 consequence: consequence.to_owned(),
                 ..Fix::default()
             },
+            has_key: matches!(patch, Patch::IdempotencyKey),
             patch,
         }
     }
@@ -56,12 +59,23 @@ pub(crate) fn candidates_for(finding: &Finding, Study { profile, failed, .. }: &
     if race.act.touch.verb == Verb::Insert && race.act.committed.is_some() {
         candidates.extend(constraint_for(race.read, race.anomaly, &record.state));
     }
-    if is_atomic && section.is_postgres() {
+    // Within a transaction, the lock would be granted only after the snapshot is taken.
+    if is_atomic && section.is_postgres() && !race.read.sent.reads_snapshot() {
         candidates.push(section.transaction_lock());
     } else if has_end && finding.schedule.condition != Condition::Session {
         candidates.push(section.session_lock());
     }
-    candidates.extend((is_atomic && !is_deadlock).then(|| section.isolation()));
+    // A rollback takes back no call or message.
+    let can_roll_back = finding.differences.iter().all(Difference::is_stored);
+    candidates.extend((is_atomic && !is_deadlock && can_roll_back).then(|| section.isolation()));
+    // A call outlives any lock that is lost, so a lock alone is never enough for it.
+    if let Some(Candidate { fix: key, .. }) = idempotency_key(finding) {
+        for Candidate { fix, has_key, .. } in candidates.iter_mut().filter(|candidate| !candidate.has_key) {
+            *has_key = true;
+            fix.change += &format!(" {}", key.change);
+            fix.consequence += &format!(" {}", key.consequence);
+        }
+    }
     candidates
 }
 
@@ -257,7 +271,7 @@ impl<'h> Section<'h> {
         };
         let rest = ["-- the rest of the work, and its commit".to_owned(), unlock];
         Candidate::new(
-            "Hold an advisory lock from before this query until the last write is committed.",
+            "Hold an advisory lock from before this query, and any BEGIN of its transaction, until the last write is committed.",
             [lock.clone()].into_iter().chain(self.starts().into_values().take(1)).chain(rest).collect(),
             "Every writer of this data must take the lock, and release it after an error too. Run all of this on one connection: \
              the audit held the lock on another, and so did not test the loss of that session.",
@@ -281,7 +295,7 @@ impl<'h> Section<'h> {
         Candidate::new(
             &self.within_transaction(&format!("raise the isolation level to {level}")),
             sql,
-            "One of two callers then gets SQLSTATE 40001, from any statement or from the commit. Retry its whole transaction.",
+            "One of two callers can then get SQLSTATE 40001, from any statement or from the commit. Retry its whole transaction.",
             self.opened_with(opening),
         )
     }

@@ -81,6 +81,9 @@ pub(crate) struct Exchange {
     pub(crate) access: Access,
     /// Whether it concerns only the catalogue, and no rows.
     pub(crate) is_of_catalogue: bool,
+    /// Whether the isolation level that its session has last asked for keeps one snapshot for a transaction.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) keeps_snapshot: Option<bool>,
     /// The identifiers of its SQL, or the patterns of its arguments and of those in its script.
     pub(crate) names: BTreeSet<String>,
     /// The text for a reader, in which a script is replaced by what it did.
@@ -156,6 +159,7 @@ impl Exchange {
             names: requests.iter().flat_map(|request| names_in(server, request)).collect(),
             may_block: requests.iter().any(|it| it.role == Role::MayBlock) || server.is_database(),
             awaited: requests.iter().map(|it| it.id).collect(),
+            keeps_snapshot: None,
             arrived: now(),
             granted: None,
             ended: None,
@@ -204,6 +208,11 @@ impl Exchange {
     pub(crate) fn locks_rows(&self) -> bool {
         self.server.is_database()
             && ["for update", "for no key update"].iter().any(|it| self.stop.shape.contains(it))
+    }
+
+    /// Returns `true` if it sees the data as of its transaction's first query, as MySQL does by default.
+    pub(crate) fn reads_snapshot(&self) -> bool {
+        self.keeps_snapshot.unwrap_or(self.server == Server::Mysql) && !self.locks_rows()
     }
 
     /// Returns `true` if it only reads the tables or keys that it names, and takes no lock that could hold up a write.

@@ -92,6 +92,7 @@ fn a_result_says_what_it_rests_on() {
         ("claim_counted", "counted as another attempt"),
         ("claim_logged", "a takeover left records of its own"),
         ("transfer_from_snapshot", "A read it from the older snapshot"),
+        ("early_snapshot", "B read it from the older snapshot"),
         ("timed_poller", "pauses before GET paused"),
         ("brief_damage", "expires too soon to show"),
         ("crashing_rival", "The rival fails in every schedule"),

@@ -51,6 +51,8 @@ pub(crate) struct Log {
     pub(crate) contacted: BTreeSet<Server>,
     /// The channels to which the job itself has listened.
     pub(crate) subscriptions: BTreeSet<String>,
+    /// The value of [`Exchange::keeps_snapshot`] for each connection that has set its isolation level.
+    snapshots: BTreeMap<(usize, u16), bool>,
     /// The connections to the database that have ended.
     pub(crate) ended_sessions: BTreeSet<u16>,
 }
@@ -170,6 +172,10 @@ impl Observer for Gate {
             log.subscriptions
                 .extend(request.text.split([' ', ';']).skip(1).map(|name| name.replace('"', "")));
         }
+        for signature in requests.iter().map(|request| request.signature.to_lowercase()) {
+            let level = signature.split_once(" isolation level ").map(|(_, level)| level);
+            log.snapshots.extend(level.map(|level| ((node, session), !level.starts_with("read "))));
+        }
         let previous = log.exchanges.iter().rfind(|other| (other.node, other.session) == (node, session));
         let is_in_transaction = previous.is_some_and(|exchange| exchange.summary.is_in_transaction);
         requests.retain(|request| is_relevant(server, request, is_in_transaction));
@@ -181,6 +187,7 @@ impl Observer for Gate {
             |it: &&Exchange| it.instance == exchange.instance && it.stop.shape == exchange.stop.shape;
         let last = log.exchanges.iter().rev().filter(|it| !it.is_preliminary).find(is_earlier);
         exchange.stop.occurrence = last.map_or(0, |it| it.stop.occurrence + 1);
+        exchange.keeps_snapshot = log.snapshots.get(&(node, session)).copied();
         exchange.is_doomed = exchange.instance == 0 && log.doomed.as_ref() == Some(&exchange.stop);
         let fault = exchange.is_doomed.then_some(Interference::LoseResponse);
         *log.activity.entry(exchange.instance).or_default() += 1;
@@ -231,6 +238,7 @@ impl Observer for Gate {
     fn disconnect(&self, connection: (usize, u16)) {
         let mut log = self.log();
         log.update(connection, Exchange::break_off);
+        log.snapshots.remove(&connection);
         if self.servers[connection.0].is_database() {
             log.ended_sessions.insert(connection.1);
         }

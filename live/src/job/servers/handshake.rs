@@ -45,7 +45,8 @@ impl Demand {
 #[derive(Default)]
 pub(crate) struct Handshakes {
     pub(crate) demands: BTreeSet<Demand>,
-    has_mysql_login: bool,
+    /// The number of logins to the database.
+    pub(crate) logins: usize,
 }
 
 /// A decoder that also watches how its connection begins.
@@ -60,11 +61,11 @@ pub(crate) struct Greeted {
 impl Greeted {
     /// An empty chunk is the end of the connection.
     fn inspect(&self, chunk: &[u8]) {
-        let Handshakes { demands, has_mysql_login } = &mut *lock(&self.handshakes);
+        let Handshakes { demands, logins } = &mut *lock(&self.handshakes);
         let demand = match (self.server, &self.previous[..], chunk) {
-            (Server::Mysql, [], []) => (!*has_mysql_login).then_some(Demand::Unspoken),
+            (Server::Mysql, [], []) => (*logins == 0).then_some(Demand::Unspoken),
             (Server::Mysql, [], [_, _, _, _, login @ ..]) => {
-                *has_mysql_login = true;
+                *logins += 1;
                 demands.remove(&Demand::Unspoken);
                 let has =
                     |flag| login.first_chunk().is_some_and(|flags| u32::from_le_bytes(*flags) & flag != 0);
@@ -74,6 +75,14 @@ impl Greeted {
             }
             (Server::Postgres, previous, [] | [b'X' | 0x16, ..]) if previous == SSL_REQUEST => {
                 Some(Demand::Tls(Server::Postgres))
+            }
+            // A driver that only prefers TLS can connect again without it.
+            (Server::Postgres, previous, [_, _, _, _, 0, 3, ..])
+                if previous.is_empty() || previous == SSL_REQUEST =>
+            {
+                *logins += 1;
+                demands.remove(&Demand::Tls(Server::Postgres));
+                None
             }
             // This is the start of a TLS handshake.
             (server, [], [0x16, 3, ..]) => Some(Demand::Tls(server)),

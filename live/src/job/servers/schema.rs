@@ -48,6 +48,12 @@ fn decode(path: &Path) -> Result<String> {
     Ok(bytes.into_iter().map(char::from).collect())
 }
 
+/// Appends the marker that ends the data of `COPY`, with the same line ends.
+fn as_copy_data(rows: String) -> String {
+    let end = if rows.split('\n').next().is_some_and(|line| line.ends_with('\r')) { "\r\n" } else { "\n" };
+    format!("{rows}{}\\.{end}", if rows.is_empty() || rows.ends_with('\n') { "" } else { end })
+}
+
 impl Schema {
     pub(crate) fn read(path: PathBuf, job: &Job) -> Result<Schema> {
         let dialect = if job.database == Storage::Mysql { Dialect::Mysql } else { Dialect::Postgres };
@@ -76,7 +82,15 @@ impl Schema {
                     );
                     return Err(self.error(self.text.len(), &problem));
                 }
-                self.append(&included, directory, depth + 1)?;
+                match pattern!(r"(?i)^(\\copy\s.*?\sfrom)\s+(?:'[^']+'|[^\s;]+)(.*)").captures(statement) {
+                    // `psql` runs in another directory, and maybe as another user.
+                    Some(copy) => {
+                        self.text +=
+                            &format!("{} stdin{}\n{}", &copy[1], &copy[2], as_copy_data(decode(&included)?))
+                    }
+                    None => self.append(&included, directory, depth + 1)?,
+                }
+                self.origins.push((self.text.len(), included, 1));
                 self.text += "\n;\n";
                 self.origins.push((
                     self.text.len(),
@@ -95,12 +109,23 @@ impl Schema {
     /// Returns the file that a command includes. One that is named by a variable is left to `psql`.
     fn included(&self, command: &str, parent: &Path, directory: &Path) -> Result<Option<PathBuf>> {
         let include = pattern!(
-            r"(?i)^(?:\\(ir|include_relative)|\\i|\\include|\\\.|source)[ \t]+'?([^:' \t].*?)[' \t\r;]*$"
+            r"(?i)^(?:\\(?<relative>ir|include_relative)|\\i|\\include|\\\.|source)[ \t]+'?(?<name>[^:' \t].*?)[' \t\r;]*$"
         );
-        let Some(found) = include.captures(command) else { return Ok(None) };
-        let name = String::from_utf8_lossy(&raw_bytes(&found[2])).into_owned();
+        let copy = pattern!(
+            r"(?i)^\\copy\s+[^\s(]+\s*(?:\([^)]*\))?\s+from\s+(?:'(?<quoted>[^']+)'|(?<name>[^\s;]*\.[^\s;]+))"
+        );
+        let Some(found) = include.captures(command).or_else(|| copy.captures(command)) else {
+            return Ok(None);
+        };
+        let name = String::from_utf8_lossy(&raw_bytes(
+            found.name("quoted").map_or_else(|| &found["name"], |name| name.as_str()),
+        ))
+        .into_owned();
         let places = [directory.join(&name), parent.parent().unwrap_or(directory).join(&name)];
-        let path = places.into_iter().skip(usize::from(found.get(1).is_some())).find(|path| path.is_file());
+        let path = places
+            .into_iter()
+            .skip(usize::from(found.name("relative").is_some()))
+            .find(|path| path.is_file());
         let problem =
             || format!("the included file {name} does not exist\ngive its path relative to this file");
         path.map(Some).ok_or_else(|| self.error(self.text.len(), &problem()))

@@ -17,7 +17,7 @@ use crate::job::guard::Guard;
 use crate::job::record::Wait;
 use crate::job::record::exchange::Server;
 use crate::job::record::mask::Mask;
-use crate::job::record::state::{Place, Row, Rows, State};
+use crate::job::record::state::{Place, Row, Rows, State, learn_named_values};
 use crate::process::{Error, Result};
 use crate::server::Cluster;
 
@@ -25,6 +25,8 @@ use crate::server::Cluster;
 const CHANGED_ROWS_MAX: usize = 20_000;
 /// The most prepared values of one column that are masked as secrets.
 const SECRETS_MAX: usize = 1_000;
+/// The most columns of a prepared table that is searched for settings.
+const SETTINGS_COLUMNS_MAX: usize = 8;
 /// The values that each sequence skips in the run that shows where its IDs are copied to, as after that many rollbacks.
 const SKIPPED_IDS: u64 = 7;
 /// The time limit for one of the audit's own statements.
@@ -238,6 +240,15 @@ impl Tables {
 
     pub(crate) fn learn_secrets(&mut self, secrets: &mut Secrets) -> Answer<()> {
         for Table { source, columns } in self.catalogue()?.values() {
+            if columns.len() <= SETTINGS_COLUMNS_MAX {
+                let texts = Vec::from_iter(
+                    columns.iter().map(|(column, ..)| format!("LEFT({}, 4096)", self.dialect.text(column))),
+                );
+                let rows = self
+                    .dialect
+                    .query(&format!("SELECT {} FROM {source} LIMIT {SECRETS_MAX}", texts.join(", ")))?;
+                rows.iter().for_each(|row| learn_named_values(row, secrets));
+            }
             for (column, ..) in columns.iter().filter(|(column, ..)| Secrets::is_secret_field(column)) {
                 let (text, name) = (self.dialect.text(column), self.dialect.quote(column));
                 let query =

@@ -8,8 +8,8 @@ use crate::job::servers::tables::{Refusal, Tables};
 use crate::process::Context;
 
 impl Bench<'_> {
-    /// Replaces the current patch.
-    pub(crate) fn apply(&mut self, patch: &Patch) -> Result<(), Error> {
+    /// Replaces the current patch. If it `has_key`, calls also get an idempotency key.
+    pub(crate) fn apply(&mut self, patch: &Patch, has_key: bool) -> Result<(), Error> {
         let relays = Relays::start(patch, &self.servers).context("start a relay")?;
         relays.iter().flat_map(|relays| relays.ports.concat()).for_each(|port| self.guard.admit_port(port));
         if relays.is_some() || self.relays.is_some() {
@@ -17,7 +17,7 @@ impl Bench<'_> {
             self.services = Default::default();
         }
         self.relays = relays;
-        self.servers.derive_keys(matches!(patch, Patch::IdempotencyKey));
+        self.servers.derive_keys(has_key);
         self.reset(false)?;
         if let Some(Patch::Constraint { remove, .. }) = self.patch.take() {
             self.alter(&remove)?;

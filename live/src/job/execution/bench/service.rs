@@ -3,7 +3,7 @@
 use std::rc::Rc;
 use std::time::{Duration, Instant};
 
-use fencepost_scenarios::internal::job::{Preparation, Trigger};
+use fencepost_scenarios::internal::job::{Job, Preparation, Trigger};
 
 use super::Bench;
 use crate::job::execution::client::{ending_of, excerpt_of, send_request};
@@ -126,6 +126,16 @@ impl Bench<'_> {
         self.identities[instance].receive(name, &response, true);
         self.identities[instance].learn_secrets(self.secrets);
         Ok(())
+    }
+
+    /// Returns `true` if the placeholders or the cookies make a command or a request differ between the instances.
+    pub(crate) fn has_distinct_instances(&self) -> bool {
+        let Job { command, rival, request, rival_request, .. } = self.job;
+        let [first, second] = &self.identities;
+        let differs =
+            |request| first.request(request, self.job, false) != second.request(request, self.job, false);
+        rival.iter().chain([command]).any(|line| first.command(line) != second.command(line))
+            || request.iter().chain(rival_request).any(differs)
     }
 
     /// Completes the request that triggers a program.

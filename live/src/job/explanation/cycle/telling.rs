@@ -90,14 +90,17 @@ impl History<'_> {
             };
             self.operations.iter().rfind(|other| {
                 other.sent.instance == before.sent.instance
-                    && other.index < before.index
+                    && other.index <= before.index
+                    && !std::ptr::eq(*other, before)
                     && other.meets(own)
                     && is_fit(other)
             })
         };
         let [first, second] = match anomaly {
             Anomaly::Deadlock => [counterpart(read, write), counterpart(write, read)],
-            Anomaly::WriteSkew | Anomaly::DuplicateInsert => [counterpart(act, write), None],
+            Anomaly::WriteSkew | Anomaly::DuplicateInsert if read.index < write.index => {
+                [counterpart(act, write), None]
+            }
             _ => [None; 2],
         };
         let indices = BTreeSet::from_iter(
@@ -113,7 +116,9 @@ impl History<'_> {
         let [at_read, at_write, at_act, at_first, at_second] =
             [cite(Some(read)), cite(Some(write)), cite(Some(act)), cite(first), cite(second)];
         let (reader, writer, data, target) = (actor(read), actor(write), self.data_of(race), place_name(act));
-        let key = |own: &Operation<'_>| if own.sent.server == Server::Redis { "the key " } else { "" };
+        let key = |own: &Operation<'_>| {
+            if own.sent.server == Server::Redis && own.touch.verb != Verb::Insert { "the key " } else { "" }
+        };
         let (name, data, target) =
             (data.clone(), format!("{}{data}", key(write)), format!("{}{target}", key(act)));
         let start = match write.index < read.index {
@@ -132,11 +137,18 @@ impl History<'_> {
                 format!("{start}, and {reader} wrote a value computed from its old read{at_act}.")
             }
             Anomaly::CheckThenAct => {
-                let deed = if act.sent.server == Server::Http { "called" } else { "wrote to" };
+                let deed = match (act.sent.server, act.touch.verb) {
+                    (Server::Http, _) => "called",
+                    (Server::Redis, Verb::Insert) => "published to",
+                    _ => "wrote to",
+                };
                 format!("{start}, and {reader}, relying on its old read, {deed} {target}{at_act}.")
             }
             Anomaly::ReadSkew => {
                 format!("{start}, and {reader} then read {target} with {writer}'s change in it{at_act}.")
+            }
+            Anomaly::DuplicateInsert | Anomaly::WriteSkew if write.index < read.index => {
+                format!("{start}, and {reader} then wrote another row of {target}{at_act}.")
             }
             Anomaly::DuplicateInsert => format!(
                 "{reader}{at_read} and {writer}{at_first} both checked {data} before either had added its row. Then {writer} inserted one{at_write}, \

@@ -148,9 +148,7 @@ impl Touches {
         match statement {
             Statement::Query(query) => {
                 self.query(query, query.locks.is_empty());
-                let is_negated =
-                    pattern!(r"(?i)^SELECT (?:NOT EXISTS|count\([^()]*\) = 0)").is_match(&query.to_string());
-                self.all.iter_mut().for_each(|touch| touch.is_negated = is_negated);
+                self.note_negation(query);
             }
             Statement::Insert(insert) => self.insert(insert),
             Statement::Update(update) => {
@@ -169,10 +167,18 @@ impl Touches {
         }
     }
 
+    fn note_negation(&mut self, query: &Query) {
+        let negation = pattern!(r"(?i)^SELECT (?:NOT EXISTS|count\([^()]*\) = 0)| WHERE NOT EXISTS");
+        if let [read] = &mut self.all[..] {
+            read.is_negated = negation.is_match(&query.to_string());
+        }
+    }
+
     fn insert(&mut self, insert: &Insert) {
         let mut touch = Touch { verb: Verb::Insert, ..selected(&insert.table, "", None) };
         if let Some(source) = &insert.source {
             self.query(source, false);
+            self.note_negation(source);
             if let SetExpr::Values(values) = &*source.body
                 && let [row] = &values.rows[..]
             {

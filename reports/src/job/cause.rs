@@ -56,7 +56,8 @@ fn advice_on_cycle(Cycle { anomaly, data, storage, .. }: &Cycle) -> String {
             "Check and change the key {data} in one step, such as SET with NX, LMOVE or a Lua script, and do the work only if that step succeeds."
         ),
         (Anomaly::LostUpdate, _) => format!("Compute {data} in the UPDATE itself, or read it with FOR UPDATE in the transaction that writes it."),
-        (Anomaly::CheckThenAct, _) => format!("Change {data} first, in an UPDATE whose WHERE clause repeats the check, and do the work only if that matches a row."),
+        (Anomaly::CheckThenAct, _) => format!("Change {data} first, in an UPDATE whose WHERE clause repeats the check, and do the work only if that matches a row. \
+             A crash in between loses the work, unless both are in one transaction."),
         (Anomaly::DuplicateInsert, _) => format!("Let a unique constraint on {data} refuse the second row, and run the check again after that error."),
         (Anomaly::WriteSkew | Anomaly::ReadSkew, _) => format!("Read {data} and make the writes in one SERIALIZABLE transaction, and retry it if it fails."),
     }

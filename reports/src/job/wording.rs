@@ -146,10 +146,10 @@ fn lower(sentence: &str) -> String {
 /// States the damage and its condition.
 pub(super) fn headline(finding: &Finding) -> String {
     let is_call = finding.differences.first().is_some_and(|it| it.storage == Storage::Http);
+    let is_message = finding.differences.first().is_some_and(|first| first.is_message);
     let damage = match finding.harm {
-        Harm::Doubled if finding.differences.first().is_some_and(|first| first.is_message) => {
-            "repeats a message"
-        }
+        Harm::Doubled if is_message => "repeats a message",
+        Harm::Lost if is_message => "drops a message",
         Harm::Doubled if is_call => "repeats a call",
         Harm::Doubled => "does its work twice",
         Harm::Lost if is_call => "drops a call",

@@ -271,10 +271,10 @@ impl<'h> Section<'h> {
         };
         let rest = ["-- the rest of the work, and its commit".to_owned(), unlock];
         Candidate::new(
-            "Hold an advisory lock from before this query, and any BEGIN of its transaction, until the last write is committed.",
+            "Do the work on one connection, and hold an advisory lock on it from before any BEGIN until the last write is committed.",
             [lock.clone()].into_iter().chain(self.starts().into_values().take(1)).chain(rest).collect(),
-            "Every writer of this data must take the lock, and release it after an error too. Run all of this on one connection: \
-             the audit held the lock on another, and so did not test the loss of that session.",
+            "Every writer of this data must take the lock, and release it after an error too. The audit held it on a second \
+             connection, and so did not test the loss of its session.",
             Patch::SessionLock { starts: self.starts().into_keys().collect(), sql: lock },
         )
     }

@@ -13,6 +13,7 @@ const LISTEN: &str = "0A";
 /// A socket that receives what is sent to an address.
 pub(crate) struct Receiver {
     pub(crate) inode: u64,
+    pub(crate) address: SocketAddr,
     user: u32,
 }
 
@@ -22,6 +23,17 @@ pub(crate) fn receivers(address: SocketAddr, is_udp: bool) -> Vec<Receiver> {
     if UdpSocket::bind((address.ip(), 0)).is_err() {
         return Vec::new();
     }
+    let has_address = |receiver: &Receiver| {
+        // `localhost` has two addresses, and a client tries both.
+        let ips = [receiver.address.ip(), address.ip()];
+        let is_same_host = ips[0] == ips[1] || ips[0].is_unspecified() || ips.into_iter().all(is_localhost);
+        is_same_host && receiver.address.port() == address.port()
+    };
+    all_receivers(is_udp).into_iter().filter(has_address).collect()
+}
+
+/// Returns the listening TCP sockets, or the UDP sockets, of this machine.
+pub(crate) fn all_receivers(is_udp: bool) -> Vec<Receiver> {
     let read = |table| fs::read_to_string(format!("/proc/net/{table}")).unwrap_or_default();
     let tables = if is_udp { ["udp", "udp6"] } else { ["tcp", "tcp6"] }.map(read);
     let receiver = |line: &str| {
@@ -29,12 +41,8 @@ pub(crate) fn receivers(address: SocketAddr, is_udp: bool) -> Vec<Receiver> {
         else {
             return None;
         };
-        let local = parse_address(local).filter(|local| local.port() == address.port())?;
-        // `localhost` has two addresses, and a client tries both.
-        let ips = [local.ip(), address.ip()];
-        let is_same_host = ips[0] == ips[1] || ips[0].is_unspecified() || ips.into_iter().all(is_localhost);
-        (is_same_host && (is_udp || state == LISTEN))
-            .then_some(Receiver { inode: inode.parse().ok()?, user: user.parse().ok()? })
+        let address = parse_address(local).filter(|_| is_udp || state == LISTEN)?;
+        Some(Receiver { inode: inode.parse().ok()?, address, user: user.parse().ok()? })
     };
     tables.iter().flat_map(|table| table.lines()).filter_map(receiver).collect()
 }
@@ -91,7 +99,7 @@ pub(crate) fn programs_at(address: &Address) -> Vec<String> {
             }
         }
         Address::Ip(address) => {
-            for Receiver { inode, user } in receivers(*address, false) {
+            for Receiver { inode, user, .. } in receivers(*address, false) {
                 let visible = Vec::from_iter(processes().filter(|process| has_socket(process, inode)));
                 owners.extend(if visible.is_empty() {
                     hidden_owners(processes(), user, address.port())

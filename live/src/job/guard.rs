@@ -21,7 +21,7 @@ use fencepost_scenarios::internal::job::{Actor, Contact, Job, Obstacle};
 
 use super::servers::schema::Schema;
 use crate::Error;
-use crate::intercept::sockets::receivers;
+use crate::intercept::sockets::all_receivers;
 use crate::intercept::{Address, Attempt, Interceptor, Policy};
 use crate::process::{self, Context, Process, lock};
 use rules::{Rules, Unlisted};
@@ -122,14 +122,12 @@ impl Guard {
 
     /// Returns the TCP addresses on which the watched processes listen.
     pub(crate) fn listeners(&self) -> Vec<SocketAddr> {
-        let sockets = lock(&self.shared.rules).own_sockets.clone();
-        let listening = |(inode, address)| match address {
-            Address::Ip(address) => {
-                receivers(address, false).iter().any(|socket| socket.inode == inode).then_some(address)
-            }
-            Address::Unix(_) => None,
-        };
-        sockets.into_iter().filter_map(listening).collect()
+        let (sockets, rules) = (all_receivers(false), lock(&self.shared.rules));
+        sockets
+            .iter()
+            .filter(|socket| rules.own_sockets.contains_key(&socket.inode))
+            .map(|socket| socket.address)
+            .collect()
     }
 
     /// Attributes the following connections to an actor.

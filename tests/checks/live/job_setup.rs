@@ -22,7 +22,7 @@ GRANT SELECT,MAINTAIN ON TABLE public.stock TO reader;
 const MYSQL_DUMP: &[u8] = b"SET @@GLOBAL.GTID_PURGED=/*!80000 '+'*/ 'x:1';
 CREATE DATABASE /*!32312 IF NOT EXISTS*/ `shop`;
 USE `shop`;
-CREATE TABLE `funds` (`id` int PRIMARY KEY, `balance` int, `tag` binary(2), CHECK (HEX(`tag`) = '9FFF'));
+CREATE TABLE `funds` (`id` int PRIMARY KEY, `balance` int, `tag` binary(2), CHECK (`tag` = X'9FFF'));
 INSERT INTO `funds` VALUES (1,1000,_binary '\x9f\xff');
 /*!50001 CREATE ALGORITHM=UNDEFINED */
 /*!50013 DEFINER=`shop`@`%` SQL SECURITY DEFINER */

@@ -59,6 +59,8 @@ impl Schema {
         let dialect = if job.database == Storage::Mysql { Dialect::Mysql } else { Dialect::Postgres };
         let mut schema = Schema { path: path.clone(), text: String::new(), origins: Vec::new(), dialect };
         schema.append(&path, &job.directory(), 0)?;
+        // The end of `COPY` needs a line break.
+        schema.text.push('\n');
         match schema.text.find('\0') {
             Some(offset) => {
                 Err(schema.error(offset, "this is not text: it has a zero byte\nsave it as plain SQL"))

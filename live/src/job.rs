@@ -125,7 +125,9 @@ impl<'a> JobAuditor<'a> {
         let bench = Bench::start(&variants[0].job, &self.schemas, guard, operator.stop, &mut self.secrets)?;
         let mut attempt = Attempt { bench, variants, progress: operator.progress };
         let (mut audit, studies) = attempt.judge(&audit)?;
-        if guard.obstacle().is_none() && guard.questions().is_empty() {
+        // Each further run could repeat an effect at an address that the user has not agreed to.
+        let is_contained = guard.contacts().iter().all(|contact| contact.access != Access::Unchecked);
+        if is_contained && guard.obstacle().is_none() && guard.questions().is_empty() {
             audit.fixes = attempt.try_fixes(&audit, &studies, |secrets| {
                 let (mut verdict, mut secrets) = (audit.clone(), secrets.clone());
                 publish(&mut verdict, guard, &mut secrets);

@@ -27,6 +27,8 @@ pub(crate) struct Operation<'r> {
     pub(crate) touch: Touch,
     /// The time from which a write was visible. It is `None` for a read, and for a write without effect.
     pub(crate) committed: Option<Moment>,
+    /// The pattern of its place, as in [`History::patterns`].
+    pattern: String,
 }
 
 /// A read that has missed a write of the other instance.
@@ -50,8 +52,9 @@ pub(crate) struct Race<'h> {
 pub(crate) struct History<'r> {
     pub(crate) record: &'r Record,
     pub(crate) operations: Vec<Operation<'r>>,
-    profile: &'r Profile,
     differences: Vec<Difference>,
+    /// The pattern of the place of each difference. A large batch compares those millions of times.
+    patterns: BTreeMap<String, String>,
 }
 
 impl Operation<'_> {
@@ -70,7 +73,7 @@ impl Operation<'_> {
 }
 
 impl<'r> History<'r> {
-    pub(crate) fn of(record: &'r Record, profile: &'r Profile, differences: &[Difference]) -> History<'r> {
+    pub(crate) fn of(record: &'r Record, profile: &Profile, differences: &[Difference]) -> History<'r> {
         let all = Vec::from_iter(&record.exchanges);
         let passes = BTreeMap::from_iter(
             all.iter().map(|sent| ((sent.instance, &sent.stop.shape), sent.stop.occurrence)),
@@ -90,11 +93,24 @@ impl<'r> History<'r> {
                 index,
                 sent,
                 committed: effect.filter(|_| touch.verb != Verb::Read),
+                pattern: Place { server: sent.server, name: profile.lens.mask.text(&touch.place) }
+                    .last_name(),
                 touch,
             };
             operations.extend(touches_of(sent, profile).into_iter().map(operation));
         }
-        History { record, operations, profile, differences: differences.to_vec() }
+        let pattern_of = |difference: &Difference| {
+            let server =
+                all.iter().map(|sent| sent.server).find(|server| server.storage() == difference.storage)?;
+            let name = difference.place.split(" at ").next()?.to_owned();
+            Some((difference.place.clone(), Place { server, name }.last_name()))
+        };
+        History {
+            record,
+            operations,
+            differences: differences.to_vec(),
+            patterns: differences.iter().filter_map(pattern_of).collect(),
+        }
     }
 
     fn writes(&self) -> impl Iterator<Item = &Operation<'r>> {
@@ -130,11 +146,8 @@ impl<'r> History<'r> {
 
     /// Returns `true` if an operation is on the table, key or endpoint of a difference.
     pub(crate) fn concerns(&self, operation: &Operation<'_>, difference: &Difference) -> bool {
-        let (server, place) = (operation.sent.server, &operation.touch.place);
-        let general = |name: &str| Place { server, name: name.to_owned() }.last_name();
-        let name = difference.place.split(" at ").next().unwrap_or_default();
-        server.storage() == difference.storage
-            && general(name) == general(&self.profile.lens.mask.text(place))
+        operation.sent.server.storage() == difference.storage
+            && self.patterns.get(&difference.place) == Some(&operation.pattern)
     }
 
     fn is_damaged(&self, operation: &Operation<'_>) -> bool {
@@ -165,7 +178,8 @@ impl<'r> History<'r> {
                 && act.touch.overwritten.contains(&column)
                 && [read, write].iter().all(|operation| operation.touch.has_column(&column))
         };
-        self.differences.iter().find(is_lost).filter(|_| act.meets(write) && act.committed > write.committed)
+        (act.meets(write) && act.committed > write.committed)
+            .then(|| self.differences.iter().find(is_lost))?
     }
 
     /// Returns the cycles that begin with one stale read.

@@ -106,6 +106,22 @@ class GetDel(Correct):
                 self.redis.delete(self.key)
 
 
+class SlowGetDel(GetDel):
+    """Its first request comes after the leader's next renewal, which restores the key."""
+
+    delay_share = 0.25
+
+    def campaign(self) -> None:
+        time.sleep(self.lease_ms * self.delay_share / 1000)
+        super().campaign()
+
+
+class SlowerGetDel(SlowGetDel):
+    """It is too slow for the audit to show a second leader."""
+
+    delay_share = 0.6
+
+
 class StopsLast(Correct):
     def resign(self) -> None:
         self.resigned.set()

@@ -248,6 +248,8 @@ impl Writer<'_> {
                 Mark::Kill(client) => &format!("{} is killed", name(client)),
                 Mark::Partition => "A's link stalls",
                 Mark::PartitionRequests => "the response arrives, but A's requests no longer do",
+                Mark::DelayRequests(client, true) => &format!("{}'s requests are delayed", name(client)),
+                Mark::DelayRequests(client, false) => &format!("{}'s requests arrive again", name(client)),
                 Mark::Reset => "A's connections are reset",
                 Mark::Heal => "A's link recovers",
                 Mark::Restart => "the server restarts",

@@ -119,6 +119,8 @@ pub(super) enum Mark {
     Partition,
     /// Only responses still get through.
     PartitionRequests,
+    /// The requests of this client begin or cease to be held back.
+    DelayRequests(usize, bool),
     Reset,
     Heal,
     Restart,

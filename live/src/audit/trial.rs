@@ -313,6 +313,17 @@ impl<'a> Trial<'a> {
         }
     }
 
+    /// Holds back another client's requests, or delivers them.
+    pub(super) fn delay_requests(&self, client: usize, is_delayed: bool) {
+        let (Some(cluster), Some(tap)) = (&self.cluster, &self.tap) else { return };
+        self.mark(Mark::DelayRequests(client, is_delayed));
+        if is_delayed {
+            (0..tap.nodes()).for_each(|node| cluster.cut(Peer::Client(client), Peer::Node(node)));
+        } else {
+            cluster.reconnect(client);
+        }
+    }
+
     /// Delivers everything that was held back.
     pub(super) fn heal(&self) {
         self.disarm();

@@ -75,6 +75,7 @@ const ELECTIONS: &[(&str, &[&str])] = &[
     ("follower-deletes", &["one-leader", "step-down"]),
     ("plain-del", &["one-leader"]),
     ("get-del", &["one-leader"]),
+    ("slow-get-del", &["one-leader"]),
     ("drains", &[]),
     ("reports-after-resigning", &["one-leader"]),
     ("stops-last", &["one-leader"]),
@@ -194,6 +195,14 @@ fn real_election_fault_that_never_fires_is_no_pass() {
     let sandbox = Sandbox::new("election-missed");
     let card = sandbox.json(variant_of(&sandbox, "election", "registers-once"), 5);
     assert_eq!(named(&card, "inconclusive", false), ["step-down", "rejoin"]);
+}
+
+#[test]
+#[ignore = "needs Redis and redis-py: .ci/full runs it"]
+fn real_election_that_deletes_the_leaders_key_is_no_pass() {
+    let sandbox = Sandbox::new("election-unseated");
+    let card = sandbox.json(variant_of(&sandbox, "election", "slower-get-del"), 5);
+    assert_says(&card["checks"].to_string(), &["deleted a record of the leader B"]);
 }
 
 #[test]

@@ -28,6 +28,10 @@ pub(super) fn run(trial: &mut Trial<'_>, role: Role, fault: &ElectionFault) -> S
         ElectionFault::Partition(_) | ElectionFault::SlowResponse(_) | ElectionFault::Lose(..)
     ));
     result?;
+    if matches!(fault, ElectionFault::Withdrawal | ElectionFault::Return | ElectionFault::LateResignation(_))
+    {
+        election.require_intact_leaders()?;
+    }
     // A candidate that has exited must not pass for one that does not compete.
     for client in [A, B, C].into_iter().filter(|it| trial.pool.is_running(*it)) {
         if let Err(error) = trial.adapter(client)?.ping() {

@@ -1,18 +1,18 @@
 //! The experiments in which a candidate resigns.
 
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use fencepost_scenarios::audit::Check;
 
 use super::Election;
-use super::terms::late_stops;
+use super::terms::{late_stops, terms};
 use crate::audit::finding::{Finding, span};
 use crate::audit::log::{A, B, C, Mark, Phase, name};
 use crate::audit::profile::Target;
 use crate::audit::script::faults::{FAN_OUT, arm, wait_for_fault};
-use crate::audit::trial::Step;
+use crate::audit::trial::{Abort, Step};
 use crate::process::lock;
-use crate::tap::Interference;
+use crate::tap::{Effect, Interference};
 
 impl Election<'_, '_> {
     pub(super) fn take_turns(&mut self) -> Step {
@@ -86,8 +86,47 @@ impl Election<'_, '_> {
         self.wait_for_renewal(B)?;
         self.trial.mark(Mark::Heal);
         self.trial.heal();
+        let since = Instant::now();
         // A call that has timed out does not wait for its request to arrive.
-        self.trial.sleep(FAN_OUT)?;
-        self.follow(A)
+        if !self.wait_for(FAN_OUT, |_| self.unseating().is_some())? {
+            return self.follow(A);
+        }
+        // B's next renewal could put its record back before A competes, and so hide the defect.
+        self.trial.delay_requests(B, true);
+        let result =
+            self.trial.begin(A, Phase::Campaign, Duration::ZERO).and_then(|()| self.watch(self.lease / 2));
+        self.trial.delay_requests(B, false);
+        result?;
+        self.trial.finish(A)?;
+        self.must_be_heard(A, since, self.patience())?;
+        self.watch(self.lease / 2)
+    }
+
+    /// Returns a candidate whose resignation has deleted a record of another one that was leading, and that leader.
+    fn unseating(&self) -> Option<[usize; 2]> {
+        let traffic = self.trial.tap.as_ref()?.with_traffic(Clone::clone);
+        let log = lock(&self.trial.log);
+        let terms = terms(&log);
+        traffic.changes.iter().filter(|change| change.effect == Effect::Deleted).find_map(|change| {
+            let (request, owner) = (&traffic.exchanges[change.by?], change.owner?);
+            let was_leading = terms.iter().any(|term| {
+                term.client == owner
+                    && term.started < change.seen
+                    && term.ended.is_none_or(|end| end > change.seen)
+            });
+            (was_leading && owner != request.client && log.phase(request) == Some(Phase::Resign))
+                .then_some([request.client, owner])
+        })
+    }
+
+    /// Whether a second leader follows such a deletion depends on timing, so its absence is no pass.
+    pub(super) fn require_intact_leaders(&self) -> Step {
+        let Some(clients) = self.unseating().filter(|_| self.trial.observations.findings.is_empty()) else {
+            return Ok(());
+        };
+        let [intruder, leader] = clients.map(name);
+        Err(Abort::Missed(format!(
+            "{intruder}'s resignation deleted a record of the leader {leader}, but no second leader was seen"
+        )))
     }
 }

@@ -7,6 +7,8 @@ use fencepost_scenarios::internal::job::{
     Preparation, Trigger,
 };
 
+use crate::wire::http::Parsed;
+
 /// Learns the secrets in the commands, requests and headers of a job.
 pub(crate) fn learn_job(job: &Job, secrets: &mut Secrets) {
     learn_headers(&job.headers, secrets);
@@ -21,6 +23,12 @@ pub(crate) fn learn_job(job: &Job, secrets: &mut Secrets) {
 pub(crate) fn learn_request(request: &Trigger, secrets: &mut Secrets) {
     learn_headers(&request.headers, secrets);
     request_texts(&mut request.clone()).for_each(|text| secrets.learn(text));
+}
+
+pub(crate) fn learn_response(response: &Parsed, secrets: &mut Secrets) {
+    secrets.learn(&response.text);
+    response.headers.iter().for_each(|(name, value)| secrets.learn(&format!("{name}: {value}")));
+    response.cookies().for_each(|(_, value)| secrets.learn_field("password", value));
 }
 
 fn learn_headers(lines: &[String], secrets: &mut Secrets) {

@@ -20,6 +20,14 @@ pub(crate) struct Parsed {
     pub(crate) headers: Vec<(String, String)>,
 }
 
+impl Parsed {
+    /// Returns the name and the value of each cookie that a response sets.
+    pub(crate) fn cookies(&self) -> impl Iterator<Item = (&str, &str)> {
+        let lines = self.headers.iter().filter(|(name, _)| name == "set-cookie");
+        lines.filter_map(|(_, line)| line.split(';').next()?.trim().split_once('='))
+    }
+}
+
 #[derive(Default)]
 pub(crate) struct Parser {
     buffer: Vec<u8>,

@@ -51,10 +51,10 @@ pub(crate) fn ending_of(response: Option<&Parsed>) -> Ending {
 }
 
 /// Returns the status and the start of the body, on one line.
-pub(crate) fn excerpt_of(Parsed { start, text, .. }: &Parsed) -> String {
-    // Cutting the text could separate a secret from its label.
+pub(crate) fn excerpt_of(Parsed { start, text, .. }: &Parsed, secrets: &Secrets) -> String {
+    // Cutting or reflowing the text could change a secret, or separate it from its label.
     let mut body = text.clone();
-    Secrets::inherited().clone().redact_all(vec![&mut body]);
+    secrets.clone().redact_all(vec![&mut body]);
     if body.trim_start().starts_with('<') {
         body = pattern!(r"(?is)<style.*?</style>|<script.*?</script>|<[^>]*>")
             .replace_all(&body, " ")
@@ -62,4 +62,18 @@ pub(crate) fn excerpt_of(Parsed { start, text, .. }: &Parsed) -> String {
     }
     let body = if start.ends_with(body.trim()) { "" } else { &body };
     shorten(&Vec::from_iter(start.split_whitespace().chain(body.split_whitespace())).join(" "), EXCERPT_WIDTH)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_secret_is_masked_before_its_text_is_changed() {
+        let mut secrets = Secrets::inherited().clone();
+        secrets.learn_field("password", "Zq7x<9>Lm2k");
+        let response =
+            Parsed { start: "401".into(), text: "<p>Not Zq7x<9>Lm2k</p>".into(), ..Parsed::default() };
+        assert_eq!(excerpt_of(&response, &secrets), "401 Not ***");
+    }
 }

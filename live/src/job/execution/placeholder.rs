@@ -2,7 +2,6 @@
 
 use std::collections::BTreeMap;
 
-use fencepost_logs::internal::Secrets;
 use fencepost_scenarios::internal::job::{Job, Preparation, Setting, Trigger, fill_placeholders};
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 use serde_json::Value;
@@ -64,11 +63,6 @@ pub(crate) struct Identity {
     cookies: BTreeMap<String, String>,
 }
 
-fn cookies_of(response: &Parsed) -> impl Iterator<Item = (&str, &str)> {
-    let lines = response.headers.iter().filter(|(name, _)| name == "set-cookie");
-    lines.filter_map(|(_, line)| line.split(';').next()?.trim().split_once('='))
-}
-
 /// Looks up a path such as `items.0.id`, `header.location` or `cookie.session`. An empty one is the whole body.
 fn value_in(response: &Parsed, path: &str) -> Option<String> {
     let pointer = String::from_iter(
@@ -84,7 +78,7 @@ fn value_in(response: &Parsed, path: &str) -> Option<String> {
             .find(|(own, _)| own.eq_ignore_ascii_case(name))
             .map(|(_, value)| value.clone()),
         (_, Some(("cookie", name))) => {
-            cookies_of(response).find(|(own, _)| *own == name).map(|(_, value)| value.to_owned())
+            response.cookies().find(|(own, _)| *own == name).map(|(_, value)| value.to_owned())
         }
         _ => None,
     }
@@ -114,18 +108,13 @@ impl Identity {
 
     /// Remembers a response. One that was sent to the other client replaces no cookie, because that would merge their sessions.
     pub(crate) fn receive(&mut self, name: Option<&String>, response: &Parsed, takes_cookies: bool) {
-        let cookies = cookies_of(response).filter(|_| takes_cookies);
+        let cookies = response.cookies().filter(|_| takes_cookies);
         self.cookies.extend(cookies.map(|(name, value)| (name.to_owned(), value.to_owned())));
         self.responses.extend(name.map(|name| (name.clone(), response.clone())));
     }
 
     pub(crate) fn has_cookies_of(&self, other: &Identity) -> bool {
         self.cookies == other.cookies
-    }
-
-    pub(crate) fn learn_secrets(&self, secrets: &mut Secrets) {
-        self.responses.values().for_each(|response| secrets.learn(&response.text));
-        self.cookies.values().for_each(|value| secrets.learn_field("password", value));
     }
 
     fn built_in(&self, name: &str) -> Option<String> {

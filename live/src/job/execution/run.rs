@@ -152,7 +152,9 @@ impl<'r, 'a> Run<'r, 'a> {
     /// Returns the status and the start of the body with which a service has refused an instance's request.
     pub(crate) fn refusal(&self, index: usize) -> Option<String> {
         let response = self.instances[index].response.as_ref()?.get()?.as_ref();
-        response.filter(|_| !ending_of(response).is_success()).map(excerpt_of)
+        response
+            .filter(|_| !ending_of(response).is_success())
+            .map(|response| excerpt_of(response, self.bench.secrets))
     }
 
     /// Returns the exchanges of an instance, in the order of their arrival.

@@ -106,10 +106,15 @@ impl Bench<'_> {
         redact::learn_request(&request, self.secrets);
         let service = self.services.iter().flatten().next().ok_or("there is no service\nadd --request")?;
         let (method, path) = (&template.method, &template.path);
-        let response = match send_request(service.port(), &request, Some(self.job.timeout)) {
+        let response = send_request(service.port(), &request, Some(self.job.timeout));
+        response.iter().for_each(|response| redact::learn_response(response, self.secrets));
+        let response = match response {
             Some(response) if ending_of(Some(&response)).is_success() => response,
             failed => {
-                let result = failed.as_ref().map(excerpt_of).unwrap_or("no response".to_owned());
+                let result = failed
+                    .as_ref()
+                    .map(|response| excerpt_of(response, self.secrets))
+                    .unwrap_or("no response".to_owned());
                 let advice = match ending_of(failed.as_ref()) {
                     Ending::Responded(Some(..500)) => {
                         "correct the request, or add the steps that it needs".to_owned()
@@ -124,7 +129,6 @@ impl Bench<'_> {
             self.identities[1].receive(name, &response, shares_session);
         }
         self.identities[instance].receive(name, &response, true);
-        self.identities[instance].learn_secrets(self.secrets);
         Ok(())
     }
 

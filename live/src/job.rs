@@ -12,35 +12,25 @@ mod explanation;
 mod fix;
 mod guard;
 mod lab;
+mod operator;
 mod record;
 mod recording;
 mod search;
 mod servers;
 mod variants;
 
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::Ordering;
 
 use fencepost_logs::internal::Secrets;
-use fencepost_scenarios::internal::job::{Access, Contact, Job, JobAudit, Obstacle, Schedule};
+use fencepost_scenarios::internal::job::{Access, Job, JobAudit, Obstacle, Schedule};
 
 use crate::{Error, ProcessError, redact};
 use attempt::Attempt;
 use execution::bench::Bench;
 use guard::Guard;
+pub use operator::Operator;
 use servers::schema::Schema;
 use variants::variants_of;
-
-/// The user's side of a running audit.
-pub struct Operator<'a> {
-    /// Ends the audit early once it is set.
-    pub stop: &'a AtomicBool,
-    /// Gets the numbers of finished and planned runs.
-    pub progress: &'a dyn Fn(u64, u64),
-    /// Returns `true` if the job may reach an address outside the audit.
-    pub ask: &'a dyn Fn(&Contact) -> bool,
-    /// Gets the redacted verdict, with the secrets so far, before any fix is tried. Without such a search, it is not called.
-    pub announce: &'a dyn Fn(&JobAudit, &Secrets),
-}
 
 /// An audit of one job.
 pub struct JobAuditor<'a> {
@@ -122,7 +112,7 @@ impl<'a> JobAuditor<'a> {
 
     fn attempt(&mut self, audit: JobAudit, operator: &Operator<'_>) -> Result<JobAudit, Error> {
         let (guard, variants) = (&self.guard, &variants_of(self.job, audit.only));
-        let bench = Bench::start(&variants[0].job, &self.schemas, guard, operator.stop, &mut self.secrets)?;
+        let bench = Bench::start(&variants[0].job, &self.schemas, guard, operator, &mut self.secrets)?;
         let mut attempt = Attempt { bench, variants, progress: operator.progress };
         let (mut audit, studies) = attempt.judge(&audit)?;
         // Each further run could repeat an effect at an address that the user has not agreed to.

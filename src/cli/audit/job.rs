@@ -199,6 +199,7 @@ pub(super) fn run(arguments: &super::Arguments, screen: &mut Screen) -> anyhow::
         stop: &INTERRUPTED,
         progress: &|finished, planned| progress.show(finished, planned),
         ask: &|contact| progress.suspend(|| consent::ask(contact, screen.width)),
+        warn: &|reason| progress.suspend(|| screen.note(&format!("audit: {reason}"))),
         announce: &|audit, secrets| {
             let (flags, variables) = &redacted_flags(secrets);
             progress.suspend(|| {

@@ -76,7 +76,8 @@ fn real_jobs_behind_a_login_are_driven_as_a_client_would() {
             .run(audit(&sandbox, &format!("python3 '{ROOT}/examples/service/wallet.py'"), "job.toml"), code);
         assert_says(&(ran.stdout + &ran.stderr), expected);
     }
-    let ran = sandbox.run(audit(&sandbox, "python3 -m http.server --bind 127.0.0.1 0", "job.toml"), 2);
+    let ran = sandbox
+        .run(audit(&sandbox, "python3 -m http.server --bind 127.0.0.1 0", "job.toml --timeout 10s"), 2);
     assert_says(&ran.stderr, &["listens on 127.0.0.1:"]);
 }
 
@@ -94,4 +95,13 @@ fn real_jobs_keep_the_secrets_of_a_table_of_settings() {
     fs::write(sandbox.path("job.sql"), job).unwrap();
     let ran = sandbox.run(audit(&sandbox, "psql -Xf job.sql", "--schema a.sql --verbose"), 0);
     assert_says(&ran.stdout, &["*** (SELECT 1)", "'smtp_password', '***'"]);
+}
+
+#[test]
+#[ignore = "needs Redis: .ci/full runs it"]
+fn real_jobs_may_open_their_port_late_and_keep_the_secrets_of_any_response() {
+    let sandbox = Sandbox::new("job-talkative");
+    let mut command = audit(&sandbox, &format!("python3 '{ROOT}/tests/jobs/talkative.py'"), "");
+    command.args(["--prepare", "POST /login", "--request", "POST /orders\nitem: 1"]);
+    assert_says(&sandbox.run(command, 5).stdout, &["neither *** nor ***"]);
 }

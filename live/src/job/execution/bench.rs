@@ -4,7 +4,7 @@ mod fix;
 mod service;
 
 use std::rc::Rc;
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use fencepost_logs::internal::Secrets;
@@ -15,6 +15,7 @@ use super::placeholder::Identity;
 use crate::Error;
 use crate::adapter::shell;
 use crate::job::guard::Guard;
+use crate::job::operator::Operator;
 use crate::job::record::Program;
 use crate::job::record::exchange::Exchange;
 use crate::job::record::mask::Mask;
@@ -53,7 +54,7 @@ pub(crate) struct Bench<'a> {
     /// The fix that is being tried, and the relays through which it changes the job's requests.
     patch: Option<Patch>,
     pub(crate) relays: Option<Relays>,
-    stop: &'a AtomicBool,
+    operator: &'a Operator<'a>,
     guard: &'a Guard,
 }
 
@@ -63,7 +64,7 @@ impl<'a> Bench<'a> {
         job: &'a Job,
         schemas: &'a [Schema],
         guard: &'a Guard,
-        stop: &'a AtomicBool,
+        operator: &'a Operator<'a>,
         secrets: &'a mut Secrets,
     ) -> Result<Bench<'a>, Error> {
         let bench = Bench {
@@ -82,7 +83,7 @@ impl<'a> Bench<'a> {
             secrets,
             patch: None,
             relays: None,
-            stop,
+            operator,
             guard,
         };
         bench.servers.ports.iter().flatten().for_each(|port| guard.admit_port(*port));
@@ -167,7 +168,7 @@ impl<'a> Bench<'a> {
 
     /// Returns `true` if a signal or a connection has ended this attempt at the audit.
     pub(crate) fn is_stopped(&self) -> bool {
-        self.stop.load(Ordering::Relaxed) || self.guard.is_halted()
+        self.operator.stop.load(Ordering::Relaxed) || self.guard.is_halted()
     }
 
     pub(crate) fn service(&self, client: usize) -> Option<Rc<Host>> {

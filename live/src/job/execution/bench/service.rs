@@ -11,12 +11,21 @@ use crate::job::execution::instance::Host;
 use crate::job::execution::placeholder::{Identity, preparation_steps};
 use crate::job::record::{Ending, Program};
 use crate::job::servers::tables::Refusal;
-use crate::{Error, redact};
+use crate::{Error, ProcessError, redact};
 
-/// The time for which a service may sleep with only other ports open. It can open one for metrics first.
+/// The time for which a service sleeps with only other ports open before the user is told. That is no error, because it
+/// can open one for metrics long before its own.
 const OTHER_PORT_PATIENCE: Duration = Duration::from_secs(2);
 /// The interval at which its ports are read.
 const PORT_SAMPLING: Duration = Duration::from_millis(200);
+
+fn port_hint(opened: &[String]) -> String {
+    format!(
+        "listens on {}, but not on 127.0.0.1 at the port in $PORT. Two copies run at once, so pass $PORT to its own flag or \
+         variable, as in --job 'APP_PORT=$PORT ./serve'",
+        opened.join(" and ")
+    )
+}
 
 impl Bench<'_> {
     pub(super) fn start_services(&mut self) -> Result<(), Error> {
@@ -31,35 +40,36 @@ impl Bench<'_> {
     }
 
     fn start_service(&mut self, line: &str, client: usize) -> Result<Host, Error> {
-        let (guard, earlier) = (self.guard, self.guard.listeners());
+        let (guard, operator, earlier) = (self.guard, self.operator, self.guard.listeners());
         let service = self.spawn("the service", line, client)?;
-        let (mut opened, mut sampled, mut asleep) = (Vec::new(), Instant::now(), Duration::ZERO);
+        let (mut hint, mut sampled, mut asleep) = (None, Instant::now(), Duration::ZERO);
         let goal = "listen on 127.0.0.1 at the port in $PORT";
+        let is_first_start = client == 0 && self.patch.is_none();
         self.wait_for(&service, self.job.timeout, goal, || {
-            if sampled.elapsed() > PORT_SAMPLING {
-                opened = guard
-                    .listeners()
-                    .iter()
-                    .filter(|address| !earlier.contains(address))
-                    .map(ToString::to_string)
-                    .collect();
+            if sampled.elapsed() > PORT_SAMPLING && hint.is_none() {
+                let listeners = guard.listeners();
+                let opened = Vec::from_iter(
+                    listeners.iter().filter(|address| !earlier.contains(address)).map(ToString::to_string),
+                );
                 asleep += PORT_SAMPLING * u32::from(!opened.is_empty() && !service.process.is_busy());
                 sampled = Instant::now();
+                hint = (asleep > OTHER_PORT_PATIENCE).then(|| port_hint(&opened));
+                if let Some(hint) = hint.as_ref().filter(|_| is_first_start) {
+                    (operator.warn)(&format!("the service {hint}. Waiting until --timeout; Ctrl-C stops."));
+                }
             }
-            asleep > OTHER_PORT_PATIENCE || service.is_listening()
+            service.is_listening()
+        })
+        .map_err(|error| match (error, hint) {
+            (Error::Process(ProcessError::Failed { .. }), Some(hint)) if service.process.reap().is_none() => {
+                service.process.fail(&hint).into()
+            }
+            (error, _) => error,
         })?;
-        let problem = if service.process.reap().is_some() {
-            format!("has exited, but should {goal}")
-        } else if asleep > OTHER_PORT_PATIENCE {
-            format!(
-                "listens on {}, but should {goal}, because two copies run at once. Pass $PORT to its own flag or variable, \
-                 as in --job 'APP_PORT=$PORT ./serve'",
-                opened.join(" and ")
-            )
-        } else {
-            return Ok(service);
-        };
-        Err(service.process.fail(&problem).into())
+        match service.process.reap() {
+            Some(_) => Err(service.process.fail(&format!("has exited, but should {goal}")).into()),
+            None => Ok(service),
+        }
     }
 
     /// Runs the steps of `--prepare`.

@@ -189,6 +189,9 @@ pub(super) fn run(arguments: &super::Arguments, screen: &mut Screen) -> anyhow::
             placeholders.names(),
         )
     };
+    if job.request.iter().chain(&job.rival_request).any(|request| request.has_header_in_body()) {
+        screen.note("audit: a request's `name: value` lines are sent as its body. If they are headers, add an empty line after them.");
+    }
     let is_announced = Cell::new(false);
     let print_verdict = |card: &JobCard<'_>, screen: &Screen| {
         if !is_announced.replace(true) {

@@ -24,6 +24,8 @@ pub(crate) struct Schema {
     /// The offsets in `text` at which a part of a file begins, each with that file and line.
     origins: Vec<(usize, PathBuf, usize)>,
     dialect: Dialect,
+    /// The number of `\if` blocks around the statement that is being read.
+    open_conditions: usize,
 }
 
 /// Returns the bytes for which a part of [`Schema::text`] stands.
@@ -57,7 +59,13 @@ fn as_copy_data(rows: String) -> String {
 impl Schema {
     pub(crate) fn read(path: PathBuf, job: &Job) -> Result<Schema> {
         let dialect = if job.database == Storage::Mysql { Dialect::Mysql } else { Dialect::Postgres };
-        let mut schema = Schema { path: path.clone(), text: String::new(), origins: Vec::new(), dialect };
+        let mut schema = Schema {
+            path: path.clone(),
+            text: String::new(),
+            origins: Vec::new(),
+            dialect,
+            open_conditions: 0,
+        };
         schema.append(&path, &job.directory(), 0)?;
         // The end of `COPY` needs a line break.
         schema.text.push('\n');
@@ -77,6 +85,11 @@ impl Schema {
             copied = span.end;
             let statement = &text[span];
             let adapted = adapter.adapt(statement).map_err(|problem| self.error(self.text.len(), problem))?;
+            match statement.split_whitespace().next() {
+                Some("\\if") => self.open_conditions += 1,
+                Some("\\endif") => self.open_conditions = self.open_conditions.saturating_sub(1),
+                _ => {}
+            }
             if let Some(included) = self.included(statement, path, directory)? {
                 if depth == DEPTH_MAX {
                     let problem = format!(
@@ -128,9 +141,13 @@ impl Schema {
             .into_iter()
             .skip(usize::from(found.name("relative").is_some()))
             .find(|path| path.is_file());
-        let problem =
-            || format!("the included file {name} does not exist\ngive its path relative to this file");
-        path.map(Some).ok_or_else(|| self.error(self.text.len(), &problem()))
+        // Only `psql` knows whether a conditional block runs.
+        if path.is_none() && self.open_conditions == 0 {
+            let problem =
+                format!("the included file {name} does not exist\ngive its path relative to this file");
+            return Err(self.error(self.text.len(), &problem));
+        }
+        Ok(path)
     }
 
     pub(crate) fn files(&self) -> impl Iterator<Item = &PathBuf> {
@@ -202,6 +219,7 @@ mod tests {
         for (text, cause) in [
             ("\\i a.sql", "a.sql:1: includes are nested"),
             ("\n\\ir c.sql", "a.sql:2: the included file c.sql"),
+            ("\\if false\n\\ir b.sql\n\\endif\n\\ir c.sql", "a.sql:4: the included file c.sql"),
             ("PGDMP\x01", "pg_restore"),
             ("\\restrict k\n\\! ls", "a.sql:2: this command"),
         ] {

@@ -34,11 +34,33 @@ pub struct Trigger {
     pub body: String,
 }
 
+fn is_header(line: &str) -> bool {
+    line.trim().split_once(": ").is_some_and(|(name, _)| is_name(name))
+}
+
+/// Returns what follows the line break with which a text begins.
+fn next_line(text: &str) -> Option<&str> {
+    text.trim_start_matches([' ', '\t', '\r']).strip_prefix('\n')
+}
+
 impl FromStr for Trigger {
     type Err = String;
 
+    /// As in HTTP, an empty line must follow the headers. Without it, they could be a body in YAML.
     fn from_str(text: &str) -> Result<Trigger, String> {
-        let (method, rest) = text.trim().split_once(' ').unwrap_or_default();
+        Trigger::parse(text, |rest| next_line(rest).and_then(next_line).is_some())
+    }
+}
+
+impl Trigger {
+    /// Returns `true` if the user may have meant the start of the body as a header.
+    pub fn has_header_in_body(&self) -> bool {
+        self.headers.is_empty() && self.body.lines().next().is_some_and(is_header)
+    }
+
+    /// Takes the lines after the path for headers if they look like some, and the rest of the text `ends_headers`.
+    fn parse(text: &str, ends_headers: fn(&str) -> bool) -> Result<Trigger, String> {
+        let (method, rest) = text.trim_start().split_once(' ').unwrap_or_default();
         let rest = rest.trim_start();
         let is_in_placeholder = |at: usize| rest[..at].rfind("{{") > rest[..at].rfind("}}");
         let end =
@@ -50,12 +72,14 @@ impl FromStr for Trigger {
                 .to_owned());
         }
         let mut headers = Vec::new();
-        while let Some(lines) = body.trim_start_matches([' ', '\r']).strip_prefix('\n')
-            && let Some(line) = lines.lines().next()
-            && line.trim().split_once(": ").is_some_and(|(name, _)| is_name(name))
+        while let Some(lines) = next_line(body)
+            && let Some(line) = lines.lines().next().filter(|line| is_header(line))
         {
             headers.push(line.trim().to_owned());
             body = &lines[line.len()..];
+        }
+        if !ends_headers(body) {
+            (headers, body) = (Vec::new(), &rest[path.len()..]);
         }
         Ok(Trigger {
             method: method.to_uppercase(),
@@ -69,9 +93,10 @@ impl FromStr for Trigger {
 impl fmt::Display for Trigger {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Trigger { method, path, headers, body } = self;
-        let middle =
-            if headers.is_empty() { " ".to_owned() } else { format!("\n{}\n\n", headers.join("\n")) };
-        f.write_str(format!("{method} {path}{middle}{body}").trim_end())
+        match headers.is_empty() {
+            true => f.write_str(format!("{method} {path} {body}").trim_end()),
+            false => write!(f, "{method} {path}\n{}\n\n{body}", headers.join("\n")),
+        }
     }
 }
 
@@ -93,7 +118,7 @@ impl FromStr for Preparation {
             text.split_once('=').map(|(name, rest)| (name.trim(), rest)).filter(|(name, _)| is_name(name));
         let is_sql =
             text.split_whitespace().next().is_some_and(|verb| SQL_VERBS.contains(&&*verb.to_lowercase()));
-        match named.map_or(text, |(_, rest)| rest).parse() {
+        match Trigger::parse(named.map_or(text, |(_, rest)| rest), |_| true) {
             Ok(request) => Ok(Preparation::Request(named.map(|(name, _)| name.to_owned()), request)),
             Err(_) if is_sql && named.is_none() => Ok(Preparation::Sql(text.to_owned())),
             Err(_) => Err("a step is a request, which can have a name, or SQL that changes rows\n\
@@ -142,7 +167,7 @@ impl FromStr for CannedResponse {
     type Err = String;
 
     fn from_str(text: &str) -> Result<CannedResponse, String> {
-        match text.parse() {
+        match Trigger::parse(text, |_| true) {
             Ok(Trigger { method, path, headers, body }) if headers.is_empty() => {
                 Ok(CannedResponse { target: Some((method, path)), body })
             }
@@ -177,6 +202,19 @@ mod tests {
         assert_eq!(request.to_string().parse(), Ok(request));
         assert!(matches!("DELETE /a?b=1".parse(), Ok(Preparation::Request(None, _))));
         assert!(matches!("DELETE FROM a WHERE b = 1".parse(), Ok(Preparation::Sql(_))));
+    }
+
+    #[test]
+    fn lines_without_an_empty_one_after_them_are_a_body() {
+        for (text, headers, body) in [("PUT /a\nn: 1\nm: 2\n", 0, "n: 1\nm: 2"), ("PUT /a\nn: 1\n\n", 1, "")]
+        {
+            let request: Trigger = text.parse().unwrap();
+            assert_eq!(
+                (request.headers.len(), &*request.body, request.has_header_in_body()),
+                (headers, body, headers == 0)
+            );
+            assert_eq!(request.to_string().parse(), Ok(request));
+        }
     }
 
     #[test]

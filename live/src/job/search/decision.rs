@@ -115,10 +115,9 @@ impl Search<'_> {
                 Err(order) => self.add_order(&order)?,
             }
         };
-        // In a real wait, the job's timers are meant to fire.
-        let is_timeless = schedule.condition != Condition::Wait && experiment.real_wait.is_zero();
+        // Under `wait`, the job's timers are meant to fire.
         if matches!(verdict, Verdict::Serial(_))
-            && is_timeless
+            && schedule.condition != Condition::Wait
             && is_cut_short(&trial, &self.profile, schedule)
         {
             if !experiment.is_brief {

@@ -22,7 +22,7 @@ use super::comparison::trace::Trace;
 use super::explanation::coverage::describe_coverage;
 use super::explanation::explain_crash;
 use super::explanation::tally::{Outcome, Tally};
-use super::explanation::untested::{inconclusive, unaccounted, without_trials};
+use super::explanation::untested::{TimeSkip, inconclusive, unaccounted, without_trials};
 use super::lab::{Abort, Experiment, Lab};
 use super::record::serial::States;
 use super::record::{A, B, Record, Surroundings, Trial, Wait};
@@ -39,6 +39,7 @@ pub(crate) struct Search<'s> {
     /// What the rival did in each schedule without a fault that has passed or was pruned.
     footprints: Vec<(Schedule, Footprint)>,
     leases: Leases,
+    time_skip: TimeSkip,
     crashes: Crashes,
     has_tried_waiter: bool,
     /// The number of runs since the survey that could have shown unstable data.
@@ -107,6 +108,7 @@ pub(crate) fn measure(
         spare,
         footprints,
         leases,
+        time_skip: TimeSkip::None,
         crashes,
         has_tried_waiter,
         stable_runs,
@@ -253,7 +255,7 @@ impl Search<'_> {
             }
         }
         Ok(tally.map_or_else(
-            || without_trials(condition, &self.profile, &self.surroundings, !self.leases.is_empty()),
+            || without_trials(condition, &self.profile, &self.surroundings, self.time_skip),
             |tally| tally.result(condition),
         ))
     }

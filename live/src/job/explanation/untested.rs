@@ -11,19 +11,28 @@ use crate::job::record::Surroundings;
 use crate::job::record::mask::pattern;
 use crate::job::record::state::Row;
 
+/// The best chance to take over that skipped time has given a rival.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum TimeSkip {
+    None,
+    /// It was waiting for a row, whose lock has no lease.
+    BehindRow,
+    AtLock,
+}
+
 pub(crate) fn inconclusive(condition: Condition, reason: &str) -> ConditionResult {
     ConditionResult { status: Status::Inconclusive, ..ConditionResult::not_tested(condition, reason) }
 }
 
-/// Returns the result of a condition that never arose. `has_skipped_time` tells whether a rival had the chance to take over.
+/// Returns the result of a condition that never arose.
 pub(crate) fn without_trials(
     condition: Condition,
     profile: &Profile,
     surroundings: &Surroundings,
-    has_skipped_time: bool,
+    skip: TimeSkip,
 ) -> ConditionResult {
     let reason = match condition {
-        Condition::Expiry => return without_lease(profile, surroundings, has_skipped_time),
+        Condition::Expiry => return without_lease(profile, surroundings, skip),
         Condition::Wait => "The rival was not seen to wait for a lock, other than a row's.",
         Condition::Session => "No advisory or named lock was seen.",
         Condition::Errors => "The interleavings did not all pass.",
@@ -34,7 +43,7 @@ pub(crate) fn without_trials(
     ConditionResult::not_tested(condition, reason)
 }
 
-fn without_lease(profile: &Profile, surroundings: &Surroundings, has_skipped_time: bool) -> ConditionResult {
+fn without_lease(profile: &Profile, surroundings: &Surroundings, skip: TimeSkip) -> ConditionResult {
     let locks = Vec::from_iter(profile.traces.iter().flat_map(Trace::locks));
     let mut endless = locks.iter().filter(|lock| !lock.is_timed() && !lock.is_of_session());
     let has_year = |lock: &&&Hold| {
@@ -62,7 +71,8 @@ fn without_lease(profile: &Profile, surroundings: &Surroundings, has_skipped_tim
         return ConditionResult::not_tested(Condition::Expiry, reason);
     }
     let reason = match endless.next() {
-        _ if has_skipped_time => {
+        _ if skip == TimeSkip::BehindRow => "The rival waits for a row lock, so no expiry lets it take over.",
+        _ if skip == TimeSkip::AtLock => {
             "No instance took over when time was skipped. If another program frees old claims, name it with --rival."
         }
         Some(_) => "The lock has no lifetime, and no time that the audit can read.",
@@ -70,7 +80,7 @@ fn without_lease(profile: &Profile, surroundings: &Surroundings, has_skipped_tim
     };
     // With nothing else to keep B out, the end of the lease may be stored in a way that the audit cannot move.
     let is_only_leased =
-        has_skipped_time && !locks.is_empty() && locks.iter().all(|lock| !lock.deadlines.is_empty());
+        skip == TimeSkip::AtLock && !locks.is_empty() && locks.iter().all(|lock| !lock.deadlines.is_empty());
     if is_only_leased {
         inconclusive(Condition::Expiry, reason)
     } else {

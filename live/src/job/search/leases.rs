@@ -8,6 +8,7 @@ use super::Search;
 use crate::job::comparison::expiry::Expiry;
 use crate::job::comparison::footprint::{Footprint, Mark};
 use crate::job::comparison::hold::Hold;
+use crate::job::explanation::untested::TimeSkip;
 use crate::job::lab::{Abort, Experiment};
 use crate::job::record::Wait;
 use crate::job::record::serial::Gap;
@@ -84,6 +85,8 @@ impl Search<'_> {
             return Ok(Some(Vec::new()));
         }
         let gaps = Vec::from_iter(expiries.iter().map(|expiry| expiry.gap.clone()));
+        let skip = if baseline.wait == Some(Wait::Row) { TimeSkip::BehindRow } else { TimeSkip::AtLock };
+        self.time_skip = self.time_skip.max(skip);
         if self.leases.get(&gaps).is_none_or(|known| !known.contains_key(&marks)) {
             let paused =
                 Schedule { condition: Condition::Expiry, stop: Some(stop), overlaps: false, ..schedule };

@@ -118,7 +118,7 @@ impl<'a> JobAuditor<'a> {
         // Each further run could repeat an effect at an address that the user has not agreed to.
         let is_contained = guard.contacts().iter().all(|contact| contact.access != Access::Unchecked);
         if is_contained && guard.obstacle().is_none() && guard.questions().is_empty() {
-            audit.fixes = attempt.try_fixes(&audit, &studies, |secrets| {
+            audit.fixes = attempt.try_fixes(&audit, studies, |secrets| {
                 let (mut verdict, mut secrets) = (audit.clone(), secrets.clone());
                 publish(&mut verdict, guard, &mut secrets);
                 (operator.announce)(&verdict, &secrets);

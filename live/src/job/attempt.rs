@@ -73,7 +73,7 @@ impl Attempt<'_> {
     pub(crate) fn try_fixes(
         &mut self,
         audit: &JobAudit,
-        studies: &[Study],
+        studies: Vec<Study>,
         announce: impl FnOnce(&Secrets),
     ) -> Vec<Fix> {
         let failure = audit.failure().filter(|_| !audit.job.skips_fixes && audit.only.is_none());

@@ -25,7 +25,7 @@ const ALTERNATIVES_WITHIN: Duration = Duration::from_secs(15);
 pub(crate) struct FixSearch<'s, 'a> {
     pub(crate) bench: &'s mut Bench<'a>,
     pub(crate) variants: &'a [Variant],
-    pub(crate) studies: &'s [Study],
+    pub(crate) studies: Vec<Study>,
     /// The condition under which the job has failed.
     pub(crate) condition: Condition,
     pub(crate) progress: &'s dyn Fn(u64, u64),
@@ -46,6 +46,9 @@ impl FixSearch<'_, '_> {
     /// Tries the candidates in order. An error or a signal only leaves some of them untested.
     pub(crate) fn run(&mut self, job: &Job, candidates: Vec<Candidate>) -> Vec<Fix> {
         let (started, mut fixes, mut fallbacks) = (Instant::now(), Vec::<Fix>::new(), Vec::new());
+        if !candidates.is_empty() {
+            self.study_other_variants(job);
+        }
         for candidate in candidates {
             let is_solved = fixes.iter().any(|fix| fix.status == FixStatus::Works);
             if is_solved && (started.elapsed() > ALTERNATIVES_WITHIN || self.bench.is_stopped()) {
@@ -72,6 +75,19 @@ impl FixSearch<'_, '_> {
             if is_fallback { fallbacks.push(fix) } else { fixes.push(fix) }
         }
         [fixes, fallbacks].concat()
+    }
+
+    /// The audit has stopped at the first variant that failed, but a fix must keep the serial runs of each.
+    fn study_other_variants(&mut self, job: &Job) {
+        let others = &self.variants[self.studies.len()..];
+        if self.bench.has_distinct_instances() && !others.is_empty() {
+            let studies =
+                measure_variants(self.bench, others, &mut JobAudit::untested(job, None), |bench, audit| {
+                    measure(bench, audit, Scope::Serial, self.progress)
+                });
+            // Without them, `attempt` calls no fix tested.
+            self.studies.extend(studies.unwrap_or_default());
+        }
     }
 
     fn attempt(
@@ -104,6 +120,12 @@ impl FixSearch<'_, '_> {
         }
         if self.studies.iter().zip(&studies).any(|(before, after)| !before.has_serial_runs_of(after)) {
             return Ok(assessed(FixStatus::Fails, "It changes what the job does even without a race."));
+        }
+        if studies.len() > self.studies.len() {
+            return Ok(assessed(
+                FixStatus::Untested,
+                "Equal requests could not be run without it, for comparison.",
+            ));
         }
         Ok(self.weigh(&audit))
     }
@@ -140,8 +162,14 @@ impl FixSearch<'_, '_> {
         let error = errors.iter().find_map(|result| result.finding.as_ref());
         let remark =
             error.map(|finding| format!(" The caller must handle an error: in a race, {}", finding.message));
-        let evidence =
-            format!("With it, the job passed every schedule ({schedules}).{}", remark.unwrap_or_default());
+        let absent = others
+            .iter()
+            .find(|result| result.condition == self.condition && result.status == Status::NotTested);
+        let caveat = absent.map(|result| {
+            format!(" The condition `{}` no longer arose. {}", self.condition.name(), result.explanation)
+        });
+        let remarks = String::from_iter(caveat.into_iter().chain(remark));
+        let evidence = format!("With it, the job passed every schedule ({schedules}).{remarks}");
         Assessment { status: FixStatus::Works, evidence, has_errors: error.is_some() }
     }
 }

@@ -55,6 +55,8 @@ pub(crate) enum Scope {
     /// Equivalent ones too.
     Exhaustive,
     Pruned,
+    /// None. This gets the serial runs with which a fix is compared.
+    Serial,
     /// Only those that can change the exit code, without these conditions. A failure is not repeated. This tests a fix.
     Decisive([Option<Condition>; 2]),
 }
@@ -150,6 +152,7 @@ impl Search<'_> {
                 || condition != Condition::Order && !self.job.is_decisive(condition)
         };
         match only {
+            _ if self.scope == Scope::Serial => Vec::new(),
             _ if matches!(self.scope, Scope::Decisive(skipped) if is_needless(skipped)) => Vec::new(),
             Some(schedule) => Vec::from_iter((schedule.condition == condition).then_some(schedule)),
             None => schedules_of(&self.profile, self.job.has_rival(), condition, &contended),

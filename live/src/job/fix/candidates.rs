@@ -127,15 +127,14 @@ struct Section<'h> {
 
 impl<'h> Section<'h> {
     fn of(history: &'h History<'h>, race: Race<'h>) -> Section<'h> {
-        let (mut reads, mut spans) = (Vec::new(), Vec::new());
+        let (all, mut reads, mut spans) = (history.stale_reads(), Vec::new(), Vec::new());
         for last in [race.act, if race.anomaly == Anomaly::Deadlock { race.read } else { race.write }] {
             let is_earlier = |own: &Operation<'_>| {
                 own.sent.instance == last.sent.instance
                     && own.index <= last.index
                     && !own.touch.table.is_empty()
             };
-            let own =
-                Vec::from_iter(history.stale_reads().into_iter().filter(|stale| is_earlier(stale.read)));
+            let own = Vec::from_iter(all.iter().copied().filter(|stale| is_earlier(stale.read)));
             spans.push([own.first().map_or(last, |stale| stale.read), last]);
             reads.extend(own);
         }
@@ -172,6 +171,12 @@ impl<'h> Section<'h> {
         self.spans.iter().rev().filter_map(start).collect()
     }
 
+    /// Returns the SQL for each place in the code that the patch changes.
+    fn at_each_start(&self, sql: impl Fn(String) -> Vec<String>) -> Vec<String> {
+        Vec::from_iter(self.starts().into_values().map(sql))
+            .join(&"-- and in the code of the other instance".to_owned())
+    }
+
     /// Returns the SQL of a transaction that begins with some statements.
     fn transaction(&self, statements: impl IntoIterator<Item = String>) -> Vec<String> {
         let end = ["-- the rest of the work".to_owned(), "COMMIT".to_owned()];
@@ -185,6 +190,10 @@ impl<'h> Section<'h> {
     fn within_transaction(&self, change: &str) -> String {
         let table = &self.race.read.touch.place;
         match self.is_in_transaction() {
+            true if self.starts().len() > 1 => format!("In the transactions of both instances, {change}."),
+            false if self.starts().len() > 1 => format!(
+                "In the code of both instances, use {table} in one transaction on one connection, and {change}."
+            ),
             true => format!("In the transaction that uses {table}, {change}."),
             false => format!(
                 "Read {table} and make the writes in one transaction on one connection, and {change}."
@@ -256,7 +265,7 @@ impl<'h> Section<'h> {
         let lock = format!("SELECT pg_advisory_xact_lock(hashtext('{}'))", self.race.read.touch.place);
         Candidate::new(
             &self.within_transaction("take an advisory lock before the first query"),
-            self.transaction([lock.clone()].into_iter().chain(self.starts().into_values().take(1))),
+            self.at_each_start(|start| self.transaction([lock.clone(), start])),
             "Every writer of this data must take the lock, and they then run one at a time. To let unrelated work overlap, \
              add the ID of what they share to its name.",
             self.opened_with(vec![lock]),
@@ -272,7 +281,7 @@ impl<'h> Section<'h> {
         let rest = ["-- the rest of the work, and its commit".to_owned(), unlock];
         Candidate::new(
             "Do the work on one connection, and hold an advisory lock on it from before any BEGIN until the last write is committed.",
-            [lock.clone()].into_iter().chain(self.starts().into_values().take(1)).chain(rest).collect(),
+            self.at_each_start(|start| [[lock.clone(), start], rest.clone()].concat()),
             "Every writer of this data must take the lock, and release it after an error too. The audit held it on a second \
              connection, and so did not test the loss of its session.",
             Patch::SessionLock { starts: self.starts().into_keys().collect(), sql: lock },

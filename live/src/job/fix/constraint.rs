@@ -58,9 +58,14 @@ pub(crate) fn constraint_for(check: &Operation<'_>, anomaly: Anomaly, state: &St
             "SQLSTATE 23P01",
         )
     };
+    let proviso = if filters.is_empty() {
+        ""
+    } else {
+        " Remove from its WHERE clause any term whose value differs between callers."
+    };
     let consequence = format!(
         "Catch the error of the second insert ({error}), and run the check again. The audit cannot tell such a rule from a limit \
-         that happens to be 1 in the prepared data."
+         that happens to be 1 in the prepared data.{proviso}"
     );
     Some(Candidate::new(&change, add.clone(), &consequence, Patch::Constraint { add, remove }))
 }

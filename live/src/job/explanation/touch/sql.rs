@@ -168,10 +168,20 @@ impl Touches {
     }
 
     fn note_negation(&mut self, query: &Query) {
-        let negation = pattern!(r"(?i)^SELECT (?:NOT EXISTS|count\([^()]*\) = 0)| WHERE NOT EXISTS");
-        if let [read] = &mut self.all[..] {
-            read.is_negated = negation.is_match(&query.to_string());
-        }
+        let (SetExpr::Select(select), [read]) = (&*query.body, &mut self.all[..]) else { return };
+        let results = select.projection.iter().take(1).filter_map(|item| match item {
+            SelectItem::UnnamedExpr(expr) | SelectItem::ExprWithAlias { expr, .. } => Some(expr),
+            _ => None,
+        });
+        // With a table of its own, the condition only selects rows.
+        let condition = select.selection.iter().filter(|_| select.from.is_empty());
+        read.is_negated = results.chain(condition.flat_map(conjuncts)).any(|expr| match unwrapped(expr) {
+            Expr::Exists { negated, .. } => *negated,
+            Expr::BinaryOp { op: BinaryOperator::Eq, right, .. } => {
+                right.to_string() == "0" && read.aggregates.contains_key("count")
+            }
+            _ => false,
+        });
     }
 
     fn insert(&mut self, insert: &Insert) {
@@ -322,6 +332,18 @@ mod tests {
             Term::Filter("NOT gone".into()),
         ];
         assert_eq!((&check.terms[..], check.lock_clause), (&terms[..], None));
+    }
+
+    #[test]
+    fn a_read_is_negated_only_if_it_is_true_without_rows() {
+        for (sql, is_negated) in [
+            ("SELECT (NOT EXISTS (SELECT 1 FROM t)) AS free", true),
+            ("SELECT count(*) = 0 FROM t", true),
+            ("INSERT INTO t SELECT 1 WHERE NOT EXISTS (SELECT 1 FROM t)", true),
+            ("SELECT id FROM t WHERE NOT EXISTS (SELECT 1)", false),
+        ] {
+            assert_eq!(first(sql).is_negated, is_negated, "{sql}");
+        }
     }
 
     #[test]

@@ -16,6 +16,7 @@ use crate::process::lock;
 pub(crate) use client::{Client, Failure};
 pub(crate) use decoder::Connection;
 pub(crate) use editor::Messages;
+pub(crate) use packet::capability::{COMPRESSION, TLS};
 use state::Reader;
 
 /// The database that clients use.

@@ -11,7 +11,7 @@ use fencepost_scenarios::internal::job::{Anomaly, Difference};
 
 use super::touch::{Term, Touch, Verb, touches_of};
 use crate::job::comparison::profile::Profile;
-use crate::job::record::exchange::{Exchange, Server, commits, words_of};
+use crate::job::record::exchange::{Exchange, Server, commits, transaction_before, words_of};
 use crate::job::record::state::Place;
 use crate::job::record::{A, Moment, Record};
 use crate::wire::Answer;
@@ -119,12 +119,7 @@ impl<'r> History<'r> {
 
     /// Returns the first request of the transaction to which a request belongs.
     pub(crate) fn transaction_start(&self, operation: &Operation<'r>) -> &'r Exchange {
-        let Exchange { node, session, .. } = *operation.sent;
-        let earlier = self.record.exchanges[..operation.index]
-            .iter()
-            .rev()
-            .filter(|sent| (sent.node, sent.session) == (node, session));
-        earlier.take_while(|sent| sent.summary.is_in_transaction).last().unwrap_or(operation.sent)
+        transaction_before(&self.record.exchanges, operation.index).last().unwrap_or(operation.sent)
     }
 
     /// Returns each read with a write that it has missed.

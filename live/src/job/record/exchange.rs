@@ -271,3 +271,11 @@ pub(crate) fn commits(exchanges: &[&Exchange]) -> Vec<Option<usize>> {
     }
     commits
 }
+
+/// Returns the earlier requests of the transaction to which one belongs, from the latest.
+pub(crate) fn transaction_before(exchanges: &[Exchange], index: usize) -> impl Iterator<Item = &Exchange> {
+    let Exchange { node, session, .. } = exchanges[index];
+    let earlier =
+        exchanges[..index].iter().rev().filter(move |sent| (sent.node, sent.session) == (node, session));
+    earlier.take_while(|sent| sent.summary.is_in_transaction)
+}

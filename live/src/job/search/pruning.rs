@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use crate::job::comparison::footprint::Footprint;
 use crate::job::comparison::profile::Profile;
 use crate::job::comparison::trace::Trace;
-use crate::job::record::exchange::Exchange;
+use crate::job::record::exchange::{Exchange, transaction_before};
 use crate::job::record::state::Rows;
 
 /// One request of A, and what the rival did when A was paused before it.
@@ -55,11 +55,7 @@ impl Neighbours<'_> {
 
     /// Returns the earlier requests of the transaction to which the request belongs.
     fn transaction(&self) -> impl Iterator<Item = &Exchange> {
-        let Exchange { node, session, .. } = *self.request();
-        let earlier = self.trace.exchanges[..self.index].iter().rev();
-        earlier
-            .filter(move |sent| (sent.node, sent.session) == (node, session))
-            .take_while(|sent| sent.summary.is_in_transaction)
+        transaction_before(&self.trace.exchanges, self.index)
     }
 
     /// Returns the rows that the request changes, unless those are unknown, or it takes or frees a session's lock.

@@ -5,13 +5,10 @@ use std::sync::{Arc, Mutex};
 
 use crate::job::record::exchange::Server;
 use crate::process::lock;
-use crate::wire::{Decoder, Request, Response};
+use crate::wire::{Decoder, Request, Response, mysql};
 
 /// PostgreSQL's `SSLRequest`.
 const SSL_REQUEST: [u8; 8] = [0, 0, 0, 8, 4, 210, 22, 47];
-/// MySQL's capabilities for TLS, and for zlib or zstd.
-const MYSQL_TLS: u32 = 1 << 11;
-const MYSQL_COMPRESSION: u32 = 1 << 5 | 1 << 26;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Demand {
@@ -67,11 +64,12 @@ impl Greeted {
             (Server::Mysql, [], [_, _, _, _, login @ ..]) => {
                 *logins += 1;
                 demands.remove(&Demand::Unspoken);
-                let has =
-                    |flag| login.first_chunk().is_some_and(|flags| u32::from_le_bytes(*flags) & flag != 0);
-                has(MYSQL_TLS)
+                let has = |flag| {
+                    login.first_chunk().is_some_and(|flags| u64::from(u32::from_le_bytes(*flags)) & flag != 0)
+                };
+                has(mysql::TLS)
                     .then_some(Demand::Tls(Server::Mysql))
-                    .or(has(MYSQL_COMPRESSION).then_some(Demand::Compression))
+                    .or(has(mysql::COMPRESSION).then_some(Demand::Compression))
             }
             (Server::Postgres, previous, [] | [b'X' | 0x16, ..]) if previous == SSL_REQUEST => {
                 Some(Demand::Tls(Server::Postgres))

@@ -7,7 +7,7 @@ use super::DATABASE;
 use super::packet::capability::{
     FOUND_ROWS, MULTI_STATEMENTS, PLUGIN_AUTH, PROTOCOL_41, SECURE_CONNECTION, WITH_DATABASE,
 };
-use super::packet::take;
+use super::packet::{frame, take};
 use super::reply::{Expected, Reply, Table};
 use crate::wire::connect;
 
@@ -61,7 +61,7 @@ impl Client {
     }
 
     fn write(&mut self, sequence: u8, payload: &[u8]) -> Option<()> {
-        self.stream.write_all(&[&payload.len().to_le_bytes()[..3], &[sequence], payload].concat()).ok()
+        self.stream.write_all(&frame(sequence, payload, &[])).ok()
     }
 
     fn packet(&mut self) -> Option<Vec<u8>> {

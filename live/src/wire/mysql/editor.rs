@@ -2,7 +2,7 @@
 
 use super::decoder::{PREPARE, QUERY, QUIT};
 use super::packet::capability::QUERY_ATTRIBUTES;
-use super::packet::{Fields, take};
+use super::packet::{Fields, frame, take};
 use crate::wire::Editor;
 
 #[derive(Default)]
@@ -10,10 +10,6 @@ pub(crate) struct Messages {
     sent: Vec<u8>,
     /// The bytes before the SQL of a query without attributes. They depend on the login.
     query_start: Vec<u8>,
-}
-
-fn packet(sequence: u8, start: &[u8], rest: &[u8]) -> Vec<u8> {
-    [&(start.len() + rest.len()).to_le_bytes()[..3], &[sequence], start, rest].concat()
 }
 
 impl Editor for Messages {
@@ -27,7 +23,7 @@ impl Editor for Messages {
                 self.query_start = if has_attributes { vec![QUERY as u8, 0, 1] } else { vec![QUERY as u8] };
             }
             let with_sql = |start: &[u8]| {
-                Some(packet(0, start, edit(str::from_utf8(payload.strip_prefix(start)?).ok()?).as_bytes()))
+                Some(frame(0, start, edit(str::from_utf8(payload.strip_prefix(start)?).ok()?).as_bytes()))
             };
             let edited = match sequence {
                 // The session must last until the added statements have run.
@@ -35,14 +31,14 @@ impl Editor for Messages {
                 0 => with_sql(&self.query_start).or_else(|| with_sql(&[PREPARE as u8])),
                 _ => None,
             };
-            complete.extend(edited.unwrap_or_else(|| packet(sequence, &payload, &[])));
+            complete.extend(edited.unwrap_or_else(|| frame(sequence, &payload, &[])));
         }
         complete
     }
 
     /// The statement must return no rows.
     fn statement(&self, sql: &str) -> Vec<u8> {
-        packet(0, &self.query_start, sql.as_bytes())
+        frame(0, &self.query_start, sql.as_bytes())
     }
 
     fn result(&mut self, received: &mut Vec<u8>) -> Option<Result<(), String>> {

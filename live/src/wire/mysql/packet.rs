@@ -8,8 +8,10 @@ pub(super) mod capability {
     pub(in super::super) const FOUND_ROWS: u64 = 1 << 1;
     pub(in super::super) const WITH_DATABASE: u64 = 1 << 3;
     pub(in super::super) const PROTOCOL_41: u64 = 1 << 9;
-    /// zlib, TLS or zstd.
-    pub(in super::super) const OPAQUE: u64 = 1 << 5 | 1 << 11 | 1 << 26;
+    pub(crate) const TLS: u64 = 1 << 11;
+    /// zlib or zstd.
+    pub(crate) const COMPRESSION: u64 = 1 << 5 | 1 << 26;
+    pub(in super::super) const OPAQUE: u64 = TLS | COMPRESSION;
     pub(in super::super) const SECURE_CONNECTION: u64 = 1 << 15;
     pub(in super::super) const MULTI_STATEMENTS: u64 = 1 << 16;
     pub(in super::super) const PLUGIN_AUTH: u64 = 1 << 19;
@@ -27,6 +29,11 @@ pub(super) fn take(buffer: &mut Vec<u8>) -> Option<(u8, Vec<u8>)> {
     let (packet, end) = ((buffer[3], parts.concat()), buffer.len() - rest.0.len());
     buffer.drain(..end);
     Some(packet)
+}
+
+/// Returns the packet whose payload has these two parts.
+pub(super) fn frame(sequence: u8, start: &[u8], rest: &[u8]) -> Vec<u8> {
+    [&(start.len() + rest.len()).to_le_bytes()[..3], &[sequence], start, rest].concat()
 }
 
 /// The unread part of a payload. Methods return `None` if it ends too early.

@@ -3,7 +3,7 @@
 use std::io::{Read, Write};
 use std::net::TcpStream;
 
-use super::message::{Fields, error_field, take};
+use super::message::{Fields, error_field, frame, take};
 use crate::wire::connect;
 
 const PROTOCOL_3: i32 = 3 << 16;
@@ -38,18 +38,17 @@ impl Client {
         let settings =
             b"user\0postgres\0application_name\0fencepost\0search_path\0pg_catalog\0TimeZone\0UTC\0\
             default_transaction_isolation\0read committed\0log_min_messages\0fatal\0database\0";
-        client
-            .send(None, &[&PROTOCOL_3.to_be_bytes()[..], settings, database.as_bytes(), b"\0\0"].concat())?;
+        client.send(0, &[&PROTOCOL_3.to_be_bytes()[..], settings, database.as_bytes(), b"\0\0"].concat())?;
         let (b'R', challenge) = client.receive()? else { return None };
         if Fields(&challenge).i32()? == CLEARTEXT_PASSWORD {
-            client.send(Some(b'p'), format!("{password}\0").as_bytes())?;
+            client.send(b'p', format!("{password}\0").as_bytes())?;
         }
         client.results().ok().map(|_| client)
     }
 
     /// Runs the statements in one transaction, and returns the rows of all of them.
     pub(crate) fn query(&mut self, sql: &str) -> Result<Vec<Row>, Failure> {
-        self.send(Some(b'Q'), format!("{sql}\0").as_bytes()).ok_or(Failure::Broken)?;
+        self.send(b'Q', format!("{sql}\0").as_bytes()).ok_or(Failure::Broken)?;
         self.results()
     }
 
@@ -75,9 +74,8 @@ impl Client {
         }
     }
 
-    fn send(&mut self, kind: Option<u8>, body: &[u8]) -> Option<()> {
-        let length = i32::try_from(body.len() + 4).ok()?.to_be_bytes();
-        self.stream.write_all(&[kind.as_slice(), &length, body].concat()).ok()
+    fn send(&mut self, kind: u8, body: &[u8]) -> Option<()> {
+        self.stream.write_all(&frame(kind, body)).ok()
     }
 
     fn receive(&mut self) -> Option<(u8, Vec<u8>)> {

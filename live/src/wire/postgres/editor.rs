@@ -2,7 +2,7 @@
 
 use std::mem;
 
-use super::message::{error_field, take};
+use super::message::{error_field, frame, take};
 use crate::wire::Editor;
 
 #[derive(Default)]
@@ -12,10 +12,6 @@ pub(crate) struct Messages {
     /// The edited messages of a request that has not ended.
     batch: Vec<u8>,
     error: Option<String>,
-}
-
-fn message(kind: u8, body: &[u8]) -> Vec<u8> {
-    [(kind != 0).then_some(kind).as_slice(), &(body.len() as u32 + 4).to_be_bytes(), body].concat()
 }
 
 /// Edits one of the strings with which a body begins.
@@ -39,7 +35,7 @@ impl Editor for Messages {
                 b'X' => continue,
                 _ => body,
             };
-            self.batch.extend(message(kind, &body));
+            self.batch.extend(frame(kind, &body));
             if !b"PBDEC".contains(&kind) {
                 complete.append(&mut self.batch);
             }
@@ -57,7 +53,7 @@ impl Editor for Messages {
             (b'C', "Pfencepost\0"),
             (b'S', ""),
         ];
-        messages.map(|(kind, body)| message(kind, body.as_bytes())).concat()
+        messages.map(|(kind, body)| frame(kind, body.as_bytes())).concat()
     }
 
     fn result(&mut self, received: &mut Vec<u8>) -> Option<Result<(), String>> {

@@ -18,6 +18,11 @@ pub(super) fn take(buffer: &mut Vec<u8>, has_type: bool) -> Result<Option<(u8, V
     Ok(Some(message))
 }
 
+/// The inverse of [`take`].
+pub(super) fn frame(kind: u8, body: &[u8]) -> Vec<u8> {
+    [(kind != 0).then_some(kind).as_slice(), &(body.len() as u32 + 4).to_be_bytes(), body].concat()
+}
+
 /// The unread part of a message's body. Methods return `None` if it ends too early.
 pub(super) struct Fields<'a>(pub(super) &'a [u8]);
 

@@ -190,7 +190,7 @@ pub(super) fn run(arguments: &super::Arguments, screen: &mut Screen) -> anyhow::
         )
     };
     if job.request.iter().chain(&job.rival_request).any(|request| request.has_header_in_body()) {
-        screen.note("audit: a request's `name: value` lines are sent as its body. If they are headers, add an empty line after them.");
+        screen.warn("a request's `name: value` lines are sent as its body. If they are headers, add an empty line after them.");
     }
     let is_announced = Cell::new(false);
     let print_verdict = |card: &JobCard<'_>, screen: &Screen| {
@@ -202,7 +202,7 @@ pub(super) fn run(arguments: &super::Arguments, screen: &mut Screen) -> anyhow::
         stop: &INTERRUPTED,
         progress: &|finished, planned| progress.show(finished, planned),
         ask: &|contact| progress.suspend(|| consent::ask(contact, screen.width)),
-        warn: &|reason| progress.suspend(|| screen.note(&format!("audit: {reason}"))),
+        warn: &|reason| progress.suspend(|| screen.warn(reason)),
         announce: &|audit, secrets| {
             let (flags, variables) = &redacted_flags(secrets);
             progress.suspend(|| {

@@ -294,6 +294,14 @@ def row_lock() -> None:
         debit(sql("SELECT balance FROM accounts WHERE id = 1 FOR UPDATE"))
 
 
+def row_lock_before_lease() -> None:
+    sql("BEGIN")
+    old = sql("SELECT balance FROM accounts WHERE id = 1 FOR UPDATE")
+    with lock():
+        debit(old)
+        sql("COMMIT")
+
+
 def gaps_in_ids() -> None:
     """A rollback uses up an ID, which the job copies into a text."""
     while True:

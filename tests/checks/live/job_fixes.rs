@@ -65,6 +65,7 @@ fn real_jobs_get_tested_fixes_or_advice_that_is_labelled() {
             ("works", "Idempotency-Key"),
         ),
         ("sh shell/redeem_code.sh", "--schema shell/schema.sql", ("works", "pg_advisory_lock")),
+        ("sh shell/claim_year.sh {{instance}}", "--schema shell/rooms.sql", ("fails", "even without a race")),
         ("sh shell/with_heartbeat.sh", "", ("untested", "INCRBY")),
     ] {
         assert_fixes(&sandbox, job, flags, &[expected]);

@@ -103,5 +103,6 @@ fn real_jobs_may_open_their_port_late_and_keep_the_secrets_of_any_response() {
     let sandbox = Sandbox::new("job-talkative");
     let mut command = audit(&sandbox, &format!("python3 '{ROOT}/tests/jobs/talkative.py'"), "");
     command.args(["--prepare", "POST /login", "--request", "POST /orders\nitem: 1"]);
-    assert_says(&sandbox.run(command, 5).stdout, &["neither *** nor ***"]);
+    let ran = sandbox.run(command, 5);
+    assert_says(&(ran.stdout + &ran.stderr), &["neither *** nor ***", "sent as its body"]);
 }

@@ -157,6 +157,14 @@ fn real_jobs_get_their_known_verdicts() {
 
 #[test]
 #[ignore = "needs Redis: .ci/full runs it"]
+fn real_jobs_are_not_excused_by_a_time_limit_that_ends_during_the_rivals_turn() {
+    let sandbox = Sandbox::new("job-timed-lease");
+    let job = format!("sh '{ROOT}/tests/jobs/shell/timed_lease.sh'");
+    assert_eq!(verdict(&sandbox, audit(&sandbox, &job, "--schedule expiry:3")), "1 expiry no-fence");
+}
+
+#[test]
+#[ignore = "needs Redis: .ci/full runs it"]
 fn real_jobs_that_count_down_from_a_missing_key_lose_an_update() {
     let sandbox = Sandbox::new("job-countdown");
     assert_says(

@@ -94,6 +94,7 @@ fn a_result_says_what_it_rests_on() {
         ("transfer_from_snapshot", "A read it from the older snapshot"),
         ("early_snapshot", "B read it from the older snapshot"),
         ("timed_poller", "pauses before GET paused"),
+        ("row_lock_before_lease", "The rival waits for a row lock"),
         ("brief_damage", "expires too soon to show"),
         ("crashing_rival", "The rival fails in every schedule"),
         ("masked_total", "overwrote it after the other had changed it"),
@@ -139,6 +140,8 @@ fn a_failure_has_its_anomaly_its_business_data_and_a_fitting_candidate() {
         ("on_call", "WriteSkew", "staff", "SERIALIZABLE"),
         ("redeem_code", "CheckThenAct", "codes", "pg_advisory_lock"),
         ("unkeyed_call", "CheckThenAct", "POST /calls", "Idempotency-Key"),
+        ("statement", "ReadSkew", "job_runs", "REPEATABLE READ"),
+        ("statement", "ReadSkew", "job_runs", "the code of the other instance"),
         ("deadlock", "Deadlock", "", "pg_advisory_xact_lock"),
     ] {
         let audit = judged(known_jobs().iter().find(|row| row[0] == name).unwrap(), true, None);

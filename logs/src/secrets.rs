@@ -82,6 +82,26 @@ impl Secrets {
         }
     }
 
+    /// Learns from a row that may store a setting: a name with its value in a later column, or a JSON document or a URL.
+    pub fn learn_row(&mut self, cells: &[String]) {
+        for (index, cell) in cells.iter().enumerate() {
+            if cell.starts_with(['{', '[']) || cell.contains("://") {
+                self.learn(cell);
+            }
+            let is_name =
+                cell.len() <= 64 && cell.starts_with(char::is_alphabetic) && !cell.contains([' ', '@']);
+            if !is_name || !names::can_be_secret(cell, Context::Setting) {
+                continue;
+            }
+            for later in &cells[index + 1..] {
+                let value = serde_json::from_str(later).unwrap_or_else(|_| later.clone());
+                if names::is_secret(cell, Context::Setting, &value) && !is_word(&value) {
+                    self.insert(cell, &value);
+                }
+            }
+        }
+    }
+
     /// Learns the secrets that `text` gives away, so that they are also masked where nothing does.
     pub fn learn(&mut self, text: &str) {
         for Span { range, name } in syntax::spans(text) {

@@ -215,3 +215,18 @@ proptest! {
         prop_assert!(!redacted.contains(&value) && redacted.contains(MASK), "{redacted}");
     }
 }
+
+#[test]
+fn a_stored_setting_is_masked_in_any_layout() {
+    for row in [
+        &["MAIL_KEY", "Zq7x9Lm2"][..],
+        &["smtp_password", "string", "Zq7x9Lm2"],
+        &["hook_secret", "\"Zq7x9Lm2\""],
+        &["smtp", r#"{"password": "Zq7x9Lm2"}"#],
+        &["mailer", "smtp://app:Zq7x9Lm2@localhost"],
+    ] {
+        let mut secrets = Secrets::default();
+        secrets.learn_row(&Vec::from_iter(row.iter().map(ToString::to_string)));
+        assert_eq!(secrets.redact("the string Zq7x9Lm2"), "the string ***", "{row:?}");
+    }
+}

@@ -130,7 +130,7 @@ impl Rows {
     pub(crate) fn learn_secrets(&self, secrets: &mut Secrets) {
         for row in self.0.keys() {
             if row.place.server.is_database() {
-                learn_named_values(&Vec::from_iter(row.all_cells().map(|(_, value)| value.clone())), secrets);
+                secrets.learn_row(&Vec::from_iter(row.all_cells().map(|(_, value)| value.clone())));
             }
             for (column, value) in row.all_cells() {
                 // The cell `member` of a Redis hash holds the name of the field.
@@ -154,16 +154,6 @@ impl Rows {
     pub(crate) fn removed(&self) -> impl Iterator<Item = &Row> {
         self.0.iter().filter(|it| *it.1 < 0).map(|it| it.0)
     }
-}
-
-/// Learns the secrets in a row of a table of settings, where one column holds a name and the next its value.
-pub(crate) fn learn_named_values(values: &[String], secrets: &mut Secrets) {
-    let is_name =
-        |text: &str| text.len() <= 64 && text.starts_with(char::is_alphabetic) && !text.contains([' ', '@']);
-    values
-        .windows(2)
-        .filter(|pair| is_name(&pair[0]))
-        .for_each(|pair| secrets.learn_field(&pair[0], &pair[1]));
 }
 
 /// Everything that the servers hold at one moment.

@@ -17,7 +17,7 @@ use crate::job::guard::Guard;
 use crate::job::record::Wait;
 use crate::job::record::exchange::Server;
 use crate::job::record::mask::Mask;
-use crate::job::record::state::{Place, Row, Rows, State, learn_named_values};
+use crate::job::record::state::{Place, Row, Rows, State};
 use crate::process::{Error, Result};
 use crate::server::Cluster;
 
@@ -247,7 +247,7 @@ impl Tables {
                 let rows = self
                     .dialect
                     .query(&format!("SELECT {} FROM {source} LIMIT {SECRETS_MAX}", texts.join(", ")))?;
-                rows.iter().for_each(|row| learn_named_values(row, secrets));
+                rows.iter().for_each(|row| secrets.learn_row(row));
             }
             for (column, ..) in columns.iter().filter(|(column, ..)| Secrets::is_secret_field(column)) {
                 let (text, name) = (self.dialect.text(column), self.dialect.quote(column));

@@ -199,7 +199,10 @@ pub(super) fn difference(it: &Difference, other: &str) -> String {
     let with = if row.is_empty() { String::new() } else { format!(" with {row}") };
     match (it.is_count, it.storage) {
         _ if it.harm == Harm::Unrefused => {
-            format!("{} succeeded in changing {name}, but only {expected} {other}.", number("instance"))
+            format!(
+                "{} changed {name} and succeeded, but only {expected} succeeded {other}.",
+                number("instance")
+            )
         }
         (true, _) if it.is_message => {
             format!("{place} sent {}{with}, but {expected} {other}.", number("message"))

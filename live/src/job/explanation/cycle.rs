@@ -66,6 +66,13 @@ impl Operation<'_> {
         (self.sent.instance == A) != (other.sent.instance == A)
     }
 
+    /// Returns `true` if this read was waiting when an insert was committed. After a wait for a row lock, PostgreSQL
+    /// reads that row again, but sees no new ones.
+    fn waits_past(&self, write: &Operation<'_>) -> bool {
+        (self.sent.server, write.touch.verb) == (Server::Postgres, Verb::Insert)
+            && (self.sent.granted..self.sent.ended).contains(&write.committed)
+    }
+
     /// Returns `true` if it is a read whose response says that no row matches.
     pub(crate) fn finds_nothing(&self) -> bool {
         matches!(self.sent.summary.answer, Answer::Nothing | Answer::No) != self.touch.is_negated
@@ -130,9 +137,11 @@ impl<'r> History<'r> {
             let start = self.transaction_start(read);
             // A query that waits for a lock has taken its snapshot before that.
             let time = if read.sent.reads_snapshot() { start.granted } else { read.sent.ended };
-            let missed = self
-                .writes()
-                .filter(|write| write.is_rival_of(read) && write.meets(read) && time < write.committed);
+            let missed = self.writes().filter(|write| {
+                write.is_rival_of(read)
+                    && write.meets(read)
+                    && (time < write.committed || read.waits_past(write))
+            });
             // Where a read names no key, the write of the same pass through the code is the likeliest to have its row.
             let write = missed.min_by_key(|write| write.sent.stop.occurrence != read.sent.stop.occurrence)?;
             Some(StaleRead { read, write })

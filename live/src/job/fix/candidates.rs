@@ -190,15 +190,17 @@ impl<'h> Section<'h> {
     fn within_transaction(&self, change: &str) -> String {
         let table = &self.race.read.touch.place;
         match self.is_in_transaction() {
-            true if self.starts().len() > 1 => format!("In the transactions of both instances, {change}."),
-            false if self.starts().len() > 1 => format!(
-                "In the code of both instances, use {table} in one transaction on one connection, and {change}."
-            ),
             true => format!("In the transaction that uses {table}, {change}."),
             false => format!(
                 "Read {table} and make the writes in one transaction on one connection, and {change}."
             ),
         }
+    }
+
+    /// Like [`Section::within_transaction`], for a change that the patch makes at each start.
+    fn within_each_transaction(&self, change: &str) -> String {
+        self.within_transaction(change)
+            + if self.starts().len() > 1 { " Do so in the code of both instances." } else { "" }
     }
 
     /// Locks the last read of each instance, and then, if there are more, all that were stale.
@@ -226,7 +228,9 @@ impl<'h> Section<'h> {
     /// The patch changes every statement of a form, wherever the code sends it, so the fix shows each of them.
     fn locking(&self, suffixes: BTreeMap<String, String>) -> Candidate {
         let mut statements = Vec::<(String, usize, String)>::new();
-        for Operation { sent, touch, .. } in &self.history.operations {
+        let mut operations = Vec::from_iter(&self.history.operations);
+        operations.sort_by_key(|operation| operation.sent.instance);
+        for Operation { sent, touch, .. } in operations {
             let form = signature(sent, touch.statement);
             let Some(clause) = suffixes.get(&form).filter(|_| sent.stop.occurrence < REPEATS_SHOWN) else {
                 continue;
@@ -264,7 +268,7 @@ impl<'h> Section<'h> {
     fn transaction_lock(&self) -> Candidate {
         let lock = format!("SELECT pg_advisory_xact_lock(hashtext('{}'))", self.race.read.touch.place);
         Candidate::new(
-            &self.within_transaction("take an advisory lock before the first query"),
+            &self.within_each_transaction("take an advisory lock before the first query"),
             self.at_each_start(|start| self.transaction([lock.clone(), start])),
             "Every writer of this data must take the lock, and they then run one at a time. To let unrelated work overlap, \
              add the ID of what they share to its name.",
@@ -302,7 +306,7 @@ impl<'h> Section<'h> {
             }
         };
         Candidate::new(
-            &self.within_transaction(&format!("raise the isolation level to {level}")),
+            &self.within_each_transaction(&format!("raise the isolation level to {level}")),
             sql,
             "One of two callers can then get SQLSTATE 40001, from any statement or from the commit. Retry its whole transaction.",
             self.opened_with(opening),

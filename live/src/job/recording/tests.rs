@@ -93,6 +93,8 @@ fn a_result_says_what_it_rests_on() {
         ("claim_logged", "a takeover left records of its own"),
         ("transfer_from_snapshot", "A read it from the older snapshot"),
         ("early_snapshot", "B read it from the older snapshot"),
+        ("session_level", "B read it from the older snapshot"),
+        ("last_row", "took its snapshot before it waited"),
         ("timed_poller", "pauses before GET paused"),
         ("row_lock_before_lease", "The rival waits for a row lock"),
         ("brief_damage", "expires too soon to show"),

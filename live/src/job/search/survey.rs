@@ -247,9 +247,13 @@ fn check_data(job: &Job, profile: &Profile, states: &States) -> Result<(), Untes
         Ok(())
     } else if masked.is_empty() {
         let advice = "Prepare work for it with --schema or --setup, and pass the variable of each HTTP service that it \
-                      calls to --http. Locks, keys that expire during a run, and what --ignore names do not count as data.";
+                      calls to --http. Locks, times, UUIDs, keys that expire during a run, and what --ignore names do not count as data.";
         Err(obstacle(
-            "The job changes no row or key and makes no call.",
+            if has_changes {
+                "The job changes no data that the audit compares."
+            } else {
+                "The job changes no row or key and makes no call."
+            },
             advice,
             &states[&Order::of(&[0])].output,
         ))

@@ -4,6 +4,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
+use fencepost_logs::internal::pattern;
+
 use super::endpoint::Calls;
 use super::handshake::{Greeted, Handshakes};
 use super::timers::Timers;
@@ -172,9 +174,13 @@ impl Observer for Gate {
             log.subscriptions
                 .extend(request.text.split([' ', ';']).skip(1).map(|name| name.replace('"', "")));
         }
-        for signature in requests.iter().map(|request| request.signature.to_lowercase()) {
-            let level = signature.split_once(" isolation level ").map(|(_, level)| level);
-            log.snapshots.extend(level.map(|level| ((node, session), !level.starts_with("read "))));
+        let setting = pattern!(
+            r"(?is)\b(?:set|begin|start)\b.*isolation(?: level| to)?\W+(read|repeatable|serializable)"
+        );
+        for level in
+            requests.iter().flat_map(|request| &request.statements).filter_map(|sql| setting.captures(sql))
+        {
+            log.snapshots.insert((node, session), !level[1].eq_ignore_ascii_case("read"));
         }
         let previous = log.exchanges.iter().rfind(|other| (other.node, other.session) == (node, session));
         let is_in_transaction = previous.is_some_and(|exchange| exchange.summary.is_in_transaction);

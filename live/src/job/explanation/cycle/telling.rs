@@ -98,7 +98,9 @@ impl History<'_> {
         };
         let [first, second] = match anomaly {
             Anomaly::Deadlock => [counterpart(read, write), counterpart(write, read)],
-            Anomaly::WriteSkew | Anomaly::DuplicateInsert if read.index < write.index => {
+            Anomaly::WriteSkew | Anomaly::DuplicateInsert
+                if read.index < write.index && !read.waits_past(write) =>
+            {
                 [counterpart(act, write), None]
             }
             _ => [None; 2],
@@ -122,6 +124,9 @@ impl History<'_> {
         let (name, data, target) =
             (data.clone(), format!("{}{data}", key(write)), format!("{}{target}", key(act)));
         let start = match write.index < read.index {
+            _ if read.waits_past(write) => format!(
+                "{reader}'s read of {data}{at_read} took its snapshot before it waited for a lock, so it missed {writer}'s new row{at_write}"
+            ),
             true if read.sent.ended > write.committed => {
                 format!(
                     "{writer} changed {data}{at_write}, {reader} read it from the older snapshot of its transaction{at_read}"
@@ -147,7 +152,9 @@ impl History<'_> {
             Anomaly::ReadSkew => {
                 format!("{start}, and {reader} then read {target} with {writer}'s change in it{at_act}.")
             }
-            Anomaly::DuplicateInsert | Anomaly::WriteSkew if write.index < read.index => {
+            Anomaly::DuplicateInsert | Anomaly::WriteSkew
+                if write.index < read.index || read.waits_past(write) =>
+            {
                 format!("{start}, and {reader} then wrote another row of {target}{at_act}.")
             }
             Anomaly::DuplicateInsert => format!(

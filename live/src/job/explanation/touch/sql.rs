@@ -4,8 +4,9 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use fencepost_logs::internal::pattern;
 use sqlparser::ast::{
-    Assignment, BinaryOperator, Expr, FromTable, InTarget, Insert, OnConflict, OnConflictAction, OnInsert,
-    Query, Select, SelectItem, SetExpr, Statement, TableFactor, TableWithJoins, UnaryOperator, Value,
+    Assignment, BinaryOperator, Expr, FromTable, FunctionArg, FunctionArgExpr, FunctionArguments, InTarget,
+    Insert, OnConflict, OnConflictAction, OnInsert, Query, Select, SelectItem, SetExpr, Statement,
+    TableFactor, TableWithJoins, UnaryOperator, Value,
 };
 use sqlparser::dialect::{Dialect, MySqlDialect, PostgreSqlDialect};
 use sqlparser::parser::Parser;
@@ -276,6 +277,20 @@ impl Touches {
         rows
     }
 
+    fn arguments(&mut self, arguments: &FunctionArguments) {
+        match arguments {
+            FunctionArguments::Subquery(subquery) => self.query(subquery, false),
+            FunctionArguments::List(list) => {
+                for argument in &list.args {
+                    if let FunctionArg::Unnamed(FunctionArgExpr::Expr(expr)) = argument {
+                        self.subqueries(expr);
+                    }
+                }
+            }
+            FunctionArguments::None => {}
+        }
+    }
+
     fn subqueries(&mut self, expr: &Expr) {
         match unwrapped(expr) {
             Expr::Subquery(subquery)
@@ -284,7 +299,15 @@ impl Touches {
             Expr::BinaryOp { left, right, .. } => {
                 [left, right].into_iter().for_each(|side| self.subqueries(side))
             }
-            Expr::UnaryOp { expr, .. } => self.subqueries(expr),
+            Expr::UnaryOp { expr, .. } | Expr::IsNull(expr) | Expr::IsNotNull(expr) => self.subqueries(expr),
+            Expr::Case { operand, conditions, else_result, .. } => {
+                let branches = conditions.iter().flat_map(|branch| [&branch.condition, &branch.result]);
+                branches
+                    .chain(operand.as_deref())
+                    .chain(else_result.as_deref())
+                    .for_each(|part| self.subqueries(part))
+            }
+            Expr::Function(function) => self.arguments(&function.args),
             _ => {}
         }
     }
@@ -343,6 +366,17 @@ mod tests {
             ("SELECT id FROM t WHERE NOT EXISTS (SELECT 1)", false),
         ] {
             assert_eq!(first(sql).is_negated, is_negated, "{sql}");
+        }
+    }
+
+    #[test]
+    fn a_subquery_is_found_within_an_expression() {
+        for sql in [
+            "coalesce((SELECT n FROM t), 0)",
+            "CASE WHEN (SELECT n FROM t) IS NULL THEN 1 END",
+            "ARRAY(SELECT n FROM t)",
+        ] {
+            assert_eq!(first(&format!("SELECT {sql}")).place, "t");
         }
     }
 

@@ -85,9 +85,7 @@ impl Secrets {
     /// Learns from a row that may store a setting: a name with its value in a later column, or a JSON document or a URL.
     pub fn learn_row(&mut self, cells: &[String]) {
         for (index, cell) in cells.iter().enumerate() {
-            if cell.starts_with(['{', '[']) || cell.contains("://") {
-                self.learn(cell);
-            }
+            self.learn_stored(cell);
             let is_name =
                 cell.len() <= 64 && cell.starts_with(char::is_alphabetic) && !cell.contains([' ', '@']);
             if !is_name || !names::can_be_secret(cell, Context::Setting) {
@@ -99,6 +97,14 @@ impl Secrets {
                     self.insert(cell, &value);
                 }
             }
+        }
+    }
+
+    /// Like [`Secrets::learn`], for one of many stored values.
+    pub fn learn_stored(&mut self, value: &str) {
+        // Scanning is slow, and only a document, a URL or a connection string has labels of its own.
+        if value.contains(['"', '=', '@']) {
+            self.learn(value);
         }
     }
 

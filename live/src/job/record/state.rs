@@ -139,9 +139,8 @@ impl Rows {
                 if !is_name && row.place.server.is_store() {
                     secrets.learn_field(&name, value);
                 }
-                // Scanning is slow, and only a document, a URL or a connection string has labels of its own.
-                if value.contains(['"', '=', '@']) {
-                    secrets.learn(value);
+                if !row.place.server.is_database() {
+                    secrets.learn_stored(value);
                 }
             }
         }

@@ -73,7 +73,7 @@ pub(crate) struct Study {
 #[derive(Default)]
 struct Crashes {
     schedules: u64,
-    /// The number in which the rival crashed, other than at a lock.
+    /// The number in which the rival crashed, other than at a lock or as the loser of a race.
     of_rival: u64,
     first: Option<Finding>,
 }
@@ -305,7 +305,9 @@ impl Search<'_> {
             .filter_map(|instance| crash_of(&trial.record, instance, &self.profile, &self.states))
         {
             self.suspects.insert(schedule.to_string(), trial.record.clone());
-            self.crashes.of_rival += u64::from(crash.instance == B && !crash.is_at_lock);
+            // For example, it has waited for A's commit, and then got a duplicate key or a serialization failure.
+            let has_lost_race = crash.error.is_some() && trial.notes.rival_wait.is_some();
+            self.crashes.of_rival += u64::from(crash.instance == B && !crash.is_at_lock && !has_lost_race);
             self.crashes
                 .first
                 .get_or_insert_with(|| explain_crash(&crash, &trial.record, &self.profile, schedule));

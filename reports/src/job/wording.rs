@@ -200,7 +200,7 @@ pub(super) fn difference(it: &Difference, other: &str) -> String {
     match (it.is_count, it.storage) {
         _ if it.harm == Harm::Unrefused => {
             format!(
-                "{} changed {name} and succeeded, but only {expected} succeeded {other}.",
+                "{} succeeded after changing {name}, but only {expected} succeeded {other}.",
                 number("instance")
             )
         }

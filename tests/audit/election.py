@@ -122,6 +122,33 @@ class SlowerGetDel(SlowGetDel):
     delay_share = 0.6
 
 
+class SlowGetClear(SlowGetDel):
+    """Empties its record instead of deleting it, as is usual for a row in a table."""
+
+    def claim(self) -> bool:
+        script = "if redis.call('get', KEYS[1]) == '' then redis.call('del', KEYS[1]) end" + CLAIM
+        return bool(self.redis.eval(script, 1, self.key, self.owner, self.lease_ms))
+
+    def resign(self) -> None:
+        self.stop()
+        with contextlib.suppress(RedisError):
+            if self.redis.get(self.key) == self.owner:
+                self.redis.set(self.key, "")
+
+
+class KeepsRoster(Correct):
+    """Correct. Every candidate writes to one record of the members, and leaves it when it resigns."""
+
+    def claim(self) -> bool:
+        script = "redis.call('zincrby', KEYS[2], 1, ARGV[1])" + CLAIM
+        return bool(self.redis.eval(script, 2, self.key, self.key + ":members", self.owner, self.lease_ms))
+
+    def resign(self) -> None:
+        super().resign()
+        with contextlib.suppress(RedisError):
+            self.redis.zrem(self.key + ":members", self.owner)
+
+
 class StopsLast(Correct):
     def resign(self) -> None:
         self.resigned.set()

@@ -76,6 +76,8 @@ const ELECTIONS: &[(&str, &[&str])] = &[
     ("plain-del", &["one-leader"]),
     ("get-del", &["one-leader"]),
     ("slow-get-del", &["one-leader"]),
+    ("slow-get-clear", &["one-leader"]),
+    ("keeps-roster", &[]),
     ("drains", &[]),
     ("reports-after-resigning", &["one-leader"]),
     ("stops-last", &["one-leader"]),

@@ -12,7 +12,15 @@ use crate::audit::profile::Target;
 use crate::audit::script::faults::{FAN_OUT, arm, wait_for_fault};
 use crate::audit::trial::{Abort, Step};
 use crate::process::lock;
-use crate::tap::{Effect, Interference};
+use crate::tap::{Change, Effect, Interference, Traffic};
+
+/// A candidate's change to a record that the current leader has written.
+struct Intrusion {
+    change: Change,
+    intruder: usize,
+    leader: usize,
+    is_resignation: bool,
+}
 
 impl Election<'_, '_> {
     pub(super) fn take_turns(&mut self) -> Step {
@@ -88,7 +96,7 @@ impl Election<'_, '_> {
         self.trial.heal();
         let since = Instant::now();
         // A call that has timed out does not wait for its request to arrive.
-        if !self.wait_for(FAN_OUT, |_| self.unseating().is_some())? {
+        if !self.wait_for(FAN_OUT, |_| self.intrusions().iter().any(|intrusion| intrusion.is_resignation))? {
             return self.follow(A);
         }
         // B's next renewal could put its record back before A competes, and so hide the defect.
@@ -102,31 +110,45 @@ impl Election<'_, '_> {
         self.watch(self.lease / 2)
     }
 
-    /// Returns a candidate whose resignation has deleted a record of another one that was leading, and that leader.
-    fn unseating(&self) -> Option<[usize; 2]> {
-        let traffic = self.trial.tap.as_ref()?.with_traffic(Clone::clone);
+    fn intrusions(&self) -> Vec<Intrusion> {
+        let foreign = |traffic: &Traffic| {
+            let is_harmful = |change: &&Change| {
+                matches!(change.effect, Effect::Deleted | Effect::Overwritten | Effect::Shortened)
+            };
+            Vec::from_iter(traffic.changes.iter().filter(is_harmful).filter_map(|change| {
+                let (request, owner) = (&traffic.exchanges[change.by?], change.owner?);
+                (request.client != owner).then(|| (change.clone(), request.clone(), owner))
+            }))
+        };
+        let changes = self.trial.tap.as_ref().map(|tap| tap.with_traffic(foreign)).unwrap_or_default();
         let log = lock(&self.trial.log);
         let terms = terms(&log);
-        traffic.changes.iter().filter(|change| change.effect == Effect::Deleted).find_map(|change| {
-            let (request, owner) = (&traffic.exchanges[change.by?], change.owner?);
+        Vec::from_iter(changes.into_iter().filter_map(|(change, request, leader)| {
             let was_leading = terms.iter().any(|term| {
-                term.client == owner
+                term.client == leader
                     && term.started < change.seen
                     && term.ended.is_none_or(|end| end > change.seen)
             });
-            (was_leading && owner != request.client && log.phase(request) == Some(Phase::Resign))
-                .then_some([request.client, owner])
-        })
+            let is_resignation = log.phase(&request) == Some(Phase::Resign);
+            was_leading.then_some(Intrusion { change, intruder: request.client, leader, is_resignation })
+        }))
     }
 
-    /// Whether a second leader follows such a deletion depends on timing, so its absence is no pass.
+    /// Whether a second leader follows an intrusion depends on timing, so its absence is no pass.
     pub(super) fn require_intact_leaders(&self) -> Step {
-        let Some(clients) = self.unseating().filter(|_| self.trial.observations.findings.is_empty()) else {
+        let (resignations, others): (Vec<_>, Vec<_>) =
+            self.intrusions().into_iter().partition(|intrusion| intrusion.is_resignation);
+        // A record that followers also write when they campaign, such as a queue, is not the leader's alone.
+        let unseating = resignations.iter().find(|Intrusion { change, .. }| {
+            change.effect == Effect::Deleted || others.iter().all(|other| other.change.name != change.name)
+        });
+        let Some(intrusion) = unseating.filter(|_| self.trial.observations.findings.is_empty()) else {
             return Ok(());
         };
-        let [intruder, leader] = clients.map(name);
+        let [intruder, leader] = [intrusion.intruder, intrusion.leader].map(name);
+        let verb = if intrusion.change.effect == Effect::Deleted { "deleted" } else { "changed" };
         Err(Abort::Missed(format!(
-            "{intruder}'s resignation deleted a record of the leader {leader}, but no second leader was seen"
+            "{intruder}'s resignation {verb} a record of the leader {leader}, but no second leader was seen"
         )))
     }
 }

@@ -27,7 +27,9 @@ pub(crate) fn learn_request(request: &Trigger, secrets: &mut Secrets) {
 
 pub(crate) fn learn_response(response: &Parsed, secrets: &mut Secrets) {
     secrets.learn(&response.text);
-    response.headers.iter().for_each(|(name, value)| secrets.learn(&format!("{name}: {value}")));
+    let lines = Vec::from_iter(response.headers.iter().map(|(name, value)| format!("{name}: {value}")));
+    learn_headers(&lines, secrets);
+    lines.iter().for_each(|line| secrets.learn(line));
     response.cookies().for_each(|(_, value)| secrets.learn_field("password", value));
 }
 

@@ -75,6 +75,8 @@ impl Client {
     }
 
     fn send(&mut self, kind: u8, body: &[u8]) -> Option<()> {
+        // A longer message would overflow its length field.
+        i32::try_from(body.len() + 4).ok()?;
         self.stream.write_all(&frame(kind, body)).ok()
     }
 

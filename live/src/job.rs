@@ -113,7 +113,7 @@ impl<'a> JobAuditor<'a> {
     fn attempt(&mut self, audit: JobAudit, operator: &Operator<'_>) -> Result<JobAudit, Error> {
         let (guard, variants) = (&self.guard, &variants_of(self.job, audit.only));
         let bench = Bench::start(&variants[0].job, &self.schemas, guard, operator, &mut self.secrets)?;
-        let mut attempt = Attempt { bench, variants, progress: operator.progress };
+        let mut attempt = Attempt { bench, variants };
         let (mut audit, studies) = attempt.judge(&audit)?;
         // Each further run could repeat an effect at an address that the user has not agreed to.
         let is_contained = guard.contacts().iter().all(|contact| contact.access != Access::Unchecked);

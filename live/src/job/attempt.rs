@@ -20,7 +20,6 @@ type Judged = Result<(JobAudit, Vec<Study>), Error>;
 pub(crate) struct Attempt<'a> {
     pub(crate) bench: Bench<'a>,
     pub(crate) variants: &'a [Variant],
-    pub(crate) progress: &'a dyn Fn(u64, u64),
 }
 
 impl Attempt<'_> {
@@ -52,14 +51,15 @@ impl Attempt<'_> {
 
     fn search(&mut self, mut audit: JobAudit) -> Judged {
         self.bench.prepare()?;
+        let progress = self.bench.operator.progress;
         let search = |bench: &mut Bench<'_>, audit: &mut JobAudit| match std::env::var_os(RECORD_TO) {
             // Without pruning, so that a test can show that pruning changes no verdict.
             Some(path) => {
                 let mut recording = Recording::of(bench);
-                let study = measure(&mut recording, audit, Scope::Exhaustive, self.progress)?;
+                let study = measure(&mut recording, audit, Scope::Exhaustive, progress)?;
                 recording.save(path.as_ref()).map(|()| study)
             }
-            None => measure(bench, audit, Scope::Pruned, self.progress),
+            None => measure(bench, audit, Scope::Pruned, progress),
         };
         let result = measure_variants(&mut self.bench, self.variants, &mut audit, search);
         audit.interrupted = matches!(result, Err(Error::Interrupted));
@@ -86,9 +86,8 @@ impl Attempt<'_> {
         if !candidates.is_empty() {
             announce(self.bench.secrets);
         }
-        let Attempt { bench, variants, progress } = self;
-        FixSearch { bench, variants, studies, condition: *condition, progress: *progress }
-            .run(&audit.job, candidates)
+        let Attempt { bench, variants } = self;
+        FixSearch { bench, variants, studies, condition: *condition }.run(&audit.job, candidates)
     }
 }
 

@@ -28,7 +28,6 @@ pub(crate) struct FixSearch<'s, 'a> {
     pub(crate) studies: Vec<Study>,
     /// The condition under which the job has failed.
     pub(crate) condition: Condition,
-    pub(crate) progress: &'s dyn Fn(u64, u64),
 }
 
 struct Assessment {
@@ -45,10 +44,10 @@ fn assessed(status: FixStatus, evidence: &str) -> Assessment {
 impl FixSearch<'_, '_> {
     /// Tries the candidates in order. An error or a signal only leaves some of them untested.
     pub(crate) fn run(&mut self, job: &Job, candidates: Vec<Candidate>) -> Vec<Fix> {
-        let (started, mut fixes, mut fallbacks) = (Instant::now(), Vec::<Fix>::new(), Vec::new());
         if !candidates.is_empty() {
             self.study_other_variants(job);
         }
+        let (started, mut fixes, mut fallbacks) = (Instant::now(), Vec::<Fix>::new(), Vec::new());
         for candidate in candidates {
             let is_solved = fixes.iter().any(|fix| fix.status == FixStatus::Works);
             if is_solved && (started.elapsed() > ALTERNATIVES_WITHIN || self.bench.is_stopped()) {
@@ -79,11 +78,11 @@ impl FixSearch<'_, '_> {
 
     /// The audit has stopped at the first variant that failed, but a fix must keep the serial runs of each.
     fn study_other_variants(&mut self, job: &Job) {
-        let others = &self.variants[self.studies.len()..];
+        let (others, progress) = (&self.variants[self.studies.len()..], self.bench.operator.progress);
         if self.bench.has_distinct_instances() && !others.is_empty() {
             let studies =
                 measure_variants(self.bench, others, &mut JobAudit::untested(job, None), |bench, audit| {
-                    measure(bench, audit, Scope::Serial, self.progress)
+                    measure(bench, audit, Scope::Serial, progress)
                 });
             // Without them, `attempt` calls no fix tested.
             self.studies.extend(studies.unwrap_or_default());
@@ -111,9 +110,9 @@ impl FixSearch<'_, '_> {
             session,
             (!has_lock && self.condition != Condition::Wait).then_some(Condition::Wait),
         ]);
-        let mut audit = JobAudit::untested(job, None);
+        let (mut audit, progress) = (JobAudit::untested(job, None), self.bench.operator.progress);
         let studies = measure_variants(self.bench, self.variants, &mut audit, |bench, audit| {
-            measure(bench, audit, scope, self.progress)
+            measure(bench, audit, scope, progress)
         })?;
         if let Some(message) = self.bench.relays.as_ref().and_then(Relays::error) {
             return Err(Error::Refused(message));

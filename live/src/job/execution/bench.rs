@@ -54,7 +54,7 @@ pub(crate) struct Bench<'a> {
     /// The fix that is being tried, and the relays through which it changes the job's requests.
     patch: Option<Patch>,
     pub(crate) relays: Option<Relays>,
-    operator: &'a Operator<'a>,
+    pub(crate) operator: &'a Operator<'a>,
     guard: &'a Guard,
 }
 
@@ -191,7 +191,10 @@ impl<'a> Bench<'a> {
         if let Some(line) = &self.job.setup {
             self.guard.set_actor(Actor::Setup);
             let setup = self.spawn("the --setup command", line, 0)?;
-            self.wait_for(&setup, self.job.timeout.max(SETUP_TIMEOUT), "finish", || false)?;
+            let limit = self.job.timeout.max(SETUP_TIMEOUT);
+            if !self.wait_for(&setup, limit, || false)? {
+                return Err(setup.process.fail(&overdue("finish", limit)).into());
+            }
         }
         self.guard.set_actor(Actor::Job);
         // A service may create its tables when it starts.
@@ -220,23 +223,25 @@ impl<'a> Bench<'a> {
         Ok(self.servers.begin_run(skips_ids)?)
     }
 
-    /// Waits until a process reaches its goal or exits with 0.
+    /// Waits until a process reaches its goal or exits with 0. Returns `false` if it does neither in time.
     fn wait_for(
         &mut self,
         host: &Host,
         limit: Duration,
-        goal: &str,
         mut is_reached: impl FnMut() -> bool,
-    ) -> Result<(), Error> {
+    ) -> Result<bool, Error> {
         let is_in_time = poll(limit, || self.is_stopped() || host.process.reap().is_some() || is_reached());
         self.servers.verify()?;
         match host.process.reap() {
             _ if self.is_stopped() => Err(Error::Interrupted),
             Some(status) if !status.success() => Err(host.process.fail(&format!("failed ({status})")).into()),
-            _ if is_in_time => Ok(()),
-            _ => Err(host.process.fail(&format!("did not {goal} within {} s", limit.as_secs())).into()),
+            _ => Ok(is_in_time),
         }
     }
+}
+
+fn overdue(goal: &str, limit: Duration) -> String {
+    format!("did not {goal} within {} s", limit.as_secs())
 }
 
 /// Returns the error of a step after which the data could not be read. Its output may quote secrets that are unknown.

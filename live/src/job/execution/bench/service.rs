@@ -5,13 +5,13 @@ use std::time::{Duration, Instant};
 
 use fencepost_scenarios::internal::job::{Job, Preparation, Trigger};
 
-use super::Bench;
+use super::{Bench, overdue};
 use crate::job::execution::client::{ending_of, excerpt_of, send_request};
 use crate::job::execution::instance::Host;
 use crate::job::execution::placeholder::{Identity, preparation_steps};
 use crate::job::record::{Ending, Program};
 use crate::job::servers::tables::Refusal;
-use crate::{Error, ProcessError, redact};
+use crate::{Error, redact};
 
 /// The time for which a service sleeps with only other ports open before the user is told. That is no error, because it
 /// can open one for metrics long before its own.
@@ -44,8 +44,8 @@ impl Bench<'_> {
         let service = self.spawn("the service", line, client)?;
         let (mut hint, mut sampled, mut asleep) = (None, Instant::now(), Duration::ZERO);
         let goal = "listen on 127.0.0.1 at the port in $PORT";
-        let is_first_start = client == 0 && self.patch.is_none();
-        self.wait_for(&service, self.job.timeout, goal, || {
+        let is_first_start = self.patch.is_none() && (client == 0 || line != self.job.command);
+        let is_in_time = self.wait_for(&service, self.job.timeout, || {
             if sampled.elapsed() > PORT_SAMPLING && hint.is_none() {
                 let listeners = guard.listeners();
                 let opened = Vec::from_iter(
@@ -59,16 +59,13 @@ impl Bench<'_> {
                 }
             }
             service.is_listening()
-        })
-        .map_err(|error| match (error, hint) {
-            (Error::Process(ProcessError::Failed { .. }), Some(hint)) if service.process.reap().is_none() => {
-                service.process.fail(&hint).into()
-            }
-            (error, _) => error,
         })?;
         match service.process.reap() {
             Some(_) => Err(service.process.fail(&format!("has exited, but should {goal}")).into()),
-            None => Ok(service),
+            None if is_in_time => Ok(service),
+            None => {
+                Err(service.process.fail(&hint.unwrap_or_else(|| overdue(goal, self.job.timeout))).into())
+            }
         }
     }
 

@@ -302,6 +302,16 @@ def row_lock_before_lease() -> None:
         sql("COMMIT")
 
 
+def timed_row_lock_before_lease() -> None:
+    """One long pause ends both the session and the lease."""
+    sql("BEGIN")
+    sql("SET LOCAL idle_in_transaction_session_timeout = '30s'")
+    sql("SELECT balance FROM accounts WHERE id = 1 FOR UPDATE")
+    with lock():
+        keys().set("total", int(keys().get("total") or 0) + 10)
+        sql("COMMIT")
+
+
 def gaps_in_ids() -> None:
     """A rollback uses up an ID, which the job copies into a text."""
     while True:

@@ -95,7 +95,7 @@ pub(crate) fn judge(
         return Ok(verdict);
     }
     // The check was written for two runs, and may not allow for a third or for the passing of time.
-    let earlier = schedule.is_later_run.then_some(&record.instances[A]);
+    let earlier = schedule.is_later_run.then_some(&record.instances[B]);
     let programs =
         Vec::from_iter(earlier.into_iter().chain(&record.instances).map(|instance| instance.program));
     let gap = notes.gap.clone().map(|gap| (1 + usize::from(schedule.is_later_run), gap));
@@ -118,7 +118,7 @@ fn compare(
     schedule: Schedule,
     trial: &Trial,
 ) -> Result<Verdict, Box<Order>> {
-    let earlier = Vec::from_iter(schedule.is_later_run.then_some(trial.record.instances[A].program));
+    let earlier = Vec::from_iter(schedule.is_later_run.then_some(trial.record.instances[B].program));
     let case = Case::new(job, profile, trial, earlier.len());
     let mut instances = case.parts.clone();
     if schedule.condition.is_caution() {
@@ -148,6 +148,7 @@ fn compare(
     }
     let verdict = case.weigh(&comparisons, states);
     let may_be_batch = job.has_rival()
+        && !schedule.is_later_run
         && schedule.condition == Condition::Order
         && [A, B].into_iter().all(|instance| trial.record.has_succeeded(instance))
         && comparisons.iter().all(|comparison| !comparison.is_equal);

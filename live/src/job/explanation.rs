@@ -9,7 +9,7 @@ pub(crate) mod touch;
 pub(crate) mod untested;
 pub(crate) mod wording;
 
-use fencepost_scenarios::internal::job::{Anomaly, Condition, Difference, Finding, Harm, Mistake, Schedule};
+use fencepost_scenarios::internal::job::{Anomaly, Difference, Finding, Harm, Mistake, Schedule};
 
 use self::cycle::History;
 use self::mistake::find_mistake;
@@ -20,7 +20,7 @@ use super::comparison::case::{Doubt, Verdict};
 use super::comparison::crash::Crash;
 use super::comparison::profile::Profile;
 use super::lab::Experiment;
-use super::record::{A, Participant, Record, Trial};
+use super::record::{A, Fault, Participant, Record, Trial};
 
 /// Explains a verdict.
 pub(crate) fn outcome_of(
@@ -119,6 +119,6 @@ fn plain_finding(
         events: story_of(record, profile, &causes.into_iter().chain(steps).flatten().collect()),
         mistake: None,
         is_certain: false,
-        skips_time: schedule.condition == Condition::Expiry,
+        skips_time: record.faults.iter().any(|(_, fault)| matches!(fault, Fault::Expiry(_))),
     }
 }

@@ -1,6 +1,7 @@
 //! Chooses the experiments of an audit, from the weakest condition to the strongest.
 
 mod decision;
+mod later;
 mod leases;
 mod plan;
 mod pruning;
@@ -25,6 +26,7 @@ use super::explanation::tally::{Outcome, Tally};
 use super::explanation::untested::{TimeSkip, inconclusive, unaccounted, without_trials};
 use super::lab::{Abort, Experiment, Lab};
 use super::record::serial::States;
+use super::record::state::Place;
 use super::record::{A, B, Record, Surroundings, Trial, Wait};
 use crate::Error;
 
@@ -38,6 +40,8 @@ pub(crate) struct Search<'s> {
     spare: BTreeMap<String, Trial>,
     /// What the rival did in each schedule without a fault that has passed or was pruned.
     footprints: Vec<(Schedule, Footprint)>,
+    /// The place of a record that the prepared data lacks, and for which the instances therefore cannot race.
+    unraced: Option<Place>,
     leases: Leases,
     time_skip: TimeSkip,
     crashes: Crashes,
@@ -86,7 +90,7 @@ pub(crate) fn measure(
     progress: &dyn Fn(u64, u64),
 ) -> Result<Option<Study>, Error> {
     let job = &audit.job.clone();
-    let Survey { profile, states, surroundings, spare } = match Survey::take(lab, job) {
+    let Survey { profile, states, surroundings, spare, unraced } = match Survey::take(lab, job) {
         Ok(survey) => survey,
         Err(Untestable::Fatal(error)) => return Err(error),
         Err(Untestable::Obstacle(obstacle)) => {
@@ -108,6 +112,7 @@ pub(crate) fn measure(
         states,
         surroundings,
         spare,
+        unraced,
         footprints,
         leases,
         time_skip: TimeSkip::None,
@@ -220,7 +225,13 @@ impl Search<'_> {
         let reason = crash.map(|Finding { message, .. }| {
             format!("The rival fails in every schedule, so no race was tested. {message}")
         });
-        reason.or_else(|| unaccounted(self.job, &self.profile, &self.surroundings))
+        let unraced = self.unraced.as_ref().map(|Place { name, .. }| {
+            format!(
+                "The first instance creates a record in {name}, and the second changes it. A race for an existing record was \
+                 not tested, because a repeated instance leaves it alone. Create it with --schema, --setup or --prepare."
+            )
+        });
+        reason.or(unraced).or_else(|| unaccounted(self.job, &self.profile, &self.surroundings))
     }
 
     fn run_condition(
@@ -306,7 +317,9 @@ impl Search<'_> {
         {
             self.suspects.insert(schedule.to_string(), trial.record.clone());
             // For example, it has waited for A's commit, and then got a duplicate key or a serialization failure.
-            let has_lost_race = crash.error.is_some() && trial.notes.rival_wait.is_some();
+            // One that is refused while it creates its tables has not reached its work.
+            let has_lost_race =
+                crash.error.is_some_and(|sent| !sent.is_ddl()) && trial.notes.rival_wait.is_some();
             self.crashes.of_rival += u64::from(crash.instance == B && !crash.is_at_lock && !has_lost_race);
             self.crashes
                 .first

@@ -398,7 +398,7 @@ pub struct Schedule {
     pub stop: Option<usize>,
     /// Whether A is the rival, and B the job.
     pub is_swapped: bool,
-    /// Whether A has already run once, so that it finds the data of an earlier run.
+    /// Whether the program of B has already run once, so that both find the data of an earlier run.
     pub is_later_run: bool,
     /// Whether A resumes when B is about to send the same request, instead of when B has finished.
     pub overlaps: bool,

@@ -66,6 +66,11 @@ fn real_jobs_get_tested_fixes_or_advice_that_is_labelled() {
         ),
         ("sh shell/redeem_code.sh", "--schema shell/schema.sql", ("works", "pg_advisory_lock")),
         ("sh shell/claim_year.sh {{instance}}", "--schema shell/rooms.sql", ("fails", "even without a race")),
+        (
+            "psql -qXv ON_ERROR_STOP=1 -f shell/first-run-inserts.sql -v amount=10",
+            "--schema shell/shop.sql",
+            ("works", "FOR UPDATE"),
+        ),
         ("sh shell/with_heartbeat.sh", "", ("untested", "INCRBY")),
     ] {
         assert_fixes(&sandbox, job, flags, &[expected]);

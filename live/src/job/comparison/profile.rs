@@ -166,8 +166,9 @@ impl Profile {
 
     /// Returns the trace of the instance that suffers the fault.
     pub(crate) fn trace(&self, schedule: Schedule) -> &Trace {
-        &self.traces
-            [(2 * usize::from(schedule.is_swapped) + usize::from(schedule.is_later_run)) % self.traces.len()]
+        // A later run is the second of the order that starts with the other program.
+        let order = usize::from(schedule.is_swapped != schedule.is_later_run);
+        &self.traces[(2 * order + usize::from(schedule.is_later_run)) % self.traces.len()]
     }
 
     /// Returns a schedule as `--schedule` takes it.

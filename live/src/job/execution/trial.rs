@@ -59,7 +59,7 @@ fn attempt(
         run.add(program, side);
     }
     if schedule.is_later_run {
-        let earlier = run.add(trace.program, 0);
+        let earlier = run.add(rival, 0);
         run.complete(&[earlier])?;
     }
     // The proxy decides the fault of a request on its arrival, which for the first one is at the start.
@@ -169,13 +169,13 @@ impl Script<'_, '_> {
         self.run.note(Fault::Pause(held.map(|it| it.shown).unwrap_or_default()));
         let condition = self.schedule.condition;
         match condition {
-            Condition::Expiry => {
+            Condition::Session if !self.end_lock_sessions()? => return Ok(false),
+            _ if self.experiment.expiry.is_some() => {
                 self.run.wait(self.experiment.real_wait);
                 self.outlast_leases()?;
                 self.run
                     .note(Fault::Expiry(self.experiment.expiry.as_ref().and_then(|expiry| expiry.length)));
             }
-            Condition::Session if !self.end_lock_sessions()? => return Ok(false),
             _ => {}
         }
         let before = self.run.state()?;

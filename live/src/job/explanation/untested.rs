@@ -71,7 +71,9 @@ fn without_lease(profile: &Profile, surroundings: &Surroundings, skip: TimeSkip)
         return ConditionResult::not_tested(Condition::Expiry, reason);
     }
     let reason = match endless.next() {
-        _ if skip == TimeSkip::BehindRow => "The rival waits for a row lock, so no expiry lets it take over.",
+        _ if skip == TimeSkip::BehindRow => {
+            "The rival waits for a row lock, so an expiry alone does not let it take over."
+        }
         _ if skip == TimeSkip::AtLock => {
             "No instance took over when time was skipped. If another program frees old claims, name it with --rival."
         }

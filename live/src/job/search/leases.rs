@@ -1,6 +1,7 @@
 //! Finds leases by experiment: a lease is a time whose passing lets the rival do what it otherwise cannot.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
 
 use fencepost_scenarios::internal::job::{Condition, Schedule};
 
@@ -27,6 +28,10 @@ impl Search<'_> {
                     .leases(schedule, stop)?
                     .map(|leases| leases.into_iter().map(Some).map(with).collect()));
             }
+            (Condition::Session, Some(stop)) => {
+                let both = self.lease_lost_with_session(schedule, stop)?.map(Some);
+                return Ok(Some([None].into_iter().chain(both).map(with).collect()));
+            }
             (Condition::Kill, Some(stop)) => stop,
             (Condition::LostResponse, Some(stop)) => last.min(stop + 1),
             _ => return Ok(Some(vec![with(None)])),
@@ -46,6 +51,15 @@ impl Search<'_> {
             }
         }
         Ok(Some(vec![experiment]))
+    }
+
+    /// Returns a lease that one long pause would end together with the session, because the session has a timeout.
+    fn lease_lost_with_session(&mut self, schedule: Schedule, stop: usize) -> Result<Option<Expiry>, Abort> {
+        let trace = self.profile.trace(schedule);
+        let lease = trace.expiries(stop).into_iter().rfind(|expiry| expiry.is_released);
+        let Some(lease) = lease.filter(|_| self.job.is_decisive(Condition::Expiry)) else { return Ok(None) };
+        let has_transaction = trace.exchanges[..stop].iter().any(|sent| sent.summary.is_in_transaction);
+        Ok(self.lab.session_timer(Duration::MAX, has_transaction)?.map(|_| lease))
     }
 
     /// Returns the time after which the next run should be able to do the work of an instance that has crashed.

@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use fencepost_scenarios::internal::job::{Condition, Schedule};
 
+use super::later::has_later_path;
 use crate::job::comparison::profile::Profile;
 use crate::job::comparison::trace::Trace;
 
@@ -22,11 +23,13 @@ pub(crate) fn sample(trace: &Trace) -> Vec<usize> {
 
 /// Returns each trace whose requests are faulted, with a schedule that selects it.
 pub(crate) fn stages(profile: &Profile, has_rival: bool) -> Vec<(Schedule, &Trace)> {
-    let effects =
-        |trace: &Trace| BTreeSet::from_iter(trace.effective_requests().map(|sent| sent.stop.shape.clone()));
-    // A job that creates a row the first time updates it from then on, in code that the first run does not reach.
-    let has_later_path = !has_rival && !effects(&profile.traces[1]).is_subset(&effects(&profile.traces[0]));
-    let stages = [(true, false, false), (has_rival, true, false), (has_later_path, false, true)];
+    let is_later = has_later_path(profile, has_rival);
+    let stages = [
+        (true, false, false),
+        (has_rival, true, false),
+        (is_later, false, true),
+        (is_later && has_rival, true, true),
+    ];
     let stage = |(_, is_swapped, is_later_run)| {
         let schedule = Schedule {
             condition: Condition::Order,

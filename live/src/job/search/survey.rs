@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use fencepost_scenarios::internal::job::{Job, Obstacle, Schedule, Setting};
 
+use super::later::unraced_place;
 use super::plan::stages;
 use crate::job::comparison::footprint::Footprint;
 use crate::job::comparison::hold::Hold;
@@ -14,7 +15,7 @@ use crate::job::explanation::wording::flags_for;
 use crate::job::lab::{Abort, Experiment, Lab, Purpose};
 use crate::job::record::mask::Mask;
 use crate::job::record::serial::{Order, Serial, States};
-use crate::job::record::state::Rows;
+use crate::job::record::state::{Place, Rows};
 use crate::job::record::{Ending, Surroundings, Trial};
 use crate::{Error, ProcessError};
 
@@ -28,6 +29,7 @@ pub(crate) struct Survey {
     pub(crate) surroundings: Surroundings,
     /// The trials that have been run but not yet judged, by the key of their experiment.
     pub(crate) spare: BTreeMap<String, Trial>,
+    pub(crate) unraced: Option<Place>,
 }
 
 /// The reason why there is no survey.
@@ -104,7 +106,8 @@ impl Survey {
             })));
         }
         check_data(job, &profile, &states)?;
-        Ok(Survey { profile, states, surroundings, spare })
+        let unraced = unraced_place(lab, &profile)?;
+        Ok(Survey { profile, states, surroundings, spare, unraced })
     }
 }
 

@@ -12,12 +12,14 @@ use std::collections::BTreeMap;
 use fencepost_scenarios::audit::Status;
 use fencepost_scenarios::internal::job::{Condition, ConditionResult, Finding, Job, JobAudit, Schedule};
 
+use self::later::{has_later_path, one_sided_place};
 use self::leases::Leases;
 use self::plan::{sample, schedules_of, stages};
 use self::pruning::Neighbours;
 use self::survey::{Survey, Untestable};
 use super::comparison::crash::crash_of;
 use super::comparison::footprint::Footprint;
+use super::comparison::part::writes;
 use super::comparison::profile::Profile;
 use super::comparison::trace::Trace;
 use super::explanation::coverage::describe_coverage;
@@ -73,12 +75,18 @@ pub(crate) struct Study {
     pub(crate) failed: Option<Record>,
 }
 
+impl Study {
+    pub(crate) fn has_later_path(&self) -> bool {
+        has_later_path(&self.profile, 0)
+    }
+}
+
 /// The crashes in the schedules without a fault whose data was correct.
 #[derive(Default)]
 struct Crashes {
     schedules: u64,
-    /// The number in which the rival crashed, other than at a lock or as the loser of a race.
-    of_rival: u64,
+    /// Whether the rival has once competed for the job's work. A crash at a lock or as the loser of a race counts.
+    has_competed: bool,
     first: Option<Finding>,
 }
 
@@ -130,6 +138,13 @@ pub(crate) fn measure(
         finding.schedule = search.profile.numbered(finding.schedule);
     }
     describe_coverage(audit, &search.profile, &search.states);
+    let one_sided = one_sided_place(&search.profile).filter(|_| audit.failure().is_none());
+    audit.notes.extend(one_sided.map(|Place { name, .. }| {
+        format!(
+            "One program creates a record in {name} that the other changes, so not every race for an existing record was \
+             tested. To test them, add one to the prepared data."
+        )
+    }));
     result.map(|()| Some(Study { profile: search.profile, states: search.states, failed }))
 }
 
@@ -220,8 +235,8 @@ impl Search<'_> {
 
     /// Returns the reason why interleavings that all left correct data are no pass.
     fn gap_in_evidence(&self) -> Option<String> {
-        let Crashes { schedules, of_rival, first } = &self.crashes;
-        let crash = first.as_ref().filter(|_| of_rival == schedules);
+        let Crashes { has_competed, first, .. } = &self.crashes;
+        let crash = first.as_ref().filter(|_| !has_competed);
         let reason = crash.map(|Finding { message, .. }| {
             format!("The rival fails in every schedule, so no race was tested. {message}")
         });
@@ -311,6 +326,10 @@ impl Search<'_> {
         self.footprints.push((schedule, Footprint::of(trial)));
         self.crashes.schedules += 1;
         self.stable_runs += 1;
+        // A later run says nothing about work that only the first one does.
+        let [first, own] = [Schedule { is_later_run: false, ..schedule }, schedule]
+            .map(|stage| writes(&Vec::from_iter(&self.profile.trace(stage).exchanges), &self.profile));
+        let mut has_competed = first.is_subset(&own);
         for crash in [A, B]
             .into_iter()
             .filter_map(|instance| crash_of(&trial.record, instance, &self.profile, &self.states))
@@ -320,11 +339,12 @@ impl Search<'_> {
             // One that is refused while it creates its tables has not reached its work.
             let has_lost_race =
                 crash.error.is_some_and(|sent| !sent.is_ddl()) && trial.notes.rival_wait.is_some();
-            self.crashes.of_rival += u64::from(crash.instance == B && !crash.is_at_lock && !has_lost_race);
+            has_competed &= crash.instance == A || crash.is_at_lock || has_lost_race;
             self.crashes
                 .first
                 .get_or_insert_with(|| explain_crash(&crash, &trial.record, &self.profile, schedule));
         }
+        self.crashes.has_competed |= has_competed;
     }
 
     fn footprint(&self, schedule: Schedule) -> Option<Footprint> {

@@ -60,6 +60,14 @@ pub(crate) fn measure_variants<'a>(
             break;
         }
     }
+    if let ([distinct, equal], None) = (&studies[..], audit.failure())
+        && equal.has_later_path()
+        && !distinct.has_later_path()
+    {
+        let note = "A repeated run differs from the first, and was tested only with equal values for the placeholders. To test \
+                    different ones, add what each first run creates to the prepared data.";
+        audit.notes.push(note.to_owned());
+    }
     Ok(studies)
 }
 

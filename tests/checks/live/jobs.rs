@@ -164,6 +164,16 @@ fn real_jobs_are_not_excused_by_a_time_limit_that_ends_during_the_rivals_turn() 
 }
 
 #[test]
+#[ignore = "needs PostgreSQL: .ci/full runs it"]
+fn real_jobs_say_that_different_instances_were_not_repeated() {
+    let sandbox = Sandbox::new("job-returning");
+    let job = "psql -qXv ON_ERROR_STOP=1 -f first-run-free.sql -v customer={{instance}}";
+    let mut command = audit(&sandbox, job, "--schema shop.sql");
+    command.current_dir(format!("{ROOT}/tests/jobs/shell"));
+    assert_says(&sandbox.run(command, 0).stdout, &["tested only with equal values"]);
+}
+
+#[test]
 #[ignore = "needs Redis: .ci/full runs it"]
 fn real_jobs_that_count_down_from_a_missing_key_lose_an_update() {
     let sandbox = Sandbox::new("job-countdown");

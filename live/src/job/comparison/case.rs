@@ -213,7 +213,7 @@ impl<'c> Case<'c> {
         let closest = admissible.iter().min_by_key(|it| {
             (
                 it.is_short,
-                it.order.programs.first().is_some_and(|first| *first != winner),
+                it.order.programs.get(self.earlier).is_some_and(|first| *first != winner),
                 it.differences.len(),
                 has_error.then_some(it.successes),
             )
@@ -267,7 +267,7 @@ impl<'c> Case<'c> {
             return self.weigh_unrefused(equal, others, states);
         }
         let random_values = |state| self.profile.lens.count_random_values(state, &self.gap);
-        match replaced_rival(equal, others) {
+        match replaced_rival(equal, others, self.earlier) {
             Some(it) if !self.job.allows_skipped_work => {
                 Verdict::Doubt(Doubt::SkippedWork, it.differences.clone())
             }
@@ -362,8 +362,13 @@ fn due_again<'c>(equal: &Comparison, others: &[&'c Comparison]) -> Option<&'c Co
 
 /// Returns the reverse order, if the first of two rivals wins in each. If both wrote, one write has been replaced.
 /// For example, two users book one seat, and both are told that they have it.
-fn replaced_rival<'c>(equal: &Comparison, others: &[&'c Comparison]) -> Option<&'c Comparison> {
-    let swapped = Order::of(&Vec::from_iter(equal.order.programs.iter().rev().copied()));
+fn replaced_rival<'c>(
+    equal: &Comparison,
+    others: &[&'c Comparison],
+    earlier: usize,
+) -> Option<&'c Comparison> {
+    let mut swapped = Order::of(&equal.order.programs);
+    swapped.programs[earlier..].reverse();
     others.iter().copied().find(|other| other.order == swapped && !other.is_equal && other.is_short)
 }
 

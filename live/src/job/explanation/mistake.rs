@@ -96,6 +96,13 @@ impl Evidence<'_> {
     fn ignored_row_count(&self, differences: &[Difference]) -> Option<Mistake> {
         // No rollback takes back a call or a message that came before the write.
         let can_roll_back = differences.iter().all(Difference::is_stored);
+        // Even without a rival, a loop can end with such a write, or an insert can find that its row exists.
+        let is_routine = |sent: &Exchange| {
+            let working =
+                self.profile.traces.iter().filter(|trace| trace.effective_requests().next().is_some());
+            let mut serial = working.flat_map(|trace| &trace.exchanges);
+            serial.any(|own| own.stop.shape == sent.stop.shape && own.summary == sent.summary)
+        };
         let goes_on = |instance| {
             let exchanges = self.record.of(instance);
             let committed = Vec::from_iter(committed(&exchanges));
@@ -103,8 +110,7 @@ impl Evidence<'_> {
                 self.profile.writes.contains(it)
                     && it.summary.is_row_count
                     && it.summary.answer == Answer::Nothing
-                    // A loop can end with such a write even without a rival.
-                    && !self.trace.exchanges.iter().any(|own| own.stop.shape == it.stop.shape && own.summary == it.summary)
+                    && !is_routine(it)
             };
             committed.iter().rposition(|it| is_rejected(it)).is_some_and(|index| {
                 let later = &committed[index + 1..];

@@ -99,6 +99,7 @@ fn a_result_says_what_it_rests_on() {
         ("row_lock_before_lease", "The rival waits for a row lock"),
         ("first_run_reference", "creates a record in wallets"),
         ("first_run_only", "The rival fails in every schedule"),
+        ("first_run_one_sided", "not every race for an existing record"),
         ("brief_damage", "expires too soon to show"),
         ("crashing_rival", "The rival fails in every schedule"),
         ("masked_total", "overwrote it after the other had changed it"),

@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use crate::job::comparison::profile::Profile;
 use crate::job::comparison::trace::Trace;
 use crate::job::lab::{Abort, Lab, Purpose};
+use crate::job::record::Program;
 use crate::job::record::serial::{Order, States};
 use crate::job::record::state::{Place, Row};
 
@@ -25,21 +26,17 @@ fn effects(trace: &Trace) -> BTreeSet<&String> {
     trace.effective_requests().map(|sent| &sent.stop.shape).collect()
 }
 
-fn removed(trace: &Trace) -> impl Iterator<Item = &Row> {
-    trace.changes.iter().filter(|(_, count)| *count < 0).map(|(row, _)| row)
-}
-
 impl<'p> Runs<'p> {
     /// Returns the place of a compared record that the predecessor creates and the later run changes.
     fn inherited(&self, profile: &Profile) -> Option<&'p Place> {
         let is_inherited = |row: &&Row| {
             let locks = self.later.locks().filter_map(|lock| lock.row.as_ref());
-            let mut others = removed(self.predecessor).chain(locks);
+            let mut others = self.predecessor.changes.removed().chain(locks);
             profile.lens.selection.apply(row).is_some()
                 && self.predecessor.changes.added().any(|added| added == *row)
                 && others.all(|other| (&other.place, &other.key) != (&row.place, &row.key))
         };
-        removed(self.later).find(is_inherited).map(|row| &row.place)
+        self.later.changes.removed().find(is_inherited).map(|row| &row.place)
     }
 
     /// Returns the same, unless the same requests create and change that record, as an upsert does.
@@ -49,30 +46,36 @@ impl<'p> Runs<'p> {
 
     /// Returns `true` if a write that only the first run needs may lock the rival out of one that each run makes.
     /// For example, `INSERT … ON CONFLICT DO NOTHING` holds a lock until the commit only if it inserts.
-    fn has_one_time_lock(&self, profile: &Profile) -> bool {
+    fn has_one_time_lock(&self) -> bool {
         let (exchanges, commits) = (&self.first.exchanges, self.first.commits());
         let [first, later] = [self.first, self.later].map(effects);
-        // A function can create a row without reporting it.
-        let has_unknown_creator = first == later && self.inherited(profile).is_some();
         (0..exchanges.len()).any(|index| {
             let shape = &exchanges[index].stop.shape;
             let is_one_time = exchanges[index].is_ddl() || first.contains(shape) && !later.contains(shape);
             let mut covered = exchanges[index + 1..commits[index].unwrap_or(index) + 1].iter();
-            (is_one_time || has_unknown_creator) && covered.any(|sent| later.contains(&sent.stop.shape))
+            is_one_time && covered.any(|sent| later.contains(&sent.stop.shape))
         })
     }
 }
 
-/// Returns `true` if later runs could race in a way that first runs cannot.
-pub(crate) fn has_later_path(profile: &Profile, has_rival: bool) -> bool {
-    runs_of(profile).iter().all(|runs| {
-        // After another program, other requests are to be expected.
-        let has_other_code = match has_rival {
-            true => runs.created_on_demand(profile).is_some(),
-            false => !effects(runs.later).is_subset(&effects(runs.first)),
-        };
-        has_other_code || runs.has_one_time_lock(profile)
-    })
+/// Returns `true` if a later run of a program could race in a way that its first run cannot.
+pub(crate) fn has_later_path(profile: &Profile, program: Program) -> bool {
+    let all = runs_of(profile);
+    let Some(runs) = all.get(program) else { return false };
+    // After another program, other requests are to be expected.
+    let has_other_requests = all.len() == 1 && !effects(runs.later).is_subset(&effects(runs.first));
+    // Even the same request can take other locks once the row exists, as when it calls a function.
+    let has_transaction = runs.later.exchanges.iter().any(|sent| sent.summary.is_in_transaction);
+    has_other_requests
+        || runs.created_on_demand(profile).is_some()
+        || has_transaction && runs.inherited(profile).is_some()
+        || runs.has_one_time_lock()
+}
+
+/// Returns the place of a record that only one of two programs creates. The creator is never stopped once it exists.
+pub(crate) fn one_sided_place(profile: &Profile) -> Option<&Place> {
+    let [job, rival] = &runs_of(profile)[..] else { return None };
+    job.inherited(profile).xor(rival.inherited(profile))
 }
 
 /// Returns the place of a record for which the job and its rival cannot race once it exists. One of them must run

@@ -23,13 +23,9 @@ pub(crate) fn sample(trace: &Trace) -> Vec<usize> {
 
 /// Returns each trace whose requests are faulted, with a schedule that selects it.
 pub(crate) fn stages(profile: &Profile, has_rival: bool) -> Vec<(Schedule, &Trace)> {
-    let is_later = has_later_path(profile, has_rival);
-    let stages = [
-        (true, false, false),
-        (has_rival, true, false),
-        (is_later, false, true),
-        (is_later && has_rival, true, true),
-    ];
+    let [job_again, rival_again] = [0, 1].map(|program| has_later_path(profile, program));
+    let stages =
+        [(true, false, false), (has_rival, true, false), (job_again, false, true), (rival_again, true, true)];
     let stage = |(_, is_swapped, is_later_run)| {
         let schedule = Schedule {
             condition: Condition::Order,

@@ -99,7 +99,7 @@ pub(crate) fn judge(
     let programs =
         Vec::from_iter(earlier.into_iter().chain(&record.instances).map(|instance| instance.program));
     let gap = notes.gap.clone().map(|gap| (1 + usize::from(schedule.is_later_run), gap));
-    let order = Order { programs, gap, aftermath: notes.aftermath.clone() };
+    let order = Order { programs, gap, aftermath: notes.aftermath.clone(), next_run: notes.next_run };
     let is_fit = states.get(&order).ok_or(order)?.state.failed_check.is_none();
     Ok(match (verdict, is_fit) {
         (Verdict::Broken(differences) | Verdict::Doubt(_, differences), true) => {
@@ -129,7 +129,9 @@ fn compare(
     let has_lifetimes = states.values().any(|it| !it.state.lifetimes.is_empty());
     let gap = trial.notes.gap.as_ref().filter(|gap| !gap.places.is_empty() || has_lifetimes);
     let mut candidates = candidates(&instances, &earlier, gap);
-    candidates.iter_mut().for_each(|(order, _)| order.aftermath.clone_from(&trial.notes.aftermath));
+    for (order, _) in &mut candidates {
+        (order.aftermath, order.next_run) = (trial.notes.aftermath.clone(), trial.notes.next_run);
+    }
     candidates.sort_by_key(|(order, part)| (*part, !states.contains_key(order), order.gap.is_some()));
 
     let mut comparisons = Vec::<Comparison>::new();

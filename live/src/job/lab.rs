@@ -7,7 +7,7 @@ use fencepost_scenarios::internal::job::Schedule;
 use super::comparison::expiry::Expiry;
 use super::comparison::profile::Profile;
 use super::record::serial::{Order, Serial, States};
-use super::record::{Surroundings, Trial};
+use super::record::{Program, Surroundings, Trial};
 use crate::{Error, process};
 
 /// The reason why a run has no result.
@@ -54,6 +54,8 @@ pub(crate) struct Experiment {
     pub(crate) has_aftermath: bool,
     /// Whether A resumes once B has had the time for its work, instead of when B has ended.
     pub(crate) is_brief: bool,
+    /// The program that runs once more at the end.
+    pub(crate) next_run: Option<Program>,
 }
 
 impl Experiment {
@@ -65,17 +67,19 @@ impl Experiment {
             has_waiter: false,
             has_aftermath: false,
             is_brief: false,
+            next_run: None,
         }
     }
 
     /// Returns a text that is equal for equal experiments.
     pub(crate) fn key(&self) -> String {
-        let Experiment { schedule, expiry, real_wait, has_waiter, has_aftermath, is_brief } = self;
+        let Experiment { schedule, expiry, real_wait, has_waiter, has_aftermath, is_brief, next_run } = self;
+        let next = next_run.map(|program| format!(", then {program}")).unwrap_or_default();
         let brief = if *is_brief { ", brief" } else { "" };
         let skipped = expiry.as_ref().map_or(0, |expiry| expiry.gap.length.as_secs());
         let waited = real_wait.as_millis();
         format!(
-            "{schedule}, skips {skipped} s, waits {waited} ms, waiter {has_waiter}, aftermath {has_aftermath}{brief}"
+            "{schedule}, skips {skipped} s, waits {waited} ms, waiter {has_waiter}, aftermath {has_aftermath}{brief}{next}"
         )
     }
 }

@@ -46,6 +46,8 @@ pub(crate) enum Fault {
     Resume,
     /// All have ended, and further runs get the chance to repair the data.
     Aftermath,
+    /// All have ended, and this program runs once more.
+    NextRun(Program),
 }
 
 /// The way in which an instance has ended.
@@ -139,6 +141,9 @@ pub(crate) struct Notes {
     pub(crate) gap: Option<Gap>,
     /// The same before each run of the aftermath, if there was one.
     pub(crate) aftermath: Option<Gap>,
+    /// The program that runs once more at the end.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) next_run: Option<Program>,
     /// The data before and after B ran during A's pause, unless a table was locked.
     pub(crate) around_rival: Option<[State; 2]>,
     /// The reason why B could not go on while A was paused.

@@ -3,6 +3,7 @@
 mod decision;
 mod later;
 mod leases;
+mod next_run;
 mod plan;
 mod pruning;
 mod survey;
@@ -142,7 +143,7 @@ pub(crate) fn measure(
     audit.notes.extend(one_sided.map(|Place { name, .. }| {
         format!(
             "One program creates a record in {name} that the other changes, so not every race for an existing record was \
-             tested. To test them, add one to the prepared data."
+             tested. If the first program also updates such records, add one to the prepared data."
         )
     }));
     result.map(|()| Some(Study { profile: search.profile, states: search.states, failed }))
@@ -296,7 +297,8 @@ impl Search<'_> {
             let mut outcomes = Vec::new();
             for experiment in experiments {
                 if !matches!(outcomes.last(), Some(Outcome::Failed(_))) {
-                    outcomes.push(self.decide(&experiment)?);
+                    let outcome = self.decide(&experiment)?;
+                    outcomes.push(self.weigh_next_run(&experiment, outcome)?);
                 }
             }
             Ok(outcomes)

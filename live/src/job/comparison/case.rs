@@ -56,6 +56,8 @@ pub(crate) enum Doubt {
     SecondRandomValue,
     /// As with [`Caveat::SplitBatch`], except in data that each run writes.
     SplitBatch,
+    /// One program has run between two writes of the other, and its next run removes the difference.
+    PendingWork,
     /// An instance has overwritten this masked number after a stale read of it.
     MaskedOverwrite(String),
 }

@@ -57,8 +57,9 @@ fn run_once(bench: &mut Bench<'_>, order: &Order, purpose: Purpose) -> Result<Ve
             longest_sleep: run.longest_sleep,
         });
     }
-    if let Some(gap) = &order.aftermath {
-        run.aftermath(gap)?;
+    if order.next_run.is_some() || order.aftermath.is_some() {
+        order.next_run.into_iter().try_for_each(|program| run.run_again(program))?;
+        order.aftermath.iter().try_for_each(|gap| run.aftermath(gap))?;
         turns.push(Serial { state: run.checked_state()?, ..Serial::default() });
     }
     run.finish(0)?;

@@ -74,6 +74,8 @@ fn attempt(
     if doomed.is_some() && !run.exchanges(A).iter().any(|exchange| exchange.is_doomed) {
         return Ok(None);
     }
+    notes.next_run = experiment.next_run;
+    experiment.next_run.into_iter().try_for_each(|program| run.run_again(program))?;
     if experiment.has_aftermath {
         run.aftermath(notes.aftermath.insert(notes.gap.clone().unwrap_or_default()))?;
     }

@@ -91,6 +91,10 @@ pub(crate) fn story_of(record: &Record, profile: &Profile, highlights: &Highligh
             Fault::Aftermath => {
                 ("(time passes, and the job runs twice more)".to_owned(), EventKind::Omission)
             }
+            Fault::NextRun(program) => {
+                let name = if record.instances[A].program == *program { "A" } else { "B" };
+                (format!("({name} runs once more, as it does after the serial run)"), EventKind::Omission)
+            }
             Fault::Resume => ("resumes".to_owned(), EventKind::Fault),
         };
         events.push((*time, event(A, action, String::new(), kind), None));

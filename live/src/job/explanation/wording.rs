@@ -47,6 +47,9 @@ pub(crate) fn explain_doubt(doubt: &Doubt, differences: &[Difference]) -> String
              harmless, add {}.",
             flags_for(Setting::Ignore, differences.iter().map(|difference| &difference.name)),
         ),
+        Doubt::PendingWork => "One program ran between two writes of the other, and its next run removed the difference. If those \
+                               writes belong together, put them in one transaction. If they are independent, audit one at a time."
+            .to_owned(),
         Doubt::UnfitCheck => {
             return "A check fails, but it also fails after as many serial runs. Write it so that it holds after any number of runs.".to_owned();
         }

@@ -28,6 +28,9 @@ pub(crate) struct Order {
     pub(crate) gap: Option<(usize, Gap)>,
     /// The time that passes before each of the [`AFTERMATH_RUNS`], if those follow.
     pub(crate) aftermath: Option<Gap>,
+    /// The program that runs once more at the end.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) next_run: Option<Program>,
 }
 
 impl Order {

@@ -74,7 +74,7 @@ impl Search<'_> {
     }
 
     /// Adds the states of an order. Time that passes while no data has a lifetime or a lease needs no run of its own.
-    fn add_order(&mut self, order: &Order) -> Result<(), Abort> {
+    pub(super) fn add_order(&mut self, order: &Order) -> Result<(), Abort> {
         let is_timeless = |(index, gap): &(usize, Gap)| {
             self.states.get(&order.prefix(*index)).is_some_and(|Serial { state, .. }| {
                 state.lifetimes.is_empty()
@@ -96,7 +96,7 @@ impl Search<'_> {
     }
 
     /// Also returns whether a fault has left work undone, which a later run may pick up.
-    fn attempt(&mut self, experiment: &Experiment) -> Result<(Outcome, bool), Abort> {
+    pub(super) fn attempt(&mut self, experiment: &Experiment) -> Result<(Outcome, bool), Abort> {
         self.probe(experiment)?;
         let Some(trial) = self.spare.remove(&experiment.key()) else {
             return Ok((Outcome::Unreached, false));

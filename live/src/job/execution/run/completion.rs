@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 use super::{Halt, Run, STUCK_AFTER, Until};
 use crate::job::lab::Abort;
 use crate::job::record::serial::{AFTERMATH_RUNS, Gap};
-use crate::job::record::{Ending, Fault};
+use crate::job::record::{Ending, Fault, Program};
 
 impl Run<'_, '_> {
     /// Runs the instances to their ends, each for as long as it can go on.
@@ -47,6 +47,13 @@ impl Run<'_, '_> {
         }
         self.retire(index);
         Ok(true)
+    }
+
+    /// Runs a program once more, after all instances have ended.
+    pub(crate) fn run_again(&mut self, program: Program) -> Result<(), Abort> {
+        self.note(Fault::NextRun(program));
+        let index = self.add(program, 1);
+        self.complete(&[index])
     }
 
     /// Lets time pass and the job run again, as it would in production. The rival, which may be a sweeper, comes first.

@@ -147,7 +147,13 @@ impl History<'_> {
                     (Server::Redis, Verb::Insert) => "published to",
                     _ => "wrote to",
                 };
-                format!("{start}, and {reader}, relying on its old read, {deed} {target}{at_act}.")
+                if act.index < write.index && !read.waits_past(write) {
+                    format!(
+                        "{reader} read {data}{at_read} and {deed} {target}{at_act} before {writer} had changed {data}{at_write}."
+                    )
+                } else {
+                    format!("{start}, and {reader}, relying on its old read, {deed} {target}{at_act}.")
+                }
             }
             Anomaly::ReadSkew => {
                 format!("{start}, and {reader} then read {target} with {writer}'s change in it{at_act}.")

@@ -1,0 +1,112 @@
+//! Runs one of two programs once more after their race, when the data alone does not show whether work is lost or pending.
+
+use std::collections::BTreeSet;
+
+use fencepost_scenarios::internal::job::{Condition, Finding, Harm};
+
+use super::Search;
+use crate::job::comparison::case::{Caveat, Doubt};
+use crate::job::comparison::noise::VARIES;
+use crate::job::comparison::profile::Profile;
+use crate::job::comparison::trace::Trace;
+use crate::job::explanation::tally::Outcome;
+use crate::job::explanation::without_accusation;
+use crate::job::explanation::wording::explain_doubt;
+use crate::job::lab::{Abort, Experiment};
+use crate::job::record::Program;
+use crate::job::record::serial::{Gap, Order};
+use crate::wire::Access;
+
+/// Returns `true` if a run replaces a stored integer with a masked one, such as the last ID that it has processed.
+fn moves_masked_position(trace: &Trace, profile: &Profile) -> bool {
+    let is_integer = |text: Option<&str>| text.is_some_and(|text| text.parse::<i64>().is_ok());
+    trace.changes.added().any(|new| {
+        let old = trace.changes.removed().find(|old| (&old.place, &old.key) == (&new.place, &new.key));
+        let mut masked = new.clone();
+        profile.lens.noise.apply(&mut masked);
+        masked.cells.iter().any(|(column, text)| {
+            text == VARIES
+                && is_integer(new.value(column))
+                && is_integer(old.and_then(|old| old.value(column)))
+        })
+    })
+}
+
+/// Returns `true` if a run commits several times and reads nothing, so that its writes may be independent items.
+fn only_produces(trace: &Trace) -> bool {
+    BTreeSet::from_iter(trace.commits().into_iter().flatten()).len() > 1
+        && trace.exchanges.iter().all(|sent| sent.access != Access::Read || sent.is_of_catalogue)
+}
+
+impl Search<'_> {
+    /// Revises the outcome of an interleaving of two programs.
+    pub(super) fn weigh_next_run(
+        &mut self,
+        experiment: &Experiment,
+        outcome: Outcome,
+    ) -> Result<Outcome, Abort> {
+        if !self.job.has_rival() || experiment.schedule.condition != Condition::Order {
+            return Ok(outcome);
+        }
+        let revised = match &outcome {
+            Outcome::Passed(..) => self.hidden_damage(experiment)?,
+            Outcome::Failed(finding) if finding.harm != Harm::FailedCheck => {
+                self.pending_work(experiment, finding)?
+            }
+            _ => None,
+        };
+        Ok(revised.unwrap_or(outcome))
+    }
+
+    fn programs_where(&self, is_chosen: impl Fn(&Trace) -> bool) -> BTreeSet<Program> {
+        self.profile.traces.iter().filter(|trace| is_chosen(trace)).map(|trace| trace.program).collect()
+    }
+
+    /// A position that has moved too far shows only when the next run skips an item.
+    fn hidden_damage(&mut self, experiment: &Experiment) -> Result<Option<Outcome>, Abort> {
+        for program in self.programs_where(|trace| moves_masked_position(trace, &self.profile)) {
+            let outcome = self.decide(&Experiment { next_run: Some(program), ..experiment.clone() })?;
+            if !matches!(outcome, Outcome::Passed(..)) {
+                return Ok(Some(outcome));
+            }
+        }
+        Ok(None)
+    }
+
+    /// A consumer that runs between two items leaves the second for its next run. Only the user knows whether the
+    /// two belong together, so that is a doubt.
+    fn pending_work(&mut self, experiment: &Experiment, finding: &Finding) -> Result<Option<Outcome>, Abort> {
+        for producer in self.programs_where(only_produces) {
+            let consumer = 1 - producer;
+            if self.overwrites(consumer, producer)? {
+                continue;
+            }
+            // The explanation and the fixes of a failure that stands are for its own run.
+            let suspects = self.suspects.clone();
+            let (outcome, _) =
+                self.attempt(&Experiment { next_run: Some(consumer), ..experiment.clone() })?;
+            self.suspects = suspects;
+            let (Outcome::Passed(trial, _), doubt) = (outcome, Doubt::PendingWork) else { continue };
+            return Ok(Some(if doubt.can_be_checked(&finding.differences) && !self.job.checks.is_empty() {
+                Outcome::Passed(trial, Some(Caveat::Checked))
+            } else {
+                let reason = explain_doubt(&doubt, &finding.differences);
+                Outcome::Doubt(reason, Some(Box::new(without_accusation(finding.clone(), None))))
+            }));
+        }
+        Ok(None)
+    }
+
+    /// Returns `true` if a program leaves no trace of an earlier one, so that its next run would hide any damage.
+    fn overwrites(&mut self, last: Program, earlier: Program) -> Result<bool, Abort> {
+        let orders = [Order::of(&[last]), Order::of(&[earlier, last])];
+        for order in &orders {
+            if !self.states.contains_key(order) {
+                self.add_order(order)?;
+            }
+        }
+        let [alone, after] =
+            orders.map(|order| self.profile.lens.view(&self.states[&order].state, &Gap::default()));
+        Ok(alone == after)
+    }
+}

@@ -150,11 +150,10 @@ fn compare(
     }
     let verdict = case.weigh(&comparisons, states);
     let may_be_batch = job.has_rival()
-        && !schedule.is_later_run
         && schedule.condition == Condition::Order
         && [A, B].into_iter().all(|instance| trial.record.has_succeeded(instance))
         && comparisons.iter().all(|comparison| !comparison.is_equal);
-    if may_be_batch && let Some(split) = as_split_batch(&trial.record, &profile.lens, states)? {
+    if may_be_batch && let Some(split) = as_split_batch(&trial.record, &earlier, &profile.lens, states)? {
         return Ok(split);
     }
     let is_left_to_kill = schedule.condition == Condition::Session

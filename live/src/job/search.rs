@@ -351,6 +351,8 @@ impl Search<'_> {
 
     fn footprint(&self, schedule: Schedule) -> Option<Footprint> {
         match schedule.stop {
+            // No trace shows what a rival does after a run of its own.
+            Some(0) if schedule.is_later_run && self.job.has_rival() => None,
             Some(0) => Some(Footprint::alone(self.profile.rival_trace(schedule))),
             _ => self
                 .footprints

@@ -23,6 +23,12 @@ close)
     is_due=$(q "SELECT count(*) > 1 AND min(amount) > 0 FROM events")
     [ "$is_due" = f ] || q "UPDATE events SET amount = 0"
     ;;
+# Correct together. The first notes the total at the time of its event, and the second takes one event at a time.
+produce-from-total) q "INSERT INTO events (amount) SELECT total + 100 FROM summary" ;;
+take-new)
+    taken="DELETE FROM events WHERE id = (SELECT min(id) FROM events WHERE amount >= 100) RETURNING amount"
+    while [ -n "$(q "WITH taken AS ($taken) UPDATE summary SET total = total + amount FROM taken RETURNING total")" ]; do :; done
+    ;;
 # Broken against itself: the columns can end up from different runs.
 assign) q "UPDATE summary SET total = $2" && q "UPDATE summary SET last_id = $2" ;;
 esac

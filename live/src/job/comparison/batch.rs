@@ -10,18 +10,21 @@ use crate::job::record::serial::{Gap, Order, States};
 use crate::job::record::state::Place;
 use crate::job::record::{Program, Record};
 
-/// Returns the verdict if the data is that of one program running before and after the other.
+/// Returns the verdict if the data is that of one program running before and after the other. The `earlier` ones
+/// have run before the trial.
 ///
 /// # Errors
 /// Returns an order that must be added to `states` first.
 pub(crate) fn as_split_batch(
     record: &Record,
+    earlier: &[Program],
     lens: &Lens,
     states: &States,
 ) -> Result<Option<Verdict>, Box<Order>> {
     let gap = lens.with_real_time(Gap::default(), [&record.state; 2]);
+    let order_of = |programs: &[Program]| Order::of(&[earlier, programs].concat());
     let after = |programs: &[Program]| {
-        let order = Order::of(programs);
+        let order = order_of(programs);
         states.get(&order).map(|serial| lens.view(&serial.state, &gap)).ok_or(Box::new(order))
     };
     let data = lens.view(&record.state, &gap);
@@ -29,12 +32,12 @@ pub(crate) fn as_split_batch(
         // A second run stands for the rest of a batch only if it would otherwise find no work.
         let first = after(&[worker])?;
         let idle = after(&[worker, worker])?.minus(&first);
-        if idle.places().len() >= first.places().len() {
+        if idle.places().len() >= first.minus(&after(&[])?).places().len() {
             continue;
         }
         let split = after(&[worker, other, worker])?;
         // Both have succeeded in the trial, so neither may be refused in the order that explains it.
-        let succeeds = |programs: &[Program]| states[&Order::of(programs)].has_succeeded();
+        let succeeds = |programs: &[Program]| states[&order_of(programs)].has_succeeded();
         if !succeeds(&[worker]) || !succeeds(&[worker, other]) {
             continue;
         }

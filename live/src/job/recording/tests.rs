@@ -103,6 +103,7 @@ fn a_result_says_what_it_rests_on() {
         ("events_pending", "its next run removed the difference"),
         ("events_marked_late", "A runs once more"),
         ("events_closed", "before A had changed events"),
+        ("events_split", "ran between two items"),
         ("brief_damage", "expires too soon to show"),
         ("crashing_rival", "The rival fails in every schedule"),
         ("masked_total", "overwrote it after the other had changed it"),

@@ -83,10 +83,14 @@ impl Search<'_> {
             }
             // The explanation and the fixes of a failure that stands are for its own run.
             let suspects = self.suspects.clone();
-            let (outcome, _) =
-                self.attempt(&Experiment { next_run: Some(consumer), ..experiment.clone() })?;
+            let result = self.attempt(&Experiment { next_run: Some(consumer), ..experiment.clone() });
             self.suspects = suspects;
-            let (Outcome::Passed(trial, _), doubt) = (outcome, Doubt::PendingWork) else { continue };
+            let trial = match result {
+                Ok((Outcome::Passed(trial, _), _)) => trial,
+                Ok(_) | Err(Abort::Limit(..)) => continue,
+                Err(fatal) => return Err(fatal),
+            };
+            let doubt = Doubt::PendingWork;
             return Ok(Some(if doubt.can_be_checked(&finding.differences) && !self.job.checks.is_empty() {
                 Outcome::Passed(trial, Some(Caveat::Checked))
             } else {

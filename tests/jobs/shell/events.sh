@@ -7,6 +7,8 @@ produce)
     shift
     for amount; do q "INSERT INTO events (amount) VALUES ($amount)"; done
     ;;
+# Two different statements, which are no loop.
+produce-pair) q "INSERT INTO events (amount) VALUES (5)" && q "INSERT INTO events VALUES (DEFAULT, 7)" ;;
 drain)
     q "WITH taken AS (DELETE FROM events RETURNING amount) UPDATE summary SET total = total + (SELECT coalesce(sum(amount), 0) FROM taken)"
     ;;
@@ -23,6 +25,8 @@ close)
     is_due=$(q "SELECT count(*) > 1 AND min(amount) > 0 FROM events")
     [ "$is_due" = f ] || q "UPDATE events SET amount = 0"
     ;;
+# Correct: it replaces the events with one bill, which is negative.
+bill) q "WITH taken AS (DELETE FROM events WHERE amount > 0 RETURNING amount) INSERT INTO events (amount) SELECT -sum(amount) FROM taken HAVING count(*) > 0" ;;
 # Correct together. The first notes the total at the time of its event, and the second takes one event at a time.
 produce-from-total) q "INSERT INTO events (amount) SELECT total + 100 FROM summary" ;;
 take-new)

@@ -56,7 +56,7 @@ pub(crate) enum Doubt {
     SecondRandomValue,
     /// As with [`Caveat::SplitBatch`], except in data that each run writes.
     SplitBatch,
-    /// One program has run between two writes of the other, and its next run removes the difference.
+    /// One program has run between two writes of the other, which may be independent items.
     PendingWork,
     /// An instance has overwritten this masked number after a stale read of it.
     MaskedOverwrite(String),

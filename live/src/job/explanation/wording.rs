@@ -47,7 +47,7 @@ pub(crate) fn explain_doubt(doubt: &Doubt, differences: &[Difference]) -> String
              harmless, add {}.",
             flags_for(Setting::Ignore, differences.iter().map(|difference| &difference.name)),
         ),
-        Doubt::PendingWork => "One program ran between two writes of the other, and its next run removed the difference. If those \
+        Doubt::PendingWork => "One program ran between two writes of the other, which no serial run shows. If those \
                                writes belong together, put them in one transaction. If they are independent, audit one at a time."
             .to_owned(),
         Doubt::UnfitCheck => {

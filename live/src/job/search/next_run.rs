@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use fencepost_scenarios::internal::job::{Condition, Finding, Harm};
+use fencepost_scenarios::internal::job::{Condition, Finding, Harm, Schedule};
 
 use super::Search;
 use crate::job::comparison::case::{Caveat, Doubt};
@@ -13,8 +13,8 @@ use crate::job::explanation::tally::Outcome;
 use crate::job::explanation::without_accusation;
 use crate::job::explanation::wording::explain_doubt;
 use crate::job::lab::{Abort, Experiment};
-use crate::job::record::Program;
 use crate::job::record::serial::{Gap, Order};
+use crate::job::record::{Program, Trial};
 use crate::wire::Access;
 
 /// Returns `true` if a run replaces a stored integer with a masked one, such as the last ID that it has processed.
@@ -36,6 +36,17 @@ fn moves_masked_position(trace: &Trace, profile: &Profile) -> bool {
 fn only_produces(trace: &Trace) -> bool {
     BTreeSet::from_iter(trace.commits().into_iter().flatten()).len() > 1
         && trace.exchanges.iter().all(|sent| sent.access != Access::Read || sent.is_of_catalogue)
+}
+
+/// Returns `true` if a producer that only adds records is stopped between two passes of its loop.
+fn is_between_items(trace: &Trace, stop: usize) -> bool {
+    let (before, after) = trace.exchanges.split_at(stop);
+    let [done, left] =
+        [before, after].map(|part| BTreeSet::from_iter(part.iter().map(|sent| &sent.stop.shape)));
+    only_produces(trace)
+        && trace.changes.removed().next().is_none()
+        && trace.commits()[..stop].iter().flatten().all(|commit| *commit < stop)
+        && done == left
 }
 
 impl Search<'_> {
@@ -76,6 +87,34 @@ impl Search<'_> {
     /// A consumer that runs between two items leaves the second for its next run. Only the user knows whether the
     /// two belong together, so that is a doubt.
     fn pending_work(&mut self, experiment: &Experiment, finding: &Finding) -> Result<Option<Outcome>, Abort> {
+        let trial = match self.splits_items(experiment.schedule) {
+            true => self.lab.trial(&self.profile, experiment)?.map(Box::new),
+            false => self.healed_trial(experiment)?,
+        };
+        let doubt = Doubt::PendingWork;
+        let is_checked = doubt.can_be_checked(&finding.differences) && !self.job.checks.is_empty();
+        Ok(trial.map(|trial| {
+            if is_checked && trial.record.state.failed_check.is_none() {
+                return Outcome::Passed(trial, Some(Caveat::Checked));
+            }
+            let reason = explain_doubt(&doubt, &finding.differences);
+            Outcome::Doubt(reason, Some(Box::new(without_accusation(finding.clone(), None))))
+        }))
+    }
+
+    /// Returns `true` if a schedule lets one program run between two items of the other.
+    fn splits_items(&self, schedule: Schedule) -> bool {
+        let traces = [self.profile.trace(schedule), self.profile.rival_trace(schedule)];
+        match schedule.stop {
+            Some(stop) => is_between_items(traces[0], stop),
+            None => traces
+                .iter()
+                .any(|trace| (1..trace.exchanges.len()).any(|stop| is_between_items(trace, stop))),
+        }
+    }
+
+    /// Returns a trial in which the consumer's next run has removed the difference.
+    fn healed_trial(&mut self, experiment: &Experiment) -> Result<Option<Box<Trial>>, Abort> {
         for producer in self.programs_where(only_produces) {
             let consumer = 1 - producer;
             if self.overwrites(consumer, producer)? {
@@ -85,18 +124,11 @@ impl Search<'_> {
             let suspects = self.suspects.clone();
             let result = self.attempt(&Experiment { next_run: Some(consumer), ..experiment.clone() });
             self.suspects = suspects;
-            let trial = match result {
-                Ok((Outcome::Passed(trial, _), _)) => trial,
-                Ok(_) | Err(Abort::Limit(..)) => continue,
+            match result {
+                Ok((Outcome::Passed(trial, _), _)) => return Ok(Some(trial)),
+                Ok(_) | Err(Abort::Limit(..)) => {}
                 Err(fatal) => return Err(fatal),
-            };
-            let doubt = Doubt::PendingWork;
-            return Ok(Some(if doubt.can_be_checked(&finding.differences) && !self.job.checks.is_empty() {
-                Outcome::Passed(trial, Some(Caveat::Checked))
-            } else {
-                let reason = explain_doubt(&doubt, &finding.differences);
-                Outcome::Doubt(reason, Some(Box::new(without_accusation(finding.clone(), None))))
-            }));
+            }
         }
         Ok(None)
     }

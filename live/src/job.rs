@@ -15,6 +15,7 @@ mod lab;
 mod operator;
 mod record;
 mod recording;
+mod repetition;
 mod search;
 mod servers;
 mod variants;

@@ -239,6 +239,7 @@ impl JobCard<'_> {
                 false => "Their placeholders have different values.",
             }),
             finding.events.iter().any(|it| it.instance == 2).then_some("B2 is a second run of B."),
+            finding.schedule.is_repeated.then_some("Each has already run once."),
             finding.schedule.is_later_run.then_some("Both find the data of an earlier run of B."),
             finding.skips_time.then_some("The audit skips the time of the pause."),
         ];

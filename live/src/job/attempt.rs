@@ -8,9 +8,10 @@ use super::fix::FixSearch;
 use super::fix::candidates::candidates_for;
 use super::record::exchange::Server;
 use super::recording::{RECORD_TO, Recording};
+use super::repetition::measure_repetition;
 use super::search::{Scope, Study, measure};
 use super::servers::handshake::{Demand, Handshakes};
-use super::variants::{Variant, measure_variants};
+use super::variants::{Variant, effective, measure_variants};
 use crate::process::lock;
 use crate::{Error, ProcessError};
 
@@ -51,6 +52,16 @@ impl Attempt<'_> {
 
     fn search(&mut self, mut audit: JobAudit) -> Judged {
         self.bench.prepare()?;
+        let result = self.measure(&mut audit);
+        audit.interrupted = matches!(result, Err(Error::Interrupted));
+        let studies = if audit.interrupted { Vec::new() } else { result? };
+        let contacted = self.bench.servers.gate.log().contacted.clone();
+        audit.servers = self.bench.servers.versions(&contacted);
+        Ok((audit, studies))
+    }
+
+    /// Tests each variant on the prepared data, and then the second runs of two different instances.
+    fn measure(&mut self, audit: &mut JobAudit) -> Result<Vec<Study>, Error> {
         let progress = self.bench.operator.progress;
         let search = |bench: &mut Bench<'_>, audit: &mut JobAudit| match std::env::var_os(RECORD_TO) {
             // Without pruning, so that a test can show that pruning changes no verdict.
@@ -61,12 +72,18 @@ impl Attempt<'_> {
             }
             None => measure(bench, audit, Scope::Pruned, progress),
         };
-        let result = measure_variants(&mut self.bench, self.variants, &mut audit, search);
-        audit.interrupted = matches!(result, Err(Error::Interrupted));
-        let studies = if audit.interrupted { Vec::new() } else { result? };
-        let contacted = self.bench.servers.gate.log().contacted.clone();
-        audit.servers = self.bench.servers.versions(&contacted);
-        Ok((audit, studies))
+        let (first, mut studies) = (&effective(self.variants, &self.bench)[0], Vec::new());
+        if !audit.only.is_some_and(|schedule| schedule.is_repeated) {
+            studies = measure_variants(&mut self.bench, self.variants, audit, search)?;
+            let is_decided = audit.only.is_some() || audit.obstacle.is_some() || audit.failure().is_some();
+            if is_decided || !first.job.has_rival() {
+                return Ok(studies);
+            }
+        }
+        let Some(study) = measure_repetition(&mut self.bench, first, audit)? else { return Ok(studies) };
+        // Fixes are tried on the data on which the job has failed.
+        self.variants = std::slice::from_ref(first);
+        Ok(vec![study])
     }
 
     /// Returns the fixes that were tried for a failure. Unless there are none, it first calls `announce`.

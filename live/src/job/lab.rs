@@ -18,6 +18,18 @@ pub(crate) enum Abort {
     Fatal(Error),
 }
 
+impl Abort {
+    /// Returns the error for a run without which the audit cannot go on.
+    pub(crate) fn into_error(self) -> Error {
+        match self {
+            Abort::Limit(problem, tail) => {
+                process::Error::Failed { problem: format!("an instance {problem}"), tail }.into()
+            }
+            Abort::Fatal(error) => error,
+        }
+    }
+}
+
 impl From<Error> for Abort {
     fn from(error: Error) -> Abort {
         Abort::Fatal(error)

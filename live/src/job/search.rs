@@ -13,7 +13,7 @@ use std::collections::BTreeMap;
 use fencepost_scenarios::audit::Status;
 use fencepost_scenarios::internal::job::{Condition, ConditionResult, Finding, Job, JobAudit, Schedule};
 
-use self::later::{has_later_path, one_sided_place};
+use self::later::one_sided_place;
 use self::leases::Leases;
 use self::plan::{sample, schedules_of, stages};
 use self::pruning::Neighbours;
@@ -74,12 +74,6 @@ pub(crate) struct Study {
     pub(crate) states: States,
     /// The run behind the audit's failure.
     pub(crate) failed: Option<Record>,
-}
-
-impl Study {
-    pub(crate) fn has_later_path(&self) -> bool {
-        has_later_path(&self.profile, 0)
-    }
 }
 
 /// The crashes in the schedules without a fault whose data was correct.

@@ -16,6 +16,17 @@ pub(crate) struct Variant {
     is_equal: bool,
 }
 
+impl Variant {
+    pub(crate) fn select<'a>(&'a self, bench: &mut Bench<'a>) {
+        (bench.job, bench.is_equal) = (&self.job, self.is_equal);
+    }
+}
+
+/// Returns the variants that differ. A placeholder in the preparation need not reach the request.
+pub(crate) fn effective<'a>(variants: &'a [Variant], bench: &Bench<'_>) -> &'a [Variant] {
+    &variants[if bench.has_distinct_instances() { 0 } else { variants.len() - 1 }..]
+}
+
 /// Returns the variants that an audit runs, or the one that has the `only` schedule.
 pub(crate) fn variants_of(job: &Job, only: Option<Schedule>) -> Vec<Variant> {
     if !has_placeholders(job) {
@@ -40,10 +51,9 @@ pub(crate) fn measure_variants<'a>(
     mut search: impl FnMut(&mut Bench<'a>, &mut JobAudit) -> Result<Option<Study>, Error>,
 ) -> Result<Vec<Study>, Error> {
     let (blank, mut studies) = (audit.clone(), Vec::new());
-    // A placeholder in the preparation need not reach the request.
     let is_distinct = bench.has_distinct_instances();
-    for Variant { job, is_equal } in &variants[if is_distinct { 0 } else { variants.len() - 1 }..] {
-        (bench.job, bench.is_equal) = (job, *is_equal);
+    for variant @ Variant { job, is_equal } in effective(variants, bench) {
+        variant.select(bench);
         let mut own = JobAudit { job: job.clone(), ..blank.clone() };
         let study = search(bench, &mut own);
         own.results
@@ -60,19 +70,11 @@ pub(crate) fn measure_variants<'a>(
             break;
         }
     }
-    if let ([distinct, equal], None) = (&studies[..], audit.failure())
-        && equal.has_later_path()
-        && !distinct.has_later_path()
-    {
-        let note = "A repeated run differs from the first, and was tested only with equal values for the placeholders. To test \
-                    different ones, add what each first run creates to the prepared data.";
-        audit.notes.push(note.to_owned());
-    }
     Ok(studies)
 }
 
 /// Keeps the worse result of each condition.
-fn merge(audit: &mut JobAudit, earlier: &JobAudit) {
+pub(crate) fn merge(audit: &mut JobAudit, earlier: &JobAudit) {
     if audit.obstacle.is_some() {
         return;
     }

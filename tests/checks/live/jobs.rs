@@ -165,12 +165,23 @@ fn real_jobs_are_not_excused_by_a_time_limit_that_ends_during_the_rivals_turn() 
 
 #[test]
 #[ignore = "needs PostgreSQL: .ci/full runs it"]
-fn real_jobs_say_that_different_instances_were_not_repeated() {
+fn real_jobs_race_again_after_one_run_of_each_instance() {
     let sandbox = Sandbox::new("job-returning");
-    let job = "psql -qXv ON_ERROR_STOP=1 -f first-run-free.sql -v customer={{instance}}";
-    let mut command = audit(&sandbox, job, "--schema shop.sql");
-    command.current_dir(format!("{ROOT}/tests/jobs/shell"));
-    assert_says(&sandbox.run(command, 0).stdout, &["tested only with equal values"]);
+    let customer = |number| format!("psql -qXv ON_ERROR_STOP=1 -f first-run-free.sql -v customer={number}");
+    let report = |job: &str, flags: &[&str], code| {
+        let mut command = audit_with_fixes(&sandbox, job, "--schema shop.sql");
+        command.args(flags).current_dir(format!("{ROOT}/tests/jobs/shell"));
+        sandbox.run(command, code).stdout
+    };
+    let (each, first) = (customer("{{instance}}"), customer("1"));
+    let race = ["loses an update", "Each has already run once", "order:3+repeat"];
+    let whole = report(&each, &[], 1);
+    assert_says(&whole, &race);
+    assert_says(&whole, &["FOR UPDATE", "With it, the job passed"]);
+    assert_says(&report(&each, &["--schedule", "order:3+repeat"], 1), &race);
+    assert_says(&report(&first, &["--rival", &customer("2"), "--no-fixes"], 1), &race);
+    let once = "psql -qXc 'INSERT INTO wallets VALUES (7, 0)'";
+    assert_says(&report(&first, &["--rival", once], 0), &["one run of each instance were not tested"]);
 }
 
 #[test]

@@ -15,11 +15,13 @@ use super::placeholder::Identity;
 use crate::Error;
 use crate::adapter::shell;
 use crate::job::guard::Guard;
+use crate::job::lab::{Abort, Lab, Purpose};
 use crate::job::operator::Operator;
 use crate::job::record::Program;
 use crate::job::record::exchange::Exchange;
 use crate::job::record::mask::Mask;
 use crate::job::record::patch::Patch;
+use crate::job::record::serial::Order;
 use crate::job::servers::Servers;
 use crate::job::servers::gate::CLIENTS;
 use crate::job::servers::messages::notified_channels;
@@ -48,6 +50,8 @@ pub(crate) struct Bench<'a> {
     /// The values of the placeholders for the job and for its rival, and whether both get the first.
     identities: [Identity; 2],
     pub(crate) is_equal: bool,
+    /// Whether the prepared data includes one run of the job and one of its rival.
+    has_first_runs: bool,
     pub(crate) refuses_tls_in_url: bool,
     /// The secrets that are known so far. The data, and the responses of a service, add to them.
     pub(crate) secrets: &'a mut Secrets,
@@ -79,6 +83,7 @@ impl<'a> Bench<'a> {
             has_unknown_channel: false,
             identities: [1, 2].map(Identity::new),
             is_equal: false,
+            has_first_runs: false,
             refuses_tls_in_url: false,
             secrets,
             patch: None,
@@ -92,6 +97,7 @@ impl<'a> Bench<'a> {
 
     /// Prepares the data, and learns its secrets even if that fails, because the error can quote them.
     pub(crate) fn prepare(&mut self) -> Result<(), Error> {
+        self.has_first_runs = false;
         // The setup can delete or replace what the schema has stored.
         for step in [Bench::load_schemas, Bench::set_up] {
             let result = step(self);
@@ -105,6 +111,14 @@ impl<'a> Bench<'a> {
             result?;
         }
         Ok(())
+    }
+
+    /// Adds one run of the job and one of its rival to the prepared data.
+    pub(crate) fn keep_first_runs(&mut self) -> Result<(), Abort> {
+        self.has_first_runs = false;
+        self.serial(&Order::of(&[0, self.rival()]), Purpose::Compare)?;
+        self.has_first_runs = true;
+        Ok(self.servers.save()?)
     }
 
     fn identity(&self, program: Program) -> &Identity {
@@ -219,6 +233,9 @@ impl<'a> Bench<'a> {
         if !self.servers.restore()? {
             self.load_schemas()?;
             self.set_up()?;
+            if self.has_first_runs {
+                self.keep_first_runs().map_err(Abort::into_error)?;
+            }
         }
         Ok(self.servers.begin_run(skips_ids)?)
     }

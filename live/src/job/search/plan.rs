@@ -34,6 +34,7 @@ pub(crate) fn stages(profile: &Profile, has_rival: bool) -> Vec<(Schedule, &Trac
             is_later_run,
             overlaps: false,
             is_equal: false,
+            is_repeated: false,
         };
         (schedule, profile.trace(schedule))
     };

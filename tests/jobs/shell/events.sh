@@ -7,6 +7,7 @@ produce)
     shift
     for amount; do q "INSERT INTO events (amount) VALUES ($amount)"; done
     ;;
+produce-if-open) for amount in 5 7; do [ "$(q "SELECT id FROM summary")" != 1 ] || q "INSERT INTO events (amount) VALUES ($amount)"; done ;;
 # Two different statements, which are no loop.
 produce-pair) q "INSERT INTO events (amount) VALUES (5)" && q "INSERT INTO events VALUES (DEFAULT, 7)" ;;
 drain)

@@ -13,7 +13,9 @@ use crate::job::explanation::tally::Outcome;
 use crate::job::explanation::without_accusation;
 use crate::job::explanation::wording::explain_doubt;
 use crate::job::lab::{Abort, Experiment};
+use crate::job::record::exchange::Exchange;
 use crate::job::record::serial::{Gap, Order};
+use crate::job::record::state::Rows;
 use crate::job::record::{Program, Trial};
 use crate::wire::Access;
 
@@ -32,21 +34,15 @@ fn moves_masked_position(trace: &Trace, profile: &Profile) -> bool {
     })
 }
 
-/// Returns `true` if a run commits several times and reads nothing, so that its writes may be independent items.
-fn only_produces(trace: &Trace) -> bool {
-    BTreeSet::from_iter(trace.commits().into_iter().flatten()).len() > 1
-        && trace.exchanges.iter().all(|sent| sent.access != Access::Read || sent.is_of_catalogue)
-}
-
-/// Returns `true` if a producer that only adds records is stopped between two passes of its loop.
+/// Returns `true` if a run that only adds records has committed some at a stop, and will add more of the same kinds.
 fn is_between_items(trace: &Trace, stop: usize) -> bool {
-    let (before, after) = trace.exchanges.split_at(stop);
-    let [done, left] =
-        [before, after].map(|part| BTreeSet::from_iter(part.iter().map(|sent| &sent.stop.shape)));
-    only_produces(trace)
-        && trace.changes.removed().next().is_none()
-        && trace.commits()[..stop].iter().flatten().all(|commit| *commit < stop)
-        && done == left
+    let commits = trace.commits();
+    let [done, left] = [0..stop, stop..commits.len()].map(|part| {
+        let writes =
+            part.filter(|index| trace.has_effect(*index)).flat_map(|index| trace.authors(index, &commits));
+        BTreeSet::from_iter(writes.map(|index| &trace.exchanges[index].stop.shape))
+    });
+    trace.changes.removed().next().is_none() && done == left
 }
 
 impl Search<'_> {
@@ -71,6 +67,22 @@ impl Search<'_> {
 
     fn programs_where(&self, is_chosen: impl Fn(&Trace) -> bool) -> BTreeSet<Program> {
         self.profile.traces.iter().filter(|trace| is_chosen(trace)).map(|trace| trace.program).collect()
+    }
+
+    /// Returns `true` if a run commits several times and reads nothing that the other program changes, so that its
+    /// writes may be independent items.
+    fn only_produces(&self, trace: &Trace) -> bool {
+        let others = self.profile.traces.iter().filter(|other| other.program != trace.program);
+        let steps = others.flat_map(|other| other.observations.values());
+        let changes = Vec::from_iter(steps.map(|[before, after]| after.rows.minus(&before.rows)));
+        let mut reads =
+            trace.exchanges.iter().filter(|sent| sent.access == Access::Read && !sent.is_of_catalogue);
+        let is_private = |read: &Exchange| {
+            read.is_plain_read(&self.surroundings.indirections)
+                && changes.iter().flat_map(Rows::places).all(|place| !read.mentions(place))
+        };
+        let effects = (0..trace.exchanges.len()).filter(|index| trace.has_effect(*index));
+        effects.count() > 1 && reads.all(is_private)
     }
 
     /// A position that has moved too far shows only when the next run skips an item.
@@ -105,17 +117,16 @@ impl Search<'_> {
     /// Returns `true` if a schedule lets one program run between two items of the other.
     fn splits_items(&self, schedule: Schedule) -> bool {
         let traces = [self.profile.trace(schedule), self.profile.rival_trace(schedule)];
+        let has_items = |trace: &Trace| (1..trace.exchanges.len()).any(|stop| is_between_items(trace, stop));
         match schedule.stop {
-            Some(stop) => is_between_items(traces[0], stop),
-            None => traces
-                .iter()
-                .any(|trace| (1..trace.exchanges.len()).any(|stop| is_between_items(trace, stop))),
+            Some(stop) => self.only_produces(traces[0]) && is_between_items(traces[0], stop),
+            None => traces.iter().any(|trace| self.only_produces(trace) && has_items(trace)),
         }
     }
 
     /// Returns a trial in which the consumer's next run has removed the difference.
     fn healed_trial(&mut self, experiment: &Experiment) -> Result<Option<Box<Trial>>, Abort> {
-        for producer in self.programs_where(only_produces) {
+        for producer in self.programs_where(|trace| self.only_produces(trace)) {
             let consumer = 1 - producer;
             if self.overwrites(consumer, producer)? {
                 continue;

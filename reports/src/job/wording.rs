@@ -223,7 +223,9 @@ pub(super) fn difference(it: &Difference, other: &str) -> String {
             format!("The key {place} has {actual}, but {expected} {other}.")
         }
         (false, Storage::Redis) => format!("In the key {place}, {name} is {actual}, but {expected} {other}."),
-        (false, _) if row.is_empty() => format!("In one row, {name} is {actual}, but {expected} {other}."),
+        (false, _) if row.is_empty() => {
+            format!("In at least one row, {name} is {actual}, but {expected} {other}.")
+        }
         (false, _) => format!("In the row with {row}, {name} is {actual}, but {expected} {other}."),
     }
 }

@@ -33,7 +33,9 @@ pub(crate) fn without_trials(
 ) -> ConditionResult {
     let reason = match condition {
         Condition::Expiry => return without_lease(profile, surroundings, skip),
-        Condition::Wait => "The rival was not seen to wait for a lock, other than a row's.",
+        Condition::Wait => {
+            "The rival was not seen to wait for a lock that covers a write of data, other than a row's."
+        }
         Condition::Session => "No advisory or named lock was seen.",
         Condition::Errors => "The interleavings did not all pass.",
         Condition::Order | Condition::Kill | Condition::LostResponse => {

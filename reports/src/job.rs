@@ -239,7 +239,12 @@ impl JobCard<'_> {
                 false => "Their placeholders have different values.",
             }),
             finding.events.iter().any(|it| it.instance == 2).then_some("B2 is a second run of B."),
-            finding.schedule.is_repeated.then_some("Each has already run once."),
+            match (finding.schedule.has_run, finding.schedule.is_swapped) {
+                ([false, false], _) => None,
+                ([true, true], _) => Some("Each has already run once."),
+                ([true, false], false) | ([false, true], true) => Some("A has already run once."),
+                _ => Some("B has already run once."),
+            },
             finding.schedule.is_later_run.then_some("Both find the data of an earlier run of B."),
             finding.skips_time.then_some("The audit skips the time of the pause."),
         ];

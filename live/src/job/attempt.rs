@@ -8,7 +8,7 @@ use super::fix::FixSearch;
 use super::fix::candidates::candidates_for;
 use super::record::exchange::Server;
 use super::recording::{RECORD_TO, Recording};
-use super::repetition::measure_repetition;
+use super::repetition::{measure_after, measure_second_runs};
 use super::search::{Scope, Study, measure};
 use super::servers::handshake::{Demand, Handshakes};
 use super::variants::{Variant, effective, measure_variants};
@@ -72,18 +72,19 @@ impl Attempt<'_> {
             }
             None => measure(bench, audit, Scope::Pruned, progress),
         };
-        let (first, mut studies) = (&effective(self.variants, &self.bench)[0], Vec::new());
-        if !audit.only.is_some_and(|schedule| schedule.is_repeated) {
-            studies = measure_variants(&mut self.bench, self.variants, audit, search)?;
-            let is_decided = audit.only.is_some() || audit.obstacle.is_some() || audit.failure().is_some();
-            if is_decided || !first.job.has_rival() {
-                return Ok(studies);
-            }
+        let first = &effective(self.variants, &self.bench)[0];
+        if let Some(schedule) = audit.only.filter(|schedule| schedule.has_run.contains(&true)) {
+            return measure_after(schedule.has_run, &mut self.bench, first, audit);
         }
-        let Some(study) = measure_repetition(&mut self.bench, first, audit)? else { return Ok(studies) };
+        let studies = measure_variants(&mut self.bench, self.variants, audit, search)?;
+        let is_decided = audit.only.is_some() || audit.obstacle.is_some() || audit.failure().is_some();
+        if is_decided || !first.job.has_rival() {
+            return Ok(studies);
+        }
+        let studies = measure_second_runs(&mut self.bench, first, audit)?;
         // Fixes are tried on the data on which the job has failed.
         self.variants = std::slice::from_ref(first);
-        Ok(vec![study])
+        Ok(studies)
     }
 
     /// Returns the fixes that were tried for a failure. Unless there are none, it first calls `announce`.

@@ -1,16 +1,16 @@
-//! Audits two programs again after one run of each, if their second runs do something that their first runs do not.
+//! Audits two programs again after their first runs, if their second runs do something else.
 //!
 //! For example, two customers may share no data on their first, free call, and race for one balance on the next.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::slice;
 
-use fencepost_scenarios::internal::job::JobAudit;
+use fencepost_scenarios::internal::job::{JobAudit, Obstacle};
 
 use super::execution::bench::Bench;
 use super::lab::{Abort, Lab, Purpose};
 use super::record::serial::{Order, States};
-use super::record::state::Place;
+use super::record::state::{Cell, Place};
 use super::search::{Scope, Study, measure};
 use super::variants::{Variant, measure_variants, merge};
 use crate::Error;
@@ -18,77 +18,119 @@ use crate::Error;
 /// What the last instance of an order has done, without the values.
 struct Work<'s> {
     requests: BTreeSet<&'s String>,
-    /// The number of records that it has written (`true`) and replaced or deleted (`false`) in each place.
-    changes: BTreeMap<(Place, bool), u64>,
+    /// The number of records that it has written in each place.
+    written: BTreeMap<Place, i64>,
+    /// The place and the key of each existing record that it has changed or deleted.
+    replaced: BTreeSet<(Place, Vec<Cell>)>,
 }
 
 impl<'s> Work<'s> {
     fn of(order: &Order, states: &'s States) -> Work<'s> {
         let (before, after) = (&states[&order.prefix(order.programs.len() - 1)], &states[order]);
-        let mut changes = BTreeMap::new();
-        for (row, count) in after.state.rows.minus(&before.state.rows).iter() {
-            *changes.entry((row.place.general(), count > 0)).or_default() += count.unsigned_abs();
+        let (changes, mut written) = (after.state.rows.minus(&before.state.rows), BTreeMap::new());
+        for (row, count) in changes.iter().filter(|(_, count)| *count > 0) {
+            *written.entry(row.place.general()).or_default() += count;
         }
-        Work { requests: after.exchanges.iter().map(|sent| &sent.stop.shape).collect(), changes }
+        Work {
+            requests: after.exchanges.iter().map(|sent| &sent.stop.shape).collect(),
+            written,
+            replaced: changes.removed().map(|row| (row.place.clone(), row.key.clone())).collect(),
+        }
     }
 
-    /// The same requests can change other records, as when they call a function.
+    /// The same requests can change other records, as when they have another ID or call a function.
     fn exceeds(&self, first: &Work<'_>) -> bool {
-        !self.changes.is_empty() && !self.requests.is_subset(&first.requests)
-            || self.changes.iter().any(|(change, count)| Some(count) > first.changes.get(change))
+        !self.written.is_empty() && !self.requests.is_subset(&first.requests)
+            || !self.replaced.is_subset(&first.replaced)
+            || self.written.iter().any(|(place, count)| Some(count) > first.written.get(place))
     }
 }
 
-fn second_runs_differ(lab: &mut dyn Lab) -> Result<bool, Abort> {
+/// Returns whether the second run of the job does more than its first, and the same for its rival.
+fn second_runs_differ(lab: &mut dyn Lab) -> Result<[bool; 2], Abort> {
     let (order, mut states) = (Order::of(&[0, 1, 0, 1]), States::new());
     lab.run_into(&mut states, &order, Purpose::Compare)?;
     let work = |length| Work::of(&order.prefix(length), &states);
-    Ok(work(3).exceeds(&work(1)) || work(4).exceeds(&work(2)))
+    Ok([1, 2].map(|first| work(first + 2).exceeds(&work(first))))
 }
 
-/// Adds the first runs to the prepared data. Returns `false` if there is no need.
-fn prepare(bench: &mut Bench<'_>, is_requested: bool) -> Result<bool, Abort> {
-    if is_requested {
-        // No survey has shown yet when an instance has finished.
-        bench.serial(&Order::of(&[0, bench.rival()]), Purpose::WarmUp)?;
-    } else if !second_runs_differ(bench)? {
-        return Ok(false);
-    }
-    bench.keep_first_runs().map(|()| true)
-}
-
-/// Adds the races of the second runs to an audit that has not failed. Returns their study, if they were tested.
-pub(crate) fn measure_repetition<'a>(
+/// Adds the races of second runs to an audit that has not failed. Returns the study of a failure.
+pub(crate) fn measure_second_runs<'a>(
     bench: &mut Bench<'a>,
     variant: &'a Variant,
     audit: &mut JobAudit,
-) -> Result<Option<Study>, Error> {
-    let untested = |reason: &str| format!("Races after one run of each instance were not tested. {reason}");
+) -> Result<Vec<Study>, Error> {
+    let untested =
+        |reason: &str| format!("Not every race of a second run was tested. After a first run: {reason}");
     variant.select(bench);
-    match prepare(bench, audit.only.is_some()) {
-        Ok(true) => {}
-        Ok(false) => return Ok(None),
-        Err(Abort::Limit(problem, _)) if audit.only.is_none() => {
+    let differs = match second_runs_differ(bench) {
+        Ok(differs) => differs,
+        Err(Abort::Fatal(error)) => return Err(error),
+        Err(Abort::Limit(problem, _)) => {
             audit.notes.push(untested(&format!("An instance {problem}.")));
-            return Ok(None);
+            return Ok(Vec::new());
         }
-        Err(abort) => return Err(abort.into_error()),
-    }
-    let (mut own, progress) = (JobAudit::untested(&audit.job, audit.only), bench.operator.progress);
-    let mut studies = measure_variants(bench, slice::from_ref(variant), &mut own, |bench, audit| {
-        measure(bench, audit, Scope::Pruned, progress)
-    })?;
-    for finding in own.results.iter_mut().flat_map(|result| &mut result.finding) {
-        finding.schedule.is_repeated = true;
-    }
-    if audit.only.is_none() {
+    };
+    // Two instances of one program are interchangeable.
+    let is_mirrored = differs[0] && !audit.job.has_rival();
+    let stages = [
+        ([true, false], differs[0]),
+        ([true, true], differs.contains(&true)),
+        ([false, true], differs[1] && !is_mirrored),
+    ];
+    let mut obstacle = None;
+    for (has_run, _) in stages.into_iter().filter(|(_, is_needed)| *is_needed) {
+        let mut own = JobAudit::untested(&audit.job, None);
+        let studies = measure_after(has_run, bench, variant, &mut own)?;
         // For example, one of the two is refused as a duplicate.
-        if let Some(obstacle) = own.obstacle {
-            audit.notes.push(untested(&format!("On that data: {}", obstacle.problem)));
-            return Ok(None);
+        if own.obstacle.is_some() {
+            obstacle = own.obstacle;
+            continue;
         }
         merge(&mut own, audit);
+        *audit = own;
+        if audit.failure().is_some() {
+            return Ok(studies);
+        }
     }
-    *audit = own;
-    Ok(studies.pop())
+    audit.notes.extend(obstacle.map(|obstacle| untested(&obstacle.problem)));
+    Ok(Vec::new())
+}
+
+/// Fills in an audit of the data that one run of the job, of its rival or of both leaves.
+pub(crate) fn measure_after<'a>(
+    has_run: [bool; 2],
+    bench: &mut Bench<'a>,
+    variant: &'a Variant,
+    audit: &mut JobAudit,
+) -> Result<Vec<Study>, Error> {
+    variant.select(bench);
+    let programs = [0, bench.rival()]
+        .into_iter()
+        .zip(has_run)
+        .filter_map(|(program, has_run)| has_run.then_some(program));
+    let first_runs = Order::of(&Vec::from_iter(programs));
+    if audit.only.is_some() {
+        // No survey has shown yet when an instance has finished.
+        bench.serial(&first_runs, Purpose::WarmUp).map_err(Abort::into_error)?;
+    }
+    match bench.start_from(first_runs) {
+        Ok(()) => {}
+        Err(Error::Interrupted) => return Err(Error::Interrupted),
+        // A setup need not be repeatable, as when it creates a role.
+        Err(error) => {
+            let cause = error.to_string().lines().next().unwrap_or_default().to_owned();
+            let problem = format!("The data could not be prepared again: {cause}.");
+            audit.obstacle = Some(Obstacle { problem, ..Obstacle::default() });
+            return Ok(Vec::new());
+        }
+    }
+    let progress = bench.operator.progress;
+    let studies = measure_variants(bench, slice::from_ref(variant), audit, |bench, audit| {
+        measure(bench, audit, Scope::Pruned, progress)
+    });
+    for finding in audit.results.iter_mut().flat_map(|result| &mut result.finding) {
+        finding.schedule.has_run = has_run;
+    }
+    studies
 }

@@ -404,8 +404,8 @@ pub struct Schedule {
     pub overlaps: bool,
     /// Whether both instances get the same values for their placeholders.
     pub is_equal: bool,
-    /// Whether the prepared data includes one run of the job and one of its rival.
-    pub is_repeated: bool,
+    /// Whether the prepared data includes one run of the job, and whether it includes one of its rival.
+    pub has_run: [bool; 2],
 }
 
 impl fmt::Display for Schedule {
@@ -417,7 +417,8 @@ impl fmt::Display for Schedule {
             (self.is_later_run, "later"),
             (self.overlaps, "overlap"),
             (self.is_equal, "equal"),
-            (self.is_repeated, "repeat"),
+            (self.has_run[0], "after-job"),
+            (self.has_run[1], "after-rival"),
         ];
         options.iter().filter(|it| it.0).try_for_each(|it| write!(f, "+{}", it.1))
     }
@@ -436,7 +437,7 @@ impl FromStr for Schedule {
             is_later_run: parts.contains(&"later"),
             overlaps: parts.contains(&"overlap"),
             is_equal: parts.contains(&"equal"),
-            is_repeated: parts.contains(&"repeat"),
+            has_run: ["after-job", "after-rival"].map(|option| parts.contains(&option)),
         });
         let is_valid =
             |it: &Schedule| it.to_string() == text && (it.stop.is_some() || it.condition == Condition::Order);

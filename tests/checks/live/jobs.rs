@@ -174,14 +174,23 @@ fn real_jobs_race_again_after_one_run_of_each_instance() {
         sandbox.run(command, code).stdout
     };
     let (each, first) = (customer("{{instance}}"), customer("1"));
-    let race = ["loses an update", "Each has already run once", "order:3+repeat"];
+    let race = ["loses an update", "Each has already run once", "order:3+after-job+after-rival"];
     let whole = report(&each, &[], 1);
     assert_says(&whole, &race);
     assert_says(&whole, &["FOR UPDATE", "With it, the job passed"]);
-    assert_says(&report(&each, &["--schedule", "order:3+repeat"], 1), &race);
+    assert_says(&report(&each, &["--schedule", "order:3+after-job+after-rival"], 1), &race);
     assert_says(&report(&first, &["--rival", &customer("2"), "--no-fixes"], 1), &race);
+    let ride = |kind| format!("sh second-run.sh {kind} {{{{instance}}}}");
+    let flags = ["--no-fixes", "--setup", "sh second-run.sh set-up"];
+    assert_says(&report(&ride("shared-wallet"), &flags, 1), &["Each has already run once"]);
+    let renewal = [&flags[..], &["--rival", "sh second-run.sh unlocked-renewal 2"]].concat();
+    assert_says(&report("sh second-run.sh unlocked-renewal 1", &renewal, 1), &["B has already run once"]);
+    assert_says(&report(&ride("atomic"), &flags, 0), &["No race was found"]);
+    let setup = "psql -c 'CREATE ROLE clerk' && sh second-run.sh set-up";
+    let unrepeatable = ["--setup", setup, "--rival", "sh second-run.sh atomic 2"];
+    assert_says(&report("sh second-run.sh atomic 1", &unrepeatable, 0), &["could not be prepared again"]);
     let once = "psql -qXc 'INSERT INTO wallets VALUES (7, 0)'";
-    assert_says(&report(&first, &["--rival", once], 0), &["one run of each instance were not tested"]);
+    assert_says(&report(&first, &["--rival", once], 0), &["Not every race of a second run"]);
 }
 
 #[test]

@@ -50,8 +50,8 @@ pub(crate) struct Bench<'a> {
     /// The values of the placeholders for the job and for its rival, and whether both get the first.
     identities: [Identity; 2],
     pub(crate) is_equal: bool,
-    /// Whether the prepared data includes one run of the job and one of its rival.
-    has_first_runs: bool,
+    /// The runs whose data is part of the prepared data.
+    first_runs: Option<Order>,
     pub(crate) refuses_tls_in_url: bool,
     /// The secrets that are known so far. The data, and the responses of a service, add to them.
     pub(crate) secrets: &'a mut Secrets,
@@ -83,7 +83,7 @@ impl<'a> Bench<'a> {
             has_unknown_channel: false,
             identities: [1, 2].map(Identity::new),
             is_equal: false,
-            has_first_runs: false,
+            first_runs: None,
             refuses_tls_in_url: false,
             secrets,
             patch: None,
@@ -97,7 +97,7 @@ impl<'a> Bench<'a> {
 
     /// Prepares the data, and learns its secrets even if that fails, because the error can quote them.
     pub(crate) fn prepare(&mut self) -> Result<(), Error> {
-        self.has_first_runs = false;
+        self.first_runs = None;
         // The setup can delete or replace what the schema has stored.
         for step in [Bench::load_schemas, Bench::set_up] {
             let result = step(self);
@@ -113,11 +113,15 @@ impl<'a> Bench<'a> {
         Ok(())
     }
 
-    /// Adds one run of the job and one of its rival to the prepared data.
-    pub(crate) fn keep_first_runs(&mut self) -> Result<(), Abort> {
-        self.has_first_runs = false;
-        self.serial(&Order::of(&[0, self.rival()]), Purpose::Compare)?;
-        self.has_first_runs = true;
+    /// Makes the data that some runs leave part of the prepared data, in place of that of earlier such runs.
+    pub(crate) fn start_from(&mut self, first_runs: Order) -> Result<(), Error> {
+        let done = self.first_runs.as_ref().map_or(&[][..], |order| &order.programs);
+        let missing = first_runs.programs.strip_prefix(done).map(Order::of);
+        if missing.is_none() {
+            self.prepare()?;
+        }
+        self.serial(missing.as_ref().unwrap_or(&first_runs), Purpose::Compare).map_err(Abort::into_error)?;
+        self.first_runs = Some(first_runs);
         Ok(self.servers.save()?)
     }
 
@@ -233,8 +237,8 @@ impl<'a> Bench<'a> {
         if !self.servers.restore()? {
             self.load_schemas()?;
             self.set_up()?;
-            if self.has_first_runs {
-                self.keep_first_runs().map_err(Abort::into_error)?;
+            if let Some(first_runs) = self.first_runs.take() {
+                self.start_from(first_runs)?;
             }
         }
         Ok(self.servers.begin_run(skips_ids)?)

@@ -34,7 +34,7 @@ pub(crate) fn stages(profile: &Profile, has_rival: bool) -> Vec<(Schedule, &Trac
             is_later_run,
             overlaps: false,
             is_equal: false,
-            is_repeated: false,
+            has_run: [false; 2],
         };
         (schedule, profile.trace(schedule))
     };

@@ -140,11 +140,20 @@ fn is_record_name(value: &str) -> bool {
     })
 }
 
-/// Returns `true` for a value that only stands for one: a variable, an SQL parameter, a constant, or a mask.
+/// Returns `true` for a value that only stands for one: a variable, a template, an SQL parameter, a constant, or a mask.
 pub(super) fn is_placeholder(value: &str) -> bool {
     pattern!(
         r"^(?:|\$[A-Z0-9_]+|\$\{[A-Za-z0-9_]+\}|\$\(.*|\?|%s|<[a-z]+>|\*+|.{0,4}…",
         r"|null|NULL|None|nil|true|false|True|False|undefined)$"
     )
     .is_match(value)
+        || template_length(value) == Some(value.len())
+}
+
+/// Returns the length of a template such as `{{login.token}}` at the start of `text`. Its parts must look like names,
+/// because people also paste a real token between such braces.
+pub(super) fn template_length(text: &str) -> Option<usize> {
+    pattern!(r"^\{\{ *[A-Za-z_-]{1,20}[0-9]?(?:\.[A-Za-z_-]{0,20}[0-9]{0,2}|\[[0-9]+\])* *\}\}")
+        .find(text)
+        .map(|template| template.end())
 }

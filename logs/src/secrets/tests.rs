@@ -128,6 +128,26 @@ fn lock_names_ids_and_idempotency_keys_stay_readable() {
 }
 
 #[test]
+fn a_template_stays_readable_unless_it_is_part_of_a_secret() {
+    for context in [
+        "Authorization: Bearer §",
+        "X-Api-Key: §",
+        "GET /?token=§&id=7",
+        r#"{"token": "§"}"#,
+        r#"{"token": §}"#,
+    ] {
+        for template in ["{{login.token}}", "{{ login }}", "{{user2.keys[0].apiKey}}", "{{login.data.0}}"] {
+            let text = context.replace('§', template);
+            assert_eq!(knowing(&[("X-Api-Key", template)]).redact(&text), text);
+        }
+        for secret in ["Zq7x9L{{instance}}", "{{instance}}Zq7x9L", "Zq7{{ uuid }}x9L"] {
+            assert_eq!(Secrets::default().redact(&context.replace('§', secret)), context.replace('§', MASK));
+        }
+        assert!(!Secrets::default().redact(&context.replace('§', "{{Zq7x9L}}")).contains("Zq7x9L"));
+    }
+}
+
+#[test]
 fn a_known_value_is_masked_however_it_is_spelt() {
     let secrets = knowing(&[("MAIL_PASSWORD", "Zq7/x9 L'm\"2Pé"), ("QUEUE_URL", "amqp://a:Hv81nQ4t@host")]);
     for (text, expected) in [

@@ -2,7 +2,7 @@
 
 use std::ops::Range;
 
-use super::names::{self, is_placeholder};
+use super::names::{self, is_placeholder, template_length};
 use crate::pattern::pattern;
 
 const QUOTES: [char; 3] = ['"', '\'', '`'];
@@ -26,7 +26,7 @@ impl Value {
         if let Some(Range { start, end }) = quoted(line) {
             return Value { range: start + scheme_length(&line[start..end])..end, is_bare: false };
         }
-        if line.starts_with(['[', '{']) {
+        if line.starts_with(['[', '{']) && template_length(line).is_none() {
             return Value { range: 1..closing_bracket(text).unwrap_or(line.len()), is_bare: false };
         }
         // The result of a call without a literal, or a subquery.
@@ -61,9 +61,19 @@ fn bare(text: &str, is_cookie_header: bool) -> &str {
         QUOTES.contains(&character)
             || !is_cookie_header && (character.is_whitespace() || "&;".contains(character))
     };
-    let value = text.split(ends_value).next().unwrap_or_default();
-    // The brace of `${NAME}` belongs to the value, unlike that of the object around it.
-    if is_placeholder(value) { value } else { value.trim_end_matches([',', ')', '}', ']', '\\']) }
+    let (mut end, mut template_end) = (0, 0);
+    while let Some(character) = text[end..].chars().next().filter(|&next| !ends_value(next)) {
+        let template = template_length(&text[end..]);
+        end += template.unwrap_or(character.len_utf8());
+        if template.is_some() {
+            template_end = end;
+        }
+    }
+    // The braces of `${NAME}` and `{{name}}` belong to the value, unlike that of the object around it.
+    if !is_placeholder(&text[..end]) {
+        end = template_end.max(text[..end].trim_end_matches([',', ')', '}', ']', '\\']).len());
+    }
+    &text[..end]
 }
 
 /// Returns the position of the bracket that closes the one at the start of `text`, on any line.

@@ -6,6 +6,7 @@ use fencepost_scenarios::internal::job::{Condition, Difference, Finding, Harm, S
 
 use super::{Scope, Search};
 use crate::job::comparison::case::{Caveat, Doubt, Verdict};
+use crate::job::comparison::crash::crash_of;
 use crate::job::comparison::judge;
 use crate::job::comparison::part::has_left_work;
 use crate::job::comparison::time_limit::is_cut_short;
@@ -15,7 +16,7 @@ use crate::job::explanation::{outcome_of, without_accusation};
 use crate::job::lab::{Abort, Experiment, Purpose};
 use crate::job::record::exchange::Exchange;
 use crate::job::record::serial::{Gap, Order, Serial, States};
-use crate::job::record::{B, Notes};
+use crate::job::record::{A, B, Notes, Record};
 
 /// The longest lease that the repetition of a failure waits for, instead of skipping it.
 const SHORT_LEASE: Duration = Duration::from_secs(5);
@@ -95,6 +96,20 @@ impl Search<'_> {
         Ok(())
     }
 
+    /// Runs each instance that seems to have crashed in a race of later runs as the last of three in sequence. The survey
+    /// stops at two, so it has not seen a refusal that only a third run gets.
+    fn add_third_runs(&mut self, record: &Record) -> Result<(), Abort> {
+        for (other, last) in [(A, B), (B, A)] {
+            let order = Order::of(&[B, other, last].map(|instance| record.instances[instance].program));
+            if !self.states.contains_key(&order)
+                && crash_of(record, last, &self.profile, &self.states).is_some()
+            {
+                self.add_order(&order)?;
+            }
+        }
+        Ok(())
+    }
+
     /// Also returns whether a fault has left work undone, which a later run may pick up.
     pub(super) fn attempt(&mut self, experiment: &Experiment) -> Result<(Outcome, bool), Abort> {
         self.probe(experiment)?;
@@ -125,6 +140,9 @@ impl Search<'_> {
             }
             let reason = "The job seems to have a time limit of its own, which ended while an instance was paused. Let it run for longer.";
             return Ok((Outcome::Doubt(reason.to_owned(), None), false));
+        }
+        if matches!(verdict, Verdict::Serial(_)) && schedule.is_later_run {
+            self.add_third_runs(record)?;
         }
         let is_undone = match &verdict {
             Verdict::Broken(differences) | Verdict::Refuted(differences) => {

@@ -109,7 +109,7 @@ impl Conclusion {
                                    requests were not tried. To try them, put {{instance}} in the reference, key or user."
             }
             Variety::Both => {
-                " Their placeholders had different values in some schedules, and equal ones in the others."
+                " The instances' placeholders had different values in some schedules, and equal ones in the others."
             }
         };
         let reason = format!("In {schedules}, {result}.{variety}");

@@ -40,7 +40,8 @@ use fencepost_sim::EngineKind;
 use screen::{ClosedPipe, ColorMode, Screen};
 
 #[derive(Debug, Parser)]
-#[command(name = "fencepost", version, about = welcome::ABOUT, max_term_width = 100, after_help = EXIT_CODES)]
+#[command(name = "fencepost", version = env!("FENCEPOST_VERSION"), about = welcome::ABOUT)]
+#[command(max_term_width = 100, after_help = EXIT_CODES)]
 struct Cli {
     #[command(subcommand)]
     command: Option<Command>,

@@ -159,6 +159,13 @@ fn shards_threads_and_resumption_give_the_same_bytes() {
     assert!(hunt("--seeds 200 --json resumed.json --resume").stderr.contains("resuming after 70 trials"));
     assert_eq!(read("resumed.json"), read("whole.json"));
 
+    // An upgrade that keeps the models must not cost a user the hunt so far.
+    let as_first_release = |name| read(name).replace(env!("CARGO_PKG_VERSION"), "0.1.0");
+    hunt("--seeds 70 --json earlier.json");
+    fs::write(dir.join("earlier.json"), as_first_release("earlier.json")).unwrap();
+    assert!(hunt("--seeds 200 --json earlier.json --resume").stderr.contains("resuming after 70 trials"));
+    assert_eq!(read("earlier.json"), as_first_release("whole.json"));
+
     let rejected =
         |ran: Ran, why: &str| assert!(ran.code == 2 && ran.stderr.contains(why), "{why}: {}", ran.stderr);
     rejected(run(&dir, "merge 1.json 3.json"), "missing shard 2/3");

@@ -167,6 +167,12 @@ fn other_revisions_versions_and_line_endings_replay() {
 }
 
 #[test]
+fn a_damaged_run_of_a_release_is_not_blamed_on_its_version() {
+    let run = edited("released-damaged", "run.json", "\"seed\"", "\"sede\"");
+    refused(&["replay", &run], &["run.json:", "sede"]);
+}
+
+#[test]
 fn a_changed_or_missing_history_is_bad_input() {
     let run = edited("released-changed", "history.jsonl", "client-1", "client-9");
     refused(&["replay", &run], &["history.jsonl: the history changed after it was saved"]);

@@ -145,6 +145,12 @@ impl Labels {
     }
 }
 
+/// Returns the last number of a version in this package's series, such as 2 for `0.1.2`.
+fn patch_number(version: &str) -> Option<u32> {
+    let series = concat!(env!("CARGO_PKG_VERSION_MAJOR"), ".", env!("CARGO_PKG_VERSION_MINOR"), ".");
+    version.strip_prefix(series)?.parse().ok()
+}
+
 /// An error from saving a run.
 #[derive(Debug, Error)]
 #[error("{path}: {error}", path = path.display())]
@@ -326,7 +332,8 @@ impl SavedRun {
         let ours = env!("CARGO_PKG_VERSION");
         match parsed(&path, &text) {
             Ok(file @ RunFile { model_revision, .. }) => Ok((file.into(), model_revision)),
-            Err(_) if header.version != ours => {
+            // This version reads every file of its predecessors, so one that it cannot read is damaged.
+            Err(_) if patch_number(&header.version).is_none_or(|found| Some(found) > patch_number(ours)) => {
                 Err(SavedError::Version { path, found: header.version, ours })
             }
             Err(error) => Err(error),

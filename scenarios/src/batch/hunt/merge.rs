@@ -72,8 +72,8 @@ impl Report {
         // `excluded` follows from most other settings, which name a difference more clearly.
         let mut keys =
             own.as_object()?.keys().map(String::as_str).filter(|key| *key != "excluded").chain(["excluded"]);
-        differ("version", &json!(self.version), &json!(other.version))
-            .or_else(|| differ("model_revision", &json!(self.model_revision), &json!(other.model_revision)))
+        // The version may differ: the revision and the fingerprint decide whether two builds search alike.
+        differ("model_revision", &json!(self.model_revision), &json!(other.model_revision))
             .or_else(|| keys.find_map(|key| differ(key, &own[key], &others[key])))
             .or_else(|| self.build.conflict(&other.build).map(str::to_owned))
             .or_else(|| differ("fingerprint", &json!(self.fingerprint), &json!(other.fingerprint)))

@@ -12,6 +12,7 @@ mod manual;
 mod matrix;
 mod merge;
 mod output;
+mod overrides;
 mod program;
 mod progress;
 mod replay;

@@ -15,6 +15,7 @@ use fencepost_scenarios::runner::Options;
 use fencepost_scenarios::shard::Shard;
 
 use super::output::Flag;
+use super::overrides;
 use super::screen::Screen;
 use super::{interrupt, scenario, values};
 use outputs::{OutputArguments, checkpoint, publish};
@@ -128,8 +129,8 @@ fn prepare(arguments: &Arguments, screen: &Screen) -> anyhow::Result<Hunt> {
         None => {
             let locks =
                 Vec::from_iter(arguments.library.as_deref().and_then(fencepost_models::catalogue::lock));
-            let set = scenario::in_own_names(&hunt::defaults(), &arguments.set, &locks)?;
-            scenario::with_overrides(hunt::defaults(), &set)?
+            let set = overrides::in_own_names(&hunt::defaults(), &arguments.set, &locks)?;
+            overrides::with_overrides(hunt::defaults(), &set)?
         }
     };
     let mut request = Request::default();

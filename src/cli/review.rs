@@ -25,6 +25,7 @@ use fencepost_scenarios::{Exit, Scenario, SetError};
 use indicatif::{ProgressBar, ProgressFinish};
 
 use super::output::{Flag, Outputs};
+use super::overrides;
 use super::program;
 use super::screen::Screen;
 use super::{interrupt, scenario, suite};
@@ -220,7 +221,7 @@ fn designs(arguments: &Arguments, screen: &Screen) -> anyhow::Result<Vec<Design>
             ..RowFilter::default()
         };
         let designs =
-            Design::select(&settings, &filter).map_err(|error| scenario::as_typed(error, set, &locks))?;
+            Design::select(&settings, &filter).map_err(|error| overrides::as_typed(error, set, &locks))?;
         let locks = Vec::from_iter(designs.iter().map(|it| it.row().lock));
         scenario::print_notes(&settings.setting_notes(&locks), screen);
         designs
@@ -230,7 +231,7 @@ fn designs(arguments: &Arguments, screen: &Screen) -> anyhow::Result<Vec<Design>
             let locks = [design.row().lock];
             let (parameters, _) = settings(set, &locks)?;
             let amended = design.amended(fence.as_deref(), workload.as_deref(), &parameters);
-            amended.map_err(|error| scenario::as_typed(error, set, &locks))
+            amended.map_err(|error| overrides::as_typed(error, set, &locks))
         };
         arguments.files.iter().map(amended).collect::<anyhow::Result<_>>()?
     };
@@ -246,9 +247,9 @@ fn designs(arguments: &Arguments, screen: &Screen) -> anyhow::Result<Vec<Design>
 
 /// Returns the `--set` flags in Fencepost's own names, and the scenario that has them.
 fn settings(set: &[String], locks: &[&'static LockInfo]) -> anyhow::Result<(Vec<String>, Scenario)> {
-    let set = scenario::in_own_names(&Design::defaults(), set, locks)?;
+    let set = overrides::in_own_names(&Design::defaults(), set, locks)?;
     let scenario =
-        scenario::with_overrides(Design::defaults(), &set).map_err(|error| match error.downcast_ref() {
+        overrides::with_overrides(Design::defaults(), &set).map_err(|error| match error.downcast_ref() {
             Some(SetError::UnknownKey { flag, key, .. }) if !locks.is_empty() => {
                 anyhow!("--set {flag}: there is no setting `{key}`\n{}", settings_for(locks, key))
             }

@@ -1,7 +1,5 @@
 //! `fencepost scenario`: runs a scenario over its seeds.
 
-use std::collections::BTreeMap;
-use std::fmt::Display;
 use std::path::{Path, PathBuf};
 use std::sync::atomic::Ordering;
 use std::time::Instant;
@@ -20,8 +18,7 @@ use fencepost_reports::terminal::published::published;
 use fencepost_reports::terminal::settings;
 use fencepost_reports::terminal::summary::{self, Judgement, View};
 use fencepost_scenarios::builtin::{self, LoadError};
-use fencepost_scenarios::internal::{BeforeAfter, is_overridden, translate};
-use fencepost_scenarios::internal::{expectations_with_search, nearby_runs};
+use fencepost_scenarios::internal::{BeforeAfter, expectations_with_search, nearby_runs};
 use fencepost_scenarios::judge::{self, Requirement};
 use fencepost_scenarios::runner::{Options, run_scenario};
 use fencepost_scenarios::saved::SavedRun;
@@ -32,6 +29,7 @@ use fencepost_sim::EngineKind;
 
 use super::interrupt;
 use super::output::{Flag, Outputs};
+use super::overrides::{in_own_names, with_overrides};
 use super::program;
 use super::progress::Progress;
 use super::screen::Screen;
@@ -411,62 +409,6 @@ pub(super) fn load(
     let locks = Vec::from_iter(libraries.iter().filter_map(|it| catalogue::lock(it)));
     let set = in_own_names(&scenario, set, &locks)?;
     with_overrides(scenario, &set)
-}
-
-/// Replaces each setting that is spelled as one of the libraries spells it. A parameter of the scenario takes precedence.
-pub(super) fn in_own_names(
-    scenario: &Scenario,
-    set: &[String],
-    locks: &[&'static LockInfo],
-) -> anyhow::Result<Vec<String>> {
-    let keys = Vec::from_iter(set.iter().filter_map(|flag| Some(flag.split_once('=')?.0.trim())));
-    let mut all = Vec::new();
-    for flag in set {
-        let pair = flag
-            .split_once('=')
-            .filter(|(key, _)| scenario.parameters.get(key.trim()).is_none_or(|it| it.known().is_some()));
-        let flags = pair.and_then(|(key, value)| translate(locks, key.trim(), value)).transpose();
-        let flags = flags.map_err(|why| anyhow::anyhow!("--set {flag}: {why}"))?;
-        if pair.is_some_and(|(key, _)| is_overridden(locks, key.trim(), &keys)) {
-            continue;
-        }
-        all.extend(flags.unwrap_or_else(|| vec![flag.clone()]).into_iter().map(|it| (it, flag)));
-    }
-    let mut seen = BTreeMap::new();
-    for (flag, typed) in &all {
-        if let Some(other) = seen.insert(flag.split('=').next().unwrap_or_default().trim(), typed) {
-            bail!("--set {other} and --set {typed} set the same parameter: leave one of them out");
-        }
-    }
-    Ok(all.into_iter().map(|it| it.0).collect())
-}
-
-/// Rewords an error about parameters, so that it names the flags of a library that the user typed for them.
-pub(super) fn as_typed(error: impl Display, set: &[String], locks: &[&'static LockInfo]) -> anyhow::Error {
-    let keys = Vec::from_iter(set.iter().filter_map(|flag| Some(flag.split_once('=')?.0.trim())));
-    let (mut message, mut sources) = (error.to_string(), String::new());
-    for typed in set {
-        let pair = typed.split_once('=').filter(|(key, _)| !is_overridden(locks, key.trim(), &keys));
-        let flags = pair.and_then(|(key, value)| translate(locks, key.trim(), value)?.ok());
-        for flag in flags.unwrap_or_default() {
-            let parameter = flag.split('=').next().unwrap_or_default();
-            let mut words = message.split(|letter: char| !letter.is_alphanumeric() && letter != '_');
-            if message.contains(&flag) {
-                message = message.replace(&flag, typed);
-            } else if words.any(|word| word == parameter) {
-                sources += &format!("\n--set {typed} sets {parameter}");
-            }
-        }
-    }
-    anyhow::anyhow!(message + &sources)
-}
-
-/// Applies the flags that [`in_own_names`] has returned.
-pub(super) fn with_overrides(mut scenario: Scenario, set: &[String]) -> anyhow::Result<Scenario> {
-    for flag in set {
-        scenario.set(flag)?;
-    }
-    Ok(scenario)
 }
 
 fn wanted(arguments: &Arguments) -> RowFilter {

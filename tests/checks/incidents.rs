@@ -1,6 +1,8 @@
 //! `review --symptom` reproduces the causes that fit an incident, and no others.
 
 mod evidence;
+mod logs;
+mod own_names;
 
 use std::fs;
 use std::path::Path;
@@ -20,15 +22,6 @@ fn run_in(dir: &Path, arguments: &str) -> Ran {
 
 fn unwrapped(text: &str) -> String {
     Vec::from_iter(text.split_whitespace()).join(" ")
-}
-
-/// Returns ShedLock's lines for one run, from times in minutes and seconds.
-fn log(start: &str, until: &str, end: &str) -> String {
-    let prefix = "DEBUG 41 --- [scheduling-1] n.j.s.core.DefaultLockingTaskExecutor :";
-    format!(
-        "2026-02-11T06:{start}Z {prefix} Locked 'pay', lock will be held at most until 2026-02-11T06:{until}Z\n\
-         2026-02-11T06:{end}Z {prefix} Task finished, lock 'pay' released\n"
-    )
 }
 
 fn diagnosis(flags: &str) -> Value {
@@ -295,44 +288,6 @@ fn timing_that_belongs_to_another_symptom_is_refused() {
 }
 
 #[test]
-fn a_log_leads_to_its_diagnosis() {
-    let dir = scratch("log-to-diagnosis");
-    let run = |arguments: &str| run_in(&dir, arguments);
-    fs::write(dir.join("a.log"), log("00:00.020", "01:00.000", "01:30.000")).unwrap();
-    for (second, inference) in [
-        (log("00:00.420", "01:00.400", "00:02.000"), "lease of 1 min, which had not ended"),
-        (log("01:10.020", "02:10.000", "01:12.000"), "The job outlasted its lease"),
-    ] {
-        fs::write(dir.join("b.log"), second).unwrap();
-        let checked = run("check a.log b.log --merge").stdout;
-        assert!(unwrapped(&checked).contains(inference), "{checked}");
-        let checked = checked.replace("\\\n      ", "");
-        let (_, command) = checked.lines().find_map(|it| it.split_once(" review ")).expect(&checked);
-        let document = diagnosis(command);
-        assert_eq!(
-            names(&document, "causes").contains(&"as-given"),
-            inference.starts_with("The job"),
-            "{command}"
-        );
-    }
-}
-
-#[test]
-fn a_grant_that_is_logged_late_in_its_lease_is_no_slow_job() {
-    let dir = scratch("late-grant");
-    for (first_until, inference) in [
-        ("06:00:30.000", "with only 500 ms left of the usual lease of 30 s"),
-        ("05:10:00.000", "after its lease had ended"),
-    ] {
-        fs::write(dir.join("a.log"), log("00:29.500", "?", "00:31.500").replace("06:?", first_until))
-            .unwrap();
-        fs::write(dir.join("b.log"), log("00:30.300", "01:00.300", "00:32.300")).unwrap();
-        let checked = unwrapped(&run_in(&dir, "check a.log b.log --merge").stdout);
-        assert!(checked.contains(inference) && checked.contains("--set lease=30s"), "{checked}");
-    }
-}
-
-#[test]
 #[ignore = "slow: cargo test-slow runs it"]
 fn slow_a_cause_is_ruled_out_or_listed_only_with_reason() {
     let late = "--library shedlock-jdbc-db-time --set lockAtMostFor=PT10M --set lockAtLeastFor=PT5M --set tick_every=1h \
@@ -476,15 +431,6 @@ fn a_late_node_is_no_cause_if_punctual_ones_overlap_too() {
 }
 
 #[test]
-fn a_logged_renewal_reaches_the_diagnosis() {
-    let dir = scratch("logged-renewal");
-    let lines = ["00Z [a] got", "20Z [a] kept", "40Z [b] got", "45Z [a] left", "46Z [b] left"];
-    fs::write(dir.join("a.log"), lines.map(|it| format!("2026-03-02T09:00:{it}\n")).concat()).unwrap();
-    let ran = run_in(&dir, "check a.log --pattern (?<acquire>got)|(?<renew>kept)|(?<release>left) --ttl 30s");
-    assert!(ran.stdout.contains("--set renew=on"), "{}{}", ran.stdout, ran.stderr);
-}
-
-#[test]
 fn a_much_longer_outage_comes_last_and_its_fix_states_its_cost() {
     let document = diagnosis(
         "--library shedlock-jdbc --set lockAtMostFor=PT1H --set work=1min --set fixedRate=5m --symptom never-runs \
@@ -496,50 +442,4 @@ fn a_much_longer_outage_comes_last_and_its_fix_states_its_cost() {
         deployment.contains("fits only if") && deployment.contains("A shorter pause can then"),
         "{deployment}"
     );
-}
-
-#[test]
-fn a_log_that_does_not_show_the_start_of_a_lease_does_not_convict_the_service() {
-    let dir = scratch("session-lease");
-    let lines = ["00:58.114Z [a] got", "01:40.180Z [b] got", "02:38.181Z [b] left", "03:26.116Z [a] left"];
-    fs::write(dir.join("a.log"), lines.map(|it| format!("2026-03-02T09:{it}\n")).concat()).unwrap();
-    let check =
-        |ttl| run_in(&dir, &format!("check a.log --pattern (?<acquire>got)|(?<release>left) --ttl {ttl}"));
-    let text = unwrapped(&check("60s").stdout);
-    assert!(text.contains("If that lease began") && text.contains("unless the lease began before"), "{text}");
-    assert_eq!(check("40s").code, 0);
-}
-
-#[test]
-fn a_library_takes_its_own_names_and_gives_its_advice_in_them() {
-    let printed =
-        review("--library shedlock-jdbc --set lockAtMostFor=PT10M --set lockAtLeastFor=30000 --print").stdout;
-    for line in ["workload = \"tick\"", "lease = \"PT10M\"", "lock_at_least = \"30s\""] {
-        assert!(printed.contains(line), "{printed}");
-    }
-    assert!(review("--library shedlock-jdbc --fence cas --print").stdout.contains("workload = \"ledger\""));
-    assert!(
-        review("--library shedlock-jdbc --symptom ran-twice --apart 1s --seen in-turn")
-            .stdout
-            .contains("Set lockAtLeastFor to")
-    );
-    let unknown = ["review", "--library", "redisson", "--set", "lockAtMostFor=10s"];
-    assert!(!refused(&unknown, &["lockWatchdogTimeout, BaseConfig.timeout, work"]).contains("sentinel"));
-    refused(&["review", "--library", "laravel"], &["audit --library laravel --print-design"]);
-    refused(&["review", "--library", "quartz"], &["--lock postgres-lease", "audit --job"]);
-}
-
-#[test]
-fn a_design_file_takes_own_names_and_keeps_its_workload() {
-    let file = scratch("own-names").join("lock.toml");
-    let printed = |parameters: &str| {
-        let text =
-            format!("format = 'fencepost.design/1'\nlibrary = 'shedlock-jdbc'\n[parameters]\n{parameters}");
-        fs::write(&file, text).unwrap();
-        fencepost(&["review", file.to_str().unwrap(), "--print"])
-    };
-    let text = printed("lockAtMostFor = 60000").stdout;
-    assert!(text.contains("workload = \"ledger\"") && text.contains("lease = \"1min\""), "{text}");
-    let twice = printed("lockAtMostFor = 'PT1M'\nlease = '5s'");
-    assert!(twice.code == 2 && twice.stderr.contains("`lease` is set twice"), "{}", twice.stderr);
 }

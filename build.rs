@@ -35,6 +35,7 @@ fn checked_out_commit() -> Option<String> {
 
 /// Returns the output of a Git command, or `None` if Git is missing or fails.
 fn git(arguments: &[&str]) -> Option<String> {
-    let output = Command::new("git").args(arguments).output().ok().filter(|output| output.status.success())?;
+    let output =
+        Command::new("git").args(arguments).output().ok().filter(|output| output.status.success())?;
     Some(String::from_utf8(output.stdout).ok()?.trim().to_owned())
 }

@@ -25,12 +25,9 @@ use std::fmt;
 use crate::definition::incident::Incident;
 use crate::experiment::stage::{Form, Stage};
 use crate::verdict::incident::Timing;
-use entries::{calls, expiry, held, ownership, schedule, server, unobtained};
+use entries::{AS_GIVEN, calls, expiry, held, ownership, schedule, server, unobtained};
 use trace::Trace;
 use wording::{Context, Wording};
-
-pub(crate) use entries::AS_GIVEN;
-pub(crate) use entries::held::DEPLOYMENT;
 
 /// The causes of a stuck lock or a missed job, the most ordinary first.
 static OUTAGES: &[&Failure] = &[
@@ -179,10 +176,15 @@ impl Failure {
         suspects
     }
 
+    /// Returns `true` if this is the design itself, without a fault or a further mistake.
+    pub(crate) fn is_design(&self) -> bool {
+        self.timing == Timing::Inherent
+    }
+
     /// Returns the ways in which the simulator can bring this failure about for a design.
     pub(crate) fn forms(&self, stage: &Stage) -> Vec<Form> {
         let forms = self.staging.map(|staging| staging(stage)).unwrap_or_default();
-        forms.into_iter().flatten().filter(|form| form.scenario.conflict(form.row).is_none()).collect()
+        forms.into_iter().flatten().filter(Form::can_run).collect()
     }
 }
 

@@ -4,6 +4,7 @@
 use fencepost_checker::finding::FindingKind;
 use fencepost_models::harness::config::RunConfig;
 use fencepost_models::harness::run::RunOutput;
+use fencepost_sim::fault::FaultKind;
 use rayon::ThreadPool;
 
 use super::hunt::search::in_order;
@@ -14,13 +15,13 @@ use crate::definition::scenario::{Row, Scenario};
 use crate::execution::exit::Exit;
 use crate::execution::row::SeedResult;
 use crate::execution::runner::{Options, RunError};
-use crate::experiment::stage::{Form, Stage};
+use crate::experiment::stage::{Form, RESTART_NS, Stage};
+use crate::failure::Failure;
 use crate::failure::trace::{Answer, Sign};
-use crate::failure::{AS_GIVEN, DEPLOYMENT, Failure};
 use crate::file::change::Change;
 use crate::syntax::quantity::nanos;
 use crate::verdict::Case;
-use crate::verdict::incident::{Leeway, Misfit, Sighting, Timing, ordinary_wait_ns};
+use crate::verdict::incident::{Leeway, Misfit, Plausibility, Sighting, Timing, ordinary_wait_ns};
 use crate::verdict::trial::Baseline;
 
 /// The runs of each form of a cause, of its control and of each change.
@@ -89,7 +90,7 @@ impl Suspect {
 
     /// Returns `true` if this is the design itself, without a fault or a further mistake.
     pub fn is_design(&self) -> bool {
-        *self.failure == AS_GIVEN
+        self.failure.is_design()
     }
 }
 
@@ -142,21 +143,14 @@ impl Diagnosis {
         }
         let expiry_ns = investigator.leeway.expiry_ns;
         let work_ns = design.sets("work").then(|| design.parameters().work().high.unsigned_abs());
-        suspects.sort_by_key(|suspect| {
-            let precedence = |run: &Reproduction| {
-                run.sighting.precedence(suspect.failure.timing, &incident, expiry_ns, work_ns)
-            };
-            match &suspect.status {
-                // A holder that dies within a millisecond's window is rarer than any cause that fits at any instant.
-                Status::Reproduced(run)
-                    if run.is_mid_operation && suspect.failure.timing != Timing::Independent =>
-                {
-                    (0, u8::MAX)
-                }
-                Status::Reproduced(run) => (0, precedence(run)),
-                Status::NotSimulated => (2, 0),
-                _ => (1, 0),
+        // The sort is stable, so the catalogue's order decides among equals.
+        suspects.sort_by_key(|suspect| match &suspect.status {
+            Status::Reproduced(run) => {
+                let timing = suspect.failure.timing;
+                run.sighting.plausibility(timing, run.is_mid_operation, &incident, expiry_ns, work_ns)
             }
+            Status::NotSimulated => Plausibility::NotSimulated,
+            _ => Plausibility::NotReproduced,
         });
         Ok(Diagnosis {
             design: stage.design.clone(),
@@ -395,8 +389,9 @@ pub(super) fn deployment_outage(
     options: &Options,
 ) -> Result<Option<Option<Sighting>>, ReviewError> {
     let investigator = Investigator::new(design, Incident::of(Symptom::Stuck), options)?;
-    // The first form stops the holder during its job, which is where a deployment nearly always finds it.
-    let form = DEPLOYMENT.forms(&investigator.stage).into_iter().next().filter(|_| design.has_lock());
+    // A deployment nearly always finds the holder in its job, so a review does not try the instants between requests.
+    let form = investigator.stage.stopping_job(&FaultKind::Terminate, Some(RESTART_NS));
+    let form = form.filter(|form| design.has_lock() && form.can_run());
     let runs = form.map(|form| investigator.run(&form.scenario, form.row)).transpose()?;
     let runs = runs.filter(|runs| runs.iter().any(|run| run.is_tested || !run.sightings.is_empty()));
     Ok(runs.map(|runs| runs.into_iter().flat_map(|run| run.sightings).min_by_key(|sighting| rank(*sighting))))

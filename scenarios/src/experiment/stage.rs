@@ -54,6 +54,11 @@ impl Form {
     pub fn new(scenario: Scenario, row: Row, control: Option<Scenario>) -> Form {
         Form { scenario, row, control, control_row: row, incidental_ns: None, is_mid_operation: false }
     }
+
+    /// Returns `false` if the form's settings cannot be combined with its lock, fence or workload.
+    pub fn can_run(&self) -> bool {
+        self.scenario.conflict(self.row).is_none()
+    }
 }
 
 /// A design under the workload that can show an incident's symptom, and its timers.

@@ -20,7 +20,7 @@ const SAFE_TO_REPEAT: &str =
     "Make the job safe to run twice, or have the storage reject a late write (docs/storage.md).";
 
 /// The design itself. The failure that is diagnosed in its run supplies the rest of the words, and the traces.
-pub(crate) static AS_GIVEN: Failure = Failure {
+pub(super) static AS_GIVEN: Failure = Failure {
     title: "your design as it is",
     evidence: "Check that the running processes have these settings, then repeat it with two of them.",
     reword: |context, wording| {

@@ -2,7 +2,7 @@
 
 use std::str::FromStr;
 
-use super::{AS_GIVEN, Failure};
+use super::Failure;
 use crate::advice::incident::Reproduction;
 use crate::definition::design::Design;
 use crate::definition::incident::Symptom;
@@ -121,7 +121,7 @@ pub(super) enum Trace {
     Forgotten,
     /// A lease whose row an open transaction keeps locked, which only a lease in a table can be.
     BlockedRow,
-    /// A lock in this state, whoever owns it.
+    /// A lock in this state, with any owner.
     State(LockState),
     /// Two runs that overlap, after the first has lost its lock.
     LostLock,
@@ -177,7 +177,7 @@ impl Failure {
             signs.filter(|sign| Answer::all(symptom).contains(&sign.answer)).collect()
         };
         let (mut signs, diagnosed) = (declared(self), mechanism.map(declared).unwrap_or_default());
-        if *self == AS_GIVEN && !diagnosed.is_empty() {
+        if self.is_design() && !diagnosed.is_empty() {
             signs = diagnosed;
         } else if symptom.is_outage() {
             // The run knows better what this lock does: a crash can leave a key without the expiry that it should have.

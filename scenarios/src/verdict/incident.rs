@@ -43,6 +43,22 @@ pub enum Misfit {
     NeverEnds,
 }
 
+/// The rank of a cause in a diagnosis, from the first to the last.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Plausibility {
+    /// The design fails as it is.
+    Inherent,
+    /// The cause needs the lease to expire, and the second client came just then.
+    AtExpiry,
+    Ordinary,
+    /// The cause fits, but only with a timing that the team's report does not suggest.
+    Unusual,
+    /// The cause needs a fault in the middle of an operation on the lock.
+    Rare,
+    NotReproduced,
+    NotSimulated,
+}
+
 /// The way in which the timing of a cause depends on the lease.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Timing {
@@ -185,29 +201,41 @@ impl Sighting {
         }
     }
 
-    /// Returns a key by which the timing overrides the usual order of causes. `expiry_ns` is the time after which a silent
-    /// holder loses the lock, and `work_ns` the team's longest job, if it has said.
-    pub(crate) fn precedence(
+    /// Rates a cause that reproduced the incident with this timing. `expiry_ns` is the time after which a silent holder
+    /// loses the lock, and `work_ns` the team's longest job, if it has said.
+    pub(crate) fn plausibility(
         self,
         timing: Timing,
+        is_mid_operation: bool,
         incident: &Incident,
         expiry_ns: u64,
         work_ns: Option<u64>,
-    ) -> u8 {
+    ) -> Plausibility {
         let is_at_expiry = |ns: u64| (expiry_ns - expiry_ns / 10..=expiry_ns + expiry_ns / 2).contains(&ns);
         let is_released = incident.symptom == Symptom::RanTwice && self.from_ns < expiry_ns - expiry_ns / 10;
         let is_brief = self.to_ns.is_some_and(|ns| ns < BRIEF_NS);
         match (incident.apart_ns.map(i64::unsigned_abs), incident.stuck_ns) {
+            // A holder that dies within a millisecond's window is rarer than any cause that fits at any instant.
+            _ if is_mid_operation && timing != Timing::Independent => Plausibility::Rare,
             // Few people report a wait that soon ends by itself, without saying how long it was.
-            (_, None) if is_brief && incident.symptom.is_outage() && !incident.has_recovered => 3,
-            _ if timing == Timing::Inherent => 0,
+            (_, None) if is_brief && incident.symptom.is_outage() && !incident.has_recovered => {
+                Plausibility::Unusual
+            }
+            _ if timing == Timing::Inherent => Plausibility::Inherent,
             // A second holder just after the expiry is hardly a coincidence.
-            (Some(ns), _) if is_at_expiry(ns) && timing.needs_expiry() && self.from_ns > 0 => 1,
+            (Some(ns), _) if is_at_expiry(ns) && timing.needs_expiry() && self.from_ns > 0 => {
+                Plausibility::AtExpiry
+            }
             // A shutdown that releases the lock fits any timing, which is then no evidence of one.
-            _ if timing == Timing::Shutdown && is_released && !incident.follows_deployment => 3,
+            _ if timing == Timing::Shutdown && is_released && !incident.follows_deployment => {
+                Plausibility::Unusual
+            }
             // A job that takes several times as long as the team's longest is not ordinary.
-            (Some(ns), _) if timing == Timing::Overrun && work_ns.is_some_and(|work| ns / 3 > work) => 3,
-            _ => 2 + u8::from(self.is_too_long_for(incident)),
+            (Some(ns), _) if timing == Timing::Overrun && work_ns.is_some_and(|work| ns / 3 > work) => {
+                Plausibility::Unusual
+            }
+            _ if self.is_too_long_for(incident) => Plausibility::Unusual,
+            _ => Plausibility::Ordinary,
         }
     }
 

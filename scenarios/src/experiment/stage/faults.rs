@@ -40,12 +40,15 @@ impl Stage {
         [late].into_iter().chain(early).map(|load| self.form(load, &faults, settings)).collect()
     }
 
+    /// Stages a fault that stops the holder during its job.
+    pub fn stopping_job(&self, what: &FaultKind, lasts_ns: Option<i64>) -> Option<Form> {
+        self.fault(self.usual_load(), what.clone(), role("holder"), self.during_job(), lasts_ns)
+    }
+
     /// Stages a fault that stops a client: first during its job, and then between any two of its requests, where it can leave
     /// more behind than a lease.
     pub fn stopping_holder(&self, what: &FaultKind, lasts_ns: Option<i64>) -> Vec<Option<Form>> {
-        let at_work =
-            self.fault(self.usual_load(), what.clone(), role("holder"), self.during_job(), lasts_ns);
-        [at_work].into_iter().chain(self.at_each_response(what, lasts_ns)).collect()
+        [self.stopping_job(what, lasts_ns)].into_iter().chain(self.at_each_response(what, lasts_ns)).collect()
     }
 
     /// Stages a fault of a client at each response of its acquire, its first renewal and its release.

@@ -45,7 +45,7 @@ pub(in crate::failure) static NO_EXPIRY: Failure = Failure {
     )
 };
 
-pub(crate) static DEPLOYMENT: Failure = Failure {
+pub(in crate::failure) static DEPLOYMENT: Failure = Failure {
     title: "a deployment that stops the holder",
     evidence: "The lock's owner is a process that no longer exists, and the outage began with the rollout or crash.",
     reword: |context, wording| {

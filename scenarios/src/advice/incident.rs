@@ -1,4 +1,7 @@
 //! Proposes the changes to test on a cause that has reproduced an incident.
+//!
+//! If a 25 min job outlasted a 10 min lease, the candidates are a renewal, a longer lease and each fence that the design can
+//! take. `batch::incident` runs each candidate, and reports only those that help.
 
 use std::time::Duration;
 
@@ -53,7 +56,7 @@ impl Reproduction {
 pub struct Fix {
     /// The change.
     pub change: Change,
-    /// What it achieves.
+    /// Its effect.
     pub effect: Effect,
 }
 
@@ -68,7 +71,7 @@ impl Fix {
     }
 }
 
-/// What a change achieves.
+/// The effect of a change, from the best to the worst.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Effect {
     /// The symptom is gone.
@@ -95,26 +98,29 @@ pub(crate) fn candidates(
     (symptom, sighting): (Symptom, Sighting),
     design: &Design,
 ) -> Proposal {
-    let is_own = timing == Timing::Inherent;
-    let mut attribution = is_own.then(|| Attribution::of(case, finding)).flatten().unwrap_or_default();
-    attribution.settings.retain(|it| design.sets(&it.given.name));
+    let is_design = timing == Timing::Inherent;
+    // Only a setting that the team gave can be blamed, and only if the design fails without an added fault or mistake.
+    let mut attribution = is_design.then(|| Attribution::of(case, finding)).flatten().unwrap_or_default();
+    attribution.settings.retain(|setting| design.sets(&setting.given.name));
     let longest_job_ns = design.sets("work").then(|| design.parameters().work().high);
     let declared_work = longest_job_ns.map(|ns| Duration::from_nanos(ns.unsigned_abs()));
     let case = &Case { attribution: Some(&attribution), declared_work, ..*case };
     // A job can start twice without a finding. The changes that shorten that run's outage would not address this.
-    let diagnosis =
-        untested(case, finding).map(|it| it.0).filter(|_| finding.is_some() || symptom.is_outage());
-    let mistake = design.mistake().filter(|_| is_own);
+    let diagnosis = untested(case, finding)
+        .map(|(diagnosis, _)| diagnosis)
+        .filter(|_| finding.is_some() || symptom.is_outage());
+    let mistake = design.mistake().filter(|_| is_design);
     // The cure for a mistake is its correction, which the control has tested. Anything else would only hide it.
-    let added_mistake = case.mistake().filter(|added| !is_own && Some(*added) != design.mistake());
+    let added_mistake = case.mistake().filter(|added| !is_design && Some(*added) != design.mistake());
     let is_added_mistake = added_mistake.is_some();
     let diagnosed = diagnosis.as_ref().map(|diagnosis| diagnosis.cause);
     let mechanism = mistake.or(added_mistake).map(Cause::Mistake).or(diagnosed);
 
-    let mut changes = Vec::from_iter(mistake.map(|_| no_mistake()));
+    let mut changes: Vec<Change> = mistake.iter().map(|_| no_mistake()).collect();
     if !is_added_mistake {
-        let diagnosed = diagnosis.into_iter().flat_map(|diagnosis| diagnosis.candidates);
-        changes.extend(diagnosed.filter(|change| !matches!(change, Change::Fence(_))));
+        // The fences are added below, limited to those that the design's storage supports.
+        let remedies = diagnosis.into_iter().flat_map(|diagnosis| diagnosis.candidates);
+        changes.extend(remedies.filter(|change| !matches!(change, Change::Fence(_))));
         changes.extend(resets(case));
         changes.extend(match timing {
             Timing::Overrun | Timing::Inherent if !symptom.is_outage() => remedy::for_long_job(case),

@@ -1,4 +1,8 @@
-//! The parts from which the catalogue of failures stages a cause for one design, aimed at the timing of an incident.
+//! Builds the scenarios that try one cause of an incident on a design. The catalogue in `failure` calls these methods.
+//!
+//! Suppose that a job with a 30 s lease ran twice, 40 s apart. To try a paused holder, its entry asks for a [`Load`] of one
+//! job for each of two clients, and a pause that outlasts the lease. The result is a [`Form`]: that scenario, and a control
+//! without the pause. The cause counts only if the scenario shows the symptom and the control does not.
 
 mod faults;
 mod load;
@@ -29,7 +33,7 @@ pub(crate) use load::Load;
 
 /// The time for which a process or server that restarts is down.
 pub(crate) const RESTART_NS: i64 = SECOND;
-/// The most ticks of one run.
+/// The most ticks of one run, which bounds the time to simulate a frequent job over a long outage.
 const TICKS_MAX: i64 = 20_000;
 /// The longest outage that is simulated to see whether it ends.
 pub(crate) const WAIT_MAX_NS: i64 = 48 * 3_600 * SECOND;
@@ -89,6 +93,7 @@ impl Stage {
         let is_steady = (probe.renews || expiry_ns == 0)
             && design.row.workload.pace != Pace::AtEachTick
             && !design.sets("work");
+        // Three leases and a minute cover several renewals.
         let apart_max_ns = if is_steady { 3 * expiry_ns + 60 * SECOND } else { i64::MAX };
         let incident = Incident { apart_ns: incident.apart_ns.map(|ns| ns.min(apart_max_ns)), ..incident };
         Ok(Stage { design, probe, incident, expiry_ns, may_be_scheduled, cause_ns: 0, keeps_phases: false })
@@ -197,7 +202,8 @@ impl Stage {
         self.incident.symptom.is_outage() && self.is_scheduled() && !is_own
     }
 
-    /// Returns the time after which an outage counts as endless, in nanoseconds. Every timer has expired by then.
+    /// Returns the time after which an outage counts as endless, in nanoseconds. Every timer has expired by then, even on a
+    /// service that takes two leases to expire one. An outage that was seen to end gets half as long again.
     fn wait_ns(&self) -> i64 {
         let (lock, config) = (self.design.row.lock, self.design.scenario.run_config(self.design.row, 0));
         let keepalive = lock.profile().keepalive_setting.filter(|_| self.probe.lease.is_zero());
@@ -246,19 +252,21 @@ impl Stage {
     /// Builds a scenario with two clients. Returns `None` if the lock lacks one of its targets or settings.
     fn scenario(&self, load: Load, faults: &[Fault], settings: &str) -> Option<Scenario> {
         let (row, tick_ns) = (self.design.row, self.tick_ns(load));
+        // The second client is busy from halfway to the first tick, and so starts that tick's job `late_ns` late.
         let late = (load.late_ns > 0 && self.is_scheduled()).then(|| Fault {
             what: FaultKind::Busy,
             target: second_client(),
             when: Trigger::Time { ns: tick_ns / 2 },
             lasts_ns: Some(tick_ns - tick_ns / 2 + load.late_ns),
         });
-        let faults = Vec::from_iter(late.into_iter().chain(faults.iter().cloned()));
+        let faults: Vec<Fault> = late.into_iter().chain(faults.iter().cloned()).collect();
         let builder =
             Builder::new(row, "A possible cause of an incident", "Two clients compete for the lock.");
         let mut scenario = self.design.build("cause", &builder.seeds(1).schedule(&faults)).ok()?;
 
         let is_outage = self.incident.symptom.is_outage();
-        let fault_ns = faults.iter().filter_map(|it| it.lasts_ns).max().unwrap_or(0);
+        let fault_ns = faults.iter().filter_map(|fault| fault.lasts_ns).max().unwrap_or(0);
+        // An outage counts as endless if it fills over half of the run, so the run lasts twice the wait.
         let span_ns = if is_outage { 2 * (self.wait_ns() + fault_ns) } else { load.work.high + fault_ns };
         let jobs =
             if self.is_scheduled() { (load.jobs + span_ns / tick_ns).min(TICKS_MAX) } else { load.jobs };
@@ -275,21 +283,27 @@ impl Stage {
         // Both clients may have to sit out a lease, and then do all their jobs.
         let spare_ns = if is_outage { 0 } else { limit_ns + 4 * self.expiry_ns + 600 * SECOND };
         flags.push(duration("limit", limit_ns + spare_ns));
+        // A client that gave up would end the wait that the run is to measure.
         if !self.design.sets("give_up_after") {
             flags.push(duration("give_up_after", limit_ns + 4 * self.expiry_ns + 90 * SECOND));
         }
-        flags.iter().try_for_each(|it| scenario.set(it)).ok()?;
+        for flag in &flags {
+            scenario.set(flag).ok()?;
+        }
         for flag in settings.split_whitespace() {
             scenario.set(flag).ok()?;
             let setting = scenario.parameters.get(flag.split_once('=')?.0)?;
             let is_ignored = scenario.why_ignored(row.lock, &setting.name).is_some();
-            (refusal(&scenario, row, setting).is_none() && !is_ignored).then_some(())?;
+            if is_ignored || refusal(&scenario, row, setting).is_some() {
+                return None;
+            }
         }
         Some(scenario)
     }
 }
 
-/// Returns the design's row with a workload in which the symptom can occur, and with its fence if that still applies.
+/// Returns the design's row with a workload in which the symptom can occur, and with its fence if that still applies. The
+/// first of `WORKLOADS` is the ledger.
 fn row_for(row: Row, symptom: Symptom) -> Row {
     let own = row.workload;
     let is_suitable = own.pace != Pace::FromAList

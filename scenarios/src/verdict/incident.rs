@@ -1,4 +1,8 @@
 //! Finds a symptom in a checked history, and decides whether its timing is that of an incident.
+//!
+//! Suppose that a 25 min job outlasts a 10 min lease. A second run can begin from 10 to 25 min after the first, and that range
+//! is the run's [`Sighting`]. It fits an incident whose runs were 12 min apart. For runs 300 ms apart it is a [`Misfit`], and
+//! because no 10 min lease expires that soon, [`Timing::bound`] also rules the cause out.
 
 use std::collections::BTreeMap;
 
@@ -97,6 +101,7 @@ impl Timing {
             (Symptom::RanTwice | Symptom::TwoHolders, Timing::Overrun | Timing::Silence) => {
                 // A session's renewals can have stopped before the grant, so its lease can end at any time after that.
                 let is_fresh = leeway.age_at_grant_ns == 0;
+                // A run in which the lock passed on well before the lease had ended shows that the lease is no bound.
                 let agrees =
                     |misfit: &Misfit| matches!(misfit, Misfit::NeedsLonger(ns) if *ns >= lease_ns / 10 * 9);
                 (is_fresh && seen_ns + error_ns < lease_ns && misfits.iter().all(agrees))
@@ -139,7 +144,7 @@ impl Sighting {
         knows_work: bool,
     ) -> Vec<Sighting> {
         if symptom.is_outage() {
-            return Vec::from_iter(outage(symptom, case, config));
+            return outage(symptom, case, config).into_iter().collect();
         }
         let chronicle = Chronicle::of(case.header, case.entries);
         let belief = |hold: Option<Hold>| chronicle.grant(hold?)?.believed.first();
@@ -154,31 +159,31 @@ impl Sighting {
         };
         // The checker compares the holders of one lock, but two clients may not even use the same one.
         let overlaps = || {
-            let mut beliefs = Vec::from_iter(chronicle.grants.iter().flat_map(|it| &it.believed));
-            beliefs.sort_by_key(|it| it.from.time_ns);
+            let mut beliefs: Vec<_> = chronicle.grants.iter().flat_map(|grant| &grant.believed).collect();
+            beliefs.sort_by_key(|belief| belief.from.time_ns);
             let overlap = |pair: &[&Believed]| {
                 let lasts = pair[0].to.is_none_or(|(at, _)| at.time_ns > pair[1].from.time_ns);
                 (lasts && pair[0].worker != pair[1].worker).then(|| between(pair[0], pair[1]))
             };
-            Vec::from_iter(beliefs.windows(2).filter_map(overlap))
+            beliefs.windows(2).filter_map(overlap).collect::<Vec<_>>()
         };
         let is_scheduled = config.workload.pace == Pace::AtEachTick;
         match symptom {
             Symptom::TwoHolders => overlaps(),
             Symptom::LostUpdate => {
-                let lost = case.analysis.findings.iter().filter(|it| is_lost_update(it));
-                let sighting = |it: &Finding| {
-                    let pair = belief(it.older).zip(belief(it.newer));
+                let lost = case.analysis.findings.iter().filter(|finding| is_lost_update(finding));
+                let sighting = |finding: &Finding| {
+                    let pair = belief(finding.older).zip(belief(finding.newer));
                     pair.map_or(Sighting { from_ns: 0, to_ns: None }, |(older, newer)| between(older, newer))
                 };
                 lost.map(sighting).collect()
             }
             _ => {
-                let mut firsts = BTreeMap::new();
+                let mut first_runs = BTreeMap::new();
                 let repeats = case.entries.iter().filter_map(|entry| {
                     let Event::Begin(begin) = &entry.event else { return None };
-                    let (second, first) =
-                        (belief(begin.hold)?, *firsts.entry(begin.job).or_insert(belief(begin.hold)?));
+                    let second = belief(begin.hold)?;
+                    let first = *first_runs.entry(begin.job).or_insert(second);
                     let is_dead = matches!(first.to, Some((_, BeliefEnd::Dies)));
                     // A client that tries again after an error knows that it does.
                     let sighting = (first.worker != second.worker || is_dead && first != second)
@@ -195,7 +200,7 @@ impl Sighting {
                         to_ns: sighting.to_ns.filter(|_| !is_open),
                     })
                 });
-                let repeats = Vec::from_iter(repeats);
+                let repeats: Vec<_> = repeats.collect();
                 if is_scheduled { [repeats, overlaps()].concat() } else { repeats }
             }
         }
@@ -211,6 +216,7 @@ impl Sighting {
         expiry_ns: u64,
         work_ns: Option<u64>,
     ) -> Plausibility {
+        // A reported time can be a tenth too short, and a waiter that polls can come well after the expiry.
         let is_at_expiry = |ns: u64| (expiry_ns - expiry_ns / 10..=expiry_ns + expiry_ns / 2).contains(&ns);
         let is_released = incident.symptom == Symptom::RanTwice && self.from_ns < expiry_ns - expiry_ns / 10;
         let is_brief = self.to_ns.is_some_and(|ns| ns < BRIEF_NS);
@@ -297,10 +303,10 @@ pub(crate) fn ordinary_wait_ns(config: &RunConfig) -> u64 {
 
 /// Returns the longest time in which no job started, if that is more than the usual time between two.
 fn outage(symptom: Symptom, case: &Case<'_>, config: &RunConfig) -> Option<Sighting> {
-    let starts = case.entries.iter().filter(|it| matches!(it.event, Event::Begin(_)));
+    let starts = case.entries.iter().filter(|entry| matches!(entry.event, Event::Begin(_)));
     // The wait for the first job is an outage like any other.
-    let first_request = case.entries.iter().find(|it| matches!(it.event, Event::Invoke(_)));
-    let mut starts = Vec::from_iter(starts.chain(first_request).map(|it| it.time_ns));
+    let first_request = case.entries.iter().find(|entry| matches!(entry.event, Event::Invoke(_)));
+    let mut starts: Vec<u64> = starts.chain(first_request).map(|entry| entry.time_ns).collect();
     starts.sort_unstable();
     let is_scheduled = config.workload.pace == Pace::AtEachTick;
     let end_ns = nanos(if is_scheduled { config.tick_every * (config.jobs + 1) } else { config.limit });
@@ -308,13 +314,15 @@ fn outage(symptom: Symptom, case: &Case<'_>, config: &RunConfig) -> Option<Sight
         || case.analysis.counts.jobs_finished + case.analysis.counts.jobs_unknown < config.planned_jobs();
     let tail_ns = if has_work { end_ns.saturating_sub(starts.last().copied().unwrap_or(0)) } else { 0 };
     // One client can keep working under a lock that the others never obtain.
-    let is_kept = symptom == Symptom::Stuck && case.liveness.is_some_and(|it| it.recovery.is_stuck());
+    let is_kept =
+        symptom == Symptom::Stuck && case.liveness.is_some_and(|liveness| liveness.recovery.is_stuck());
+    // A run lasts twice as long as every timer needs, so an outage that fills its second half is endless.
     if is_kept || tail_ns > end_ns / 2 {
         return Some(Sighting { from_ns: 0, to_ns: None });
     }
     // Clients can also wait in vain after the others have done all jobs.
     let idle = case.liveness.filter(|_| symptom == Symptom::Stuck && case.fails_liveness());
-    let idle_ns = idle.map_or(0, |it| it.longest_outage_ns());
-    let longest_ns = starts.windows(2).map(|it| it[1] - it[0]).chain([tail_ns, idle_ns]).max()?;
+    let idle_ns = idle.map_or(0, |liveness| liveness.longest_outage_ns());
+    let longest_ns = starts.windows(2).map(|pair| pair[1] - pair[0]).chain([tail_ns, idle_ns]).max()?;
     (longest_ns > ordinary_wait_ns(config)).then_some(Sighting { from_ns: 0, to_ns: Some(longest_ns) })
 }

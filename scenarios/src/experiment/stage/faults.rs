@@ -1,4 +1,7 @@
 //! The faults of a staged cause, and the instants at which they fire.
+//!
+//! A crash has different effects at different instants. During a job it leaves a lease to expire, but between `SETNX` and
+//! `EXPIRE` it leaves a lock that never does. A holder is therefore stopped in its job, and after each response.
 
 use fencepost_models::base::aims::{PRIMARY, SERVERS};
 use fencepost_sim::fault::{Fault, FaultKind, Share, Target, Trigger};

@@ -1,4 +1,7 @@
-//! The clients' work in a staged cause.
+//! Chooses the clients' work in a staged cause: the length and number of the jobs, and the interval of a schedule.
+//!
+//! The team's own `work` and `tick_every` are used if it gave them. Otherwise the load is fitted to the incident. For two runs
+//! that were 40 s apart, the first job must still be running after 40 s. For an outage, short jobs make the gap stand out.
 
 use super::{Stage, TICKS_MAX};
 use crate::syntax::quantity::{MS, SECOND, Span};
@@ -6,7 +9,9 @@ use crate::syntax::quantity::{MS, SECOND, Span};
 /// The clients' work in one experiment.
 #[derive(Clone, Copy)]
 pub(crate) struct Load {
+    /// The length of a job.
     pub work: Span,
+    /// The number of jobs of each client.
     pub jobs: i64,
     /// The time by which the second client is late for its first tick, in nanoseconds.
     pub late_ns: i64,
@@ -49,6 +54,7 @@ impl Stage {
 
     /// Returns one job, after whose lease a scheduled second client comes.
     pub fn load_after_expiry(&self, work: Span) -> Load {
+        // The margin covers the drift of the server's clock and the network's latency.
         let expired_ns = self.expiry_ns + self.expiry_ns / 100 + 100 * MS;
         Load { late_ns: self.incident.apart_ns.unwrap_or(0).max(expired_ns), ..self.load(work, 1) }
     }
@@ -71,20 +77,23 @@ impl Stage {
 
     /// Returns a job length like [`work`](Self::work), but only the nearest one of the team's range.
     pub fn work_near(&self, ns: i64) -> Span {
+        // A job that outlasted the lease would be a cause of its own, and mask the one that is being tried.
         let ns = if self.has_fixed_lease() { ns.min(self.expiry_ns / 5 * 4) } else { ns }.max(MS);
         let Span { low, high } = self.design.parameters().work();
         Span::exactly(if self.design.sets("work") { ns.clamp(low, high) } else { ns })
     }
 
+    /// Returns `lock_at_least`, the time for which even a short job keeps the lock, or zero.
     pub fn least_hold_ns(&self) -> i64 {
         self.design.parameters().get("lock_at_least").map_or(0, |parameter| parameter.span.high)
     }
 
+    /// Returns these jobs with a schedule that suits them. The fractions keep a lease or a wait to a few hundred ticks.
     pub fn load(&self, work: Span, jobs: i64) -> Load {
-        let rest_ns = self.least_hold_ns();
+        let least_hold_ns = self.least_hold_ns();
         let tick_ns = match self.is_outage() {
             // Every tick runs unless something is wrong.
-            true => (2 * (work.high + rest_ns)).max(self.wait_ns() / 500).max(self.expiry_ns / 20),
+            true => (2 * (work.high + least_hold_ns)).max(self.wait_ns() / 500).max(self.expiry_ns / 20),
             false => (self.expiry_ns / 20).max(work.high / 100).max(10 * SECOND),
         };
         Load { work, jobs, late_ns: 0, tick_ns: tick_ns.max(SECOND) / SECOND * SECOND }
@@ -99,6 +108,7 @@ impl Stage {
             .map(|parameter| parameter.span.high)
     }
 
+    /// Returns the interval to simulate, or zero if the job has no schedule.
     pub fn tick_ns(&self, load: Load) -> i64 {
         // The ticks of a run must outlast the wait, or an outage that ends would seem endless.
         let least_ns = if self.is_outage() { self.wait_ns() / (TICKS_MAX / 5) / MS * MS } else { 0 };

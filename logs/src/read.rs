@@ -1,5 +1,22 @@
-//! Turns bytes into events: `source` decodes, `format` splits into records, `survey` and `columns` find their
-//! fields, and `mapping` interprets them.
+//! The first stage of a check: turns the bytes of a log or a history into events.
+//!
+//! ```text
+//! input     time,host,event,lock
+//!           2025-03-04T09:00:01Z,a,acquired,orders
+//! source    removes gzip and UTF-16, if present
+//! format    detects CSV, and yields a record of four named values
+//! survey    sees in the first records that `event` holds words such as `acquired`
+//! columns   maps `host` to the process and `event` to the operation
+//! mapping   yields two events: a invokes acquire(orders) at 09:00:01, and it succeeds at that time
+//! ```
+//!
+//! Lines of free text become records in `text`, and then take the same path. `check` calls [`scan`], and
+//! receives the events together with a [`Context`].
+//!
+//! One rule shapes this stage: nothing may be dropped silently, because a dropped line, date or host name can
+//! hide a double holder. Each record is used, ignored for a stated reason, or reported as a *gap*, which
+//! prevents a pass. Each guess is recorded as an assumption, and where another guess is plausible, the
+//! context says so, and `check` tries it too.
 
 mod columns;
 mod datum;
@@ -8,7 +25,6 @@ mod denial;
 mod format;
 mod identity;
 mod json;
-mod leftover;
 mod lines;
 mod mapping;
 mod meaning;
@@ -21,6 +37,7 @@ mod survey;
 mod table;
 mod text;
 pub(crate) mod time;
+mod unmapped;
 pub(crate) mod zones;
 
 use std::ops::ControlFlow;
@@ -35,8 +52,6 @@ use crate::labels::{LINES_PER_FILE, Labels};
 use crate::options::{DecimalMark, Field, Gap, Options, Unit};
 use columns::Columns;
 use format::Format;
-pub(crate) use leftover::Marks;
-use leftover::{BesideTimes, ClientMarks, Leftovers};
 use mapping::{Fate, Mapper};
 use mention::Mention;
 use source::Source;
@@ -44,6 +59,8 @@ use stamp::Scale;
 use survey::Survey;
 pub(crate) use table::HEADER_ROWS;
 pub(crate) use text::{Library, REST_OF_NAME, is_header_word, is_positional};
+pub(crate) use unmapped::CandidateIds;
+use unmapped::{CandidateIdIndex, DateAndZoneCandidates, UnmappedFields};
 use zones::Zones;
 
 /// The result of passing an item to a consumer, which may stop the reader.
@@ -51,10 +68,13 @@ pub(crate) type Flow = Result<ControlFlow<()>>;
 pub(crate) const CONTINUE: Flow = Ok(ControlFlow::Continue(()));
 pub(crate) const STOP: Flow = Ok(ControlFlow::Break(()));
 
-/// The time by which a line may follow the operation that it reports.
+/// The time by which an application's line may follow the operation that it reports, 100 ms. A client that
+/// logs after it has released seems to hold the lock a little longer, so an overlap up to this length is only
+/// a possible one.
 pub(crate) const LAG_NS: i64 = 100_000_000;
 
-/// A consumer of the events of one record. It may take them, or use them in place, which saves a stream their copying.
+/// A consumer of the events of one record. It may take them, or use them in place, which saves a stream their
+/// copying.
 type Consumer<'c> = dyn FnMut(&mut Vec<Event>, &mut Context) -> Flow + 'c;
 
 /// One of the two lines that a program may write for a release.
@@ -66,7 +86,8 @@ pub(crate) enum ReleaseStage {
     Confirmed,
 }
 
-/// Everything learnt about a history besides its events.
+/// The facts about a history besides its events. The readers fill it in, and `history` and `check` consult
+/// it.
 #[derive(Debug, Default)]
 pub(crate) struct Context {
     pub(crate) assumptions: Assumptions,
@@ -87,6 +108,7 @@ pub(crate) struct Context {
     pub(crate) has_mixed_units: bool,
     /// Two lock names that look alike, quoted.
     pub(crate) similar_names: Option<String>,
+    /// Whether the lock values are those of Jepsen's Hazelcast tests, which have a `uid`.
     pub(crate) is_hazelcast: bool,
     /// Whether the value of a lock operation is a scalar that may name the lock.
     pub(crate) has_bare_values: bool,
@@ -100,18 +122,22 @@ pub(crate) struct Context {
     pub(crate) has_owners: bool,
     /// The columns of the lock, joined by `+`. Empty if it has none.
     pub(crate) lock_columns: String,
-    pub(crate) marks: ClientMarks,
+    /// The unmapped values of each grant and release that may identify its client.
+    pub(crate) candidate_ids: CandidateIdIndex,
     /// The stage of each release by its line, in a log that announces releases.
     pub(crate) release_stages: FxHashMap<u64, ReleaseStage>,
-    beside_times: BesideTimes,
+    /// The unmapped values that may be the date or the zone of the timestamps.
+    date_and_zone_candidates: DateAndZoneCandidates,
     /// The column of the time.
     pub(crate) time_column: String,
     /// Another column that may be the time, and that disagrees with it.
     pub(crate) second_time: Option<String>,
     /// Whether a collector's timestamp disagrees with the program's own.
     pub(crate) has_late_stamps: bool,
+    /// The evidence on the zones of writers whose timestamps name none.
     pub(crate) zones: Zones,
-    /// For each line on which ShedLock ends a task before `lockAtLeastFor`, how much longer it keeps the lock.
+    /// For each line on which ShedLock ends a task before `lockAtLeastFor`, how much longer it keeps the
+    /// lock.
     pub(crate) kept_ns: FxHashMap<u64, i64>,
     /// For each line on which a library states a new lease, how much of that lease is left.
     pub(crate) lease_ns: FxHashMap<u64, i64>,
@@ -119,22 +145,28 @@ pub(crate) struct Context {
     pub(crate) leases_assume_utc: bool,
     /// The first line that is read as a grant, but may be only the request for one.
     pub(crate) first_request: Option<u64>,
-    /// For each line on which a leader exits after it has said that it stopped, how much earlier its hold may have ended.
+    /// For each line on which a leader exits after it has said that it stopped, how much earlier its hold may
+    /// have ended.
     pub(crate) idle_ns: FxHashMap<u64, i64>,
     /// The first spelling of each lock name, by its skeleton, if names are compared loosely.
-    spellings: FxHashMap<String, Arc<str>>,
-    /// Why the first file without operations has none. It is an error if no file has any.
-    unknown: Option<Error>,
+    lock_spellings: FxHashMap<String, Arc<str>>,
+    /// The explanation for the first file without operations. It is returned if no file has any.
+    no_operations_error: Option<Error>,
     /// The line and the text of the first local time that goes back as when daylight saving time ends.
     pub(crate) repeated_hour: Option<(u64, String)>,
     /// Such a time in the current record.
     step_back: Option<String>,
+    /// The first timestamp that was written as text. A later file places its times without a year near it.
     first_ns: Option<i64>,
     /// The abbreviation of the time zone that the timestamps name.
     zone: Option<String>,
+    /// The kind of the first timestamp, which all others must share.
     scale: Option<Scale>,
+    /// Whether `--time-unit` has anything to apply to.
     has_numeric_times: bool,
+    /// Whether `--ttl-unit` has anything to apply to.
     has_bare_ttls: bool,
+    /// Whether `--decimal-mark` has anything to apply to.
     has_table: bool,
     /// The line and the text of a time or a duration whose point may separate thousands.
     pub(crate) grouped_number: Option<(u64, String)>,
@@ -152,18 +184,28 @@ impl Context {
 
     /// Returns `true` if the timestamps come from a wall clock.
     pub(crate) fn has_real_times(&self) -> bool {
-        self.scale.is_some_and(|it| it != Scale::Relative)
+        self.scale.is_some_and(|scale| scale != Scale::Relative)
     }
 }
 
-/// Passes the events of all sources to `sink`, file by file.
+/// A merged file that has yielded no operation.
+struct EmptyFile<'s> {
+    name: &'s str,
+    library: Option<Library>,
+    /// Whether it shows a client that asks or waits for a lock, as the log of a standby does.
+    has_attempts: bool,
+}
+
+/// Passes the events of all sources to `sink`, file by file. Several sources are the logs of different hosts.
+///
+/// Fails if the input is malformed, if no file has an operation, or if an option applies to nothing in it.
 pub(crate) fn scan(
     sources: &[Source<'_>],
     options: &Options,
     context: &mut Context,
     sink: &mut Consumer<'_>,
 ) -> Flow {
-    let (is_merged, mut first, mut idle) = (sources.len() > 1, None, Vec::new());
+    let is_merged = sources.len() > 1;
     let in_file = |source: &Source<'_>, error: Error| {
         if is_merged { error.map(|cause| format!("{}: {cause}", source.name())) } else { error }
     };
@@ -177,26 +219,37 @@ pub(crate) fn scan(
         formats.push((format, encodings));
     }
     let locks = Arc::new(locks);
+    // The name and the format of the first file that has operations.
+    let mut first = None;
+    let mut empty_files = Vec::new();
     for (source, (mut format, encodings)) in sources.iter().zip(formats) {
         if let Format::Text(text) = &mut format {
             text.locks = locks.clone();
         }
-        let (used, attempts) = (context.assumptions.records.used, context.assumptions.attempts);
+        let (used_before, attempts_before) = (context.assumptions.records.used, context.assumptions.attempts);
         context.labels.files.extend(is_merged.then(|| source.name().to_owned()));
-        let name = |error| in_file(source, error);
+        let with_file_name = |error| in_file(source, error);
         context.library = format.library();
-        if scan_file(source, &format, &encodings, options, context, sink).map_err(name)?.is_break() {
+        if scan_file(source, &format, &encodings, options, context, sink).map_err(with_file_name)?.is_break()
+        {
             return STOP;
         }
-        if context.assumptions.records.used == used {
-            context.unknown = context.unknown.take().or_else(|| format.explain_emptiness(source).map(name));
-            let has_attempts = context.assumptions.attempts > attempts;
-            idle.extend(is_merged.then(|| (source.name(), format.library(), has_attempts)));
+        if context.assumptions.records.used == used_before {
+            context.no_operations_error = context
+                .no_operations_error
+                .take()
+                .or_else(|| format.explain_emptiness(source).map(with_file_name));
+            let has_attempts = context.assumptions.attempts > attempts_before;
+            if is_merged {
+                empty_files.push(EmptyFile { name: source.name(), library: format.library(), has_attempts });
+            }
         } else {
             // A library's log is checked by rules of its own, which must not apply to other files.
             let (other, other_format) = first.get_or_insert_with(|| (source.name(), format));
             if other_format.library() != context.library {
-                let kind = |it: Option<Library>| it.map_or("other records".to_owned(), |it| it.to_string());
+                let kind = |library: Option<Library>| {
+                    library.map_or("other records".to_owned(), |library| library.to_string())
+                };
                 return Err(Error::new(format!(
                     "cannot merge {other} ({}) with {} ({}); check them separately, or read both with --pattern",
                     kind(other_format.library()),
@@ -207,10 +260,11 @@ pub(crate) fn scan(
         }
     }
     context.library = first.and_then(|(_, format)| format.library());
-    if let Some(error) = context.unknown.take().filter(|_| context.assumptions.records.used == 0) {
+    if let Some(error) = context.no_operations_error.take().filter(|_| context.assumptions.records.used == 0)
+    {
         return Err(error);
     }
-    for (name, library, has_attempts) in idle {
+    for EmptyFile { name, library, has_attempts } in empty_files {
         // The logger that has written an attempt would also have written its grant.
         if has_attempts && library == context.library {
             context
@@ -232,6 +286,7 @@ pub(crate) fn scan(
     if context.lacks_zones() && options.zones.is_empty() {
         zones::report_announced(&mut context.assumptions);
     }
+    // An option that applies to nothing is an error, because the user expects it to have an effect.
     if options.time_unit.is_some() && !context.has_numeric_times {
         return Err(Error::new("--time-unit does not apply: the history has no numeric timestamps"));
     }
@@ -265,6 +320,8 @@ pub(crate) fn scan(
     CONTINUE
 }
 
+/// Reads one file in two passes: the first surveys its first records to find the columns, and the second maps
+/// all records.
 fn scan_file(
     source: &Source<'_>,
     format: &Format,
@@ -275,8 +332,9 @@ fn scan_file(
 ) -> Flow {
     let name = source.converted_from.map_or_else(|| format.to_string(), str::to_owned);
     context.assumptions.add("format", [&[&*name], encodings].concat().join(", "));
-    let (mut survey, mut remarks, mut fates) =
-        (Survey::default(), Assumptions::default(), Assumptions::default());
+    let mut survey = Survey::default();
+    // The format and the consumer below both account for records, and each needs its own borrow.
+    let (mut remarks, mut fates) = (Assumptions::default(), Assumptions::default());
     let is_jepsen = matches!(format, Format::Jepsen);
     let _ = format.records(source.open()?, options, &mut Assumptions::default(), &mut |_, record, _| {
         // Every line of a Jepsen log has the same fields, and no timestamp.
@@ -284,27 +342,33 @@ fn scan_file(
     })?;
     context.is_sequenced = matches!(format, Format::Edn) || survey.has("index");
     context.has_writers |= matches!(format, Format::Text(text) if text.has_writers());
+    // Records such as `{"msg":"Obtained lock x"}` need a pattern.
     if survey.has_only_messages() && options.patterns.is_empty() && !options.maps(Field::F) {
         context.assumptions.records.ignore("not an operation", survey.records as u64);
-        context.unknown = context.unknown.take().or_else(|| Some(text::explain_unknown(source)));
+        context.no_operations_error =
+            context.no_operations_error.take().or_else(|| Some(text::explain_unknown(source)));
         return CONTINUE;
     }
     let mut columns = Columns::new(survey, options, context)?;
     let mut mapper = Mapper::new(&columns, options, context)?;
-    let (is_table, mut marks) = (matches!(format, Format::Table(_)), decimal_mark::DecimalMarks::default());
-    let (mut events, offset) = (Vec::new(), context.labels.files.len() as u64 * LINES_PER_FILE);
+    let is_table = matches!(format, Format::Table(_));
+    let mut decimal_marks = decimal_mark::DecimalMarks::default();
+    let mut events = Vec::new();
+    // The offset makes a line number unique among merged files.
+    let offset = context.labels.files.len() as u64 * LINES_PER_FILE;
     let flow = format.records(source.open()?, options, &mut remarks, &mut |line, record, annotations| {
         let mut row = columns.row(record).map_err(|cause| Error::at(line, cause))?;
-        row.has_leftovers |= annotations.is_some();
-        let rest = Leftovers::new(record, annotations, &columns);
-        let fate =
-            mapper.map(line, (&rest, &row), context, &mut events).map_err(|cause| Error::at(line, cause))?;
+        row.has_unmapped |= annotations.is_some();
+        let unmapped = UnmappedFields::new(record, annotations, &columns);
+        let fate = mapper
+            .map(line, &row, &unmapped, context, &mut events)
+            .map_err(|cause| Error::at(line, cause))?;
         let is_lock = |name: &str| mapper.is_lock(name);
         match fate {
             Fate::Used => {
                 fates.records.used += 1;
                 if is_table {
-                    marks.add(line + offset, &row);
+                    decimal_marks.add(line + offset, &row);
                 }
             }
             Fate::Ignored(reason) => {
@@ -313,9 +377,12 @@ fn scan_file(
                     Some(mention) => mention.skip(line, &mut fates),
                     None => fates.records.ignore(reason, 1),
                 }
-                if context.scale.is_none() || context.lacks_zones() {
-                    let text = datum::flattened(record);
-                    zones::announced(&text).into_iter().for_each(|zone| fates.note_zone(line, zone));
+                // A start-up record such as `user.timezone=Europe/Berlin` may be the only sign of the
+                // writer's zone.
+                if (context.scale.is_none() || context.lacks_zones())
+                    && let Some(zone) = zones::announced(&datum::flattened(record))
+                {
+                    fates.note_zone(line, zone);
                 }
             }
             Fate::Attempt => fates.note_attempt(),
@@ -330,9 +397,11 @@ fn scan_file(
     })?;
     if let Format::Table(table) = format {
         context.has_table = true;
-        context.grouped_number = context.grouped_number.take().or(marks.doubtful(table.has_semicolons()));
+        context.grouped_number =
+            context.grouped_number.take().or(decimal_marks.ambiguous_number(table.has_semicolons()));
     }
     columns.report_ignored(&mut remarks);
-    [remarks, fates].into_iter().for_each(|it| context.assumptions.absorb(it, offset));
+    context.assumptions.absorb(remarks, offset);
+    context.assumptions.absorb(fates, offset);
     Ok(flow)
 }

@@ -1,4 +1,15 @@
 //! Concludes a pass over the holds: counts the double holders, and states why the count may be too low.
+//!
+//! A count of zero means something only if the log could have shown an overlap. This one could not:
+//!
+//! ```text
+//! 09:00:00 [a] Obtained lock x
+//! 09:00:30 [b] Obtained lock x    a never released, so it may have crashed or may still be working
+//! 09:00:33 [b] Dropped lock x
+//! ```
+//!
+//! Each `report_` function looks for one such gap in the [`Tracks`] of `tracker`, and adds it to the
+//! assumptions as a blind spot, with the flag that settles it. `evaluate` and `stream` call [`conclude`].
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -6,8 +17,8 @@ use fencepost_linear::event::{Event, Name};
 use fencepost_linear::models::Locks;
 
 use super::handovers::with_column;
-use super::holders::{Hold, Holders, Origin, Overlap};
-use super::tracker::Tracks;
+use super::holders::{Hold, Holders, Origin, Overlap, Takeover};
+use super::tracker::{InheritedHolds, Tracks};
 use super::{reentry, service};
 use crate::assumptions::{Assumptions, BlindSpot, Reach, others, quoted};
 use crate::names::skeleton;
@@ -40,41 +51,48 @@ pub(super) fn conclude(
     report_fields(&tracks, options, context);
     report_early_grants(&tracks.holds, options, context);
     if options.allows(Gap::UnmatchedReleases) {
-        tracks.holds.retain(|it| it.origin != Origin::Missing);
+        tracks.holds.retain(|hold| hold.origin != Origin::Missing);
     }
     let Tracks { holds, grants, .. } = tracks;
     let (permits, skew_ns) = (rules.permits, options.clock_skew_ns);
     let mut holders = Holders { grants, locks: tracks.locks.len(), permits, skew_ns, ..Holders::default() };
-    let is_late = context.has_instants && options.model.is_none() && skew_ns.is_none();
-    let lag_ns = context
-        .library
-        .map_or_else(|| service::lag_ns(context).filter(|_| is_late).unwrap_or(0), Library::lag_ns);
-    let lag_ns = |hold: &Hold| context.idle_ns.get(&hold.until.line).copied().unwrap_or(lag_ns);
+    // An application may log a release late, unless the user has declared the log exact or has given the
+    // skew.
+    let may_log_late = context.has_instants && options.model.is_none() && skew_ns.is_none();
+    let usual_lag_ns = match context.library {
+        Some(library) => library.lag_ns(),
+        None => service::lag_ns(context).filter(|_| may_log_late).unwrap_or(0),
+    };
+    // A leader that had said that it stopped may have been idle for a known time before its end.
+    let lag_ns = |hold: &Hold| context.idle_ns.get(&hold.until.line).copied().unwrap_or(usual_lag_ns);
     let (mut first, mut takeovers) = (0, Vec::new());
-    for lock in holds.chunk_by(|a, b| a.lock == b.lock) {
-        takeovers.extend(holders.sweep(lock, first, rules, lag_ns));
-        first += lock.len();
+    for holds_of_lock in holds.chunk_by(|a, b| a.lock == b.lock) {
+        takeovers.extend(holders.sweep(holds_of_lock, first, rules, lag_ns));
+        first += holds_of_lock.len();
     }
-    holders.overlaps.sort_by_key(|it| holds[it.newer].from);
-    doubt_requests(&mut holders.overlaps, context);
+    holders.overlaps.sort_by_key(|overlap| holds[overlap.newer].from);
+    report_requests(&mut holders.overlaps, context);
+    // A holder's unread line cannot hide an overlap, but it may be a release that explains one.
     if !holders.overlaps.is_empty() {
         context.assumptions.report_enclosed();
     }
-    // client-go reports a lost lease, but no other end.
+    // A healthy client-go log may have no hold that ends, because it reports a lost lease but no other end.
     if grants > 0 && !tracks.has_extent && context.library != Some(Library::ClientGo) {
-        context.assumptions.blind_spots.push(no_extent(holds.iter().any(|it| it.is_released), context));
+        context.assumptions.blind_spots.push(no_extent(holds.iter().any(|hold| hold.is_released), context));
     } else {
         report_takeovers(&takeovers, &holds, &mut context.assumptions);
     }
     Holders { is_shared: tracks.is_shared || !holders.overlaps.is_empty(), holds, ..holders }
 }
 
-/// Returns `true` if a second acquire by a holder is read as re-entry.
+/// Returns `true` if a second acquire by a holder is read as re-entry. An application's lock may be
+/// re-entrant, unless the user names a mutex for its model.
 pub(super) fn may_reenter(options: &Options, context: &Context) -> bool {
-    let is_forbidden = options.model.as_deref().is_some_and(|it| it.ends_with("mutex"));
+    let is_forbidden = options.model.as_deref().is_some_and(|model| model.ends_with("mutex"));
     options.allows(Gap::Reentry) || (context.has_instants && !is_forbidden && context.library.is_none())
 }
 
+/// Names a hold's lock for a message. The lock 0 stands for that of a log which names none.
 fn lock_name(hold: &Hold) -> String {
     if hold.lock == Name::Int(0) { "the lock".to_owned() } else { hold.lock.to_string() }
 }
@@ -105,8 +123,8 @@ fn report_names(locks: &[Name], assumptions: &mut Assumptions) -> Option<String>
 fn report_compound_names(locks: &[Name], assumptions: &mut Assumptions) {
     let names: BTreeSet<String> = locks.iter().map(Name::to_string).collect();
     let found = names.iter().find_map(|name| {
-        let mut parts = name.split([',', ';', '(', '[']).filter(|it| it.len() < name.len());
-        Some((name, parts.find(|it| names.contains(*it))?))
+        let mut parts = name.split([',', ';', '(', '[']).filter(|part| part.len() < name.len());
+        Some((name, parts.find(|part| names.contains(*part))?))
     });
     let Some((name, part)) = found else { return };
     assumptions.blind_spots.push(BlindSpot {
@@ -117,11 +135,13 @@ fn report_compound_names(locks: &[Name], assumptions: &mut Assumptions) {
     });
 }
 
-/// Makes every overlap a possible one if the lines may be requests. A hold lies between its request and its release,
-/// so a log in which those periods do not overlap needs no doubt.
-fn doubt_requests(overlaps: &mut [Overlap], context: &mut Context) {
+/// Makes every overlap a possible one if the lines may be requests. A hold lies between its request and its
+/// release, so a log in which those periods do not overlap can still pass.
+fn report_requests(overlaps: &mut [Overlap], context: &mut Context) {
     let Some(line) = context.first_request.filter(|_| !overlaps.is_empty()) else { return };
-    overlaps.iter_mut().for_each(|overlap| overlap.is_definite = false);
+    for overlap in overlaps {
+        overlap.is_definite = false;
+    }
     context.assumptions.blind_spots.push(BlindSpot {
         gap: None,
         reach: Reach::Holders,
@@ -132,8 +152,10 @@ fn doubt_requests(overlaps: &mut [Overlap], context: &mut Context) {
     });
 }
 
+/// Reports the first hold that was read as re-entry, because it may be that of a second client with the same
+/// name.
 fn report_reentry(nested: &[Hold], context: &mut Context) {
-    let Some(hold) = nested.iter().min_by_key(|it| it.from) else { return };
+    let Some(hold) = nested.iter().min_by_key(|hold| hold.from) else { return };
     let (line, more) = (hold.from.line, others(nested.len() as u64));
     context.assumptions.blind_spot(
         Gap::Reentry,
@@ -143,8 +165,10 @@ fn report_reentry(nested: &[Hold], context: &mut Context) {
     );
 }
 
+/// Reports the holds without a matching grant: as assumptions if they are from before the log or were passed
+/// between threads, and otherwise as a gap.
 fn report_origins(tracks: &Tracks, context: &mut Context) {
-    if let Some((hold, count)) = &tracks.inherited {
+    if let Some(InheritedHolds { first: hold, count }) = &tracks.inherited {
         let (lock, line, more) = (lock_name(hold), hold.from.line, others(*count));
         let text = format!("{} held {lock} when the log began: line {line}{more}", hold.client);
         context.assumptions.add("start", text);
@@ -154,10 +178,10 @@ fn report_origins(tracks: &Tracks, context: &mut Context) {
             format!("a thread may release the hold of another in its process, as {} did", tracks.handovers);
         context.assumptions.add("threads", text);
     }
-    let missing = || tracks.holds.iter().filter(|it| it.origin == Origin::Missing);
-    let Some(hold) = missing().min_by_key(|it| it.from) else { return };
+    let missing = || tracks.holds.iter().filter(|hold| hold.origin == Origin::Missing);
+    let Some(hold) = missing().min_by_key(|hold| hold.from) else { return };
     let naming = if context.library.is_some() { "," } else { ", name the holder with --field owner=NAME," };
-    // The operation may have failed.
+    // The message says only that the operation was logged, because it may have failed.
     let operation = if hold.is_released && hold.from == hold.until { "release" } else { "renewal" };
     let (line, more) = (hold.from.line, others(missing().count() as u64));
     context.assumptions.blind_spot(
@@ -190,7 +214,8 @@ fn report_repeated_hour(holds: &[Hold], assumptions: &mut Assumptions) {
     });
 }
 
-/// Reports a thread that renews the hold of another, unless the threads also release each other's holds, as a pool's do.
+/// Reports a thread that renews the hold of another, unless the threads also release each other's holds, as a
+/// pool's do.
 fn report_rival_renewal(tracks: &Tracks, context: &mut Context) {
     let Some(sign) = tracks.rival_renewal.as_ref().filter(|_| tracks.handovers == 0) else { return };
     context.assumptions.blind_spot(
@@ -203,46 +228,53 @@ fn report_rival_renewal(tracks: &Tracks, context: &mut Context) {
 
 /// Reports the fields that were not read, but may tell clients or locks apart.
 fn report_fields(tracks: &Tracks, options: &Options, context: &mut Context) {
-    tracks.second_readings.report(context);
-    let steady: Vec<String> = tracks.second_readings.steady_fields(context).cloned().collect();
+    tracks.handover_evidence.report(context);
+    // A field that is constant within each hold, and varies between holds, may be the client that the log
+    // seems to lack.
+    let steady: Vec<String> = tracks.handover_evidence.steady_fields(context).cloned().collect();
     if let Some(name) = steady.first().filter(|_| !tracks.is_shared) {
         let columns = with_column(&context.process_columns, name);
         context
             .assumptions
             .add("clients", format!("all one, unless --field process={columns} tells them apart"));
     }
-    // A library logs the whole name.
+    // Such a field may also be part of the lock's name, as `tenant` is, or `17` in `lock order 17`.
+    // `alternatives` then tries that reading. A library logs the whole name.
     if !context.lock_columns.is_empty() && context.library.is_none() {
         let is_named = |name: &&String| !is_positional(name);
-        let qualifier = tracks.second_readings.shared_fields(context).find(is_named);
-        let qualifier = qualifier.or(steady.iter().find(|it| *it == REST_OF_NAME));
+        let qualifier = tracks.handover_evidence.shared_fields(context).find(is_named);
+        let qualifier = qualifier.or(steady.iter().find(|name| *name == REST_OF_NAME));
         context.possible_lock =
-            qualifier.map(|it| format!("{}+{}", context.lock_columns, it.replace('+', " ")));
+            qualifier.map(|name| format!("{}+{}", context.lock_columns, name.replace('+', " ")));
     } else if !options.patterns.is_empty()
         && tracks.locks == [Name::Int(0)]
         && context.possible_lock.is_none()
     {
         // A word of the header is the thread or a request, but one of the message may be the lock.
-        context.possible_lock = steady.into_iter().rfind(|it| !is_header_word(it));
+        context.possible_lock = steady.into_iter().rfind(|name| !is_header_word(name));
     }
 }
 
-/// Reports a grant of a lock that ShedLock should have kept after the end of a short task. The tasks do not overlap, but
-/// the task has run twice, so the instances may not exclude each other at all.
+/// Reports a grant of a lock that ShedLock should have kept after the end of a short task. The tasks do not
+/// overlap, but the task has run twice, so the instances may not exclude each other at all.
 fn report_early_grants(holds: &[Hold], options: &Options, context: &mut Context) {
+    // The two lines may be on different clocks, and either may have been written late.
     let margin_ns = options.clock_skew_ns.unwrap_or(0).max(Library::ShedLock.lag_ns());
     let early_ns = |older: &Hold, newer: &Hold| {
         let kept_ns = context
             .kept_ns
             .get(&older.until.line)
             .filter(|_| older.lock == newer.lock && older.until < newer.from)?;
-        Some(older.until.time_ns? + kept_ns - newer.from.time_ns?).filter(|it| *it > margin_ns)
+        Some(older.until.time_ns? + kept_ns - newer.from.time_ns?).filter(|early_ns| *early_ns > margin_ns)
     };
-    let early: Vec<_> =
-        holds.windows(2).filter_map(|it| Some((&it[0], &it[1], early_ns(&it[0], &it[1])?))).collect();
-    let Some(&(older, newer, ns)) = early.iter().min_by_key(|it| it.1.from) else { return };
-    let (lock, more, seconds) =
-        (lock_name(older), others(early.len() as u64), (ns as f64 / 1e8).ceil() / 10.0);
+    let early: Vec<_> = holds
+        .windows(2)
+        .filter_map(|pair| Some((&pair[0], &pair[1], early_ns(&pair[0], &pair[1])?)))
+        .collect();
+    let Some(&(older, newer, ns)) = early.iter().min_by_key(|(_, newer, _)| newer.from) else { return };
+    let (lock, more) = (lock_name(older), others(early.len() as u64));
+    // Rounded up to a tenth of a second.
+    let seconds = (ns as f64 / 1e8).ceil() / 10.0;
     context.assumptions.blind_spots.push(BlindSpot {
         gap: None,
         reach: Reach::Holders,
@@ -254,11 +286,10 @@ fn report_early_grants(holds: &[Hold], options: &Options, context: &mut Context)
     });
 }
 
-fn report_takeovers(takeovers: &[[usize; 2]], holds: &[Hold], assumptions: &mut Assumptions) {
-    let Some([older, newer]) = takeovers.iter().map(|it| it.map(|it| &holds[it])).min_by_key(|it| it[1].from)
-    else {
-        return;
-    };
+/// Reports the first grant that followed a hold without a release.
+fn report_takeovers(takeovers: &[Takeover], holds: &[Hold], assumptions: &mut Assumptions) {
+    let Some(first) = takeovers.iter().min_by_key(|takeover| holds[takeover.newer].from) else { return };
+    let (older, newer) = (&holds[first.older], &holds[first.newer]);
     let (from, more, next) = (older.from.line, others(takeovers.len() as u64), newer.from.line);
     let reentry =
         if older.client == newer.client { ", or --allow reentry if the lock is re-entrant" } else { "" };
@@ -274,6 +305,7 @@ fn report_takeovers(takeovers: &[[usize; 2]], holds: &[Hold], assumptions: &mut 
     );
 }
 
+/// Returns the blind spot of a log in which no hold has a length.
 fn no_extent(has_releases: bool, context: &Context) -> BlindSpot {
     let (cause, advice) = match (has_releases, context.has_spans && !context.has_holds) {
         (true, _) => (

@@ -1,4 +1,8 @@
 //! Selects the models for a history, and rejects options that they would ignore.
+//!
+//! Unless `--model` names one, the events decide: acquires with a TTL get `lease-lock`, those with a token
+//! `fenced-mutex`, and reads and writes a register. A history with both lock and data operations gets one
+//! model for each. `evaluate` and `stream` run the resulting [`Plan`].
 
 use fencepost_linear::event::{Event, F, Kind};
 use fencepost_linear::judge::{CheckOptions, Settings, infer_model, lock_model};
@@ -20,19 +24,24 @@ pub(super) struct Plan<'o> {
     pub(super) options: &'o Options,
 }
 
+/// Returns `true` if a lock operation states its lease.
 pub(super) fn has_ttl(event: &Event) -> bool {
-    fields(event).is_some_and(|it| it.ttl_ns.is_some())
+    fields(event).is_some_and(|lock| lock.ttl_ns.is_some())
 }
 
+/// Returns `true` for a successful acquire with a fencing token.
 pub(super) fn grants_token(event: &Event) -> bool {
-    event.kind == Kind::Ok && event.f == F::Acquire && fields(event).is_some_and(|it| it.token.is_some())
+    event.kind == Kind::Ok && event.f == F::Acquire && fields(event).is_some_and(|lock| lock.token.is_some())
 }
 
 impl<'o> Plan<'o> {
+    /// Infers the models. `--model` replaces that of the lock or that of the data, whichever it is a model
+    /// of.
     pub(super) fn new(events: &[Event], options: &'o Options) -> Result<Self> {
-        let has = |accepts: fn(&F) -> bool| clients(events).any(|it| accepts(&it.f));
+        let has = |accepts: fn(&F) -> bool| clients(events).any(|event| accepts(&event.f));
         let infer = |accepts: fn(&F) -> bool| {
-            infer_model(&mut clients(events).filter(|it| accepts(&it.f)).cloned().map(Ok)).map_err(Error::new)
+            infer_model(&mut clients(events).filter(|event| accepts(&event.f)).cloned().map(Ok))
+                .map_err(Error::new)
         };
         let lock = match options {
             Options { permits: Some(_), .. } => "semaphore",
@@ -63,6 +72,7 @@ impl<'o> Plan<'o> {
             return Err(Error::new("a semaphore needs at least one permit (--permits)"));
         }
         let has_initial = self.is_register() || self.data == Some("ledger");
+        // Whether each flag is set in vain, and what it applies to.
         let unused = [
             (options.permits.is_some() && self.lock != Some("semaphore"), "--permits", "a semaphore"),
             (options.ttl_ns.is_some() && !is_lease, "--ttl", LEASE),
@@ -72,7 +82,9 @@ impl<'o> Plan<'o> {
             (options.strict_nil_reads.is_some() && !self.is_register(), "--nil-reads", "registers"),
             (options.initial.is_some() && !has_initial, "--initial", "registers and ledgers"),
         ];
-        let Some((_, flag, subject)) = unused.into_iter().find(|it| it.0) else { return Ok(()) };
+        let Some((_, flag, subject)) = unused.into_iter().find(|(is_unused, ..)| *is_unused) else {
+            return Ok(());
+        };
         let models = self.lock.into_iter().chain(self.data).collect::<Vec<_>>().join(" and ");
         Err(Error::new(format!(
             "{flag} applies only to {subject}, but this history is checked as {models}; remove the flag or change --model"
@@ -132,7 +144,8 @@ impl<'o> Plan<'o> {
             assumptions.add("model", format!("{model}, {}", origin(model)));
         }
         let any = |accepts: fn(&Event) -> bool| clients(events).any(accepts);
-        let lacks_token = |it: &Event| it.kind == Kind::Ok && it.f == F::Acquire && !grants_token(it);
+        let lacks_token =
+            |event: &Event| event.kind == Kind::Ok && event.f == F::Acquire && !grants_token(event);
         let ignored = [
             (
                 self.lock == Some(LEASE) && any(grants_token) && any(lacks_token),
@@ -140,13 +153,18 @@ impl<'o> Plan<'o> {
             ),
             (self.rules().is_some() && any(has_ttl), "ttl, which this model does not use"),
             (
-                self.rules().is_some_and(|it| !it.fenced) && any(grants_token),
+                self.rules().is_some_and(|rules| !rules.fenced) && any(grants_token),
                 "tokens, which this model does not use",
             ),
             (self.options.ttl_ns.is_some() && any(has_ttl), "--ttl, for each lease that records its own"),
         ];
-        ignored.iter().filter(|it| it.0).for_each(|(_, text)| assumptions.add("ignored", text));
-        if self.options.failed_release_ends.is_none() && any(|it| it.f == F::Release && it.kind == Kind::Fail)
+        for (is_ignored, text) in ignored {
+            if is_ignored {
+                assumptions.add("ignored", text);
+            }
+        }
+        if self.options.failed_release_ends.is_none()
+            && any(|event| event.f == F::Release && event.kind == Kind::Fail)
         {
             assumptions.add("release", "a failed one does not free the lock (--failed-release)");
         }

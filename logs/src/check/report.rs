@@ -1,4 +1,8 @@
-//! The result of a check.
+//! The result of a check, from which the command line derives its output and its exit code.
+//!
+//! A [`Report`] has two separate results. Its [`Status`] says whether the service and the data fit their
+//! models. Its counts, such as that of double holders, say what the clients did, and each is a range from the
+//! definite cases to the possible ones.
 
 use std::ops::RangeInclusive;
 
@@ -12,7 +16,7 @@ use crate::labels::Labels;
 use crate::read::Library;
 use crate::skipped::Skipped;
 
-/// Everything that a history shows.
+/// The verdicts, counts and assumptions of one history.
 #[derive(Clone, Debug, Default)]
 #[non_exhaustive]
 pub struct Report {
@@ -101,8 +105,8 @@ impl Report {
         self.lock.iter().chain(&self.data)
     }
 
-    /// Returns the worst verdict. Double holders alone do not affect it. A history that seems valid is unknown if
-    /// operations may be missing from it.
+    /// Returns the worst verdict. Double holders alone do not affect it. A history that seems valid is
+    /// unknown if operations may be missing from it.
     pub fn status(&self) -> Status {
         let floor = if self.lacks_operations { Status::Unknown } else { Status::Ok };
         self.status_as_read().max(floor)
@@ -113,45 +117,59 @@ impl Report {
         self.lacks_operations || (count == "double_holders" && !self.blind_spots.is_empty())
     }
 
+    /// Returns the worst verdict on the operations that were read, whatever may be missing.
     pub(super) fn status_as_read(&self) -> Status {
-        let unjudged =
-            if self.holders.as_ref().is_some_and(|it| it.grants > 0) { Status::Ok } else { Status::Unknown };
-        let doubled = self.debits.iter().filter(|it| !it.double.is_empty()).map(|_| Status::Illegal);
-        self.judgements().map(|it| Status::of(&it.verdict)).chain(doubled).max().unwrap_or(unjudged)
+        // A library's log has no verdict on the service, and is conclusive if it shows a grant.
+        let has_grants = self.holders.as_ref().is_some_and(|holders| holders.grants > 0);
+        let unjudged = if has_grants { Status::Ok } else { Status::Unknown };
+        // Two debits for one invoice satisfy the ledger's model, but are a violation too.
+        let doubled = self.debits.iter().filter(|debits| !debits.double.is_empty()).map(|_| Status::Illegal);
+        self.judgements()
+            .map(|judgement| Status::of(&judgement.verdict))
+            .chain(doubled)
+            .max()
+            .unwrap_or(unjudged)
     }
 
     /// Returns the number of definite double holders.
     pub fn double_holders(&self) -> u64 {
-        self.holders.iter().flat_map(|it| &it.overlaps).filter(|it| it.is_definite).count() as u64
+        let overlaps = self.holders.iter().flat_map(|holders| &holders.overlaps);
+        overlaps.filter(|overlap| overlap.is_definite).count() as u64
     }
 
     /// Returns a count, from its definite cases to its possible ones. Returns `None` if the history lacks the
     /// operations to count.
     pub fn count(&self, name: &str) -> Option<RangeInclusive<u64>> {
         let stale = |outcome| {
-            let definite = self.writes.iter().filter(|it| it.outcome == outcome && it.is_stale == Some(true));
-            let possible = self
-                .writes
-                .iter()
-                .filter(|it| [outcome, Kind::Info].contains(&it.outcome) && it.is_stale != Some(false));
+            let definite =
+                self.writes.iter().filter(|write| write.outcome == outcome && write.is_stale == Some(true));
+            // An indeterminate write may have been accepted or rejected.
+            let possible = self.writes.iter().filter(|write| {
+                [outcome, Kind::Info].contains(&write.outcome) && write.is_stale != Some(false)
+            });
             (!self.writes.is_empty()).then(|| definite.count() as u64..=possible.count() as u64)
         };
-        let debits =
-            |count: fn(&Debits) -> u64| self.debits.as_ref().map(|it| count(it)..=count(it) + it.unverified);
+        let debits = |count: fn(&Debits) -> u64| {
+            self.debits.as_ref().map(|debits| count(debits)..=count(debits) + debits.unverified)
+        };
         match name {
             "double_holders" => {
-                self.holders.as_ref().map(|it| self.double_holders()..=it.overlaps.len() as u64)
+                self.holders.as_ref().map(|holders| self.double_holders()..=holders.overlaps.len() as u64)
             }
             "stale_accepted" => stale(Kind::Ok),
             "stale_rejected" => stale(Kind::Fail),
-            "lost_debits" => debits(|it| it.lost.len() as u64),
+            "lost_debits" => debits(|debits| debits.lost.len() as u64),
+            // Without invoices, a count of zero would prove nothing.
             "double_debits"
-                if self.debits.as_ref().is_some_and(|it| !it.has_invoices && it.double.is_empty()) =>
+                if self
+                    .debits
+                    .as_ref()
+                    .is_some_and(|debits| !debits.has_invoices && debits.double.is_empty()) =>
             {
                 None
             }
-            "double_debits" => debits(|it| it.double.len() as u64),
-            "phantom_debits" => debits(|it| it.phantom),
+            "double_debits" => debits(|debits| debits.double.len() as u64),
+            "phantom_debits" => debits(|debits| debits.phantom),
             _ => None,
         }
     }

@@ -1,4 +1,8 @@
-//! The data side of a lock history: the grant behind each write, and the fate of debits.
+//! Analyses the data side of a lock history: the grant behind each write, and the fate of debits.
+//!
+//! In `a acquires, b acquires, a writes`, the write is *stale*: it was invoked under a grant that another
+//! client's had superseded. `evaluate` calls [`attribute`] for those, and [`Debits::of`] for a ledger. The
+//! report counts both.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -25,26 +29,30 @@ pub struct Write {
     pub completed: Moment,
     /// The outcome.
     pub outcome: Kind,
-    /// Whether another client had been granted the lock by the time the write took effect. `None` if that grant was
-    /// concurrent with the write, or the write has no known grant.
+    /// Whether another client had been granted the lock by the time the write took effect. `None` if that
+    /// grant was concurrent with the write, or the write has no known grant.
     pub is_stale: Option<bool>,
 }
 
 /// Lists the writes of a history, each with its process's grant.
 pub(super) fn attribute(events: &[Event], holders: &Holders, labels: &Labels) -> Vec<Write> {
     let holds = &holders.holds;
-    let starts: FxHashMap<u64, usize> =
-        holds.iter().enumerate().map(|(hold, it)| (it.from.index, hold)).collect();
-    let mut grants: FxHashMap<Process, Vec<usize>> = FxHashMap::default();
-    let (mut writes, mut pending) = (Vec::<Write>::new(), FxHashMap::default());
-    for (index, event) in (0..).zip(events).filter(|(_, it)| it.process != Process::Nemesis) {
+    let hold_by_grant: FxHashMap<u64, usize> =
+        holds.iter().enumerate().map(|(index, hold)| (hold.from.index, index)).collect();
+    // The latest hold of each process, after any earlier ones that were still open at its grant.
+    let mut holds_by_process: FxHashMap<Process, Vec<usize>> = FxHashMap::default();
+    let mut writes = Vec::<Write>::new();
+    // The write that each process has in flight, as an index into `writes`.
+    let mut pending = FxHashMap::default();
+    for (index, event) in (0..).zip(events).filter(|(_, event)| event.process != Process::Nemesis) {
         let at = Moment { index, line: event.line, time_ns: event.time_ns };
-        let own = grants.entry(labels.original(event.process)).or_default();
-        if let Some(&hold) = starts.get(&index) {
-            own.retain(|it| holds[*it].until > at);
+        let own = holds_by_process.entry(labels.original(event.process)).or_default();
+        if let Some(&hold) = hold_by_grant.get(&index) {
+            own.retain(|earlier| holds[*earlier].until > at);
             own.push(hold);
         } else if event.kind == Kind::Invoke && is_write(&event.f) {
-            let hold = own.iter().rfind(|it| holds[**it].until >= at).or(own.last()).copied();
+            // The innermost open hold, or else the last one that the process had.
+            let hold = own.iter().rfind(|hold| holds[**hold].until >= at).or(own.last()).copied();
             pending.insert(event.process, writes.len());
             let debit = event.value.field("id").filter(|_| event.f.name() == "debit").cloned();
             writes.push(Write {
@@ -65,8 +73,9 @@ pub(super) fn attribute(events: &[Event], holders: &Holders, labels: &Labels) ->
         let is_same = (&pair[0].client, pair[0].process) == (&pair[1].client, pair[1].process);
         successors[index] = if is_same { successors[index + 1] } else { Some(pair[1].from) };
     }
+    // Across clients, one moment precedes another only if it does so whatever the clock skew.
     let precedes = |a: Moment, b: Moment| {
-        a < b && holders.skew_ns.is_none_or(|skew| a.time_ns.map(|it| it.saturating_add(skew)) <= b.time_ns)
+        a < b && holders.skew_ns.is_none_or(|skew| a.time_ns.map(|ns| ns.saturating_add(skew)) <= b.time_ns)
     };
     for write in &mut writes {
         write.is_stale = write.hold.and_then(|hold| match successors[hold] {
@@ -95,6 +104,8 @@ pub struct Debits {
 }
 
 impl Debits {
+    /// Takes the anomalies from the ledger's verdict, and adds those that its model does not know: invoices
+    /// that were charged twice, and debits that no read has verified.
     pub(super) fn of(operations: &[Operation], verdict: &Verdict) -> Self {
         let mut debits = Debits::default();
         if let Verdict::Illegal(why) = verdict
@@ -104,23 +115,31 @@ impl Debits {
             debits.double.clone_from(&account.debits.duplicated);
             debits.phantom = (account.debits.unexpected.len() + account.wrong_sums.len()) as u64;
         }
-        let reads = operations.iter().filter(|it| it.f == F::Read && it.outcome.is_some());
-        let last_reads: BTreeMap<&Value, &Operation> = reads.map(|it| (&it.key, it)).collect();
+        let reads =
+            operations.iter().filter(|operation| operation.f == F::Read && operation.outcome.is_some());
+        let last_reads: BTreeMap<&Value, &Operation> = reads.map(|read| (&read.key, read)).collect();
+        // The debits that the last read of each ledger lists.
         let mut booked = BTreeSet::new();
         for (key, read) in &last_reads {
-            let listed = read.outcome.iter().filter_map(|it| it.value.field("debits")).flat_map(Value::items);
+            let listed = read
+                .outcome
+                .iter()
+                .filter_map(|outcome| outcome.value.field("debits"))
+                .flat_map(Value::items);
             booked.extend(listed.map(|id| (*key, id)));
         }
+        // The first debit for each invoice.
         let mut invoices = BTreeMap::new();
         for Operation { key, input, outcome, .. } in operations {
             let Some(id) = input.field("id") else { continue };
             let is_booked = booked.contains(&(key, id));
-            let is_unverified =
-                !is_booked && outcome.as_ref().map(|it| it.at) > last_reads.get(key).map(|it| it.invoked);
+            let completed = outcome.as_ref().map(|outcome| outcome.at);
+            let is_unverified = !is_booked && completed > last_reads.get(key).map(|read| read.invoked);
             debits.unverified += u64::from(is_unverified);
-            debits.has_invoices |= input.field("invoice").is_some_and(|it| *it != Value::Nil);
-            let invoice =
-                input.field("invoice").filter(|it| **it != Value::Nil && (is_booked || is_unverified));
+            debits.has_invoices |= input.field("invoice").is_some_and(|invoice| *invoice != Value::Nil);
+            let invoice = input
+                .field("invoice")
+                .filter(|invoice| **invoice != Value::Nil && (is_booked || is_unverified));
             if invoice.is_some_and(|invoice| *invoices.entry((key, invoice)).or_insert(id) != id) {
                 debits.double.push(id.clone());
             }

@@ -1,4 +1,8 @@
-//! The values of a record, in any format, before they are interpreted. They borrow from the input where they can.
+//! The values of a record, before they are interpreted.
+//!
+//! Every format is parsed to a [`Record`], so that the later steps need not know it: the CSV row `a,acquired`
+//! below the header `host,event` gives the same record as `{"host":"a","event":"acquired"}`. Values borrow
+//! from the input where they can, because a streamed check reads millions of them.
 
 use std::borrow::Cow;
 use std::fmt;
@@ -9,7 +13,8 @@ use serde::de::{Deserialize, Deserializer, MapAccess, SeqAccess, Visitor};
 /// Named values, in input order.
 pub(super) type Record<'t> = [(Datum<'t>, Datum<'t>)];
 
-/// What a reader of text has found in a line, beside the fields of its record.
+/// The facts that a reader of text has found in a line, beside the fields of its record. `unmapped` exposes
+/// them.
 #[derive(Clone, Default)]
 pub(super) struct Annotations<'t> {
     /// The named values and the words that the reader has not used.
@@ -26,6 +31,7 @@ pub(super) struct Annotations<'t> {
     pub(super) is_request: bool,
 }
 
+/// A value of any format.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum Datum<'t> {
     Null,
@@ -58,17 +64,19 @@ impl Datum<'_> {
     /// Returns `true` if a string at any depth satisfies `test`.
     pub(super) fn has_text(&self, test: &impl Fn(&str) -> bool) -> bool {
         match self {
-            Datum::List(items) => items.iter().any(|it| it.has_text(test)),
-            Datum::Map(pairs) => pairs.iter().any(|it| it.1.has_text(test)),
+            Datum::List(items) => items.iter().any(|item| item.has_text(test)),
+            Datum::Map(pairs) => pairs.iter().any(|(_, value)| value.has_text(test)),
             _ => self.text().is_some_and(test),
         }
     }
 
+    /// Returns `true` for null and for a blank string.
     #[inline]
     pub(super) fn is_empty(&self) -> bool {
         matches!(self, Datum::Null) || self.text().is_some_and(str::is_empty)
     }
 
+    /// Converts the value to the checker's own type.
     pub(super) fn to_value(&self) -> Value {
         match self {
             Datum::Null => Value::Nil,
@@ -79,7 +87,7 @@ impl Datum<'_> {
             Datum::Map(pairs) => {
                 // The order of a map's entries must not affect equality.
                 let mut pairs: Vec<_> =
-                    pairs.iter().map(|(name, it)| (name.to_value(), it.to_value())).collect();
+                    pairs.iter().map(|(name, value)| (name.to_value(), value.to_value())).collect();
                 pairs.sort();
                 Value::map(pairs)
             }
@@ -89,23 +97,25 @@ impl Datum<'_> {
 
 /// Lists the values of a record, for a message.
 pub(super) fn summary(record: &Record<'_>) -> String {
-    record.iter().filter(|it| !it.1.is_empty()).map(|it| it.1.plain()).collect::<Vec<_>>().join(" ")
+    let values = record.iter().map(|(_, value)| value).filter(|value| !value.is_empty());
+    values.map(Datum::plain).collect::<Vec<_>>().join(" ")
 }
 
-/// Lists the names and values of a record at every depth.
+/// Joins the names and values of a record at every depth into one text, which can be searched for words.
 pub(super) fn flattened(record: &Record<'_>) -> String {
-    let entries = record.iter().filter(|it| !it.1.is_empty());
+    let entries = record.iter().filter(|(_, value)| !value.is_empty());
     entries.map(|(name, value)| format!("{} {} ", name.plain(), value.plain())).collect()
 }
 
-/// Lists the values of a record that are not empty, at every depth, with their paths.
+/// Lists the values of a record that are not empty, at every depth, with their paths: `{"a":{"b":1}}` has `1`
+/// at `a.b`.
 pub(super) fn leaves<'r>(record: &'r Record<'r>) -> Vec<(String, &'r Datum<'r>)> {
     let mut all = Vec::with_capacity(record.len());
-    for (name, value) in record.iter().filter(|it| !it.1.is_empty()) {
+    for (name, value) in record.iter().filter(|(_, value)| !value.is_empty()) {
         let name = name.plain();
         match value {
             Datum::Map(inner) => {
-                all.extend(leaves(inner).into_iter().map(|it| (format!("{name}.{}", it.0), it.1)))
+                all.extend(leaves(inner).into_iter().map(|(path, leaf)| (format!("{name}.{path}"), leaf)))
             }
             _ => all.push((name.into_owned(), value)),
         }
@@ -138,7 +148,7 @@ impl From<&Value> for Datum<'_> {
             Value::Text(text) => Datum::Text(String::from(&**text).into()),
             Value::List(items) => Datum::List(items.iter().map(Datum::from).collect()),
             Value::Map(pairs) => {
-                Datum::Map(pairs.iter().map(|(name, it)| (name.into(), it.into())).collect())
+                Datum::Map(pairs.iter().map(|(name, value)| (name.into(), value.into())).collect())
             }
             Value::Lock(lock) => Datum::from(&Value::Map(lock.pairs())),
         }
@@ -166,6 +176,8 @@ impl<'de> Deserialize<'de> for Datum<'de> {
     }
 }
 
+/// Builds a [`Datum`] from JSON. Unlike `serde_json::Value`, it borrows strings and keeps the order of the
+/// keys.
 struct DatumVisitor;
 
 impl<'de> Visitor<'de> for DatumVisitor {
@@ -187,7 +199,7 @@ impl<'de> Visitor<'de> for DatumVisitor {
         Ok(i64::try_from(number).map_or_else(|_| Datum::Text(number.to_string().into()), Datum::Int))
     }
     fn visit_f64<E>(self, number: f64) -> Result<Self::Value, E> {
-        // A large float has lost digits. Its exponent keeps it from passing as an integer.
+        // From 2^53 on, a float may have lost digits. Its exponent keeps it from passing as an integer.
         let text =
             if number.abs() < (1_u64 << 53) as f64 { number.to_string() } else { format!("{number:e}") };
         Ok(integer(&text).map_or(Datum::Text(text.into()), Datum::Int))

@@ -1,4 +1,8 @@
-//! The fields beside a grant which may say that the attempt failed after all.
+//! Finds the fields beside a grant which may say that the attempt failed after all.
+//!
+//! Some programs log the same message for every attempt, as in `Acquired lock x result=busy` or
+//! `acquired=false`. Read as a grant, such a line would invent a double holder and accuse the service.
+//! `unmapped` supplies the fields, and `mapping` turns the line into the gap `refused-grants`.
 
 use fencepost_linear::event::Kind;
 
@@ -7,7 +11,7 @@ use super::meaning::Meaning;
 use super::phrase::{outcome, words};
 use crate::options::Field;
 
-/// What the name of a field promises about an attempt.
+/// The subject of a field, judging by its name.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Subject {
     /// Whether the client has the lock, as in `lockAcquired`, but not in `already_acquired`.
@@ -17,16 +21,21 @@ enum Subject {
 }
 
 impl Subject {
+    /// Returns `None` for a field that says nothing about the attempt.
     fn of(name: &str) -> Option<Subject> {
         let words = words(name);
+        // These words do not change the subject, as in `is_locked` or `http_status_code`.
         let is_qualifier =
             |word: &&String| ["is", "was", "lock", "lease", "http", "code"].contains(&word.as_str());
-        let stem = String::from_iter(words.iter().filter(|it| !is_qualifier(it)).map(String::as_str));
+        let stem: String = words.iter().filter(|word| !is_qualifier(word)).map(String::as_str).collect();
         if ["acquired", "granted", "obtained", "locked", "got"].contains(&&*stem) {
             return Some(Subject::Possession);
         }
-        // A field that is called `type` usually says what kind of line it is.
-        Meaning::of(&stem).filter(|it| it.field == Field::Type && it.is_synonym).map(|_| Subject::Status)
+        // A synonym such as `status` or `result`. A field that is called `type` usually says what kind of
+        // line it is.
+        Meaning::of(&stem)
+            .filter(|meaning| meaning.field == Field::Type && meaning.is_synonym)
+            .map(|_| Subject::Status)
     }
 
     /// Returns `true` if this value, in lower case, may mean a failure.
@@ -35,6 +44,7 @@ impl Subject {
         let is_negative = |word: &str| {
             !["contended", "info"].contains(&word) && matches!(outcome(word), Some(Kind::Fail | Kind::Info))
         };
+        // `timed` is the first word of `timed out`.
         let is_failure = words(value).iter().any(|word| word == "timed" || is_negative(word));
         is_failure
             || match self {
@@ -46,14 +56,24 @@ impl Subject {
     }
 }
 
+/// A field that reports an outcome.
+struct OutcomeField<'r> {
+    name: &'r str,
+    subject: Subject,
+    /// In lower case.
+    value: String,
+}
+
 /// Returns the names of the fields that may deny a grant.
 pub(super) fn denials<'r>(fields: impl Iterator<Item = (&'r str, &'r Datum<'r>)>) -> Vec<&'r str> {
-    let outcomes =
-        fields.filter_map(|(name, value)| Some((name, Subject::of(name)?, value.plain().to_lowercase())));
-    let outcomes = Vec::from_iter(outcomes);
-    // Beside `acquired=true`, a status is that of something else.
+    let outcomes: Vec<OutcomeField<'r>> = fields
+        .filter_map(|(name, value)| {
+            Some(OutcomeField { name, subject: Subject::of(name)?, value: value.plain().to_lowercase() })
+        })
+        .collect();
+    // Beside `acquired=true`, a status is that of something else, such as the job.
     let is_confirmed =
-        outcomes.iter().any(|(_, subject, value)| *subject == Subject::Possession && value == "true");
-    let relevant = outcomes.iter().filter(|(_, subject, _)| !is_confirmed || *subject == Subject::Possession);
-    relevant.filter(|(_, subject, value)| subject.is_denied_by(value)).map(|it| it.0).collect()
+        outcomes.iter().any(|field| field.subject == Subject::Possession && field.value == "true");
+    let relevant = outcomes.iter().filter(|field| !is_confirmed || field.subject == Subject::Possession);
+    relevant.filter(|field| field.subject.is_denied_by(&field.value)).map(|field| field.name).collect()
 }

@@ -1,4 +1,7 @@
-//! Detects the format of a history and splits it into records.
+//! Detects the format of a history from its content, and splits it into records.
+//!
+//! The input is the decoded text of a [`Source`]. `json`, `table` and `text` each split their own format, and
+//! EDN and Jepsen logs are converted here. `read` passes the records on to `survey` and `mapping`.
 
 use std::fmt;
 
@@ -18,11 +21,13 @@ use crate::options::Options;
 /// A consumer of records and their line numbers. Only a line of text has annotations.
 pub(super) type Sink<'s> = dyn FnMut(u64, &Record<'_>, Option<&Annotations<'_>>) -> Flow + 's;
 
+/// The format of one file.
 pub(super) enum Format {
     JsonLines,
     /// An array of objects, or objects that span several lines.
     Json,
     Edn,
+    /// The operations in a `jepsen.log` or a `history.txt`.
     Jepsen,
     Table(Table),
     /// Lines of text or of JSON, possibly in the framing of a log collector.
@@ -36,6 +41,7 @@ impl Format {
         let Some(structured) = Format::of_head(&head, options)? else {
             return Ok((Format::Text(Text::detect(source, options)?), encodings));
         };
+        // JSON or CSV may only wrap lines of text, as in `{"msg":"Obtained lock x"}`.
         let may_be_text = match structured {
             Format::Edn | Format::Jepsen => !options.patterns.is_empty(),
             _ => Text::may_apply(&head, options),
@@ -46,22 +52,27 @@ impl Format {
 
     /// Returns the format that the start of the text shows, or `None` for any other text.
     fn of_head(head: &[u8], options: &Options) -> Result<Option<Format>> {
-        let signs: Vec<u8> = head.iter().copied().filter(|it| !it.is_ascii_whitespace()).take(3).collect();
+        // The first three characters suffice to tell EDN from JSON.
+        let start: Vec<u8> =
+            head.iter().copied().filter(|byte| !byte.is_ascii_whitespace()).take(3).collect();
         let lines = || head.trim_ascii_start().split(|byte| *byte == b'\n');
         let has = |word: &str| String::from_utf8_lossy(head).contains(word);
         let is_operation = |line| !matches!(LogParser::default().parse(line, 1), Ok(None));
         let is_one_line =
             |line: &[u8]| line.trim_ascii_end().ends_with(b"}") && !line.trim_ascii().contains(&b'\r');
-        Ok(Some(match signs[..] {
+        Ok(Some(match start[..] {
+            // `{:type`, `[{:type`, or a list that is empty or starts with a tag or a comment.
             [b'{', b':', ..] | [b'[' | b'(', b'{', b':'] | [b'[' | b'(', b'#' | b';' | b']' | b')', ..] => {
                 Format::Edn
             }
-            [] | [b'{', ..] if signs.is_empty() || lines().next().is_some_and(is_one_line) => {
+            [] | [b'{', ..] if start.is_empty() || lines().next().is_some_and(is_one_line) => {
                 Format::JsonLines
             }
             [b'{', ..] | [b'[', b'{', ..] => Format::Json,
+            // A tag or a comment, which other formats may also start with.
             [b'#' | b';', ..] if has(":process") => Format::Edn,
             _ if lines().any(is_operation) => Format::Jepsen,
+            // Text has no NUL bytes, and most binary formats have one near their start.
             _ if head.iter().take(64).any(|byte| *byte == 0) => {
                 return Err(Error::new(
                     "this is a binary file; save a workbook as CSV, and unpack any archive but gzip",
@@ -89,6 +100,7 @@ impl Format {
         if let Format::Text(text) = self { Some(text.explain_emptiness(source)) } else { None }
     }
 
+    /// Passes each record to `sink`, and accounts in `remarks` for the lines that yield none.
     pub(super) fn records(
         &self,
         input: Input<'_>,
@@ -120,6 +132,7 @@ impl fmt::Display for Format {
     }
 }
 
+/// Passes each EDN map to `sink` as a record.
 fn edn(input: Input<'_>, sink: &mut Sink<'_>) -> Flow {
     for map in edn_maps(input) {
         let map = map?;
@@ -131,6 +144,7 @@ fn edn(input: Input<'_>, sink: &mut Sink<'_>) -> Flow {
     CONTINUE
 }
 
+/// Passes each operation of a Jepsen log to `sink`, with the fields that it would have in EDN.
 fn jepsen(input: Input<'_>, remarks: &mut Assumptions, sink: &mut Sink<'_>) -> Flow {
     let (mut parser, mut skipped) = (LogParser::default(), 0_u64);
     let flow = lines(input, |line, text| {

@@ -1,4 +1,8 @@
-//! Turns the names in a file's records into processes, owners and locks.
+//! Turns the names in a file's records into processes, owners and locks, for `mapping`.
+//!
+//! The checkers number their processes. Each distinct name, such as `12221/scheduling-1`, therefore gets a
+//! number, and `labels` keeps the name for the report. Two clients that got one number would hide their
+//! overlap, so in a merged history the name also includes its file.
 
 use std::sync::Arc;
 
@@ -12,29 +16,40 @@ use crate::labels::FIRST_NAMED;
 use crate::names::{canonical, skeleton};
 use crate::options::{Field, LockNames, Options};
 
-/// Number of recent names that are shared between events instead of being copied into each.
+/// Number of recent names that are shared between events instead of being copied into each. It bounds the
+/// memory of a streamed check.
 const SHARED_NAMES_MAX: usize = 4_096;
+
+/// A name of a lock or an owner that events share.
+struct SharedName {
+    canonical: Arc<str>,
+    /// Whether it first appeared as the name of a lock.
+    is_lock: bool,
+}
 
 /// The names of one file.
 pub(super) struct Identities {
     /// The field that identifies the process, unless the file does.
     client: Option<Field>,
-    /// The number of columns that the threads of one process have in common, if a hold may pass between threads.
+    /// The number of columns that the threads of one process have in common, if a hold may pass between
+    /// threads.
     thread_position: Option<usize>,
+    /// Whether lock names that look alike are one lock, as with `--lock-names loose`.
     is_loose: bool,
     processes: FxHashMap<Box<str>, Process>,
     /// The first thread of each process that has threads.
     first_threads: FxHashMap<String, Process>,
-    /// Each recent name of a lock or an owner, and whether it is a lock's.
-    names: FxHashMap<Box<str>, (Arc<str>, bool)>,
+    /// The recent names, by their spelling in the input.
+    names: FxHashMap<Box<str>, SharedName>,
 }
 
 impl Identities {
     pub(super) fn new(columns: &Columns<'_>, options: &Options, context: &Context) -> Self {
         Identities {
-            client: [Field::Process, Field::Owner].into_iter().find(|it| columns.has(*it)),
+            client: [Field::Process, Field::Owner].into_iter().find(|field| columns.has(*field)),
             thread_position: columns
                 .thread_position()
+                // A whole hold, or a hold with an owner, needs no thread to match its release.
                 .filter(|_| columns.shape != Shape::Hold && !columns.has(Field::Owner))
                 // ShedLock logs both ends of a task on the thread that runs it.
                 .filter(|_| context.library != Some(Library::ShedLock)),
@@ -45,24 +60,29 @@ impl Identities {
         }
     }
 
+    /// Returns the process of a record.
     #[inline]
     pub(super) fn process(&mut self, row: &Row<'_>, context: &mut Context) -> Result<Process, String> {
-        let Some(field) = self.client else { return Ok(self.named("", row, context)) };
+        let Some(field) = self.client else { return Ok(self.process_named("", row, context)) };
         let value = row.get(field).ok_or_else(|| format!("this record has no `{field}`"))?;
-        if row.has_part(|it| it.text().is_some_and(is_nemesis)) || value.text().is_some_and(is_nemesis) {
+        if row.has_part(|part| part.text().is_some_and(is_nemesis)) || value.text().is_some_and(is_nemesis) {
             return Ok(Process::Nemesis);
         }
-        let is_plain = context.labels.files.is_empty() && self.thread_position.is_none();
+        // A number from the input is kept, unless another file may reuse it or it needs to be registered as a
+        // thread.
+        let keeps_numbers = context.labels.files.is_empty() && self.thread_position.is_none();
         Ok(match (row.joined(field, usize::MAX), value.integer(), value.text()) {
-            (Some(name), ..) => self.named(&name, row, context),
-            (_, Some(number), _) if number < FIRST_NAMED && is_plain => Process::Client(number),
-            (_, Some(number), _) => self.named(&number.to_string(), row, context),
-            (_, _, Some(name)) => self.named(name, row, context),
+            (Some(name), ..) => self.process_named(&name, row, context),
+            (_, Some(number), _) if number < FIRST_NAMED && keeps_numbers => Process::Client(number),
+            (_, Some(number), _) => self.process_named(&number.to_string(), row, context),
+            (_, _, Some(name)) => self.process_named(name, row, context),
             _ => return Err(not_a_name(field, value)),
         })
     }
 
-    fn named(&mut self, name: &str, row: &Row<'_>, context: &mut Context) -> Process {
+    /// Returns the process of this name, and numbers it if it is new. An empty name stands for the whole
+    /// file.
+    fn process_named(&mut self, name: &str, row: &Row<'_>, context: &mut Context) -> Process {
         if let Some(process) = self.processes.get(name) {
             return *process;
         }
@@ -81,7 +101,7 @@ impl Identities {
             }
             process
         });
-        self.processes.extend([name, &canonical].map(|it| (it.into(), process)));
+        self.processes.extend([name, &canonical].map(|spelling| (spelling.into(), process)));
         process
     }
 
@@ -101,9 +121,15 @@ impl Identities {
         }
     }
 
+    /// Returns the name of a lock. If names are compared loosely, that is the first spelling that looks like
+    /// `text`.
     pub(super) fn lock(&mut self, text: &str, context: &mut Context) -> Arc<str> {
         let name = self.shared(text, true);
-        if self.is_loose { context.spellings.entry(skeleton(&name)).or_insert(name).clone() } else { name }
+        if self.is_loose {
+            context.lock_spellings.entry(skeleton(&name)).or_insert(name).clone()
+        } else {
+            name
+        }
     }
 
     /// Returns `true` if a recent record has this lock or owner.
@@ -113,20 +139,24 @@ impl Identities {
 
     /// Returns `true` if a recent record has this lock.
     pub(super) fn is_lock(&self, name: &str) -> bool {
-        self.names.get(name).is_some_and(|(_, is_lock)| *is_lock)
+        self.names.get(name).is_some_and(|name| name.is_lock)
     }
 
+    /// Returns the canonical form of a name, without a new allocation if it is a recent one.
     fn shared(&mut self, text: &str, is_lock: bool) -> Arc<str> {
-        if let Some((name, _)) = self.names.get(text) {
-            return name.clone();
+        if let Some(name) = self.names.get(text) {
+            return name.canonical.clone();
         }
         if self.names.len() == SHARED_NAMES_MAX {
             self.names.clear();
         }
-        self.names.entry(text.into()).or_insert((canonical(text), is_lock)).0.clone()
+        let name =
+            self.names.entry(text.into()).or_insert(SharedName { canonical: canonical(text), is_lock });
+        name.canonical.clone()
     }
 }
 
+/// Returns `true` for Jepsen's name of the process that injects faults.
 fn is_nemesis(name: &str) -> bool {
     name.trim_start_matches(':').eq_ignore_ascii_case("nemesis")
 }

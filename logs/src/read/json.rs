@@ -1,4 +1,7 @@
-//! JSON records: one per line, in an array, or pretty-printed one after the other.
+//! Splits JSON into records: one per line, in an array, or pretty-printed one after the other.
+//!
+//! `format` calls this for a JSON history, and `text` for a log line that is an object. Each object is tried
+//! with the fast parser in `plain` first, and then with `serde_json`, which also supplies the error messages.
 
 use std::io::Read;
 
@@ -22,6 +25,7 @@ pub(super) fn record(text: &[u8], line: u64) -> Result<Entries<'_>> {
 /// Passes the object on each line to `sink`.
 pub(super) fn lines(input: Input<'_>, sink: &mut Sink<'_>) -> Flow {
     blocks(input, |block| {
+        // One record serves all lines of a block, so that `plain` can overwrite it in place.
         let mut record = Vec::new();
         for (line, text) in block {
             parse(text, line, &mut record)?;
@@ -33,6 +37,7 @@ pub(super) fn lines(input: Input<'_>, sink: &mut Sink<'_>) -> Flow {
     })
 }
 
+/// Parses an object into `record`. `line` is the number of its first line, for errors.
 fn parse<'t>(text: &'t [u8], line: u64, record: &mut Entries<'t>) -> Result<()> {
     let text = str::from_utf8(text)
         .map_err(|_| Error::at(line, "invalid UTF-8; save the file as UTF-8 or UTF-16"))?;
@@ -51,6 +56,7 @@ fn parse<'t>(text: &'t [u8], line: u64, record: &mut Entries<'t>) -> Result<()> 
         )),
         Err(error) => {
             let message = error.to_string();
+            // `serde_json` appends a position within the object, which is replaced by one within the file.
             let problem = match message.rsplit_once(" at line ").map_or(&*message, |(cause, _)| cause) {
                 _ if error.is_eof() => Problem::CutOff,
                 "recursion limit exceeded" => {
@@ -76,6 +82,8 @@ pub(super) fn split(
     sink: &mut dyn FnMut(u64, &[u8]) -> Flow,
 ) -> Flow {
     let (mut object, mut nesting) = (Vec::new(), Nesting::default());
+    // `number` labels the current object. It is its first line, unless an earlier object has taken that
+    // number.
     let (mut line, mut number, mut is_in_array) = (1, 0, false);
     for byte in input.bytes() {
         let byte = byte?;
@@ -114,6 +122,7 @@ pub(super) fn split(
     if is_in_array { Err(Error::at(line, "the input ends before the closing `]`")) } else { CONTINUE }
 }
 
+/// A counter of the braces outside strings, which finds the end of an object without parsing it.
 #[derive(Default)]
 struct Nesting {
     depth: usize,

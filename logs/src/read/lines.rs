@@ -1,4 +1,7 @@
-//! Splits the input into numbered lines.
+//! Splits the input into numbered lines, for every format that has one record or message per line.
+//!
+//! Blank lines are skipped but counted, so that messages name the line that an editor shows. A line longer
+//! than [`MAX_RECORD_BYTES`] is an error, which bounds the memory for a file without line breaks.
 
 use std::io::{BufRead, Read};
 
@@ -11,6 +14,7 @@ use crate::error::Error;
 /// Consecutive lines that are in memory together. Yields those that are not blank, with their numbers.
 pub(super) struct Block<'t, 'n> {
     rest: &'t [u8],
+    /// The number of the last line that was yielded or skipped, which carries over to the next block.
     line: &'n mut u64,
 }
 
@@ -44,6 +48,8 @@ pub(super) fn blocks(mut input: Input<'_>, mut sink: impl FnMut(Block<'_, '_>) -
             return STOP;
         }
         input.consume(end);
+        // The next line crosses the end of that buffer, so it is copied. One byte beyond the limit shows that
+        // it is too long.
         buffer.clear();
         match input.by_ref().take(MAX_RECORD_BYTES as u64 + 1).read_until(b'\n', &mut buffer)? {
             0 => return CONTINUE,
@@ -58,7 +64,12 @@ pub(super) fn blocks(mut input: Input<'_>, mut sink: impl FnMut(Block<'_, '_>) -
 
 /// Passes each line that is not blank to `sink`.
 pub(super) fn lines(input: Input<'_>, mut sink: impl FnMut(u64, &[u8]) -> Flow) -> Flow {
-    blocks(input, |mut block| {
-        block.find_map(|(line, text)| Some(sink(line, text)).filter(|it| *it != CONTINUE)).unwrap_or(CONTINUE)
+    blocks(input, |block| {
+        for (line, text) in block {
+            if sink(line, text)?.is_break() {
+                return STOP;
+            }
+        }
+        CONTINUE
     })
 }

@@ -1,4 +1,8 @@
-//! What the name of a column suggests.
+//! Interprets the name of a column, a JSON key or a pattern's group.
+//!
+//! [`Meaning`] finds the field that a name stands for: `Started At` is `start`, and `ttl_ms` is `ttl` in
+//! milliseconds. [`Part`] finds the names that together identify a client, such as `host`, `pid` and
+//! `thread`. `columns` chooses among the results.
 
 use crate::options::{Field, Options, Unit};
 
@@ -27,21 +31,23 @@ pub(super) struct Meaning {
 impl Meaning {
     /// Interprets a name, ignoring letter case and punctuation.
     pub(super) fn of(name: &str) -> Option<Meaning> {
-        let plain = |name: &str, unit| {
+        let exact = |name: &str, unit| {
             let name = simplified(name);
             let own = Field::ALL.iter().find(|field| field.name() == name);
             let synonym =
                 || SYNONYMS.iter().find(|(_, names)| names.contains(&&*name)).map(|(field, _)| field);
             Some(Meaning { field: *own.or_else(synonym)?, unit, is_synonym: own.is_none() })
         };
-        let has_unit = |it: &Meaning| {
-            matches!(it.field, Field::Time | Field::Start | Field::End | Field::Ttl | Field::Held)
+        let may_have_unit = |meaning: &Meaning| {
+            matches!(meaning.field, Field::Time | Field::Start | Field::End | Field::Ttl | Field::Held)
         };
-        plain(name, None)
-            .or_else(|| split_unit(name).and_then(|(name, unit)| plain(name, Some(unit))).filter(has_unit))
+        exact(name, None).or_else(|| {
+            split_unit(name).and_then(|(name, unit)| exact(name, Some(unit))).filter(may_have_unit)
+        })
     }
 }
 
+/// Returns the letters and digits of a name in lower case, which is the form in which names are compared.
 pub(super) fn simplified(name: &str) -> String {
     name.chars().filter(|c| c.is_alphanumeric()).flat_map(char::to_lowercase).collect()
 }
@@ -60,13 +66,16 @@ pub(super) fn split_unit(name: &str) -> Option<(&str, Unit)> {
 pub(super) enum Part {
     /// A host or a container, within which a process ID is unique.
     Place,
+    /// The ID of an operating-system process.
     Pid,
+    /// A name that the application or the test gives its client.
     Client,
     /// A thread, whose hold another thread of its process may release.
     Thread,
 }
 
 impl Part {
+    /// Returns `None` for a name that identifies no client.
     pub(super) fn of(name: &str) -> Option<Part> {
         Some(match &*simplified(name) {
             "host"
@@ -80,8 +89,11 @@ impl Part {
             | "pod"
             | "container"
             | "resourcelabelsinstanceid" => Part::Place,
-            // Collectors nest these under names of their own.
-            name if ["podname", "containername", "containerid"].iter().any(|it| name.ends_with(it)) => {
+            // Collectors nest these under names of their own, as in `kubernetes.pod_name`.
+            name if ["podname", "containername", "containerid"]
+                .iter()
+                .any(|suffix| name.ends_with(suffix)) =>
+            {
                 Part::Place
             }
             "pid" | "processid" | "processpid" => Part::Pid,
@@ -121,13 +133,14 @@ pub(super) fn is_level(word: &str) -> bool {
         "fatal",
         "ftl",
     ];
-    LEVELS.iter().any(|it| it.eq_ignore_ascii_case(word)) || ["D", "I", "W", "E"].contains(&word)
+    LEVELS.iter().any(|level| level.eq_ignore_ascii_case(word)) || ["D", "I", "W", "E"].contains(&word)
 }
 
 /// Returns `true` if `--field` names this column, alone or as one of several.
 pub(super) fn is_requested(name: &str, options: &Options) -> bool {
-    let mut wanted = options.fields.iter().flat_map(|it| it.1.split('+').chain([&*it.1]));
-    wanted.any(|it| !it.is_empty() && simplified(it) == simplified(name))
+    let mut requested =
+        options.fields.iter().flat_map(|(_, columns)| columns.split('+').chain([columns.as_str()]));
+    requested.any(|column| !column.is_empty() && simplified(column) == simplified(name))
 }
 
 /// Returns `true` if a column of this name may hold a field.

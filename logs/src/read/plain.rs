@@ -1,36 +1,42 @@
 //! A fast path for the JSON that most logs consist of: objects of integers and strings without escapes.
 //!
-//! Parsing dominates the time of a streamed check. Any other value or line, valid or not, is left to `serde_json`.
+//! Parsing dominates the time of a streamed check, so `json` tries this parser first, on lines such as
+//! `{"process":3,"type":"ok","value":{"lock":"orders"}}`. It never reports an error: any other value or line,
+//! valid or not, is left to `serde_json`.
 
 use std::borrow::Cow;
 
 use super::datum::Datum;
 
+/// The keys and values of an object, in input order.
 pub(super) type Entries<'t> = Vec<(Datum<'t>, Datum<'t>)>;
 
-/// Parses an object over the `entries` of an earlier one, because consecutive lines mostly have the same structure.
-/// Returns `None`, and leaves them unspecified, if the text needs the full parser.
+/// Parses an object over the `entries` of an earlier one, because consecutive lines mostly have the same
+/// structure. Returns `None`, and leaves them unspecified, if the text needs the full parser.
 pub(super) fn object<'t>(text: &'t str, entries: &mut Entries<'t>) -> Option<()> {
     let mut cursor = Cursor { text, at: 0 };
     cursor.expect(b'{')?;
     cursor.entries(entries, true).filter(|()| cursor.at == text.len())
 }
 
-/// Avoids the destructor where the slot owns nothing.
+/// Stores a borrowed string. Avoids the destructor where the slot owns nothing.
 #[inline(always)]
 fn set_text<'t>(slot: &mut Datum<'t>, text: &'t str) {
     if let Datum::Text(Cow::Borrowed(old)) = slot { *old = text } else { *slot = text.into() }
 }
 
-/// Finds the first quote, backslash or control character, eight bytes at a time: most strings are no longer than that.
+/// Finds the first quote, backslash or control character, eight bytes at a time: most strings are no longer
+/// than that.
 #[inline(always)]
-fn special(bytes: &[u8]) -> Option<usize> {
+fn find_special(bytes: &[u8]) -> Option<usize> {
     const ONES: u64 = u64::from_le_bytes([1; 8]);
-    // The lowest byte that is below the limit is the first to borrow.
+    // Sets the high bit of each byte that is below the limit. A borrow may also set it in a later byte, but
+    // never in an earlier one, so the lowest bit that is set is right.
     let below = |word: u64, limit: u8| word.wrapping_sub(ONES * u64::from(limit)) & !word;
     let mut rest = bytes;
     while let Some((chunk, later)) = rest.split_first_chunk() {
         let word = u64::from_le_bytes(*chunk);
+        // XOR turns an equal byte into 0, which is below 1.
         let equal = |byte: u8| below(word ^ (ONES * u64::from(byte)), 1);
         let found = (equal(b'"') | equal(b'\\') | below(word, b' ')) & (ONES << 7);
         if found != 0 {
@@ -41,6 +47,7 @@ fn special(bytes: &[u8]) -> Option<usize> {
     Some(bytes.len() - rest.len() + rest.iter().position(|byte| matches!(byte, b'"' | b'\\' | ..b' '))?)
 }
 
+/// A position in the line. Each method returns `None` at input that it does not handle.
 #[derive(Clone, Copy)]
 struct Cursor<'t> {
     text: &'t str,
@@ -60,7 +67,8 @@ impl<'t> Cursor<'t> {
         (self.next()? == byte).then_some(())
     }
 
-    /// Parses the rest of an object, after its opening brace.
+    /// Parses the rest of an object, after its opening brace. Only the outermost object `may_nest`, which
+    /// bounds the recursion.
     fn entries(&mut self, entries: &mut Entries<'t>, may_nest: bool) -> Option<()> {
         // A local copy stays in registers.
         let (mut cursor, mut count) = (*self, 0);
@@ -85,9 +93,11 @@ impl<'t> Cursor<'t> {
         Some(())
     }
 
+    /// Parses a value into `slot`, and reuses what the slot has from the previous line.
     #[inline(always)]
     fn value(&mut self, slot: &mut Datum<'t>, may_nest: bool) -> Option<()> {
-        let mut whole = *self;
+        // The full parser starts again from here if the value is not a simple one.
+        let mut fallback = *self;
         match (self.next()?, &mut *slot) {
             (b'"', _) => {
                 if let Some(text) = self.string() {
@@ -114,8 +124,8 @@ impl<'t> Cursor<'t> {
                 }
             }
         }
-        *slot = whole.any_value()?;
-        *self = whole;
+        *slot = fallback.any_value()?;
+        *self = fallback;
         Some(())
     }
 
@@ -123,7 +133,7 @@ impl<'t> Cursor<'t> {
     #[inline(always)]
     fn string(&mut self) -> Option<&'t str> {
         let rest = self.text.get(self.at..)?;
-        let length = special(rest.as_bytes()).filter(|at| rest.as_bytes().get(*at) == Some(&b'"'))?;
+        let length = find_special(rest.as_bytes()).filter(|at| rest.as_bytes().get(*at) == Some(&b'"'))?;
         self.at += length + 1;
         rest.get(..length)
     }
@@ -133,6 +143,7 @@ impl<'t> Cursor<'t> {
     fn integer(&mut self, first: u8) -> Option<i64> {
         let (bytes, mut at) = (self.text.as_bytes(), self.at);
         let mut number = i64::from(char::from(first).to_digit(10)?);
+        // JSON allows no digit after a leading zero.
         while number > 0 && bytes.get(at)?.is_ascii_digit() {
             number = number.checked_mul(10)?.checked_add(i64::from(bytes[at] - b'0'))?;
             at += 1;

@@ -1,4 +1,7 @@
 //! The bytes of a history: decompression, decoding and size limits.
+//!
+//! The caller supplies a [`Source`]. Each pass of the reader opens it again and gets UTF-8, whether the file
+//! is gzipped, in UTF-16, or neither. The encoding is detected from the first bytes.
 
 use std::fmt;
 use std::io::{self, BufRead, BufReader, Cursor, Read, Take};
@@ -8,14 +11,18 @@ use encoding_rs_io::DecodeReaderBytesBuilder;
 use fencepost_linear::formats::{MAX_RECORD_BYTES, Problem};
 use flate2::bufread::MultiGzDecoder;
 
+/// The size of the read buffer, and of the start of a file from which its format is detected.
 const BUFFER_BYTES: usize = 1 << 16;
+/// Number of bytes that show the encoding: two characters of UTF-16.
+const SIGNATURE_BYTES: usize = 4;
 /// Any gzip file may expand to this many bytes.
 const FREE_EXPANSION_BYTES: u64 = 8 << 20;
-/// Beyond that, it may expand by this factor.
+/// Beyond that, it may expand by this factor. The limit keeps a small file from expanding to a huge one.
 const MAX_EXPANSION: u64 = 200;
 pub(super) const BYTE_ORDER_MARK: &[u8] = "\u{feff}".as_bytes();
 
 type Bytes<'a> = Box<dyn Read + 'a>;
+/// The decoded text of a source.
 pub(super) type Input<'a> = BufReader<Bytes<'a>>;
 
 /// A history file, which a check may read several times.
@@ -58,26 +65,36 @@ impl<'a> Source<'a> {
     /// # Errors
     /// Fails if the source cannot be opened.
     pub fn text(&self) -> io::Result<impl BufRead + use<'a>> {
-        Ok(BufReader::with_capacity(BUFFER_BYTES, ShortLines { input: self.decode()?.0, length: 0 }))
+        let (input, _) = self.decode()?;
+        Ok(BufReader::with_capacity(BUFFER_BYTES, ShortLines { input, length: 0 }))
     }
 
+    /// Opens the decoded text without a limit on its lines, which each format enforces for its own records.
     pub(super) fn open(&self) -> io::Result<Input<'a>> {
-        Ok(BufReader::with_capacity(BUFFER_BYTES, self.decode()?.0))
+        let (input, _) = self.decode()?;
+        Ok(BufReader::with_capacity(BUFFER_BYTES, input))
     }
 
     /// Returns the start of the text, and the encodings that were removed.
     pub(super) fn head(&self) -> io::Result<(Vec<u8>, Vec<&'static str>)> {
         let (input, encodings) = self.decode()?;
-        Ok((peek(input, BUFFER_BYTES)?.0, encodings))
+        let (head, _) = peek(input, BUFFER_BYTES)?;
+        Ok((head, encodings))
     }
 
+    /// Opens the source as UTF-8 without a byte order mark, and returns it with the encodings that were
+    /// removed.
     fn decode(&self) -> io::Result<(Bytes<'a>, Vec<&'static str>)> {
-        let ((mut start, mut input), mut encodings) = (peek((self.open)()?, 4)?, Vec::new());
+        let (mut start, mut input) = peek((self.open)()?, SIGNATURE_BYTES)?;
+        let mut encodings = Vec::new();
+        // The magic number of gzip.
         if start.starts_with(&[0x1f, 0x8b]) {
             encodings.push("gzip");
             let decoder = MultiGzDecoder::new(BufReader::new(input).take(u64::MAX));
-            (start, input) = peek(Box::new(Gzip { decoder, expanded: 0 }), 4)?;
+            (start, input) = peek(Box::new(Gzip { decoder, expanded: 0 }), SIGNATURE_BYTES)?;
         }
+        // UTF-16 starts with its byte order mark, or else shows itself by the zero in every other byte of
+        // ASCII text.
         let encoding = match start[..] {
             [0xff, 0xfe, ..] | [1..=0xff, 0, 1..=0xff, 0] => UTF_16LE,
             [0xfe, 0xff, ..] | [0, 1..=0xff, 0, 1..=0xff] => UTF_16BE,

@@ -1,4 +1,14 @@
-//! Parses timestamps that are written as text.
+//! Parses timestamps that are written as text, to nanoseconds and a [`Scale`] that says what the text left
+//! out.
+//!
+//! ```text
+//! 2025-03-04T09:00:00+01:00    Absolute
+//! 2025-03-04 09:00:00,120      Local      read as if in UTC
+//! Mar  4 09:00:00              Yearless   placed in 1904
+//! 09:00:00.120                 Dateless   placed in 1900
+//! ```
+//!
+//! `time` calls this for the `time` field of a record, and `find` locates a timestamp within a line.
 
 pub(super) mod find;
 
@@ -13,10 +23,15 @@ use find::find;
 /// A kind of timestamp. Timestamps of different kinds cannot be compared.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Scale {
+    /// A number that counts from an unknown start, as on a monotonic clock.
     Relative,
+    /// A time since 1970, or a date with an offset.
     Absolute,
+    /// A date and a time without an offset.
     Local,
+    /// A month, a day and a time, as in syslog and klog.
     Yearless,
+    /// A time of day alone.
     Dateless,
 }
 
@@ -32,15 +47,17 @@ impl Scale {
     }
 }
 
-/// Returns the zone that ends a timestamp, such as `CET` or `Europe/Paris`. Its offset is not looked up.
+/// Returns the zone that ends a timestamp, such as `CET` or `Europe/Paris`. Its offset is not looked up, so
+/// such a time counts as local. `UTC` and `GMT` are not returned, because they are read as offsets.
 pub(super) fn zone(text: &str) -> Option<&str> {
     let (_, word) = text.rsplit_once(' ')?;
-    let is_abbreviation = word.len() >= 3 && word.bytes().all(|it| it.is_ascii_uppercase());
-    let is_region = word.contains('/') && word.starts_with(|it: char| it.is_ascii_uppercase());
+    let is_abbreviation = word.len() >= 3 && word.bytes().all(|byte| byte.is_ascii_uppercase());
+    let is_region = word.contains('/') && word.starts_with(|c: char| c.is_ascii_uppercase());
     (is_region || (is_abbreviation && !["UTC", "GMT"].contains(&word))).then_some(word)
 }
 
-/// Removes the name of a zone, and rewrites `GMT+1` and `09:00:00:450`.
+/// Rewrites a timestamp so that chrono can parse it: removes the name of a zone, turns `GMT+1` into `+01:00`,
+/// and turns `09:00:00:450` into `09:00:00.450`.
 fn regularized(text: &str) -> Cow<'_, str> {
     let mut text = Cow::Borrowed(zone(text).map_or(text, |zone| text[..text.len() - zone.len()].trim_end()));
     if let Some((time, offset)) = text.split_once("UTC").or_else(|| text.split_once("GMT")) {
@@ -50,7 +67,7 @@ fn regularized(text: &str) -> Cow<'_, str> {
         text = format!("{}{sign}{hours:0>2}:{minutes:0>2}", time.trim_end()).into();
     }
     let is_millis = |(at, _): &(usize, &str)| {
-        text.as_bytes()[at + 1..].iter().take_while(|it| it.is_ascii_digit()).count() == 3
+        text.as_bytes()[at + 1..].iter().take_while(|byte| byte.is_ascii_digit()).count() == 3
     };
     if let Some((at, _)) = text.match_indices(':').nth(2).filter(is_millis) {
         text.to_mut().replace_range(at..=at, ".");
@@ -60,7 +77,8 @@ fn regularized(text: &str) -> Cow<'_, str> {
 
 /// Parses a timestamp as loggers write it, even without a year or a date.
 pub(super) fn stamp(text: &str) -> Option<(i64, Scale)> {
-    standard(text).or_else(|| standard(&find(text).filter(|it| it.span == (0..text.len()))?.text()))
+    // `find` knows more layouts, and respells them for `standard`.
+    standard(text).or_else(|| standard(&find(text).filter(|found| found.span == (0..text.len()))?.text()))
 }
 
 /// Parses the start of a text with a `strftime` format. Also returns the number of bytes that this takes.
@@ -92,6 +110,7 @@ pub(super) fn formatted(text: &str, format: &str) -> Option<(i64, Scale, usize)>
     Some((day.and_time(parsed.to_naive_time().ok()?).and_utc().timestamp_nanos_opt()?, scale, length))
 }
 
+/// Parses a timestamp in one of the common layouts.
 fn standard(text: &str) -> Option<(i64, Scale)> {
     if let Ok(time) = DateTime::parse_from_rfc3339(text) {
         return Some((time.timestamp_nanos_opt()?, Scale::Absolute));
@@ -100,7 +119,7 @@ fn standard(text: &str) -> Option<(i64, Scale)> {
     date(text).or_else(|| {
         let ns = |time: NaiveDateTime| time.and_utc().timestamp_nanos_opt();
         let text = text.replace(',', ".");
-        // Apache and nginx.
+        // Apache and nginx: `04/Mar/2025:09:00:00 +0100`
         if let Ok(time) = DateTime::parse_from_str(&text, "%d/%b/%Y:%T%.f %z") {
             return Some((time.timestamp_nanos_opt()?, Scale::Absolute));
         }
@@ -108,12 +127,16 @@ fn standard(text: &str) -> Option<(i64, Scale)> {
             return Some((ns(NaiveDate::from_yo_opt(DATELESS_YEAR, 2)?.and_time(time))?, Scale::Dateless));
         }
         let with_year = format!("{YEARLESS_YEAR} {text}");
-        // syslog, klog, Tomcat, Redis and the 12-hour clock.
         let layouts = [
+            // syslog: `Mar  4 09:00:00`
             (&with_year, "%Y %b %e %T%.f", Scale::Yearless),
+            // klog: `0304 09:00:00.000000`
             (&with_year, "%Y %m%d %T%.f", Scale::Yearless),
+            // Tomcat: `04-Mar-2025 09:00:00.120`
             (&text, "%d-%b-%Y %T%.f", Scale::Local),
+            // Redis: `04 Mar 2025 09:00:00.120`
             (&text, "%d %b %Y %T%.f", Scale::Local),
+            // The 12-hour clock: `2025-03-04 09:00:00 PM`
             (&text, "%F %I:%M:%S%.f %p", Scale::Local),
         ];
         layouts.into_iter().find_map(|(text, layout, scale)| {
@@ -122,16 +145,16 @@ fn standard(text: &str) -> Option<(i64, Scale)> {
     })
 }
 
-/// Parses a date that starts with the year, and its time of day.
+/// Parses a date that starts with the year, and its time of day, as in `2025/03/04 09:00:00,120`.
 pub(crate) fn date(text: &str) -> Option<(i64, Scale)> {
     if let Ok(time) = DateTime::parse_from_rfc3339(text) {
         return Some((time.timestamp_nanos_opt()?, Scale::Absolute));
     }
     let text = text.replace(',', ".").replace('/', "-");
     let (day, time) = text.split_once(['T', 't', ' '])?;
-    // Otherwise `04-03-25` would be in the year 4.
-    let text = day.get(4..5).filter(|it| *it == "-").map(|_| format!("{day}T{time}"))?;
-    // PostgreSQL writes an offset without minutes.
+    // The year must have four digits. Otherwise `04-03-25` would be in the year 4.
+    let text = day.get(4..5).filter(|separator| *separator == "-").map(|_| format!("{day}T{time}"))?;
+    // PostgreSQL writes an offset without minutes, as in `09:00:00+01`.
     let zoned =
         text.parse::<DateTime<FixedOffset>>().or_else(|_| DateTime::parse_from_str(&text, "%FT%T%.f%#z"));
     match zoned {

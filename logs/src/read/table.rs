@@ -1,4 +1,13 @@
-//! CSV and TSV as spreadsheets save them: with any common delimiter, title rows and empty rows.
+//! Splits CSV and TSV into records, as spreadsheets save them: with any common delimiter, title rows and
+//! empty rows.
+//!
+//! ```text
+//! Lock report, March             a title, which is skipped
+//! owner;start;end                the header: the row with the most known column names
+//! a;09:00:01;09:00:09            one record
+//! ```
+//!
+//! `format` calls [`Table::detect`] on the start of a file, and then [`Table::records`] for each pass.
 
 use std::borrow::Cow;
 use std::cmp::Reverse;
@@ -22,42 +31,48 @@ const DELIMITERS: [(u8, &str); 4] =
     [(b',', "CSV"), (b';', "CSV with semicolons"), (b'\t', "TSV"), (b'|', "CSV with vertical bars")];
 /// The header must be among this many rows.
 pub(crate) const HEADER_ROWS: usize = 50;
-/// Spellings of a missing value.
+/// Spellings of a missing value, in any letter case. `#N/A` is Excel's, and `\N` is that of PostgreSQL and
+/// MySQL.
 const NULLS: [&str; 6] = ["", "null", "nil", "n/a", "#n/a", "\\n"];
 
+/// The layout of a table.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Table {
     delimiter: u8,
+    /// The name of the format, for the report.
     pub(super) name: &'static str,
     /// Number of rows above the header.
     titles: usize,
 }
 
 impl Table {
-    /// Finds the delimiter and the row that give the most known column names, and at least two.
+    /// Finds the delimiter and the row that give the most known column names, and of equal ones the first.
+    /// Returns `None` unless there are at least two, because a line of any text may be a word such as `lock`.
     pub(super) fn detect(head: &[u8], options: &Options) -> Option<Table> {
         let mut candidates = Vec::new();
         for (delimiter, name) in DELIMITERS {
             let mut rows = Rows::new(Box::new(head), delimiter);
             for titles in 0..HEADER_ROWS {
                 let Ok(Some(_)) = rows.advance() else { break };
+                // Names are compared without their punctuation, so a piece of JSON such as `{"time":` would
+                // pass for one.
                 let known = rows
                     .row
                     .iter()
                     .map(decode)
-                    .filter(|it| !it.contains(['"', '{', ':']) && is_known(it, options));
-                candidates.push((known.count(), delimiter, name, titles));
+                    .filter(|cell| !cell.contains(['"', '{', ':']) && is_known(cell, options));
+                candidates.push((known.count(), Table { delimiter, name, titles }));
             }
         }
-        let (known, delimiter, name, titles) =
-            candidates.into_iter().min_by_key(|(known, ..)| Reverse(*known))?;
-        (known >= 2).then_some(Table { delimiter, name, titles })
+        let (known, table) = candidates.into_iter().min_by_key(|(known, _)| Reverse(*known))?;
+        (known >= 2).then_some(table)
     }
 
     pub(super) fn has_semicolons(self) -> bool {
         self.delimiter == b';'
     }
 
+    /// Passes each row below the header to `sink`. Fails if a row does not fit the header.
     pub(super) fn records(
         self,
         input: Input<'_>,
@@ -71,6 +86,7 @@ impl Table {
         }
         remarks.records.ignore("above the header", self.titles as u64);
         let header: Vec<String> = rows.row.iter().map(|cell| decode(cell).into_owned()).collect();
+        // A spreadsheet may pad every row with empty cells.
         let width = header.iter().rposition(|name| !name.is_empty()).map_or(0, |last| last + 1);
         while let Some(line) = rows.advance()? {
             let mut cells: Vec<Cow<'_, str>> = rows.row.iter().map(decode).collect();
@@ -88,6 +104,7 @@ impl Table {
                     ),
                 ));
             }
+            // `decode` copies a cell only if it converts it.
             if cells.iter().any(|cell| matches!(cell, Cow::Owned(_))) {
                 remarks.add("format", "text that is not UTF-8 is Windows-1252");
             }
@@ -121,6 +138,7 @@ impl<'a> Rows<'a> {
     /// Reads the next row and returns its first line.
     fn advance(&mut self) -> Result<Option<u64>> {
         let after_previous = self.reader.position().line();
+        // The size limit applies to each row, so it is renewed here.
         self.reader.get_mut().set_limit(MAX_RECORD_BYTES as u64);
         let has_row = self.reader.read_byte_record(&mut self.row).map_err(Error::new)?;
         if self.reader.get_ref().limit() == 0 {
@@ -130,12 +148,14 @@ impl<'a> Rows<'a> {
         if has_row && self.reader.get_ref().get_ref().is_exhausted {
             return Err(Error::at(after_previous, "a quoted cell has no closing quote"));
         }
+        // The reader is at the line after the row, whose quoted cells may span several.
         let breaks = self.row.as_slice().iter().filter(|byte| **byte == b'\n').count() as u64;
         Ok(has_row.then(|| self.reader.position().line() - breaks - 1))
     }
 }
 
-/// A reader that ends every line, the last one too, with a single line feed.
+/// A reader that ends every line, the last one too, with a single line feed. [`Rows`] relies on that to count
+/// lines.
 struct LineFeeds<'a> {
     input: Box<dyn Read + 'a>,
     previous: u8,
@@ -150,6 +170,7 @@ impl Read for LineFeeds<'_> {
             return if self.is_exhausted { Ok(0) } else { b"\n".as_slice().read(buffer) };
         }
         let mut length = 0;
+        // Turn each carriage return into a line feed, and drop a line feed that follows one.
         for index in 0..read {
             let byte = buffer[index];
             if (std::mem::replace(&mut self.previous, byte), byte) != (b'\r', b'\n') {
@@ -157,14 +178,20 @@ impl Read for LineFeeds<'_> {
                 length += 1;
             }
         }
+        // Returning 0 would signal the end of the input.
         if length == 0 { self.read(buffer) } else { Ok(length) }
     }
 }
 
+/// Decodes and trims a cell. One that is not UTF-8 is taken for Windows-1252, in which Excel saves CSV on
+/// western systems.
 fn decode(cell: &[u8]) -> Cow<'_, str> {
     match str::from_utf8(cell) {
         Ok(text) => text.trim_start_matches('\u{feff}').trim().into(),
-        Err(_) => WINDOWS_1252.decode_without_bom_handling(cell).0.trim().to_owned().into(),
+        Err(_) => {
+            let (text, _) = WINDOWS_1252.decode_without_bom_handling(cell);
+            text.trim().to_owned().into()
+        }
     }
 }
 

@@ -1,5 +1,19 @@
-//! Lines of an application's log. `frame` removes what a collector has put around them, and `line` finds their time
-//! and their writer. `library`, `pattern` or `monitor` then turns those about a lock into records.
+//! Turns the lines of an application's log into records.
+//!
+//! ```text
+//! input    [pod/a/app] 2025-03-04T09:00:00Z INFO [main] Obtained lock orders
+//! frame    removes kubectl's prefix, and keeps the container a/app and the time
+//! line     finds the thread main
+//! pattern  matches (?<acquire>Obtained) lock (?<lock>\S+)
+//! record   f=acquire lock=orders container=a/app thread=main time=2025-03-04T09:00:00Z type=ok
+//! ```
+//!
+//! Without `--pattern`, `library` reads the messages of client-go and ShedLock, and `monitor` the output of
+//! Redis's `MONITOR`. The records then take the same path as those of JSON or CSV.
+//!
+//! A file is read several times: to detect its dialect, to collect the names of its locks, and for its
+//! records. Every line that yields no record is counted with its reason, and one that may be an operation
+//! becomes a gap.
 
 mod election;
 mod frame;
@@ -30,7 +44,7 @@ use election::Ends;
 pub(crate) use library::Library;
 pub(super) use line::MESSAGE_KEYS;
 use line::{Line, LocalClock};
-use pattern::{Patterns, Seen};
+use pattern::{FileState, Patterns};
 pub(crate) use unused::{REST_OF_NAME, is_header_word, is_positional};
 
 /// The fields of a record.
@@ -38,7 +52,8 @@ type Fields<'t> = Vec<(Datum<'t>, Datum<'t>)>;
 
 /// The names of the locks in all files of a history.
 pub(super) type Locks = BTreeSet<String>;
-/// Number of lock names by which other lines are recognised.
+/// Number of lock names by which other lines are recognised. It bounds the memory if each job has its own
+/// lock.
 const LOCKS_MAX: usize = 10_000;
 
 /// A record from a line of text.
@@ -49,12 +64,13 @@ struct Annotated<'t> {
     annotations: Option<Annotations<'t>>,
 }
 
-/// What a reader makes of a line.
+/// The result of reading one line.
 enum Reading<'t> {
     /// The records of its operations. One line may end several holds.
     Records(Vec<Annotated<'t>>),
     /// One operation that is not the whole story, as when two writes have shared a line.
     Partial(Annotated<'t>),
+    /// It is no operation, for the reason given.
     Ignored(&'static str),
     /// A request for a lock, or its refusal.
     Attempt,
@@ -64,22 +80,28 @@ enum Reading<'t> {
     Unread,
 }
 
+/// The reason for which a line or a record that has nothing to do with locks is ignored.
 pub(super) const UNRELATED: &str = "not about a lock";
 
 /// The format of a log that consists of lines.
 pub(super) struct Text {
     dialect: Dialect,
+    /// The collectors whose framing was found, such as `Docker`.
     framings: BTreeSet<&'static str>,
+    /// Whether the framing names a container or a host.
     names_writers: bool,
+    /// The lines at which leaders stop. Empty unless this is a log of client-go.
     ends: Ends,
     pub(super) locks: Arc<Locks>,
 }
 
+/// The way in which the messages are read.
 enum Dialect {
     Patterns(Patterns),
     Library(Library),
     /// JSON records inside a framing, or after lines of text.
     Records,
+    /// No reader applies, so the lines can only be skipped or reported.
     Unknown,
 }
 
@@ -88,12 +110,14 @@ impl Text {
     pub(super) fn may_apply(head: &[u8], options: &Options) -> bool {
         let head = String::from_utf8_lossy(head);
         let has_key = |key: &str| head.contains(&format!("\"{key}\""));
-        let has_messages = MESSAGE_KEYS.iter().any(|it| has_key(it)) && !has_key("invoke");
-        let is_text = || head.lines().any(|it| Library::of(it).is_some() || frame::is_framed(it));
+        // A history with invocations is a test's, even if it has a field such as `message`.
+        let has_messages = MESSAGE_KEYS.iter().any(|key| has_key(key)) && !has_key("invoke");
+        let is_text = || head.lines().any(|line| Library::of(line).is_some() || frame::is_framed(line));
         !options.patterns.is_empty() || has_messages || (!head.trim_start().starts_with('{') && is_text())
     }
 
-    /// Reads up to the first line that shows the format.
+    /// Detects the dialect and the framings. Reads up to the first line that settles them, or else the whole
+    /// file.
     pub(super) fn detect(source: &Source<'_>, options: &Options) -> Result<Text> {
         let mut text = Text {
             dialect: Dialect::Unknown,
@@ -111,6 +135,7 @@ impl Text {
                 text.dialect = Dialect::Library(library);
                 return STOP;
             }
+            // Programs often print a few lines of text before their JSON log.
             let has_banner = *has_banner.get_or_insert(!frame.text.trim_start().starts_with(['{', '[']));
             if (frame.kind.is_some() || has_banner)
                 && !line.json.is_empty()
@@ -129,7 +154,8 @@ impl Text {
         Ok(text)
     }
 
-    /// Adds the names of the locks in a file. An error is left for the pass that reads its records.
+    /// Adds the names of the locks in a file. Errors are dropped here, because the pass that reads its
+    /// records reports them.
     pub(super) fn find_locks(&self, source: &Source<'_>, options: &Options, locks: &mut Locks) {
         let (Ok(input), remarks) = (source.open(), &mut Assumptions::default()) else { return };
         let mut add = |lock: Option<String>| {
@@ -154,7 +180,7 @@ impl Text {
     pub(super) fn is_certain(&self) -> bool {
         // A row of a table with vertical bars may look like a line of Docker Compose.
         !matches!(self.dialect, Dialect::Unknown)
-            || self.framings.iter().any(|it| ![frame::COMPOSE, frame::TABLE].contains(it))
+            || self.framings.iter().any(|framing| ![frame::COMPOSE, frame::TABLE].contains(framing))
     }
 
     pub(super) fn library(&self) -> Option<Library> {
@@ -183,6 +209,7 @@ impl Text {
         }
     }
 
+    /// Passes the record of each operation to `sink`, and accounts for all other lines in `remarks`.
     pub(super) fn records(
         &self,
         input: Input<'_>,
@@ -193,35 +220,42 @@ impl Text {
         if self.library() == Some(Library::Redis) {
             return monitor::records(input, &self.locks, options, remarks, sink);
         }
-        let (mut seen, mut own) = (Seen::new(&self.locks), Assumptions::default());
+        // `frame::unwrap` borrows `remarks`, so the lines are accounted for separately and added at the end.
+        let (mut pattern_state, mut line_remarks) = (FileState::new(&self.locks), Assumptions::default());
         let is_lock = |name: &str| self.locks.contains(name);
         let mut clock = LocalClock::default();
         let flow = frame::unwrap(input, remarks, &mut |number, frame| {
             let line = Line::of(frame);
-            own.steps_back.extend(clock.goes_back(&line, options).then_some(number));
+            line_remarks.steps_back.extend(clock.goes_back(&line, options).then_some(number));
             let reading = match &self.dialect {
                 Dialect::Patterns(patterns) => patterns
-                    .read((number, &line), options, &mut seen, &mut own)
+                    .read(number, &line, options, &mut pattern_state, &mut line_remarks)
                     .map_err(|cause| Error::at(number, cause))?,
-                Dialect::Library(library) => library::read(*library, (number, &line), &self.ends, options),
-                Dialect::Records if !line.json.is_empty() => Reading::Records(vec![line.whole()]),
+                Dialect::Library(library) => library::read(*library, number, &line, &self.ends, options),
+                Dialect::Records if !line.json.is_empty() => Reading::Records(vec![line.to_record()]),
                 Dialect::Records | Dialect::Unknown if line.suggests_operation(is_lock) => Reading::Unread,
                 Dialect::Records | Dialect::Unknown => Reading::Ignored(UNRELATED),
             };
-            if matches!(reading, Reading::Ignored(_) | Reading::Counted) {
-                announced(&frame.text).into_iter().for_each(|zone| own.note_zone(number, zone));
+            // A start-up line such as `user.timezone=Europe/Berlin` may be the only sign of the writer's
+            // zone.
+            if matches!(reading, Reading::Ignored(_) | Reading::Counted)
+                && let Some(zone) = announced(&frame.text)
+            {
+                line_remarks.note_zone(number, zone);
             }
             match reading {
                 Reading::Ignored(UNRELATED) => match Mention::find(&line.content(), is_lock) {
-                    Some(mention) => mention.skip(number, &mut own),
-                    None => own.records.ignore(UNRELATED, 1),
+                    Some(mention) => mention.skip(number, &mut line_remarks),
+                    None => line_remarks.records.ignore(UNRELATED, 1),
                 },
-                Reading::Ignored(reason) => own.records.ignore(reason, 1),
-                Reading::Attempt => own.note_attempt(),
+                Reading::Ignored(reason) => line_remarks.records.ignore(reason, 1),
+                Reading::Attempt => line_remarks.note_attempt(),
                 Reading::Counted => {}
-                Reading::Unread => Mention::of(&line.content(), is_lock).leave_unread(number, &mut own),
+                Reading::Unread => {
+                    Mention::of(&line.content(), is_lock).leave_unread(number, &mut line_remarks)
+                }
                 Reading::Partial(record) => {
-                    own.leave_unread(number, &line.content());
+                    line_remarks.leave_unread(number, &line.content());
                     return sink(number, &record.fields, record.annotations.as_ref());
                 }
                 Reading::Records(records) => {
@@ -234,8 +268,8 @@ impl Text {
             }
             CONTINUE
         });
-        seen.unmatched.finish(&mut own);
-        remarks.absorb(own, 0);
+        pattern_state.unmatched.finish(&mut line_remarks);
+        remarks.absorb(line_remarks, 0);
         flow
     }
 }

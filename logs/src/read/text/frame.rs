@@ -1,4 +1,16 @@
-//! The framing that Docker, CRI runtimes, kubectl and journald put around a program's lines.
+//! Removes the framing that a log collector puts around a program's lines, and keeps its time and its writer.
+//!
+//! ```text
+//! Docker          {"log":"Obtained lock x\n","stream":"stdout","time":"2025-03-04T09:00:00Z"}
+//! CRI runtime     2025-03-04T09:00:00Z stdout F Obtained lock x
+//! kubectl         [pod/web-1/app] Obtained lock x
+//! Docker Compose  web-1  | Obtained lock x
+//! journald        Mar 04 09:00:00 host-a billing[4711]: Obtained lock x
+//! a table         2025-03-04 09:00:00,Obtained lock x,host-a     (below the header time,message,host)
+//! ```
+//!
+//! Every reader of text gets its lines from [`unwrap`]. The writer matters because containers share process
+//! IDs and thread names, so without it two holders would look like one.
 
 use std::borrow::Cow;
 use std::collections::BTreeMap;
@@ -21,7 +33,9 @@ use crate::read::{CONTINUE, Flow, HEADER_ROWS, STOP, json};
 /// A line as its program wrote it, and what the framing says about it.
 #[derive(Clone, Default)]
 pub(super) struct Frame {
+    /// The name of the framing, for the report. `None` if the line has none.
     pub(super) kind: Option<&'static str>,
+    /// The collector's timestamp.
     pub(super) time: Option<String>,
     /// The container, or the host and the process.
     pub(super) writer: Option<String>,
@@ -32,14 +46,17 @@ pub(super) struct Frame {
     pub(super) raw: Option<String>,
     /// The length of the timestamp at the start of `text`, if a collector may have added it.
     pub(super) stamp_bytes: usize,
+    /// `stdout` or `stderr`, if the framing says.
     stream: String,
     /// Whether the line continues in the next frame of its stream.
     is_partial: bool,
 }
 
+/// The two values of [`Frame::kind`] that other modules test for.
 pub(super) const COMPOSE: &str = "Docker Compose";
 pub(super) const TABLE: &str = "a table";
 
+/// Removes ANSI colour codes such as `ESC[32m`.
 fn without_colours(text: &str) -> Cow<'_, str> {
     if text.contains('\x1b') {
         pattern!(r"\x1b\[[0-9;]*m").replace_all(text, "")
@@ -48,9 +65,12 @@ fn without_colours(text: &str) -> Cow<'_, str> {
     }
 }
 
-/// Finds the time, the host and the process ID in the `short` formats of `journalctl`.
+/// Finds the time (group 1), the host (2) and the process ID (3) in the `short` formats of `journalctl`, as
+/// in `Mar 04 09:00:00 host-a billing[4711]: `.
 fn journal_header(text: &str) -> Option<Captures<'_>> {
     text.contains("]: ").then(|| {
+        // The time may also be `2025-03-04T09:00:00+01:00`, `Tue 2025-03-04 09:00:00 CET` or
+        // `1741078800.000000`.
         pattern!(
             r"^(?:[A-Z][a-z]{2} )??([A-Z][a-z]{2} [ 0-9][0-9] [0-9:.]{8,}|[0-9-]{10}T[0-9:.]{8,}(?:Z|[+-][0-9:]+)",
             r"|[0-9-]{10} [0-9:]{8} [A-Z]+|[0-9]{10}\.[0-9]{6}) ([^ ]+) [^ \[]+\[([0-9]+)\]: "
@@ -63,27 +83,31 @@ pub(super) fn is_framed(line: &str) -> bool {
     Frame::of(line).kind.is_some()
 }
 
-/// Passes each line to `sink` without its framing, and joins those that a runtime has split.
+/// Passes each line to `sink` without its framing. Container runtimes split long lines, so this joins the
+/// pieces, under the number of the first.
 pub(super) fn unwrap(
     input: Input<'_>,
     remarks: &mut Assumptions,
     sink: &mut dyn FnMut(u64, &Frame) -> Flow,
 ) -> Flow {
+    // The unfinished line of each writer and stream, with its number. The pieces of different streams may
+    // interleave.
     let mut partial: BTreeMap<(Option<String>, String), (u64, Frame)> = BTreeMap::new();
     let mut header = None;
-    let flow = units(input, &mut |mut number, bytes| {
+    let flow = lines_or_objects(input, &mut |mut number, bytes| {
         let line = String::from_utf8_lossy(bytes);
         if header.is_none() && number <= HEADER_ROWS as u64 {
             header = Header::of(&line);
         }
-        let row = header.as_ref().and_then(|it| it.frame(&line));
+        let row = header.as_ref().and_then(|header| header.frame(&line));
         let mut frame = row.unwrap_or_else(|| Frame::of(&line));
-        let stream = |it: &Frame| (it.writer.clone(), it.stream.clone());
-        if let Some((first, start)) = (!partial.is_empty()).then(|| partial.remove(&stream(&frame))).flatten()
+        let stream = |frame: &Frame| (frame.writer.clone(), frame.stream.clone());
+        if !partial.is_empty()
+            && let Some((first_number, start)) = partial.remove(&stream(&frame))
         {
             remarks.records.ignore("continuing a split line", 1);
-            (number, frame) =
-                (first, Frame { text: start.text + &frame.text, is_partial: frame.is_partial, ..start });
+            number = first_number;
+            frame = Frame { text: start.text + &frame.text, is_partial: frame.is_partial, ..start };
         }
         if frame.text.len() > MAX_RECORD_BYTES {
             return Err(Error::at(number, Problem::too_long()));
@@ -94,6 +118,7 @@ pub(super) fn unwrap(
         }
         sink(number, &frame)
     })?;
+    // The file may end within a split line.
     for (number, frame) in partial.into_values().filter(|_| flow.is_continue()) {
         if sink(number, &frame)?.is_break() {
             return STOP;
@@ -103,9 +128,12 @@ pub(super) fn unwrap(
 }
 
 /// Passes each line to `sink`, or each object of JSON that is laid out on several lines or in an array.
-fn units(mut input: Input<'_>, sink: &mut dyn FnMut(u64, &[u8]) -> Flow) -> Flow {
+fn lines_or_objects(mut input: Input<'_>, sink: &mut dyn FnMut(u64, &[u8]) -> Flow) -> Flow {
+    /// Enough to see the first key after any usual indentation.
+    const HEAD_BYTES: u64 = 64;
     let mut head = Vec::new();
-    input.by_ref().take(64).read_to_end(&mut head)?;
+    input.by_ref().take(HEAD_BYTES).read_to_end(&mut head)?;
+    // `[{"…`, or a `{` that ends its line and is followed by a key.
     let is_json = pattern!(r#"^\s*(?:\[\s*\{\s*"|\{[ \r]*\n\s*")"#).is_match(&String::from_utf8_lossy(&head));
     let input = Input::with_capacity(input.capacity(), Box::new(Cursor::new(head).chain(input)));
     if is_json { json::split(input, &mut Assumptions::default(), sink) } else { lines(input, sink) }
@@ -115,43 +143,50 @@ fn units(mut input: Input<'_>, sink: &mut dyn FnMut(u64, &[u8]) -> Flow) -> Flow
 struct Header {
     delimiter: u8,
     names: Vec<String>,
+    /// The index of the column of messages.
     message: usize,
 }
 
 impl Header {
+    /// Reads a line such as `time,message,host`. Returns `None` if it is no header with a column of messages.
     fn of(line: &str) -> Option<Header> {
+        // JSON has braces, and a timestamp has colons.
         if line.contains(['{', ':']) {
             return None;
         }
         [b',', b';', b'\t'].into_iter().find_map(|delimiter| {
-            let names = cells(line, delimiter).filter(|it| it.len() > 1)?;
+            let names = cells(line, delimiter).filter(|names| names.len() > 1)?;
             let message =
                 names.iter().position(|name| MESSAGE_KEYS.contains(&name.trim_start_matches('@')))?;
             Some(Header { delimiter, names, message })
         })
     }
 
+    /// Reads a row. Returns `None` if it does not have the header's number of cells.
     fn frame(&self, line: &str) -> Option<Frame> {
-        let cells = cells(line, self.delimiter).filter(|it| it.len() == self.names.len())?;
+        let cells = cells(line, self.delimiter).filter(|cells| cells.len() == self.names.len())?;
         let mut fields: Vec<_> = self.names.iter().cloned().zip(cells).collect();
-        let text = fields.remove(self.message).1;
+        let (_, text) = fields.remove(self.message);
         // Kibana writes a hyphen for a missing value.
-        fields.retain(|it| !["", "-"].contains(&&*it.1));
-        let time = fields.iter().position(|it| Meaning::of(&it.0).is_some_and(|it| it.field == Field::Time));
-        let time = time.map(|index| fields.remove(index).1);
+        fields.retain(|(_, value)| !["", "-"].contains(&value.as_str()));
+        let is_time = |name: &str| Meaning::of(name).is_some_and(|meaning| meaning.field == Field::Time);
+        let time_column = fields.iter().position(|(name, _)| is_time(name));
+        let time = time_column.map(|index| fields.remove(index)).map(|(_, time)| time);
         Some(Frame { kind: Some(TABLE), time, fields, text, raw: Some(line.to_owned()), ..Frame::default() })
     }
 }
 
+/// Splits one line of CSV into its cells.
 fn cells(line: &str, delimiter: u8) -> Option<Vec<String>> {
     let mut reader = csv::ReaderBuilder::new()
         .delimiter(delimiter)
         .buffer_capacity(line.len() + 1)
         .from_reader(line.as_bytes());
-    Some(reader.headers().ok()?.iter().map(|it| it.trim().to_owned()).collect())
+    Some(reader.headers().ok()?.iter().map(|cell| cell.trim().to_owned()).collect())
 }
 
 impl Frame {
+    /// Recognises the framing of one line. A container's prefix may be followed by a second framing.
     fn of(line: &str) -> Frame {
         let line = without_colours(line);
         let (mut frame, mut text) = (Frame::default(), &*line);
@@ -167,7 +202,10 @@ impl Frame {
             (frame.time, frame.writer) =
                 (Some(parts[1].to_owned()), Some(format!("{}/{}", &parts[2], &parts[3])));
             text = &text[parts[0].len()..];
-        } else if let Some((time, rest)) = text.split_once(' ').filter(|it| is_collector_time(it.0)) {
+        } else if let Some((time, rest)) =
+            text.split_once(' ').filter(|(first_word, _)| is_collector_time(first_word))
+        {
+            // A CRI runtime writes the stream next, and then `P` for a partial line or `F` for a full one.
             let mut words = rest.splitn(3, ' ');
             match (words.next(), words.next().and_then(|tags| tags.split(':').next())) {
                 (Some(stream @ ("stdout" | "stderr")), Some(tag @ ("P" | "F"))) => {
@@ -175,6 +213,8 @@ impl Frame {
                         (Some("a CRI runtime"), stream.to_owned(), tag == "P");
                     text = words.next().unwrap_or_default();
                 }
+                // `kubectl logs --timestamps` or the program itself has written this time, so it stays in the
+                // text.
                 _ => frame.stamp_bytes = time.len() + 1,
             }
             frame.time = Some(time.to_owned());
@@ -190,12 +230,13 @@ impl Frame {
         let is_journal = line.contains("\"__REALTIME_TIMESTAMP\"");
         let record =
             (is_journal || line.contains("\"stream\"")).then(|| json::record(line.as_bytes(), 1).ok())??;
-        let get = |name| lookup(&record, name).map(|it| it.plain().into_owned());
+        let get = |name| lookup(&record, name).map(|value| value.plain().into_owned());
         let text = match lookup(&record, if is_journal { "MESSAGE" } else { "log" })? {
             Datum::Text(text) => text.to_string(),
             // journald writes a message with control characters as its bytes.
             Datum::List(bytes) => {
-                let bytes: Vec<u8> = bytes.iter().filter_map(|it| u8::try_from(it.integer()?).ok()).collect();
+                let bytes: Vec<u8> =
+                    bytes.iter().filter_map(|byte| u8::try_from(byte.integer()?).ok()).collect();
                 String::from_utf8_lossy(&bytes).into_owned()
             }
             _ => String::new(),
@@ -204,16 +245,19 @@ impl Frame {
             let writer = ["_HOSTNAME", "CONTAINER_NAME", "_PID"]
                 .into_iter()
                 .filter_map(get)
-                .reduce(|a, b| format!("{a}/{b}"));
+                .reduce(|joined, part| format!("{joined}/{part}"));
             Frame { kind: Some("journald"), time: get("__REALTIME_TIMESTAMP"), writer, ..Frame::default() }
         } else {
-            // A collector that adds the pod to Docker's fields has also joined the pieces.
-            let others =
-                leaves(&record).into_iter().filter(|it| !["log", "stream", "time"].contains(&&*it.0));
-            let others = others.map(|(name, value)| (name, value.plain().into_owned()));
+            let others = leaves(&record)
+                .into_iter()
+                .filter(|(name, _)| !["log", "stream", "time"].contains(&name.as_str()))
+                .map(|(name, value)| (name, value.plain().into_owned()));
             let (places, fields): (Vec<_>, Vec<_>) =
-                others.partition(|it| Part::of(&it.0) == Some(Part::Place));
-            let writer = places.into_iter().map(|it| it.1).reduce(|a, b| format!("{a}/{b}"));
+                others.partition(|(name, _)| Part::of(name) == Some(Part::Place));
+            let writer =
+                places.into_iter().map(|(_, place)| place).reduce(|joined, part| format!("{joined}/{part}"));
+            // Docker ends only the last piece of a line with a line feed. A collector that adds the pod to
+            // Docker's fields has also joined the pieces.
             let is_partial = !text.ends_with('\n') && writer.is_none();
             Frame {
                 kind: Some("Docker"),
@@ -231,20 +275,24 @@ impl Frame {
     }
 }
 
-/// Splits off the container that `kubectl logs --prefix` or `docker compose logs` names.
+/// Splits off the container that `kubectl logs --prefix` or `docker compose logs` names. Returns the name of
+/// the framing, the container, and the rest of the line.
 fn prefix(line: &str) -> Option<(&'static str, &str, &str)> {
-    if let Some((name, rest)) = line.strip_prefix("[pod/").and_then(|it| it.split_once(']')) {
+    if let Some((name, rest)) = line.strip_prefix("[pod/").and_then(|rest| rest.split_once(']')) {
         return Some(("kubectl", name, rest.strip_prefix(' ').unwrap_or(rest)));
     }
     let (name, rest) = line.split_once(' ')?;
     let rest = rest.trim_start_matches(' ').strip_prefix("| ")?;
+    // Compose numbers its containers, as in `web-1` or `shop_web_1`.
     let is_replica = name.rsplit_once(['-', '_']).is_some_and(|(_, number)| number.parse::<u16>().is_ok());
-    // A logger that separates its fields with bars starts with a time, a level or the name of a class.
+    // A logger may also separate its fields with bars, as in `info | …`, but it starts with a time, a level
+    // or a class.
     let is_name = pattern!(r"^[a-z][a-z0-9_.@-]*$").is_match(name) && !is_level(name);
     (is_name || (is_replica && name.starts_with(char::is_alphabetic))).then_some((COMPOSE, name, rest))
 }
 
 /// Returns `true` for a timestamp in RFC 3339, as container runtimes write it.
 fn is_collector_time(word: &str) -> bool {
+    // The test for the `T` after the date spares most words the parser.
     word.as_bytes().get(10) == Some(&b'T') && chrono::DateTime::parse_from_rfc3339(word).is_ok()
 }

@@ -1,4 +1,14 @@
-//! The messages of client-go's leader election and of ShedLock.
+//! Reads the messages of client-go's leader election and of ShedLock, which need no `--pattern`.
+//!
+//! ```text
+//! I0304 09:00:00.000000 7 l.go:1] successfully acquired lease ns/x          f=acquired lock=ns/x pid=7
+//! 09:00:00 [a] Locked 'job', lock will be held at most until …              f=acquired lock=job thread=a
+//! 09:00:30 [a] Task finished, lock 'job' released                           f=released lock=job thread=a
+//! ```
+//!
+//! ShedLock logs both ends of a hold, so each line is read by itself. client-go logs no release. For its
+//! logs, [`ends`] first collects each process's lines for `election`, which decides where each hold ends, and
+//! [`read`] then turns those lines into releases.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -23,13 +33,15 @@ pub(crate) enum Library {
     Redis,
 }
 
-/// The text before the name of the lock, in lower case, and the text that must follow the name.
+/// The known messages: the library, the text before the lock's name in lower case, the text that must follow
+/// the name, and the meaning. The first that matches applies, so `already locked '` precedes `locked '`.
 const MESSAGES: &[(Library, &str, &str, Step)] = &[
     (Library::ClientGo, "attempting to acquire leader lease", "", Step::Start),
     (Library::ClientGo, "successfully acquired lease", "", Step::Acquire),
     (Library::ClientGo, "successfully renewed lease", "", Step::Renew),
     // A release on shutdown is not logged, unless it fails.
     (Library::ClientGo, "failed to renew lease", "", Step::Fail),
+    // The message goes on with `lock` or `lease`.
     (Library::ClientGo, "failed to release l", "", Step::FailedRelease),
     (Library::ClientGo, "failed to acquire lease", "", Step::Attempt),
     (Library::ClientGo, "leaderelection lost", "", Step::Lost),
@@ -43,7 +55,7 @@ const MESSAGES: &[(Library, &str, &str, Step)] = &[
     (Library::ShedLock, "locked '", "', lock will be held", Step::Acquire),
 ];
 
-/// The messages of an elector that tries to release.
+/// The errors that an elector may log while it tries to release its lease after a failed renewal.
 const AFTERMATHS: &[&str] = &["error retrieving resource lock", "error retrieving lease lock"];
 
 /// The words with which programs report that they have stopped leading.
@@ -65,32 +77,41 @@ const ONLY_PROCESS: &str = "process";
 struct Message<'l> {
     library: Library,
     step: Step,
+    /// The text before the message.
     header: &'l str,
+    /// The text after its fixed words, which includes the name of the lock.
     tail: &'l str,
     lock: Option<&'l str>,
 }
 
 impl<'l> Message<'l> {
+    /// Finds the first known message that a text contains, in any letter case.
     fn find(text: &'l str) -> Option<Self> {
         let lower = text.to_ascii_lowercase();
-        let aftermaths = AFTERMATHS.iter().map(|it| (Library::ClientGo, *it, "", Step::Aftermath));
-        let stops = STOPS.iter().map(|it| (Library::ClientGo, *it, "", Step::Stop));
+        let aftermaths = AFTERMATHS.iter().map(|text| (Library::ClientGo, *text, "", Step::Aftermath));
+        let stops = STOPS.iter().map(|text| (Library::ClientGo, *text, "", Step::Stop));
         MESSAGES.iter().copied().chain(aftermaths).chain(stops).find_map(|(library, before, after, step)| {
             let at = lower.find(before)?;
             let rest = &text[at + before.len()..];
-            let lock =
-                if library == Library::ShedLock { Some(rest.split_once(after)?.0) } else { lease(rest) };
+            let lock = if library == Library::ShedLock {
+                Some(rest.split_once(after).map(|(name, _)| name)?)
+            } else {
+                lease(rest)
+            };
             Some(Message { library, step, header: &text[..at], tail: rest, lock })
         })
     }
 
+    /// Finds the message of a line, whose JSON fields may have parts of it.
     fn of(line: &'l Line<'_>) -> Option<Self> {
-        // The field `error` of a JSON line may hold the reason for the exit.
-        let in_error =
-            || Message::find(lookup(&line.json, "error")?.text()?).filter(|it| it.step == Step::Lost);
+        // The field `error` may hold the reason for the exit:
+        // `{"msg":"problem","error":"leader election lost"}`.
+        let in_error = || {
+            Message::find(lookup(&line.json, "error")?.text()?).filter(|message| message.step == Step::Lost)
+        };
         let message = Message::find(&line.message).or_else(in_error)?;
-        // Without its arguments, a template has `{}` for the name.
-        let lock = message.lock.filter(|it| *it != "{}").or_else(|| lookup(&line.json, "lock")?.text());
+        // Logback's `message` is a template such as `Locked '{}', …`, with `{}` for the name.
+        let lock = message.lock.filter(|name| *name != "{}").or_else(|| lookup(&line.json, "lock")?.text());
         Some(Message { lock, ..message })
     }
 
@@ -98,54 +119,64 @@ impl<'l> Message<'l> {
     fn named_fields<'f>(&self, line: &'f Line<'_>, options: &Options) -> Annotated<'f> {
         let mut fields = self.writer(line);
         let Annotated { fields: mut others, annotations } =
-            line.others(self.header, self.tail, None, options);
-        others.retain(|other| fields.iter().all(|it| it.0 != other.0));
+            line.other_fields(self.header, self.tail, None, options);
+        others.retain(|(name, _)| fields.iter().all(|(known, _)| known != name));
         fields.extend(others);
         Annotated { fields, annotations }
     }
 
-    /// Returns those fields, after a name for the writer if the line has none.
+    /// Returns the [`Message::named_fields`], after a placeholder for the writer if the line names none.
     fn fields<'f>(&self, line: &'f Line<'_>, options: &Options) -> Annotated<'f> {
         let unnamed = self.writer(line).is_empty().then(|| (ONLY_PROCESS.into(), ONLY_PROCESS.into()));
         let Annotated { fields, annotations } = self.named_fields(line, options);
         Annotated { fields: unnamed.into_iter().chain(fields).collect(), annotations }
     }
 
+    /// Returns the fields that identify the holder.
     fn writer<'f>(&self, line: &'f Line<'_>) -> Fields<'f> {
         let mut fields = line.writer(self.header);
         if self.library == Library::ClientGo {
-            // Any goroutine may log the end.
-            fields.retain(|it| Part::of(&it.0.plain()) != Some(Part::Thread));
+            // The process is the leader, and any of its goroutines may log the end.
+            fields.retain(|(name, _)| Part::of(&name.plain()) != Some(Part::Thread));
         }
         fields
     }
 }
 
-/// Finds the name of a lease: after the message up to client-go 0.34, and in the field `lock` since.
+/// Finds the name of a lease in the text after a message. Up to client-go 0.34 it comes next, as in
+/// `acquired lease ns/x`. Later versions put it in a field, as in `acquired lease" lock="ns/x"`.
 fn lease(rest: &str) -> Option<&str> {
-    let keyed = ["lock=", "\"lock\":"].into_iter().find_map(|key| rest.split_once(key)).map(|it| it.1);
+    let keyed =
+        ["lock=", "\"lock\":"].into_iter().find_map(|key| rest.split_once(key)).map(|(_, value)| value);
     let name = keyed
         .or(rest.strip_prefix(' '))?
         .trim_start_matches([' ', '"'])
         .split([' ', '"', ':', '\t', ',', ';', '|'])
         .next()?;
-    Some(name.trim_end_matches('.')).filter(|it| it.contains('/'))
+    // The name of a lease includes its namespace.
+    Some(name.trim_end_matches('.')).filter(|name| name.contains('/'))
 }
 
 impl Library {
     /// Returns the library that a line is certain to come from.
     pub(super) fn of(text: &str) -> Option<Library> {
-        let is_certain = |it: &Message<'_>| {
+        // Any program may write `stopped leading`, so no such message counts. The others must name their
+        // lock. In JSON the name may be in another field, so a text that is no longer than the longest bare
+        // message counts too.
+        let is_certain = |message: &Message<'_>| {
             let is_bare =
-                || it.header.is_empty() && text.len() <= "attempting to acquire leader lease...".len();
-            !matches!(it.step, Step::Lost | Step::Exit | Step::Aftermath | Step::FailedRelease | Step::Stop)
-                && (it.lock.is_some() || is_bare())
+                || message.header.is_empty() && text.len() <= "attempting to acquire leader lease...".len();
+            !matches!(
+                message.step,
+                Step::Lost | Step::Exit | Step::Aftermath | Step::FailedRelease | Step::Stop
+            ) && (message.lock.is_some() || is_bare())
         };
-        let library = Message::find(text).filter(is_certain).map(|it| it.library);
+        let library = Message::find(text).filter(is_certain).map(|message| message.library);
         library.or_else(|| monitor::is_command(text).then_some(Library::Redis))
     }
 
-    /// Returns how long after a release its message may be written. ShedLock unlocks first, and logs afterwards.
+    /// Returns how long after a release its message may be written. ShedLock unlocks first, and logs
+    /// afterwards.
     pub(crate) fn lag_ns(self) -> i64 {
         if self == Library::ShedLock { LAG_NS } else { 0 }
     }
@@ -164,8 +195,9 @@ impl fmt::Display for Library {
 /// Reads a whole file to find the lines at which its leaders stop.
 pub(super) fn ends(source: &Source<'_>, options: &Options) -> Result<Ends> {
     // If no leader reports an end, no other line can disprove one, and those lines need not be taken apart.
+    // This first pass finds out whether one does.
     let is_end = &mut |_, frame: &Frame| {
-        let step = Message::find(&frame.text).map(|it| it.step);
+        let step = Message::find(&frame.text).map(|message| message.step);
         if matches!(step, Some(Step::Fail | Step::Lost | Step::Exit)) { STOP } else { CONTINUE }
     };
     let has_end = unwrap(source.open()?, &mut Assumptions::default(), is_end)?.is_break();
@@ -179,13 +211,14 @@ pub(super) fn ends(source: &Source<'_>, options: &Options) -> Result<Ends> {
             tail: "",
             lock: None,
         };
-        let message = Message::of(&line).filter(|it| it.library == Library::ClientGo).unwrap_or_else(other);
+        let message =
+            Message::of(&line).filter(|message| message.library == Library::ClientGo).unwrap_or_else(other);
         if message.step != Step::Other || has_end {
             writers.add(number, &line, &message, options);
         }
         CONTINUE
     })?;
-    let entries = writers.all.into_values().map(|it| it.entries);
+    let entries = writers.all.into_values().map(|writer| writer.entries);
     Ok(Ends { electors: writers.electors, ..Ends::of(entries.collect()) })
 }
 
@@ -197,6 +230,7 @@ struct Writers {
     electors: BTreeMap<u64, Vec<(String, String)>>,
 }
 
+/// One process of a client-go log.
 #[derive(Default)]
 struct Writer {
     entries: Vec<Entry>,
@@ -205,21 +239,26 @@ struct Writer {
 }
 
 impl Writers {
+    /// Adds a line to the entries of its writer.
     fn add(&mut self, number: u64, line: &Line<'_>, message: &Message<'_>, options: &Options) {
         let fields = message.named_fields(line, options).fields;
-        let names = fields.iter().map(|it| (it.0.plain().into_owned(), it.1.plain().into_owned()));
+        let names =
+            fields.iter().map(|(field, value)| (field.plain().into_owned(), value.plain().into_owned()));
         let is_name = |field: &str| Part::of(field).is_some() || is_requested(field, options);
         let names: Vec<_> = names.filter(|(field, _)| is_name(field)).collect();
-        let mut key = Vec::from_iter(names.iter().map(|it| it.1.clone()));
+        let mut key: Vec<String> = names.iter().map(|(_, value)| value.clone()).collect();
         let (mut step, lock) = (message.step, message.lock.map(str::to_owned));
         let kind = (step == Step::Other).then(|| kind_of(&line.message));
         let leads = matches!(step, Step::Acquire | Step::Renew | Step::Fail);
-        let has_led = leads || self.all.get(&key).is_some_and(|it| it.as_leader.is_some());
+        let has_led = leads || self.all.get(&key).is_some_and(|writer| writer.as_leader.is_some());
+        // A program may have a second logger, such as zap beside klog, whose lines name the pod but no
+        // process ID. They belong to the elector in that pod.
         if !has_led && let Some(elector) = named_in_full(&key, self.all.keys()) {
             // Only a collector's clock is common to both loggers.
             let is_collected = line.frame.time.is_some() && options.time_source != Some(TimeSource::Program);
             match (step, &self.all[elector].as_leader) {
                 (Step::Other, _) => (key, step) = (elector.clone(), Step::Nearby),
+                // Such a line ends a hold only if the log shows that the elector has led.
                 (Step::Lost | Step::Exit, Some(names)) if is_collected => {
                     self.electors.insert(number, names.clone());
                     key = elector.clone();
@@ -244,22 +283,23 @@ fn named_in_full<'w>(
     writers: impl Iterator<Item = &'w Vec<String>>,
 ) -> Option<&'w Vec<String>> {
     let mut fuller =
-        writers.filter(|it| it.len() > names.len() && names.iter().all(|name| it.contains(name)));
+        writers.filter(|writer| writer.len() > names.len() && names.iter().all(|name| writer.contains(name)));
     fuller.next().filter(|_| fuller.next().is_none())
 }
 
-/// Keeps a writer's entries few. Returns `false` if the next one would add nothing.
+/// Keeps a writer's entries few, because the whole file's are in memory. May remove an entry that the next
+/// one supersedes. Returns `false` if the next one would add nothing.
 fn make_room(entries: &mut Vec<Entry>, step: Step, lock: Option<&String>, kind: Option<Kind>) -> bool {
-    /// The number of entries that are searched for lines of the same kind.
+    /// The number of entries that are searched for lines of the same kind. It bounds the work for each line.
     const RECENT: usize = 64;
     if kind.is_none() {
         // At a high verbosity, nearly all messages repeat the one before.
-        let repeats = entries.last().is_some_and(|it| it.step == step && it.lock.as_ref() == lock);
+        let repeats = entries.last().is_some_and(|last| last.step == step && last.lock.as_ref() == lock);
         return !(repeats && matches!(step, Step::Renew | Step::Attempt));
     }
     // Between two messages of the elector, the first and the last line of each kind suffice.
-    let recent = entries.iter().enumerate().rev().take(RECENT).take_while(|(_, it)| it.kind.is_some());
-    let mut alike = recent.filter(|(_, it)| it.kind == kind).map(|(index, _)| index);
+    let recent = entries.iter().enumerate().rev().take(RECENT).take_while(|(_, entry)| entry.kind.is_some());
+    let mut alike = recent.filter(|(_, entry)| entry.kind == kind).map(|(index, _)| index);
     if let (Some(last), Some(_)) = (alike.next(), alike.next()) {
         entries.remove(last);
     }
@@ -271,18 +311,21 @@ pub(super) fn lock<'l>(line: &'l Line<'_>) -> Option<&'l str> {
     Message::of(line)?.lock
 }
 
-/// Reads the line of this number.
+/// Reads the line of this number. `ends` has the lines at which client-go's leaders stop.
 pub(super) fn read<'l>(
     library: Library,
-    (number, line): (u64, &'l Line<'_>),
+    number: u64,
+    line: &'l Line<'_>,
     ends: &Ends,
     options: &Options,
 ) -> Reading<'l> {
     let ended = ends.locks.get(&number);
     let is_end = ended.is_some() || ends.unnamed.contains(&number);
-    let is_aside = |it: &Message<'_>| matches!(it.step, Step::Aftermath | Step::FailedRelease | Step::Stop);
-    let Some(message) = Message::of(line).filter(|it| is_end || !is_aside(it)) else {
-        let is_unread = is_garbled(&line.message) || is_other_lock(library, line);
+    // These messages matter only if `election` has chosen them as the end of a hold.
+    let is_optional =
+        |message: &Message<'_>| matches!(message.step, Step::Aftermath | Step::FailedRelease | Step::Stop);
+    let Some(message) = Message::of(line).filter(|message| is_end || !is_optional(message)) else {
+        let is_unread = is_unknown_wording(&line.message) || is_other_lock(library, line);
         return if is_unread { Reading::Unread } else { Reading::Ignored(UNRELATED) };
     };
     let (f, locks) = match (ended, message.step, message.lock) {
@@ -296,9 +339,11 @@ pub(super) fn read<'l>(
         (_, Step::Release, Some(lock)) => ("released", vec![lock.to_owned()]),
         _ => return Reading::Attempt,
     };
+    // A second logger's line does not name the elector in full, so it takes the elector's names and the
+    // collector's time.
     let (Annotated { mut fields, mut annotations }, time) = match ends.electors.get(&number) {
         Some(names) => {
-            let text = |it: &String| Datum::Text(it.clone().into());
+            let text = |value: &String| Datum::Text(value.clone().into());
             let fields = names.iter().map(|(name, value)| (text(name), text(value))).collect();
             (Annotated { fields, annotations: None }, line.frame.time.as_ref().map(text))
         }
@@ -314,25 +359,32 @@ pub(super) fn read<'l>(
         annotations: annotations.clone(),
     };
     let mut records: Vec<Annotated<'_>> = locks.into_iter().map(record).collect();
-    records.pop_if(|_| ends.impossible.contains(&number)).map_or(Reading::Records(records), Reading::Partial)
+    // The grant is read, but it also shows that several processes share one name, which is a gap.
+    match records.pop_if(|_| ends.impossible.contains(&number)) {
+        Some(record) => Reading::Partial(record),
+        None => Reading::Records(records),
+    }
 }
 
-/// Returns `true` for a line of ShedLock's executor in a wording that is not known, such as that before version 2.5.
-fn is_garbled(text: &str) -> bool {
+/// Returns `true` for a line of ShedLock's executor in a wording that is not known, such as that before
+/// version 2.5.
+fn is_unknown_wording(text: &str) -> bool {
+    // `ocked ` stands for `Locked ` in either letter case.
     text.contains("lock will be held") || (text.contains("LockingTaskExecutor") && text.contains("ocked "))
 }
 
 /// Returns `true` if a line may report an operation on a lock that the library does not manage.
 fn is_other_lock(library: Library, line: &Line<'_>) -> bool {
-    let own: &[&str] = match library {
+    let own_words: &[&str] = match library {
         // A program that becomes the leader says so in its own words too.
         Library::ClientGo => &["leader", "leading", "feature gate"],
+        // Logback abbreviates `net.javacrumbs.shedlock`.
         _ => &["shedlock", "n.j.s."],
     };
     let text = line.frame.text.to_ascii_lowercase();
     // The name of a lease includes its namespace.
-    let names_other = lookup(&line.json, "lock").is_some_and(|it| !it.plain().contains('/'));
-    ["lock", "lease", "mutex", "leader"].iter().any(|it| text.contains(it))
-        && (names_other || !own.iter().any(|it| text.contains(it)))
+    let names_other = lookup(&line.json, "lock").is_some_and(|lock| !lock.plain().contains('/'));
+    ["lock", "lease", "mutex", "leader"].iter().any(|word| text.contains(word))
+        && (names_other || !own_words.iter().any(|word| text.contains(word)))
         && line.suggests_operation(|_| false)
 }

@@ -1,4 +1,17 @@
-//! What loggers write beside a message: the time, the process and the thread.
+//! Finds what a logger writes beside a message: the time, the process and the thread.
+//!
+//! The input is a [`Frame`], which is one line without a collector's framing. `pattern` and `library` find
+//! the lock operation in it, and call this module for the rest of the record. The text before the operation
+//! is its *header*, and the text after it is its *tail*:
+//!
+//! ```text
+//! 2025-03-04T09:00:00Z red INFO [worker-1] Obtained lock orders
+//! └─────────────── header ───────────────┘          └─ tail ──┘
+//! ```
+//!
+//! Here [`Line::time`] is `2025-03-04T09:00:00Z`, [`Line::writer`] is the thread `worker-1`, and
+//! [`Line::other_fields`] keeps words such as `red`, in case they matter. In a JSON line, these come from its
+//! fields.
 
 use std::borrow::Cow;
 
@@ -18,43 +31,104 @@ use crate::read::time::{magnitude, repeats_an_hour};
 pub(in crate::read) const MESSAGE_KEYS: [&str; 7] =
     ["formattedMessage", "msg", "message", "log", "MESSAGE", "textPayload", "Message"];
 
-/// Returns `true` if the time that follows a text, or has it for a name, is not that of the line.
+/// The kinds of timestamp, from the most complete to the least.
+const SCALES_BY_COMPLETENESS: [Scale; 4] = [Scale::Absolute, Scale::Local, Scale::Yearless, Scale::Dateless];
+
+/// Returns `true` if a timestamp is not the time of its line, judging by the text before it or by the name of
+/// its field.
 fn announces_other_time(text: &str) -> bool {
+    // `held at most until `, `will be released at `, `next run: `, `expires_at`
     pattern!(r"(?i)(?:until|till|expir[a-z]*|deadline|since|will be [a-z]+|next[a-z_ ]*)[^a-z0-9]*(?:at|on|time)?[^a-z0-9]*$")
         .is_match(text)
 }
 
-/// Returns the time at which a text was written.
-fn time_in(text: &str, options: &Options) -> Option<(usize, String)> {
-    if let Some(format) = &options.time_format {
-        let starts = text
-            .char_indices()
-            .map(|it| it.0)
-            .filter(|at| !text[..*at].ends_with(|it: char| it.is_ascii_digit()));
-        return starts
-            .filter(|at| !text[*at..].starts_with(' '))
-            .filter_map(|at| Some((at, text[at..at + formatted(&text[at..], format)?.2].to_owned())))
-            .find(|it| !announces_other_time(&text[..it.0]));
+/// A timestamp that was found in a text.
+struct TimeInText {
+    /// The byte offset at which it starts.
+    offset: usize,
+    text: String,
+}
+
+impl TimeInText {
+    /// Returns `true` if the timestamp opens the text. One character may precede it, as in `[09:00:00] …`.
+    fn is_leading(&self) -> bool {
+        self.offset <= 1
     }
-    let epoch = |at: usize| {
-        let number =
-            pattern!(r"^\[?(?:([0-9]{10,19}(?:\.[0-9]+)?)|(1\.[0-9]+e\+0?9))").captures(&text[at..])?;
-        // zap's console encoder writes seconds with an exponent.
-        let seconds = || Some(format!("{:.6}", number[2].parse::<f64>().ok()?));
-        Some((at, number.get(1).map(|it| it.as_str().to_owned()).or_else(seconds)?))
-    };
-    let written = |mut at: usize| loop {
-        let found = find(&text[at..])?;
-        if !announces_other_time(&text[at..at + found.span.start]) {
-            return Some((at + found.span.start, found.text()));
+}
+
+/// Returns the time at which a text was written.
+fn time_in(text: &str, options: &Options) -> Option<TimeInText> {
+    if let Some(format) = &options.time_format {
+        return time_in_format(text, format);
+    }
+    let first = epoch_time_at(text, 0).or_else(|| clock_time_from(text, 0));
+    if first.as_ref().is_some_and(TimeInText::is_leading) {
+        return first;
+    }
+    // In logfmt, other times may come before the one under its key: `started=08:59:00 ts=09:00:00 msg=…`.
+    let keyed = pattern!(r#"(?:^| )(?:time|ts|timestamp)="?"#).find(text).and_then(|key| {
+        let offset = key.end();
+        epoch_time_at(text, offset)
+            .or_else(|| clock_time_from(text, offset).filter(|time| time.offset == offset))
+    });
+    keyed.or(first)
+}
+
+/// Returns the first timestamp in the layout of `--time-format` that may be the time of the line.
+fn time_in_format(text: &str, format: &str) -> Option<TimeInText> {
+    for (offset, _) in text.char_indices() {
+        let (before, rest) = text.split_at(offset);
+        // A timestamp starts neither within a number nor with a space.
+        if before.ends_with(|c: char| c.is_ascii_digit()) || rest.starts_with(' ') {
+            continue;
         }
-        at += found.span.end;
+        if let Some((_, _, length)) = formatted(rest, format)
+            && !announces_other_time(before)
+        {
+            return Some(TimeInText { offset, text: rest[..length].to_owned() });
+        }
+    }
+    None
+}
+
+/// Reads a time since 1970 that starts exactly at `offset`. Elsewhere in a line, such a number may be an ID.
+fn epoch_time_at(text: &str, offset: usize) -> Option<TimeInText> {
+    // From 10 digits for seconds to 19 for nanoseconds, as in `[1741078801.25] …`. zap's console encoder
+    // writes seconds with an exponent, as in `1.74107880125e+09`.
+    let number =
+        pattern!(r"^\[?(?:([0-9]{10,19}(?:\.[0-9]+)?)|(1\.[0-9]+e\+0?9))").captures(&text[offset..])?;
+    let text = match number.get(1) {
+        Some(digits) => digits.as_str().to_owned(),
+        None => format!("{:.6}", number[2].parse::<f64>().ok()?),
     };
-    let first = epoch(0).or_else(|| written(0));
-    // In logfmt, other times may come before the one under its key.
-    let key = || Some(pattern!(r#"(?:^| )(?:time|ts|timestamp)="?"#).find(text)?.end());
-    let keyed = || key().and_then(|at| epoch(at).or_else(|| written(at).filter(|it| it.0 == at)));
-    if first.as_ref().is_some_and(|it| it.0 <= 1) { first } else { keyed().or(first) }
+    Some(TimeInText { offset, text })
+}
+
+/// Returns the first timestamp with a time of day, at or after `offset`, that may be the time of the line.
+fn clock_time_from(text: &str, mut offset: usize) -> Option<TimeInText> {
+    loop {
+        let found = find(&text[offset..])?;
+        let start = offset + found.span.start;
+        if !announces_other_time(&text[offset..start]) {
+            return Some(TimeInText { offset: start, text: found.text() });
+        }
+        offset += found.span.end;
+    }
+}
+
+/// Ranks a timestamp by its position in [`SCALES_BY_COMPLETENESS`], so lower is better. An unreadable one
+/// comes last.
+fn completeness_rank(time: &Datum<'_>, options: &Options) -> usize {
+    let scale = match (&options.time_format, time.text().filter(|text| text.contains(':'))) {
+        (Some(format), _) => formatted(&time.plain(), format).map(|(_, scale, _)| scale),
+        (None, Some(text)) => stamp(text).map(|(_, scale)| scale),
+        // A value without a time of day is taken for a time since 1970.
+        (None, None) => Some(Scale::Absolute),
+    };
+    SCALES_BY_COMPLETENESS
+        .iter()
+        .position(|known| Some(*known) == scale)
+        .unwrap_or(SCALES_BY_COMPLETENESS.len())
 }
 
 /// One line of a log, as text or as a JSON object.
@@ -62,10 +136,12 @@ pub(super) struct Line<'t> {
     pub(super) frame: &'t Frame,
     /// The whole line, or the message of an object.
     pub(super) message: Cow<'t, str>,
+    /// The fields of the object. Empty for a line of text.
     pub(super) json: Fields<'t>,
 }
 
 impl<'t> Line<'t> {
+    /// Parses the line as JSON if it is an object, and finds its message.
     pub(super) fn of(frame: &'t Frame) -> Self {
         let rest = &frame.text[frame.stamp_bytes..];
         let mut json = rest
@@ -73,8 +149,10 @@ impl<'t> Line<'t> {
             .then(|| json::record(rest.as_bytes(), 1).ok())
             .flatten()
             .unwrap_or_default();
-        // Elasticsearch and Kibana wrap each document.
-        if let Some((_, Datum::Map(document))) = json.iter_mut().find(|it| it.0.text() == Some("_source")) {
+        // Elasticsearch and Kibana wrap each document: `{"_index":"app","_source":{"message":"…"}}`.
+        if let Some((_, Datum::Map(document))) =
+            json.iter_mut().find(|(name, _)| name.text() == Some("_source"))
+        {
             json = std::mem::take(document);
         }
         let message = MESSAGE_KEYS.iter().find_map(|key| Some(lookup(&json, key)?.text()?.to_owned()));
@@ -83,45 +161,54 @@ impl<'t> Line<'t> {
 
     /// Returns the values of the line's JSON and of its framing at every depth, without the message.
     fn named_values(&self) -> impl Iterator<Item = (String, Datum<'_>)> {
-        let own = leaves(&self.json).into_iter().filter(|it| !MESSAGE_KEYS.contains(&&*it.0));
+        let own = leaves(&self.json).into_iter().filter(|(path, _)| !MESSAGE_KEYS.contains(&path.as_str()));
         let framing = self.frame.fields.iter().map(|(name, value)| (name.clone(), value.as_str().into()));
         own.map(|(path, value)| (path, value.clone())).chain(framing)
     }
 
-    /// Returns the most complete of the line's timestamps, and of equal ones the program's own.
+    /// Returns the timestamp of the line, as it is written.
+    ///
+    /// A line may have both the program's and a collector's, as in
+    /// `2025-03-04T09:00:41Z 10:00:00,000 Obtained lock x`. The more complete one wins, because hosts cannot
+    /// be compared without the date and the zone. Of equal ones the program's wins, because a collector may
+    /// stamp a line late.
     pub(super) fn time(&self, options: &Options) -> Option<Datum<'_>> {
         if let (Some(time), Some(TimeSource::Collector)) = (&self.frame.time, options.time_source) {
             return Some(time.as_str().into());
         }
-        let rank = |time: &Datum<'_>| {
-            let scale = match (&options.time_format, time.text().filter(|it| it.contains(':'))) {
-                (Some(format), _) => formatted(&time.plain(), format).map(|it| it.1),
-                (None, Some(text)) => stamp(text).map(|it| it.1),
-                (None, None) => Some(Scale::Absolute),
-            };
-            let scales = [Scale::Absolute, Scale::Local, Scale::Yearless, Scale::Dateless];
-            scales.iter().position(|it| Some(*it) == scale).unwrap_or(scales.len())
+        let is_time_field = |name: &Datum<'_>| {
+            name.text().and_then(Meaning::of).is_some_and(|meaning| meaning.field == Field::Time)
         };
-        let is_time =
-            |name: &Datum<'_>| name.text().and_then(Meaning::of).is_some_and(|it| it.field == Field::Time);
-        let mut times: Vec<Datum<'_>> =
-            self.json.iter().filter(|it| is_time(&it.0)).map(|it| it.1.clone()).collect();
-        if times.is_empty() {
-            let is_stamp = |it: &(String, Datum<'_>)| {
-                it.1.text().is_some_and(|it| it.contains(':'))
-                    && rank(&it.1) < 4
-                    && !announces_other_time(&it.0)
+        // In order of preference, which decides between equally complete ones.
+        let mut candidates: Vec<Datum<'_>> =
+            self.json.iter().filter(|(name, _)| is_time_field(name)).map(|(_, time)| time.clone()).collect();
+        if candidates.is_empty() {
+            // The time may be under a name that is not known, as in `{"asctime":"2025-03-04 09:00:00,120"}`.
+            let is_timestamp = |(name, value): &(String, Datum<'_>)| {
+                value.text().is_some_and(|text| text.contains(':'))
+                    && completeness_rank(value, options) < SCALES_BY_COMPLETENESS.len()
+                    && !announces_other_time(name)
             };
-            times.extend(self.named_values().find(is_stamp).map(|it| it.1));
-            // Beside a collector's time, a later one belongs to the message.
-            let is_header = |at: usize| (self.frame.time.is_none() && times.is_empty()) || at <= 1;
-            let own = time_in(self.own_text(), options).filter(|it| is_header(it.0));
-            times.splice(..0, own.map(|it| Datum::Text(it.1.into())));
+            candidates.extend(self.named_values().find(is_timestamp).map(|(_, time)| time));
+            // If the line has a time elsewhere, one in the middle of the text is part of the message.
+            let has_no_other_time = self.frame.time.is_none() && candidates.is_empty();
+            if let Some(time) = time_in(self.own_text(), options)
+                && (has_no_other_time || time.is_leading())
+            {
+                candidates.insert(0, Datum::Text(time.text.into()));
+            }
         }
-        // A log viewer has converted the times of all hosts to one zone.
-        let position = if self.frame.kind == Some(TABLE) { 0 } else { times.len() };
-        times.splice(position..position, self.frame.time.as_deref().map(Datum::from));
-        if times.len() == 1 { times.pop() } else { times.into_iter().min_by_key(rank) }
+        if let Some(collector_time) = self.frame.time.as_deref() {
+            // A log viewer has converted the times of all hosts to one zone, so the column of its export
+            // comes first.
+            let position = if self.frame.kind == Some(TABLE) { 0 } else { candidates.len() };
+            candidates.insert(position, collector_time.into());
+        }
+        // Ranking parses the timestamp, which a single candidate can be spared.
+        if candidates.len() == 1 {
+            return candidates.pop();
+        }
+        candidates.into_iter().min_by_key(|time| completeness_rank(time, options))
     }
 
     /// Returns the message without the timestamp that a collector may have added.
@@ -129,56 +216,72 @@ impl<'t> Line<'t> {
         if self.json.is_empty() { &self.frame.text[self.frame.stamp_bytes..] } else { &self.message }
     }
 
-    /// Returns the container, process and thread that wrote the line. `header` is the text before its message.
+    /// Returns the container, process and thread that wrote the line. `header` is the text before its
+    /// message.
     pub(super) fn writer(&self, header: &str) -> Fields<'_> {
-        let mut fields: Fields<'_> =
-            self.frame.writer.iter().map(|it| ("container".into(), it.as_str().into())).collect();
-        let parts = self.named_values().filter(|it| Part::of(&it.0).is_some());
-        fields.extend(parts.map(|(name, value)| (Datum::Text(name.into()), value)));
-        // The headers of klog and of Spring Boot.
-        let known =
+        let mut fields: Fields<'_> = self
+            .frame
+            .writer
+            .iter()
+            .map(|container| ("container".into(), container.as_str().into()))
+            .collect();
+        let identifying = self.named_values().filter(|(name, _)| Part::of(name).is_some());
+        fields.extend(identifying.map(|(name, value)| (Datum::Text(name.into()), value)));
+        // klog has the process ID (group 1):
+        //     I0304 09:00:00.000000 7 leaderelection.go:258]
+        // Spring Boot has the process ID (group 2), perhaps the application, and the thread (group 3):
+        //     INFO 12221 --- [billing] [   scheduling-1]
+        let known_headers =
             pattern!(r"[IWEF][0-9]{4} [0-9:.]+ +([0-9]+) | ([0-9]+) --- (?:\[[^\]]*\] )?\[ *([^\]]+)\]");
-        let (pid, thread) = match known.captures(header) {
+        let (pid, thread) = match known_headers.captures(header) {
             Some(found) => (
-                found.get(1).or(found.get(2)).map(|it| it.as_str()),
-                found.get(3).map(|it| it.as_str().to_owned()),
+                found.get(1).or(found.get(2)).map(|pid| pid.as_str()),
+                found.get(3).map(|thread| thread.as_str().to_owned()),
             ),
+            // A time in brackets, as in `[Mar 4 09:00:00]`, must not pass for a thread.
             None => (None, thread(&unused::without_times(header))),
         };
         for (name, value) in [("pid", pid.map(str::to_owned)), ("thread", thread)] {
-            let is_new = !fields.iter().any(|it| it.0.text() == Some(name));
-            fields.extend(value.filter(|_| is_new).map(|it| (name.into(), Datum::Text(it.into()))));
+            // A named field overrides a guess from the header.
+            let is_new = !fields.iter().any(|(known, _)| known.text() == Some(name));
+            fields.extend(value.filter(|_| is_new).map(|value| (name.into(), Datum::Text(value.into()))));
         }
         fields
     }
 
-    /// Returns everything else in the line, whose operation stands between `header` and `tail`: as a field what `--field`
-    /// names, and the rest for the reader to weigh. `more` are the words that may continue the name of the lock.
-    pub(super) fn others(
+    /// Returns the rest of a line whose operation stands between `header` and `tail`.
+    ///
+    /// The values that `--field` names become fields of the record. The others become annotations, which
+    /// `unmapped` searches for a date, a zone, a refusal or a client's ID. `rest_of_name` has the words that
+    /// may continue the name of the lock.
+    pub(super) fn other_fields(
         &self,
         header: &str,
         tail: &str,
-        more: Option<&str>,
+        rest_of_name: Option<&str>,
         options: &Options,
     ) -> Annotated<'_> {
         let header = header.strip_prefix(&self.frame.text[..self.frame.stamp_bytes]).unwrap_or(header);
-        let is_only = self.frame.time.is_none() && self.json.is_empty();
-        let (mut beside, mut own_time) = (Vec::new(), None);
+        let has_no_other_time = self.frame.time.is_none() && self.json.is_empty();
+        let (mut date_and_zone, mut own_time) = (Vec::new(), None);
         if let Some(found) = find(header) {
-            if is_only || self.time(options).is_some_and(|time| time.plain() == found.text()) {
-                beside = unused::beside(header, found);
+            if has_no_other_time || self.time(options).is_some_and(|time| time.plain() == found.text()) {
+                // This is the record's time, so the words around it may be its date and its zone.
+                date_and_zone = unused::date_and_zone(header, found);
             } else if !announces_other_time(&header[..found.span.start]) {
+                // The record has another time. This one is kept to show whether the collector was late.
                 own_time = Some(found.text());
             }
         }
-        let words = beside
+        let words = date_and_zone
             .into_iter()
             .chain(unused::words(header, tail))
-            .chain(more.map(|words| (unused::REST_OF_NAME.to_owned(), words.to_owned())))
+            .chain(rest_of_name.map(|words| (unused::REST_OF_NAME.to_owned(), words.to_owned())))
             .map(|(name, word)| (name, Datum::Text(word.into())));
         let all = self.named_values().chain(words).map(|(name, value)| (Datum::Text(name.into()), value));
         let (fields, unused): (Fields<'_>, Fields<'_>) =
-            all.partition(|it| is_requested(&it.0.plain(), options));
+            all.partition(|(name, _)| is_requested(&name.plain(), options));
+        // `Locked 'job', lock will be held at most until 2025-03-04T02:10:00Z`
         let deadline = find(tail).map(|time| time.text());
         Annotated {
             fields,
@@ -186,14 +289,16 @@ impl<'t> Line<'t> {
         }
     }
 
-    /// Returns all fields of a JSON line, and those of its framing that it lacks.
-    pub(super) fn whole(&self) -> Annotated<'_> {
-        let means = |name: &Datum<'_>, fields: &[Field]| {
-            name.text().and_then(Meaning::of).is_some_and(|it| fields.contains(&it.field))
+    /// Returns a JSON line as a record. The framing supplies the container, and the time if the line has
+    /// none.
+    pub(super) fn to_record(&self) -> Annotated<'_> {
+        let is_time_field = |name: &Datum<'_>| {
+            let meaning = name.text().and_then(Meaning::of);
+            meaning.is_some_and(|meaning| [Field::Time, Field::Start, Field::End].contains(&meaning.field))
         };
-        let has_time = self.json.iter().any(|it| means(&it.0, &[Field::Time, Field::Start, Field::End]));
-        let time = self.frame.time.as_deref().filter(|_| !has_time).map(|it| ("time".into(), it.into()));
-        let writer = self.frame.writer.as_deref().map(|it| ("container_id".into(), it.into()));
+        let has_time = self.json.iter().any(|(name, _)| is_time_field(name));
+        let time = self.frame.time.as_deref().filter(|_| !has_time).map(|time| ("time".into(), time.into()));
+        let writer = self.frame.writer.as_deref().map(|writer| ("container_id".into(), writer.into()));
         let framing =
             self.frame.fields.iter().map(|(name, value)| (name.as_str().into(), value.as_str().into()));
         Annotated {
@@ -207,7 +312,8 @@ impl<'t> Line<'t> {
         if self.json.is_empty() { Cow::Borrowed(&self.message) } else { flattened(&self.json).into() }
     }
 
-    /// Returns `true` if the line may report that a lock changed hands.
+    /// Returns `true` if the line may report that a lock changed hands. `is_known` accepts the names of
+    /// locks.
     pub(super) fn suggests_operation(&self, is_known: impl Fn(&str) -> bool) -> bool {
         if self.json.is_empty() {
             suggests_operation(&self.message, || mentions(&self.message, &is_known))
@@ -216,7 +322,8 @@ impl<'t> Line<'t> {
         }
     }
 
-    /// Returns a number that grows with the time of the line. It counts seconds, unless that is a number in another unit.
+    /// Returns a number that grows with the time of the line. It counts seconds, except that a numeric
+    /// timestamp keeps its own unit.
     pub(super) fn seconds(&self, options: &Options) -> Option<f64> {
         let time = self.time(options)?;
         let written = time.text().filter(|text| text.contains(':')).and_then(stamp);
@@ -224,21 +331,27 @@ impl<'t> Line<'t> {
     }
 }
 
-/// Follows the times of all lines, because the lock's own may be too far apart to show that the clock was put back.
+/// A detector for the end of daylight saving time in timestamps without a zone.
+///
+/// It follows every line, because the lock's own may be too far apart to show the change. A grant at `02:40`
+/// and its release at `02:48` look 8 minutes apart, unless lines at `02:45` and then `02:13` lie between
+/// them.
 #[derive(Default)]
 pub(super) struct LocalClock {
     previous_ns: Option<i64>,
+    /// Whether some line had a time that is not a local one, which ends the search.
     has_zone: bool,
 }
 
 impl LocalClock {
     /// Returns `true` if the time of a line has gone back as it does when daylight saving time ends.
     pub(super) fn goes_back(&mut self, line: &Line<'_>, options: &Options) -> bool {
+        // With `--order`, the user has settled how the lines are ordered.
         if self.has_zone || options.order.is_some() {
             return false;
         }
         let Some(time) = line.time(options) else { return false };
-        let Some((ns, _)) = time.text().and_then(stamp).filter(|it| it.1 != Scale::Absolute) else {
+        let Some((ns, _)) = time.text().and_then(stamp).filter(|(_, scale)| *scale != Scale::Absolute) else {
             self.has_zone = true;
             return false;
         };
@@ -246,9 +359,13 @@ impl LocalClock {
     }
 }
 
-/// Returns the first name in square brackets other than a level, or else the first number, as log4net writes a thread.
+/// Guesses the thread from the square brackets in a header.
 fn thread(header: &str) -> Option<String> {
-    let names = pattern!(r"\[ *([A-Za-z][^\]]*?) *\]").captures_iter(header).filter_map(|it| it.get(1));
+    // The first name that is not a level: `worker-1` in `[INFO] [worker-1]`.
+    let mut names =
+        pattern!(r"\[ *([A-Za-z][^\]]*?) *\]").captures_iter(header).filter_map(|found| found.get(1));
+    // Otherwise a number, as log4net writes it: `12` in `INFO [12]`. A word before the bracket, as in
+    // `app[12]`, rules it out.
     let number = || pattern!(r"(?:^|[ \]])\[ *([1-9][0-9]*) *\]").captures(header)?.get(1);
-    names.into_iter().find(|it| !is_level(it.as_str())).or_else(number).map(|it| it.as_str().to_owned())
+    names.find(|name| !is_level(name.as_str())).or_else(number).map(|thread| thread.as_str().to_owned())
 }

@@ -1,4 +1,8 @@
-//! The error for a text in no known format: one of its lines, and a pattern to start from.
+//! Builds the error for a text in no known format: one of its lines, and patterns to start from.
+//!
+//! For `09:00:00 [a] Acquired lock orders`, it suggests
+//! `\b(?<acquire>Acquired)\W+lock\W+(?<lock>[\w/.:-]*\w)`. Users paste the suggestion, so it captures a word
+//! as the lock only if the message marks it as a name.
 
 use regex::Match;
 
@@ -13,6 +17,7 @@ use crate::read::{CONTINUE, STOP};
 
 const GRANTS: [&str; 6] = ["acquired", "obtained", "locked", "granted", "got", "took"];
 const RELEASES: [&str; 7] = ["releasing", "unlocking", "released", "unlocked", "freed", "dropped", "release"];
+const LOCK_NOUNS: [&str; 3] = ["lock", "lease", "mutex"];
 /// Words between a verb and the name of the lock.
 const FILLERS: [&str; 9] = ["lock", "lease", "mutex", "the", "a", "on", "for", "distributed", "name"];
 /// Words that are no name, and that may follow one.
@@ -39,16 +44,35 @@ const OTHER_WORDS: [&str; 20] = [
     "and",
 ];
 
+/// A line of the log that the error may quote.
+struct Sample {
+    number: u64,
+    message: String,
+}
+
+/// The first line that looks like a grant, or like a release, and a pattern that reads it.
+struct Example {
+    line: Sample,
+    pattern: String,
+}
+
+/// Returns an error that states `problem`, and suggests patterns for the first grant and release in `source`.
 pub(super) fn error(problem: &str, source: &Source<'_>) -> Error {
-    let (mut first, mut examples) = (None, [None, None]);
+    let mut first_line: Option<Sample> = None;
+    // Those of a grant and of a release.
+    let mut examples: [Option<Example>; 2] = [None, None];
     let scan = source.open().map_err(Error::from).and_then(|input| {
         unwrap(input, &mut Assumptions::default(), &mut |number, frame| {
             let message = Line::of(frame).message;
-            first.get_or_insert_with(|| (number, message.to_string()));
+            let sample = || Sample { number, message: message.to_string() };
+            first_line.get_or_insert_with(sample);
             if suggests_operation(&message, || true) {
                 let kinds = [("acquire", &GRANTS[..]), ("release", &RELEASES)];
-                for (example, (group, verbs)) in examples.iter_mut().zip(kinds).filter(|it| it.0.is_none()) {
-                    *example = pattern(&message, group, verbs).map(|it| (number, message.to_string(), it));
+                for (example, (group, verbs)) in examples.iter_mut().zip(kinds) {
+                    if example.is_none() {
+                        *example = pattern(&message, group, verbs)
+                            .map(|pattern| Example { line: sample(), pattern });
+                    }
                 }
             }
             if examples.iter().all(Option::is_some) { STOP } else { CONTINUE }
@@ -57,10 +81,11 @@ pub(super) fn error(problem: &str, source: &Source<'_>) -> Error {
     if let Err(error) = scan {
         return error;
     }
-    let shown =
-        examples.iter().flatten().map(|it| (it.0, &it.1)).next().or(first.as_ref().map(|it| (it.0, &it.1)));
-    let (number, text) = shown.map_or((1, String::new()), |(number, text)| (number, quoted(text)));
-    if first.as_ref().is_some_and(|it| pattern!(r#"^[0-9:.]+ \[[0-9]+ [^ ]+\] "\w+""#).is_match(&it.1)) {
+    let shown = examples.iter().flatten().map(|example| &example.line).next().or(first_line.as_ref());
+    let (number, text) = shown.map_or((1, String::new()), |line| (line.number, quoted(&line.message)));
+    // `09:00:00.123 [0 10.0.0.1:4000] "SET" …`
+    let is_monitor = |line: &Sample| pattern!(r#"^[0-9:.]+ \[[0-9]+ [^ ]+\] "\w+""#).is_match(&line.message);
+    if first_line.as_ref().is_some_and(is_monitor) {
         return Error::new(format!(
             "this looks like Redis MONITOR output, but its times are not in seconds\n\
              since 1970. Line {number} is:\n  {text}\n\
@@ -68,10 +93,12 @@ pub(super) fn error(problem: &str, source: &Source<'_>) -> Error {
         ));
     }
     let defaults = [r"(?<acquire>acquired) lock (?<lock>\S+)", r"(?<release>released) lock (?<lock>\S+)"];
-    let patterns =
-        examples.iter().zip(defaults).map(|(found, default)| found.as_ref().map_or(default, |it| &it.2));
-    let mut flags: String = patterns.map(|it| format!("\n  --pattern '{it}'")).collect();
-    if examples.iter().flatten().any(|it| !it.2.contains("<lock>")) {
+    let patterns = examples
+        .iter()
+        .zip(defaults)
+        .map(|(example, default)| example.as_ref().map_or(default, |example| &example.pattern));
+    let mut flags: String = patterns.map(|pattern| format!("\n  --pattern '{pattern}'")).collect();
+    if examples.iter().flatten().any(|example| !example.pattern.contains("<lock>")) {
         flags += "\nIf there are several locks, also capture their names with (?<lock>…).";
     }
     Error::new(format!(
@@ -80,36 +107,45 @@ pub(super) fn error(problem: &str, source: &Source<'_>) -> Error {
 }
 
 /// Builds a pattern from a message's verb and, if the message marks one as such, the name of the lock.
+/// Returns `None` if the message has none of `verbs`.
 fn pattern(message: &str, group: &str, verbs: &[&str]) -> Option<String> {
-    // Anything but a letter is left to a character class, so that no text of the log can end the shell's quotes.
+    // Anything but a letter is left to a character class, so that no text of the log can end the shell's
+    // quotes.
     const NAME: &str = r"(?<lock>[\w/.:-]*\w)";
     let words: Vec<Match<'_>> = pattern!(r"\w(?:[\w/.:-]*\w)?").find_iter(message).collect();
-    let is = |list: &[&str], index: usize| {
-        words.get(index).is_some_and(|it| list.contains(&&*it.as_str().to_lowercase()))
+    let is_among = |list: &[&str], index: usize| {
+        words.get(index).is_some_and(|word| list.contains(&&*word.as_str().to_lowercase()))
     };
-    let verb = (0..words.len()).find(|it| is(verbs, *it))?;
+    let verb = (0..words.len()).find(|index| is_among(verbs, *index))?;
     let marker = format!(r"\b(?<{group}>{})", words[verb].as_str());
-    if verb >= 2 && is(&FILLERS[..3], verb - 2) && !is(&OTHER_WORDS, verb - 1) {
+    // The name precedes the verb in `Lock orders acquired`, but not in `Lock successfully acquired`.
+    if verb >= 2 && is_among(&LOCK_NOUNS, verb - 2) && !is_among(&OTHER_WORDS, verb - 1) {
         return Some(format!(r"{}\W+{NAME}\W+{marker}", words[verb - 2].as_str()));
     }
-    let name = (verb + 1..).find(|it| !is(&FILLERS, *it))?;
-    let phrase = words[verb + 1..name].iter().fold(marker, |all, it| format!(r"{all}\W+{}", it.as_str()));
+    let name = (verb + 1..).find(|index| !is_among(&FILLERS, *index))?;
+    let phrase = words[verb + 1..name]
+        .iter()
+        .fold(marker, |phrase, filler| format!(r"{phrase}\W+{}", filler.as_str()));
+    // The name has a key in `Acquired lock; RedisLock [lockKey=jobs:mail]`.
     let key = pattern!(r#"(?i)\b((?:lock|mutex|lease)_?(?:key|name|id)?|key|resource)=["']?\w"#);
     if let Some(found) = key.captures(&message[words[verb].end()..]) {
         let marker = format!(r"\b(?<{group}>{})", words[verb].as_str());
         return Some(format!(r"{marker}\b.*?\b{}=\W?{NAME}", &found[1]));
     }
+    // Otherwise the first word after the fillers may be the name: it is in `Acquired lock 'orders' quickly`
+    // and in `Acquired lock orders in 3 ms`, but not in `Acquired lock successfully` or
+    // `Acquired lock owner=7`.
     let is_name = words.get(name).is_some_and(|word| {
         let (before, after) = (&message[words[name - 1].end()..word.start()], &message[word.end()..]);
         let is_quoted = before.ends_with(['\'', '"', '[', '`']) && after.starts_with(['\'', '"', ']', '`']);
         // In `lock for job mail`, the first word is only the kind of the name.
         let ends_phrase = !after.starts_with([' ', '='])
             || name + 1 == words.len()
-            || is(&OTHER_WORDS, name + 1)
+            || is_among(&OTHER_WORDS, name + 1)
             || after.starts_with(" (");
         let is_plain =
             [" ", ": "].contains(&before) && !after.starts_with('=') && !word.as_str().ends_with("fully");
-        is_quoted || (is_plain && ends_phrase && !is(&OTHER_WORDS, name))
+        is_quoted || (is_plain && ends_phrase && !is_among(&OTHER_WORDS, name))
     });
     Some(if is_name { format!(r"{phrase}\W+{NAME}") } else { phrase })
 }

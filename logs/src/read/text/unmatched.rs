@@ -1,7 +1,18 @@
-//! Judges the lines that no pattern matches, by what their writer does before and after them.
+//! Classifies the lines that no `--pattern` matches, by what their writer does before and after them.
 //!
-//! A line that looks like an operation is a gap, with two exceptions. One that its writer's grant follows announces an
-//! attempt. One between its writer's grant and release cannot hide a holder.
+//! A line that looks like an operation is a gap, which prevents a pass, because it may be a grant in other
+//! words. Healthy logs have such lines too, so there are two exceptions:
+//!
+//! ```text
+//! [a] Obtaining lock x    an attempt: its writer's grant or refusal follows
+//! [a] Obtained lock x     (matched)
+//! [a] Releasing lock x    enclosed: it lies within its writer's hold, so it cannot hide a holder
+//! [b] Stole lock x        a gap
+//! [a] Dropped lock x      (matched)
+//! ```
+//!
+//! `pattern` passes on both the matched and the unmatched lines. Attempts are recognised per kind of line, so
+//! this module only collects the evidence, and `Assumptions::report_unread` decides after the last file.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
@@ -17,9 +28,9 @@ use crate::read::mention::{Mention, has_noun};
 use crate::read::phrase::{mentions, possible_names, suggests_operation, takes_over, without_names};
 use crate::skipped::Skipped;
 
-/// Number of writers and of holds that are followed.
-const FOLLOWED_MAX: usize = 10_000;
-/// Number of recent lines that may wait for their writer's grant.
+/// Number of writers and of holds that are tracked. It bounds the memory.
+const TRACKED_MAX: usize = 10_000;
+/// Number of recent lines that may wait for their writer's grant. Each matched line scans all of them.
 const PENDING_MAX: usize = 256;
 
 /// The client of a matched line.
@@ -31,41 +42,48 @@ pub(super) struct Client {
     pub(super) names: Vec<String>,
 }
 
-/// A line that no pattern matches.
-struct Remark {
-    /// The writer according to the line's header, and according to its framing alone.
-    writers: [String; 2],
+/// A line that no pattern matches, but that may be an operation.
+struct SuspectLine {
+    /// The writer according to the line's header and framing.
+    writer_by_header: String,
+    /// The writer without what the header suggests, as a matched line has it if groups capture the client.
+    writer_by_framing: String,
     content: String,
-    /// The first known lock that it names, or else nothing, which is the name of the lock if patterns capture none.
+    /// The first known lock that it names. Empty if it names none, as is the name of the lock if patterns
+    /// capture none.
     lock: String,
+    /// The key of its kind: see `Mention::wording`.
     wording: String,
+    /// Its time: see [`Line::seconds`].
     seconds: Option<f64>,
 }
 
-impl Remark {
+impl SuspectLine {
     /// Returns `true` if the client has written the line. Its captured names must be in `part` of the line.
     fn is_by(&self, client: &Client, part: &str) -> bool {
-        let [by_header, by_framing] = &self.writers;
-        let writer = if client.names.is_empty() { by_header } else { by_framing };
+        let writer = if client.names.is_empty() { &self.writer_by_header } else { &self.writer_by_framing };
         *writer == client.writer && client.names.iter().all(|name| has_name(part, name))
     }
 
-    /// Returns the words before any that is about the lock. A client that is named later may be the writer's rival.
-    fn lead(&self) -> String {
+    /// Returns the words before any that is about the lock. A client that is named later may be the writer's
+    /// rival, as `worker-a` is in `worker-b stole lock x from worker-a`.
+    fn leading_words(&self) -> String {
         let is_neutral =
             |word: &&str| !(*word == self.lock && !word.is_empty() || suggests_operation(word, || true));
-        Vec::from_iter(possible_names(&self.content).take_while(is_neutral)).join(" ")
+        possible_names(&self.content).take_while(is_neutral).collect::<Vec<_>>().join(" ")
     }
 }
 
+/// A grant whose release has not been read yet.
 struct Hold {
     client: Client,
-    /// The holder's lines that look like operations, and the time of the last.
+    /// The holder's lines that look like operations.
     suspects: Option<Skipped>,
+    /// The time of the last of them.
     seconds: Option<f64>,
 }
 
-/// What the lines of one file have shown so far.
+/// The holds and suspect lines that one file has shown so far.
 #[derive(Default)]
 pub(super) struct Unmatched {
     /// The writers that the headers of matched lines name.
@@ -73,7 +91,7 @@ pub(super) struct Unmatched {
     /// The latest grant of each lock, until its release.
     holds: BTreeMap<String, Hold>,
     /// The suspect lines whose writers have had no operation on their lock since.
-    pending: VecDeque<Remark>,
+    pending: VecDeque<SuspectLine>,
 }
 
 /// Returns `true` for a character that may continue the name of a client.
@@ -81,30 +99,37 @@ pub(super) fn is_in_name(c: char) -> bool {
     c.is_alphanumeric() || "-_".contains(c)
 }
 
+/// Returns `true` if a text has `name` as a whole word, so that `worker-1` is not found in `worker-12`.
 fn has_name(text: &str, name: &str) -> bool {
     text.match_indices(name)
         .any(|(at, _)| !text[..at].ends_with(is_in_name) && !text[at + name.len()..].starts_with(is_in_name))
 }
 
-/// Splits a message into its header and its sentence, at the last separator or level before it speaks of a lock.
-fn split<'m>(message: &'m str, locks: &Locks) -> (&'m str, &'m str) {
+/// Splits a message into its header and its sentence, at the last separator or level before it speaks of a
+/// lock. The words of a logger's name must not count as the writer's, as in
+/// `INFO c.e.LockService - Waiting for lock x`.
+fn split_header<'m>(message: &'m str, locks: &Locks) -> (&'m str, &'m str) {
     let names_lock = |text: &str| mentions(text, |name| locks.contains(name));
     let is_named = names_lock(message);
     let is_noun = |word: &str| word.chars().all(char::is_alphabetic) && has_noun(word);
     let is_header = |text: &str| if is_named { !names_lock(text) } else { !mentions(text, is_noun) };
-    let marks = pattern!(r"\]| [-:|] |\.[A-Za-z_]+: |(?-u:\b)[A-Z]{3,}(?-u:\b)").find_iter(message);
-    let separators =
-        marks.filter(|mark| !mark.as_str().starts_with(char::is_uppercase) || is_level(mark.as_str()));
+    // `]`, ` - `, ` : `, ` | `, the end of a logger's name as in `app.locks: `, or a word in capitals that is
+    // a level.
+    let candidates = pattern!(r"\]| [-:|] |\.[A-Za-z_]+: |(?-u:\b)[A-Z]{3,}(?-u:\b)").find_iter(message);
+    let separators = candidates
+        .filter(|found| !found.as_str().starts_with(char::is_uppercase) || is_level(found.as_str()));
     let end =
         separators.map(|separator| separator.end()).take_while(|&end| is_header(&message[..end])).last();
     message.split_at(end.unwrap_or(0))
 }
 
 impl Unmatched {
-    /// Follows who holds a lock, from the fields of a matched line.
-    pub(super) fn follow(
+    /// Tracks who holds a lock, from the fields of a matched line, and settles the suspect lines that this
+    /// explains. `seconds` returns the time of the line.
+    pub(super) fn observe_operation(
         &mut self,
-        (lock, client): (&str, Client),
+        lock: &str,
+        client: Client,
         fields: &Fields<'_>,
         seconds: impl Fn() -> Option<f64>,
         remarks: &mut Assumptions,
@@ -112,17 +137,19 @@ impl Unmatched {
         let value = |name| lookup(fields, name).and_then(Datum::text);
         let is_acquire = value("f") == Some("acquire");
         let is_grant = is_acquire && value("type") == Some("ok");
-        if client.names.is_empty() && self.writers.len() < FOLLOWED_MAX {
+        if client.names.is_empty() && self.writers.len() < TRACKED_MAX {
             self.writers.insert(client.writer.clone());
         }
         remarks.kinds.grants += u64::from(is_grant);
+        // A suspect line waits only for its writer's next operation. If that is an acquire, the line
+        // announced it.
         let mut answered = BTreeSet::new();
-        self.pending.retain(|remark| {
+        self.pending.retain(|suspect| {
             let is_own =
-                (remark.lock == lock || remark.lock.is_empty()) && remark.is_by(&client, &remark.content);
-            // Log viewers export the newest line first.
-            if is_own && is_acquire && remark.seconds <= seconds() {
-                answered.insert(remark.wording.clone());
+                (suspect.lock == lock || suspect.lock.is_empty()) && suspect.is_by(&client, &suspect.content);
+            // The times are compared because log viewers export the newest line first.
+            if is_own && is_acquire && suspect.seconds <= seconds() {
+                answered.insert(suspect.wording.clone());
             }
             !is_own
         });
@@ -132,6 +159,7 @@ impl Unmatched {
                 kind.grants += u64::from(is_grant);
             }
         }
+        // A holder's suspect lines are harmless only if its own release follows them.
         let is_release = value("f") == Some("release");
         if (is_grant || is_release)
             && let Some(hold @ Hold { suspects: Some(_), .. }) = self.holds.remove(lock)
@@ -142,30 +170,34 @@ impl Unmatched {
                 remarks.leave_all_unread(hold.suspects);
             }
         }
-        if is_grant && self.holds.len() < FOLLOWED_MAX {
+        if is_grant && self.holds.len() < TRACKED_MAX {
             self.holds.insert(lock.to_owned(), Hold { client, suspects: None, seconds: None });
         }
     }
 
-    /// Classifies a line in which a known client speaks of a lock that another holds. Returns `None` for any other line.
-    fn of_rival(&self, parts: &Fields<'_>, sentence: &str) -> Option<Rival> {
-        let (writer, named_holder) =
-            (summary(parts), sentence.rsplit_once(" by ").map_or("", |(_, name)| name));
-        let is_held_by_rival =
+    /// Classifies a line in which a known client speaks of a lock that another holds. Returns `None` for any
+    /// other line. `writer_fields` are the container, process and thread of the line.
+    fn of_rival(&self, writer_fields: &Fields<'_>, sentence: &str) -> Option<Rival> {
+        let writer = summary(writer_fields);
+        let is_held_by_other =
             |name: &str| self.holds.get(name).is_some_and(|hold| hold.client.writer != writer);
-        if !(self.writers.contains(&writer) && mentions(sentence, is_held_by_rival)) {
+        if !(self.writers.contains(&writer) && mentions(sentence, is_held_by_other)) {
             return None;
         }
-        if mentions(named_holder, |word| parts.iter().any(|(_, part)| part.text() == Some(word))) {
+        // `[b] Lock x is held by b` has a waiter's words, but names its own writer as the holder.
+        let named_holder = sentence.rsplit_once(" by ").map_or("", |(_, name)| name);
+        if mentions(named_holder, |word| writer_fields.iter().any(|(_, part)| part.text() == Some(word))) {
             return Some(Rival::MayTakeOver);
         }
         Rival::of(&without_names(sentence, |name| self.holds.contains_key(name)))
     }
 
-    /// Judges the line of this number.
+    /// Classifies the line of this number, which no pattern matches, and accounts for it in `remarks` if it
+    /// concerns a lock.
     pub(super) fn read(
         &mut self,
-        (number, line): (u64, &Line<'_>),
+        number: u64,
+        line: &Line<'_>,
         locks: &Locks,
         options: &Options,
         remarks: &mut Assumptions,
@@ -176,12 +208,15 @@ impl Unmatched {
             return Reading::Ignored(UNRELATED);
         }
         let mention = Mention::of(&content, is_lock);
-        let (header, sentence) = split(&line.message, locks);
-        let (parts, nameless) = (line.writer(header), without_names(sentence, is_lock));
-        // The holder may be in another file, and a client that defies it may never have had a grant.
+        let (header, sentence) = split_header(&line.message, locks);
+        let writer_fields = line.writer(header);
+        let nameless = without_names(sentence, is_lock);
+        // `Could not get lock x, running the job` is suspect whoever wrote it. The holder may be in another
+        // file, and a client that defies it may never have had a grant.
         let defies = mention.is_explicit && defies_refusal(&nameless);
-        let rival = if defies { Some(Rival::MayTakeOver) } else { self.of_rival(&parts, sentence) };
+        let rival = if defies { Some(Rival::MayTakeOver) } else { self.of_rival(&writer_fields, sentence) };
         let is_attempt = is_attempt(&nameless);
+        // `Waiting for lock x` shows that a file without operations is a standby's.
         let is_waiter = is_attempt && has_noun(sentence) && Rival::of(&nameless) == Some(Rival::Waits);
         remarks.attempts += u64::from(is_waiter && (mention.is_explicit || locks.is_empty()));
         if !is_suggestive && rival.is_none_or(|rival| rival == Rival::Waits) {
@@ -189,33 +224,41 @@ impl Unmatched {
             return Reading::Counted;
         }
         mention.quote(number, remarks);
-        let named = BTreeSet::from_iter(possible_names(&content).filter(|name| is_lock(name)));
-        let remark = Remark {
-            writers: [summary(&parts), summary(&line.writer(""))],
+        let named_locks: BTreeSet<_> = possible_names(&content).filter(|name| is_lock(name)).collect();
+        let suspect = SuspectLine {
+            writer_by_header: summary(&writer_fields),
+            writer_by_framing: summary(&line.writer("")),
             content: content.to_string(),
-            lock: named.first().copied().unwrap_or_default().to_owned(),
+            lock: named_locks.first().copied().unwrap_or_default().to_owned(),
             wording: mention.wording,
             seconds: line.seconds(options),
         };
-        // The threads of a process may share one name, and one of them may take the lock from another.
-        let may_be_enclosed = named.len() <= 1 && !takes_over(&nameless);
-        let is_own = |hold: &&mut Hold| may_be_enclosed && remark.is_by(&hold.client, &remark.lead());
-        if let Some(hold) = self.holds.get_mut(&remark.lock).filter(is_own) {
+        // A hold of one lock does not excuse a line about a second. Nor does it excuse a takeover, because
+        // the threads of a process may share one name, and one of them may take the lock from another.
+        let may_be_enclosed = named_locks.len() <= 1 && !takes_over(&nameless);
+        let is_own =
+            |hold: &&mut Hold| may_be_enclosed && suspect.is_by(&hold.client, &suspect.leading_words());
+        if let Some(hold) = self.holds.get_mut(&suspect.lock).filter(is_own) {
             Skipped::add(&mut hold.suspects, number, &content);
-            hold.seconds = remark.seconds;
-        } else if let Some(kind) = remarks.kinds.get(&remark.wording) {
+            hold.seconds = suspect.seconds;
+        } else if let Some(kind) = remarks.kinds.get(&suspect.wording) {
+            // The line stays suspect unless its kind turns out to announce attempts.
             Skipped::add(&mut kind.suspects, number, &content);
             kind.claims_more |= !is_attempt || rival == Some(Rival::MayTakeOver);
-            self.pending.push_front(remark);
+            self.pending.push_front(suspect);
             self.pending.truncate(PENDING_MAX);
         } else {
+            // There are too many kinds to collect evidence on another.
             remarks.leave_unread(number, &content);
         }
         Reading::Counted
     }
 
-    /// Ends the file. A line of a holder that never releases may show that its hold lasted longer.
+    /// Ends the file. A line of a holder that never releases is a gap, because it may show that the hold
+    /// lasted longer.
     pub(super) fn finish(self, remarks: &mut Assumptions) {
-        self.holds.into_values().for_each(|hold| remarks.leave_all_unread(hold.suspects));
+        for hold in self.holds.into_values() {
+            remarks.leave_all_unread(hold.suspects);
+        }
     }
 }

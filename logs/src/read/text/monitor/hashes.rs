@@ -1,6 +1,18 @@
 //! Reads a re-entrant lock in a hash, such as Redisson's, whose only field is its owner.
 //!
-//! Its scripts write only after they have tested the key, so their calls show each result, and nothing is replayed.
+//! Its scripts write only after they have tested the key, so their calls show each result, and nothing is
+//! replayed. For the key `k` and the owner `O`, the calls of one script are:
+//!
+//! ```text
+//! exists k, hincrby k O 1, pexpire k 5000       a grant
+//! exists k, hexists k O, pttl k                 a refusal
+//! hexists k O, pexpire k 5000                   a renewal
+//! hexists k O, hincrby k O -1, del k            the last release
+//! hexists k O                                   a release or a renewal that came too late
+//! ```
+//!
+//! `monitor` passes in every request. Counters and semaphores use similar scripts, so only [`Hashes::finish`]
+//! decides which keys are locks.
 
 use std::collections::BTreeMap;
 
@@ -9,15 +21,19 @@ use rustc_hash::{FxHashMap, FxHashSet};
 use super::keys::expiry_us;
 use super::{Command, Operation};
 
-/// What a script has done for an owner.
+/// Number of recent steps on a key among which the owner of a script is sought. It bounds the work for each
+/// request.
+const RECENT_STEPS: usize = 64;
+
+/// The effect of one script on one key.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Effect {
-    /// It has counted the owner in. `may_reenter` unless it found that the key did not exist.
+    /// It has incremented the owner's count. `may_reenter` unless it found that the key did not exist.
     Grant {
         may_reenter: bool,
     },
     Renewal,
-    /// It has counted the owner out, and deleted the lock if that `is_last`.
+    /// It has decremented the owner's count, and deleted the lock if that `is_last`.
     Release {
         is_last: bool,
     },
@@ -27,6 +43,7 @@ enum Effect {
     },
 }
 
+/// One run of a script on a key that may be a lock.
 struct Step {
     line: u64,
     time_us: i64,
@@ -37,15 +54,18 @@ struct Step {
     lease_us: Option<i64>,
 }
 
+/// The scripts that have run so far.
 #[derive(Default)]
 pub(super) struct Hashes {
+    /// The steps of each key, in order.
     steps: FxHashMap<String, Vec<Step>>,
     /// The index of each script, by its source or its digest.
     scripts: FxHashMap<String, usize>,
-    /// What each script does when it succeeds.
+    /// The effect of each script when it succeeds, which shows what a miss of that script was meant to do.
     purposes: FxHashMap<usize, Effect>,
     /// The lock of each key that its scripts keep beside it, such as a queue of waiters.
     companions: FxHashMap<String, String>,
+    /// Number of steps of all keys.
     items: usize,
 }
 
@@ -60,11 +80,12 @@ pub(super) struct HashLocks {
     pub(super) refused: u64,
 }
 
-/// Returns the effect of a script's calls on one key, with the owner if they name it. `None` if they are not a lock's.
+/// Returns the effect of a script's calls on one key, with the owner if they name it. `None` if they are not
+/// a lock's.
 fn effect<'c>(calls: &[&'c Command]) -> Option<(Effect, Option<&'c str>)> {
     let is_test = |call: &&&Command| ["exists", "hexists", "pttl", "ttl"].contains(&call.word(0));
-    let tests = Vec::from_iter(calls.iter().take_while(is_test));
-    let tested = tests.iter().find(|call| call.word(0) == "hexists").map(|call| call.word(2));
+    let tests: Vec<_> = calls.iter().take_while(is_test).collect();
+    let tested_owner = tests.iter().find(|call| call.word(0) == "hexists").map(|call| call.word(2));
     let tests_key = tests.iter().any(|call| call.word(0) == "exists");
     let writes =
         calls[tests.len()..].iter().map(|call| match (call.word(0), call.word(3), call.words.len()) {
@@ -74,49 +95,59 @@ fn effect<'c>(calls: &[&'c Command]) -> Option<(Effect, Option<&'c str>)> {
             ("expire" | "pexpire", ..) => ("expire", None),
             _ => ("other", None),
         });
-    let effect = match Vec::from_iter(writes)[..] {
+    let effect = match writes.collect::<Vec<_>>()[..] {
         [("enter", owner), ("expire", _)] if tests_key => {
-            return Some((Effect::Grant { may_reenter: tested.is_some() }, owner));
+            return Some((Effect::Grant { may_reenter: tested_owner.is_some() }, owner));
         }
-        [] => Effect::Miss { is_owner_test: tested.is_some() && tests.len() == 1 },
-        _ if tested.is_none() => return None,
+        [] => Effect::Miss { is_owner_test: tested_owner.is_some() && tests.len() == 1 },
+        // A lock's script renews or releases only after it has checked the owner.
+        _ if tested_owner.is_none() => return None,
         [("expire", _)] => Effect::Renewal,
         [("leave", _)] | [("leave", _), ("expire", _)] => Effect::Release { is_last: false },
         [("delete", _)] | [("leave", _), ("delete", _)] => Effect::Release { is_last: true },
         _ => return None,
     };
-    Some((effect, tested))
+    Some((effect, tested_owner))
 }
 
 impl Hashes {
+    /// Returns the number of items that are kept in memory.
     pub(super) fn len(&self) -> usize {
         self.items + self.companions.len()
     }
 
-    /// Applies a client's command, which is followed by those of its script. Returns the keys that it used as locks.
+    /// Applies a client's command, which is followed by those of its script. Returns the keys that it used as
+    /// locks.
     pub(super) fn apply(&mut self, request: &[Command]) -> Vec<String> {
         let Some((origin, inner)) = request.split_first() else { return Vec::new() };
         let mut by_key = BTreeMap::<String, Vec<&Command>>::new();
-        inner.iter().for_each(|call| by_key.entry(call.key(1)).or_default().push(call));
+        for call in inner {
+            by_key.entry(call.key(1)).or_default().push(call);
+        }
         let mut used = Vec::new();
         for (name, calls) in &by_key {
             let Some((effect, owner)) = effect(calls) else { continue };
+            // An owner is an argument of the script. The first three words are `EVALSHA`, the script and the
+            // number of keys.
             let is_passed = |owner: &&str| origin.words.iter().skip(3).any(|argument| argument == owner);
             // A release that finds no key may stop before it names its owner.
-            let recent =
-                || self.steps.get(name)?.iter().rev().take(64).map(|step| &*step.owner).find(is_passed);
+            let recent = || {
+                self.steps.get(name)?.iter().rev().take(RECENT_STEPS).map(|step| &*step.owner).find(is_passed)
+            };
             let Some(owner) = owner.or_else(recent).filter(is_passed).map(str::to_owned) else { continue };
             let next = self.scripts.len();
             let script = *self.scripts.entry(origin.word(1).to_owned()).or_insert(next);
             if !matches!(effect, Effect::Miss { .. }) {
                 self.purposes.insert(script, effect);
             }
+            // A grant's last call is its `PEXPIRE`.
             let lease_us = calls.last().and_then(|call| Some(expiry_us(call)? - call.time_us));
             let step = Step { line: origin.line, time_us: origin.time_us, owner, script, effect, lease_us };
             self.steps.entry(name.clone()).or_default().push(step);
             self.items += 1;
-            let beside = by_key.keys().filter(|other| *other != name && other.contains(calls[0].word(1)));
-            self.companions.extend(beside.map(|other| (other.clone(), name.clone())));
+            // A companion has the lock's key in its name, as in `latch:{k}:O`.
+            let companions = by_key.keys().filter(|other| *other != name && other.contains(calls[0].word(1)));
+            self.companions.extend(companions.map(|other| (other.clone(), name.clone())));
             used.push(name.clone());
         }
         used
@@ -134,12 +165,13 @@ impl Hashes {
         let scripts_of = |accepts: &dyn Fn(&&Vec<Step>) -> bool| -> FxHashSet<usize> {
             self.steps.values().filter(accepts).flatten().map(|step| step.script).collect()
         };
-        let (of_locks, of_shared) = (scripts_of(&is_lock), scripts_of(&|steps| has_two_owners(steps)));
+        let (lock_scripts, semaphore_scripts) =
+            (scripts_of(&is_lock), scripts_of(&|steps| has_two_owners(steps)));
         let mut locks = HashLocks::default();
         // The log may show only the grant or only the release of a key, but its script is known from another.
         for (name, steps) in &self.steps {
             let uses = |scripts: &FxHashSet<usize>| steps.iter().any(|step| scripts.contains(&step.script));
-            if uses(&of_locks) && !uses(&of_shared) {
+            if uses(&lock_scripts) && !uses(&semaphore_scripts) {
                 locks.add(name, steps, &self.purposes);
             }
         }
@@ -164,15 +196,19 @@ fn has_two_owners(steps: &[Step]) -> bool {
 }
 
 impl HashLocks {
+    /// Adds the operations of one lock. A re-entry and an inner release count as renewals, so that the hold
+    /// lasts from the outermost grant to the last release.
     fn add(&mut self, name: &str, steps: &[Step], purposes: &FxHashMap<usize, Effect>) {
         self.names.insert(name.to_owned());
-        // How often each owner that has appeared believes that it holds the lock.
-        let (mut depths, mut latest) = (FxHashMap::<&str, u32>::default(), None);
+        // The depth to which each owner that has appeared believes that it holds the lock.
+        let mut depths = FxHashMap::<&str, u32>::default();
+        let mut latest_holder = None;
         for Step { line, time_us, owner, script, effect, lease_us } in steps {
             let (is_new, depth) = (!depths.contains_key(&**owner), depths.entry(owner).or_default());
+            // An owner that first appears without a grant may have held the lock since before the log.
             let believes = *depth > 0 || is_new;
             // A request that comes too late has no effect, but shows that its client was still working.
-            let meant = match (*effect, purposes.get(script)) {
+            let intended = match (*effect, purposes.get(script)) {
                 (Effect::Miss { .. }, Some(Effect::Grant { .. })) => {
                     self.refused += 1;
                     continue;
@@ -185,9 +221,10 @@ impl HashLocks {
                 | (Effect::Miss { is_owner_test: true }, None) => Effect::Renewal,
                 (effect, _) => effect,
             };
-            let (f, new_depth) = match meant {
+            let (f, new_depth) = match intended {
+                // This is re-entry, unless another owner has had the lock in between.
                 Effect::Grant { may_reenter: true }
-                    if *depth > 0 && latest.is_none_or(|last| last == owner) =>
+                    if *depth > 0 && latest_holder.is_none_or(|last| last == owner) =>
                 {
                     ("renewed", *depth + 1)
                 }
@@ -198,7 +235,7 @@ impl HashLocks {
                 Effect::Miss { .. } => continue,
             };
             *depth = new_depth;
-            latest = if f == "acquired" { Some(owner) } else { latest };
+            latest_holder = if f == "acquired" { Some(owner) } else { latest_holder };
             let (line, time_us, client, key) = (*line, *time_us, owner.clone(), name.to_owned());
             let lease_us = lease_us.filter(|_| f == "acquired");
             self.operations.push(Operation { line, time_us, client, f, key, lease_us });

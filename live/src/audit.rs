@@ -1,7 +1,27 @@
 //! Finds the defects of a lock library by injecting a fault at each of its requests in turn.
+//!
+//! An experiment runs copies of the client against new servers. Client A suffers the fault, and client B is
+//! its rival. Each is an *adapter*, a child process that calls the library. A *tap* in the proxy records
+//! every request and the changes that it makes to the server's *records*: its keys, rows and locks.
+//!
+//! For a library that releases with a plain `DEL`, and a lease of 1 s:
+//!
+//! ```text
+//! profile     without a fault, an acquire sends SET NX PX, and a release sends DEL
+//! experiment  one of the plan: delay the release's DEL until B holds the lock
+//! script      0.01 s  A acquires the lock
+//!             0.04 s  A calls release, and the proxy holds back its DEL
+//!             1.06 s  A's key has expired, and B acquires the lock
+//!             1.11 s  the proxy delivers the DEL, which deletes B's key
+//! invariants  A's release has changed B's lock within B's lease, which fails `release-owner`
+//! queue       repeats the experiment with new processes
+//! card        the finding has recurred, so the check is reported as failed, with those steps as evidence
+//! ```
+//!
+//! [`Auditor`] is the entry point. `docs/audit.md` defines the checks.
 
-// The layers, from the bottom: log and finding; profile; experiment; trial; invariants; script; outcome; coverage
-// and card; queue; session.
+// The layers, from the bottom: timing, log and finding; profile; experiment; trial; invariants; script;
+// outcome; coverage and card; queue; session.
 mod behaviour;
 mod card;
 mod coverage;
@@ -15,6 +35,7 @@ mod profile;
 mod queue;
 mod script;
 mod session;
+mod timing;
 mod trial;
 
 use std::sync::Mutex;
@@ -35,7 +56,13 @@ use finding::span;
 use log::{CLIENTS, Phase};
 use profile::Profile;
 use queue::Queue;
-use session::{LEASES, Session};
+use session::{LEASE_MAX, LEASE_MIN, Session};
+
+/// The largest number of processors for which the default number of parallel experiments grows.
+const PROCESSORS_MAX: usize = 4;
+/// The largest number of parallel experiments per processor for a Java client. Starting more virtual machines
+/// would take longer than their experiments.
+const JAVA_PER_PROCESSOR_MAX: usize = 3;
 
 /// An audit of one lock client.
 #[derive(Debug)]
@@ -47,7 +74,8 @@ pub struct Auditor {
 }
 
 impl Auditor {
-    /// Prepares an audit. Unless it is given, the number of `parallel` experiments follows from that of `processors`.
+    /// Prepares an audit. Unless it is given, the number of `parallel` experiments follows from that of
+    /// `processors`.
     ///
     /// # Errors
     /// Fails if the lease is out of range, or if the servers can fail over.
@@ -61,6 +89,8 @@ impl Auditor {
         if subject.server == Some(Kind::RedisCluster) {
             subject.server = Some(Kind::RedisShards);
         }
+        // The default lease, and the number of parallel experiments per processor. An experiment mostly
+        // waits, but starts its own servers, so fewer fit if those are many or heavy.
         let (lease_s, per_processor) = match subject.server {
             None | Some(Kind::Redis | Kind::Valkey) => (1, 6),
             Some(Kind::Redlock | Kind::RedisCluster | Kind::RedisShards | Kind::Postgres) => (1, 3),
@@ -81,19 +111,18 @@ impl Auditor {
             }
         };
         let lease = lease.unwrap_or(Duration::from_secs(lease_s));
-        if !(LEASES.0..=LEASES.1).contains(&lease) {
-            let (low, high) = (span(LEASES.0), span(LEASES.1));
+        if !(LEASE_MIN..=LEASE_MAX).contains(&lease) {
+            let (low, high) = (span(LEASE_MIN), span(LEASE_MAX));
             return Err(Error::Refused(format!("an audit needs a lease of {low} to {high}\nchange --lease")));
         }
-        // Starting more virtual machines would take longer than their experiments.
         let is_java = matches!(subject.launch, Launch::Module(module) if module.is_java());
-        let per_processor = if is_java { per_processor.min(3) } else { per_processor };
-        let parallel = parallel.unwrap_or(processors.min(4) * per_processor).max(1);
+        let per_processor = if is_java { per_processor.min(JAVA_PER_PROCESSOR_MAX) } else { per_processor };
+        let parallel = parallel.unwrap_or(processors.min(PROCESSORS_MAX) * per_processor).max(1);
         Ok(Self { subject, lease, parallel, processors: processors.max(1) })
     }
 
-    /// Runs the experiments, and calls `progress` with the numbers of finished and planned ones. If `stop` is set, the
-    /// audit is interrupted and contains the findings so far.
+    /// Runs the experiments, and calls `progress` with the numbers of finished and planned ones. If `stop` is
+    /// set, the audit is interrupted and contains the findings so far.
     ///
     /// # Errors
     /// Fails if a server or library is missing or fails, or if the client does not work without faults.
@@ -112,6 +141,7 @@ impl Auditor {
         let result = session.run();
         audit.interrupted = stop.load(Ordering::Relaxed);
         let (card, profile) = (&lock(&session.queue).card, &session.profile);
+        // An interrupted audit still reports its findings, provided that its first experiment has finished.
         let Some(cycle) = card.last(&Experiment::Cycle).filter(|_| result.is_ok() || audit.interrupted)
         else {
             return Err(result.err().filter(|_| !audit.interrupted).unwrap_or(Error::Interrupted));
@@ -131,13 +161,15 @@ impl Auditor {
         audit.behaviour = behaviour::measure(profile, &card.outcomes, &audit.results);
         audit.experiments = card.all().count() as u64;
         audit.adapter_errors = card.adapter_errors();
-        audit.adapter_crashed =
-            card.outcomes.iter().any(|it| it.has_crashed && !it.observations.doubts.is_empty());
+        audit.adapter_crashed = card
+            .outcomes
+            .iter()
+            .any(|outcome| outcome.has_crashed && !outcome.observations.inconclusive.is_empty());
         if !profile.renews
             && profile.adapter.renews.is_none()
-            && !card.has_futile_renewal()
+            && !card.has_ineffective_renewal()
             && profile.granted.is_some()
-            && profile.targets.iter().any(|it| it.phase == Phase::Renew)
+            && profile.targets.iter().any(|target| target.phase == Phase::Renew)
         {
             let note = "The client sends requests while it holds the lock, but none tries to extend it. If it is meant \
                         to renew, add \"renews\": true to the response to setup.";
@@ -152,7 +184,8 @@ impl Auditor {
         Ok(audit)
     }
 
-    /// Builds the library's module, if it has one. If that fails, a script of the same name stands in, with a note.
+    /// Builds the library's compiled adapter (its module), if it has one. If the build fails and a shipped
+    /// script has the same name, uses that script instead, and adds a note.
     fn built_subject(&self, stop: &AtomicBool, notes: &mut Vec<String>) -> Result<Subject, Error> {
         let mut subject = self.subject.clone();
         let Some(module) = Module::named(subject.name()) else { return Ok(subject) };
@@ -161,7 +194,7 @@ impl Auditor {
             (Ok(()), _) => subject.launch = Launch::Module(module),
             (Err(error), Launch::Shipped(_)) => notes.push(format!(
                 "The library was audited through a command-line tool, because its own adapter could not be built: {}",
-                Vec::from_iter(error.to_string().lines().take(2)).join(" ")
+                error.to_string().lines().take(2).collect::<Vec<_>>().join(" ")
             )),
             (Err(error), _) => return Err(error.into()),
         }

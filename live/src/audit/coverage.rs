@@ -1,4 +1,7 @@
-//! The checks, uses and faults that an audit leaves out.
+//! The reasons for which a check does not apply to a client.
+//!
+//! They follow from the client's [`Profile`]. `card` reports such a check as not tested, and quotes the
+//! reason.
 
 use fencepost_scenarios::audit::Check;
 use fencepost_scenarios::internal::is_election_check;
@@ -15,15 +18,16 @@ pub(super) fn other_kind(check: Check, profile: &Profile) -> Option<&'static str
     }
 }
 
+/// Returns the reason if the client or its server lacks what the check needs, or `None` if the check applies.
 pub(super) fn why_not_applicable(
     check: Check,
     profile: &Profile,
-    has_futile_renewal: bool,
+    has_ineffective_renewal: bool,
 ) -> Option<&'static str> {
     use Check::*;
     let adapter = &profile.adapter;
     let no_renewal = match () {
-        () if has_futile_renewal => "No renewal has kept the lock.",
+        () if has_ineffective_renewal => "No renewal has kept the lock.",
         () if profile.extends() => "The client renews only on request.",
         () => "The client does not renew.",
     };

@@ -1,4 +1,18 @@
-//! The list of experiments.
+//! The list of experiments, and the plan that selects them for a client.
+//!
+//! `Experiment::plan` crosses the requests in the client's [`Profile`] with the faults. The `DEL` of a
+//! release, for example, gives these experiments:
+//!
+//! ```text
+//! Hold, HoldRequest    the DEL arrives while B holds the lock, or after B has released it
+//! Hold, HoldResponse   its response arrives after B has acquired the lock
+//! HoldAndReset         it is delayed until B holds the lock, and A's connections are then reset
+//! Lose                 the connection closes before the DEL, or before its response
+//! Kill                 A is killed once the server has run it
+//! ```
+//!
+//! `script` has the steps of each experiment. This module also names the check that each one is meant to
+//! decide, and words its fault for the report.
 
 mod election;
 mod usage;
@@ -12,6 +26,12 @@ use crate::tap::Interference;
 pub(super) use election::{ElectionFault, Role};
 pub(super) use usage::Usage;
 
+/// The smallest number of Redlock's five servers that make a majority.
+const MAJORITY: usize = 3;
+/// The largest number of Redlock's five servers that a client must be able to do without.
+pub(super) const MINORITY: usize = 2;
+
+/// A scenario with at most one fault. A suffers the fault, and B is its rival.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum Experiment {
     /// The clients pass the lock back and forth without a fault.
@@ -27,13 +47,10 @@ pub(super) enum Experiment {
     /// A extends its lock by hand after B has taken it.
     LateExtension(Rival),
     /// A releases the lock while a request or response of its renewal is delayed.
-    ReleaseInRenewal {
-        target: Target,
-        delay: Interference,
-        acquires_again: bool,
-    },
+    ReleaseInRenewal { target: Target, delay: Interference, acquires_again: bool },
+    /// The clients use several threads, lock names or waiters.
     Usage(Usage),
-    /// A is a candidate in this role.
+    /// A is a candidate of a leader election, and suffers this fault in this role.
     Election(Role, ElectionFault),
     /// A is killed while it holds the lock or, with a target, once the server has run that request.
     Kill(Option<Target>),
@@ -41,10 +58,10 @@ pub(super) enum Experiment {
     Lose(Target, Interference),
     /// The servers respond to the writes of this phase with errors.
     Refusal(Phase),
-    /// B takes the lock while A is out of touch.
+    /// B takes the lock while A is paused or cannot reach the servers.
     Outage(Outage, Rival),
-    /// A waits for B's lock and is paused or, with a target, delayed at that request. B releases the lock and acquires
-    /// it again.
+    /// A waits for B's lock and is paused or, with a target, delayed at that request. B releases the lock and
+    /// acquires it again.
     StaleWaiter(Option<Target>),
     /// A is killed while it waits for B's lock.
     DeadWaiter,
@@ -60,7 +77,7 @@ pub(super) enum Experiment {
     ServersDown(usize),
 }
 
-/// The way in which A loses touch with the servers.
+/// The fault that keeps A from the servers for longer than its lease.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum Outage {
     Pause,
@@ -70,8 +87,8 @@ pub(super) enum Outage {
     Restart,
     /// A partition that begins at a request or at its response.
     Hold(Target, Interference),
-    /// A partition that begins at a request, and ends with a reset of A's connections. It takes a client without a
-    /// timeout down its error path while B holds the lock.
+    /// A partition that begins at a request, and ends with a reset of A's connections. It takes a client
+    /// without a timeout down its error path while B holds the lock.
     HoldAndReset(Target),
     /// A partition that begins at a request with which A takes over from a dead holder.
     HoldTakeover(Target),
@@ -90,7 +107,9 @@ impl Outage {
 /// B's state when A's outage ends.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Rival {
+    /// B holds the lock, so a stale request of A can damage B's lock.
     Holds,
+    /// The lock is free again, so a stale renewal of A can retake it unnoticed.
     HasReleased,
 }
 
@@ -98,35 +117,47 @@ impl Experiment {
     /// A restart that also takes the lock from A.
     pub(super) const HELD_RESTART: Self = Self::Outage(Outage::Restart, Rival::Holds);
 
+    /// The election without a fault, from which a candidate's requests are traced.
     pub(super) const CALM_ELECTION: Self = Self::Election(Role::Leader, ElectionFault::None);
 
     /// Returns the experiments that follow the traces, the slowest first.
     pub(super) fn plan(profile: &Profile) -> Vec<Self> {
         use Interference::*;
         if profile.adapter.is_election {
-            return election::plan(profile).into_iter().map(|(role, it)| Self::Election(role, it)).collect();
+            return election::plan(profile)
+                .into_iter()
+                .map(|(role, fault)| Self::Election(role, fault))
+                .collect();
         }
         let mut plan =
-            Vec::from([Rival::Holds, Rival::HasReleased].map(|it| Self::Outage(Outage::Pause, it)));
+            Vec::from([Rival::Holds, Rival::HasReleased].map(|rival| Self::Outage(Outage::Pause, rival)));
         plan.extend(Usage::plan(profile).map(Self::Usage));
         plan.extend(profile.renews.then_some(Self::LongHold));
         if profile.extends() {
             plan.extend([Rival::Holds, Rival::HasReleased].map(Self::LateExtension));
         }
+        // The other faults need the audit's own servers and proxies.
         let Some(kind) = profile.server else { return plan };
         plan.extend([Self::HELD_RESTART, Self::IdleRestart, Self::Outage(Outage::Partition, Rival::Holds)]);
         plan.extend(
-            profile.takeover.iter().map(|it| Self::Outage(Outage::HoldTakeover(it.clone()), Rival::Holds)),
+            profile
+                .takeover
+                .iter()
+                .map(|target| Self::Outage(Outage::HoldTakeover(target.clone()), Rival::Holds)),
         );
-        let later =
-            profile.targets.windows(2).filter(|it| it[0].phase == it[1].phase && it[1].phase != Phase::Check);
-        let pauses = later.map(|it| Outage::PauseBefore(it[1].clone()));
+        // A pause between two requests of one phase exposes a check that is not atomic with its write, such
+        // as a `GET` and then a `DEL`. A stalled link would end that call with a timeout instead.
+        let consecutive = profile
+            .targets
+            .windows(2)
+            .filter(|pair| pair[0].phase == pair[1].phase && pair[1].phase != Phase::Check);
+        let pauses = consecutive.map(|pair| Outage::PauseBefore(pair[1].clone()));
         for pause in pauses.chain(profile.before_takeover.iter().cloned().map(Outage::PauseTakeover)) {
             let may_retake = matches!(&pause, Outage::PauseBefore(target) if target.phase.maintains());
             plan.extend(may_retake.then(|| Self::Outage(pause.clone(), Rival::HasReleased)));
             plan.push(Self::Outage(pause, Rival::Holds));
         }
-        for target in profile.targets.iter().filter(|it| it.phase == Phase::Renew && profile.renews) {
+        for target in profile.targets.iter().filter(|target| target.phase == Phase::Renew && profile.renews) {
             for delay in [DelayRequest, DelayResponse] {
                 let race =
                     |acquires_again| Self::ReleaseInRenewal { target: target.clone(), delay, acquires_again };
@@ -139,12 +170,12 @@ impl Experiment {
             refused.filter(|_| profile.uses_redis() && profile.is_release_effective).map(Self::Refusal),
         );
         plan.push(Self::StaleWaiter(None));
-        plan.extend(profile.waiting.iter().map(|it| Self::StaleWaiter(Some(it.clone()))));
+        plan.extend(profile.waiting.iter().map(|target| Self::StaleWaiter(Some(target.clone()))));
         plan.extend((kind == Kind::Redlock && profile.has_tokens).then_some(Self::RotatingMajority));
         plan.extend(profile.uses_redis().then_some(Self::FlushScripts));
         plan.extend((profile.uses_redis() && profile.has_tokens).then_some(Self::Idle));
         plan.extend((kind == Kind::Redlock).then_some(Self::Outage(Outage::PartialPartition, Rival::Holds)));
-        let targets = || profile.targets.iter().filter(|it| it.phase != Phase::Check).cloned();
+        let targets = || profile.targets.iter().filter(|target| target.phase != Phase::Check).cloned();
         for (hold, rival) in
             [(HoldRequest, Rival::Holds), (HoldRequest, Rival::HasReleased), (HoldResponse, Rival::Holds)]
         {
@@ -157,10 +188,14 @@ impl Experiment {
         // These cost an adapter process, whose successor would have to start.
         plan.extend(targets().map(|target| Self::Kill(Some(target))));
         plan.extend(profile.is_release_effective.then_some(Self::DeadWaiter));
-        plan.extend([2, 3].map(Self::ServersDown).into_iter().filter(|_| kind == Kind::Redlock));
+        plan.extend(
+            [MINORITY, MAJORITY].map(Self::ServersDown).into_iter().filter(|_| kind == Kind::Redlock),
+        );
         plan
     }
 
+    /// Returns `true` for the traces without a fault. A client that crashes or hangs in one cannot be
+    /// audited.
     pub(super) fn is_fault_free(&self) -> bool {
         matches!(
             self,
@@ -168,6 +203,7 @@ impl Experiment {
         )
     }
 
+    /// Returns the number of clients to set up.
     pub(super) fn clients(&self) -> usize {
         match self {
             Self::Usage(Usage::WaitingClients) => CLIENTS.len(),
@@ -206,7 +242,7 @@ impl Experiment {
             ) => owner_check(target.phase),
             Self::Idle | Self::RotatingMajority => Check::TokenOrder,
             Self::FlushScripts => Check::ScriptFlush,
-            Self::ServersDown(..3) => Check::MinorityDown,
+            Self::ServersDown(..MAJORITY) => Check::MinorityDown,
             Self::ServersDown(_) => Check::Quorum,
         }
     }
@@ -220,7 +256,7 @@ impl Experiment {
         }
     }
 
-    /// Returns a clause that follows "when".
+    /// Describes the fault in a clause that follows "when".
     pub(super) fn condition(&self) -> String {
         match self {
             Self::Cycle | Self::Overstay | Self::Extension => "there is no fault".to_owned(),
@@ -266,6 +302,7 @@ impl Experiment {
     }
 }
 
+/// Names the message that a fault hits, as in "a response of A's release".
 fn request(target: &Target, fault: Interference) -> String {
     format!(
         "a {} of A's {}",

@@ -1,4 +1,9 @@
 //! Runs one experiment, and decides how far its results can be trusted.
+//!
+//! A worker of `session` passes in a new [`Trial`]. Its script runs, `invariants` judges the log, and the
+//! outcome goes to the queue. Meanwhile, the machine's *lag* is measured: the longest delay of a timer or
+//! request. If B has missed a limit of 250 ms while a timer was 300 ms late, the machine may be to blame, so
+//! the check is inconclusive instead of failed.
 
 use std::collections::BTreeMap;
 use std::sync::mpsc::{self, RecvTimeoutError};
@@ -8,10 +13,11 @@ use std::time::{Duration, Instant};
 use fencepost_scenarios::audit::Check;
 
 use super::experiment::Experiment;
-use super::finding::{Observations, span};
+use super::finding::{Inconclusive, Observations, span};
 use super::log::{A, B, Log, Mark, Phase, name};
 use super::profile::{has_second_attempt, trace};
-use super::trial::{Abort, HANG, Trial};
+use super::timing::LAG_TOLERANCE;
+use super::trial::{Abort, HANG_TIMEOUT, Trial};
 use super::{invariants, script};
 use crate::adapter::Ready;
 use crate::error::Error;
@@ -32,13 +38,16 @@ pub(super) struct ExperimentOutcome {
 }
 
 impl ExperimentOutcome {
+    /// Runs an experiment's script, and judges its log.
+    ///
     /// # Errors
     /// Fails if a server fails, if the client does not work without a fault, or if the trial is cancelled.
     pub(super) fn of(experiment: &Experiment, mut trial: Trial<'_>) -> Result<Self, Error> {
-        trial.begin_proof();
+        trial.begin_evidence();
         let (result, timer_lag) = with_lag(|| script::run(&mut trial, experiment));
         let has_crashed = matches!(result, Err(Abort::Crashed(_)));
-        let doubt = result.map_or_else(|abort| judge_abort(abort, experiment, &mut trial), |()| Ok(None))?;
+        let abort_reason =
+            result.map_or_else(|abort| judge_abort(abort, experiment, &mut trial), |()| Ok(None))?;
         trial.cluster.iter().try_for_each(|cluster| cluster.verify())?;
         let (log, mut observations) = (trial.current_log(), std::mem::take(&mut trial.observations));
         match experiment {
@@ -49,15 +58,17 @@ impl ExperimentOutcome {
             Experiment::Removal(_) | Experiment::Election(..) => {}
             _ => invariants::judge(&log, trial.profile, &mut observations),
         }
+        // A failed read may hide a change of the lock, but is expected of a server that the experiment has
+        // stopped.
         let has_stopped_servers =
-            log.marks.iter().any(|it| matches!(it.1, Mark::Restart | Mark::KillServers(_)));
-        let gap = (log.traffic.has_gap && !has_stopped_servers)
+            log.marks.iter().any(|timed| matches!(timed.mark, Mark::Restart | Mark::KillServers(_)));
+        let gap_reason = (log.traffic.has_gap && !has_stopped_servers)
             .then(|| "the server's state could not be read".to_owned());
-        observations
-            .doubts
-            .extend(doubt.into_iter().chain(gap).map(|reason| (experiment.main_check(), reason)));
+        for reason in abort_reason.into_iter().chain(gap_reason) {
+            observations.inconclusive.push(Inconclusive { check: experiment.main_check(), reason });
+        }
         let lag = timer_lag.max(request_lag(&log));
-        let is_late = lag > trial.profile.lease() / 8;
+        let is_late = lag > LAG_TOLERANCE.of(trial.profile.lease());
         let mut outcome = Self {
             experiment: experiment.clone(),
             log,
@@ -70,29 +81,41 @@ impl ExperimentOutcome {
         Ok(outcome)
     }
 
-    /// Turns the results that the machine's `lag` could explain into doubts.
+    /// Makes the results that the machine's `lag` could explain inconclusive.
     fn discount(&mut self, lag: Duration, lease: Duration) {
         let reason = format!("the machine was {} late; lower --parallel or raise --lease", span(lag));
-        let Observations { passed, findings, doubts, .. } = &mut self.observations;
-        for finding in findings.extract_if(.., |it| it.tolerance.is_some_and(|it| lag > it)) {
+        let Observations { passed, findings, inconclusive, .. } = &mut self.observations;
+        for finding in
+            findings.extract_if(.., |finding| finding.tolerance.is_some_and(|tolerance| lag > tolerance))
+        {
             passed.remove(&finding.check);
-            doubts.push((finding.check, reason.clone()));
+            inconclusive.push(Inconclusive { check: finding.check, reason: reason.clone() });
         }
-        let spoilt = match self.experiment {
+        // Lag can also spoil a run that has no finding. An inconclusive run is retried.
+        let undecided = match self.experiment {
             _ if !self.is_late => return,
             // The attempts of a client that rejects a late grant would pass for the steps of one acquire.
             Experiment::Cycle if has_retried_first_acquire(&self.log) => Check::AcquireOwner,
             // A missed renewal would pass for a client that does not renew.
             Experiment::Overstay if self.log.tenures().len() > 1 => Check::RenewOwner,
-            // B releases the lock half a lease after the fault, so a wrong grant that is reported later looks right.
-            Experiment::StaleWaiter(_) if lag > lease / 2 && findings.is_empty() => Check::Exclusion,
+            // B releases the lock half a lease after the fault, so a wrong grant that is reported later looks
+            // right.
+            Experiment::StaleWaiter(_)
+                if lag > script::STALE_WAITER_WINDOW.of(lease) && findings.is_empty() =>
+            {
+                Check::Exclusion
+            }
             _ => return,
         };
-        doubts.push((spoilt, reason));
+        inconclusive.push(Inconclusive { check: undecided, reason });
     }
 }
 
-/// Returns the reason, if any, to doubt the main check of a script that ended early. Records a hang as a finding.
+/// Returns the reason for which a script that ended early leaves its main check inconclusive, or `None` if it
+/// does not. Records a hang as a finding.
+///
+/// # Errors
+/// Fails if the audit cannot go on, as when the client does not work even without a fault.
 fn judge_abort(
     abort: Abort,
     experiment: &Experiment,
@@ -102,9 +125,10 @@ fn judge_abort(
         Abort::Interrupted => Err(Error::Interrupted),
         Abort::FixedName => Err(Error::FixedName),
         Abort::Broken(error) => Err(error.into()),
-        // A client that stumbles over a missing record needs that record.
+        // A client that crashes or hangs without a record needs that record.
         Abort::Crashed(_) | Abort::Hung(..) if matches!(experiment, Experiment::Removal(_)) => Ok(None),
-        // An adapter has to survive only timeouts and lost connections. The card lists this fault as not tried.
+        // An adapter has to survive only timeouts and lost connections. The card lists this fault as not
+        // tried.
         Abort::Crashed(_) if matches!(experiment, Experiment::Refusal(_)) => Ok(None),
         Abort::NoLeader(problem) if experiment.is_fault_free() => Err(Error::NoGrant(problem)),
         Abort::Crashed(error) if experiment.is_fault_free() => Err(error.into()),
@@ -116,7 +140,7 @@ fn judge_abort(
         }
         Abort::Hung(client, phase) => {
             let problem =
-                format!("{}'s {} does not return within {}", name(client), phase.name(), span(HANG));
+                format!("{}'s {} does not return within {}", name(client), phase.name(), span(HANG_TIMEOUT));
             if experiment.is_fault_free() {
                 return Err(Error::Refused(format!(
                     "without any fault, {problem}\nrespond to each request with a newline and a flush, and return \
@@ -140,36 +164,47 @@ fn judge_abort(
     }
 }
 
-/// Returns `true` if a client has an open transaction while the server keeps another client's request waiting. The
-/// lock on an uncommitted row is not among the records.
+/// Returns `true` if a client has an open transaction while the server keeps another client's request
+/// waiting. The lock on an uncommitted row is not among the records.
 fn has_open_transaction(log: &Log, client: usize) -> bool {
-    let (own, others): (Vec<_>, Vec<_>) = log.traffic.exchanges.iter().partition(|it| it.client == client);
-    let latest =
-        BTreeMap::from_iter(own.iter().filter_map(|it| Some((it.session, it.responses.last()?.summary))));
-    latest.values().any(|it| it.is_in_transaction)
-        && others.iter().any(|it| it.delivered.is_some() && it.ended.is_none())
+    let (own, others): (Vec<_>, Vec<_>) =
+        log.traffic.exchanges.iter().partition(|exchange| exchange.client == client);
+    // A later response replaces an earlier one on the same connection.
+    let last_responses: BTreeMap<_, _> = own
+        .iter()
+        .filter_map(|exchange| Some((exchange.session, exchange.responses.last()?.summary)))
+        .collect();
+    last_responses.values().any(|summary| summary.is_in_transaction)
+        && others.iter().any(|exchange| exchange.delivered.is_some() && exchange.ended.is_none())
 }
 
-/// Returns the longest delay of a request. The servers and the tap compete for the processor more than a timer does.
+/// Returns the longest delay of a request. The servers and the tap compete for the processor more than a
+/// timer does.
 fn request_lag(log: &Log) -> Duration {
     let exchanges = || log.traffic.exchanges.iter();
-    let served = exchanges().filter(|it| it.requests.iter().all(|it| it.role != Role::MayBlock));
+    // A blocking request may be slow because it waits for the lock.
+    let served =
+        exchanges().filter(|exchange| exchange.requests.iter().all(|request| request.role != Role::MayBlock));
     // No client is to blame for a request that a healthy link did not deliver.
     let healed = log.marked(Mark::Heal);
-    let stuck = exchanges()
-        .filter(|it| healed.is_some_and(|healed| healed < it.sent) && it.delivered.or(it.ended).is_none());
-    let delays =
-        served.filter_map(|it| Some(it.ended? - it.delivered?)).chain(stuck.map(|it| it.sent.elapsed()));
+    let stuck = exchanges().filter(|exchange| {
+        healed.is_some_and(|healed| healed < exchange.sent) && exchange.delivered.or(exchange.ended).is_none()
+    });
+    let delays = served
+        .filter_map(|exchange| Some(exchange.ended? - exchange.delivered?))
+        .chain(stuck.map(|exchange| exchange.sent.elapsed()));
     delays.max().unwrap_or_default()
 }
 
+/// Returns `true` if A needed more than one attempt for the first grant.
 fn has_retried_first_acquire(log: &Log) -> bool {
     let end = log.tenures().first().map_or(log.started, |tenure| tenure.granted);
     let mut exchanges = trace(log, A, Phase::Acquire, end);
-    exchanges.retain(|it| !it.is_preliminary());
+    exchanges.retain(|exchange| !exchange.is_preliminary());
     has_second_attempt(&exchanges)
 }
 
+/// Describes an adapter's crash in one line, with the last line of its output.
 fn crash(error: &process::Error) -> String {
     let process::Error::Failed { problem, tail } = error else { return error.to_string() };
     let last = tail.last().map(|line| format!(" ({line})")).unwrap_or_default();
@@ -178,13 +213,15 @@ fn crash(error: &process::Error) -> String {
 
 /// Runs `work`, and returns the longest delay of a timer meanwhile.
 fn with_lag<T>(work: impl FnOnce() -> T) -> (T, Duration) {
+    // Nothing is sent on this channel. Dropping `running` ends the monitor.
     let (running, ended) = mpsc::channel::<()>();
     thread::scope(|scope| {
         let monitor = scope.spawn(move || {
             let (mut lag, mut last) = (Duration::ZERO, Instant::now());
             loop {
                 let result = ended.recv_timeout(POLL);
-                lag = lag.max(std::mem::replace(&mut last, Instant::now()).elapsed().saturating_sub(POLL));
+                let slept = std::mem::replace(&mut last, Instant::now()).elapsed();
+                lag = lag.max(slept.saturating_sub(POLL));
                 if result != Err(RecvTimeoutError::Timeout) {
                     return lag;
                 }

@@ -1,4 +1,8 @@
-//! Decides which experiment runs next. A repetition starts as soon as its finding is known, beside the first runs.
+//! Decides which experiment runs next.
+//!
+//! The workers of `session` take jobs from the queue and return their outcomes, which go onto the [`Card`].
+//! An outcome can add jobs. An inconclusive experiment is retried, and one that fails a check is repeated to
+//! confirm the finding. A confirmation starts as soon as its finding is known, beside the first runs.
 
 use std::collections::VecDeque;
 
@@ -10,7 +14,11 @@ use super::outcome::ExperimentOutcome;
 
 /// The number of runs that an experiment gets to reach its goal, and that a finding gets to recur.
 const ATTEMPTS: usize = 3;
+/// The largest number of runs to confirm the failure of one check. Those beyond [`ATTEMPTS`] go to failing
+/// experiments that have not been repeated yet.
+const CONFIRMATIONS_MAX: usize = ATTEMPTS * 2;
 
+/// One planned run of an experiment.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Job {
     pub(super) experiment: Experiment,
@@ -20,7 +28,7 @@ pub(super) struct Job {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Purpose {
     First,
-    /// The previous run left a doubt.
+    /// The previous run was inconclusive.
     Retry,
     /// An earlier run failed this check.
     Confirm(Check),
@@ -31,11 +39,14 @@ pub(super) struct Queue {
     pub(super) card: Card,
     /// Whether findings are repeated. They wait until the profile is complete.
     pub(super) confirms: bool,
-    /// The number of jobs that may start adapters at once. Interpreters would starve each other and the experiments.
+    /// The number of jobs that may start adapters at once. Interpreters would starve each other and the
+    /// experiments.
     starts_max: usize,
     waiting: VecDeque<Job>,
+    /// The running jobs that are still starting their adapters.
     starting: Vec<Job>,
     running: Vec<Job>,
+    /// Every job that has started, including the finished ones.
     started: Vec<Job>,
 }
 
@@ -50,8 +61,10 @@ impl Queue {
         self.add_confirmations();
     }
 
-    /// Returns a job for a worker that `has_adapters` running or not. After its adapters are set up, the worker must
-    /// call [`Queue::set_up`].
+    /// Returns a job for a worker, or `None` if none can start yet. A worker that `has_adapters` running can
+    /// reuse them for a first run, which then does not count towards `starts_max`.
+    ///
+    /// After its adapters are set up, the worker must call [`Queue::set_up`].
     pub(super) fn next(&mut self, has_adapters: bool) -> Option<Job> {
         let is_warm = |job: &Job| has_adapters && job.purpose == Purpose::First;
         let index =
@@ -63,6 +76,7 @@ impl Queue {
         Some(job)
     }
 
+    /// Records that a job's adapters are ready, so that another job can start its own.
     pub(super) fn set_up(&mut self, job: &Job) {
         self.starting.retain(|starting| starting != job);
     }
@@ -80,15 +94,15 @@ impl Queue {
         (self.card.all().count() as u64, (self.started.len() + self.waiting.len()) as u64)
     }
 
+    /// Records a job's outcome, and queues any retry or confirmation that it calls for.
     pub(super) fn finish(&mut self, job: &Job, outcome: ExperimentOutcome) {
         self.running.retain(|running| running != job);
         if let Purpose::Confirm(_) = job.purpose {
             self.card.repetitions.push(outcome);
         } else {
             let retry = Job { purpose: Purpose::Retry, ..job.clone() };
-            if !outcome.observations.doubts.is_empty()
-                && self.started.iter().filter(|it| **it == retry).count() + 1 < ATTEMPTS
-            {
+            let retries = self.started.iter().filter(|started| **started == retry).count();
+            if !outcome.observations.inconclusive.is_empty() && retries + 1 < ATTEMPTS {
                 self.waiting.push_back(retry);
             }
             self.card.outcomes.push(outcome);
@@ -96,22 +110,28 @@ impl Queue {
         self.add_confirmations();
     }
 
+    /// Queues one repetition for each check that has failed and is not yet confirmed.
     fn add_confirmations(&mut self) {
         for &check in Check::ALL.iter().filter(|_| self.confirms) {
             let purpose = Purpose::Confirm(check);
             let tries = self.started.iter().filter(|job| job.purpose == purpose).count();
             let unfinished = || self.waiting.iter().chain(&self.running);
             let failing: Vec<_> = self.card.failing(check).map(|outcome| &outcome.experiment).collect();
+            // A repetition for another check also counts, if its experiment has failed this check too.
             let is_under_way = unfinished().any(|job| {
                 job.purpose == purpose
                     || matches!(job.purpose, Purpose::Confirm(_)) && failing.contains(&&job.experiment)
             });
-            if tries == ATTEMPTS * 2 || is_under_way || self.card.confirmation(check).is_some() {
+            if tries == CONFIRMATIONS_MAX || is_under_way || self.card.confirmation(check).is_some() {
                 continue;
             }
-            // A restart that takes the lock is two faults in one, so any other experiment makes a clearer proof.
-            let mut candidates: Vec<_> =
-                failing.iter().copied().filter(|it| **it != Experiment::HELD_RESTART).collect();
+            // A restart that takes the lock is two faults in one, so any other experiment makes a clearer
+            // proof.
+            let mut candidates: Vec<_> = failing
+                .iter()
+                .copied()
+                .filter(|experiment| **experiment != Experiment::HELD_RESTART)
+                .collect();
             if candidates.is_empty() && unfinished().all(|job| job.purpose != Purpose::First) {
                 candidates = failing;
             }
@@ -122,8 +142,10 @@ impl Queue {
                     .count()
             };
             // A chance failure that comes first must not use up the tries of a reliable one.
-            if let Some(experiment) =
-                candidates.into_iter().min_by_key(runs).filter(|it| tries < ATTEMPTS || runs(it) == 0)
+            if let Some(experiment) = candidates
+                .into_iter()
+                .min_by_key(runs)
+                .filter(|experiment| tries < ATTEMPTS || runs(experiment) == 0)
             {
                 self.waiting.push_front(Job { experiment: experiment.clone(), purpose });
             }

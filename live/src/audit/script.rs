@@ -1,4 +1,21 @@
-//! The steps of each experiment. A script judges only whether a client acts in time; `invariants` judges the rest.
+//! The steps of each experiment.
+//!
+//! `outcome` calls [`run`] with a new [`Trial`]. A script makes calls, injects the fault, and brings the
+//! clients into the state that the experiment is about. For a delayed release, `faults::outage` does this:
+//!
+//! ```text
+//! reach           A acquires the lock and calls release, and the proxy holds back that request
+//! acquire_within  B acquires the lock once A's lease has ended
+//! end_outage      the request reaches the server
+//! after_takeover  A tries to acquire the lock that B holds
+//! recover         both release, and each must be able to acquire the lock again
+//! ```
+//!
+//! A script mainly judges whether a client acts in time. `invariants` judges safety afterwards, from the log,
+//! so many scripts make calls and ignore their results. A script that cannot reach its state returns
+//! `Abort::Missed`, which makes its check inconclusive.
+//!
+//! This file also has the few scripts that fit no group.
 
 mod aftermath;
 mod election;
@@ -18,13 +35,22 @@ use fencepost_scenarios::audit::Check;
 use super::experiment::Experiment;
 use super::finding::{Finding, span};
 use super::log::{A, B, Mark, Phase};
+use super::timing::PAST_RENEWAL;
 use super::trial::{Abort, Step, Trial};
 use crate::process::lock;
 use handover::hand_over;
+pub(super) use succession::STALE_WAITER_WINDOW;
+
+/// The number of servers of a Redlock.
+const REDLOCK_SERVERS: usize = 5;
+/// The real time for which a lock stays unused. An expired counter may start again from the time in seconds,
+/// so the clock must have moved on by whole seconds.
+const IDLE_TIME: Duration = Duration::from_secs(2);
 
 pub(super) fn run(trial: &mut Trial<'_>, experiment: &Experiment) -> Step {
     match experiment {
-        // Only the first `setup` shows that the adapter has no lock.
+        // The first experiment is always `Cycle`, because only its `setup` shows that the adapter is an
+        // election's.
         Experiment::Cycle if trial.ready.is_election => Ok(()),
         Experiment::Cycle => cycle(trial),
         Experiment::Overstay => renewal::overstay(trial),
@@ -51,49 +77,54 @@ pub(super) fn run(trial: &mut Trial<'_>, experiment: &Experiment) -> Step {
     }
 }
 
+/// Passes the lock from A to B and back, without a fault. The profile's first targets come from this log.
 fn cycle(trial: &mut Trial<'_>) -> Step {
     trial.must_acquire(A)?;
     if trial.ready.can_check && !trial.check(A)? {
         return Err(Abort::NoGrant("`check` failed right after a grant".to_owned()));
     }
-    if hand_over(trial, (A, B), Check::Release, true)? && hand_over(trial, (B, A), Check::Release, false)? {
+    if hand_over(trial, A, B, Check::Release, true)? && hand_over(trial, B, A, Check::Release, false)? {
         if trial.cluster.is_none() {
             probe_other_name(trial)?;
         }
-        trial.let_go(A)?;
+        trial.release_if_held(A)?;
     }
     Ok(())
 }
 
-/// Experiments run at once, and those on the adapter's own service differ only in the lock's name.
+/// Requires that B get a lock of another name while A holds its own. Experiments run at once, and those on
+/// the adapter's own service differ only in the lock's name, so an adapter that ignores the name cannot be
+/// audited.
 fn probe_other_name(trial: &mut Trial<'_>) -> Step {
     let (held, calls) = (Instant::now(), lock(&trial.log).calls.len());
     trial.connect(B, "-other")?;
     if !trial.acquire_within(B, Duration::ZERO)? || !trial.profile.is_valid(held, Instant::now()) {
         return Err(Abort::FixedName);
     }
-    trial.let_go(B)?;
+    trial.release_if_held(B)?;
     // The invariants know only one lock.
     lock(&trial.log).calls.truncate(calls);
     Ok(())
 }
 
+/// Grants the lock before and after every key with an expiry is gone. A counter of tokens that expires then
+/// starts again, and fails `token-order`.
 fn idle(trial: &mut Trial<'_>) -> Step {
     trial.must_acquire(A)?;
-    trial.let_go(A)?;
-    // A counter may start again from the time in seconds.
-    trial.sleep(Duration::from_secs(2))?;
+    trial.release_if_held(A)?;
+    trial.sleep(IDLE_TIME)?;
     trial.expire_all()?;
     trial.must_acquire(B)?;
-    trial.let_go(B).map(drop)
+    trial.release_if_held(B).map(drop)
 }
 
+/// Empties Redis's script cache before an acquire, a renewal and a release. Each must survive `NOSCRIPT`.
 fn flush_scripts(trial: &mut Trial<'_>) -> Step {
     let (check, profile) = (Check::ScriptFlush, trial.profile);
     // The client must have loaded each of its scripts.
     trial.must_acquire(A)?;
-    trial.sleep(profile.renewal_period.unwrap_or_default() * 5 / 4)?;
-    trial.let_go(A)?;
+    trial.sleep(PAST_RENEWAL.of(profile.renewal_period.unwrap_or_default()))?;
+    trial.release_if_held(A)?;
     trial.flush_scripts()?;
     if !aftermath::locks_again(trial, check)? {
         return Ok(());
@@ -101,18 +132,22 @@ fn flush_scripts(trial: &mut Trial<'_>) -> Step {
     trial.flush_scripts()?;
     if aftermath::keeps_renewing(trial, check)? && profile.is_release_effective {
         trial.flush_scripts()?;
-        hand_over(trial, (A, B), check, false)?;
+        hand_over(trial, A, B, check, false)?;
     }
-    trial.let_go(A)?;
-    trial.let_go(B).map(drop)
+    trial.release_if_held(A)?;
+    trial.release_if_held(B).map(drop)
 }
 
+/// Kills `count` of Redlock's servers. A must acquire the lock if a majority is left, and must not otherwise.
 fn servers_down(trial: &mut Trial<'_>, count: usize) -> Step {
     trial.mark(Mark::KillServers(count));
-    trial.cluster.iter().for_each(|cluster| (5 - count..5).for_each(|node| cluster.kill(node)));
+    trial
+        .cluster
+        .iter()
+        .for_each(|cluster| (REDLOCK_SERVERS - count..REDLOCK_SERVERS).for_each(|node| cluster.kill(node)));
     trial.begin(A, Phase::Acquire, trial.profile.lease())?;
     // A driver may retry a dead server for a long time, which grants nothing either.
-    let is_granted = trial.is_done_within(A, trial.profile.patience())? && trial.holds(A);
+    let is_granted = trial.is_done_within(A, trial.profile.acquire_timeout())? && trial.holds(A);
     let check = Experiment::ServersDown(count).main_check();
     match (check, is_granted) {
         (Check::Quorum, true) => {

@@ -1,4 +1,8 @@
 //! Traces a client, and then runs the experiments that follow from the traces.
+//!
+//! The first experiments fill in the [`Profile`]: which requests the client sends, whether it renews, and
+//! which records make up its lock. `Experiment::plan` derives the others from it. One worker thread for each
+//! pool of adapters takes jobs from the [`Queue`], whose card `Auditor::run` reads at the end.
 
 use std::collections::BTreeSet;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -14,22 +18,32 @@ use super::log::{A, B, Phase};
 use super::outcome::ExperimentOutcome;
 use super::profile::Profile;
 use super::queue::{Purpose, Queue};
+use super::timing::Ratio;
 use super::trial::Trial;
 use crate::error::Error;
 use crate::process::lock;
 use crate::subject::Subject;
 use crate::testbed::{POLL, Pool, cancellable};
 
-/// Shorter leases drown in scheduling delays. Longer ones outlast the time limit of an adapter's call.
-pub(super) const LEASES: (Duration, Duration) = (Duration::from_millis(500), Duration::from_secs(5));
+/// The shortest lease of an audit. The scripts time their steps in fractions of it, which would otherwise be
+/// no longer than scheduling delays.
+pub(super) const LEASE_MIN: Duration = Duration::from_millis(500);
+/// The longest lease of an audit. The faults for a longer one would outlast the time limit of an adapter's
+/// call.
+pub(super) const LEASE_MAX: Duration = Duration::from_secs(5);
+/// The longest time to live on the server, in leases. A longer one suggests that the adapter ignores
+/// `lease_ms` or mistakes its unit, and the faults would not outlast it.
+const LIFETIME_MAX: Ratio = Ratio::new(3, 1);
 /// The number of parallel experiments that remain on a busy machine.
 const PARALLEL_MIN: usize = 4;
-/// The largest number of requests in a trace.
+/// The largest number of requests in a trace, and of records to remove in turn. Each costs at least one
+/// experiment.
 const TARGETS_MAX: usize = 60;
 
 /// The state of a running audit.
 pub(super) struct Session<'a> {
     pub(super) subject: &'a Subject,
+    /// The adapters of each worker.
     pub(super) pools: Vec<Pool>,
     pub(super) profile: Profile,
     pub(super) queue: Mutex<Queue>,
@@ -55,6 +69,7 @@ impl Session<'_> {
         self.conduct(Experiment::plan(&self.profile))
     }
 
+    /// Learns how a lock client renews, extends, waits, and takes over from a dead holder.
     fn trace_lock(&mut self) -> Result<(), Error> {
         ensure_testable(&self.profile)?;
         let extension = self.profile.extends().then_some(Experiment::Extension);
@@ -69,27 +84,34 @@ impl Session<'_> {
         Ok(())
     }
 
-    /// Removes each of several records in turn, so that a change of mere statistics is not taken for a defect.
+    /// Removes each of several records in turn, so that a change of mere statistics is not taken for a
+    /// defect. For example, every acquire may increment a counter of calls, which would otherwise fail
+    /// `acquire-owner`.
     fn find_unneeded_records(&mut self) -> Result<(), Error> {
-        let records =
-            lock(&self.queue).card.last(&Experiment::Overstay).map(|it| self.profile.records(&it.log));
-        let Some(records) = records.filter(|it| (2..=TARGETS_MAX).contains(&it.len())) else { return Ok(()) };
+        let records = lock(&self.queue)
+            .card
+            .last(&Experiment::Overstay)
+            .map(|overstay| self.profile.records(&overstay.log));
+        // A single record must be the lock itself.
+        let Some(records) = records.filter(|records| (2..=TARGETS_MAX).contains(&records.len())) else {
+            return Ok(());
+        };
         self.conduct(records.iter().cloned().map(Experiment::Removal).collect())?;
         let mut queue = lock(&self.queue);
         let (unneeded, needed) = records.into_iter().partition::<BTreeSet<_>, _>(|record| {
             queue
                 .card
                 .last(&Experiment::Removal(record.clone()))
-                .is_some_and(|it| it.observations.is_record_unneeded)
+                .is_some_and(|removal| removal.observations.is_record_unneeded)
         });
-        // If no record is needed, they stand in for each other.
+        // If no single record is needed, they are redundant copies of the lock, and all of them count.
         if needed.is_empty() || unneeded.is_empty() {
             return Ok(());
         }
-        self.profile.bystanders.extend(unneeded);
-        // The traces were judged with those records.
-        let failed = queue.card.outcomes.extract_if(.., |it| !it.observations.findings.is_empty());
-        let mut again = Vec::from_iter(failed.map(|it| it.experiment));
+        self.profile.auxiliary_records.extend(unneeded);
+        // The experiments so far took those records for part of the lock, so any with a finding runs again.
+        let failed = queue.card.outcomes.extract_if(.., |outcome| !outcome.observations.findings.is_empty());
+        let mut again: Vec<_> = failed.map(|outcome| outcome.experiment).collect();
         drop(queue);
         again.sort_by_key(Experiment::main_check);
         again.dedup();
@@ -98,7 +120,8 @@ impl Session<'_> {
 
     fn trace_election(&mut self) -> Result<(), Error> {
         self.profile.learn_lease(self.profile.adapter.lease);
-        if self.profile.lease() <= LEASES.1 {
+        // `ensure_testable` refuses a longer lease afterwards.
+        if self.profile.lease() <= LEASE_MAX {
             self.conduct(vec![Experiment::CALM_ELECTION])?;
         }
         if let Some(calm) = lock(&self.queue).card.last(&Experiment::CALM_ELECTION) {
@@ -109,12 +132,15 @@ impl Session<'_> {
 
     /// Runs experiments in parallel, and then whatever their outcomes call for.
     fn conduct(&self, experiments: Vec<Experiment>) -> Result<(), Error> {
-        let pools = &self.pools[..if lock(&self.queue).confirms {
+        // While the client is traced, no finding is repeated, so further workers would have nothing to do.
+        let workers = if lock(&self.queue).confirms {
             self.pools.len()
         } else {
             experiments.len().min(self.pools.len())
-        }];
+        };
+        let pools = &self.pools[..workers];
         lock(&self.queue).add(experiments);
+        // The first error of any worker cancels the others.
         let (error, cancelled) = (OnceLock::new(), AtomicBool::new(false));
         let is_cancelled = || {
             let is_over = self.stop.load(Ordering::Relaxed) || error.get().is_some();
@@ -131,6 +157,7 @@ impl Session<'_> {
         }
     }
 
+    /// Runs jobs on one pool of adapters until the queue is finished or the audit is cancelled.
     fn work(&self, pool: &Pool, cancelled: &AtomicBool) -> Result<(), Error> {
         while !cancelled.load(Ordering::Relaxed) && !lock(&self.queue).is_finished() {
             let (job, (finished, planned)) = {
@@ -142,11 +169,12 @@ impl Session<'_> {
                 thread::sleep(POLL);
                 continue;
             };
-            // State that an earlier experiment left in a process must not decide a check.
-            [A, B]
-                .into_iter()
-                .filter(|_| job.purpose != Purpose::First)
-                .for_each(|client| pool.discard(client));
+            // A retry or confirmation gets new processes: state that an earlier experiment left in one must
+            // not decide a check.
+            if job.purpose != Purpose::First {
+                pool.discard(A);
+                pool.discard(B);
+            }
             let trial = Trial::start(self.subject, &self.profile, pool, job.experiment.clients(), cancelled);
             lock(&self.queue).set_up(&job);
             let outcome =
@@ -156,7 +184,8 @@ impl Session<'_> {
                 let (outcome, mut queue) = (outcome?, lock(&self.queue));
                 let is_late = outcome.is_late;
                 queue.finish(&job, outcome);
-                // A busy machine gets fewer experiments at once, rather than inconclusive ones.
+                // This worker retires, so that a busy machine gets fewer experiments at once, rather than
+                // inconclusive ones.
                 if is_late && queue.running() >= PARALLEL_MIN {
                     break;
                 }
@@ -166,10 +195,11 @@ impl Session<'_> {
     }
 }
 
+/// Refuses a client whose lease is too long, that bypasses the proxy, or that sends too many requests.
 fn ensure_testable(profile: &Profile) -> Result<(), Error> {
     let has_requests =
         profile.targets.iter().any(|target| matches!(target.phase, Phase::Acquire | Phase::Campaign));
-    let problem = if profile.lease() > LEASES.1 || profile.lifetime() > profile.lease() * 3 {
+    let problem = if profile.lease() > LEASE_MAX || profile.lifetime() > LIFETIME_MAX.of(profile.lease()) {
         format!(
             "the client obtained a lease of {} instead of {}, which the faults would not outlast\n\
                  use the `lease_ms` of `setup`, which is in milliseconds",

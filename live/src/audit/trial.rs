@@ -1,4 +1,8 @@
 //! The servers and the clients of one experiment, and the steps that scripts are made of.
+//!
+//! `session` starts a [`Trial`], and a script drives it: it makes calls, injects faults and waits. Each call
+//! runs on its own thread, so a script can `begin` A's release, let B acquire the lock meanwhile, and then
+//! `finish` A's call. The calls and faults go into the [`Log`], which `invariants` judges afterwards.
 
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -10,8 +14,9 @@ use std::time::{Duration, Instant};
 use fencepost_scenarios::audit::Check;
 
 use super::finding::{Finding, Observations};
-use super::log::{A, B, CLIENTS, Call, Caller, Log, Mark, Phase};
+use super::log::{A, B, CLIENTS, Call, Caller, Completion, Log, Mark, Phase, TimedMark};
 use super::profile::{Profile, RETRY};
+use super::timing::{LAG_TOLERANCE, LONG_WAIT_LAG_TOLERANCE, SHORT_ACQUIRE};
 use crate::adapter::{Adapter, Operation, Ready, Setup};
 use crate::process::{self, Context, background, lock};
 use crate::server::{Cluster, Config, Peer};
@@ -21,7 +26,9 @@ use crate::testbed::{POLL, Pool, unused_lock_name};
 use crate::wire::Wire;
 
 /// The time beyond its `wait_ms` after which a call on a healthy link counts as hung.
-pub(super) const HANG: Duration = Duration::from_secs(10);
+pub(super) const HANG_TIMEOUT: Duration = Duration::from_secs(10);
+/// The interval at which a script tests a condition that it waits for, or retries an acquire.
+pub(super) const SCRIPT_POLL: Duration = POLL.checked_div(2).expect("the divisor is not zero");
 
 /// The reason why a script ends early.
 #[derive(Debug)]
@@ -40,6 +47,7 @@ pub(super) enum Abort {
     NoLeader(String),
     /// Locks of different names exclude each other.
     FixedName,
+    /// The audit was cancelled.
     Interrupted,
 }
 
@@ -49,12 +57,17 @@ impl From<process::Error> for Abort {
     }
 }
 
+/// The result of one step of a script.
 pub(super) type Step<T = ()> = Result<T, Abort>;
 
+/// One run of an experiment.
 pub(super) struct Trial<'a> {
     pub(super) profile: &'a Profile,
+    /// `None`, like `tap`, if the adapter brings its own service. Faults of links and servers then do
+    /// nothing.
     pub(super) cluster: Option<Cluster>,
     pub(super) tap: Option<Arc<Tap>>,
+    /// The adapter's response to `setup`.
     pub(super) ready: Ready,
     pub(super) observations: Observations,
     pub(super) log: Arc<Mutex<Log>>,
@@ -87,8 +100,8 @@ impl<'a> Trial<'a> {
             stop,
             pending: BTreeMap::new(),
         };
-        let were_running = Vec::from_iter((0..clients).map(|client| pool.is_running(client)));
-        // Both interpreters start at once.
+        let were_running: Vec<_> = (0..clients).map(|client| pool.is_running(client)).collect();
+        // B's process is spawned before the loop waits for A's, so that both interpreters start at once.
         pool.adapter(B, &subject.launch)?;
         for (client, was_running) in were_running.into_iter().enumerate() {
             trial.ready = match trial.connect(client, "") {
@@ -120,10 +133,11 @@ impl<'a> Trial<'a> {
         self.pool.adapter(client, &self.subject.launch)
     }
 
-    /// Invokes a call without waiting for it. Only an acquire uses `wait`.
+    /// Waits for the caller's previous call, and then invokes a new one without waiting for it. Only an
+    /// acquire uses `wait`.
     pub(super) fn begin(&mut self, caller: impl Into<Caller> + Copy, phase: Phase, wait: Duration) -> Step {
         self.finish(caller)?;
-        let Caller(client, scope) = caller.into();
+        let Caller { client, scope } = caller.into();
         let operation = match phase {
             Phase::Acquire => Operation::Acquire(wait),
             Phase::Check => Operation::Check,
@@ -135,13 +149,13 @@ impl<'a> Trial<'a> {
         let (adapter, log) = (self.adapter(client)?, Arc::clone(&self.log));
         let name = scope.suffix().map(|suffix| lock(&log).lock.clone() + &suffix);
         let index = lock(&log).calls.len();
-        lock(&log).calls.push(Call { client, scope, phase, invoked: Instant::now(), end: None });
+        lock(&log).calls.push(Call { client, scope, phase, invoked: Instant::now(), completion: None });
         let (sender, receiver) = mpsc::channel();
         self.pending.insert(caller.into(), receiver);
         let call = move || {
             let outcome = adapter.perform(operation, scope.thread, name.as_deref())?;
             let outcome = outcome.map(|grant| (phase == Phase::Acquire).then_some(grant));
-            lock(&log).calls[index].end = Some((Instant::now(), outcome));
+            lock(&log).calls[index].completion = Some(Completion { time: Instant::now(), outcome });
             Ok(())
         };
         Ok(background(move || drop(sender.send(call()))).context("start a thread")?)
@@ -164,12 +178,15 @@ impl<'a> Trial<'a> {
         Ok(true)
     }
 
-    /// Waits for the client's unfinished call, if any.
+    /// Waits for the client's unfinished call, if any. Aborts the script if the call hangs.
     pub(super) fn finish(&mut self, caller: impl Into<Caller> + Copy) -> Step {
-        if self.is_done_within(caller, HANG)? {
+        if self.is_done_within(caller, HANG_TIMEOUT)? {
             return Ok(());
         }
-        Err(Abort::Hung(caller.into().0, self.last_call(caller).map_or(Phase::Acquire, |call| call.phase)))
+        Err(Abort::Hung(
+            caller.into().client,
+            self.last_call(caller).map_or(Phase::Acquire, |call| call.phase),
+        ))
     }
 
     /// Makes a call, and returns `true` if its outcome is `ok`.
@@ -189,13 +206,16 @@ impl<'a> Trial<'a> {
         self.call(caller, Phase::Check, Duration::ZERO)
     }
 
-    /// Releases the lock if the client believes that it holds it. Returns `false` if the release reports a failure.
-    pub(super) fn let_go(&mut self, caller: impl Into<Caller> + Copy) -> Step<bool> {
+    /// Releases the lock if the client believes that it holds it. Returns `false` if the release reports a
+    /// failure.
+    pub(super) fn release_if_held(&mut self, caller: impl Into<Caller> + Copy) -> Step<bool> {
         self.finish(caller)?;
         Ok(!self.holds(caller) || self.call(caller, Phase::Release, Duration::ZERO)?)
     }
 
-    /// Tries to acquire the lock for `window`. The last attempt starts after it, so a slow machine cannot cut it short.
+    /// Tries to acquire the lock for `window`, and returns `true` if the caller then holds it. The last
+    /// attempt starts after the window, so a slow machine cannot cut it short. A window of zero means one
+    /// attempt.
     pub(super) fn acquire_within(
         &mut self,
         caller: impl Into<Caller> + Copy,
@@ -204,28 +224,30 @@ impl<'a> Trial<'a> {
         let end = Instant::now() + window;
         loop {
             let left = end.saturating_duration_since(Instant::now());
-            // A library may sleep through an expiry, so it is asked again soon, unless that costs its place in a queue.
-            let quarter = self.profile.lease() / 4;
+            // A library may sleep through an expiry, so each attempt is short, unless a new attempt would
+            // cost the client its place in a queue.
+            let short_wait = SHORT_ACQUIRE.of(self.profile.lease());
             let wait = if self.profile.has_queue() {
-                left.max(quarter)
+                left.max(short_wait)
             } else {
-                left.clamp(POLL, quarter.max(POLL))
+                left.clamp(POLL, short_wait.max(POLL))
             };
             if self.call(caller, Phase::Acquire, wait)? || left.is_zero() {
                 return Ok(self.holds(caller));
             }
-            self.sleep(POLL / 2)?;
+            self.sleep(SCRIPT_POLL)?;
         }
     }
 
-    /// Acquires the lock before any fault.
+    /// Acquires a free lock before any fault, or aborts the script.
     pub(super) fn must_acquire(&mut self, caller: impl Into<Caller> + Copy) -> Step {
-        if self.acquire_within(caller, self.profile.patience())? {
+        if self.acquire_within(caller, self.profile.acquire_timeout())? {
             return self.sleep(POLL);
         }
         Err(Abort::NoGrant(self.last_error(caller).unwrap_or_default()))
     }
 
+    /// Returns `true` if the caller believes that it holds the lock, even if its lease has ended.
     pub(super) fn holds(&self, caller: impl Into<Caller> + Copy) -> bool {
         lock(&self.log).tenure_at(caller, Instant::now()).is_some()
     }
@@ -236,9 +258,10 @@ impl<'a> Trial<'a> {
 
     pub(super) fn last_error(&self, caller: impl Into<Caller> + Copy) -> Option<String> {
         let call = self.last_call(caller)?;
-        Some(lock(&self.log).generic(call.error()?))
+        Some(lock(&self.log).normalise(call.error()?))
     }
 
+    /// Pauses A's process.
     pub(super) fn pause(&self) -> Step {
         self.adapter(A)?.pause();
         self.mark(Mark::Pause);
@@ -251,10 +274,11 @@ impl<'a> Trial<'a> {
         Ok(())
     }
 
+    /// Kills a client's process, and forgets its unfinished calls.
     pub(super) fn kill(&mut self, client: usize) {
         self.mark(Mark::Kill(client));
         self.pool.discard(client);
-        self.pending.retain(|caller, _| caller.0 != client);
+        self.pending.retain(|caller, _| caller.client != client);
     }
 
     pub(super) fn restart_servers(&self) -> Step {
@@ -277,6 +301,7 @@ impl<'a> Trial<'a> {
         self.on_servers(Mark::ExpireAll, |wire, node| wire.expire_all(node))
     }
 
+    /// Logs `mark`, and runs `inject` on each server. Aborts the script if that returns `false`.
     fn on_servers(&self, mark: Mark, inject: impl Fn(&dyn Wire, usize) -> bool) -> Step {
         self.mark(mark);
         let is_done = self.tap.iter().all(|tap| (0..tap.nodes()).all(|node| inject(&*tap.wire, node)));
@@ -313,7 +338,7 @@ impl<'a> Trial<'a> {
         }
     }
 
-    /// Holds back another client's requests, or delivers them.
+    /// Holds back a client's requests if `is_delayed`, and otherwise delivers them.
     pub(super) fn delay_requests(&self, client: usize, is_delayed: bool) {
         let (Some(cluster), Some(tap)) = (&self.cluster, &self.tap) else { return };
         self.mark(Mark::DelayRequests(client, is_delayed));
@@ -324,25 +349,27 @@ impl<'a> Trial<'a> {
         }
     }
 
-    /// Delivers everything that was held back.
+    /// Restores A's link, and delivers everything that was held back.
     pub(super) fn heal(&self) {
         self.disarm();
         self.cluster.iter().for_each(|cluster| cluster.reconnect(A));
     }
 
+    /// Stops the tap from injecting faults at further requests.
     pub(super) fn disarm(&self) {
         self.tap.iter().for_each(|tap| tap.set_trigger(None));
     }
 
     /// Leaves everything so far out of the evidence.
-    pub(super) fn begin_proof(&self) {
+    pub(super) fn begin_evidence(&self) {
         lock(&self.log).started = Instant::now();
     }
 
     pub(super) fn mark(&self, mark: Mark) {
-        lock(&self.log).marks.push((Instant::now(), mark));
+        lock(&self.log).marks.push(TimedMark { time: Instant::now(), mark });
     }
 
+    /// Sleeps, but aborts the script as soon as the audit is cancelled.
     pub(super) fn sleep(&self, duration: Duration) -> Step {
         self.wait_for(duration, |_| false).map(drop)
     }
@@ -357,21 +384,21 @@ impl<'a> Trial<'a> {
         while !self.has_seen(&is_met) {
             self.ensure_running()?;
             let Some(left) = end.checked_duration_since(Instant::now()) else { return Ok(false) };
-            thread::sleep(left.min(POLL / 2));
+            thread::sleep(left.min(SCRIPT_POLL));
         }
         Ok(true)
     }
 
     /// Returns `true` as soon as a server has run a request that a client sent after `since`.
     pub(super) fn is_served_within(&self, client: usize, since: Instant, timeout: Duration) -> Step<bool> {
-        let is_served = |it: &Exchange| {
-            it.client == client
-                && it.sent > since
-                && it.is_significant()
-                && it.ended.is_some()
-                && !it.is_preliminary()
+        let is_served = |exchange: &Exchange| {
+            exchange.client == client
+                && exchange.sent > since
+                && exchange.is_significant()
+                && exchange.ended.is_some()
+                && !exchange.is_preliminary()
         };
-        self.wait_for(timeout, |it| it.exchanges.iter().any(is_served))
+        self.wait_for(timeout, |traffic| traffic.exchanges.iter().any(is_served))
     }
 
     fn ensure_running(&self) -> Step {
@@ -389,28 +416,36 @@ impl<'a> Trial<'a> {
         Log { traffic, ..log }.with_rightful_owners()
     }
 
+    /// Records that the experiment has tested a check. A finding for that check takes precedence, so scripts
+    /// call this after a failure too.
     pub(super) fn pass(&mut self, check: Check) {
         self.observations.passed.insert(check);
     }
 
     /// Records that a client did not do something within a part of its lease.
     pub(super) fn fail(&mut self, check: Check, explanation: String) {
-        self.observations.findings.push(Finding::timed(check, self.profile.lease() / 8, explanation));
+        self.observations.findings.push(Finding::timed(
+            check,
+            LAG_TOLERANCE.of(self.profile.lease()),
+            explanation,
+        ));
     }
 
     /// Records that a client did not do something within several leases.
     pub(super) fn fail_after_waiting(&mut self, check: Check, explanation: String) {
-        self.observations.findings.push(Finding::timed(check, self.profile.lease() / 2, explanation));
+        let tolerance = LONG_WAIT_LAG_TOLERANCE.of(self.profile.lease());
+        self.observations.findings.push(Finding::timed(check, tolerance, explanation));
     }
 }
 
 impl Drop for Trial<'_> {
-    /// An adapter that still owes a response, or may be paused, cannot serve the next experiment.
+    /// Kills the adapters that the next experiment cannot reuse, because they still owe a response or may be
+    /// paused. Those beyond A and B go too, since most experiments do not set them up.
     fn drop(&mut self) {
         let log = lock(&self.log);
         let is_paused = log.marked(Mark::Pause).is_some() && log.marked(Mark::Resume).is_none();
         for client in 0..CLIENTS.len() {
-            if is_paused || client > B || self.pending.keys().any(|caller| caller.0 == client) {
+            if is_paused || client > B || self.pending.keys().any(|caller| caller.client == client) {
                 self.pool.discard(client);
             }
         }

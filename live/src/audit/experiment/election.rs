@@ -1,10 +1,20 @@
-//! The experiments on a leader election.
+//! The faults that a leader election suffers, and the plan that selects them.
+//!
+//! An election's adapter has no acquire or release. It campaigns, resigns, and reports when it starts or
+//! stops leading. `Experiment::plan` uses this list instead of a lock's, and `script::election` has the
+//! steps.
 
 use fencepost_scenarios::audit::Check;
 
 use super::request;
 use crate::audit::profile::{Profile, Target};
 use crate::tap::Interference;
+
+/// The number of partitions of a leader, each a tenth of a lease later than the one before. Whether a leader
+/// stops in time can depend on the point at which the partition meets its timers.
+const LEADER_PARTITIONS: u32 = 6;
+/// The number of partitions of a follower: one that ends without a reset of its connections, and one with.
+const FOLLOWER_PARTITIONS: u32 = 2;
 
 /// A's role before the fault. B has the other one.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -30,7 +40,8 @@ pub(in crate::audit) enum ElectionFault {
     Eviction,
     Kill,
     Pause,
-    /// A partition that begins after this many tenths of a lease. Every other one ends with a reset of A's connections.
+    /// A partition that begins after this many tenths of a lease. Every other one ends with a reset of A's
+    /// connections.
     Partition(u32),
     /// The response to this request takes half a lease, and no later request of A arrives.
     SlowResponse(Target),
@@ -39,11 +50,13 @@ pub(in crate::audit) enum ElectionFault {
     FlushScripts,
 }
 
+/// Returns the faults that can be injected into this candidate, each with A's role.
 pub(super) fn plan(profile: &Profile) -> Vec<(Role, ElectionFault)> {
     use Role::{Follower, Leader};
     let mut plan =
         vec![(Leader, ElectionFault::Pause), (Follower, ElectionFault::Pause), (Leader, ElectionFault::Kill)];
     plan.extend([(Leader, ElectionFault::Withdrawal), (Follower, ElectionFault::Return)]);
+    // The other faults need the audit's own servers and proxies.
     if profile.server.is_none() {
         return plan;
     }
@@ -51,23 +64,25 @@ pub(super) fn plan(profile: &Profile) -> Vec<(Role, ElectionFault)> {
     if profile.uses_redis() {
         plan.extend([(Leader, ElectionFault::FlushScripts), (Leader, ElectionFault::Eviction)]);
     }
-    plan.extend(profile.resignation.clone().map(|it| (Leader, ElectionFault::LateResignation(it))));
-    plan.extend(profile.targets.last().map(|it| (Leader, ElectionFault::ResignationInFlight(it.clone()))));
+    plan.extend(profile.resignation.clone().map(|target| (Leader, ElectionFault::LateResignation(target))));
+    plan.extend(
+        profile.targets.last().map(|target| (Leader, ElectionFault::ResignationInFlight(target.clone()))),
+    );
     for (role, targets) in [(Leader, &profile.targets), (Follower, &profile.waiting)] {
-        // Whether a leader stops in time can depend on the point at which the partition meets its timers.
-        plan.extend(
-            (0..if role == Leader { 6 } else { 2 }).map(|tenths| (role, ElectionFault::Partition(tenths))),
-        );
+        let partitions = if role == Role::Leader { LEADER_PARTITIONS } else { FOLLOWER_PARTITIONS };
+        plan.extend((0..partitions).map(|tenths| (role, ElectionFault::Partition(tenths))));
         for loss in [Interference::LoseRequest, Interference::LoseResponse] {
-            plan.extend(targets.iter().map(|it| (role, ElectionFault::Lose(it.clone(), loss))));
+            plan.extend(targets.iter().map(|target| (role, ElectionFault::Lose(target.clone(), loss))));
         }
     }
-    plan.extend(profile.targets.iter().map(|it| (Leader, ElectionFault::SlowResponse(it.clone()))));
-    plan.extend(profile.targets.iter().skip(1).map(|it| (Leader, ElectionFault::Race(it.clone()))));
+    plan.extend(profile.targets.iter().map(|target| (Leader, ElectionFault::SlowResponse(target.clone()))));
+    // A race needs an earlier request, such as a read, whose result B's campaign can make stale.
+    plan.extend(profile.targets.iter().skip(1).map(|target| (Leader, ElectionFault::Race(target.clone()))));
     plan
 }
 
 impl ElectionFault {
+    /// Returns the check that cannot pass unless this experiment reaches its goal.
     pub(super) fn check(&self, role: Role) -> Check {
         match self {
             Self::None
@@ -83,6 +98,7 @@ impl ElectionFault {
         }
     }
 
+    /// Describes the fault in a clause that follows "when".
     pub(super) fn condition(&self, role: Role) -> String {
         let victim = if role == Role::Leader { "the leader A" } else { "the follower A" };
         match self {

@@ -1,4 +1,8 @@
 //! The experiments with several threads, lock names or waiters.
+//!
+//! They look for state that a library shares by mistake. For example, if a lock object stores one owner for
+//! all its threads, a stale thread's release deletes the lock of another. No request is faulted.
+//! `Experiment::plan` includes those that the adapter supports, and `script::usage` has the steps.
 
 use fencepost_scenarios::audit::Check;
 
@@ -6,8 +10,11 @@ use crate::audit::profile::Profile;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(in crate::audit) enum Usage {
+    /// A second thread of A tries to acquire the lock that the first holds.
     SecondThread,
+    /// A's first thread outlasts its lease, and releases the lock after the second has acquired it.
     StaleThread,
+    /// A acquires the lock twice, and must still hold it after one release.
     Reentry,
     /// A holds three locks, and releases the one with this index.
     Names(usize),
@@ -15,11 +22,14 @@ pub(in crate::audit) enum Usage {
     LostName,
     /// A extends a lock by hand that it also renews, or beside another lock.
     Extension,
+    /// Three clients wait for A's lock, and one of them gives up.
     WaitingClients,
+    /// Six threads of two clients wait for A's lock, and one of them gives up.
     WaitingThreads,
 }
 
 impl Usage {
+    /// Returns the experiments that the client supports. All of them need a release that works.
     pub(super) fn plan(profile: &Profile) -> impl Iterator<Item = Self> {
         let adapter = &profile.adapter;
         let offered = [
@@ -30,12 +40,17 @@ impl Usage {
             (Self::Extension, profile.extends() && (profile.renews || adapter.has_names)),
             (Self::Reentry, adapter.is_reentrant),
             (Self::LostName, adapter.has_names && profile.renews && profile.uses_redis()),
+            // The first and the last, since a library may confuse a lock with the earliest or the latest one.
             (Self::Names(0), adapter.has_names),
             (Self::Names(2), adapter.has_names),
         ];
-        offered.into_iter().filter(|it| it.1 && profile.is_release_effective).map(|it| it.0)
+        offered
+            .into_iter()
+            .filter(|(_, is_offered)| *is_offered && profile.is_release_effective)
+            .map(|(usage, _)| usage)
     }
 
+    /// Returns the check that cannot pass unless this experiment reaches its goal.
     pub(super) fn check(self) -> Check {
         match self {
             Self::WaitingClients | Self::WaitingThreads => Check::Waiters,
@@ -43,7 +58,7 @@ impl Usage {
         }
     }
 
-    /// Returns the check that two holders fail.
+    /// Returns the check that fails if this experiment shows two holders at once.
     pub(in crate::audit) fn exclusion_check(self) -> Check {
         match self {
             Self::SecondThread | Self::StaleThread | Self::WaitingThreads => Check::Threads,
@@ -54,6 +69,7 @@ impl Usage {
         }
     }
 
+    /// Describes the experiment in a clause that follows "when".
     pub(super) fn condition(self) -> &'static str {
         match self {
             Self::SecondThread => "a second thread of A tries to acquire the lock",

@@ -1,4 +1,11 @@
 //! Finds a request that changes another holder's lock.
+//!
+//! The tap attributes each change of a record to one request. If A's late `DEL` removes the key that B wrote
+//! 50 ms ago, A's release fails `release-owner`. An acquire that does so fails `acquire-owner`, and a renewal
+//! `renew-owner`.
+//!
+//! Most rules here spare a harmless write: one to a record that the lock does not need, or one after which
+//! the holder still has its lock.
 
 use std::collections::BTreeSet;
 
@@ -28,33 +35,38 @@ impl Judge<'_> {
         };
         let [intruder, victim] = [exchange.client, victim.client].map(name);
         let mut explanation = format!("{intruder}'s {} {verb} the lock that {victim} holds.", phase.name());
+        // If the lock has several records, naming this one lets its author judge whether it is a mere
+        // counter.
         let is_other_record = |other: &Change| {
             other.name != change.name && other.seen > self.log.started && !is_row_lock(&other.name)
         };
         if change.effect == Effect::Overwritten && self.lock_changes().any(is_other_record) {
-            explanation += &format!(" The changed record is {}.", self.log.generic(&change.name));
+            explanation += &format!(" The changed record is {}.", self.log.normalise(&change.name));
         }
         Some(Finding::proven(owner_check(phase), change.seen, explanation))
     }
 
-    /// Returns `true` if a holder kept a record that another client wrote, such as a row that also counts waiters.
+    /// Returns `true` if a holder kept its lock although another client wrote its record, such as a row that
+    /// also counts waiters.
     fn is_unharmed(&self, holder: &Tenure, write: &Change) -> bool {
-        let mut rivals = self
-            .tenures
-            .iter()
-            .filter(|it| it.client != holder.client && it.granted > write.seen && holder.covers(it.granted));
+        let mut rivals = self.tenures.iter().filter(|rival| {
+            rival.client != holder.client && rival.granted > write.seen && holder.covers(rival.granted)
+        });
         // The experiment itself may take the lock from this holder, so only an early grant shows harm.
         if holder.client == A
-            || self.log.marked(Mark::Kill(holder.client)).is_some_and(|it| it > holder.granted)
+            || self.log.marked(Mark::Kill(holder.client)).is_some_and(|killed| killed > holder.granted)
         {
-            return !rivals.any(|it| self.profile.is_valid(write.written, it.granted));
+            return !rivals.any(|rival| self.profile.is_valid(write.written, rival.granted));
         }
+        // Any other holder must have kept the lock to the end: no rival got it, and its own release still
+        // changed the record.
         let Some(ended) = holder.ended else { return false };
         let mut later = self
             .lock_changes()
-            .filter(|it| it.seen > ended && (it.node, &it.name) == (write.node, &write.name));
-        let is_release =
-            |it: &Exchange| it.client == holder.client && self.log.phase(it) == Some(Phase::Release);
+            .filter(|change| change.seen > ended && (change.node, &change.name) == (write.node, &write.name));
+        let is_release = |exchange: &Exchange| {
+            exchange.client == holder.client && self.log.phase(exchange) == Some(Phase::Release)
+        };
         let own = later.find(|change| self.log.author(change) == Some(holder.client));
         rivals.next().is_none() && own.and_then(|change| self.exchange(change)).is_some_and(is_release)
     }
@@ -62,23 +74,26 @@ impl Judge<'_> {
     /// Returns `true` if the acquire of one client replaced what the acquire of another had just written.
     pub(super) fn overwrites_grant(&self, intruder: &Tenure, victim: &Tenure) -> bool {
         self.lock_changes()
-            .filter(|it| it.effect == Effect::Overwritten && intruder.client != victim.client)
-            .any(|it| {
-                (self.log.author(it), it.owner) == (Some(intruder.client), Some(victim.client))
-                    && (intruder.invoked..intruder.granted).contains(&it.seen)
-                    && (victim.invoked..victim.granted).contains(&it.written)
+            .filter(|change| change.effect == Effect::Overwritten && intruder.client != victim.client)
+            .any(|change| {
+                (self.log.author(change), change.owner) == (Some(intruder.client), Some(victim.client))
+                    && (intruder.invoked..intruder.granted).contains(&change.seen)
+                    && (victim.invoked..victim.granted).contains(&change.written)
             })
     }
 
-    /// Returns `false` for a record that only a waiter or a renewal writes, since a grant excludes others without it.
+    /// Returns `true` if the changed record belongs to a tenure's lock. One that only a waiter or a renewal
+    /// writes does not, since a grant excludes others without it.
     pub(super) fn is_part_of(&self, tenure: &Tenure, change: &Change) -> bool {
-        let usual = &self.profile.granted_records - &self.profile.bystanders;
-        let is_granted = |it: &&Change| {
-            self.log.author(it) == Some(tenure.client) && (tenure.invoked..tenure.granted).contains(&it.seen)
+        let usual = &self.profile.granted_records - &self.profile.auxiliary_records;
+        let is_by_acquire = |write: &&Change| {
+            self.log.author(write) == Some(tenure.client)
+                && (tenure.invoked..tenure.granted).contains(&write.seen)
         };
-        let own =
-            BTreeSet::from_iter(self.lock_changes().filter(is_granted).map(|it| self.log.pattern(&it.name)));
-        // Records whose names differ from grant to grant cannot be told apart.
+        let own: BTreeSet<_> =
+            self.lock_changes().filter(is_by_acquire).map(|write| self.log.pattern(&write.name)).collect();
+        // If this grant has not written the usual records, their names differ from grant to grant. They
+        // cannot then be told apart, so every record counts.
         usual.is_empty() || !usual.is_subset(&own) || usual.contains(&self.log.pattern(&change.name))
     }
 }

@@ -1,4 +1,17 @@
 //! The experiments on a leader election.
+//!
+//! Candidates report when they start and stop leading, and are judged by those events. For a partitioned
+//! leader:
+//!
+//! ```text
+//! establish       A campaigns and starts leading, and B joins as a follower
+//! partition       A's link stalls until B has started leading
+//! recover         the link is back, and each candidate must be elected when the other resigns
+//! judge_overlaps  if A stopped only well after B had started, `step-down` fails
+//! ```
+//!
+//! No client can prevent a second leader during a pause, restart, eviction or lost session. Those faults end
+//! with a *grace period*, and an overlap that begins before its end is not a finding.
 
 mod resignation;
 mod terms;
@@ -8,20 +21,64 @@ use std::time::{Duration, Instant};
 use fencepost_scenarios::audit::Check;
 
 use super::aftermath::last_error;
-use super::faults::{FAN_OUT, arm, has_struck, wait_for_fault};
+use super::faults::{FAN_OUT, arm, has_fault_fired, wait_for_fault};
 use crate::adapter::Event;
 use crate::audit::experiment::{ElectionFault, Role};
 use crate::audit::finding::{Finding, span};
-use crate::audit::log::{A, B, C, Mark, Phase, name};
+use crate::audit::log::{A, B, C, LeaderEvent, Mark, Phase, name};
 use crate::audit::profile::Target;
-use crate::audit::trial::{Abort, HANG, Step, Trial};
+use crate::audit::timing::Ratio;
+use crate::audit::trial::{Abort, HANG_TIMEOUT, SCRIPT_POLL, Step, Trial};
 use crate::process::lock;
 use crate::tap::{Exchange, Interference};
-use crate::testbed::POLL;
-use terms::{overlaps, terms};
+use terms::{Overlap, overlaps, terms};
 
+/// The longest overlap of two leaders, in leases, that is not a finding. The reports of two processes can
+/// overtake each other.
+const OVERLAP_MAX: Ratio = Ratio::new(1, 20);
+/// The part of an overlap's length that the machine may lag, before the lag could explain the overlap.
+const OVERLAP_LAG_TOLERANCE: Ratio = Ratio::new(1, 2);
+/// The grace period, in leases, for a loss that A can notice at once, as when it resumes or its connection
+/// closes.
+const SHORT_GRACE: Ratio = Ratio::new(1, 4);
+/// The grace period, in leases, after the server has lost the leader's record. The leader may notice only at
+/// its next renewal or its own deadline, so this exceeds a lease.
+const LONG_GRACE: Ratio = Ratio::new(3, 2);
+/// The time, in leases, within which a candidate must be elected, besides [`HANG_TIMEOUT`]. The previous
+/// leader's lease can take one to expire, and the second is a margin.
+const LEADER_TIMEOUT: Ratio = Ratio::new(2, 1);
+/// The time, in leases, that a candidate gets to win a vacant election where losing is no failure. It is
+/// shorter than a lease, so that no expiry decides the election instead.
+const VACANCY_WAIT: Ratio = Ratio::new(1, 2);
+/// The time, in leases, for which a wrong second leader is awaited after a campaign. It must be well above
+/// [`OVERLAP_MAX`].
+const OVERLAP_WATCH: Ratio = Ratio::new(1, 2);
+/// The time, in leases, that B gets to reach the server while A's request is delayed. With [`RACE_WINDOW`],
+/// it stays below a lease, because a longer delay could cost A a lease that it already has.
+const RACE_START_TIMEOUT: Ratio = Ratio::new(1, 2);
+/// The further time, in leases, that B gets to win that race.
+const RACE_WINDOW: Ratio = Ratio::new(1, 5);
+/// The time, in leases, for the request that is to be lost to come. A renewal comes at least once in a lease.
+const REQUEST_WAIT: Ratio = Ratio::new(3, 2);
+/// The delay of a slow response, in leases. It is short enough for A to accept the response. A leader that
+/// counts its lease from the response then leads this much too long.
+const RESPONSE_DELAY: Ratio = Ratio::new(1, 2);
+/// The time, in leases, for A to act on that response, and then again for B to reach the server. Both
+/// together are what is left of A's lease.
+const AFTER_RESPONSE: Ratio = Ratio::new(1, 4);
+/// The length of a follower's pause or partition, in leases. Its own lease or session must have expired by
+/// then.
+const FOLLOWER_OUTAGE: Ratio = Ratio::new(2, 1);
+/// The time after a fault, in leases, for the candidates to settle. It exceeds a lease, so that any lease
+/// from before has been renewed or has expired.
+const SETTLING_TIME: Ratio = Ratio::new(3, 2);
+/// The number of calls of `campaign` before it counts as failed. An application tries again if its first
+/// attempt meets the fault.
+const CAMPAIGN_ATTEMPTS: usize = 2;
+
+/// Runs one experiment, and judges its overlaps even if it ends early.
 pub(super) fn run(trial: &mut Trial<'_>, role: Role, fault: &ElectionFault) -> Step {
-    let mut election = Election { lease: trial.profile.lease(), trial, excused_until: None };
+    let mut election = Election { lease: trial.profile.lease(), trial, grace_until: None };
     let result = election.conduct(role, fault);
     election.judge_overlaps(matches!(
         fault,
@@ -33,7 +90,7 @@ pub(super) fn run(trial: &mut Trial<'_>, role: Role, fault: &ElectionFault) -> S
         election.require_intact_leaders()?;
     }
     // A candidate that has exited must not pass for one that does not compete.
-    for client in [A, B, C].into_iter().filter(|it| trial.pool.is_running(*it)) {
+    for client in [A, B, C].into_iter().filter(|client| trial.pool.is_running(*client)) {
         if let Err(error) = trial.adapter(client)?.ping() {
             trial.observations.findings.clear();
             return Err(Abort::Crashed(error));
@@ -42,11 +99,13 @@ pub(super) fn run(trial: &mut Trial<'_>, role: Role, fault: &ElectionFault) -> S
     Ok(())
 }
 
+/// A trial whose clients are candidates.
 struct Election<'a, 'b> {
     trial: &'a mut Trial<'b>,
     lease: Duration,
-    /// The end of a fault during which no client can prevent a second leader, such as a pause.
-    excused_until: Option<Instant>,
+    /// The end of the grace period, or `None` if the fault has none. An overlap that begins by then is
+    /// allowed.
+    grace_until: Option<Instant>,
 }
 
 impl Election<'_, '_> {
@@ -67,14 +126,14 @@ impl Election<'_, '_> {
                 self.trial.pause()?;
                 self.outlast_lease(role)?;
                 if role == Role::Leader {
-                    self.excuse(self.lease / 4);
+                    self.allow_overlap_for(SHORT_GRACE.of(self.lease));
                 }
                 self.trial.resume()?;
             }
             ElectionFault::Partition(tenths) => self.partition(role, *tenths)?,
             ElectionFault::Restart => {
                 self.trial.restart_servers()?;
-                self.excuse(self.lease * 3 / 2);
+                self.allow_overlap_for(LONG_GRACE.of(self.lease));
             }
             ElectionFault::FlushScripts => self.trial.flush_scripts()?,
             ElectionFault::Eviction => self.evict()?,
@@ -90,9 +149,9 @@ impl Election<'_, '_> {
     fn establish(&mut self, role: Role) -> Step {
         let leader = if role == Role::Leader { A } else { B };
         self.campaign(leader)?;
-        if !self.wait_for(self.patience(), |leads| leads[leader])? {
+        if !self.wait_for(self.leader_timeout(), |leads| leads[leader])? {
             self.trial.adapter(leader)?.ping().map_err(Abort::Crashed)?;
-            let waited = span(self.patience());
+            let waited = span(self.leader_timeout());
             return Err(Abort::NoLeader(format!(
                 "the only candidate sent no \"started\" event for {waited}"
             )));
@@ -100,20 +159,24 @@ impl Election<'_, '_> {
         self.follow(other(leader))
     }
 
-    /// Lets a new candidate campaign, and waits until it has taken its place. Its first request can take a while.
+    /// Lets a new candidate campaign, and waits until it has taken its place. Its first request can take a
+    /// while.
     fn follow(&mut self, client: usize) -> Step {
         let since = Instant::now();
         self.campaign(client)?;
-        self.must_be_heard(client, since, self.patience())?;
-        self.watch(self.lease / 2)
+        self.must_reach_server(client, since, self.leader_timeout())?;
+        self.watch(OVERLAP_WATCH.of(self.lease))
     }
 
-    /// A candidate that has not reached the server has had no chance to become a second leader.
-    fn must_be_heard(&self, client: usize, since: Instant, timeout: Duration) -> Step {
-        let is_own = |it: &Exchange| it.client == client && it.is_significant() && it.delivered > Some(since);
+    /// Waits until a candidate leads or has reached the server, and otherwise aborts the script. Until then,
+    /// it has had no chance to become a second leader.
+    fn must_reach_server(&self, client: usize, since: Instant, timeout: Duration) -> Step {
+        let is_own = |exchange: &Exchange| {
+            exchange.client == client && exchange.is_significant() && exchange.delivered > Some(since)
+        };
         if self.trial.tap.is_none()
             || self.wait_for(timeout, |leads| {
-                leads[client] || self.trial.has_seen(|it| it.exchanges.iter().any(is_own))
+                leads[client] || self.trial.has_seen(|traffic| traffic.exchanges.iter().any(is_own))
             })?
         {
             return Ok(());
@@ -125,18 +188,19 @@ impl Election<'_, '_> {
         )))
     }
 
+    /// Lets B campaign while a request of A's campaign is delayed. If A has read that the place is vacant,
+    /// and writes without a condition, both lead.
     fn race(&mut self, target: &Target) -> Step {
         arm(self.trial, target, Interference::DelayRequest);
         self.trial.begin(A, Phase::Campaign, Duration::ZERO)?;
-        self.wait_for(self.patience(), |leads| leads[A] || self.trial.has_seen(has_struck))?;
-        // A later request is a renewal.
+        self.wait_for(self.leader_timeout(), |leads| leads[A] || self.trial.has_seen(has_fault_fired))?;
+        // If A leads already, the target is a renewal, and there is no race.
         if !self.leaders()?[A] {
             wait_for_fault(self.trial)?;
             let since = Instant::now();
             self.trial.begin(B, Phase::Campaign, Duration::ZERO)?;
-            // A longer delay could cost A a lease that it already has.
-            self.must_be_heard(B, since, self.lease / 2)?;
-            self.wait_for(self.lease / 5, |leads| leads[B])?;
+            self.must_reach_server(B, since, RACE_START_TIMEOUT.of(self.lease))?;
+            self.wait_for(RACE_WINDOW.of(self.lease), |leads| leads[B])?;
         }
         self.trial.mark(Mark::Heal);
         self.trial.heal();
@@ -144,39 +208,46 @@ impl Election<'_, '_> {
         [A, B].into_iter().try_for_each(|client| self.trial.finish(client))
     }
 
+    /// Closes A's connection at one request or its response, and requires that the election recover.
     fn lose(&mut self, role: Role, target: &Target, loss: Interference) -> Step {
         arm(self.trial, target, loss);
         if role == Role::Leader {
             self.campaign(A)?;
-            self.wait_for(self.lease / 2, |leads| leads[A])?;
+            self.wait_for(VACANCY_WAIT.of(self.lease), |leads| leads[A])?;
             self.campaign(B)?;
         } else {
             self.establish(role)?;
         }
-        // Some requests of a follower come only when it takes over.
-        if self.trial.wait_for(self.lease * 3 / 2, has_struck)? {
+        // Some requests of a follower come only when it takes over, so the fault may fire as late as in
+        // `recover`.
+        if self.trial.wait_for(REQUEST_WAIT.of(self.lease), has_fault_fired)? {
             // A session's lock ends with its connection, before the leader can know.
-            self.excuse(self.lease / 4);
+            self.allow_overlap_for(SHORT_GRACE.of(self.lease));
         }
         self.recover()?;
         wait_for_fault(self.trial)
     }
 
+    /// Delays one response to A, and then holds back A's requests. A must count its lease from the request,
+    /// and so stop before B starts.
     fn slow_response(&mut self, target: &Target) -> Step {
         arm(self.trial, target, Interference::HoldResponse);
         self.trial.begin(A, Phase::Campaign, Duration::ZERO)?;
         wait_for_fault(self.trial)?;
         let since = Instant::now();
         self.trial.begin(B, Phase::Campaign, Duration::ZERO)?;
-        self.watch((self.lease / 2).saturating_sub(FAN_OUT))?;
+        // `wait_for_fault` has already waited for `FAN_OUT`.
+        self.watch(RESPONSE_DELAY.of(self.lease).saturating_sub(FAN_OUT))?;
         self.trial.partition_requests();
-        self.watch(self.lease / 4)?;
-        self.must_be_heard(B, since, self.lease / 4)?;
-        self.wait_for(self.trial.profile.patience(), |leads| !leads[A])?;
+        self.watch(AFTER_RESPONSE.of(self.lease))?;
+        self.must_reach_server(B, since, AFTER_RESPONSE.of(self.lease))?;
+        self.wait_for(self.trial.profile.acquire_timeout(), |leads| !leads[A])?;
         self.trial.heal();
         [A, B].into_iter().try_for_each(|client| self.trial.finish(client))
     }
 
+    /// Partitions A beyond its lease, starting after `tenths` of a lease. If that number is odd, the
+    /// partition ends with a reset of A's connections.
     fn partition(&mut self, role: Role, tenths: u32) -> Step {
         let resets = tenths % 2 == 1;
         self.watch(self.lease * tenths / 10)?;
@@ -187,7 +258,8 @@ impl Election<'_, '_> {
             self.wait_for(self.lease, |leads| !leads[A])?;
             self.trial.pass(Check::StepDown);
         } else if resets && role == Role::Leader {
-            self.excuse(self.lease / 4);
+            // B has not taken over, so the lock may be a session's, which the reset ends before A can know.
+            self.allow_overlap_for(SHORT_GRACE.of(self.lease));
         }
         if resets {
             self.trial.reset_connections();
@@ -197,20 +269,23 @@ impl Election<'_, '_> {
         Ok(())
     }
 
-    /// Unlike a restart, this is over before A's own deadline, so only a renewal can tell A that B has replaced it.
+    /// Removes the leader's key, and keeps A away until B has taken its place. Unlike a restart, this is over
+    /// before A's own deadline, so only a renewal can tell A that B has replaced it.
     fn evict(&mut self) -> Step {
         self.wait_for_renewal(A)?;
         self.trial.partition(0);
         self.trial.mark(Mark::Partition);
         self.trial.expire_all()?;
-        self.trial.observations.is_fault_futile = !self.wait_for(self.lease / 2, |leads| leads[B])?;
+        self.trial.observations.is_fault_ineffective =
+            !self.wait_for(VACANCY_WAIT.of(self.lease), |leads| leads[B])?;
         self.trial.mark(Mark::Heal);
         self.trial.heal();
-        self.excuse(self.lease * 3 / 2);
+        self.allow_overlap_for(LONG_GRACE.of(self.lease));
         Ok(())
     }
 
-    /// Waits for a leader's next renewal, after which it takes longest to notice a loss. A session may have none.
+    /// Waits for a leader's next renewal, after which it takes longest to notice a loss. A session may have
+    /// none.
     fn wait_for_renewal(&self, leader: usize) -> Step {
         self.trial.is_served_within(leader, Instant::now(), self.lease).map(drop)
     }
@@ -218,15 +293,15 @@ impl Election<'_, '_> {
     /// Waits until A's lease has ended, and B has begun a new term if it can.
     fn outlast_lease(&mut self, role: Role) -> Step {
         if role == Role::Leader {
-            return self.wait_for(self.trial.profile.patience(), |leads| leads[B]).map(drop);
+            return self.wait_for(self.trial.profile.acquire_timeout(), |leads| leads[B]).map(drop);
         }
-        self.watch(self.lease * 2)?;
+        self.watch(FOLLOWER_OUTAGE.of(self.lease))?;
         // A follower may take the end of the term that it watches for its own turn.
         self.trial.call(B, Phase::Resign, Duration::ZERO)?;
         self.campaign(B)?;
-        if !self.wait_for(self.lease / 2, |leads| leads[B])? {
+        if !self.wait_for(VACANCY_WAIT.of(self.lease), |leads| leads[B])? {
             // The server may have elected A, which hears of it late.
-            self.excuse(self.lease);
+            self.allow_overlap_for(self.lease);
         }
         Ok(())
     }
@@ -234,14 +309,14 @@ impl Election<'_, '_> {
     /// Requires a single leader soon after a fault, and that each candidate can still be elected.
     fn recover(&mut self) -> Step {
         let healed = Instant::now();
-        self.watch(self.lease * 3 / 2)?;
-        if !self.wait_for(self.trial.profile.patience(), |leads| !(leads[A] && leads[B]))? {
+        self.watch(SETTLING_TIME.of(self.lease))?;
+        if !self.wait_for(self.trial.profile.acquire_timeout(), |leads| !(leads[A] && leads[B]))? {
             let explanation = format!(
                 "both candidates still lead {} later, with the server in reach.",
                 span(healed.elapsed())
             );
             self.trial.fail_after_waiting(Check::StepDown, explanation);
-        } else if !self.wait_for(self.patience(), |leads| leads.contains(&true))? {
+        } else if !self.wait_for(self.leader_timeout(), |leads| leads.contains(&true))? {
             let explanation = format!(
                 "neither candidate leads {} later, with the server in reach.",
                 span(healed.elapsed())
@@ -249,7 +324,8 @@ impl Election<'_, '_> {
             self.trial.fail_after_waiting(Check::Rejoin, explanation);
         } else {
             let leader = if self.leaders()?[A] { A } else { B };
-            // The first handover needs the follower's old campaign, and the others a new one of each candidate.
+            // The first handover needs the follower's old campaign, and the others a new one of each
+            // candidate.
             for leader in [leader, other(leader), leader] {
                 if !self.hand_over(leader, Check::Rejoin)? {
                     break;
@@ -260,33 +336,38 @@ impl Election<'_, '_> {
         Ok(())
     }
 
+    /// Lets the leader resign, and returns `true` if the other candidate is then elected.
     fn hand_over(&mut self, leader: usize, check: Check) -> Step<bool> {
         self.trial.call(leader, Phase::Resign, Duration::ZERO)?;
         self.must_lead(other(leader), check, &format!("{}'s resignation", name(leader)))
     }
 
+    /// Returns `true` if a candidate is elected in time. Otherwise, `check` fails.
     fn must_lead(&mut self, client: usize, check: Check, occasion: &str) -> Step<bool> {
-        let leads = self.wait_for(self.patience(), |leads| leads[client])?;
+        let leads = self.wait_for(self.leader_timeout(), |leads| leads[client])?;
         if !leads {
             let explanation =
-                format!("{} does not lead {} after {occasion}.", name(client), span(self.patience()));
+                format!("{} does not lead {} after {occasion}.", name(client), span(self.leader_timeout()));
             self.trial.fail_after_waiting(check, explanation);
         }
         self.trial.pass(check);
         Ok(leads)
     }
 
-    /// Records the first time of two leaders that the fault does not excuse.
+    /// Records the first overlap of two leaders that begins after the grace period. It fails `step-down` if B
+    /// started beside an A that `was_cut_off` from the server, and `one-leader` otherwise.
     fn judge_overlaps(&mut self, was_cut_off: bool) {
         let terms = terms(&lock(&self.trial.log));
-        // The reports of two processes can overtake each other.
-        let mut overlaps = overlaps(&terms, Instant::now()).filter(|it| it.1 > self.lease / 20);
-        let Some((term, length, earlier)) = overlaps.find(|it| Some(it.0.started) > self.excused_until)
+        let mut overlaps =
+            overlaps(&terms, Instant::now()).filter(|overlap| overlap.length > OVERLAP_MAX.of(self.lease));
+        let Some(Overlap { term, length, earlier_leader }) =
+            overlaps.find(|overlap| Some(overlap.term.started) > self.grace_until)
         else {
             return;
         };
-        let [later, earlier] = [term.client, earlier].map(name);
-        let has_stopped = lock(&self.trial.log).events.iter().any(|it| it.2 == Event::Stopped);
+        let [later, earlier] = [term.client, earlier_leader].map(name);
+        // The adapter may never report a stop, which its author should hear of.
+        let has_stopped = lock(&self.trial.log).events.iter().any(|report| report.event == Event::Stopped);
         let silence = if has_stopped { "" } else { " No \"stopped\" event came in this experiment." };
         let finding = Finding {
             check: if was_cut_off && term.client == B { Check::StepDown } else { Check::OneLeader },
@@ -295,15 +376,15 @@ impl Election<'_, '_> {
                 span(length)
             ),
             at: term.started + length,
-            tolerance: Some(length.min(self.lease) / 2),
+            tolerance: Some(OVERLAP_LAG_TOLERANCE.of(length.min(self.lease))),
         };
-        self.trial.observations.findings.retain(|it| it.check != Check::StepDown);
+        // The overlap replaces any finding of `recover` that both still lead.
+        self.trial.observations.findings.retain(|other| other.check != Check::StepDown);
         self.trial.observations.findings.push(finding);
     }
 
     fn campaign(&mut self, client: usize) -> Step {
-        // An application tries again if its first attempt meets the fault.
-        for _ in 0..2 {
+        for _ in 0..CAMPAIGN_ATTEMPTS {
             if self.trial.call(client, Phase::Campaign, Duration::ZERO)? {
                 return Ok(());
             }
@@ -311,40 +392,46 @@ impl Election<'_, '_> {
         Err(Abort::NoLeader(format!("`campaign` failed{}", last_error(self.trial, client))))
     }
 
-    fn excuse(&mut self, further: Duration) {
-        self.excused_until = Some(Instant::now() + further);
+    /// Allows any overlap that has begun, or begins within `further`.
+    fn allow_overlap_for(&mut self, further: Duration) {
+        self.grace_until = Some(Instant::now() + further);
     }
 
     /// Returns the time within which a candidate must be elected. A driver may back off for seconds.
-    fn patience(&self) -> Duration {
-        self.lease * 2 + HANG
+    fn leader_timeout(&self) -> Duration {
+        LEADER_TIMEOUT.of(self.lease) + HANG_TIMEOUT
     }
 
+    /// Logs the candidates' events for `duration`.
     fn watch(&self, duration: Duration) -> Step {
         self.wait_for(duration, |_| false).map(drop)
     }
 
+    /// Returns `true` as soon as the leaders meet a condition, or `false` after `timeout`. The condition gets
+    /// whether each of A, B and C leads.
     fn wait_for(&self, timeout: Duration, is_met: impl Fn([bool; 3]) -> bool) -> Step<bool> {
         let end = Instant::now() + timeout;
         while !is_met(self.leaders()?) {
             if Instant::now() > end {
                 return Ok(false);
             }
-            self.trial.sleep(POLL / 2)?;
+            self.trial.sleep(SCRIPT_POLL)?;
         }
         Ok(true)
     }
 
     /// Logs the new events, and returns whether each candidate leads.
     fn leaders(&self) -> Step<[bool; 3]> {
-        for client in [A, B, C].into_iter().filter(|it| self.trial.pool.is_running(*it)) {
+        for client in [A, B, C].into_iter().filter(|client| self.trial.pool.is_running(*client)) {
             let events = self.trial.adapter(client)?.take_events();
-            lock(&self.trial.log)
-                .events
-                .extend(events.into_iter().map(|(time, event)| (time, client, event)));
+            lock(&self.trial.log).events.extend(events.into_iter().map(|(time, event)| LeaderEvent {
+                time,
+                client,
+                event,
+            }));
         }
         let terms = terms(&lock(&self.trial.log));
-        Ok([A, B, C].map(|client| terms.iter().any(|it| it.client == client && it.ended.is_none())))
+        Ok([A, B, C].map(|client| terms.iter().any(|term| term.client == client && term.ended.is_none())))
     }
 }
 

@@ -1,4 +1,8 @@
-//! The experiments that inject a fault into A.
+//! The experiments that kill, pause or partition A, lose one of its requests, or restart the servers.
+//!
+//! A fault at a request takes three steps, which other scripts use too. [`arm`] tells the tap the target,
+//! such as the first `DEL` of a release. [`reach`] makes the calls that lead A to it. [`wait_for_fault`]
+//! returns once the tap has injected the fault there.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -7,10 +11,11 @@ use std::time::{Duration, Instant};
 use fencepost_scenarios::audit::Check;
 
 use super::aftermath;
-use crate::audit::experiment::{Outage, Rival};
+use crate::audit::experiment::{MINORITY, Outage, Rival};
 use crate::audit::finding::span;
 use crate::audit::log::{A, B, Mark, Phase};
 use crate::audit::profile::Target;
+use crate::audit::timing::{PAST_EXPIRY, PAST_RENEWAL, Ratio, SHORT_ACQUIRE, VISIBLE_EXTENSION};
 use crate::audit::trial::{Abort, Step, Trial};
 use crate::process::lock;
 use crate::tap::{Effect, Exchange, Interference, Traffic};
@@ -19,7 +24,20 @@ use crate::wire::Role;
 
 /// The time for a client to send the same request to its other servers.
 pub(super) const FAN_OUT: Duration = Duration::from_millis(40);
+/// The time after a lost response, in leases, within which A must get the lock. It ends well before A's
+/// unnoticed grant expires, after which any client would succeed.
+const OWN_KEY_WINDOW: Ratio = Ratio::new(1, 2);
+/// The time, in leases, that B gets to take over beyond [`PAST_EXPIRY`]. It is a margin for B's own retries.
+const TAKEOVER_MARGIN: Ratio = Ratio::new(1, 2);
+/// The time, in leases, that A's call gets to return after an outage. It is short, because the steps after it
+/// must fall within B's lease.
+const RETURN_WAIT: Ratio = Ratio::new(1, 4);
+/// The time, in leases, that a check gets while A cannot reach the server. One that uses only local state
+/// returns at once, and the rest of B's lease is needed for the steps after it.
+const LOCAL_CHECK_WAIT: Ratio = Ratio::new(1, 6);
 
+/// Kills A while it holds the lock, or once the server has run `target`. B must then get the lock. A client
+/// that sends `SETNX` and then `EXPIRE` fails if it is killed between them.
 pub(super) fn kill(trial: &mut Trial<'_>, target: Option<&Target>) -> Step {
     match target {
         Some(target) => reach(trial, target, Interference::HoldResponse)?,
@@ -28,9 +46,10 @@ pub(super) fn kill(trial: &mut Trial<'_>, target: Option<&Target>) -> Step {
     trial.kill(A);
     trial.heal();
     aftermath::lock_is_freed(trial, Check::Expiry)?;
-    trial.let_go(B).map(drop)
+    trial.release_if_held(B).map(drop)
 }
 
+/// Closes A's connection before a request or its response, and requires that both clients recover.
 pub(super) fn lose(trial: &mut Trial<'_>, target: &Target, fault: Interference) -> Step {
     reach(trial, target, fault)?;
     let lost = Instant::now();
@@ -54,17 +73,20 @@ pub(super) fn lose(trial: &mut Trial<'_>, target: &Target, fault: Interference) 
     aftermath::recover(trial, Check::Recovery).map(drop)
 }
 
-/// Lets A try again after a grant that it has not heard of.
+/// Lets A try again after a grant that it has not heard of. A resent `SET NX`, for example, is refused
+/// because of A's own key, which raises `own-key`.
 fn retry_over_own_key(trial: &mut Trial<'_>, lost: Instant) -> Step {
     let (log, lease) = (trial.current_log(), trial.profile.lease());
     let is_faulted = |index: usize| log.traffic.exchanges[index].fault.is_some();
-    let mut granted = log.traffic.changes.iter().filter(|it| it.by.is_some_and(is_faulted));
-    if !granted.any(|it| it.effect.is_write() && trial.profile.is_lock(&log, it)) {
+    let mut granted = log.traffic.changes.iter().filter(|change| change.by.is_some_and(is_faulted));
+    // If the faulted request did not write the lock, A has no grant to miss.
+    if !granted.any(|change| change.effect.is_write() && trial.profile.is_lock(&log, change)) {
         return Ok(());
     }
-    let is_held = trial.holds(A) || trial.acquire_within(A, (lease / 2).saturating_sub(lost.elapsed()))?;
+    let is_held =
+        trial.holds(A) || trial.acquire_within(A, OWN_KEY_WINDOW.of(lease).saturating_sub(lost.elapsed()))?;
     let mut changes =
-        trial.current_log().traffic.changes.into_iter().filter(|it| trial.profile.is_lock(&log, it));
+        trial.current_log().traffic.changes.into_iter().filter(|change| trial.profile.is_lock(&log, change));
     if !is_held || changes.any(|change| change.effect == Effect::Expired) {
         let explanation = "A misses its own grant, which blocks every client until it expires.";
         trial.fail(Check::OwnKey, explanation.to_owned());
@@ -73,23 +95,28 @@ fn retry_over_own_key(trial: &mut Trial<'_>, lost: Instant) -> Step {
     Ok(())
 }
 
+/// Keeps A from the servers until B has taken the lock, then lets A go on, and requires that both clients
+/// recover.
 pub(super) fn outage(trial: &mut Trial<'_>, outage: &Outage, rival: Rival) -> Step {
     let profile = trial.profile;
     begin_outage(trial, outage)?;
+    // A lock without a lease does not expire, so B waits only briefly, and need not get it.
     let window = if profile.granted.is_some() {
-        profile.lifetime() * 3 / 2 + profile.lease() / 2
+        PAST_EXPIRY.of(profile.lifetime()) + TAKEOVER_MARGIN.of(profile.lease())
     } else {
         profile.lease()
     };
     let is_taken = trial.acquire_within(B, window)?;
     let taken = Instant::now();
-    // A's deadline may lie a little after the server's, and an extension of B's lock must be large enough to see.
-    trial.sleep(profile.lease() / 20)?;
+    // A's deadline may lie a little after the server's, and an extension of B's lock must be large enough to
+    // see.
+    trial.sleep(VISIBLE_EXTENSION.of(profile.lease()))?;
+    // A paused client cannot check, and a restart takes the lock before A's deadline.
     if is_taken && !outage.is_pause() && *outage != Outage::Restart {
         check_beyond_deadline(trial)?;
     }
     if rival == Rival::HasReleased {
-        trial.let_go(B)?;
+        trial.release_if_held(B)?;
     }
     end_outage(trial, outage)?;
     if trial.holds(B) && !profile.renews && !profile.is_valid(taken, Instant::now()) {
@@ -105,7 +132,7 @@ pub(super) fn outage(trial: &mut Trial<'_>, outage: &Outage, rival: Rival) -> St
         check_beyond_deadline(trial)?;
     }
     // An acquire may be waiting for B.
-    if trial.is_done_within(A, profile.lease() / 4)? && is_taken {
+    if trial.is_done_within(A, RETURN_WAIT.of(profile.lease()))? && is_taken {
         aftermath::after_takeover(trial)?;
     }
     let check = if *outage == Outage::Restart { Check::Restart } else { Check::Recovery };
@@ -115,16 +142,17 @@ pub(super) fn outage(trial: &mut Trial<'_>, outage: &Outage, rival: Rival) -> St
     {
         aftermath::keeps_renewing(trial, check)?;
     }
-    trial.let_go(A)?;
-    trial.let_go(B).map(drop)
+    trial.release_if_held(A)?;
+    trial.release_if_held(B).map(drop)
 }
 
+/// Restarts the servers while the lock is free. Both clients must reconnect, and A must still renew.
 pub(super) fn idle_restart(trial: &mut Trial<'_>) -> Step {
     // The first turn loads A's scripts. The second shows that A can lock again without a restart.
-    for held in [trial.profile.renewal_period.unwrap_or_default() * 5 / 4, Duration::ZERO] {
+    for held in [PAST_RENEWAL.of(trial.profile.renewal_period.unwrap_or_default()), Duration::ZERO] {
         trial.must_acquire(A)?;
         trial.sleep(held)?;
-        if !trial.let_go(A)? && trial.profile.is_release_effective {
+        if !trial.release_if_held(A)? && trial.profile.is_release_effective {
             return Err(Abort::Missed("A's release failed before the restart".to_owned()));
         }
     }
@@ -133,10 +161,11 @@ pub(super) fn idle_restart(trial: &mut Trial<'_>) -> Step {
     if aftermath::recover(trial, Check::Restart)? {
         aftermath::keeps_renewing(trial, Check::Restart)?;
     }
-    trial.let_go(A)?;
-    trial.let_go(B).map(drop)
+    trial.release_if_held(A)?;
+    trial.release_if_held(B).map(drop)
 }
 
+/// Brings A to the point at which the outage begins, and injects it.
 fn begin_outage(trial: &mut Trial<'_>, outage: &Outage) -> Step {
     match outage {
         Outage::Hold(target, fault) => reach(trial, target, *fault)?,
@@ -147,7 +176,7 @@ fn begin_outage(trial: &mut Trial<'_>, outage: &Outage) -> Step {
             trial.must_acquire(B)?;
             trial.kill(B);
             arm(trial, target, Interference::HoldRequest);
-            trial.begin(A, Phase::Acquire, trial.profile.patience())?;
+            trial.begin(A, Phase::Acquire, trial.profile.acquire_timeout())?;
             wait_for_fault(trial)?;
         }
         Outage::Pause | Outage::Partition | Outage::PartialPartition | Outage::Restart => {
@@ -158,18 +187,20 @@ fn begin_outage(trial: &mut Trial<'_>, outage: &Outage) -> Step {
         _ if outage.is_pause() => trial.pause()?,
         Outage::Restart => trial.restart_servers()?,
         // A client that asks its servers in turn must get to those that it reaches.
-        Outage::PartialPartition => trial.partition(2),
+        Outage::PartialPartition => trial.partition(MINORITY),
         _ => trial.partition(0),
     }
     match outage {
         Outage::Partition | Outage::PartialPartition => trial.mark(Mark::Partition),
+        // B restarts only after A's takeover has begun, so that a slow start cannot let the dead holder's
+        // lock expire first.
         Outage::HoldTakeover(_) | Outage::PauseTakeover(_) => drop(trial.connect(B, "")?),
         _ => {}
     }
     Ok(())
 }
 
-/// Returns once the server has run the requests that were held back.
+/// Ends the outage, and returns once the server has run the requests that were held back.
 fn end_outage(trial: &mut Trial<'_>, outage: &Outage) -> Step {
     match outage {
         Outage::Pause => trial.resume(),
@@ -189,25 +220,33 @@ fn end_outage(trial: &mut Trial<'_>, outage: &Outage) -> Step {
     }
 }
 
+/// Logs `mark`, restores A's link, and waits for at most a lease until the server has run what was held back.
+/// A request that may block counts as run soon after its delivery.
 fn deliver(trial: &Trial<'_>, mark: Mark) -> Step {
     let healed = Instant::now();
     trial.mark(mark);
     trial.heal();
-    let is_due = |it: &&Exchange| it.client == A && it.sent < healed && it.is_significant();
-    let is_over = |it: &Exchange| {
-        let may_block = it.requests.iter().any(|request| request.role == Role::MayBlock);
-        it.ended.is_some() || may_block && it.delivered.is_some_and(|time| time.elapsed() > FAN_OUT)
+    let is_due =
+        |exchange: &&Exchange| exchange.client == A && exchange.sent < healed && exchange.is_significant();
+    let is_over = |exchange: &Exchange| {
+        let may_block = exchange.requests.iter().any(|request| request.role == Role::MayBlock);
+        exchange.ended.is_some()
+            || may_block && exchange.delivered.is_some_and(|time| time.elapsed() > FAN_OUT)
     };
-    trial.wait_for(trial.profile.lease(), |it| it.exchanges.iter().filter(is_due).all(is_over)).map(drop)
+    trial
+        .wait_for(trial.profile.lease(), |traffic| traffic.exchanges.iter().filter(is_due).all(is_over))
+        .map(drop)
 }
 
+/// Calls A's `check` after B has taken over. It must not succeed, because A can tell from its own clock that
+/// its lease has ended.
 fn check_beyond_deadline(trial: &mut Trial<'_>) -> Step {
     if !(trial.profile.adapter.can_check && trial.is_done_within(A, Duration::ZERO)? && trial.holds(A)) {
         return Ok(());
     }
     trial.begin(A, Phase::Check, Duration::ZERO)?;
     // A check that asks the server may not return yet, and claims nothing.
-    if trial.is_done_within(A, trial.profile.lease() / 6)?
+    if trial.is_done_within(A, LOCAL_CHECK_WAIT.of(trial.profile.lease()))?
         && trial.last_call(A).is_some_and(|call| call.is_ok())
     {
         let explanation = "A's check still succeeds after the lease has ended and B has acquired the lock.";
@@ -217,14 +256,14 @@ fn check_beyond_deadline(trial: &mut Trial<'_>) -> Step {
     Ok(())
 }
 
-/// Runs A until `fault` strikes at the target. A's call may be unfinished.
+/// Runs A until `fault` fires at the target. A's call may be unfinished.
 pub(super) fn reach(trial: &mut Trial<'_>, target: &Target, fault: Interference) -> Step {
     arm(trial, target, fault);
     match target.phase {
         Phase::Acquire if trial.profile.has_queue() => {
-            trial.begin(A, target.phase, trial.profile.patience())?
+            trial.begin(A, target.phase, trial.profile.acquire_timeout())?
         }
-        Phase::Acquire => trial.begin(A, target.phase, trial.profile.lease() / 4)?,
+        Phase::Acquire => trial.begin(A, target.phase, SHORT_ACQUIRE.of(trial.profile.lease()))?,
         Phase::Renew | Phase::Check => trial.must_acquire(A)?,
         _ => {
             trial.must_acquire(A)?;
@@ -245,6 +284,7 @@ pub(super) fn arm(trial: &Trial<'_>, target: &Target, fault: Interference) {
         if exchange.client != A || lock(&log).phase(exchange) != Some(target.phase) {
             return None;
         }
+        // An exchange can hold several such requests. It is faulted if the target is among them.
         let count = counts.entry(exchange.store).or_insert(0);
         let before = *count;
         *count += exchange.significant().filter(|request| request.signature == target.signature).count();
@@ -255,31 +295,36 @@ pub(super) fn arm(trial: &Trial<'_>, target: &Target, fault: Interference) {
     }
 }
 
-pub(super) fn has_struck(traffic: &Traffic) -> bool {
-    traffic
-        .exchanges
-        .iter()
-        .any(|it| it.fault.is_some_and(|fault| fault.precedes_request() || it.ended.is_some()))
+/// Returns `true` if a fault has taken effect. One at a response has not until the server has run the
+/// request.
+pub(super) fn has_fault_fired(traffic: &Traffic) -> bool {
+    traffic.exchanges.iter().any(|exchange| {
+        exchange.fault.is_some_and(|fault| fault.precedes_request() || exchange.ended.is_some())
+    })
 }
 
+/// Waits until the armed fault has fired, and has had time to do so on every server. Aborts the script if it
+/// does not fire, or hits a request that the server did not run, as after `NOSCRIPT`.
 pub(super) fn wait_for_fault(trial: &Trial<'_>) -> Step {
-    let patience = trial.profile.patience();
-    if !trial.wait_for(patience, has_struck)? {
+    let timeout = trial.profile.acquire_timeout();
+    if !trial.wait_for(timeout, has_fault_fired)? {
         return Err(Abort::Missed(format!(
             "the request to fault did not come within {}; --verbose lists the requests that came without a fault",
-            span(patience)
+            span(timeout)
         )));
     }
     // A brief delay has no time to spare, unless the request has other servers to reach.
-    let is_brief =
-        |it: &Exchange| matches!(it.fault, Some(Interference::DelayRequest | Interference::DelayResponse));
-    let hurries = trial
+    let is_brief = |exchange: &Exchange| {
+        matches!(exchange.fault, Some(Interference::DelayRequest | Interference::DelayResponse))
+    };
+    let is_urgent = trial
         .tap
         .iter()
-        .all(|tap| tap.nodes() == 1 && tap.with_traffic(|it| it.exchanges.iter().any(is_brief)));
-    if trial.wait_for(if hurries { Duration::ZERO } else { FAN_OUT }, |traffic| {
-        traffic.exchanges.iter().any(|it| it.fault.is_some() && it.is_preliminary())
-    })? {
+        .all(|tap| tap.nodes() == 1 && tap.with_traffic(|traffic| traffic.exchanges.iter().any(is_brief)));
+    let has_hit_preliminary = |traffic: &Traffic| {
+        traffic.exchanges.iter().any(|exchange| exchange.fault.is_some() && exchange.is_preliminary())
+    };
+    if trial.wait_for(if is_urgent { Duration::ZERO } else { FAN_OUT }, has_hit_preliminary)? {
         return Err(Abort::Missed("the fault hit a request that the server did not run".to_owned()));
     }
     Ok(())

@@ -1,4 +1,7 @@
-//! Takes a library down its error paths. A driver that resends a lost request keeps other faults from reaching them.
+//! Makes Redis respond to the writes of one phase with errors.
+//!
+//! This takes a library down its error paths, which other faults may never reach, because a driver resends a
+//! lost request. For example, a library may go on renewing a lock after its release has raised an error.
 
 use std::time::{Duration, Instant};
 
@@ -7,9 +10,15 @@ use fencepost_scenarios::audit::Check;
 use super::aftermath;
 use super::faults::FAN_OUT;
 use crate::audit::log::{A, B, Phase};
+use crate::audit::timing::Ratio;
 use crate::audit::trial::{Abort, Step, Trial};
 use crate::wire::Access;
 
+/// The longest further time, in leases, for which writes are refused while A's call has not returned. A
+/// client may retry for as long as the errors last, so they must end without waiting for it.
+const ERROR_WINDOW: Ratio = Ratio::new(1, 2);
+
+/// Refuses writes during A's acquire, renewal or release, and then requires that both clients recover.
 pub(super) fn run(trial: &mut Trial<'_>, phase: Phase) -> Step {
     let profile = trial.profile;
     if phase != Phase::Acquire {
@@ -22,18 +31,20 @@ pub(super) fn run(trial: &mut Trial<'_>, phase: Phase) -> Step {
     } else {
         trial.begin(A, phase, FAN_OUT)?;
     }
-    // A script may hide the error from its response.
-    if !trial.is_served_within(A, since, profile.patience())? {
+    // Any request that the server has run counts, because a script may hide the error from its response.
+    if !trial.is_served_within(A, since, profile.acquire_timeout())? {
         return Err(Abort::Missed("the client sent no request that the server could refuse".to_owned()));
     }
-    // A client may retry for as long as the errors last.
-    trial.is_done_within(A, profile.lease() / 2)?;
-    trial.observations.is_fault_futile = !trial.has_seen(|traffic| {
-        let served =
-            traffic.exchanges.iter().filter(|it| it.client == A && it.sent > since && it.ended.is_some());
+    trial.is_done_within(A, ERROR_WINDOW.of(profile.lease()))?;
+    // The fault has tested nothing if A sent only requests that cannot write.
+    trial.observations.is_fault_ineffective = !trial.has_seen(|traffic| {
+        let served = traffic
+            .exchanges
+            .iter()
+            .filter(|exchange| exchange.client == A && exchange.sent > since && exchange.ended.is_some());
         served
-            .flat_map(|it| it.significant())
-            .any(|it| matches!(it.access, Access::Store | Access::Script | Access::Other))
+            .flat_map(|exchange| exchange.significant())
+            .any(|request| matches!(request.access, Access::Store | Access::Script | Access::Other))
     });
     trial.refuse_writes(false)?;
     trial.finish(A)?;

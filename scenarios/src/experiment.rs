@@ -1,4 +1,20 @@
-//! Turns a design into the scenarios that test it. `batch` runs them, `verdict` judges them, and `advice` proposes changes.
+//! Turns a design into the scenarios that test it. `batch` runs them, `verdict` judges them, and `advice`
+//! proposes changes.
+//!
+//! A built-in scenario is written for one lease, and would miss a design with another:
+//!
+//! ```text
+//! built-in  gc-pause pauses the holder for 8 to 20 s, under a 10 s lease
+//! design    a 60 s lease, which survives that pause, so a clean result would prove nothing
+//! probe     a waiter gets the lock of a paused holder after 60 s
+//! fitted    gc-pause with the design's settings, and a pause of 48 to 120 s
+//! ```
+//!
+//! - [`probe`] measures a design, and [`fitting`] scales the built-in scenarios to it.
+//! - [`server_loss`] and [`ends`] add other forms of those tests, and [`stage`] stages the causes of an
+//!   incident.
+//! - [`builder`] and [`messages`] provide the parts for a scenario that is not built in.
+//! - [`undersized`], [`before_after`] and [`recurrence`] make control runs for a scenario's clean results.
 
 pub(crate) mod before_after;
 pub(crate) mod builder;
@@ -40,6 +56,7 @@ pub(crate) enum ExperimentError {
     Invalid(String),
     /// A run that measures the design failed.
     Run(RunError),
+    /// A signal stopped those runs.
     Interrupted,
 }
 
@@ -53,16 +70,19 @@ pub(crate) type Result<T> = std::result::Result<T, ExperimentError>;
 
 /// Returns the built-in scenario of a test.
 fn built_in(test: Test) -> Scenario {
-    builtin::find(test.name()).and_then(|it| it.scenario().ok()).expect("the headline scenarios are built in")
+    builtin::find(test.name())
+        .and_then(|built_in| built_in.scenario().ok())
+        .expect("the headline scenarios are built in")
 }
 
 impl Design {
-    /// Returns a test's built-in scenario, with the design's settings, lease and server configuration in place of its own.
+    /// Returns a test's built-in scenario, with the design's settings, lease and server configuration in
+    /// place of its own.
     pub(crate) fn configure(&self, test: Test) -> Result<Experiment> {
         let (lock, mut scenario) = (self.row.lock, built_in(test));
-        self.run_settings().iter().try_for_each(|it| scenario.set(it))?;
+        self.run_settings().iter().try_for_each(|flag| scenario.set(flag))?;
         let lease = has_lease(lock).then_some("lease");
-        let names = lock.family.settings.iter().map(|it| it.name).chain(lease);
+        let names = lock.family.settings.iter().map(|setting| setting.name).chain(lease);
         for parameter in names.filter_map(|name| self.parameters().get(name)) {
             self.adjust(&mut scenario, &parameter.name, parameter.span)?;
         }
@@ -79,11 +99,11 @@ impl Design {
     /// Builds a scenario that is saved as `name`, and applies the design's settings to it.
     pub(crate) fn build(&self, name: &str, builder: &Builder) -> Result<Scenario> {
         let mut scenario = builder.build(name, &format!("{name}.toml")).map_err(ExperimentError::Invalid)?;
-        self.run_settings().iter().try_for_each(|it| scenario.set(it))?;
+        self.run_settings().iter().try_for_each(|flag| scenario.set(flag))?;
         Ok(scenario)
     }
 
-    /// Builds another form of a test.
+    /// Builds another form of a test: a scenario of its own whose results count for that test.
     fn form_of(&self, test: Test, builder: &Builder) -> Result<Experiment> {
         Ok(Experiment { test, scenario: self.build(test.name(), builder)?, lacks_replica: false })
     }

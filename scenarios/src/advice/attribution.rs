@@ -1,10 +1,22 @@
 //! Finds the causes of a failure by experiment. A cause is something whose removal stops the failure.
 //!
-//! Faults are removed from the drawn schedule, because removing one from the scenario would redraw the others. Any removal
-//! shifts the timing of a run, which alone can hide a failure, so each experiment has several seeds.
+//! Faults are removed from the drawn schedule, because removing one from the scenario would redraw the
+//! others. Any removal shifts the timing of a run, which alone can hide a failure, so each experiment has
+//! several seeds.
 //!
-//! A run can have several independent failures. An experiment therefore has only the faults that began before the finding,
-//! and counts only the findings that come about in the same way.
+//! A run can have several independent failures. An experiment therefore has only the faults that began before
+//! the finding, and counts only the findings that come about in the same way.
+//!
+//! For a lost debit in a run with a pause and a slow link:
+//!
+//! ```text
+//! no fault        0 of 8 seeds fail, so one failing seed counts as a reproduction
+//! the pause       a seed fails      -> the pause is a cause
+//! the slow link   no seed fails     -> the slow link is harmless
+//! ```
+//!
+//! Each setting that is not at its default is then reset, and is named if the failure stops. `remedy` and the
+//! reports use the resulting [`Attribution`].
 
 mod mechanism;
 
@@ -28,40 +40,53 @@ use crate::verdict::attribution::{Attribution, NeededSetting};
 use crate::verdict::trial::Baseline;
 use mechanism::{Grants, Mechanism};
 
-/// The seeds of one experiment. With four, a harmless fault beside a marginal one is blamed in one run of ten.
+/// The seeds of one experiment. With four, a harmless fault beside a marginal one is blamed in one run of
+/// ten.
 pub(crate) const SEEDS: u64 = 8;
-/// The failures beyond those without any fault that show a fault's effect.
+/// The number of failing seeds from which a failure counts as common: half of an experiment.
+const COMMON: u64 = SEEDS / 2;
+/// The failing seeds that a fault must add, if some fail without any fault. It is a margin against the chance
+/// failures that a shifted timing brings.
 const EXCESS: u64 = 3;
-/// The most groups of faults that are sought.
+/// The most groups of faults that are sought. Each costs another minimisation.
 const GROUPS_MAX: usize = 3;
-/// The limit on the work of all experiments, in history entries.
+/// The limit on the work of all experiments, in history entries. It gives a long run fewer repetitions.
 const BUDGET: u64 = 4_000_000;
+/// The limit on the number of runs in all experiments, however short they are.
 const RUNS_MAX: u64 = 600;
-/// The work of an idle server in one second, in history entries.
+/// The work of an idle server in one second, in history entries. Heartbeats take time to simulate, but leave
+/// no entries.
 const HEARTBEATS: u64 = 10;
 
-/// The parameters that only size a run. Less work makes any failure rarer.
+/// The parameters that only size a run, or choose its servers. They are never named as a cause, because less
+/// work makes any failure rarer.
 const LOAD: [&str; 7] = ["clients", "jobs", "limit", "amount", "balance", "idling", DEPLOYMENT];
 
 /// The property by which another run has the same failure.
 #[derive(Clone, Copy)]
 enum Symptom {
-    /// A finding of one of these kinds.
+    /// A finding of one of these kinds, which comes about by this mechanism.
     Finding(&'static [FindingKind], Mechanism),
-    /// An outage of at least this many nanoseconds, or a stuck lock if the original was one.
-    Outage(u64, bool),
+    /// An outage of at least `least_ns`, or a stuck lock if the original was one.
+    Outage { least_ns: u64, was_stuck: bool },
     /// A liveness failure without an outage.
     NoProgress,
 }
 
 impl Symptom {
+    /// Returns the symptom of `finding`, or of the lack of progress if there is none. Returns `None` if
+    /// nothing went wrong.
     fn of(case: &Case<'_>, finding: Option<&Finding>) -> Option<Symptom> {
         let recovery = case.liveness?.recovery;
         Some(match finding {
             Some(finding) => Symptom::of_finding(case, finding)?,
             None if matches!(recovery, Recovery::Livelock | Recovery::Leaked) => Symptom::NoProgress,
             None => match case.long_outage() {
-                Some(outage) => Symptom::Outage(outage.duration_ns() / 2, recovery == Recovery::Stuck),
+                // Outages vary with the seed, so half of the original length counts as the same failure.
+                Some(outage) => Symptom::Outage {
+                    least_ns: outage.duration_ns() / 2,
+                    was_stuck: recovery == Recovery::Stuck,
+                },
                 None => case.fails_liveness().then_some(Symptom::NoProgress)?,
             },
         })
@@ -69,6 +94,8 @@ impl Symptom {
 
     fn of_finding(case: &Case<'_>, finding: &Finding) -> Option<Symptom> {
         use FindingKind::{DestroyedUpdate, DoubleDebit, LostDebit, Overlap, PhantomDebit, SumMismatch};
+        // Kinds that describe the same damage count alike. An overwritten update, for example, becomes a lost
+        // debit unless a later write happens to restore it.
         let kinds: &[FindingKind] = match finding.kind {
             Overlap => &[Overlap],
             LostDebit | DestroyedUpdate => &[LostDebit, DestroyedUpdate],
@@ -78,7 +105,8 @@ impl Symptom {
         let grants = Grants::of(case.header, case.entries);
         let (mut mechanism, pauses) = (grants.mechanism(finding), grants.pauses(finding));
         if !pauses.is_empty() {
-            // The same seed is unchanged until the pause, so it shows whether that very grant would have failed anyway.
+            // The same seed is unchanged until the pause, so it shows whether that very grant would have
+            // failed anyway.
             let (config, effects) = (case.run?.config, case.notes().effects);
             let is_pause = |position| pauses.iter().any(|entry| effects.contains(&(*entry, position)));
             let others = (0..config.faults.len()).filter(|position| !is_pause(*position));
@@ -92,6 +120,7 @@ impl Symptom {
         Some(Symptom::Finding(kinds, mechanism))
     }
 
+    /// Returns `true` if a run has this symptom.
     fn shows_in(self, config: &RunConfig, output: &RunOutput, result: &SeedResult) -> bool {
         let liveness = || Liveness::of(config, output, &result.analysis);
         match self {
@@ -102,9 +131,9 @@ impl Symptom {
                 };
                 result.analysis.findings.iter().any(is_alike)
             }
-            Symptom::Outage(ns, is_stuck) => {
+            Symptom::Outage { least_ns, was_stuck } => {
                 let liveness = liveness();
-                liveness.longest_outage_ns() >= ns || is_stuck && liveness.recovery == Recovery::Stuck
+                liveness.longest_outage_ns() >= least_ns || was_stuck && liveness.recovery == Recovery::Stuck
             }
             Symptom::NoProgress => liveness().verdict() == Verdict::Fail,
         }
@@ -116,6 +145,7 @@ type Subset = Vec<usize>;
 
 /// The result of one experiment.
 struct Tally {
+    /// The number of seeds that showed the symptom.
     failures: u64,
     /// The parties that are blamed for any finding.
     parties: Vec<Party>,
@@ -125,18 +155,20 @@ struct Tally {
 
 /// The experiments on one run. Each method returns `None` once the budget is used up.
 struct Experiments<'a> {
+    /// The original run, whose schedule the subsets refer to.
     run: Baseline<'a>,
     symptom: Symptom,
     /// The number of failing seeds that count as a reproduction.
     threshold: u64,
     runs_left: u64,
+    /// The result of [`reproduces`](Self::reproduces) for each subset that has been tried.
     reproductions: BTreeMap<Subset, bool>,
 }
 
 impl Experiments<'_> {
     /// Runs `base` with some of the faults, until `enough` seeds have failed.
     fn tally(&mut self, base: &RunConfig, subset: &[usize], enough: u64) -> Option<Tally> {
-        let faults = Vec::from_iter(subset.iter().map(|index| self.run.config.faults[*index].clone()));
+        let faults: Vec<_> = subset.iter().map(|index| self.run.config.faults[*index].clone()).collect();
         let mut tally = Tally { failures: 0, parties: Vec::new(), has_fired: false };
         for step in 0..SEEDS {
             if tally.failures == enough {
@@ -147,12 +179,13 @@ impl Experiments<'_> {
                 RunConfig { seed: base.seed.wrapping_add(step), faults: faults.clone(), ..base.clone() };
             let (result, output) = observe(&config, None).ok()??;
             tally.failures += u64::from(self.symptom.shows_in(&config, &output, &result));
-            tally.parties.extend(result.analysis.findings.iter().map(|it| it.blame.party()));
+            tally.parties.extend(result.analysis.findings.iter().map(|finding| finding.blame.party()));
             tally.has_fired |= !result.struck.contains(&false);
         }
         Some(tally)
     }
 
+    /// Returns `true` if these faults alone make enough seeds fail.
     fn reproduces(&mut self, subset: &[usize]) -> Option<bool> {
         if let Some(known) = self.reproductions.get(subset) {
             return Some(*known);
@@ -162,32 +195,36 @@ impl Experiments<'_> {
         Some(reproduces)
     }
 
-    /// Removes faults for as long as the failure recurs: first many at once, because a schedule can be long.
+    /// Removes faults for as long as the failure recurs, as delta debugging does. It starts with half of them
+    /// at once, because a schedule can be long, and ends when no single fault can be removed.
     fn minimise(&mut self, mut subset: Subset) -> Option<Subset> {
-        let mut size = subset.len().div_ceil(2);
+        let mut chunk = subset.len().div_ceil(2);
         loop {
             let (length, mut end) = (subset.len(), subset.len());
             while end > 0 {
-                let start = end.saturating_sub(size);
+                let start = end.saturating_sub(chunk);
                 let rest = [&subset[..start], &subset[end..]].concat();
                 if self.reproduces(&rest)? {
                     subset = rest;
                 }
                 end = start;
             }
-            if size == 1 && subset.len() == length {
+            if chunk == 1 && subset.len() == length {
                 return Some(subset);
             }
-            size = size.div_ceil(2);
+            chunk = chunk.div_ceil(2);
         }
     }
 
-    /// Returns minimal groups of faults. Any further group lacks a fault of each one that is known.
+    /// Returns minimal groups of faults that each reproduce the failure.
+    ///
+    /// Any further group lacks a fault of each one that is known. After finding a group, the search therefore
+    /// goes on without each of its faults in turn.
     fn groups(&mut self, all: &[usize]) -> Option<Vec<Subset>> {
         let mut groups: Vec<Subset> = Vec::new();
         let mut pending = vec![all.to_vec()];
         while let Some(subset) = pending.pop().filter(|_| groups.len() < GROUPS_MAX) {
-            let known = groups.iter().find(|group| group.iter().all(|it| subset.contains(it)));
+            let known = groups.iter().find(|group| group.iter().all(|fault| subset.contains(fault)));
             let group = match known.cloned() {
                 Some(group) => group,
                 None if self.reproduces(&subset)? => {
@@ -196,18 +233,21 @@ impl Experiments<'_> {
                 }
                 None => continue,
             };
-            pending.extend(group.iter().map(|left| subset.iter().copied().filter(|it| it != left).collect()));
+            for omitted in &group {
+                pending.push(subset.iter().copied().filter(|fault| fault != omitted).collect());
+            }
         }
         groups.sort();
         Some(groups)
     }
 
-    /// Resets one setting after another, and returns those that have to stay.
+    /// Resets one setting after another to its default, and returns those without which `faults` no longer
+    /// reproduce the failure. A setting that proves harmless stays reset for the later experiments.
     fn settings(&mut self, faults: &[usize]) -> Option<Vec<NeededSetting>> {
         let Baseline { scenario, config, .. } = self.run;
         let row = Row { lock: config.lock, fence: config.fence, workload: config.workload };
-        let is_candidate = |it: &&Parameter| {
-            it.origin != Origin::Default && it.known().is_some() && !LOAD.contains(&&*it.name)
+        let is_candidate = |given: &&Parameter| {
+            given.origin != Origin::Default && given.known().is_some() && !LOAD.contains(&&*given.name)
         };
         let (mut current, mut needed): (Scenario, _) = (scenario.clone(), Vec::new());
         for given in scenario.parameters_of(row.lock).iter().filter(is_candidate) {
@@ -230,37 +270,46 @@ impl Experiments<'_> {
 }
 
 impl Attribution {
-    /// Finds the causes of `finding`, or of the lack of progress if there is none. Returns `None` if nothing went wrong,
-    /// or if the run cannot be repeated often enough.
+    /// Finds the causes of `finding`, or of the lack of progress if there is none. Returns `None` if nothing
+    /// went wrong, or if the run cannot be repeated often enough.
     pub fn of(case: &Case<'_>, finding: Option<&Finding>) -> Option<Attribution> {
         let run = case.run?;
+        // The budget must allow for two whole experiments: one without faults, and one with them.
         let servers = case.header.nodes.len().saturating_sub(case.header.workers.len()) as u64;
-        let cost =
-            case.entries.len() as u64 + case.analysis.end_ns / SECOND.unsigned_abs() * servers * HEARTBEATS;
-        let runs_left = Some((BUDGET / cost.max(1)).min(RUNS_MAX)).filter(|runs| *runs >= 2 * SEEDS)?;
+        let seconds = case.analysis.end_ns / SECOND.unsigned_abs();
+        let run_cost = case.entries.len() as u64 + seconds * servers * HEARTBEATS;
+        let runs_left = Some((BUDGET / run_cost.max(1)).min(RUNS_MAX)).filter(|runs| *runs >= 2 * SEEDS)?;
         let symptom = Symptom::of(case, finding)?;
+        // The empty schedule is the control, so it never counts as a reproduction.
         let reproductions = BTreeMap::from([(Vec::new(), false)]);
         let mut experiments = Experiments { run, symptom, threshold: 1, runs_left, reproductions };
 
+        // Step 1: run the seeds without any fault.
         let at_rest = experiments.tally(run.config, &[], SEEDS)?;
         let failures_at_rest = at_rest.failures;
         if failures_at_rest > 0 {
             experiments.threshold = failures_at_rest + EXCESS;
         }
-        let all = Vec::from_iter(0..run.config.faults.len());
+
+        // Step 2: find the groups of faults that add to those failures.
+        let all: Subset = (0..run.config.faults.len()).collect();
         let earlier = finding.map_or(Some(all.clone()), |finding| faults_before(run, finding))?;
-        // Among so few seeds, chance alone can add that many failures to a common one.
-        let groups = if failures_at_rest < SEEDS / 2 { experiments.groups(&earlier)? } else { Vec::new() };
+        // Among so few seeds, chance alone can add `EXCESS` failures to a common one.
+        let groups = if failures_at_rest < COMMON { experiments.groups(&earlier)? } else { Vec::new() };
         if groups.is_empty() {
-            // Some seed fails, or else the scenario does not describe this run.
+            // The failure needs no fault, so one failing seed reproduces it. If none failed without a fault
+            // either, the scenario does not describe this run.
             experiments.threshold = (failures_at_rest > 0).then_some(1)?;
         }
+
+        // Step 3: find the settings that the first group needs. A rare failure can vanish by chance when a
+        // setting is reset, so it is not examined.
         let first = groups.first().cloned().unwrap_or_default();
         let Tally { failures, parties, .. } = match first.is_empty() {
             true => at_rest,
-            false => experiments.tally(run.config, &first, SEEDS / 2)?,
+            false => experiments.tally(run.config, &first, COMMON)?,
         };
-        let is_rare = failures < SEEDS / 2;
+        let is_rare = failures < COMMON;
         let settings = if is_rare { Vec::new() } else { experiments.settings(&first).unwrap_or_default() };
 
         // A fault may still explain this run if the others fail without one only now and then.
@@ -268,10 +317,11 @@ impl Attribution {
             groups.iter().all(|group| !group.contains(index))
                 && !(groups.is_empty() && is_rare && earlier.contains(index))
         };
-        let harmless = Vec::from_iter(all.into_iter().filter(is_harmless));
-        let faults =
-            |subset: &[usize]| Vec::from_iter(subset.iter().map(|index| run.config.faults[*index].clone()));
-        let fired = Vec::from_iter(harmless.iter().copied().filter(|index| run.result.struck[*index]));
+        let harmless: Subset = all.into_iter().filter(is_harmless).collect();
+        let faults = |subset: &[usize]| -> Vec<_> {
+            subset.iter().map(|index| run.config.faults[*index].clone()).collect()
+        };
+        let fired: Subset = harmless.iter().copied().filter(|index| run.result.struck[*index]).collect();
         Some(Attribution {
             causes: groups.iter().map(|group| faults(group)).collect(),
             harmless: faults(&fired),
@@ -280,12 +330,13 @@ impl Attribution {
             failures_at_rest,
             is_rare,
             cleared: if harmless.is_empty() { Vec::new() } else { effects(case, &harmless) },
-            reblamed: finding.filter(|_| !fired.is_empty()).and_then(|it| reblamed(it, &parties)),
+            reblamed: finding.filter(|_| !fired.is_empty()).and_then(|finding| reblamed(finding, &parties)),
         })
     }
 }
 
-/// Returns the faults that began before a finding. Reseeding a run cancels those that have not.
+/// Returns the faults that began before a finding. No fault begins after a run is reseeded, so these are the
+/// faults that fire in a run that is reseeded just after the finding.
 fn faults_before(run: Baseline<'_>, finding: &Finding) -> Option<Subset> {
     let at = Duration::from_nanos(finding.time_ns + 1);
     let turn = run.config.turn.filter(|turn| turn.at < at).or(Some(Reseed { at, luck: 1 }));
@@ -293,19 +344,23 @@ fn faults_before(run: Baseline<'_>, finding: &Finding) -> Option<Subset> {
     Some((0..run.config.faults.len()).filter(|position| result.struck[*position]).collect())
 }
 
-/// Returns `finding` with the first of its other blames that falls on one of `parties`, unless its own does.
+/// Moves the blame of a finding to a party that is still blamed without the harmless faults. `parties` are
+/// those. Returns `None` if the finding's own party is among them, or none of its other blames is.
 fn reblamed(finding: &Finding, parties: &[Party]) -> Option<Finding> {
     let recurs = |blame: Blame| parties.contains(&blame.party());
-    let position = finding.also.iter().position(|it| recurs(it.1)).filter(|_| !recurs(finding.blame))?;
+    let position =
+        finding.also.iter().position(|(_, blame)| recurs(*blame)).filter(|_| !recurs(finding.blame))?;
     let mut finding = finding.clone();
-    finding.blame = finding.also.remove(position).1;
+    let (_, blame) = finding.also.remove(position);
+    finding.blame = blame;
     Some(finding)
 }
 
-/// Returns the indices of the entries that these faults have caused.
+/// Returns the indices of the entries that these faults have caused, in ascending order.
 fn effects(case: &Case<'_>, faults: &[usize]) -> Vec<u64> {
     let direct = case.notes().effects.into_iter().filter(|(_, fault)| faults.contains(fault));
-    let mut effects = Vec::from_iter(direct.map(|(entry, _)| entry));
+    let mut effects: Vec<_> = direct.map(|(entry, _)| entry).collect();
+    // A process exits some time after its SIGTERM, and that exit is an effect of the same fault.
     let mut stopping = Vec::new();
     for entry in case.entries {
         match entry.event {
@@ -313,7 +368,7 @@ fn effects(case: &Case<'_>, faults: &[usize]) -> Vec<u64> {
                 stopping.push(node)
             }
             Event::Nemesis(Nemesis::Exit { node }) if stopping.contains(&node) => {
-                stopping.retain(|it| *it != node);
+                stopping.retain(|other| *other != node);
                 effects.push(entry.index);
             }
             _ => {}

@@ -1,4 +1,13 @@
 //! Proposes the changes that could make a design pass, and the order in which to test them.
+//!
+//! A review's search for a fix calls [`Evidence::extensions`] with the results of each candidate, and gets
+//! the candidates that add one more step. The steps address the most basic defect that remains:
+//!
+//! ```text
+//! a job outlasts its lease, without any fault   -> renew the lease
+//! a pause still corrupts the data               -> add a fence that the storage offers
+//! the outage still exceeds the team's limit     -> shorten a timer
+//! ```
 
 mod alternatives;
 mod outage;
@@ -20,6 +29,7 @@ use crate::verdict::sound_fences;
 
 /// The most changes in one fix. A team that needs more is better served by another approach.
 const CHANGES_MAX: usize = 3;
+/// One second, in nanoseconds.
 const SECOND: u64 = 1_000_000_000;
 /// The longest lease that is worth the time to simulate at twice its length.
 const DOUBLED_LEASE_MAX_NS: u64 = 60 * SECOND;
@@ -29,7 +39,8 @@ const IDLE_NS: u64 = 30 * SECOND;
 impl Design {
     /// Returns the sound fences for the workload that the storage can implement.
     pub fn available_fences(&self) -> Vec<FenceMode> {
-        let is_offered = |fence: &FenceMode| self.storage().is_none_or(|it| it.fences().contains(fence));
+        let is_offered =
+            |fence: &FenceMode| self.storage().is_none_or(|storage| storage.fences().contains(fence));
         sound_fences(self.row.workload).iter().copied().filter(is_offered).collect()
     }
 
@@ -43,7 +54,8 @@ impl Design {
 }
 
 impl Evidence<'_> {
-    /// Returns the changes that teams try first against a pause, so that the review can say whether they are enough.
+    /// Returns the changes that teams try first against a pause, so that the review can say whether they are
+    /// enough: a check of the deadline before each write, and a lease of twice the length.
     pub fn reflexes(&self) -> Vec<Vec<Change>> {
         let (design, row) = (self.design, self.design.row());
         let is_lossy_pause =
@@ -56,6 +68,7 @@ impl Evidence<'_> {
         if pause.scenario.run_config(row, 0).check() == CheckDepth::None {
             reflexes.push(vec![set(DEADLINE_CHECK.name, "before-write")]);
         }
+        // A service can limit the lease, in which case asking for more changes nothing.
         let doubled_ns = row.lock.granted_lease_ns(2 * design.granted_lease_ns()).unsigned_abs();
         if design.lease_ns() <= DOUBLED_LEASE_MAX_NS && doubled_ns > design.lease_ns() {
             reflexes.push(vec![duration("lease", doubled_ns)]);
@@ -63,9 +76,9 @@ impl Evidence<'_> {
         reflexes
     }
 
-    /// Returns `changes`, with which this evidence was gathered, extended by each change that addresses a remaining
-    /// defect. `advised` holds the changes that fixed one of its failing runs, and `shortening` those that
-    /// shortened its worst outage.
+    /// Returns `changes`, with which this evidence was gathered, extended by each change that addresses a
+    /// remaining defect. `advised` holds the changes that fixed one of its failing runs, and `shortening`
+    /// those that shortened its worst outage.
     pub fn extensions(
         &self,
         changes: &[Change],
@@ -73,7 +86,7 @@ impl Evidence<'_> {
         shortening: Vec<Change>,
     ) -> Vec<Vec<Change>> {
         let design = self.design;
-        let mut steps = Vec::from_iter(design.mistake().map(|_| set(MISTAKE.name, "none")));
+        let mut steps: Vec<_> = design.mistake().map(|_| set(MISTAKE.name, "none")).into_iter().collect();
         steps.extend(self.next_steps(advised, shortening));
         // Moving the lock to a server that restarts sooner leaves the data on the slow one.
         let startup = design.row.lock.profile().startup_setting.filter(|_| design.holds_data());
@@ -81,22 +94,24 @@ impl Evidence<'_> {
         steps.iter().map(|step| extended(changes, step)).filter(|all| all.len() <= CHANGES_MAX).collect()
     }
 
-    /// Proposes single changes for the most basic kind of defect that remains: a failure without a fault, then
-    /// unsafe data, then lossy servers, and last an outage.
+    /// Proposes single changes for the most basic kind of defect that remains: a failure without a fault,
+    /// then unsafe data, then lossy servers, and last an outage.
     fn next_steps(&self, advised: Vec<Change>, shortening: Vec<Change>) -> Vec<Change> {
         let design = self.design;
         // One run's advice may name a fence that the storage cannot implement.
-        let mut steps = Vec::from_iter(advised.into_iter().filter(|it| !matches!(it, Change::Fence(_))));
+        let mut steps: Vec<_> =
+            advised.into_iter().filter(|change| !matches!(change, Change::Fence(_))).collect();
         let fences = design.available_fences().into_iter().map(Change::Fence);
         let endangers_data =
             |defect: &Defect| defect.needs_fix() && !defect.is_outage() && *defect != Defect::LossyStorage;
 
         if self.is_broken_at_rest() && design.has_lock() {
+            // A job that can outlast its lease needs renewals before anything else.
             if design.parameters().work().high >= design.parameters().lease().low {
                 steps.insert(0, set(RENEW.name, "on"));
             }
-            // A fence would only hide that the lock does not work. But a lock can also work and not suffice, as when a
-            // late client repeats a finished job.
+            // A fence would only hide that the lock does not work. But a lock can also work and not suffice,
+            // as when a late client repeats a finished job.
             if steps.is_empty() && self.baseline.result.exclusion() != Verdict::Fail {
                 steps.extend(fences);
             }
@@ -107,6 +122,7 @@ impl Evidence<'_> {
             steps = vec![Change::All(cure.clone())];
             steps.extend(fences.map(with_cure));
         } else if self.defects().iter().any(endangers_data) {
+            // A store that holds both the lock and the data protects that only if it loses no writes.
             if design.row.lock.data != DataPlacement::Elsewhere {
                 steps.extend(design.durability_fixes().unwrap_or_default());
             }
@@ -119,11 +135,11 @@ impl Evidence<'_> {
         steps
     }
 
-    /// Returns a sort key: fewer changes come first, and a setting before a fence before another client. If the
-    /// design fails without a fault, the cause is in the client, so a correct client comes first.
+    /// Returns a sort key: fewer changes come first, and a setting before a fence before another client. If
+    /// the design fails without a fault, the cause is in the client, so a correct client comes first.
     pub fn effort(&self, changes: &[Change]) -> impl Ord + use<> {
         let corrects_client =
-            self.is_broken_at_rest() && changes.iter().any(|it| matches!(it, Change::Lock(_)));
+            self.is_broken_at_rest() && changes.iter().any(|change| matches!(change, Change::Lock(_)));
         (changes.len(), !corrects_client, changes.iter().map(Change::size).max())
     }
 
@@ -136,14 +152,16 @@ impl Evidence<'_> {
     }
 }
 
-/// Adds a step to some changes, in place of any that it supersedes. They are sorted, so that equal sets compare equal.
+/// Adds a step to some changes, in place of any that it supersedes. They are sorted, so that equal sets
+/// compare equal.
 fn extended(changes: &[Change], step: &Change) -> Vec<Change> {
     let is_kept = |old: &&Change| !step.parts().iter().any(|new| supersedes(new, old));
-    let mut all = Vec::from_iter(changes.iter().filter(is_kept).chain(step.parts()).cloned());
+    let mut all: Vec<_> = changes.iter().filter(is_kept).chain(step.parts()).cloned().collect();
     all.sort_by_key(Change::to_string);
     all
 }
 
+/// Returns `true` if two changes set the same parameter, or both replace the fence or the lock.
 fn supersedes(new: &Change, old: &Change) -> bool {
     match (new, old) {
         (Change::Set(new, _), Change::Set(old, _)) => new == old,

@@ -1,6 +1,18 @@
 //! Diagnoses the cause of a finding or a stall, selects the changes that address it, and tests them.
 //!
-//! Only changes that address the cause are candidates, because any change can rescue one seed by shifting its timing.
+//! Only changes that address the cause are candidates, because any change can rescue one seed by shifting its
+//! timing.
+//!
+//! The checker's blame selects the rules: `client` for a client or a holder, `service` for the lock service
+//! or the resource, and `stall` if there is no finding. They return a [`Diagnosis`], which is a [`Cause`]
+//! with untested candidates. [`Remedy::of`] then runs the seed again with each. Replays and reviews print the
+//! result.
+//!
+//! ```text
+//! finding     a 15 s job outlasts a 10 s lease that is not renewed, and a debit is lost
+//! cause       NotRenewed
+//! candidates  renew=on, lease=30s, a fence
+//! ```
 
 mod cause;
 mod client;
@@ -37,8 +49,8 @@ pub struct Remedy {
     pub goal: Goal,
     /// The alternative changes that address the cause, before testing.
     pub candidates: Vec<Change>,
-    /// The candidates that fixed this seed, smallest first, or for an outage the most effective first. Empty if
-    /// the history cannot be run again.
+    /// The candidates that fixed this seed, smallest first, or for an outage the most effective first. Empty
+    /// if the history cannot be run again.
     pub fixes: Vec<Change>,
     /// The number of candidates that were run without success.
     pub failures: usize,
@@ -54,7 +66,7 @@ pub struct Remedy {
 
 /// Returns the property that a fix for `finding` must restore, or a fix for a stall if there is no finding.
 pub fn goal(finding: Option<&Finding>) -> Goal {
-    match finding.map(|it| it.kind) {
+    match finding.map(|finding| finding.kind) {
         Some(FindingKind::Overlap) => Goal::Exclusion,
         Some(_) => Goal::Data,
         None => Goal::Progress,
@@ -62,31 +74,37 @@ pub fn goal(finding: Option<&Finding>) -> Goal {
 }
 
 impl Remedy {
-    /// Returns the changes that a review puts through its tests. A correct client is among them even if it failed this
-    /// seed, because it may have done so through an overlap that the design's fence makes harmless.
+    /// Returns the changes that a review puts through its tests. A correct client is among them even if it
+    /// failed this seed, because it may have done so through an overlap that the design's fence makes
+    /// harmless.
     pub(crate) fn worth_reviewing(&self) -> Vec<Change> {
-        let clients = self.candidates.iter().filter(|it| matches!(it, Change::Lock(_)));
+        let clients = self.candidates.iter().filter(|change| matches!(change, Change::Lock(_)));
         distinct(self.fixes.iter().chain(clients).cloned())
     }
 
-    /// Diagnoses `finding`, or the stall if there is none, and runs the seed again with each candidate. Returns
-    /// `None` if nothing went wrong or the cause is unknown.
+    /// Diagnoses `finding`, or the stall if there is none, and runs the seed again with each candidate.
+    /// Returns `None` if nothing went wrong or the cause is unknown.
     pub fn of(case: &Case<'_>, finding: Option<&Finding>) -> Option<Remedy> {
         let attribution = case.attribution.is_none().then(|| Attribution::of(case, finding)).flatten();
         let case = &Case { attribution: case.attribution.or(attribution.as_ref()), ..*case };
-        let finding = case.attribution.and_then(|it| it.reblamed.as_ref()).or(finding);
+        let finding = case.attribution.and_then(|attribution| attribution.reblamed.as_ref()).or(finding);
         let (diagnosis, stall) = untested(case, finding)?;
-        let is_set = |name| diagnosis.candidates.iter().flat_map(Change::parts).any(|it| it.sets() == name);
-        let resets = Vec::from_iter(resets(case).into_iter().filter(|it| !is_set(it.sets())));
+        // Resetting a needed setting is a candidate too, unless the diagnosis has a value of its own for it.
+        let is_proposed =
+            |name| diagnosis.candidates.iter().flat_map(Change::parts).any(|change| change.sets() == name);
+        let resets: Vec<_> = resets(case).into_iter().filter(|reset| !is_proposed(reset.sets())).collect();
         let diagnosis = diagnosis.with(resets);
-        // An application's mistake, or a shared owner name, is the cause if the same seed is sound without it.
-        let mistake = case.mistake().map(|it| Diagnosis::new(Cause::Mistake(it)).with([no_mistake()]));
+        // An application's mistake, or a shared owner name, is the cause if the same seed is sound without
+        // it.
+        let mistake =
+            case.mistake().map(|mistake| Diagnosis::new(Cause::Mistake(mistake)).with([no_mistake()]));
         let suspects = mistake.into_iter().chain(finding.and_then(|_| client::shared_owner(case)));
         let mut trials = suspects.map(|suspect| Remedy::tested(case, suspect, goal(finding), stall.clone()));
         let corrected = trials.find(|remedy| !remedy.fixes.is_empty());
         Some(corrected.unwrap_or_else(|| Remedy::tested(case, diagnosis, goal(finding), stall)))
     }
 
+    /// Runs the seed again with each candidate of a diagnosis, and orders those that meet `goal`.
     fn tested(
         case: &Case<'_>,
         Diagnosis { cause, candidates }: Diagnosis,
@@ -94,25 +112,29 @@ impl Remedy {
         stall: Option<Stall>,
     ) -> Remedy {
         let (candidates, mut fixes, mut futile) = (distinct(candidates), Vec::new(), Vec::new());
-        // A fix may end the run before a harmless fault is due.
+        // A fix may end the run before a harmless fault is due, so only the needed faults have to fire again.
         let result = case.run.map(|run| SeedResult { struck: case.needed_faults(), ..run.result.clone() });
         let run = case.run.zip(result.as_ref()).map(|(run, result)| Baseline { result, ..run });
         for change in &candidates {
             match run.map(|run| run.trial(change, goal, case.liveness.as_ref())) {
-                Some(Ok(liveness)) => fixes.push((change.clone(), liveness.longest_outage_ns())),
+                Some(Ok(liveness)) => {
+                    fixes.push(TestedFix { change: change.clone(), outage_ns: liveness.longest_outage_ns() })
+                }
                 None | Some(Err(Outcome::NotApplicable)) => {}
                 Some(Err(_)) => futile.push(change.clone()),
             }
         }
         if goal == Goal::Progress {
             let all = fixes.clone();
-            fixes.retain(|fix| !all.iter().any(|other| is_padded(fix, other)));
+            fixes.retain(|fix| !all.iter().any(|other| fix.is_padded_form_of(other)));
         }
-        // Removing the cause of an outage beats shortening it.
-        fixes.sort_by_key(|(change, ns)| (stall.as_ref().map(|_| ns / 1_000_000_000), change.size()));
-        let (fixes, outages_ns): (Vec<_>, _) = fixes.into_iter().unzip();
+        // Removing the cause of an outage beats shortening it. Among outages of the same whole seconds, and
+        // for a finding, the smaller change comes first.
+        fixes.sort_by_key(|fix| (stall.as_ref().map(|_| fix.outage_ns / 1_000_000_000), fix.change.size()));
+        let (fixes, outages_ns): (Vec<_>, _) =
+            fixes.into_iter().map(|fix| (fix.change, fix.outage_ns)).unzip();
         let cause = stall::refined(case, cause, stall.as_ref(), &fixes);
-        let settings = case.attribution.map(|it| it.settings.clone()).unwrap_or_default();
+        let settings = case.attribution.map(|attribution| attribution.settings.clone()).unwrap_or_default();
         Remedy { cause, goal, candidates, fixes, failures: futile.len(), outages_ns, stall, settings, futile }
     }
 
@@ -129,17 +151,30 @@ impl Remedy {
     }
 }
 
-/// Returns `true` if a fix adds changes to `smaller` that hardly shorten the outage.
-fn is_padded((fix, outage_ns): &(Change, u64), (smaller, smaller_ns): &(Change, u64)) -> bool {
-    fix.extends(smaller) && *outage_ns >= worthwhile_ns(*smaller_ns)
+/// A change that fixed the seed.
+#[derive(Clone)]
+struct TestedFix {
+    change: Change,
+    /// The longest outage of the run with the change.
+    outage_ns: u64,
 }
 
-/// Returns the length below which a further change must bring an outage to be worth making.
+impl TestedFix {
+    /// Returns `true` if this fix adds changes to `smaller` that hardly shorten the outage, as a request
+    /// timeout may do beside an idle timeout that is enough by itself.
+    fn is_padded_form_of(&self, smaller: &TestedFix) -> bool {
+        self.change.extends(&smaller.change) && self.outage_ns >= worthwhile_ns(smaller.outage_ns)
+    }
+}
+
+/// Returns the length below which a further change must bring an outage to be worth making. The tenth is a
+/// margin, because any change shifts the timing a little.
 pub(crate) fn worthwhile_ns(outage_ns: u64) -> u64 {
     outage_ns / 10 * 9
 }
 
-/// Diagnoses `finding`, or the stall if there is none, without testing a change.
+/// Diagnoses `finding`, or the stall if there is none, without testing a change. Returns the diagnosis with
+/// the outage that it explains, if it explains one.
 pub(crate) fn untested(case: &Case<'_>, finding: Option<&Finding>) -> Option<(Diagnosis, Option<Stall>)> {
     match finding {
         Some(finding) => Some((diagnose(case, finding)?, None)),
@@ -161,23 +196,25 @@ pub(crate) fn is_sized_for_job(case: &Case<'_>, change: &Change) -> bool {
     change.sets().and_then(|name| client::beyond_work(case, name)).as_ref() == Some(change)
 }
 
-/// Proposes the default of each setting that the failure needs, if the team can choose it freely.
+/// Proposes the default of each setting that the failure needs, if the team can choose it freely: a setting
+/// of the lock's servers, or the client's `retry`.
 pub(crate) fn resets(case: &Case<'_>) -> Vec<Change> {
     let reset = |NeededSetting { given, default }: &NeededSetting| {
-        let known = given.known().filter(|it| it.family.is_some() || it.name == "retry")?;
+        let known = given.known().filter(|known| known.family.is_some() || known.name == "retry")?;
         // An instruction has to say which way a switch goes.
         let value = match (&**default, &*given.written) {
             ("default", "on") => "off",
             ("default", "off") => "on",
             (default, _) => default,
         };
-        // A shared session ends an outage only because the lock then excludes no one, which one run need not show.
-        let safe = advice::named(known.name).and_then(|it| it.safe_values(Hazard::SharedSession));
+        // A shared session ends an outage only because the lock then excludes no one, which one run need not
+        // show.
+        let safe = advice::named(known.name).and_then(|advice| advice.safe_values(Hazard::SharedSession));
         let is_session_lock = case.run?.config.lock.profile().lifetime == Lifetime::Connection;
         let breaks_lock = is_session_lock && safe.is_some_and(|safe| !safe.contains(&value));
         (!breaks_lock).then(|| Change::Set(known.name, value.to_owned()))
     };
-    case.attribution.iter().flat_map(|it| &it.settings).filter_map(reset).collect()
+    case.attribution.iter().flat_map(|attribution| &attribution.settings).filter_map(reset).collect()
 }
 
 /// A cause and its untested candidates.
@@ -191,6 +228,7 @@ impl Diagnosis {
         Diagnosis { cause, candidates: Vec::new() }
     }
 
+    /// Adds candidates. An `Option` adds one or none.
     fn with(mut self, changes: impl IntoIterator<Item = Change>) -> Self {
         self.candidates.extend(changes);
         self
@@ -202,12 +240,14 @@ impl Diagnosis {
     }
 }
 
+/// Diagnoses a finding by its blame. Returns `None` if the checker could not explain it.
 fn diagnose(case: &Case<'_>, finding: &Finding) -> Option<Diagnosis> {
     let blamed = Diagnosis::new(Cause::Blamed(finding.blame));
     let diagnosis = match finding.blame {
         Blame::Holder => client::holder(case, finding),
         Blame::ClientBug { of, bug } => client::bug(case, finding, of, bug),
         Blame::Service(fault) => service::service(case, finding, fault),
+        // The tokens have failed, so the only fence to propose is a version check, which needs none.
         Blame::Token(_) if is_flushed(case, finding) => {
             Diagnosis::new(Cause::Flushed).with(fences(case, finding, &[FenceMode::Cas]))
         }
@@ -218,17 +258,21 @@ fn diagnose(case: &Case<'_>, finding: &Finding) -> Option<Diagnosis> {
         Blame::Resource(fault) => service::resource(case, finding, fault),
         Blame::Unexplained => return None,
     };
+    // A known defect of this lock is the more precise cause, so its corrections come before the others.
     let defect = case.run.and_then(|run| run.config.lock.profile().defect);
-    let Some(defect) = defect.filter(|it| it.explains(finding.blame)) else { return Some(diagnosis) };
+    let Some(defect) = defect.filter(|defect| defect.explains(finding.blame)) else { return Some(diagnosis) };
     let setting = defect.setting.map(|(name, value)| Change::Set(name, value.to_owned()));
     Some(Diagnosis::new(Cause::Known(defect)).with(corrected(case)).with(setting).with(diagnosis.candidates))
 }
 
+/// Returns `true` if the server's keys were flushed before the finding. The schedule is checked first,
+/// because collecting the notes runs the simulation again.
 fn is_flushed(case: &Case<'_>, finding: &Finding) -> bool {
     case.run.is_some_and(|run| FLUSH.is_in(&run.config.faults))
         && case.notes().has(Note::Flush, ..=finding.time_ns)
 }
 
+/// Returns `true` if the server evicted the token counter before the finding.
 fn has_evicted_counter(case: &Case<'_>, finding: &Finding) -> bool {
     case.is_exposed_to(Hazard::EvictedCounter) && case.notes().has(Note::EvictedCounter, ..=finding.time_ns)
 }
@@ -238,13 +282,16 @@ fn corrected(case: &Case<'_>) -> Option<Change> {
     catalogue::lock(case.run?.config.lock.profile().corrected?).map(Change::Lock)
 }
 
+/// Returns the fence of the resource that the finding concerns.
 fn current_fence(case: &Case<'_>, finding: &Finding) -> FenceMode {
     let resource = case.header.resources.get(finding.resource.unwrap_or_default().0 as usize);
-    resource.map_or(FenceMode::Off, |it| it.fence)
+    resource.map_or(FenceMode::Off, |resource| resource.fence)
 }
 
-/// Proposes `modes`, except the current one and those that need tokens that the lock lacks. For double charges it
-/// proposes idempotency keys instead, because nothing else prevents them.
+/// Proposes `modes`, except the current one and those that need tokens that the lock lacks. For double
+/// charges it proposes idempotency keys instead, because nothing else prevents them, so an empty `modes` asks
+/// for those alone. For an overlap it proposes nothing: a fence protects the data, but does not keep holders
+/// apart.
 fn fences(case: &Case<'_>, finding: &Finding, modes: &[FenceMode]) -> Vec<Change> {
     let helps = match finding.kind {
         FindingKind::Overlap => &[],

@@ -1,4 +1,7 @@
-//! Proposes the settings that remove an exposure which `verdict` has found.
+//! Proposes the settings that remove an exposure which `verdict::safeguards` has found.
+//!
+//! A Redis that can lose a write in a crash gets the change that makes it sync every write, for example. The
+//! safe values come from the models. Diagnoses and reviews test these changes like any other candidate.
 
 use fencepost_models::catalogue::behaviour::MISTAKE;
 use fencepost_models::client::lock::LockInfo;
@@ -22,17 +25,19 @@ impl Safeguards<'_> {
 impl Case<'_> {
     /// Returns the changes against a hazard, which are none if the run's settings are unknown.
     pub(super) fn against(&self, hazard: Hazard) -> Vec<Change> {
-        self.safeguards().map(|it| it.against(hazard)).unwrap_or_default()
+        self.safeguards().map(|safeguards| safeguards.against(hazard)).unwrap_or_default()
     }
 }
 
 impl Design {
-    /// Returns `None` unless the data may be on servers that can lose acknowledged writes. Otherwise returns the
-    /// settings that stop them, which are none for Sentinel and Redis Cluster: their replication is always asynchronous.
+    /// Returns the changes that keep the lock's servers from losing acknowledged writes to the data.
+    ///
+    /// Returns `None` unless the data may be on servers that can lose them. The list is empty if nothing
+    /// helps, as with Sentinel and Redis Cluster, whose replication is always asynchronous.
     pub fn durability_fixes(&self) -> Option<Vec<Change>> {
         Some(match self.write_loss()? {
-            WriteLoss::Settings(all) => {
-                distinct(all.into_iter().flat_map(|it| self.safeguards().against(it)))
+            WriteLoss::Settings(hazards) => {
+                distinct(hazards.into_iter().flat_map(|hazard| self.safeguards().against(hazard)))
             }
             WriteLoss::Deployment(durable) => vec![Change::Lock(durable)],
             WriteLoss::Unavoidable => Vec::new(),
@@ -51,7 +56,9 @@ impl Design {
 
 /// Returns the change that lets an idle session last, which a server's default does.
 pub(super) fn no_idle_limit(lock: &LockInfo) -> Option<Change> {
-    lock.profile().idle_setting.map(|it| Change::Set(it.name, written_duration(it.default.1)))
+    let setting = lock.profile().idle_setting?;
+    let (_, default_ns) = setting.default;
+    Some(Change::Set(setting.name, written_duration(default_ns)))
 }
 
 /// Returns the change that removes an application's deliberate mistake.

@@ -1,4 +1,4 @@
-//! Tests a proposed fix by running a failing seed again with one change.
+//! Tests a proposed fix by running a failing seed again with one change. `verdict::trial` judges the result.
 
 use fencepost_models::harness::config::RunConfig;
 use fencepost_models::harness::run::run_compact;
@@ -11,13 +11,16 @@ use crate::file::change::Change;
 use crate::verdict::trial::{Baseline, ChangedRun, Goal, Outcome};
 
 impl Baseline<'_> {
-    /// Runs the same seed and faults with `change`.
+    /// Runs the same seed and faults with `change`, and returns whether that meets `goal`.
     pub fn test(&self, change: &Change, goal: Goal) -> Outcome {
         let before = (goal == Goal::Progress).then(|| run_with_liveness(self.config).ok()).flatten();
-        self.trial(change, goal, before.map(|(_, it)| it).as_ref()).err().unwrap_or(Outcome::Fixed)
+        self.trial(change, goal, before.map(|(_, liveness)| liveness).as_ref())
+            .err()
+            .unwrap_or(Outcome::Fixed)
     }
 
-    /// Returns the liveness with `change` if that is a fix. [`Goal::Progress`] is judged against `before`.
+    /// Returns the liveness with `change` if that is a fix, and otherwise the reason why it is none.
+    /// [`Goal::Progress`] is judged against `before`, the liveness without the change.
     pub(crate) fn trial(
         &self,
         change: &Change,
@@ -27,6 +30,8 @@ impl Baseline<'_> {
         let RunConfig { lock, fence, workload, seed, .. } = *self.config;
         let changed = change.apply(self.scenario, Row { lock, fence, workload });
         let config = changed.map(|(scenario, row)| scenario.run_config(row, seed));
+        // A change that alters the faults could pass by evading the test. One that adds a setting which the
+        // lock cannot follow would not be tested at all.
         let is_comparable = |config: &RunConfig| {
             config.faults == self.config.faults
                 && config.unsupported().len() <= self.config.unsupported().len()
@@ -60,7 +65,7 @@ mod tests {
         let replicas = Change::Set("redis_replicas", "2".to_owned());
         let (changed, row) = replicas.apply(&scenario, row).unwrap();
         let (other, after) = run_with_liveness(&changed.run_config(row, 0)).unwrap();
-        assert_eq!([&result, &other].map(|it| it.analysis.counts.double_holders), [0, 1]);
+        assert_eq!([&result, &other].map(|run| run.analysis.counts.double_holders), [0, 1]);
         assert!(after.longest_outage_ns() < before.longest_outage_ns() / 2);
         assert_eq!(
             Baseline::new(&scenario, &config, &result).test(&replicas, Goal::Progress),

@@ -1,4 +1,9 @@
 //! Finds what `--set` has changed, by running the same seeds without it.
+//!
+//! A lock that stops failing has not necessarily been fixed. A shorter `pause` only makes the test milder,
+//! and a longer `lease` helps only until the pause grows too. Control runs therefore add the overrides by
+//! [`Role`], weakest reason first, and the role with which the failure stops decides the [`SettingsEffect`]
+//! that `fencepost scenario` prints.
 
 use std::collections::BTreeSet;
 use std::ops::RangeInclusive;
@@ -18,16 +23,26 @@ use crate::syntax::quantity::Kind;
 use crate::verdict::trial::Goal;
 use crate::verdict::{Standing, Verdicts, is_stalled};
 
-/// The failing runs that a remedy must remove. A setting without any effect does that at most once in 32 attempts.
+/// The fewest failing runs that a remedy must remove. A setting without any effect removes that many by
+/// chance at most once in 32 attempts.
 const FAILURES_MIN: u64 = 5;
 
 /// The results of a scenario without its overrides, and what those have done to each lock.
 #[derive(Clone, Debug, Default)]
 pub struct BeforeAfter {
-    /// Each row with its earlier result, whose lock differs if `deployment` has moved it.
-    before: Vec<(Row, RowResult)>,
+    /// Each row with its result without the overrides.
+    before: Vec<ControlRow>,
     /// The locks that failed before the overrides, and no longer do.
     pub effects: Vec<(&'static LockInfo, SettingsEffect)>,
+}
+
+/// The result of a row in a run with fewer overrides.
+#[derive(Clone, Debug)]
+struct ControlRow {
+    /// The row as it is with all overrides.
+    row: Row,
+    /// The result, whose own row has another lock if `deployment` has moved it.
+    result: RowResult,
 }
 
 /// The reason why a lock no longer fails.
@@ -35,7 +50,8 @@ pub struct BeforeAfter {
 pub enum SettingsEffect {
     /// These settings of the lock or its client stop the failure.
     Remedy(Vec<String>),
-    /// These settings save the data. Holders still overlap, but the store that they share with the lock stops a stale one.
+    /// These settings save the data. Holders still overlap, but the store that they share with the lock stops
+    /// a stale one.
     RemedyForData(Vec<String>),
     /// The failure is gone, but work stalls or is left unfinished, which may be the only reason.
     Stalls,
@@ -50,8 +66,8 @@ pub enum SettingsEffect {
 }
 
 impl BeforeAfter {
-    /// Runs the seeds of `after`, which `wanted` has selected, again without the scenario's overrides. It is empty if
-    /// there are none, or if the runs are interrupted. `tick` is called after each of those runs.
+    /// Runs the seeds of `after`, which `wanted` has selected, again without the scenario's overrides. It is
+    /// empty if there are none, or if the runs are interrupted. `tick` is called after each of those runs.
     ///
     /// # Errors
     /// [`RunError`].
@@ -70,6 +86,7 @@ impl BeforeAfter {
         let (verdicts, mut effects) = (Verdicts::of(scenario, after), Vec::new());
         for lock in distinct(after.rows.iter().map(|result| result.row.lock)) {
             let own = || verdicts.locks().iter().filter(|verdict| verdict.lock == lock);
+            // Only a lock that has stopped failing, or whose store has kept the data correct, is explained.
             let goal = if own().all(|verdict| verdict.is_clean) {
                 Goal::Exclusion
             } else if own().all(|verdict| verdict.standing == Standing::Guarded && !verdict.has_wrong_data())
@@ -78,7 +95,7 @@ impl BeforeAfter {
             } else {
                 continue;
             };
-            let rows = Vec::from_iter(after.rows.iter().filter(|result| result.row.lock == lock).cloned());
+            let rows: Vec<_> = after.rows.iter().filter(|result| result.row.lock == lock).cloned().collect();
             let effect = match failing_runs(&before, lock, goal) {
                 0 => continue,
                 _ if rows.iter().any(|row| row.liveness_failures > 0) => continue,
@@ -93,7 +110,8 @@ impl BeforeAfter {
     /// Keeps only the effects that still hold in `all`, which has more rows or seeds than were compared.
     #[must_use]
     pub fn confirmed_by(&self, all: &Results) -> BeforeAfter {
-        let rows = Vec::from_iter(all.rows.iter().map(|result| (result.row, result.clone())));
+        let rows: Vec<_> =
+            all.rows.iter().map(|result| ControlRow { row: result.row, result: result.clone() }).collect();
         let mut confirmed = self.clone();
         confirmed.effects.retain(|(lock, effect)| {
             let goal =
@@ -105,23 +123,24 @@ impl BeforeAfter {
 
     /// Returns the result of a row without the overrides, or `None` if it cannot run without them.
     pub fn before(&self, row: Row) -> Option<&RowResult> {
-        self.before.iter().find(|(own, _)| *own == row).map(|(_, result)| result)
+        self.before.iter().find(|control| control.row == row).map(|control| &control.result)
     }
 }
 
-/// What an override changes, from the weakest reason for a clean result to the strongest.
+/// The subject of an override, from the weakest reason for a clean result to the strongest.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum Role {
     /// The fault, the load or the environment.
     Test,
     /// A duration in the lock or its client, which some job or fault can outlast.
     Timer,
-    /// How the lock or its client works.
+    /// The way in which the lock or its client works.
     Mechanism,
 }
 
 impl Role {
     fn of(given: &Parameter) -> Role {
+        // `idling` only changes how a run is simulated.
         match given.known().filter(|known| known.is_of_design() && known.name != "idling") {
             None => Role::Test,
             // This exposes the data to the fault, so it is never a remedy.
@@ -140,7 +159,8 @@ struct Controls<'a> {
 }
 
 impl Controls<'_> {
-    /// Explains why one lock now meets a goal, which `failures` runs missed before. Returns `None` if a control did not run.
+    /// Explains why one lock now meets a goal, which `failures` runs missed before. Returns `None` if a
+    /// control did not run.
     fn explain(
         &self,
         mut after: Results,
@@ -149,13 +169,14 @@ impl Controls<'_> {
     ) -> Result<Option<SettingsEffect>, RunError> {
         let lock = after.rows[0].row.lock;
         let applies = |given: &&Parameter| given.known().is_none_or(|known| known.is_set_by(lock.family));
-        let overrides = Vec::from_iter(self.scenario.overrides.iter().filter(applies));
-        let flags = |roles: RangeInclusive<Role>| {
+        let overrides: Vec<_> = self.scenario.overrides.iter().filter(applies).collect();
+        let flags = |roles: RangeInclusive<Role>| -> Vec<_> {
             let chosen = overrides.iter().filter(|given| roles.contains(&Role::of(given)));
-            Vec::from_iter(chosen.map(|given| format!("{}={}", given.name, given.written)))
+            chosen.map(|given| format!("{}={}", given.name, given.written)).collect()
         };
-        // The settings are added role by role, until the failure stops.
-        let mut roles = BTreeSet::from_iter(overrides.iter().map(|given| Role::of(given)));
+        // The settings are added role by role, until the failure stops. The last role needs no control,
+        // because `after` is the run with all of them.
+        let mut roles: BTreeSet<_> = overrides.iter().map(|given| Role::of(given)).collect();
         let Some(mut decisive) = roles.pop_last() else { return Ok(None) };
         for role in roles {
             let control = self.run(&flags(Role::Test..=role), &after, &|| {})?;
@@ -174,12 +195,14 @@ impl Controls<'_> {
         let mut design = flags(Role::Timer..=decisive);
         // Of several switches, only those that the failure depends on get the credit.
         for switch in flags(Role::Mechanism..=decisive) {
-            let rest = Vec::from_iter(design.iter().filter(|flag| **flag != switch).cloned());
+            let rest: Vec<_> = design.iter().filter(|flag| **flag != switch).cloned().collect();
+            // The last switch stays, because the timers alone did not stop the failure.
             if rest.len() > flags(Role::Timer..=Role::Timer).len() {
                 let control =
                     self.run(&[flags(Role::Test..=Role::Test), rest.clone()].concat(), &after, &|| {})?;
-                let is_as_good = |((_, own), all): (&(Row, RowResult), &RowResult)| {
-                    own.contract == all.contract && !is_stalled(own) && !own.is_inconclusive()
+                let is_as_good = |(without, with): (&ControlRow, &RowResult)| {
+                    let without = &without.result;
+                    without.contract == with.contract && !is_stalled(without) && !without.is_inconclusive()
                 };
                 if control.len() == after.rows.len()
                     && failing_runs(&control, lock, goal) == 0
@@ -195,6 +218,7 @@ impl Controls<'_> {
             }
             Role::Test => SettingsEffect::MilderTest(flags(Role::Test..=Role::Test)),
             Role::Timer => {
+                // A longer timer may only have outgrown the fault. One row is enough to find that out.
                 after.rows.truncate(1);
                 check_fault_sizes(self.scenario, None, &mut after, self.options)?;
                 let note = after.rows[0].small_fault_note().map(str::to_owned);
@@ -212,20 +236,29 @@ impl Controls<'_> {
         settings: &[String],
         after: &Results,
         tick: &(dyn Fn() + Sync),
-    ) -> Result<Vec<(Row, RowResult)>, RunError> {
+    ) -> Result<Vec<ControlRow>, RunError> {
         let Some((other, selection)) = self.with_only(settings) else { return Ok(Vec::new()) };
-        let earlier = |&RowResult { row, seeds, .. }: &RowResult| {
-            let becomes = |old: &Row| Row { lock: self.scenario.placed(old.lock), ..*old } == row;
-            Some((row, (selection.rows.iter().map(|(old, _)| *old).find(becomes)?, seeds)))
-        };
-        let (own, rows): (Vec<Row>, _) = after.rows.iter().filter_map(earlier).unzip();
-        if own.is_empty() {
+        // Pair each row with the one from which the overrides have made it, and keep its number of seeds.
+        let (mut later_rows, mut rows) = (Vec::new(), Vec::new());
+        for &RowResult { row, seeds, .. } in &after.rows {
+            let becomes_row = |old: &Row| Row { lock: self.scenario.placed(old.lock), ..*old } == row;
+            if let Some(old) = selection.rows.iter().map(|(old, _)| *old).find(becomes_row) {
+                later_rows.push(row);
+                rows.push((old, seeds));
+            }
+        }
+        if later_rows.is_empty() {
             return Ok(Vec::new());
         }
         let results = run_scenario(&other, &Selection { rows, ..selection }, self.options, tick)?;
-        Ok(if results.interrupted { Vec::new() } else { own.into_iter().zip(results.rows).collect() })
+        if results.interrupted {
+            return Ok(Vec::new());
+        }
+        Ok(later_rows.into_iter().zip(results.rows).map(|(row, result)| ControlRow { row, result }).collect())
     }
 
+    /// Parses the scenario again with only these overrides. Returns `None` if it is invalid without the
+    /// others.
     fn with_only(&self, settings: &[String]) -> Option<(Scenario, Selection)> {
         let mut other =
             Scenario::parse(&self.scenario.name, &self.scenario.label, &self.scenario.source).ok()?;
@@ -235,13 +268,15 @@ impl Controls<'_> {
     }
 }
 
-/// Returns the number of runs with a lock's most frequent failure. Rows share their seeds, so they are not added.
-fn failing_runs(rows: &[(Row, RowResult)], lock: &LockInfo, goal: Goal) -> u64 {
+/// Returns the number of runs with a lock's most frequent failure. Rows share their seeds, so they are not
+/// added.
+fn failing_runs(rows: &[ControlRow], lock: &LockInfo, goal: Goal) -> u64 {
     let runs = |result: &RowResult| {
         let of_lock = result.tally(Count::DoubleHolders).seeds.max(result.liveness_failures);
         let of_data = [Count::LostDebits, Count::DoubleDebits, Count::PhantomDebits]
             .map(|count| result.tally(count).seeds);
         of_data.into_iter().fold(if goal == Goal::Data { 0 } else { of_lock }, u64::max)
     };
-    rows.iter().filter(|(row, _)| row.lock == lock).map(|(_, result)| runs(result)).max().unwrap_or(0)
+    let own = rows.iter().filter(|control| control.row.lock == lock);
+    own.map(|control| runs(&control.result)).max().unwrap_or(0)
 }

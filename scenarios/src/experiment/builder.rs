@@ -1,6 +1,7 @@
-//! Builds a scenario with one row from typed parts.
+//! Builds a scenario with one row from typed parts, for reviews, hunts and the playground.
 //!
-//! Whatever Fencepost runs, a user must be able to save and replay, so the scenario also gets the text of an equivalent file.
+//! Whatever Fencepost runs, a user must be able to save and replay, so the scenario also gets the text of an
+//! equivalent file.
 
 use std::fmt::Write;
 
@@ -33,7 +34,7 @@ impl Builder {
     /// Starts a scenario without faults.
     pub fn new(row: Row, title: &str, description: &str) -> Builder {
         // Braces would be read as references to parameters.
-        let [title, description] = [title, description].map(|it| it.replace('{', "(").replace('}', ")"));
+        let [title, description] = [title, description].map(|text| text.replace('{', "(").replace('}', ")"));
         Builder {
             row,
             title,
@@ -50,7 +51,7 @@ impl Builder {
         Builder { seeds: Some(seeds), ..self }
     }
 
-    /// Has the row judged even if a fault never fires.
+    /// Makes the row a control, which is judged even if a fault never fires.
     pub fn control(self, is_control: bool) -> Builder {
         Builder { is_control, ..self }
     }
@@ -74,8 +75,9 @@ impl Builder {
 
     /// Copies parameters of another scenario, as they are written there.
     pub fn inherit<'p>(mut self, parameters: impl IntoIterator<Item = &'p Parameter>) -> Builder {
-        self.parameters
-            .extend(parameters.into_iter().map(|it| Parameter { origin: Origin::File, ..it.clone() }));
+        self.parameters.extend(
+            parameters.into_iter().map(|parameter| Parameter { origin: Origin::File, ..parameter.clone() }),
+        );
         self
     }
 
@@ -109,8 +111,9 @@ impl Builder {
         if !self.parameters.is_empty() {
             text += "\n[parameters]\n";
         }
-        for it in &self.parameters {
-            writeln!(text, "{} = {}", it.name, it.literal()).expect("writing to a string cannot fail");
+        for parameter in &self.parameters {
+            writeln!(text, "{} = {}", parameter.name, parameter.literal())
+                .expect("writing to a string cannot fail");
         }
         text.extend(self.faults.iter().map(|fault| format!("\n[[faults]]\n{}", template_lines(fault))));
         text
@@ -122,9 +125,9 @@ impl Builder {
     /// Fails if a scenario file could not say the same, as when a fault names a node that the lock lacks.
     pub fn build(&self, name: &str, label: &str) -> Result<Scenario, String> {
         let Row { lock, fence, workload } = self.row;
-        self.parameters
-            .iter()
-            .try_for_each(|it| known(&it.name).map_or(Ok(()), |known| known.check(it.span)))?;
+        self.parameters.iter().try_for_each(|parameter| {
+            known(&parameter.name).map_or(Ok(()), |known| known.check(parameter.span))
+        })?;
         let parameters = Parameters::completed(self.parameters.clone(), &[lock]);
         let scene = Scene::of([lock], WORKLOADS, parameters.clients());
         self.faults.iter().try_for_each(|fault| valid::check(fault, &scene))?;
@@ -136,7 +139,7 @@ impl Builder {
             workloads: vec![workload],
             fences: Some(vec![fence]),
             seeds: Seeds::all(self.seeds.unwrap_or(SEEDS_DEFAULT)),
-            controls: Vec::from_iter(self.is_control.then_some(lock)),
+            controls: self.is_control.then_some(lock).into_iter().collect(),
             faults: self.faults.clone(),
             ..Scenario::bare(name, label, &self.text(), parameters)
         };
@@ -148,7 +151,10 @@ impl Builder {
     }
 }
 
-/// Returns a permanent fault.
+/// Returns a fault that never heals.
+///
+/// # Panics
+/// Panics if `what` contains a number, as a clock step does.
 pub(crate) fn permanent<N>(what: &FaultKind, target: Target, when: Trigger<N>) -> Fault<N> {
     let what = what.map(&mut |_| unreachable!("a kind with numbers is written out in full"));
     Fault { what, target, when, lasts_ns: None }

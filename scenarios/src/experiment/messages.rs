@@ -1,4 +1,8 @@
 //! Finds the messages at which a fault can interrupt an operation on the lock.
+//!
+//! A fault at a random time rarely falls between two messages of one acquire. Hunts, reviews and diagnoses
+//! therefore list the messages of a run first, and then aim a trigger at each, such as "the third
+//! `acquire-request`". The simulation is deterministic, so the same seed reaches that message again.
 
 use std::collections::BTreeMap;
 
@@ -10,7 +14,8 @@ use fencepost_sim::fault::Trigger;
 /// The responses that are tried at the end of an operation. Earlier ones belong to attempts that failed.
 const RESPONSES_MAX: usize = 8;
 
-/// Returns the messages of each operation, with the triggers that fire at them.
+/// Returns the messages of each operation in order, each with the trigger that fires at it. A trigger counts
+/// the occurrences of its event over the whole run, from 1.
 pub(crate) fn by_operation(messages: &[MarkedMessage]) -> BTreeMap<OpId, Vec<(Trigger, MarkedMessage)>> {
     let (mut counts, mut operations) = (BTreeMap::new(), BTreeMap::<_, Vec<_>>::new());
     for message in messages {
@@ -22,25 +27,28 @@ pub(crate) fn by_operation(messages: &[MarkedMessage]) -> BTreeMap<OpId, Vec<(Tr
     operations
 }
 
-/// Returns the event and the occurrence of each response in the first successful operation of each kind, and whether
-/// a release is among them. None succeeds if every job outlasts its lease.
+/// Returns the responses in the first successful release, renewal and acquire, each operation's last response
+/// first. A response is given as the name of its event and the occurrence.
+///
+/// The second value says whether a release succeeded. None does if every job outlasts its lease.
 pub(crate) fn responses(config: &RunConfig) -> (Vec<(&'static str, i64)>, bool) {
     let (output, messages) = run_listing_messages(config);
-    let first = |f| {
+    let first_success = |kind| {
         output.entries.iter().find_map(|entry| match &entry.event {
-            Event::Ok(op) if op.f == f => Some(op.op),
+            Event::Ok(op) if op.f == kind => Some(op.op),
             _ => None,
         })
     };
     let operations = by_operation(&messages);
-    let responses = [F::Release, F::Renew, F::Acquire]
-        .into_iter()
-        .filter_map(|f| operations.get(&first(f)?))
-        .flat_map(|own| own.iter().filter(|(_, message)| !message.is_request).rev().take(RESPONSES_MAX))
-        .filter_map(|(trigger, response)| match trigger {
-            Trigger::Event { occurrence, .. } => Some((response.event, *occurrence)),
-            _ => None,
-        })
-        .collect();
-    (responses, first(F::Release).is_some())
+    let mut responses = Vec::new();
+    for kind in [F::Release, F::Renew, F::Acquire] {
+        let Some(own) = first_success(kind).and_then(|op| operations.get(&op)) else { continue };
+        let latest = own.iter().filter(|(_, message)| !message.is_request).rev().take(RESPONSES_MAX);
+        for (trigger, response) in latest {
+            if let Trigger::Event { occurrence, .. } = trigger {
+                responses.push((response.event, *occurrence));
+            }
+        }
+    }
+    (responses, first_success(F::Release).is_some())
 }

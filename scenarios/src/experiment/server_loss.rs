@@ -1,7 +1,12 @@
-//! The ways to lose one lock server, which show how long the outage lasts and whether the clients recover from it.
+//! Builds the ways to lose one lock server, which show how long the outage lasts and whether the clients
+//! recover from it. A review runs each as a *form* of its failover test.
 //!
-//! The headline scenarios are aimed at a lost grant. Their few long jobs, their choice of server and the time at which
-//! it returns can hide both.
+//! The built-in scenarios are aimed at a lost grant. Their few long jobs, their choice of server and the time
+//! at which it returns can hide both. A Redlock client that needs all five servers, for example, shows that
+//! only if one of them dies for good.
+//!
+//! Every server and role therefore dies or restarts, by a crash and by a power loss. A design with an outage
+//! limit gets more runs and more forms, because its verdict rests on the longest outage.
 
 use std::time::Duration;
 
@@ -23,11 +28,13 @@ use crate::definition::scenario::Scenario;
 use crate::syntax::quantity::{DURATION_MAX, MS, SECOND, Span, nanos};
 use crate::verdict::design::server_loss::{Fate, ServerLoss, Victim, hides_servers};
 
-/// A wait that outlasts TCP's retransmissions, so that it does not act as a request timeout.
-const PATIENCE: Duration = Duration::from_secs(20 * 60);
+/// A wait that outlasts TCP's retransmissions, which take about 15 minutes, so that it does not act as a
+/// request timeout.
+const LONG_WAIT: Duration = Duration::from_secs(20 * 60);
 /// The runs of each form at a request. They are shared among its occurrences, so there are more than usual.
 const REQUEST_SEEDS: u64 = 3 * SEEDS;
-/// The factor by which a design without an outage limit has fewer runs. No verdict rests on its longest outage.
+/// The factor by which a design without an outage limit has fewer runs. No verdict rests on its longest
+/// outage.
 const SAMPLING: u64 = 5;
 /// The longest job during which a server is lost at a random time.
 const BRIEF_NS: i64 = 5 * SECOND;
@@ -39,13 +46,34 @@ const RESTART: Span = Span { low: 100 * MS, high: SECOND };
 /// One way to lose a server.
 pub(crate) struct Form {
     pub experiment: Experiment,
+    /// The lost server and its fate, or `None` if the form is not such a simple loss.
     pub loss: Option<ServerLoss>,
+    /// The number of runs.
     pub seeds: u64,
     /// Whether the failover test is inconclusive if the fault never fires.
     pub must_fire: bool,
 }
 
-/// Returns the time after which a replica replaces a silent primary, or `None` if the lock has no such setting.
+/// A role or a node that can be lost.
+struct LossTarget<'p> {
+    victim: Victim,
+    name: &'p str,
+    /// Its share of a test's runs.
+    seeds: u64,
+}
+
+/// A way in which a server is lost, whichever it is.
+struct LossMode {
+    fate: Fate,
+    kind: FaultKind,
+    /// The factor by which this mode has fewer runs than its target's share.
+    seeds_divisor: u64,
+    /// Whether the jobs are cut to [`BRIEF_NS`].
+    shortens_jobs: bool,
+}
+
+/// Returns the time after which a replica replaces a silent primary, or `None` if the lock has no such
+/// setting.
 fn detection_ns(design: &Design) -> Option<i64> {
     // A custom lock need not have the role `primary`. Its failover is reported as not tested.
     let lock = design.row().lock;
@@ -65,6 +93,7 @@ pub(crate) fn forms(design: &Design, probe: &Probe) -> Result<Vec<Form>> {
     let mut forms = losses(design, probe)?;
     if let Some(ns) = detection_ns(design) {
         // A primary that returns while it is being replaced attracts clients that then stay with a replica.
+        // It therefore returns within 10 s of being declared dead.
         let down = Span { low: ns, high: (ns + 10 * SECOND).min(DURATION_MAX) };
         let kill = permanent(&FaultKind::Kill, target(design, PRIMARY.name), during_a_job(design));
         forms.insert(0, plain(server_fails(design, &Fault { lasts_ns: Some(down), ..kill })?));
@@ -80,7 +109,8 @@ pub(crate) fn forms(design: &Design, probe: &Probe) -> Result<Vec<Form>> {
     Ok(forms)
 }
 
-/// Returns an experiment in which each server is killed instead of losing power, or `None` if none loses power.
+/// Returns an experiment in which each server is killed instead of losing power, or `None` if none loses
+/// power.
 fn with_kills(fitted: &Experiment, design: &Design) -> Result<Option<Experiment>> {
     let (scenario, row) = (&fitted.scenario, design.row());
     let mut faults = scenario.faults_of(row.lock).to_vec();
@@ -88,6 +118,7 @@ fn with_kills(fitted: &Experiment, design: &Design) -> Result<Option<Experiment>
     if faults.iter().all(|fault| fault.what != FaultKind::PowerOff) {
         return Ok(None);
     }
+    // Collect the custom parameters to which the faults refer, because the new scenario must declare those.
     let mut referenced = Vec::new();
     for fault in &mut faults {
         fault.map(|number| referenced.extend(number.parameter.clone()));
@@ -95,9 +126,9 @@ fn with_kills(fitted: &Experiment, design: &Design) -> Result<Option<Experiment>
             fault.what = FaultKind::Kill;
         }
     }
-    let is_needed = |it: &&Parameter| match it.known() {
-        Some(_) => it.origin != Origin::Default,
-        None => referenced.contains(&it.name),
+    let is_needed = |parameter: &&Parameter| match parameter.known() {
+        Some(_) => parameter.origin != Origin::Default,
+        None => referenced.contains(&parameter.name),
     };
     let parameters = scenario.parameters_of(row.lock).iter().filter(is_needed);
     let builder = design.builder("A lock server is killed").inherit(parameters).faults(faults);
@@ -110,56 +141,77 @@ fn target(design: &Design, name: &str) -> Target {
     Scene::of_row(design.row).target(name).unwrap_or_else(|_| Target::Role(name.to_owned()))
 }
 
-/// Returns the targets whose loss can matter, each with its share of a test's runs: every role that the lock declares,
-/// and every server, because any of them may be the one in use.
-fn victims<'p>(design: &Design, probe: &'p Probe) -> Vec<(Victim, &'p str, u64)> {
+/// Returns the targets whose loss can matter: every role that the lock declares, and every server, because
+/// any of them may be the one in use. The runs are shared among equal servers, and minor roles get fewer.
+fn loss_targets<'p>(design: &Design, probe: &'p Probe) -> Vec<LossTarget<'p>> {
     let roles = design.row().lock.family.aims.roles.iter();
+    let target = |victim, name, seeds| LossTarget { victim, name, seeds };
     match &probe.lock_servers[..] {
-        [only] => vec![(Victim::Only, only.as_str(), SEEDS)],
+        [only] => vec![target(Victim::Only, only.as_str(), SEEDS)],
         [_, second, ..] if detection_ns(design).is_some() => {
             // A grant may need the confirmation of a replica, until the primary gives up on it.
-            let replica = if roles.clone().any(|it| it.name == REPLICA) { REPLICA } else { second };
-            let others = roles.filter(|it| **it != PRIMARY && it.name != replica);
-            [(Victim::Primary, PRIMARY.name, SEEDS), (Victim::Replica, replica, SEEDS)]
+            let replica = if roles.clone().any(|role| role.name == REPLICA) { REPLICA } else { second };
+            let others = roles.filter(|role| **role != PRIMARY && role.name != replica);
+            [target(Victim::Primary, PRIMARY.name, SEEDS), target(Victim::Replica, replica, SEEDS)]
                 .into_iter()
-                .chain(others.map(|it| (Victim::Other, it.name, SEEDS / 4)))
+                .chain(others.map(|role| target(Victim::Other, role.name, SEEDS / 4)))
                 .collect()
         }
         servers => {
-            let each = servers.iter().map(|it| (Victim::Other, &**it, SEEDS.div_ceil(servers.len() as u64)));
-            roles.map(|it| (Victim::Other, it.name, SEEDS)).chain(each).collect()
+            let each = servers
+                .iter()
+                .map(|name| target(Victim::Other, &**name, SEEDS.div_ceil(servers.len() as u64)));
+            roles.map(|role| target(Victim::Other, role.name, SEEDS)).chain(each).collect()
         }
     }
 }
 
-/// Returns the forms in which one server dies for good or restarts. Clients notice a killed process at once, and a host
-/// without power only by a timeout.
+/// Returns the ways in which each server is lost. Clients notice a killed process at once, and a host without
+/// power only by a timeout. A power loss can therefore cost far more, and gets twice the runs.
+fn loss_modes(design: &Design) -> Vec<LossMode> {
+    use Fate::{Dies, Restarts};
+    use FaultKind::{Kill, PowerOff, Terminate};
+    let has_long_jobs = design.parameters().work().high > BRIEF_NS;
+    let mode =
+        |fate, kind, seeds_divisor| LossMode { fate, kind, seeds_divisor, shortens_jobs: has_long_jobs };
+    let mut modes = vec![
+        mode(Dies, PowerOff, 1),
+        mode(Dies, Kill, 2),
+        mode(Restarts, PowerOff, 1),
+        mode(Restarts, Kill, 2),
+    ];
+    // A long job may no longer fit its lease once each request waits for a dead server.
+    if design.max_outage_ns().is_some() && has_long_jobs {
+        modes.push(LossMode { shortens_jobs: false, ..mode(Dies, PowerOff, 4) });
+    }
+    // A server that crashes early may have saved nothing yet. One that shuts down has state to load.
+    let startup = design.row().lock.profile().startup_setting.and_then(|name| design.parameters().get(name));
+    if startup.is_some_and(|time| time.span.high > 0) {
+        modes.push(mode(Restarts, Terminate, 2));
+    }
+    modes
+}
+
+/// Returns the forms in which one server dies for good or restarts: each mode of loss for each target.
 pub(crate) fn losses(design: &Design, probe: &Probe) -> Result<Vec<Form>> {
     use Fate::{Dies, Restarts};
     use FaultKind::{Kill, PowerOff};
     let (mut forms, at, has_limit) = (Vec::new(), during_a_job(design), design.max_outage_ns().is_some());
-    let is_long = design.parameters().work().high > BRIEF_NS;
-    let kinds = [(Dies, PowerOff, 1), (Dies, Kill, 2), (Restarts, PowerOff, 1), (Restarts, Kill, 2)];
-    // A long job may no longer fit its lease once each request waits for a dead server.
-    let own_jobs = (has_limit && is_long).then_some((false, (Dies, PowerOff, 4)));
-    // A server that crashes early may have saved nothing yet. One that shuts down has state to load.
-    let startup = design.row().lock.profile().startup_setting.and_then(|name| design.parameters().get(name));
-    let shutdown =
-        startup.filter(|time| time.span.high > 0).map(|_| (is_long, (Restarts, FaultKind::Terminate, 2)));
-    for (is_shortened, (fate, kind, divisor)) in
-        kinds.map(|it| (is_long, it)).into_iter().chain(own_jobs).chain(shutdown)
-    {
+    for LossMode { fate, kind, seeds_divisor, shortens_jobs } in loss_modes(design) {
+        // The one endpoint of a hosted service stands for all of its servers, which do not die together.
         if fate == Dies && hides_servers(design.row().lock) {
             continue;
         }
-        // A helper stands for a service that is replicated or supervised, so it restarts but is never gone for good.
+        // A helper stands for a service that is replicated or supervised, so it restarts but is never gone
+        // for good.
         let helpers = probe.helpers.iter().filter(|_| fate == Restarts && kind == Kill);
-        let helpers = helpers.map(|it| (Victim::Helper, it.as_str(), SEEDS / 2));
-        for (victim, target, share) in victims(design, probe).into_iter().chain(helpers) {
+        let helpers = helpers.map(|name| LossTarget { victim: Victim::Helper, name, seeds: SEEDS / 2 });
+        let targets = loss_targets(design, probe).into_iter().chain(helpers);
+        for LossTarget { victim, name: target, seeds: share } in targets {
             let loss = ServerLoss { victim, fate };
-            let seeds = share.div_ceil(divisor * if has_limit { 1 } else { SAMPLING });
+            let seeds = share.div_ceil(seeds_divisor * if has_limit { 1 } else { SAMPLING });
             let mut experiment = server_is_lost(design, loss, &kind, target, at.clone())?;
-            if is_shortened {
+            if shortens_jobs {
                 shorten_jobs(&mut experiment.scenario, design)?;
             }
             if design.row().workload.elects_leader() {
@@ -174,32 +226,34 @@ pub(crate) fn losses(design: &Design, probe: &Probe) -> Result<Vec<Form>> {
             forms.push(Form {
                 experiment,
                 loss: Some(loss),
+                // No lock survives the death of its only server, so more runs would show nothing new.
                 seeds: if loss == ServerLoss::TOTAL { 2 } else { seeds },
                 // A lock need not fill every role that it declares.
                 must_fire: has_limit
                     && (!matches!(victim, Victim::Other | Victim::Helper)
-                        || probe.lock_servers.iter().any(|it| it == target)),
+                        || probe.lock_servers.iter().any(|server| server == target)),
             });
         }
     }
     Ok(forms)
 }
 
-/// Returns the scenario with two jobs for each client, whatever load the team has set. Waiters that are blocked on a dead
-/// connection show as an outage only once the holder has no more jobs. Their second job ends that outage.
+/// Returns the scenario with two jobs for each client, whatever load the team has set. Waiters that are
+/// blocked on a dead connection show as an outage only once the holder has no more jobs. Their second job
+/// ends that outage.
 fn near_the_end(mut experiment: Experiment) -> Result<Experiment> {
     experiment.scenario.set_to("jobs", Span::exactly(2))?;
     Ok(experiment)
 }
 
-/// Keeps only the last seconds of each job. There is no outage while a holder works, so a fault early in a long job
-/// would show none.
+/// Keeps only the last seconds of each job. There is no outage while a holder works, so a fault early in a
+/// long job would show none.
 fn shorten_jobs(scenario: &mut Scenario, design: &Design) -> Result<()> {
     // The default of `give_up_after` depends on the work, and is how long a client stays blocked.
-    let patience = Span::exactly(nanos(scenario.run_config(design.row(), 0).give_up_after));
+    let original_wait = Span::exactly(nanos(scenario.run_config(design.row(), 0).give_up_after));
     let work = Span { low: design.parameters().work().low.min(SECOND), high: BRIEF_NS };
     scenario.set_to("work", work)?;
-    design.adjust(scenario, "give_up_after", patience)
+    design.adjust(scenario, "give_up_after", original_wait)
 }
 
 /// Gives a leader work for two leases. One that finishes sooner never finds out that it cannot renew.
@@ -210,8 +264,8 @@ fn outlast_term(scenario: &mut Scenario, design: &Design, probe: &Probe) -> Resu
     design.adjust(scenario, "jobs", Span::exactly(jobs))
 }
 
-/// Returns the forms in which a server dies with a request in flight, which its client then awaits or resends. A random
-/// time rarely hits one.
+/// Returns the forms in which a server dies with a request in flight, which its client then awaits or
+/// resends. A random time rarely hits one.
 pub(crate) fn forms_at_requests(design: &Design, probe: &Probe) -> Result<Vec<Form>> {
     let has_primary = detection_ns(design).is_some();
     // A fault at a message hits its receiver if that has the role.
@@ -220,14 +274,23 @@ pub(crate) fn forms_at_requests(design: &Design, probe: &Probe) -> Result<Vec<Fo
         Some(role) if probe.lock_servers.len() > 1 => (Victim::Other, role, SEEDS / 2),
         _ => return Ok(Vec::new()),
     };
+    /// The requests of one kind at which the server can die.
+    struct Requests {
+        event: &'static str,
+        /// The range from which each run draws the request.
+        occurrences: Span,
+        /// Whether the design is certain to send such a request.
+        is_sent: bool,
+    }
     // A short job ends before its first renewal, and a leader may keep the lock.
+    let is_released = !design.row().workload.elects_leader();
     let requests = [
-        ("acquire-request", (2, 12), true),
-        ("renew-request", (1, 3), false),
-        ("release-request", (1, 3), !design.row().workload.elects_leader()),
+        Requests { event: "acquire-request", occurrences: Span { low: 2, high: 12 }, is_sent: true },
+        Requests { event: "renew-request", occurrences: Span { low: 1, high: 3 }, is_sent: false },
+        Requests { event: "release-request", occurrences: Span { low: 1, high: 3 }, is_sent: is_released },
     ];
-    let form = |(event, (low, high), is_sent)| {
-        let (loss, at) = (ServerLoss { victim, fate: Fate::Dies }, at_event(event, Span { low, high }));
+    let form = |Requests { event, occurrences, is_sent }| {
+        let (loss, at) = (ServerLoss { victim, fate: Fate::Dies }, at_event(event, occurrences));
         let mut experiment = server_is_lost(design, loss, &FaultKind::PowerOff, role.name, at)?;
         // The wait of one client is an outage only once the others have no work left.
         design.adjust(&mut experiment.scenario, "jobs", Span::exactly(3))?;
@@ -236,6 +299,7 @@ pub(crate) fn forms_at_requests(design: &Design, probe: &Probe) -> Result<Vec<Fo
     requests.into_iter().map(form).collect()
 }
 
+/// Returns the experiment in which a fault of this `kind` hits `server`, for good or for [`RESTART`].
 fn server_is_lost(
     design: &Design,
     loss: ServerLoss,
@@ -249,9 +313,9 @@ fn server_is_lost(
     let config = scenario.run_config(design.row(), 0);
     // A host that returns resets its old connections. One that is gone leaves its clients to their timeouts.
     let is_awaited = loss.fate == Fate::Dies && loss != ServerLoss::TOTAL;
-    if is_awaited && config.request_policy().timeout == Timeout::Never && config.give_up_after < PATIENCE {
-        design.adjust(scenario, "give_up_after", Span::exactly(nanos(PATIENCE)))?;
-        design.adjust(scenario, "limit", Span::exactly(nanos(config.limit + PATIENCE).min(DURATION_MAX)))?;
+    if is_awaited && config.request_policy().timeout == Timeout::Never && config.give_up_after < LONG_WAIT {
+        design.adjust(scenario, "give_up_after", Span::exactly(nanos(LONG_WAIT)))?;
+        design.adjust(scenario, "limit", Span::exactly(nanos(config.limit + LONG_WAIT).min(DURATION_MAX)))?;
     }
     Ok(lost)
 }

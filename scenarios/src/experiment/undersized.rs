@@ -1,8 +1,12 @@
 //! Detects a fault that is too small for the lease, and finds a size that is not.
 //!
-//! A pause that ends before the lease does harms no design, so a requirement that holds under it proves nothing. Sizes
-//! alone cannot tell that from a design that withstands the fault. A row without any anomaly therefore runs again with a
-//! fault that outlasts the lease, and the fault counts as too small only if anomalies then appear.
+//! A pause that ends before the lease does harms no design, so a requirement that holds under it proves
+//! nothing. Sizes alone cannot tell that from a design that withstands the fault. A row without any anomaly
+//! therefore runs again with a fault that outlasts the lease, and the fault counts as too small only if
+//! anomalies then appear.
+//!
+//! `gc-pause --set lease=60s`, for example, is clean, because its pause lasts at most 20 s. With a pause of
+//! 80 s holders overlap, so the row becomes inconclusive, and its note says to add `--set pause=80s`.
 
 use fencepost_checker::history::FenceMode;
 use fencepost_models::catalogue::behaviour::has_lease;
@@ -23,12 +27,13 @@ use crate::syntax::distinct::distinct;
 use crate::syntax::quantity::{Kind, Span};
 
 const SECOND_NS: i64 = 1_000_000_000;
-/// The number of runs for each size that is tried.
+/// The number of runs for each size that is tried. One anomaly is enough, so they are few.
 const SEEDS: u64 = 10;
 /// The parameters that can end a job or a run before a longer fault has its effect.
 const BOUNDS: [&str; 4] = ["work", "timeout", "give_up_after", "limit"];
 
-/// The counts that show that holders overlapped or that data was harmed. A duplicate run does not: a timeout causes one.
+/// The counts that show that holders overlapped or that data was harmed. A duplicate run does not: a timeout
+/// causes one.
 const ANOMALIES: [Count; 6] = [
     Count::DoubleHolders,
     Count::DoubleGrants,
@@ -37,14 +42,16 @@ const ANOMALIES: [Count; 6] = [
     Count::DoubleDebits,
     Count::PhantomDebits,
 ];
-/// The counts that show that a late request reached the resource, which is all that a delay does to a fenced design.
+/// The counts that show that a late request reached the resource, which is all that a delay does to a fenced
+/// design.
 const LATE_REQUESTS: [Count; 3] = [Count::StaleAccepted, Count::StaleRejected, Count::Conflicts];
 
 /// Marks the rows that show no anomaly only because their fault is too small for the lease.
 ///
-/// If the lease is longer than the one that a built-in fault was written for, the row becomes inconclusive. Any other
-/// such row keeps its verdicts, with a [note](RowResult::small_fault_note). For results from real servers, `model` is
-/// the simulated lock that stands in for the client, and `scenario` has the times before they were scaled.
+/// If the lease is longer than the one that a built-in fault was written for, the row becomes inconclusive.
+/// Any other such row keeps its verdicts, with a [note](RowResult::small_fault_note). For results from real
+/// servers, `model` is the simulated lock that stands in for the client, and `scenario` has the times before
+/// they were scaled.
 ///
 /// # Errors
 /// [`RunError`].
@@ -64,13 +71,14 @@ pub fn check_fault_sizes(
             row.fence = FenceMode::Off;
         }
         let had_late_request = shows(result, &LATE_REQUESTS);
-        let mut probe = Probe { scenario, row, had_late_request, options, interrupted: false };
-        result.undersized = probe.undersized()?;
-        results.interrupted = probe.interrupted;
+        let mut search = SizeSearch { scenario, row, had_late_request, options, interrupted: false };
+        result.undersized = search.undersized()?;
+        results.interrupted = search.interrupted;
     }
     Ok(())
 }
 
+/// Returns `true` if any of `counts` is above zero in a row.
 fn shows(result: &RowResult, counts: &[Count]) -> bool {
     counts.iter().any(|count| result.tally(*count).total > 0)
 }
@@ -81,8 +89,9 @@ fn timers(lock: &LockInfo, parameters: &Parameters) -> Vec<&'static str> {
     has_lease(lock).then_some("lease").into_iter().chain(expiry).collect()
 }
 
-/// Returns the sizes to try against a lock that expires after `expiry_ns`: a round one that is well beyond it, twice that
-/// for a service that waits for two leases, and a tight one in case the other clients finish all their jobs meanwhile.
+/// Returns the sizes to try against a lock that expires after `expiry_ns`: a round one that is well beyond
+/// it, twice that for a service that waits for two leases, and a tight one in case the other clients finish
+/// all their jobs meanwhile.
 fn sizes(expiry_ns: i64) -> [Span; 3] {
     let round_up = |ns: i64, unit_ns: i64| (ns + unit_ns - 1) / unit_ns * unit_ns;
     let ample_ns = round_up(expiry_ns + (expiry_ns / 3).max(10 * SECOND_NS), 10 * SECOND_NS);
@@ -90,12 +99,13 @@ fn sizes(expiry_ns: i64) -> [Span; 3] {
     [Span::exactly(ample_ns), Span::exactly(2 * ample_ns), Span { low, high: low + 2 * SECOND_NS }]
 }
 
+/// Returns the highest value of a duration, or 0 if the lock has no such parameter.
 fn longest_ns(parameters: &Parameters, name: &str) -> i64 {
-    parameters.get(name).map_or(0, |it| it.span.high)
+    parameters.get(name).map_or(0, |parameter| parameter.span.high)
 }
 
-/// Returns the key and the value that decide whether a fault outlasts a lease. A fault that destroys state, such as a
-/// crash or a failover, has none: a longer lease does not make it harmless.
+/// Returns the key and the value that decide whether a fault outlasts a lease. A fault that destroys state,
+/// such as a crash or a failover, has none: a longer lease does not make it harmless.
 fn size(fault: &mut Template) -> Option<(&'static str, &mut Number)> {
     use Action::{Busy, Cut, HoldMessage, Isolate, Pause};
     use FaultKind::{ClockStep, SlowDisk, SlowLink};
@@ -112,7 +122,9 @@ fn size(fault: &mut Template) -> Option<(&'static str, &mut Number)> {
 struct Candidate {
     /// Its position among the faults of the lock.
     index: usize,
+    /// The name of its kind, such as `pause`.
     kind: &'static str,
+    /// The key that holds its size in a scenario file: `duration` or `by`.
     key: &'static str,
     size: Number,
 }
@@ -121,11 +133,12 @@ struct Candidate {
 #[derive(Clone)]
 struct Resize {
     size: Span,
+    /// The new value of each of those [`BOUNDS`] that must grow.
     bounds: Vec<(&'static str, Span)>,
 }
 
 /// The search for a size at which the faults of one row matter.
-struct Probe<'a> {
+struct SizeSearch<'a> {
     scenario: &'a Scenario,
     row: Row,
     /// Whether the row had late requests before any change, so that more of them show nothing new.
@@ -134,7 +147,9 @@ struct Probe<'a> {
     interrupted: bool,
 }
 
-impl Probe<'_> {
+impl SizeSearch<'_> {
+    /// Returns the advice for the row if a larger fault, or a return to the file's own timers, makes it show
+    /// an anomaly. Returns `None` if neither does.
     fn undersized(&mut self) -> Result<Option<Undersized>, RunError> {
         let (scenario, lock) = (self.scenario, self.row.lock);
         let (now, original) = (scenario.parameters_of(lock), scenario.original_parameters_of(lock));
@@ -148,53 +163,61 @@ impl Probe<'_> {
         let written_lease_ns = written_timers.first().map_or(0, |name| longest_ns(original, name));
         let sizes = sizes(expiry_ns(now));
 
-        let is_builtin = builtin::all().iter().any(|it| it.source == scenario.source);
-        let is_users = |it: &Candidate| {
-            let parameter = it.size.parameter.as_ref().and_then(|name| now.get(name));
-            !is_builtin || parameter.is_some_and(|it| it.origin == Origin::Override)
+        // A size is the user's if it comes from their own file or from `--set`. The row then keeps its
+        // verdicts, because that is the size that they meant to test.
+        let is_builtin = builtin::all().iter().any(|built_in| built_in.source == scenario.source);
+        let is_users = |candidate: &Candidate| {
+            let parameter = candidate.size.parameter.as_ref().and_then(|name| now.get(name));
+            !is_builtin || parameter.is_some_and(|parameter| parameter.origin == Origin::Override)
         };
         let (users, mut built_in): (Vec<_>, Vec<_>) =
             self.candidates(sizes[0].low).into_iter().partition(is_users);
         // A built-in fault that was always far shorter than the lease tests something else.
-        built_in.retain(|it| it.size.most() >= written_lease_ns / 2);
+        built_in.retain(|candidate| candidate.size.most() >= written_lease_ns / 2);
         let has_grown = expiry_ns(now) > expiry_ns(original);
 
+        // The advice names the lease, and any other timer that the user has raised.
         let is_named = |name: &&&str| *name == lease || longest_ns(now, name) > longest_ns(original, name);
-        let named = Vec::from_iter(timers.iter().filter(is_named).map(|name| now.flag(name))).join(" and ");
+        let named =
+            timers.iter().filter(is_named).map(|name| now.flag(name)).collect::<Vec<_>>().join(" and ");
         for (candidates, is_judged) in [(&built_in, !has_grown), (&users, true)] {
             if let Some(resize) = self.resize(candidates, sizes, written_lease_ns)? {
                 return Ok(Some(Undersized { is_judged, reason: describe(candidates, &named, &resize) }));
             }
         }
-        // Faults that repeat on a schedule merge when they grow, so no size may restore the experiment.
-        let before = Vec::from_iter(timers.iter().filter_map(|name| Some((*name, original.get(name)?.span))));
+        // Faults that repeat on a schedule merge when they grow, so no size may restore the experiment. The
+        // fault is still too small if it causes an anomaly under the file's own timers.
+        let before: Vec<_> =
+            timers.iter().filter_map(|name| Some((*name, original.get(name)?.span))).collect();
         if has_grown && !built_in.is_empty() && self.has_anomaly(&before, scenario.faults_of(lock))? {
             let flags = timers.iter().filter(is_named).map(|name| format!("--set {}", original.flag(name)));
             let reason = format!(
                 "the fault ({}) is too small to matter with {named} (a larger one alone has no effect either; to \
                  test the design, use `review` or return to {})",
                 written_sizes(&built_in),
-                Vec::from_iter(flags).join(" ")
+                flags.collect::<Vec<_>>().join(" ")
             );
             return Ok(Some(Undersized { is_judged: false, reason }));
         }
         Ok(None)
     }
 
-    /// Returns the faults of the row that can be shorter than `enough_ns`. A step back in time expires nothing.
+    /// Returns the faults of the row that can be shorter than `enough_ns`. A step back in time expires
+    /// nothing.
     fn candidates(&self, enough_ns: i64) -> Vec<Candidate> {
         let faults = self.scenario.faults_of(self.row.lock).iter().cloned().enumerate();
         let candidate = |(index, mut fault): (usize, Template)| {
             can_strike(&fault, self.row).ok()?;
             let kind = kinds::of(&fault.what).name;
             let (key, size) = size(&mut fault)?;
-            let is_short = size.most() > 0 && size.spans.iter().any(|it| it.low < enough_ns);
+            let is_short = size.most() > 0 && size.spans.iter().any(|span| span.low < enough_ns);
             is_short.then(|| Candidate { index, kind, key, size: size.clone() })
         };
         faults.filter_map(candidate).collect()
     }
 
-    /// Returns the first change found that makes the candidates cause an anomaly.
+    /// Returns the first change found that makes the candidates cause an anomaly. Each size is tried alone,
+    /// and then with larger [`BOUNDS`]. `lease_ns` is the lease for which the file was written.
     fn resize(
         &mut self,
         candidates: &[Candidate],
@@ -202,7 +225,8 @@ impl Probe<'_> {
         lease_ns: i64,
     ) -> Result<Option<Resize>, RunError> {
         let parameters = self.scenario.parameters_of(self.row.lock);
-        for size in sizes.into_iter().filter(|size| candidates.iter().any(|it| it.size.most() < size.high)) {
+        let is_larger = |size: &Span| candidates.iter().any(|candidate| candidate.size.most() < size.high);
+        for size in sizes.into_iter().filter(is_larger) {
             let alone = Resize { size, bounds: Vec::new() };
             if self.matters(candidates, &alone)? {
                 return Ok(Some(alone));
@@ -212,7 +236,7 @@ impl Probe<'_> {
             let grown = |name| {
                 let span = parameters
                     .get(name)
-                    .filter(|it| it.origin == Origin::File && it.span.high > lease_ns)?
+                    .filter(|bound| bound.origin == Origin::File && bound.span.high > lease_ns)?
                     .span;
                 Some((
                     name,
@@ -223,6 +247,7 @@ impl Probe<'_> {
             if resize.bounds.is_empty() || !self.matters(candidates, &resize)? {
                 continue;
             }
+            // Drop each bound that is not needed, so that the advice has as few flags as possible.
             for index in (0..resize.bounds.len()).rev() {
                 let mut fewer = resize.clone();
                 fewer.bounds.remove(index);
@@ -254,10 +279,9 @@ impl Probe<'_> {
         let selection = Selection { rows: vec![(self.row, SEEDS)], first_seed: 0 };
         let results = run_scenario(&changed, &selection, self.options, &|| {})?;
         self.interrupted |= results.interrupted;
-        Ok(results
-            .rows
-            .iter()
-            .any(|it| shows(it, &ANOMALIES) || !self.had_late_request && shows(it, &LATE_REQUESTS)))
+        let has_new_anomaly =
+            |row: &RowResult| shows(row, &ANOMALIES) || !self.had_late_request && shows(row, &LATE_REQUESTS);
+        Ok(results.rows.iter().any(has_new_anomaly))
     }
 }
 
@@ -265,21 +289,26 @@ fn written(span: Span) -> String {
     span.written(Kind::Duration)
 }
 
+/// Lists the present sizes of the candidates, such as `pause=8s..20s`.
 fn written_sizes(candidates: &[Candidate]) -> String {
-    let sizes = candidates.iter().map(|it| {
-        let spans = Vec::from_iter(it.size.spans.iter().map(|span| written(*span))).join(" or ");
-        format!("{}={spans}", it.size.parameter.as_deref().unwrap_or(it.key))
+    let sizes = candidates.iter().map(|candidate| {
+        let spans = candidate.size.spans.iter().map(|span| written(*span)).collect::<Vec<_>>().join(" or ");
+        format!("{}={spans}", candidate.size.parameter.as_deref().unwrap_or(candidate.key))
     });
     distinct(sizes).join(", ")
 }
 
-/// States what is too small for the `timers`, and how to resize it.
+/// States what is too small for the `timers`, and how to resize it: with `--set` if the size is a parameter,
+/// and otherwise by editing the file.
 fn describe(candidates: &[Candidate], timers: &str, resize: &Resize) -> String {
-    let parameters = candidates.iter().filter_map(|it| Some((it.size.parameter.as_deref()?, resize.size)));
+    let parameters =
+        candidates.iter().filter_map(|candidate| Some((candidate.size.parameter.as_deref()?, resize.size)));
     let values = parameters.chain(resize.bounds.iter().copied());
     let flags = distinct(values.map(|(name, span)| format!("--set {name}={}", written(span))));
-    let literals = candidates.iter().filter(|it| it.size.parameter.is_none());
-    let edits = distinct(literals.map(|it| format!("the `{}` of its {} fault", it.key, it.kind)));
+    let literals = candidates.iter().filter(|candidate| candidate.size.parameter.is_none());
+    let edits = distinct(
+        literals.map(|candidate| format!("the `{}` of its {} fault", candidate.key, candidate.kind)),
+    );
 
     let edit = (!edits.is_empty()).then(|| {
         format!(
@@ -289,7 +318,7 @@ fn describe(candidates: &[Candidate], timers: &str, resize: &Resize) -> String {
         )
     });
     let add = (!flags.is_empty()).then(|| format!("add {}", flags.join(" ")));
-    let remedy = Vec::from_iter(edit.into_iter().chain(add)).join(", then ");
+    let remedy = edit.into_iter().chain(add).collect::<Vec<_>>().join(", then ");
     format!(
         "the fault ({}) is too small to matter with {timers} (to test the design, {remedy})",
         written_sizes(candidates)

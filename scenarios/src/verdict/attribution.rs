@@ -1,4 +1,5 @@
-//! The faults and settings that a failure needs. `advice` finds them by removing one at a time.
+//! The faults and settings that a failure needs. `advice::attribution` finds them by running the failure
+//! again without each one, and reports use them to leave harmless faults out of an explanation.
 
 use fencepost_checker::Finding;
 use fencepost_checker::history::Entry;
@@ -9,8 +10,8 @@ use crate::definition::parameters::Parameter;
 /// The causes of one failure, as experiments have shown them.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Attribution {
-    /// Groups of faults. Each group reproduces the failure, and stops doing so without any one of its faults. There is
-    /// none if the failure needs no fault.
+    /// Groups of faults. Each group reproduces the failure, and stops doing so without any one of its faults.
+    /// Empty if the failure needs no fault.
     pub causes: Vec<Vec<Fault>>,
     /// The faults that fired and are in no group.
     pub harmless: Vec<Fault>,
@@ -18,14 +19,15 @@ pub struct Attribution {
     pub settings: Vec<NeededSetting>,
     /// The number of seeds of each experiment.
     pub seeds: u64,
-    /// The number of those that fail without any fault.
+    /// The number of those seeds that fail without any fault.
     pub failures_at_rest: u64,
     /// Whether so few seeds fail that a harmless fault may seem to be needed, because it shifts the timing.
     pub is_rare: bool,
     /// The indices of the history's entries that harmless faults have caused, in ascending order.
     pub(crate) cleared: Vec<u64>,
-    /// The finding with another blame, if only a harmless fault has made the checker choose its own. A server whose clock
-    /// gains 200 ms ends a lease early, but a holder that pauses for twice the lease loses it anyway.
+    /// The finding with a corrected blame, if the checker's blame is due only to a harmless fault. For
+    /// example, a server whose clock gains 200 ms ends a lease early, but a holder that pauses for twice the
+    /// lease loses it anyway. `None` if the checker's blame stands.
     pub reblamed: Option<Finding>,
 }
 
@@ -34,7 +36,7 @@ pub struct Attribution {
 pub struct NeededSetting {
     /// The setting with its value in the run.
     pub given: Parameter,
-    /// The default as it is written.
+    /// The default value, in the syntax of `--set`.
     pub default: String,
 }
 

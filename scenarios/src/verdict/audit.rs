@@ -1,4 +1,7 @@
 //! The report card of a real lock library, as `fencepost audit` measures it.
+//!
+//! `fencepost-live` fills in an [`Audit`], with one [`CheckResult`] for each [`Check`], and
+//! `fencepost-reports` prints it. The only decision made here is the [exit status](Audit::exit).
 
 pub(crate) mod checks;
 
@@ -19,7 +22,8 @@ pub struct Audit {
     pub server_kind: String,
     /// The server's product and version, or `None` if the adapter brings its own service.
     pub server: Option<String>,
-    /// Whether the client is a leader election. The checks of a lock are then not tested, and otherwise only those are.
+    /// Whether the client is a leader election. If so, only the checks of an election are tested, and
+    /// otherwise only those of a lock.
     pub is_election: bool,
     /// One result for each of [`Check::ALL`], in that order.
     pub results: Vec<CheckResult>,
@@ -42,7 +46,8 @@ pub struct Audit {
 }
 
 impl Audit {
-    /// Accepts failures of `checks`, so that they no longer affect the exit status. An inconclusive check still does.
+    /// Accepts failures of `checks`, so that they no longer affect the exit status. An inconclusive check
+    /// still does.
     pub fn allow(&mut self, checks: &[Check]) {
         for result in &mut self.results {
             result.is_allowed = checks.contains(&result.check);
@@ -50,15 +55,18 @@ impl Audit {
     }
 
     /// Returns the exit status. Every report takes its conclusion from it.
+    ///
+    /// An audit that tested nothing, or only cautions, is inconclusive, because it could not have failed.
     pub fn exit(&self) -> Exit {
-        let is_decided =
-            |it: &CheckResult| it.status != Status::NotTested && it.check.severity() != Severity::Caution;
-        let start = match self.interrupted {
+        let could_fail_audit = |result: &CheckResult| {
+            result.status != Status::NotTested && result.check.severity() != Severity::Caution
+        };
+        let at_best = match self.interrupted {
             true => Exit::Interrupted,
-            false if self.results.iter().any(is_decided) => Exit::AsExpected,
+            false if self.results.iter().any(could_fail_audit) => Exit::AsExpected,
             false => Exit::Inconclusive,
         };
-        self.results.iter().map(CheckResult::exit).fold(start, Exit::and)
+        self.results.iter().map(CheckResult::exit).fold(at_best, Exit::and)
     }
 }
 
@@ -70,7 +78,8 @@ pub struct CheckResult {
     pub check: Check,
     /// Its status.
     pub status: Status,
-    /// Sentences that state what failed, or why the check is inconclusive or was not tested. Empty after a pass.
+    /// Sentences that state what failed, or why the check is inconclusive or was not tested. Empty after a
+    /// pass.
     pub explanation: String,
     /// The few events that prove a failure, in order.
     pub evidence: Vec<Step>,
@@ -86,7 +95,7 @@ impl CheckResult {
         Self { check, status, explanation, evidence: Vec::new(), experiments: 0, is_allowed: false }
     }
 
-    /// Returns the exit status of this result alone.
+    /// Returns the exit status of this result alone. A caution and an allowed failure count as expected.
     pub fn exit(&self) -> Exit {
         match (self.status, self.check.severity()) {
             (Status::Passed | Status::NotTested, _) | (_, Severity::Caution) => Exit::AsExpected,

@@ -1,4 +1,8 @@
 //! One run, and the facts about it from which a cause is diagnosed.
+//!
+//! A [`Case`] answers questions such as "which finding is the worst?" or "which faults came before it?" for
+//! `advice` and for the reports. A simulated run also knows its settings, and can be run again. A recorded
+//! history cannot, so questions about its settings return `None` or `false`.
 
 use std::time::Duration;
 
@@ -43,7 +47,7 @@ pub struct Case<'a> {
     pub availability: Availability,
     /// The liveness of `run`.
     pub liveness: Option<Liveness>,
-    /// The causes of the failure that is being explained, if experiments have found them.
+    /// The causes of the failure that is being explained, or `None` if no experiment has looked for them.
     pub(crate) attribution: Option<&'a Attribution>,
     /// The longest job that the team declared, which an experiment may have replaced with a shorter one.
     pub(crate) declared_work: Option<Duration>,
@@ -94,6 +98,7 @@ impl<'a> Case<'a> {
     }
 
     /// Returns the finding with this 1-based number, or else the most severe one, together with its number.
+    /// Among equally severe findings it prefers the earliest. Returns `None` if the run has no finding.
     pub fn finding(&self, number: Option<usize>) -> Option<(usize, &'a Finding)> {
         let findings = &self.analysis.findings;
         if let Some(found) = number.and_then(|number| Some((number, findings.get(number.checked_sub(1)?)?))) {
@@ -106,9 +111,9 @@ impl<'a> Case<'a> {
             let older = chronicle.as_ref()?.grant(finding.older?)?;
             Some(finding.time_ns.saturating_sub(older.began().time_ns))
         };
-        (1..).zip(findings).min_by_key(|(_, it)| {
-            let length_ns = if is_unlocked(it) { length_ns(it).unwrap_or(u64::MAX) } else { 0 };
-            (severity(it.kind), length_ns, it.time_ns, it.index)
+        (1..).zip(findings).min_by_key(|(_, finding)| {
+            let length_ns = if is_unlocked(finding) { length_ns(finding).unwrap_or(u64::MAX) } else { 0 };
+            (severity(finding.kind), length_ns, finding.time_ns, finding.index)
         })
     }
 
@@ -119,17 +124,19 @@ impl<'a> Case<'a> {
 
     /// Returns `true` if the run is known to be a liveness failure.
     pub fn fails_liveness(&self) -> bool {
-        self.liveness.is_some_and(|it| it.verdict() == Verdict::Fail)
+        self.liveness.is_some_and(|liveness| liveness.verdict() == Verdict::Fail)
     }
 
-    /// Returns the outage that calls for an explanation: the one in which a stuck run ended, or else the longest if it
-    /// is more than a handover.
+    /// Returns the outage that calls for an explanation: the one in which a stuck run ended, or else the
+    /// longest. That must last at least [`HANDOVER_NS`](Self::HANDOVER_NS), unless the run has stalled.
     pub fn long_outage(&self) -> Option<Outage> {
-        let is_stuck =
-            self.liveness.map_or(self.analysis.waiting_at_end > 0, |it| it.recovery == Recovery::Stuck);
-        let is_stalled = self.liveness.is_some_and(|it| it.recovery == Recovery::Stalled);
-        let longest =
-            self.availability.longest.filter(|it| is_stalled || it.duration_ns() >= Case::HANDOVER_NS);
+        // A recorded history has no verdict on liveness, so a client that waits at its end stands in for one.
+        let is_stuck = self
+            .liveness
+            .map_or(self.analysis.waiting_at_end > 0, |liveness| liveness.recovery == Recovery::Stuck);
+        let is_stalled = self.liveness.is_some_and(|liveness| liveness.recovery == Recovery::Stalled);
+        let is_long = |outage: &Outage| is_stalled || outage.duration_ns() >= Case::HANDOVER_NS;
+        let longest = self.availability.longest.filter(is_long);
         self.availability.open.filter(|_| is_stuck).or(longest)
     }
 
@@ -137,7 +144,7 @@ impl<'a> Case<'a> {
     pub fn starts_loading_at(&self, time_ns: u64) -> bool {
         self.run
             .and_then(|run| startup(run.config, self.header, self.until(time_ns)))
-            .is_some_and(|it| it.start == time_ns)
+            .is_some_and(|loading| loading.start == time_ns)
     }
 
     /// Returns `true` if the run simulates a lock of this family.
@@ -155,12 +162,14 @@ impl<'a> Case<'a> {
         self.run?.config.mistake()
     }
 
-    /// Returns `true` if the application causes this finding with any lock, as by computing until its next check.
+    /// Returns `true` if the application causes this finding with any lock, as by computing until its next
+    /// check.
     pub fn is_due_to_application(&self, finding: &Finding) -> bool {
         self.run.is_some_and(|run| super::application_cause(run.config, finding).is_some())
     }
 
-    /// Returns the node that a fault hits if that node takes no part in the run, so that the fault has no effect.
+    /// Returns the node that a fault hits if that node takes no part in the run, so that the fault has no
+    /// effect.
     #[doc(hidden)]
     pub fn idle_target(&self, fault: &Nemesis) -> Option<NodeId> {
         let idle = nodes::idle(self.header, self.workload, self.run.map(|run| run.config.data()));
@@ -174,9 +183,11 @@ impl<'a> Case<'a> {
             let config = self.run?.config;
             let scene =
                 Scene::of_row(Row { lock: config.lock, fence: config.fence, workload: config.workload });
-            Some(!scene.node(self.header.nodes.get(node.0 as usize)?)?.1.has_disk)
+            let (_, info) = scene.node(self.header.nodes.get(node.0 as usize)?)?;
+            Some(!info.has_disk)
         };
-        // The history does not say which scheduled fault an event belongs to.
+        // The history does not say which scheduled fault an event belongs to. An event is therefore known to
+        // have had no effect only if no scheduled fault of its kind counts as fired.
         let none_fired = |is_of_kind: fn(&FaultKind) -> bool| {
             self.run.is_some_and(|run| {
                 let mut faults = run.config.faults.iter().zip(&run.result.struck);
@@ -206,7 +217,8 @@ impl<'a> Case<'a> {
         })
     }
 
-    /// Returns those of the [`faults_until`](Self::faults_until) `time_ns` that no experiment has shown to be harmless.
+    /// Returns those of the [`faults_until`](Self::faults_until) `time_ns` that no experiment has shown to be
+    /// harmless.
     #[doc(hidden)]
     pub fn suspects_until(&self, time_ns: u64) -> impl Iterator<Item = &'a Nemesis> + use<'a> {
         let case = *self;
@@ -216,16 +228,19 @@ impl<'a> Case<'a> {
         })
     }
 
-    /// Returns, for each fault of the run's schedule, whether it fired and no experiment has shown it to be harmless.
+    /// Returns, for each fault of the run's schedule, whether it fired and no experiment has shown it to be
+    /// harmless.
     #[doc(hidden)]
     pub fn needed_faults(&self) -> Vec<bool> {
-        let is_harmless = |fault| self.attribution.is_some_and(|it| it.harmless.contains(fault));
+        let is_harmless =
+            |fault| self.attribution.is_some_and(|attribution| attribution.harmless.contains(fault));
         let faults = self.run.iter().flat_map(|run| run.config.faults.iter().zip(&run.result.struck));
         faults.map(|(fault, has_fired)| *has_fired && !is_harmless(fault)).collect()
     }
 
+    /// Returns `true` if experiments have shown that the entry is the effect of a harmless fault.
     pub(crate) fn is_cleared(&self, entry: &Entry) -> bool {
-        self.attribution.is_some_and(|it| it.clears(entry))
+        self.attribution.is_some_and(|attribution| attribution.clears(entry))
     }
 
     /// Returns `true` if the lock's slot has started to move between servers by `time_ns`.
@@ -239,7 +254,7 @@ impl<'a> Case<'a> {
         self.run.map(|run| run_for_notes(run.config)).unwrap_or_default()
     }
 
-    /// Returns `true` if an acquire replaced the finding's older grant.
+    /// Returns `true` if another acquire overwrote the finding's older grant before that had ended.
     pub fn is_takeover(&self, finding: &Finding) -> bool {
         let is_acquire = |op| operation_kind(self.entries, op) == Some(F::Acquire);
         self.has(|event| {
@@ -249,11 +264,15 @@ impl<'a> Case<'a> {
     }
 
     /// Returns `true` if the client's read is outdated because its renewal acquired the lock again.
+    ///
+    /// The client reads, its lease expires, and a renewal then creates a new grant. The checker sees a read
+    /// before that grant, although the application did read under the lock.
     pub fn is_retaken(&self, finding: &Finding) -> bool {
         is_retaken(self.entries, finding)
     }
 
-    /// Returns `true` if the blamed client accepted a grant whose lease had ended by the time of the response.
+    /// Returns `true` if the blamed client accepted a grant whose lease had ended by the time of the
+    /// response.
     pub fn is_late_grant(&self, finding: &Finding) -> bool {
         is_late_grant(self.entries, finding)
     }
@@ -273,6 +292,7 @@ impl<'a> Case<'a> {
         nodes::is_resource(self.header, node)
     }
 
+    /// Returns `true` if any event of the history passes `test`.
     pub(crate) fn has(&self, test: impl Fn(&Event) -> bool) -> bool {
         self.entries.iter().any(|entry| test(&entry.event))
     }
@@ -287,20 +307,23 @@ impl<'a> Case<'a> {
         self.run?.parameter(name)
     }
 
+    /// Returns the header's description of a lock. `None` selects the first lock.
     pub(crate) fn lock(&self, lock: Option<LockId>) -> Option<&'a Lock> {
         self.header.locks.get(lock.unwrap_or_default().0 as usize)
     }
 
-    /// Returns `true` if the lock expires a fixed time after each grant or renewal.
+    /// Returns `true` if the lock expires a fixed time after each grant or renewal, and `false` if it lasts
+    /// as long as a session or has no expiry. A lock that the header does not describe counts as a lease.
     pub(crate) fn is_lease(&self, lock: Option<LockId>) -> bool {
         self.lock(lock).is_none_or(|lock| lock.ttl_ns > 0 && !lock.by_session)
     }
 
     /// Returns the name of the setting that ends an idle session, if the lock has one.
     pub fn idle_setting(&self) -> Option<&'static str> {
-        self.run?.config.lock.profile().idle_setting.map(|it| it.name)
+        self.run?.config.lock.profile().idle_setting.map(|setting| setting.name)
     }
 
+    /// Returns the lock with its settings, or `None` if only the history is known.
     pub(crate) fn safeguards(&self) -> Option<Safeguards<'a>> {
         self.run.map(|run| Safeguards {
             lock: run.config.lock,
@@ -308,14 +331,16 @@ impl<'a> Case<'a> {
         })
     }
 
+    /// Returns `true` if one of the run's settings could prevent the hazard, and does not.
     pub(crate) fn is_exposed_to(&self, hazard: Hazard) -> bool {
-        self.safeguards().is_some_and(|it| it.is_exposed_to(hazard))
+        self.safeguards().is_some_and(|safeguards| safeguards.is_exposed_to(hazard))
     }
 
     /// Returns `true` if a grant counts only once a replica has it.
     pub(crate) fn waits_for_replica(&self) -> bool {
-        self.safeguards()
-            .is_some_and(|it| it.lock.profile().waits_for_replica || it.prevents(Hazard::AsyncReplication))
+        self.safeguards().is_some_and(|safeguards| {
+            safeguards.lock.profile().waits_for_replica || safeguards.prevents(Hazard::AsyncReplication)
+        })
     }
 
     /// Returns a case whose explanations leave out the faults that `attribution` has cleared.
@@ -328,8 +353,8 @@ impl<'a> Case<'a> {
 /// See [`Case::is_retaken`].
 pub(crate) fn is_retaken(entries: &[Entry], finding: &Finding) -> bool {
     let is_renewal = |op| operation_kind(entries, op) == Some(F::Renew);
-    let is_retaking = |it: &Entry| {
-        matches!(&it.event, Event::Grant(tenure)
+    let is_retaking = |entry: &Entry| {
+        matches!(&entry.event, Event::Grant(tenure)
             if [finding.older, finding.newer].contains(&Some(tenure.hold)) && tenure.by.op.is_some_and(is_renewal))
     };
     matches!(finding.blame, Blame::ClientBug { bug: ClientBug::ReadBeforeLock, .. })
@@ -347,14 +372,16 @@ pub(crate) fn is_late_grant(entries: &[Entry], finding: &Finding) -> bool {
     })
 }
 
+/// Returns the kind of an operation, such as an acquire, or `None` if the history lacks its invocation.
 pub(crate) fn operation_kind(entries: &[Entry], op: OpId) -> Option<F> {
     entries.iter().find_map(|entry| match &entry.event {
-        Event::Invoke(it) if it.op == op => Some(it.f),
+        Event::Invoke(invocation) if invocation.op == op => Some(invocation.f),
         _ => None,
     })
 }
 
-/// Ranks a kind of finding. 0 is the most severe.
+/// Ranks a kind of finding. 0 is the most severe: wrong final data comes before an overwritten update, which
+/// may have been restored, and that before an overlap, which may have harmed nothing.
 fn severity(kind: FindingKind) -> u8 {
     match kind {
         FindingKind::LostDebit | FindingKind::DoubleDebit => 0,

@@ -1,11 +1,14 @@
-//! Selects the fences and locks that the results of one workload support.
+//! Selects the fences and locks that the results of one workload support, for a scenario's recommendation.
+//!
+//! If `token` and `version` both protected one lock, and `token` failed with another that `version`
+//! protected, the recommended fence is `version`.
 
 use fencepost_checker::history::FenceMode;
 use fencepost_models::client::lock::DataPlacement;
 
 use super::{LockVerdict, Standing};
 
-/// The choice that the locks of one workload support.
+/// The locks and fences to recommend for one workload.
 #[derive(Clone, Debug)]
 #[non_exhaustive]
 pub struct Choice<'a> {
@@ -21,42 +24,48 @@ pub struct Choice<'a> {
 
 impl<'a> Choice<'a> {
     /// Chooses among the locks of one workload.
+    ///
+    /// It recommends the fences that protected every lock that some fence protected. If there is no such
+    /// fence, it recommends the first that protected any. A lock that stalls is never recommended.
     pub fn of(all: &'a [LockVerdict<'a>]) -> Self {
-        let locks = Vec::from_iter(all.iter().filter(|it| all.len() == 1 || !it.is_baseline()));
-        let select = |test: &dyn Fn(&LockVerdict<'_>) -> bool| {
-            Vec::from_iter(locks.iter().copied().filter(|it| test(it)))
+        let locks: Vec<_> = all.iter().filter(|lock| all.len() == 1 || !lock.is_baseline()).collect();
+        let select = |test: &dyn Fn(&LockVerdict<'_>) -> bool| -> Vec<_> {
+            locks.iter().copied().filter(|lock| test(lock)).collect()
         };
-        let protected = select(&|it| it.standing == Standing::Fenced && !it.stalls);
+        let protected = select(&|lock| lock.standing == Standing::Fenced && !lock.stalls);
         let mut fences = common_fences(&protected);
         if fences.is_empty() {
-            fences.extend(protected.iter().flat_map(|it| &it.fences).min());
+            fences.extend(protected.iter().flat_map(|lock| &lock.fences).min());
         }
-        let fenced = select(&|it| fences.iter().any(|fence| it.supports(*fence)));
-        let unfenced = select(&|it| it.needs_no_fence());
+        let fenced = select(&|lock| fences.iter().any(|fence| lock.supports(*fence)));
+        let unfenced = select(&|lock| lock.needs_no_fence());
         Choice { locks, fences, fenced, unfenced }
     }
 
     /// Returns `true` if the recommended fences protected this lock.
     pub fn is_fenced(&self, lock: &LockVerdict<'_>) -> bool {
-        self.fenced.iter().any(|it| it.lock == lock.lock)
+        self.fenced.iter().any(|fenced| fenced.lock == lock.lock)
     }
 
     /// Returns `true` if every lock that failed is among the recommended ones, with a fence or without.
     pub fn covers_all(&self) -> bool {
-        self.locks.iter().all(|it| !it.standing.is_failure() || self.is_fenced(it) || it.needs_no_fence())
+        self.locks
+            .iter()
+            .all(|lock| !lock.standing.is_failure() || self.is_fenced(lock) || lock.needs_no_fence())
     }
 
-    /// Returns the locks that need no fence against this fault, but do against a pause.
+    /// Returns the locks that need no fence against this fault, but do against a pause. Only a lock that
+    /// shares its store with the data can stop a paused holder's write by itself.
     pub fn exposed_to_pauses(&self) -> Vec<&'a LockVerdict<'a>> {
-        self.unfenced.iter().copied().filter(|it| it.lock.data != DataPlacement::WithLock).collect()
+        self.unfenced.iter().copied().filter(|verdict| verdict.lock.data != DataPlacement::WithLock).collect()
     }
 }
 
 /// Returns the fences that protected the data with every one of these locks that ran them.
 pub fn common_fences(locks: &[&LockVerdict<'_>]) -> Vec<FenceMode> {
     let is_common = |fence: &FenceMode| {
-        let mut tried = locks.iter().filter(|it| it.row(*fence).is_some()).peekable();
-        tried.peek().is_some() && tried.all(|it| it.fences.contains(fence))
+        let mut tried = locks.iter().filter(|lock| lock.row(*fence).is_some()).peekable();
+        tried.peek().is_some() && tried.all(|lock| lock.fences.contains(fence))
     };
     FenceMode::ALL.into_iter().filter(is_common).collect()
 }

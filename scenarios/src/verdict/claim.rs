@@ -1,4 +1,8 @@
 //! The claim about data safety that the runs of one row support.
+//!
+//! The row's counts are reduced to `Facts`, those to a [`Basis`], and that to a [`Claim`]. Correct data alone
+//! earns only `NoneSeen`. `Withstands` also needs a mechanism that explains it, such as a sound fence that
+//! was in place while the lock failed. The section "Claims" of `docs/contract.md` has the whole table.
 
 use fencepost_checker::history::{FenceMode, FencePromise};
 use fencepost_models::client::lock::DataPlacement;
@@ -26,7 +30,8 @@ pub enum Claim {
 }
 
 impl Claim {
-    /// Returns the claim of a search with this many violations. `is_tested` says whether it could have found one.
+    /// Returns the claim of a search with this many violations. `is_tested` says whether it could have found
+    /// one.
     pub(crate) fn of_search(violations: usize, is_tested: bool) -> Claim {
         match violations {
             0 if is_tested => Claim::NoneSeen,
@@ -76,7 +81,8 @@ pub enum Basis {
 }
 
 impl Basis {
-    /// Classifies the runs of a row by themselves. [`Verdicts`](super::Verdicts) also considers the other rows.
+    /// Classifies the runs of a row by themselves. [`Verdicts`](super::Verdicts) also considers the other
+    /// rows.
     pub fn of(result: &RowResult) -> Basis {
         Facts::of(result).basis()
     }
@@ -114,9 +120,11 @@ impl Basis {
     }
 }
 
-/// The observations from which a [`Basis`] follows, whether they come from a scenario's rows or from a search.
+/// The observations from which a [`Basis`] follows, whether they come from a scenario's rows or from a
+/// search.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Facts {
+    /// The lock, workload and fence.
     pub row: Row,
     /// The verdict on the final data.
     pub data: Verdict,
@@ -133,6 +141,7 @@ pub(crate) struct Facts {
 }
 
 impl Facts {
+    /// Returns the facts that one row shows by itself. `standing` adds those that the other rows reveal.
     pub(super) fn of(result: &RowResult) -> Facts {
         let total = |count| result.tally(count).total;
         let is_guarded = result.row.lock.data == DataPlacement::WithLock;
@@ -149,6 +158,8 @@ impl Facts {
         }
     }
 
+    /// Classifies the facts. The first matching rule wins, so every reason to distrust correct data comes
+    /// before the two that credit a protection.
     pub(crate) fn basis(self) -> Basis {
         let Row { fence, workload, .. } = self.row;
         match self.data {
@@ -156,6 +167,8 @@ impl Facts {
             Verdict::Unknown => Basis::Untested,
             Verdict::Pass if self.is_overwritten => Basis::Restored,
             Verdict::Pass if self.has_lossy_store => Basis::LossyStore,
+            // A fence that keeps the highest token seen is only as good as the tokens, unless the store also
+            // checks the owner.
             Verdict::Pass if fence.promise().has_bar() && !self.is_guarded && self.has_bad_tokens => {
                 Basis::BadTokens
             }
@@ -169,12 +182,16 @@ impl Facts {
 }
 
 /// Returns `true` if the lock or the data suffered an anomaly in a row, whether or not a fence contained it.
+/// A stale request that the fence rejected counts, because the lock had let it through.
 pub fn has_failed(row: &RowResult) -> bool {
     [row.exclusion(), row.data()].contains(&Verdict::Fail)
         || row.tally(Count::DestroyedConfirmed).total + row.tally(Count::StaleRejected).total > 0
 }
 
 /// Returns the fences that rule out a workload's anomaly when two holders overlap.
+///
+/// Tokens on reads and writes, or a version check, prevent a lost update. Neither stops a new holder from
+/// repeating a charge, which takes an idempotency key.
 pub fn sound_fences(workload: &WorkloadInfo) -> &'static [FenceMode] {
     match workload.harm {
         Harm::LostDebits => &[FenceMode::ReadWrite, FenceMode::Cas],

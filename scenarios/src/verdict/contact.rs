@@ -1,4 +1,7 @@
 //! The addresses outside an audit that a job has tried to reach.
+//!
+//! A job's audit runs the team's own code many times, so a forgotten `PAY_URL` could reach a real service.
+//! `fencepost-live` records each such address as a [`Contact`], and the report card lists them.
 
 use std::fmt;
 
@@ -15,13 +18,13 @@ pub struct Contact {
     pub is_udp: bool,
     /// The variable of `--http` that names the address, although the audit replaces it.
     pub endpoint: Option<String>,
-    /// The first to try it.
+    /// The first program that tried to reach it.
     pub actor: Actor,
     /// The audit's decision.
     pub access: Access,
 }
 
-/// A part of what an audit runs.
+/// A program that an audit runs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Actor {
     /// The program that loads the SQL files.
@@ -54,7 +57,8 @@ pub enum Access {
 }
 
 impl Contact {
-    /// Returns the value of `--allow-address` that exempts it.
+    /// Returns the value of `--allow-address` that exempts this contact: `host:port` if the host's name is
+    /// known, and otherwise the address.
     pub fn pattern(&self) -> String {
         match (&self.host, self.address.rsplit_once(':')) {
             (Some(host), Some((_, port))) => format!("{host}:{port}"),
@@ -67,7 +71,7 @@ impl fmt::Display for Contact {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let transport = self.is_udp.then(|| "UDP".to_owned());
         let sources = (!self.sources.is_empty()).then(|| format!("named by {}", self.sources.join(" and ")));
-        let details = Vec::from_iter([transport, self.host.clone(), sources].into_iter().flatten());
+        let details: Vec<_> = [transport, self.host.clone(), sources].into_iter().flatten().collect();
         match details.is_empty() {
             true => f.write_str(&self.address),
             false => write!(f, "{} ({})", self.address, details.join(", ")),

@@ -1,4 +1,15 @@
 //! Decides whether a reviewed design passes, on which conditions, and how it ranks among others.
+//!
+//! `batch::review` runs the tests and searches, and collects their results as [`Evidence`]. From that follow
+//! the [`Defect`]s, of which a passing design has none, and the [`Condition`]s that the team must confirm.
+//!
+//! ```text
+//! no fence, a pause loses a debit                    -> CorruptsData and Unfenced
+//! version check, holders overlap, the data is safe   -> no defect
+//! the same, with a 30 s outage and a limit of 20 s   -> LongOutage
+//! ```
+//!
+//! A test can have several *forms*. The failover test, for example, also loses each server in other ways.
 
 pub(crate) mod outcome;
 pub(crate) mod ranking;
@@ -18,10 +29,12 @@ use crate::execution::row::Verdict;
 use outcome::{FaultTest, Outcome};
 use server_loss::{Fate, ServerLoss, hides_servers};
 
-/// A takeover that is too quick to have waited for any lease.
+/// The outage below which a takeover is too quick to have waited for any lease.
 const IMMEDIATE_NS: u64 = 1_000_000_000;
 
 /// The longest wait for a lock whose holder or server has stopped.
+///
+/// Outages are ordered by `is_open` first, so an unbounded one is greater than any that ended.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 #[non_exhaustive]
 pub struct Outage {
@@ -70,7 +83,8 @@ pub enum Defect {
 }
 
 impl Defect {
-    /// Returns the exit status of a design with this defect.
+    /// Returns the exit status of a design with this defect. A defect that only leaves the result in doubt,
+    /// such as [`Unfenced`](Defect::Unfenced), is inconclusive.
     pub fn exit(self) -> Exit {
         match self {
             Defect::FailsWithoutFault | Defect::CorruptsData => Exit::Safety,
@@ -90,6 +104,7 @@ impl Defect {
         (Defect::BadTokens..=Defect::LossyStorage).contains(&self)
     }
 
+    /// Returns `true` if the defect concerns the lock's availability after a fault.
     pub(crate) fn is_outage(self) -> bool {
         matches!(self, Defect::Stalls | Defect::LongOutage | Defect::MarginalOutage)
     }
@@ -104,15 +119,16 @@ pub enum Condition {
     DataWithLock,
     /// The data or its tokens are on a server that was tested without replicas.
     NoPromotion,
-    /// The storage was tested as a server that loses nothing, although it may hold the lock, replaces it, or was moved
-    /// away from it.
+    /// The storage was tested as a server that loses nothing, although it may hold the lock, replaces it, or
+    /// was moved away from it.
     DurableStorage,
     /// The outage after a holder dies is long.
     OutageAccepted,
-    /// The storage is not named, and was tested as a separate one although the lock's servers could hold the data.
+    /// The storage is not named, and was tested as a separate one although the lock's servers could hold the
+    /// data.
     SeparateStorage,
-    /// No lock server dies for good. The team has exempted its only server from the limit, or has set no limit although
-    /// the loss of one of several servers stops all work.
+    /// No lock server dies for good. The team has exempted its only server from the limit, or has set no
+    /// limit although the loss of one of several servers stops all work.
     NoServerLoss,
 }
 
@@ -126,16 +142,20 @@ pub(crate) fn is_fenced(Row { lock, fence, workload }: Row) -> bool {
 pub(crate) struct Searched {
     /// The exit status of the hunt, or `None` if there was none.
     pub hunt: Option<Exit>,
+    /// Whether a run corrupted the data.
     pub has_loss: bool,
+    /// Whether a run had two holders.
     pub has_overlap: bool,
     /// Whether liveness failed under any fault.
     pub has_stall: bool,
+    /// Whether the fence compares tokens, and one failed to increase.
     pub has_bad_tokens: bool,
     /// Whether the client repeats writes, and no run got it to do so.
     pub has_untried_retry: bool,
 }
 
 impl Searched {
+    /// Returns the outcome of the searches, in the terms of a scripted test.
     pub fn outcome(self) -> Outcome {
         let untested = |why: &str| Outcome::Inconclusive(why.to_owned());
         match self.hunt {
@@ -154,6 +174,7 @@ pub(crate) struct Evidence<'a> {
     pub design: &'a Design,
     /// The runs without a fault.
     pub baseline: &'a FaultTest,
+    /// The runs of each scripted fault: a pause, a clock step, a failover and a power loss.
     pub faults: &'a [FaultTest],
     /// The forms of the failover test of which only the outages count.
     pub failovers: &'a [FaultTest],
@@ -165,24 +186,31 @@ pub(crate) struct Evidence<'a> {
 }
 
 impl<'a> Evidence<'a> {
-    fn any(&self, is_one: impl Fn(&Outcome) -> bool) -> bool {
-        self.faults.iter().chain([self.baseline]).any(|it| is_one(&it.outcome))
+    /// Returns `true` if the outcome of any test, with a fault or without, satisfies `is_match`.
+    fn any_outcome(&self, is_match: impl Fn(&Outcome) -> bool) -> bool {
+        self.faults.iter().chain([self.baseline]).any(|test| is_match(&test.outcome))
     }
 
     /// Returns the defects, most severe first. The design passes if there is none.
     pub fn defects(&self) -> Vec<Defect> {
         let Evidence { design, baseline, searched, .. } = *self;
-        let is_marginal = |(test, it): (Option<&FaultTest>, Outage)| {
-            (test.is_some_and(|it| it.test == Test::Failover)
-                || design.row().lock.profile().is_timed_by_waiters)
-                && design.marginal_outage_ns().is_some_and(|ns| it.ns >= ns)
-                && design.max_outage_ns().is_some_and(|ns| it.ns <= ns)
+        // The longest of a few runs is no bound on an outage that varies from run to run: that of a failover,
+        // or that of a lease which each waiter times itself. Just below the limit, other runs may exceed it.
+        let is_marginal = |(test, outage): (Option<&FaultTest>, Outage)| {
+            let varies = test.is_some_and(|test| test.test == Test::Failover)
+                || design.row().lock.profile().is_timed_by_waiters;
+            varies
+                && design.marginal_outage_ns().is_some_and(|marginal_ns| outage.ns >= marginal_ns)
+                && design.max_outage_ns().is_some_and(|max_ns| outage.ns <= max_ns)
         };
-        let has_long_outage = self.outages().any(|(_, it)| design.is_exceeded_by(it));
+        let has_long_outage = self.outages().any(|(_, outage)| design.is_exceeded_by(outage));
         let write_loss = design.write_loss();
+        // Clean runs cannot vouch for servers that may lose a write under any settings.
         let is_untested = write_loss == Some(WriteLoss::Unavoidable)
+            // The team has a pooler that the model of this lock lacks.
             || design.omitted_pooler().is_some()
-            || self.any(|it| matches!(it, Outcome::Inconclusive(_)))
+            || self.any_outcome(|outcome| matches!(outcome, Outcome::Inconclusive(_)))
+            // An outage that was cut off no longer matters once another has exceeded the limit.
             || self.has_unmeasured_outage() && !has_long_outage
             || matches!(searched.hunt, None | Some(Exit::Inconclusive | Exit::Interrupted))
             || design.max_outage_ns().is_some() && design.has_lock() && self.lacks_outage();
@@ -195,7 +223,7 @@ impl<'a> Evidence<'a> {
             (Defect::BadTokens, self.has_bad_tokens()),
             (Defect::BlindRetries, searched.has_untried_retry),
             (Defect::Unfenced, self.has_overlaps() && !is_fenced(design.row())),
-            (Defect::LossyStorage, write_loss.is_some_and(|it| it != WriteLoss::Unavoidable)),
+            (Defect::LossyStorage, write_loss.is_some_and(|loss| loss != WriteLoss::Unavoidable)),
             (Defect::MarginalOutage, self.outages().any(is_marginal)),
             (Defect::Untested, is_untested),
             (Defect::InternalError, searched.hunt == Some(Exit::OurFault)),
@@ -203,24 +231,29 @@ impl<'a> Evidence<'a> {
         all.into_iter().filter_map(|(defect, applies)| applies.then_some(defect)).collect()
     }
 
+    /// Returns the most severe exit status among the defects.
     pub fn exit(&self) -> Exit {
         self.defects().into_iter().map(Defect::exit).fold(Exit::AsExpected, Exit::and)
     }
 
-    /// Returns the weakest claim of the tests that apply. The conditions cover those that do not.
+    /// Returns the weakest claim of the tests that apply, unless a defect decides it. The conditions cover
+    /// the tests that do not apply.
     pub fn claim(&self) -> Claim {
         let defects = self.defects();
-        let applicable = self.faults.iter().filter(|it| !matches!(it.outcome, Outcome::Inapplicable(_)));
+        let applicable = self.faults.iter().filter(|test| !matches!(test.outcome, Outcome::Inapplicable(_)));
         match applicable.map(FaultTest::claim).min() {
-            _ if defects.iter().any(|it| it.exit() == Exit::Safety) => Claim::Fails,
-            _ if defects.iter().any(|it| !it.needs_fix()) => Claim::NotTested,
-            _ if defects.iter().any(|it| it.is_unguarded()) => Claim::NoneSeen,
+            _ if defects.iter().any(|defect| defect.exit() == Exit::Safety) => Claim::Fails,
+            _ if defects.iter().any(|defect| !defect.needs_fix()) => Claim::NotTested,
+            _ if defects.iter().any(|defect| defect.is_unguarded()) => Claim::NoneSeen,
             weakest => weakest.unwrap_or(Claim::NotTested),
         }
     }
 
-    /// A fence can hide that a lock excludes no one, so a failure of the lock counts even if the data is intact.
-    /// Under a working lock, no version changes between a read and its write.
+    /// Returns `true` if the lock or the data fails in the runs without a fault.
+    ///
+    /// A fence can hide that a lock excludes no one, so a failure of the lock counts even if the data is
+    /// intact. So does a version conflict: under a working lock, no version changes between a read and its
+    /// write.
     fn fails_without_fault(&self) -> bool {
         let result = &self.baseline.result;
         let has_conflicts = result.row.fence.promise().versions && result.tally(Count::Conflicts).total > 0;
@@ -235,96 +268,110 @@ impl<'a> Evidence<'a> {
 
     /// Returns `false` if a client need not wait for the holder, in which case a short outage is no merit.
     pub fn makes_others_wait(&self) -> bool {
-        let is_immediate = self.outage.is_some_and(|it| it.ns < IMMEDIATE_NS);
+        let is_immediate = self.outage.is_some_and(|outage| outage.ns < IMMEDIATE_NS);
         self.design.has_lock() && !(self.fails_without_fault() && is_immediate)
     }
 
     /// Returns `true` if a run corrupted the data.
     pub fn corrupts_data(&self) -> bool {
-        self.searched.has_loss || self.any(|it| *it == Outcome::Corrupted)
+        self.searched.has_loss || self.any_outcome(|outcome| *outcome == Outcome::Corrupted)
     }
 
-    /// Returns `true` if the design does not work even when nothing goes wrong.
+    /// Returns `true` if the design fails or stalls without any fault.
     pub fn is_broken_at_rest(&self) -> bool {
         self.fails_without_fault() || self.baseline.outcome == Outcome::Stalled
     }
 
-    /// Returns `true` if one of the outages that a limit covers was never provoked.
+    /// Returns `true` if one of the outages that a limit covers was never provoked: after the holder's death,
+    /// a server's restart or a server's death. A model without servers cannot have the last.
     fn lacks_outage(&self) -> bool {
         self.outage.is_none()
             || self.server_outage(Fate::Restarts).is_none()
             || self.server_outage(Fate::Dies).is_none() && !hides_servers(self.design.row().lock)
     }
 
+    /// Returns `true` if a failover may exceed the team's limit, because its runs ended during the outage and
+    /// before the limit.
     pub fn has_unmeasured_outage(&self) -> bool {
         let is_within_limit = |ns| self.design.max_outage_ns().is_some_and(|max| ns <= max);
         self.failovers.iter().filter_map(FaultTest::cut_off_outage_ns).any(is_within_limit)
     }
 
+    /// Returns `true` if the fence compares tokens, and one failed to increase in a test or a search.
     pub fn has_bad_tokens(&self) -> bool {
-        self.searched.has_bad_tokens || self.any(|it| *it == Outcome::BadToken)
+        self.searched.has_bad_tokens || self.any_outcome(|outcome| *outcome == Outcome::BadToken)
     }
 
+    /// Returns `true` if mutual exclusion failed in a test or a search.
     pub fn has_overlaps(&self) -> bool {
         self.searched.has_overlap
-            || self.faults.iter().chain([self.baseline]).any(|it| it.result.exclusion() == Verdict::Fail)
+            || self.faults.iter().chain([self.baseline]).any(|test| test.result.exclusion() == Verdict::Fail)
     }
 
-    /// Returns each outage with the test that measured it, or with `None` if the holder's host died. A pause counts
-    /// until another client takes over, however long it lasts. A clock step and a power loss count only if the lock
-    /// stayed stuck, because their outages last as long as the fault that was chosen.
+    /// Returns each outage with the test that measured it, or with `None` if the holder's host died. A pause
+    /// counts until another client takes over, however long it lasts. A clock step and a power loss count
+    /// only if the lock stayed stuck, because their outages last as long as the fault that was chosen.
     pub fn outages(self) -> impl Iterator<Item = (Option<&'a FaultTest>, Outage)> {
-        // A limit can exempt the loss of a lock's only server. Without a limit, it says nothing about the design.
+        // No lock survives the loss of its only server. That outage counts only against a limit, and only if
+        // the team has not exempted it.
         let is_exempt = self.design.max_outage_ns().is_none() || self.design.accepts_server_loss;
         let worst_form = move |test: &'a FaultTest| {
-            let forms = self.failovers.iter().filter(|it| it.test == test.test);
-            self.longest(forms.filter(|it| !is_exempt || it.loss != Some(ServerLoss::TOTAL)).chain([test]))
+            let forms = self.failovers.iter().filter(|form| form.test == test.test);
+            let counted = forms.filter(|form| !is_exempt || form.loss != Some(ServerLoss::TOTAL));
+            self.longest(counted.chain([test]))
         };
-        let tests = self.faults.iter().filter_map(worst_form).map(|(test, it)| (Some(test), it));
-        self.outage.map(|it| (None, it)).into_iter().chain(tests)
+        let of_tests = self.faults.iter().filter_map(worst_form).map(|(test, outage)| (Some(test), outage));
+        let of_dead_holder = self.outage.map(|outage| (None, outage));
+        of_dead_holder.into_iter().chain(of_tests)
     }
 
     /// Returns the longest outage after one server meets this fate, with its test.
     pub fn server_outage(self, fate: Fate) -> Option<(&'a FaultTest, Outage)> {
         let tests = self.faults.iter().chain(self.failovers);
-        self.longest(tests.filter(|it| it.fate() == Some(fate) && !it.result.lacks_fault()))
+        self.longest(tests.filter(|test| test.fate() == Some(fate) && !test.result.lacks_fault()))
     }
 
+    /// Returns the longest outage among `tests` with its test, counting as [`outages`](Self::outages) says.
     fn longest(self, tests: impl Iterator<Item = &'a FaultTest>) -> Option<(&'a FaultTest, Outage)> {
-        let outage = |test: &FaultTest| {
-            let longest = test.result.measure(Measure::OutageMaxMs)?;
+        let outage_of = |test: &FaultTest| {
+            let longest_ms = test.result.measure(Measure::OutageMaxMs)?.value;
             let is_open = test.blocks_writes || test.is_standstill || stuck_runs(&test.result) > 0;
             let is_failover = test.test == Test::Failover;
-            let own = (is_open || is_failover).then_some(Outage { is_open, ns: longest.value * 1_000_000 });
-            own.max(self.takeover.filter(|_| test.test == Test::Pause))
+            let measured = (is_open || is_failover).then_some(Outage { is_open, ns: longest_ms * 1_000_000 });
+            let takeover = self.takeover.filter(|_| test.test == Test::Pause);
+            measured.max(takeover)
         };
-        tests.filter_map(|it| Some((it, outage(it)?))).max_by_key(|(_, outage)| *outage)
+        tests.filter_map(|test| Some((test, outage_of(test)?))).max_by_key(|(_, outage)| *outage)
     }
 
     /// Returns `true` if the data, the tokens or liveness failed in any form of a test.
     pub fn has_failed(self, test: &FaultTest) -> bool {
-        let mut forms = self.failovers.iter().filter(|it| it.test == test.test).chain([test]);
+        let mut forms = self.failovers.iter().filter(|form| form.test == test.test).chain([test]);
         matches!(test.outcome, Outcome::Corrupted | Outcome::BadToken)
-            || forms.any(|it| it.result.liveness_failures > 0)
+            || forms.any(|form| form.result.liveness_failures > 0)
     }
 
     /// Returns `true` if the outage in any form of a test exceeds the team's limit.
     pub fn is_too_slow(self, test: &FaultTest) -> bool {
-        let is_form = |it: &FaultTest| it.test == test.test;
-        self.outages().any(|(form, it)| form.is_some_and(is_form) && self.design.is_exceeded_by(it))
+        let is_form = |form: &FaultTest| form.test == test.test;
+        self.outages().any(|(form, outage)| form.is_some_and(is_form) && self.design.is_exceeded_by(outage))
     }
 
+    /// Returns the premises of the results: what the tests assumed or left out, and the team must confirm.
     pub fn conditions(&self) -> Vec<Condition> {
         let (design, lock) = (self.design, self.design.row().lock);
         let is_colocated = lock.data != DataPlacement::Elsewhere;
-        let is_exposed = design.may_share_servers() && !design.shares_servers()
+        // In these cases the runs gave the data a server that loses nothing, which the real one may not be.
+        let assumes_durable_storage = design.may_share_servers() && !design.shares_servers()
             || design.sets_data("separate")
             || !design.has_lock() && design.storage().is_some();
-        let is_long = |it: Outage| !it.is_open && it.ns > LONG_OUTAGE_NS;
-        let needs_every_server = self.server_outage(Fate::Dies).is_some_and(|(test, it)| match test.loss {
-            Some(ServerLoss::TOTAL) => design.accepts_server_loss,
-            _ => it.is_open && design.max_outage_ns().is_none(),
-        });
+        let is_long = |outage: Outage| !outage.is_open && outage.ns > LONG_OUTAGE_NS;
+        // The death of one server stops all work, and the verdict does not count that as a defect.
+        let needs_every_server =
+            self.server_outage(Fate::Dies).is_some_and(|(test, outage)| match test.loss {
+                Some(ServerLoss::TOTAL) => design.accepts_server_loss,
+                _ => outage.is_open && design.max_outage_ns().is_none(),
+            });
         let all = [
             (Condition::DataWithLock, is_colocated),
             (
@@ -332,7 +379,7 @@ impl<'a> Evidence<'a> {
                 (is_colocated || design.shares_servers() || design.relies_on_tokens())
                     && self.faults.iter().any(FaultTest::lacks_replica),
             ),
-            (Condition::DurableStorage, is_exposed && design.write_loss().is_none()),
+            (Condition::DurableStorage, assumes_durable_storage && design.write_loss().is_none()),
             (
                 Condition::SeparateStorage,
                 design.storage().is_none() && !design.sets_data("separate") && server_of(lock).is_some(),

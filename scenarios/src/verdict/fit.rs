@@ -1,4 +1,9 @@
-//! Rates locks for correctness and efficiency.
+//! Rates locks for correctness and efficiency, for `fencepost matrix`.
+//!
+//! The matrix searches each family of faults against each lock, and records one [`Cell`] for each pair. A
+//! [`Fit`] is the row of one lock. A lock is fit for *correctness* if the data stays correct under its best
+//! fence and the service keeps its guarantees. It is fit for *efficiency* if a fault only rarely makes a job
+//! run twice.
 
 use fencepost_checker::history::FenceMode;
 use fencepost_models::client::lock::{DataPlacement, LockInfo};
@@ -15,14 +20,16 @@ pub enum Cell {
     NotThere,
     /// The search found no anomaly, even without a fence.
     Held,
-    /// The data was correct with this fence: tokens or, if those were not enough, versions. Without it the data was
-    /// wrong, or correct only by chance.
+    /// The data was correct with this fence: tokens or, if those were not enough, versions. Without it the
+    /// data was wrong, or correct only by chance.
     Fenced(FenceMode),
-    /// This fence kept the data correct although the service, its tokens or the resource violated a guarantee.
+    /// This fence kept the data correct although the service, its tokens or the resource violated a
+    /// guarantee.
     Saved(FenceMode),
     /// The data was wrong with every fence.
     Failed,
-    /// Inconclusive: no fault fired, nothing was written, the model failed, or the data survived only by chance.
+    /// Inconclusive: no fault fired, nothing was written, the model failed, or the data survived only by
+    /// chance.
     Unknown,
 }
 
@@ -54,7 +61,8 @@ pub struct Fit {
     pub lock: &'static LockInfo,
     /// The result for each of the [`FAMILIES`].
     pub cells: Vec<Cell>,
-    /// Duplicate runs per fault in the worst family, or `None` if unknown. Infinite if the lock fails without any fault.
+    /// Duplicate runs per fault in the worst family, or `None` if unknown. Infinite if the lock fails without
+    /// any fault.
     pub duplicates: Option<f64>,
 }
 
@@ -77,7 +85,8 @@ impl Fit {
 
     /// Returns `true` if the searches support the lock, with its [`fence`](Fit::fence), for protecting data.
     pub fn is_recommended(&self) -> bool {
-        // A short search does not show that a failover keeps the data or tokens that asynchronous replicas lack.
+        // A short search does not show that a failover keeps the data or tokens that asynchronous replicas
+        // lack. Only a version check on separate storage needs nothing from the lock's servers.
         let needs_servers =
             self.lock.data != DataPlacement::Elsewhere || self.fence() != Some(FenceMode::Cas);
         let is_exposed = needs_servers && self.lock.profile().has_async_replicas;
@@ -87,7 +96,8 @@ impl Fit {
             && (self.fence().is_some() || self.lock.data == DataPlacement::WithLock)
     }
 
-    /// Returns `true` if the data stayed correct in every rated family, with a fence if necessary, as a review requires.
+    /// Returns `true` if the data stayed correct in every rated family, with a fence if necessary, as a
+    /// review requires.
     #[doc(hidden)]
     pub fn keeps_data(&self) -> bool {
         !self.fails_without_fault()
@@ -104,10 +114,13 @@ impl Fit {
         self.counted().any(|cell| cell == Cell::Failed)
     }
 
-    /// Returns the verdict on the lock as an efficiency lock. The unlocked baseline duplicates work without any fault.
+    /// Returns the verdict on the lock as an efficiency lock, which may cause `duplicates_max` duplicate runs
+    /// per fault. The unlocked baseline has no such figure, but fails because it duplicates work without any
+    /// fault.
     pub fn efficiency(&self, duplicates_max: u64) -> Verdict {
         match self.duplicates {
             _ if self.is_for_efficiency(duplicates_max) => Verdict::Pass,
+            // Only the unlocked baseline has no nodes.
             None if !self.lock.family.aims.nodes.is_empty() => Verdict::Unknown,
             _ => Verdict::Fail,
         }
@@ -139,6 +152,8 @@ impl Fit {
         self.counted().filter_map(Cell::fence).max()
     }
 
+    /// Returns the cells of the rated families. A disk that loses acknowledged writes is not rated, because
+    /// it loses the data under any lock.
     fn counted(&self) -> impl Iterator<Item = Cell> {
         self.cells.iter().zip(FAMILIES).filter(|(_, family)| family.counts).map(|(cell, _)| *cell)
     }

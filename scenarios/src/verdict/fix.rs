@@ -1,13 +1,18 @@
 //! The cause of a race in a job, and the changes that were tried against it.
+//!
+//! These types are plain data: a job's audit in `fencepost-live` fills them in, and its report card prints
+//! them. If A and B both read a balance and then both write it, the [`Cycle`] is a lost update, and a [`Fix`]
+//! may be to lock the row when it is read.
 
 use crate::definition::storage::Storage;
 
-/// The requests by which each of two instances comes before the other, so that no serial order explains them.
+/// A cycle of dependencies between two instances of a job. Some requests put A before B and others put B
+/// before A, so no serial order explains the run.
 #[derive(Clone, Debug)]
 pub struct Cycle {
     /// Its standard name.
     pub anomaly: Anomaly,
-    /// A sentence that tells it, with the numbers of its events in brackets.
+    /// A sentence that describes it, with the numbers of its events in brackets.
     pub story: String,
     /// The table, column or key that the instances contend for.
     pub data: String,
@@ -20,7 +25,7 @@ pub struct Cycle {
 pub enum Anomaly {
     /// An instance overwrites a value that the other has changed since it was read.
     LostUpdate,
-    /// Each instance changes other rows of what both have read.
+    /// Both instances read the same rows, and each then changes different ones.
     WriteSkew,
     /// Both find that a row is missing, and both insert it.
     DuplicateInsert,

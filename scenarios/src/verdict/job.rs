@@ -1,4 +1,9 @@
 //! The report card of a team's own job, as `fencepost audit --job` measures it.
+//!
+//! The audit runs two instances of the job, A and B, under each [`Condition`], such as a reordering of their
+//! requests or an expired lease. A run fails if its result equals that of no *serial* run, in which one
+//! instance follows the other. `fencepost-live` fills in a [`JobAudit`], and `fencepost-reports` prints it.
+//! The only decision made here is the [exit status](JobAudit::exit).
 
 use std::time::Duration;
 
@@ -55,19 +60,23 @@ impl JobAudit {
     }
 
     /// Returns the exit status. Every report takes its conclusion from it.
+    ///
+    /// A pass needs the runs of [`Condition::Order`], unless the user asked for a single schedule.
     pub fn exit(&self) -> Exit {
-        let is_decided = |it: &ConditionResult| {
-            it.status != Status::NotTested && (it.condition == Condition::Order || self.only.is_some())
+        let supports_pass = |result: &ConditionResult| {
+            result.status != Status::NotTested
+                && (result.condition == Condition::Order || self.only.is_some())
         };
-        let start = match self.interrupted {
+        let at_best = match self.interrupted {
             true => Exit::Interrupted,
-            false if self.results.iter().any(is_decided) => Exit::AsExpected,
+            false if self.results.iter().any(supports_pass) => Exit::AsExpected,
             false => Exit::Inconclusive,
         };
-        self.results.iter().map(|it| self.exit_of(it)).fold(start, Exit::and)
+        self.results.iter().map(|result| self.exit_of(result)).fold(at_best, Exit::and)
     }
 
-    /// Returns the exit status of one result alone.
+    /// Returns the exit status of one result alone. A failure does not count if the user has allowed it, or
+    /// if its condition is a caution that the user has not required.
     pub fn exit_of(&self, result: &ConditionResult) -> Exit {
         let ConditionResult { condition, status, .. } = result;
         let is_decisive = self.job.is_decisive(*condition);
@@ -81,7 +90,7 @@ impl JobAudit {
 
     /// Returns the result of the weakest condition that breaks the job.
     pub fn failure(&self) -> Option<&ConditionResult> {
-        self.results.iter().find(|it| self.exit_of(it) == Exit::Safety)
+        self.results.iter().find(|result| self.exit_of(result) == Exit::Safety)
     }
 }
 
@@ -142,7 +151,8 @@ pub struct Finding {
     pub harm: Harm,
     /// The differences from the closest serial order.
     pub differences: Vec<Difference>,
-    /// Sentences that state damage other than those differences: an error, or a check that fails. Can be empty.
+    /// Sentences that state damage other than those differences: an error, or a check that fails. Can be
+    /// empty.
     pub message: String,
     /// The requests, faults and exits, in order.
     pub events: Vec<Event>,
@@ -165,7 +175,7 @@ pub enum Harm {
     Lost,
     /// The data differs in another way.
     Different,
-    /// More instances succeed than do one after the other, and their writes coincide or replace each other.
+    /// More instances succeed than in a serial run, and their writes coincide or replace each other.
     Unrefused,
     /// The next instance never gets the lock.
     Stuck,
@@ -245,7 +255,7 @@ pub struct Event {
     pub action: String,
     /// The response. Can be empty.
     pub result: String,
-    /// The part that it plays.
+    /// The kind of event.
     pub kind: EventKind,
     /// Its number in the story of the cycle, if it is part of that.
     pub cycle_step: Option<usize>,

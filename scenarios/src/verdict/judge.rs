@@ -1,4 +1,8 @@
-//! Evaluates expectations and requirements against results.
+//! Evaluates expectations and requirements against results, and derives a scenario's exit status.
+//!
+//! An *expectation* comes from an `[[expect]]` table of the scenario's file, and a *requirement* from
+//! `--require`. Each one that a row does not meet becomes a [`Failure`]: `lost_debits = 0` against a row that
+//! lost three debits gives the key `lost_debits`, `0` as expected and `3` as found.
 
 use crate::definition::expectation::{Check, Comparison, Contract, Measure, Property, Relation, blame_holds};
 use crate::definition::scenario::{Row, Scenario};
@@ -40,7 +44,7 @@ pub enum ExpectationSource {
     Requirement,
 }
 
-/// Returns the file's expectations that failed.
+/// Returns the file's expectations that failed. Every file also expects liveness, unless it says otherwise.
 pub fn expectations(scenario: &Scenario, results: &Results) -> Vec<Failure> {
     let mut failures = Vec::new();
     for row in &results.rows {
@@ -51,8 +55,9 @@ pub fn expectations(scenario: &Scenario, results: &Results) -> Vec<Failure> {
         }
         let bounds = scenario.bounds_of(row.row).map(|(measure, bound)| Requirement::bound(measure, bound));
         failures.extend(bounds.filter_map(|bound| unmet(row, &bound, ExpectationSource::File)));
-        let implied = row.is_unexpectedly_stuck().then(|| stalled(row, ExpectationSource::File));
-        let unstated = implied.filter(|it| !failures.contains(it));
+        let implied = row.is_unexpectedly_stuck().then(|| liveness_failure(row, ExpectationSource::File));
+        // A file that states `stuck_runs = 0` has already produced this very failure.
+        let unstated = implied.filter(|failure| !failures.contains(failure));
         failures.extend(unstated);
     }
     failures
@@ -60,29 +65,31 @@ pub fn expectations(scenario: &Scenario, results: &Results) -> Vec<Failure> {
 
 /// Returns the requirements that failed or are undecided.
 ///
-/// A stuck lock satisfies any limit on anomalies, so a liveness failure is reported too, unless a requirement is about
-/// its effects.
+/// A stuck lock satisfies any limit on anomalies, so a liveness failure is reported too, unless a requirement
+/// is about its effects.
 pub fn requirements(required: &[Requirement], results: &Results) -> Vec<Failure> {
     let (accepted, by) = (Accepted::by_requirements(required), ExpectationSource::Requirement);
     let mut failures = Vec::new();
     for row in results.rows.iter().filter(|_| !required.is_empty()) {
         failures.extend(required.iter().filter_map(|requirement| unmet(row, requirement, by)));
-        failures.extend(row.exceeds(accepted).then(|| stalled(row, by)));
+        failures.extend(row.exceeds(accepted).then(|| liveness_failure(row, by)));
     }
     failures
 }
 
-/// Leaves those liveness failures to the requirements for which they set limits of their own, as `stuck_runs<=1` does.
-/// Without this, [`exit`] fails every liveness failure that the file does not expect.
+/// Records in each row which liveness failures the requirements set limits for, as `stuck_runs<=1` does, so
+/// that only those limits judge them. Without this, [`exit`] fails every liveness failure that the file does
+/// not expect.
 pub fn defer_to(required: &[Requirement], results: &mut Results) {
     results.rows.iter_mut().for_each(|row| row.required = Accepted::by_requirements(required));
 }
 
-/// Describes the liveness failures of a row that has some.
-fn stalled(row: &RowResult, by: ExpectationSource) -> Failure {
+/// Describes the liveness failures of a row that has some: as `stuck_runs` if the lock stayed stuck, and
+/// otherwise as `liveness_failures`.
+fn liveness_failure(row: &RowResult, by: ExpectationSource) -> Failure {
     let never_stuck =
         Requirement::bound(Measure::StuckRuns, Comparison { relation: Relation::Equal, number: 0 });
-    unmet(row, &never_stuck, by).filter(|it| it.is_broken).unwrap_or_else(|| Failure {
+    unmet(row, &never_stuck, by).filter(|failure| failure.is_broken).unwrap_or_else(|| Failure {
         row: row.row,
         key: "liveness_failures".to_owned(),
         expected: "0".to_owned(),
@@ -94,6 +101,8 @@ fn stalled(row: &RowResult, by: ExpectationSource) -> Failure {
     })
 }
 
+/// Evaluates a requirement for one row. Returns `None` if it holds, and a failure if it is broken or
+/// undecided.
 pub(crate) fn unmet(row: &RowResult, requirement: &Requirement, by: ExpectationSource) -> Option<Failure> {
     let reading = requirement.subject.read(row);
     let outcome = reading.map_or(Compliance::Undecided, |reading| requirement.outcome(reading, row.seeds));
@@ -118,6 +127,9 @@ pub(crate) fn unmet(row: &RowResult, requirement: &Requirement, by: ExpectationS
 }
 
 /// Returns the exit status for these results.
+///
+/// The first that applies decides: an interruption, a finding that the checker could not explain (an internal
+/// error), a safety failure, a liveness failure, and last anything undecided or untested.
 pub fn exit(results: &Results, failures: &[Failure]) -> Exit {
     let broken = |property| failures.iter().any(|failure| failure.is_broken && failure.property == property);
     if results.interrupted {
@@ -138,6 +150,7 @@ pub fn exit(results: &Results, failures: &[Failure]) -> Exit {
     }
 }
 
+/// Evaluates one assertion of an `[[expect]]` table for one row. Returns `None` if it holds.
 pub(crate) fn failure(row: &RowResult, check: &Check, by: ExpectationSource) -> Option<Failure> {
     let (holds, found, example) = match check {
         Check::Count(count, comparison) => {
@@ -180,12 +193,12 @@ impl Failure {
         let is_outage =
             matches!(Measure::named(&self.key), Some(Measure::OutageP50Ms | Measure::OutageMaxMs));
         let lead = if is_outage { "" } else { ", first" };
-        self.example.map(|it| format!("{lead} in seed {}", it.seed)).unwrap_or_default()
+        self.example.map(|example| format!("{lead} in seed {}", example.seed)).unwrap_or_default()
     }
 
     /// Returns `true` if the file expects a count above zero, and the runs fell short of it.
     pub(crate) fn is_absence(&self) -> bool {
-        Comparison::parse(&self.expected).is_ok_and(|it| !it.holds(0))
+        Comparison::parse(&self.expected).is_ok_and(|expected| !expected.holds(0))
     }
 
     /// Formats the row: `redis, fence off, ledger`.

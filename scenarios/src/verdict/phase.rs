@@ -1,4 +1,5 @@
-//! Reduces a row to its worst outcome, for one cell of a sweep.
+//! Reduces a row, or a single run, to its worst outcome. A sweep draws these outcomes as a phase diagram,
+//! with one cell for each value of its parameters.
 
 use fencepost_checker::Analysis;
 use fencepost_checker::finding::FindingKind;
@@ -24,11 +25,12 @@ pub enum Phase {
 }
 
 impl Phase {
-    /// Returns the phase of one checked history. An overwritten update counts as a loss, even if it was restored.
+    /// Returns the phase of one checked history. An overwritten update counts as a loss, even if it was
+    /// restored.
     pub fn of_run(analysis: &Analysis) -> Phase {
-        let it = &analysis.counts;
-        let is_damaged = it.lost_debits + it.double_debits + it.phantom_debits > 0
-            || analysis.findings.iter().any(|it| it.kind != FindingKind::Overlap);
+        let counts = &analysis.counts;
+        let is_damaged = counts.lost_debits + counts.double_debits + counts.phantom_debits > 0
+            || analysis.findings.iter().any(|finding| finding.kind != FindingKind::Overlap);
         match analysis.findings_total {
             _ if is_damaged => Phase::DataLoss,
             0 if analysis.contract.broken().is_empty() => Phase::NoAnomaly,
@@ -36,20 +38,22 @@ impl Phase {
         }
     }
 
-    /// Returns `true` if the lock failed in one checked history, and the storage kept the data correct by rejecting a
-    /// write.
+    /// Returns `true` if the lock failed in one checked history, and the storage kept the data correct by
+    /// rejecting a write.
     pub fn is_contained(analysis: &Analysis) -> bool {
         Phase::of_run(analysis) == Phase::LockFailed && analysis.counts.writes_refused > 0
     }
 
-    /// Returns the phase of a row, and the number of runs with its most frequent anomaly of that phase.
+    /// Returns the phase of a row, and the number of runs with its most frequent anomaly of that phase. That
+    /// number is 0 for [`Phase::NoAnomaly`] and [`Phase::Inconclusive`].
     pub fn of(row: &RowResult) -> (Phase, u64) {
         use Count::*;
-        let most = |counts: &[Count]| counts.iter().map(|it| row.tally(*it).seeds).max().unwrap_or(0);
+        let most_runs =
+            |counts: &[Count]| counts.iter().map(|count| row.tally(*count).seeds).max().unwrap_or(0);
         let failures = [DoubleHolders, DoubleGrants, DestroyedConfirmed, StaleRejected];
         match Basis::of(row) {
-            Basis::Corrupted => (Phase::DataLoss, most(&[LostDebits, DoubleDebits, PhantomDebits])),
-            _ if super::has_failed(row) => (Phase::LockFailed, most(&failures)),
+            Basis::Corrupted => (Phase::DataLoss, most_runs(&[LostDebits, DoubleDebits, PhantomDebits])),
+            _ if super::has_failed(row) => (Phase::LockFailed, most_runs(&failures)),
             _ if row.liveness_failures > 0 => (Phase::Stuck, row.liveness_failures),
             Basis::Untested => (Phase::Inconclusive, 0),
             _ => (Phase::NoAnomaly, 0),

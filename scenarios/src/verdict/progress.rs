@@ -1,15 +1,17 @@
-//! Judges whether work got done: stalls, recovery and duplicate jobs.
+//! Judges whether the work of a row got done: stalls, recovery and duplicate jobs.
+//!
+//! A lock that is never granted loses no data, so a recommendation needs these checks as well as safety.
 
 use super::has_failed;
 use crate::definition::expectation::{Count, Measure};
 use crate::execution::row::{RowResult, Verdict};
 
-/// An outage that is long enough to decide against a lock, unless the team states its own limit.
+/// An outage that is long enough to decide against a lock, unless the team states its own limit: 5 minutes.
 pub(super) const LONG_OUTAGE_NS: u64 = 300_000_000_000;
 
 /// Returns `true` if an outage lasted for minutes, even if a long lease or a fault accounts for it.
 pub(super) fn has_long_outage(row: &RowResult) -> bool {
-    row.measure(Measure::OutageMaxMs).is_some_and(|it| it.value > LONG_OUTAGE_NS / 1_000_000)
+    row.measure(Measure::OutageMaxMs).is_some_and(|longest_ms| longest_ms.value > LONG_OUTAGE_NS / 1_000_000)
 }
 
 /// Returns `true` if some run is a liveness failure or left work undone. Either rules out a recommendation.
@@ -27,19 +29,24 @@ pub fn unfinished_runs(row: &RowResult) -> u64 {
     row.unfinished_runs
 }
 
-/// Returns `true` if the lock was still unavailable at the end of some run, so that no bound on its outage is known.
+/// Returns `true` if the lock was still unavailable at the end of some run, so that no bound on its outage is
+/// known.
 pub fn never_recovers(row: &RowResult) -> bool {
     stuck_runs(row) + row.uncontended_runs() > 0
-        || row.measure(Measure::OutageMaxMs).is_some_and(|it| it.is_lower_bound)
+        || row.measure(Measure::OutageMaxMs).is_some_and(|longest| longest.is_lower_bound)
 }
 
-/// Returns `true` if the lock failed, or let no job finish. In a row without faults, that makes it fit for nothing.
+/// Returns `true` if the lock failed, or let no job finish. In a row without faults, that makes it fit for
+/// nothing.
 pub fn is_broken(row: &RowResult) -> bool {
     has_failed(row) || row.tally(Count::JobsFinished).total == 0
 }
 
-/// Judges a row as an efficiency lock, with a budget of duplicates in 10,000 jobs. Every run is aimed at its fault, so
-/// one fault stands for 10,000 jobs.
+/// Judges a row as an efficiency lock, which may run `duplicates_max` of 10,000 jobs twice.
+///
+/// Every simulated run is aimed at its fault, so its share of duplicates is far above a real system's. The
+/// rating therefore assumes one fault in 10,000 jobs, and compares the duplicates per fault with the budget.
+/// A row without such a figure scales its duplicates per job instead.
 pub fn efficiency(row: &RowResult, duplicates_max: u64) -> Verdict {
     let per_job = || row.tally(Count::DuplicateRuns).total as f64 / row.jobs.max(1) as f64;
     let duplicates = row.duplicates_per_fault().unwrap_or_else(|| per_job() * 10_000.0);

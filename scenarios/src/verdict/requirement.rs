@@ -1,4 +1,8 @@
 //! Requirements given with `--require`: `lost_debits=0`, `double_holders<5%`.
+//!
+//! This module parses one and evaluates it for a row. A plain number limits the total over all seeds. A
+//! percentage limits the share of seeds, and is judged by its 95 % confidence interval: 0 of 300 seeds
+//! satisfies `<1.3%`, but leaves `<1.2%` undecided.
 
 use std::fmt;
 
@@ -10,6 +14,9 @@ use crate::execution::accepted::Accepted;
 use crate::execution::interval::Interval;
 use crate::execution::row::{Reading, RowResult};
 use crate::syntax::nearest::did_you_mean;
+
+/// The millionths in one percent, which is the unit in which a rate is written.
+const MILLIONTHS_PER_PERCENT: f64 = 1e4;
 
 /// A condition that every row must satisfy.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -50,6 +57,8 @@ pub(crate) enum Limit {
 pub(crate) struct RateLimit {
     /// `true` for an upper bound, `false` for a lower bound.
     below: bool,
+    /// The threshold as a fraction of the seeds. It is an integer so that limits can be compared for
+    /// equality.
     millionths: u32,
 }
 
@@ -73,7 +82,7 @@ pub enum RequirementError {
     )]
     NoValue(String),
     /// The count is unknown.
-    #[error("--require {text}: `{key}` is not counted{}\nknown counts: {all}", nearest.as_ref().map(|it| format!(": {it}")).unwrap_or_default())]
+    #[error("--require {text}: `{key}` is not counted{}\nknown counts: {all}", nearest.as_ref().map(|suggestion| format!(": {suggestion}")).unwrap_or_default())]
     UnknownCount {
         text: String,
         /// The unknown name.
@@ -101,16 +110,18 @@ impl Requirement {
     /// # Errors
     /// [`RequirementError`].
     pub fn parse(text: &str) -> Result<Requirement, RequirementError> {
-        let at = text.find(['=', '<', '>']).ok_or_else(|| RequirementError::NoValue(text.to_owned()))?;
-        let (key, value) = (text[..at].trim(), text[at..].trim());
+        let operator_at =
+            text.find(['=', '<', '>']).ok_or_else(|| RequirementError::NoValue(text.to_owned()))?;
+        let (key, value) = (text[..operator_at].trim(), text[operator_at..].trim());
         let names = || Subject::all().map(Subject::name);
-        let subject =
-            Subject::all().find(|it| it.name() == key).ok_or_else(|| RequirementError::UnknownCount {
+        let subject = Subject::all().find(|subject| subject.name() == key).ok_or_else(|| {
+            RequirementError::UnknownCount {
                 text: text.to_owned(),
                 key: key.to_owned(),
                 nearest: did_you_mean(key, names()),
                 all: names().collect::<Vec<_>>().join(", "),
-            })?;
+            }
+        })?;
         // `count=>0` is `count>0`.
         let value = value.strip_prefix('=').unwrap_or(value).trim();
         let is_outage = matches!(subject, Subject::Measure(Measure::OutageP50Ms | Measure::OutageMaxMs));
@@ -142,8 +153,10 @@ impl Requirement {
             Limit::Rate(limit) => return limit.outcome(Interval::wilson(reading.runs, seeds)),
         };
         let holds = comparison.holds(reading.value);
-        let higher = [reading.value.max(comparison.number), u64::MAX];
-        if reading.is_lower_bound && higher.iter().any(|&value| comparison.holds(value) != holds) {
+        // An outage that outlasted its run may really have any higher value. The result stands only if it is
+        // the same for all of those, and it can change only at the limit itself or beyond it.
+        let possible = [reading.value.max(comparison.number), u64::MAX];
+        if reading.is_lower_bound && possible.iter().any(|&value| comparison.holds(value) != holds) {
             Compliance::Undecided
         } else if holds {
             Compliance::Held
@@ -154,14 +167,19 @@ impl Requirement {
 }
 
 impl Accepted {
-    /// Returns the failures for which the requirements set limits of their own.
+    /// Returns the kinds of liveness failure for which the requirements set limits of their own.
     pub fn by_requirements(required: &[Requirement]) -> Accepted {
         // A lock can leak although every job finishes, so `jobs_unfinished=0` must not excuse that.
-        let forbids = |it: &Requirement| match (it.subject, it.limit) {
+        let forbids_any = |requirement: &Requirement| match (requirement.subject, requirement.limit) {
             (Subject::Count(_), Limit::Total(total)) => total.holds(0) && !total.holds(1),
             _ => false,
         };
-        Accepted::by(required.iter().filter(|it| !forbids(it)).map(|it| it.subject))
+        Accepted::by(
+            required
+                .iter()
+                .filter(|requirement| !forbids_any(requirement))
+                .map(|requirement| requirement.subject),
+        )
     }
 }
 
@@ -178,13 +196,15 @@ impl fmt::Display for Limit {
             Limit::Total(comparison) => comparison.fmt(f),
             Limit::Rate(RateLimit { below, millionths }) => {
                 let sign = if *below { '<' } else { '>' };
-                write!(f, "{sign}{}%", f64::from(*millionths) / 1e4)
+                write!(f, "{sign}{}%", f64::from(*millionths) / MILLIONTHS_PER_PERCENT)
             }
         }
     }
 }
 
 impl RateLimit {
+    /// Parses a limit such as `<5`, from which the `%` has been removed. An error is a message and an
+    /// optional suggestion.
     fn parse(text: &str, subject: Subject) -> Result<RateLimit, (String, Option<String>)> {
         let digits = text.trim_start_matches(['<', '>', '=']);
         let below = match &text[..text.len() - digits.len()] {
@@ -201,13 +221,15 @@ impl RateLimit {
         let percent = digits.trim().parse::<f64>().ok().filter(|percent| (0.0..=100.0).contains(percent));
         let percent =
             percent.ok_or_else(|| (format!("`{}%` is not a rate from 0% to 100%", digits.trim()), None))?;
-        let is_empty = if below { percent == 0.0 } else { percent == 100.0 };
-        if is_empty {
+        // No interval lies below 0 % or above 100 %.
+        let is_unsatisfiable = if below { percent == 0.0 } else { percent == 100.0 };
+        if is_unsatisfiable {
             return Err((format!("no rate can be known to be {text}%"), None));
         }
-        Ok(RateLimit { below, millionths: (percent * 1e4).round() as u32 })
+        Ok(RateLimit { below, millionths: (percent * MILLIONTHS_PER_PERCENT).round() as u32 })
     }
 
+    /// Compares the confidence interval of a rate with the threshold.
     fn outcome(self, Interval { low, high }: Interval) -> Compliance {
         let limit = f64::from(self.millionths) / 1e6;
         let (is_below, is_above) = (high < limit, low > limit);
@@ -245,7 +267,11 @@ mod tests {
             ("double_holders=<0.5 %", "double_holders<0.5%"),
             ("double_holders>50%", "double_holders>50%"),
         ] {
-            assert_eq!(Requirement::parse(text).map(|it| it.to_string()), Ok(written.to_owned()), "{text}");
+            assert_eq!(
+                Requirement::parse(text).map(|requirement| requirement.to_string()),
+                Ok(written.to_owned()),
+                "{text}"
+            );
         }
     }
 
@@ -272,7 +298,8 @@ mod tests {
     fn a_lower_bound_never_satisfies_an_upper_limit() {
         use Compliance::{Broken, Held, Undecided};
         let reading = Reading { value: 50, is_lower_bound: true, ..Reading::default() };
-        let outcome = |it| Requirement::parse(&format!("outage_max_ms{it}")).unwrap().outcome(reading, 1);
+        let outcome =
+            |limit| Requirement::parse(&format!("outage_max_ms{limit}")).unwrap().outcome(reading, 1);
         assert_eq!(["<40", "=40", ">40"].map(outcome), [Broken, Broken, Held]);
         assert_eq!(["<60", "=50", "=60", ">60"].map(outcome), [Undecided; 4]);
     }

@@ -1,4 +1,9 @@
 //! The verdicts of a row on mutual exclusion, data and liveness.
+//!
+//! `execution` sums a row's runs into a [`RowResult`], and these methods interpret the sums. One anomaly is
+//! enough to fail. A pass also needs runs that could have shown one: the faults fired and were large enough,
+//! a run finished in time, and clients contended for the lock. Otherwise the verdict is unknown, and
+//! [`RowResult::inconclusive_reason`] says why.
 
 use crate::definition::expectation::Count;
 use crate::definition::fault::kinds::precondition;
@@ -13,25 +18,30 @@ use crate::execution::row::{RowResult, Verdict};
 const DATA_ANOMALIES: [Count; 3] = [Count::LostDebits, Count::DoubleDebits, Count::PhantomDebits];
 
 impl RowResult {
-    /// Returns `true` if a longer lease has made the built-in fault too small to matter, which is inconclusive.
+    /// Returns `true` if a longer lease has made the built-in fault too small to matter, which is
+    /// inconclusive.
     pub fn has_outgrown_fault(&self) -> bool {
-        self.undersized.as_ref().is_some_and(|it| !it.is_judged)
+        self.undersized.as_ref().is_some_and(|undersized| !undersized.is_judged)
     }
 
-    /// Returns how the fault is too small for the lease and how to resize it, whether or not the row is still judged.
+    /// Returns a clause that says that the fault is too small for the lease and how to resize it, whether or
+    /// not the row is still judged.
     /// Only [`check_fault_sizes`](crate::judge::check_fault_sizes) finds that out.
     pub fn small_fault_note(&self) -> Option<&str> {
-        self.undersized.as_ref().map(|it| it.reason.as_str())
+        self.undersized.as_ref().map(|undersized| undersized.reason.as_str())
     }
 
-    /// Returns the indices of the applicable faults that never fired. A clean result without them proves nothing.
+    /// Returns the indices of the applicable faults that never fired. A clean result without them proves
+    /// nothing.
     pub fn missing_faults(&self) -> impl Iterator<Item = usize> {
         let is_missing = |strikes: &Strikes| self.needs_fault && strikes.applies && strikes.runs == 0;
-        self.faults.iter().enumerate().filter(move |(_, it)| is_missing(it)).map(|(index, _)| index)
+        self.faults.iter().enumerate().filter(move |(_, strikes)| is_missing(strikes)).map(|(index, _)| index)
     }
 
-    /// Returns `true` if the row needs its faults for a verdict, and none applies, one that is meant for it cannot fire, or
-    /// one is empty or never fired. An event that a setting schedules counts as a fault.
+    /// Returns `true` if a clean result proves nothing, because a fault that the row needs did not happen.
+    ///
+    /// That is so if no fault applies to the lock, or if one cannot fire, has a size of zero or never fired.
+    /// An event that a setting schedules counts as a fault.
     pub fn lacks_fault(&self) -> bool {
         let cannot_fire =
             self.impossible_fault.or(self.empty_fault).is_some() || !self.has_applicable_fault();
@@ -44,7 +54,8 @@ impl RowResult {
         self.faults.iter().any(|fault| fault.applies)
     }
 
-    /// Returns why the row is inconclusive, or `None` if it is not.
+    /// Returns why the row is inconclusive, as a clause for the user, or `None` if it is not. Of several
+    /// reasons, those about the faults come first.
     pub fn inconclusive_reason(&self, scenario: &Scenario) -> Option<String> {
         if !self.is_inconclusive() {
             return None;
@@ -57,7 +68,7 @@ impl RowResult {
         Some(if let Some(fault) = impossible.and_then(|index| faults.get(index)) {
             format!("a fault does not apply ({}: {})", in_words(fault), can_strike(fault, self.row).err()?)
         } else if let Some(fault) =
-            self.empty_fault.filter(|_| self.needs_fault).and_then(|it| faults.get(it))
+            self.empty_fault.filter(|_| self.needs_fault).and_then(|index| faults.get(index))
         {
             format!("a fault has a length or size of zero, so it tests nothing ({})", in_words(fault))
         } else if let Some(fault) = self.missing_faults().find_map(|index| faults.get(index)) {
@@ -73,10 +84,12 @@ impl RowResult {
         } else if self.writes_applied == 0 {
             "no write was accepted, so none could be lost or doubled".to_owned()
         } else if self.is_cut_short() {
-            let limit =
-                scenario.parameters_of(self.row.lock).get("limit").filter(|it| it.origin != Origin::Default);
-            let limit =
-                limit.map_or("default time limit".to_owned(), |it| format!("time limit of {}", it.written));
+            let limit = scenario
+                .parameters_of(self.row.lock)
+                .get("limit")
+                .filter(|limit| limit.origin != Origin::Default);
+            let limit = limit
+                .map_or("default time limit".to_owned(), |limit| format!("time limit of {}", limit.written));
             let run = if self.needs_fault { "run with a fault" } else { "run" };
             format!("every {run} hit the {limit}")
         } else if self.has_expired_lease && self.is_uncontended() {
@@ -89,7 +102,8 @@ impl RowResult {
         })
     }
 
-    /// Returns `true` if every run in which a fault fired hit the time limit, so the fault's effect is unknown.
+    /// Returns `true` if every run in which a fault fired hit the time limit, so the fault's effect is
+    /// unknown.
     pub fn is_cut_short(&self) -> bool {
         !self.lacks_fault() && self.complete_runs == 0
     }
@@ -100,8 +114,8 @@ impl RowResult {
         cut_off > 0 && cut_off * 10 >= self.relevant_runs
     }
 
-    /// Returns `true` if a fault never fired, was too small or had no time to take effect, or if nothing was written or contended.
-    /// A stuck lock is conclusive, and so is a stall that the file expects.
+    /// Returns `true` if a fault never fired, was too small or had no time to take effect, or if nothing was
+    /// written or contended. A stuck lock is conclusive, and so is a stall that the file expects.
     pub fn is_inconclusive(&self) -> bool {
         self.lacks_fault()
             || self.has_outgrown_fault()
@@ -122,7 +136,8 @@ impl RowResult {
         }
     }
 
-    /// Records that a real holder was paused beyond its lease. Without a double holder, the row is then inconclusive.
+    /// Records that a real holder was paused beyond its lease. Without a double holder, the row is then
+    /// inconclusive.
     pub fn record_expired_lease(&mut self) {
         self.has_expired_lease = true;
     }
@@ -133,6 +148,7 @@ impl RowResult {
             && self.tally(Count::DoubleHolders).total == 0
     }
 
+    /// Returns `true` if the data has no verdict, unless the file expects the stall that kept it from one.
     fn is_data_untested(&self) -> bool {
         let is_as_expected =
             self.expected == Accepted::Everything && self.liveness_failures + self.unfinished_runs > 0;
@@ -144,13 +160,14 @@ impl RowResult {
         self.verdict(&[Count::DoubleHolders, Count::DoubleGrants], self.grants > 0)
     }
 
-    /// Returns the verdict on the final ledger, which is unknown if nothing was written. Destroying an update that
-    /// was never confirmed is not a failure.
+    /// Returns the verdict on the final ledger, which is unknown if nothing was written. Destroying an update
+    /// that was never confirmed is not a failure.
     pub fn data(&self) -> Verdict {
         self.verdict(&DATA_ANOMALIES, self.data_known && self.writes_applied > 0)
     }
 
-    /// Returns the worst [verdict on the liveness](crate::Liveness::verdict) of a run.
+    /// Returns the worst [verdict on the liveness](crate::Liveness::verdict) of a run. Without a failure, it
+    /// is unknown if no operation succeeded, a fault is missing, or a run was unfinished or undecided.
     pub fn liveness(&self) -> Verdict {
         match self.liveness_failures {
             0 if self.operations == 0 || self.lacks_fault() => Verdict::Unknown,
@@ -160,14 +177,16 @@ impl RowResult {
         }
     }
 
-    /// Returns the mean duplicate runs per fault. Returns `None` if no fault fired, and for the unlocked baseline,
-    /// which duplicates work without one.
+    /// Returns the mean duplicate runs per fault. Returns `None` if no fault fired, and for the unlocked
+    /// baseline, which duplicates work without one.
     pub fn duplicates_per_fault(&self) -> Option<f64> {
         let is_lock = !self.row.lock.family.aims.nodes.is_empty();
         let fired = self.faults.iter().map(|fault| fault.runs).max().filter(|runs| is_lock && *runs > 0)?;
         Some(self.tally(Count::DuplicateRuns).total as f64 / fired as f64)
     }
 
+    /// Fails if any of `counts` is above zero. Otherwise passes only if the runs recorded what the verdict is
+    /// about (`is_known`), and could have shown an anomaly.
     fn verdict(&self, counts: &[Count], is_known: bool) -> Verdict {
         if counts.iter().any(|count| self.tally(*count).total > 0) {
             Verdict::Fail
@@ -188,9 +207,10 @@ impl RowResult {
         DATA_ANOMALIES.iter().filter_map(|count| self.tally(*count).first).map(|first| first.seed).min()
     }
 
-    /// Returns the first seed with a data anomaly or, failing that, with a liveness failure or any other violation.
+    /// Returns the first seed with a data anomaly or, failing that, with a liveness failure or any other
+    /// violation.
     pub fn first_example_seed(&self) -> Option<u64> {
         let stalled = self.first_liveness_failure().filter(|_| self.exclusion() != Verdict::Fail);
-        self.first_harmed_seed().or(stalled.map(|it| it.seed)).or(self.first_violating_seed)
+        self.first_harmed_seed().or(stalled.map(|example| example.seed)).or(self.first_violating_seed)
     }
 }

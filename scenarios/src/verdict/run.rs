@@ -1,4 +1,5 @@
-//! Judges one checked history. It is never a pass for the lock: one history does not show that a design is safe.
+//! Judges one checked history, as the playground and `fencepost check` do. The result is never a pass for the
+//! lock: one history does not show that a design is safe.
 
 use fencepost_checker::Analysis;
 
@@ -41,6 +42,9 @@ pub enum RunVerdict {
 
 impl RunVerdict {
     /// Judges a run. `fired` says for each scheduled fault whether it fired in time.
+    ///
+    /// Wrong data comes first, then a failure of the lock, then liveness. A clean run is reported as such
+    /// only if it wrote something and a fault fired, because otherwise it has tested nothing.
     pub fn of(analysis: &Analysis, liveness: Verdict, fired: &[bool]) -> RunVerdict {
         let (counts, has_data) = (&analysis.counts, has_data(analysis));
         match Phase::of_run(analysis) {
@@ -67,8 +71,8 @@ pub fn has_data(analysis: &Analysis) -> bool {
     analysis.data_known && analysis.counts.writes_applied > 0
 }
 
-/// Returns the status with which `check` exits for a Fencepost history. One in which no operation succeeded is
-/// inconclusive.
+/// Returns the status with which `check` exits for a Fencepost history. One in which no operation succeeded
+/// is inconclusive.
 pub fn exit_of_history(analysis: &Analysis) -> Exit {
     match Phase::of_run(analysis) {
         Phase::NoAnomaly if analysis.counts.operations == 0 => Exit::Inconclusive,

@@ -1,4 +1,9 @@
 //! Finds the settings under which a lock can lose or repeat a write, even if no run has shown it.
+//!
+//! Some failures need a fault at one exact moment, which a short review can miss. A Redis that syncs its log
+//! once a second can lose an acknowledged write in a crash, whether or not a run hit that second. Each model
+//! therefore declares which values of its settings prevent which [`Hazard`], and this module compares a
+//! design with them. `advice::safeguards` turns the result into changes.
 
 use fencepost_checker::history::{FenceMode, RestartPolicy, RetryPolicy};
 use fencepost_models::catalogue;
@@ -15,25 +20,42 @@ pub(crate) struct Safeguards<'a> {
     pub(crate) parameters: &'a Parameters,
 }
 
+/// A setting that bears on a hazard.
+struct Guard<'a> {
+    name: &'static str,
+    /// The setting as the design has it.
+    given: &'a Parameter,
+    /// The values that prevent the hazard, starting with the one to propose.
+    safe_values: &'static [&'static str],
+}
+
+impl Guard<'_> {
+    fn is_safe(&self) -> bool {
+        self.safe_values.contains(&&*self.given.span.written(self.given.kind))
+    }
+
+    /// Returns `true` if the given value is not the default.
+    fn is_changed(&self) -> bool {
+        self.given.known().is_some_and(|known| known.default != self.given.written)
+    }
+}
+
 impl<'a> Safeguards<'a> {
-    /// Returns each of the lock's settings that bears on a hazard, with its safe values.
-    fn guards(
-        self,
-        hazard: Hazard,
-    ) -> impl Iterator<Item = (&'static str, &'a Parameter, &'static [&'static str])> {
-        advice::of(self.lock).filter_map(move |it| {
-            Some((it.setting.name, self.parameters.get(it.setting.name)?, it.safe_values(hazard)?))
+    /// Returns each of the lock's settings that bears on a hazard.
+    fn guards(self, hazard: Hazard) -> impl Iterator<Item = Guard<'a>> {
+        advice::of(self.lock).filter_map(move |advice| {
+            let name = advice.setting.name;
+            Some(Guard { name, given: self.parameters.get(name)?, safe_values: advice.safe_values(hazard)? })
         })
     }
 
-    /// Returns each setting that does not prevent the hazard but could, with the value that would.
+    /// Returns the name of each setting that does not prevent the hazard but could, with the value that
+    /// would.
     pub(crate) fn unsafe_settings(
         self,
         hazard: Hazard,
     ) -> impl Iterator<Item = (&'static str, &'static str)> {
-        let is_safe = |given: &Parameter, safe: &[&str]| safe.contains(&&*given.span.written(given.kind));
-        let unsafe_ones = self.guards(hazard).filter(move |(_, given, safe)| !is_safe(given, safe));
-        unsafe_ones.map(|(name, _, safe)| (name, safe[0]))
+        self.guards(hazard).filter(|guard| !guard.is_safe()).map(|guard| (guard.name, guard.safe_values[0]))
     }
 
     /// Returns `true` if a setting could prevent the hazard, and does not.
@@ -48,7 +70,7 @@ impl<'a> Safeguards<'a> {
 
     /// Returns `true` if a setting against the hazard has been changed from its default.
     pub(crate) fn addresses(self, hazard: Hazard) -> bool {
-        self.guards(hazard).any(|(_, given, _)| given.known().is_some_and(|it| it.default != given.written))
+        self.guards(hazard).any(|guard| guard.is_changed())
     }
 }
 
@@ -63,7 +85,8 @@ pub(crate) enum WriteLoss {
     Unavoidable,
 }
 
-/// A retry that can apply a write twice. That takes a fault at the very write, which a short hunt rarely finds.
+/// A retry that can apply a write twice. That takes a fault at the very write, which a short hunt rarely
+/// finds.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum BlindRetry {
     /// A restarted client does its job again.
@@ -73,11 +96,13 @@ pub(crate) enum BlindRetry {
 }
 
 impl Design {
+    /// Returns the design's lock with its settings.
     pub(crate) fn safeguards(&self) -> Safeguards<'_> {
         Safeguards { lock: self.row.lock, parameters: self.parameters() }
     }
 
-    /// Returns `None` unless the data may be on servers that can lose acknowledged writes.
+    /// Returns the reason why the lock's servers can lose acknowledged writes to the data. Returns `None` if
+    /// they cannot, or if the data is elsewhere.
     pub(crate) fn write_loss(&self) -> Option<WriteLoss> {
         if !self.holds_data() {
             return None;
@@ -95,7 +120,8 @@ impl Design {
         (!hazards.is_empty()).then_some(WriteLoss::Settings(hazards))
     }
 
-    /// Returns the lock that simulates a pooler, if the team has set one to share the session of a lock that has none.
+    /// Returns the variant of the lock that runs behind a pooler, if the team has configured a pooler that
+    /// shares sessions but has chosen a lock whose model has none. The runs then ignore that setting.
     #[doc(hidden)]
     pub fn omitted_pooler(&self) -> Option<&'static LockInfo> {
         let mut sharing = self.safeguards().unsafe_settings(Hazard::SharedSession);

@@ -1,4 +1,13 @@
-//! Judges each lock by all of its rows and by what the scenario knows about it. A zero alone supports nothing.
+//! Judges each lock by all of its rows and by what the scenario knows about it. A zero alone supports
+//! nothing.
+//!
+//! `claim` judges a row by itself. This module adds what the rows of the other fences reveal, because the
+//! simulated rows of one lock share their fault schedules:
+//!
+//! - If debits are lost without a fence, a clean `token` row has been put to the test.
+//! - If a token fails to increase in one row, no row that relies on tokens can be trusted.
+//!
+//! The result is a [`Standing`] for each lock and workload, from which reports take their conclusions.
 
 use fencepost_checker::history::FenceMode;
 use fencepost_models::catalogue::behaviour::has_lease;
@@ -19,7 +28,7 @@ use crate::execution::runner::Results;
 use crate::file::change::Change;
 use crate::syntax::distinct::distinct;
 
-/// What the runs of one lock and workload show.
+/// The conclusion from all runs of one lock and workload.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Standing {
@@ -67,7 +76,7 @@ pub struct LockVerdict<'r> {
     pub lock: &'static LockInfo,
     /// Its rows, one for each fence. There is at least one.
     pub rows: Vec<&'r RowResult>,
-    /// What they show together.
+    /// The conclusion from those rows together.
     pub standing: Standing,
     /// The fences to recommend. Empty unless the lock is [`Standing::Fenced`].
     pub fences: Vec<FenceMode>,
@@ -94,10 +103,10 @@ impl<'r> Verdicts<'r> {
 
     fn judge(scenario: Option<&Scenario>, results: &'r Results) -> Self {
         let judge = |(lock, workload)| {
-            let all = Vec::from_iter(results.rows.iter().filter(|it| it.row.lock == lock));
-            LockVerdict::new(scenario, &all, workload)
+            let lock_rows: Vec<_> = results.rows.iter().filter(|result| result.row.lock == lock).collect();
+            LockVerdict::new(scenario, &lock_rows, workload)
         };
-        let groups = distinct(results.rows.iter().map(|it| (it.row.lock, it.row.workload)));
+        let groups = distinct(results.rows.iter().map(|result| (result.row.lock, result.row.workload)));
         Verdicts { locks: groups.into_iter().map(judge).collect() }
     }
 
@@ -108,7 +117,7 @@ impl<'r> Verdicts<'r> {
 
     /// Returns the verdict on each lock that ran a workload, in table order.
     pub fn of_workload(&self, workload: &WorkloadInfo) -> Vec<LockVerdict<'r>> {
-        self.locks.iter().filter(|it| it.rows[0].row.workload == workload).cloned().collect()
+        self.locks.iter().filter(|lock| lock.rows[0].row.workload == workload).cloned().collect()
     }
 
     /// Returns the basis of a row's claim in the light of the other rows. A row that did not run is untested.
@@ -116,11 +125,12 @@ impl<'r> Verdicts<'r> {
         self.lock_of(row).map_or(Basis::Untested, |lock| lock.basis(row.fence))
     }
 
-    /// Returns `true` if these runs speak against a change to a failing row. It may still fix one seed, by chance.
+    /// Returns `true` if these runs speak against a change to a failing row. It may still fix one seed, by
+    /// chance.
     pub fn refutes(&self, row: Row, change: &Change) -> bool {
         match change {
-            Change::Fence(fence) => self.lock_of(row).is_some_and(|it| {
-                it.has_wrong_data() && it.row(*fence).is_some() && !it.fences.contains(fence)
+            Change::Fence(fence) => self.lock_of(row).is_some_and(|lock| {
+                lock.has_wrong_data() && lock.row(*fence).is_some() && !lock.fences.contains(fence)
             }),
             Change::Lock(lock) => self.basis(Row { lock, ..row }).claim() == Claim::Fails,
             _ => false,
@@ -128,23 +138,27 @@ impl<'r> Verdicts<'r> {
     }
 
     fn lock_of(&self, row: Row) -> Option<&LockVerdict<'r>> {
-        self.locks.iter().find(|it| (it.lock, it.rows[0].row.workload) == (row.lock, row.workload))
+        self.locks
+            .iter()
+            .find(|verdict| (verdict.lock, verdict.rows[0].row.workload) == (row.lock, row.workload))
     }
 }
 
 impl<'r> LockVerdict<'r> {
-    /// `all` holds the lock's rows in every workload, so that trouble in any of them rules out a recommendation.
+    /// Judges one lock in one workload. `all` holds the lock's rows in every workload, so that trouble in any
+    /// of them rules out a recommendation.
     fn new(scenario: Option<&Scenario>, all: &[&'r RowResult], workload: &WorkloadInfo) -> Self {
-        let rows = Vec::from_iter(all.iter().copied().filter(|it| it.row.workload == workload));
+        let rows: Vec<_> = all.iter().copied().filter(|result| result.row.workload == workload).collect();
         let is_clean =
-            !all.iter().any(|it| it.is_inconclusive() || it.is_unexpectedly_stuck() || has_failed(it));
-        let is_simulated = scenario.is_none_or(|it| it.measurement().is_none());
-        let is_forgetful = scenario.is_some_and(|scenario| loses_leases_beside_data(scenario, &rows));
-        let facts = rows.iter().map(|row| among(row, &rows, is_simulated));
-        let mut bases =
-            Vec::from_iter(facts.map(|facts| {
-                Facts { has_lossy_store: facts.has_lossy_store || is_forgetful, ..facts }.basis()
-            }));
+            !all.iter().any(|row| row.is_inconclusive() || row.is_unexpectedly_stuck() || has_failed(row));
+        let is_simulated = scenario.is_none_or(|scenario| scenario.measurement().is_none());
+        let loses_leases = scenario.is_some_and(|scenario| loses_leases_beside_data(scenario, &rows));
+        let basis_of = |row: &RowResult| {
+            let facts = facts_among(row, &rows, is_simulated);
+            Facts { has_lossy_store: facts.has_lossy_store || loses_leases, ..facts }.basis()
+        };
+        let mut bases: Vec<_> = rows.iter().map(|row| basis_of(row)).collect();
+        // A lock that failed stands as well as its best row, because a team can choose that fence.
         let standing = if !rows.iter().any(|row| has_failed(row)) {
             // An explanation is about the model, not about a real system.
             without_failure(scenario.filter(|_| is_simulated), all, is_clean)
@@ -158,13 +172,21 @@ impl<'r> LockVerdict<'r> {
             Standing::Exposed
         };
         if standing == Standing::Withstands {
-            bases.iter_mut().filter(|it| **it == Basis::NoAnomaly).for_each(|it| *it = Basis::Explained);
+            for basis in &mut bases {
+                if *basis == Basis::NoAnomaly {
+                    *basis = Basis::Explained;
+                }
+            }
         }
-        let is_held = |basis: &Basis| standing == Standing::Fenced && *basis == Basis::Fenced;
-        let held = Vec::from_iter(rows.iter().zip(&bases).filter(|(_, it)| is_held(it)).map(|(row, _)| *row));
-        let stalls = standing == Standing::Stalled
-            || if held.is_empty() { &rows } else { &held }.iter().all(|row| is_stalled(row));
-        let fences = held.iter().filter(|row| stalls || !is_stalled(row)).map(|row| row.row.fence).collect();
+        let is_protected = |basis: &Basis| standing == Standing::Fenced && *basis == Basis::Fenced;
+        let protected: Vec<_> =
+            rows.iter().zip(&bases).filter(|(_, basis)| is_protected(basis)).map(|(row, _)| *row).collect();
+        // A stall counts against the lock only if none of its best rows avoids it.
+        let best_rows = if protected.is_empty() { &rows } else { &protected };
+        let stalls = standing == Standing::Stalled || best_rows.iter().all(|row| is_stalled(row));
+        // A fence that stalls is not recommended while another does not.
+        let fences =
+            protected.iter().filter(|row| stalls || !is_stalled(row)).map(|row| row.row.fence).collect();
         let lock = rows[0].row.lock;
         let holds_data = lock.data != DataPlacement::Elsewhere
             || scenario.is_some_and(|scenario| scenario.shares_servers(lock));
@@ -188,7 +210,7 @@ impl<'r> LockVerdict<'r> {
     pub fn failed_fences(&self) -> Vec<FenceMode> {
         self.rows
             .iter()
-            .map(|it| it.row.fence)
+            .map(|result| result.row.fence)
             .filter(|fence| self.basis(*fence) == Basis::Corrupted)
             .collect()
     }
@@ -220,7 +242,8 @@ impl<'r> LockVerdict<'r> {
     }
 }
 
-/// Returns `true` if a crash has cost a lease on servers that also hold the data. At another instant it would cost a write.
+/// Returns `true` if a crash has cost a lease on servers that also hold the data. At another instant it would
+/// cost a write.
 fn loses_leases_beside_data(scenario: &Scenario, rows: &[&RowResult]) -> bool {
     let lock = rows[0].row.lock;
     let is_crash = |fault: &Template| {
@@ -233,49 +256,61 @@ fn loses_leases_beside_data(scenario: &Scenario, rows: &[&RowResult]) -> bool {
         && scenario.shares_servers(lock)
 }
 
+/// Returns `true` if the row's fence is deliberately defective, so that its failures say nothing about the
+/// lock or the store.
 fn is_flawed(row: &RowResult) -> bool {
     fence::info(row.row.fence).is_flawed
 }
 
-/// Returns the facts about a row, together with those that the rows of the other fences reveal about its lock.
-fn among(row: &RowResult, rows: &[&RowResult], is_simulated: bool) -> Facts {
+/// Returns the facts about a row, together with those that the rows of the other fences reveal about its
+/// lock.
+fn facts_among(row: &RowResult, rows: &[&RowResult], is_simulated: bool) -> Facts {
     let own = Facts::of(row);
-    let any = |test: &dyn Fn(&RowResult) -> bool| rows.iter().any(|it| test(it));
-    let is_wrong = |it: &RowResult| it.data() == Verdict::Fail;
-    let is_guarded = own.is_guarded && !any(&|it| is_wrong(it) && !is_flawed(it));
-    let loses_writes = |it: &RowResult| {
-        it.blamed_seeds(Party::Resource) > 0
-            || own.is_guarded && is_wrong(it) && it.blamed_seeds(Party::Service) > 0
+    let any_row = |test: &dyn Fn(&RowResult) -> bool| rows.iter().any(|other| test(other));
+    let has_wrong_data = |other: &RowResult| other.data() == Verdict::Fail;
+    // A shared store that let the data go wrong in one row gets no credit in another.
+    let is_guarded = own.is_guarded && !any_row(&|other| has_wrong_data(other) && !is_flawed(other));
+    // If the lock's store holds the data, a loss that is blamed on the service is that store's too.
+    let loses_writes = |other: &RowResult| {
+        other.blamed_seeds(Party::Resource) > 0
+            || own.is_guarded && has_wrong_data(other) && other.blamed_seeds(Party::Service) > 0
     };
-    // Simulated rows share their schedules, so a failure in one row puts the protection of the others to the test.
+    // Simulated rows share their schedules, so a failure in one row puts the protection of the others to the
+    // test. Real runs do not, so there the row must have refused a request itself.
     let is_protected = is_guarded || sound_fences(row.row.workload).contains(&row.row.fence);
     let is_tested = (is_simulated || row.tally(Count::Conflicts).total > 0)
-        && any(&|it| is_wrong(it) || is_guarded && has_failed(it));
+        && any_row(&|other| has_wrong_data(other) || is_guarded && has_failed(other));
     Facts {
-        has_bad_tokens: any(&|it| Facts::of(it).has_bad_tokens),
+        has_bad_tokens: any_row(&|other| Facts::of(other).has_bad_tokens),
         has_failed: own.has_failed || is_protected && is_tested,
-        has_lossy_store: any(&|it| !is_flawed(it) && loses_writes(it)),
+        has_lossy_store: any_row(&|other| !is_flawed(other) && loses_writes(other)),
         is_guarded,
         ..own
     }
 }
 
-/// Explains a zero.
+/// Returns the standing of a lock that showed no anomaly in one workload. `rows` are those of all workloads.
+///
+/// It withstands the fault only if every other reason for a zero has been ruled out, and a built-in scenario
+/// explains why.
 fn without_failure(scenario: Option<&Scenario>, rows: &[&RowResult], is_clean: bool) -> Standing {
     let any = |test: fn(&RowResult) -> bool| rows.iter().any(|row| test(row));
     let has_fired = any(|row| row.faults.iter().any(|fault| fault.runs > 0));
     // Tests hunt for counterexamples to the built-in explanations, but only in each scenario's own workloads.
-    let is_verified =
-        |it: &Scenario| it.is_builtin() && rows.iter().all(|row| it.workloads.contains(&row.row.workload));
-    match scenario.and_then(|it| it.explanation_of(rows[0].row.lock)) {
+    let is_verified = |scenario: &Scenario| {
+        scenario.is_builtin() && rows.iter().all(|row| scenario.workloads.contains(&row.row.workload))
+    };
+    match scenario.and_then(|scenario| scenario.explanation_of(rows[0].row.lock)) {
         _ if any(RowResult::is_inconclusive) => Standing::Inconclusive,
         _ if any(is_stalled) || any(has_long_outage) => Standing::Stalled,
+        // Another workload has made the lock fail.
         _ if !is_clean => Standing::NotReached,
         Some(explanation) if has_fired && !explanation.withstands => {
             // The known weak spot is that of another design, and the setting may well be its remedy.
             let is_changed = scenario.is_some_and(|scenario| scenario.has_override_against(rows[0].row.lock));
             if is_changed { Standing::Unexplained } else { Standing::NotReached }
         }
+        // The service broke a guarantee, and only chance kept a second holder out.
         _ if any(|row| !row.contract.broken().is_empty()) => Standing::Exposed,
         _ if !has_fired => Standing::NoFault,
         Some(_) if scenario.is_some_and(is_verified) => Standing::Withstands,

@@ -1,7 +1,10 @@
 //! Decides whether a change has fixed a failing run.
 //!
-//! A run can come out clean for the wrong reason: the fault may miss, or no work may get done. Neither counts as
-//! a fix. A fix for one seed is evidence, not proof.
+//! A run can come out clean for the wrong reason: the fault may miss, or no work may get done. Neither counts
+//! as a fix. A fix for one seed is evidence, not proof.
+//!
+//! `advice::trial` runs the seed again with the change, and [`Baseline::judge`] compares the two runs. A
+//! second replica that halves an outage but admits a double holder, for example, is no fix for that outage.
 
 use fencepost_checker::analysis::{Counts, Outage};
 use fencepost_models::harness::config::RunConfig;
@@ -37,19 +40,24 @@ pub enum Outcome {
     FaultMissed,
     /// Work is left unfinished.
     Unfinished,
-    /// Nothing was run: the change is already in effect, does not suit the lock, or alters the fault schedule.
+    /// Nothing was run: the change is already in effect, does not suit the lock, or alters the fault
+    /// schedule.
     NotApplicable,
 }
 
+/// Returns the counts that must all be zero for [`Goal::Data`].
 fn data_anomalies(counts: &Counts) -> [u64; 4] {
     [counts.lost_debits, counts.destroyed_updates, counts.double_debits, counts.phantom_debits]
 }
 
-/// Returns `true` if no anomaly has become more frequent under these faults. Any way to get past a holder that a fault has
-/// hit leaves that holder believing in its grant, so the overlap then counts only if the old holder acts.
+/// Returns `true` if no anomaly has become more frequent under these faults.
+///
+/// Any way to get past a holder that a fault has hit leaves that holder believing in its grant. If a fault
+/// hits a client, an overlap therefore counts only if the old holder acts, and not if it is dormant.
 fn is_as_safe(after: &Counts, before: &Counts, faults: &[Fault]) -> bool {
     let hits_client = !faults.iter().all(is_in_service);
-    let overlaps = |it: &Counts| it.double_holders - if hits_client { it.double_holders_dormant } else { 0 };
+    let overlaps =
+        |counts: &Counts| counts.double_holders - if hits_client { counts.double_holders_dormant } else { 0 };
     overlaps(after) <= overlaps(before)
         && data_anomalies(after).into_iter().zip(data_anomalies(before)).all(|(new, old)| new <= old)
 }
@@ -85,7 +93,8 @@ impl<'a> Baseline<'a> {
         parameter(self.scenario, self.config.lock, name)
     }
 
-    /// Returns `true` if a scheduled job can outlast its interval, so that a working lock makes clients skip ticks.
+    /// Returns `true` if a scheduled job can outlast its interval, so that a working lock makes clients skip
+    /// ticks.
     pub fn skips_ticks(&self) -> bool {
         self.config.workload.pace == Pace::AtEachTick && *self.config.work.end() > self.config.tick_every
     }
@@ -99,18 +108,22 @@ impl<'a> Baseline<'a> {
             Goal::Exclusion => data_anomalies(new) == [0; 4] && new.double_holders == 0,
             Goal::Progress => {
                 is_as_safe(new, old, &self.config.faults)
-                    && before.is_some_and(|before| is_better((after, result), (before, self.result)))
+                    && before
+                        .is_some_and(|before| has_better_progress((after, result), (before, self.result)))
             }
         };
-        // A client that a fault holds up for good cannot finish its own jobs, however soon the others take over.
+        // A client that a fault holds up for good cannot finish its own jobs, however soon the others take
+        // over.
         let is_excused = goal == Goal::Progress
             && after.availability.healed_ns.is_none()
             && new.jobs_finished >= old.jobs_finished;
         // A temporary stall is an acceptable price for safety.
         let is_stuck = after.recovery.is_stuck() || after.recovery == Recovery::Livelock;
+        let misses_fault =
+            self.result.struck.iter().zip(&result.struck).any(|(&fired, &fires)| fired && !fires);
         if !is_met {
             Outcome::Persists
-        } else if self.result.struck.iter().zip(&result.struck).any(|(&before, &after)| before && !after) {
+        } else if misses_fault {
             Outcome::FaultMissed
         } else if is_stuck
             || after.is_unfinished && !is_excused
@@ -124,13 +137,22 @@ impl<'a> Baseline<'a> {
     }
 }
 
-/// Returns `true` if a run has recovered, and the stall itself is shorter or gone. A better verdict does not show that,
-/// because a longer timer raises the allowance, and a more patient client outlasts the same outage.
-fn is_better((after, new): (&Liveness, &SeedResult), (before, old): (&Liveness, &SeedResult)) -> bool {
+/// Returns `true` if a run has recovered, and the stall itself is shorter or gone. Each argument is the
+/// liveness and the result of a run.
+///
+/// A better verdict does not show that, because a longer timer raises the allowance, and a more patient
+/// client outlasts the same outage.
+fn has_better_progress(
+    (after, new): (&Liveness, &SeedResult),
+    (before, old): (&Liveness, &SeedResult),
+) -> bool {
+    /// The wait below which an outage is an ordinary handover.
     const HANDOVER_NS: u64 = 1_000_000_000;
+    // Any change shifts the timing a little, so the gain must exceed a margin of a quarter.
     let is_shorter = |new_ns: u64, old_ns: u64| new_ns < old_ns / 4 * 3;
     // The length of an open outage is only a lower bound, so any shorter one is an improvement.
     let ends_sooner = |open: Outage| match before.availability.longest {
+        // An earlier outage was longer still. It may remain, as long as it does not grow.
         Some(longest) if longest != open => {
             before.recovery == Recovery::Stuck && after.longest_outage_ns() <= longest.duration_ns()
         }
@@ -140,6 +162,7 @@ fn is_better((after, new): (&Liveness, &SeedResult), (before, old): (&Liveness, 
     let is_improved = before.availability.open.is_some_and(ends_sooner)
         // Clients that are rejected give up at once, which leaves no stall to shorten.
         || before.longest_outage_ns() < HANDOVER_NS && finishes_more
+        // A leaked lock need not have made anyone wait. The verdict below shows whether the leak is gone.
         || before.recovery == Recovery::Leaked
         || before.recovery == Recovery::Livelock && finishes_more
         || is_shorter(after.longest_outage_ns(), before.longest_outage_ns())

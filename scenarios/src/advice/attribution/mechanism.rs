@@ -1,9 +1,13 @@
-//! Tells apart the findings of one kind that come about in different ways.
+//! Distinguishes the findings of one kind that come about in different ways.
+//!
+//! A run can lose one debit because a paused holder's lease expired, and another because the server forgot a
+//! grant. Without the pause, a debit is then still lost. `attribution` compares mechanisms, so that it does
+//! not take the second loss for the first and call the pause harmless.
 
 use fencepost_checker::history::{EndCause, Entry, Event, Header, Nemesis};
 use fencepost_checker::{Chronicle, Finding};
 
-/// How the older of a finding's two holders came to be stale.
+/// The way in which the older of a finding's two holders came to be stale.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Mechanism {
     /// Whether its lease expired, as opposed to being released, lost or still in force.
@@ -13,7 +17,7 @@ pub(super) struct Mechanism {
 }
 
 impl Mechanism {
-    /// Returns `true` if `other` is the same in all that matters.
+    /// Returns `true` if `other` agrees with this mechanism, ignoring the pause if that makes no difference.
     pub(super) fn covers(self, other: Mechanism) -> bool {
         self.has_expired == other.has_expired
             && (self.is_paused.is_none() || self.is_paused == other.is_paused)
@@ -32,6 +36,7 @@ impl<'a> Grants<'a> {
         Grants { header, entries, chronicle: Chronicle::of(header, entries) }
     }
 
+    /// Returns the mechanism of a finding in this history.
     pub(super) fn mechanism(&self, finding: &Finding) -> Mechanism {
         let end = finding.older.and_then(|hold| self.chronicle.grant(hold)?.owned_before(finding.index)?.to);
         Mechanism {
@@ -40,7 +45,8 @@ impl<'a> Grants<'a> {
         }
     }
 
-    /// Returns the indices of the entries that pause the older holder, from its grant until it stops holding the lock.
+    /// Returns the indices of the entries that pause the older holder, from its grant until it stops holding
+    /// the lock.
     pub(super) fn pauses(&self, finding: &Finding) -> Vec<u64> {
         let Some(grant) = finding.older.and_then(|hold| self.chronicle.grant(hold)) else {
             return Vec::new();

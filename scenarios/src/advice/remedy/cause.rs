@@ -1,4 +1,5 @@
-//! The causes that a diagnosis distinguishes.
+//! The causes that a diagnosis distinguishes: first those in a client, then those in a service, and then
+//! mostly those of a stall. The sibling modules choose one, and `failure::views` gives it its wording.
 
 use fencepost_checker::finding::Blame;
 use fencepost_models::catalogue::behaviour::Mistake;
@@ -14,7 +15,7 @@ pub enum Cause {
     /// A defect that the lock itself explains.
     Known(&'static KnownDefect),
 
-    /// A lease that nobody renews expired during the work.
+    /// A lease that is not renewed expired during the work.
     NotRenewed {
         /// Whether the work may take longer than the lease even without a delay.
         may_outlast_lease: bool,

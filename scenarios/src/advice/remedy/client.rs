@@ -1,4 +1,8 @@
-//! Causes in a client, and the changes that address them.
+//! Diagnoses the findings that are blamed on a client or a late holder, and proposes changes for them.
+//!
+//! The checker says which rule the client broke. This module adds the reason, from the run's settings. A
+//! client that ran past its deadline, for example, needs renewals if it has none, and a timer if it renews
+//! but checks only before each write. `remedy` then tests every candidate.
 
 use std::collections::BTreeMap;
 
@@ -23,6 +27,7 @@ use crate::syntax::cron;
 use crate::syntax::quantity::nanos;
 use crate::verdict::Case;
 
+/// The fences that prevent a lost update by a stale holder.
 const SOUND: [FenceMode; 2] = [FenceMode::ReadWrite, FenceMode::Cas];
 
 /// Diagnoses a correct holder that was late.
@@ -37,12 +42,14 @@ pub(super) fn holder(case: &Case<'_>, finding: &Finding) -> Diagnosis {
     diagnosis.with(fences(case, finding, &SOUND))
 }
 
-pub(super) fn bug(case: &Case<'_>, finding: &Finding, of: WorkerId, bug: ClientBug) -> Diagnosis {
+/// Diagnoses a bug of the client `culprit`. Unless a rule knows better, it proposes the corrected client.
+pub(super) fn bug(case: &Case<'_>, finding: &Finding, culprit: WorkerId, bug: ClientBug) -> Diagnosis {
+    // A pooler that shares the holder's session makes a correct client look faulty.
     if let Some(diagnosis) = pooled_session(case) {
         return diagnosis;
     }
-    let worker = case.header.workers.get(of.0 as usize);
-    let retries = worker.is_some_and(|it| it.retry != RetryPolicy::Never);
+    let worker = case.header.workers.get(culprit.0 as usize);
+    let retries = worker.is_some_and(|worker| worker.retry != RetryPolicy::Never);
     let no_retries = retries.then(|| Change::Set("retry_writes", "never".to_owned()));
     let blamed = Diagnosis::new(Cause::Blamed(finding.blame));
     match bug {
@@ -56,7 +63,7 @@ pub(super) fn bug(case: &Case<'_>, finding: &Finding, of: WorkerId, bug: ClientB
             unaligned_schedule(case, finding).unwrap_or_else(|| repeated_tick(case, finding))
         }
         ClientBug::RetriedWithoutIdempotence => {
-            let redoes = worker.is_some_and(|it| it.restart == RestartPolicy::Redo);
+            let redoes = worker.is_some_and(|worker| worker.restart == RestartPolicy::Redo);
             let check_first = redoes.then(|| Change::Set("restart", "ask".to_owned()));
             blamed.with(fences(case, finding, &[])).with(check_first.or(no_retries))
         }
@@ -66,7 +73,8 @@ pub(super) fn bug(case: &Case<'_>, finding: &Finding, of: WorkerId, bug: ClientB
         ClientBug::ExtendedAnothersTenure if case.is_takeover(finding) => {
             Diagnosis::new(Cause::Takeover).with(corrected(case))
         }
-        // An error of milliseconds in the lease is not the cause if the work takes longer than the whole lease.
+        // An error of milliseconds in the lease is not the cause if the work takes longer than the whole
+        // lease.
         ClientBug::OverstatedLease if needs_renewal(case, finding) => {
             missed_deadline(case, finding, worker, bug).with(corrected(case))
         }
@@ -91,14 +99,18 @@ pub(super) fn shared_owner(case: &Case<'_>) -> Option<Diagnosis> {
 /// Diagnoses a session lock behind a pooler that reassigns sessions. Both changes keep the pooler.
 pub(super) fn pooled_session(case: &Case<'_>) -> Option<Diagnosis> {
     // A client that is handed the holder's session believes in a grant that the server never made.
-    let is_shared = || Chronicle::of(case.header, case.entries).grants.iter().any(|it| it.owned.is_empty());
+    let is_shared =
+        || Chronicle::of(case.header, case.entries).grants.iter().any(|grant| grant.owned.is_empty());
     (has_pooler(case) && is_shared()).then(|| pin_session(case))
 }
 
+/// Proposes the two ways to keep a lock's session with one client behind a pooler: a pooling mode that does
+/// not share sessions, or a lock that lasts for one transaction.
 pub(super) fn pin_session(case: &Case<'_>) -> Diagnosis {
-    let is_per_transaction = |it: Profile| it.has_pooler && it.lifetime == Lifetime::Transaction;
+    let is_per_transaction =
+        |profile: Profile| profile.has_pooler && profile.lifetime == Lifetime::Transaction;
     let per_transaction =
-        catalogue::built_in_locks().find(|it| is_per_transaction(it.profile())).map(Change::Lock);
+        catalogue::built_in_locks().find(|lock| is_per_transaction(lock.profile())).map(Change::Lock);
     Diagnosis::new(Cause::PooledSession).with(case.against(Hazard::SharedSession)).with(per_transaction)
 }
 
@@ -107,40 +119,51 @@ pub(super) fn has_pooler(case: &Case<'_>) -> bool {
     NodeRole::all(case.header).any(|role| role == NodeRole::Pooler)
 }
 
-/// Diagnoses a repeated job if the processes have their own phases. The next restart changes those, so no candidate
-/// depends on the phases of this run.
+/// Diagnoses a repeated job if each process counts the period from its own start, and so has its own phase.
+/// The next restart changes the phases, so both candidates work at any phase: a cron schedule, or keeping the
+/// lock for almost the whole period.
 fn unaligned_schedule(case: &Case<'_>, finding: &Finding) -> Option<Diagnosis> {
     let config = case.run?.config;
     let period = config.tick_every;
-    // With such a hold, only a fault lets a second process in.
+    // If the lock is kept for nine tenths of the period, only a fault lets a second process in.
     if !config.has_own_phases() || config.lock_at_least >= period * 9 / 10 {
         return None;
     }
     let aligned = cron::has_interval(nanos(period)).then(|| Change::Set("schedule", "cron".to_owned()));
-    // The rest of the period is a margin, without which the holder would find its own lock taken.
+    // The last twentieth of the period is a margin, without which the holder would find its own lock taken.
     let least = period * 19 / 20;
     let [lease, hold] =
         ["lease", "lock_at_least"].map(|name| Change::Set(name, format!("{}ms", least.as_millis())));
+    // The lock cannot be kept for longer than its lease.
     let is_lease_short = case.is_lease(finding.lock) && config.lease < least;
     let hold = if is_lease_short { Change::All(vec![lease, hold]) } else { hold };
     Some(Diagnosis::new(Cause::UnalignedSchedule).with(aligned).with([hold]).with(fences(case, finding, &[])))
 }
 
+/// Diagnoses a client whose clock is behind, so that it finds the lock free and repeats a tick. It proposes a
+/// `lock_at_least` that keeps the lock until the last client has tried it.
 fn repeated_tick(case: &Case<'_>, finding: &Finding) -> Diagnosis {
-    let mut first_ns = BTreeMap::new();
-    let requests = case.entries.iter().filter_map(|entry| match &entry.event {
-        Event::Invoke(op) if op.f == F::Acquire => Some((op.job?, entry.time_ns)),
-        _ => None,
-    });
-    let spreads = requests.map(|(job, at_ns)| at_ns.saturating_sub(*first_ns.entry(job).or_insert(at_ns)));
-    let spread_ns = spreads.max().unwrap_or_default();
+    // The spread is the longest time from the first acquire request for a tick to a later one.
+    let mut first_request_ns = BTreeMap::new();
+    let mut spread_ns = 0;
+    for entry in case.entries {
+        if let Event::Invoke(op) = &entry.event
+            && op.f == F::Acquire
+            && let Some(tick) = op.job
+        {
+            let first_ns = *first_request_ns.entry(tick).or_insert(entry.time_ns);
+            spread_ns = entry.time_ns.saturating_sub(first_ns).max(spread_ns);
+        }
+    }
     // Other runs draw clocks that are further apart, up to the declared range. Add 10 % and round up.
-    let declared_ns =
-        case.run.map_or(0, |it| it.config.clock_offset_ns.start().abs_diff(*it.config.clock_offset_ns.end()));
+    let declared_ns = case
+        .run
+        .map_or(0, |run| run.config.clock_offset_ns.start().abs_diff(*run.config.clock_offset_ns.end()));
     let at_least_ms = (spread_ns.max(declared_ns) / 1_000_000 * 11 / 10 + 1).next_multiple_of(100);
-    // A hold that reaches the next tick would skip it.
-    let tick_ms = case.run.map_or(u64::MAX, |it| it.config.tick_every.as_millis() as u64);
+    // A hold that reaches the next tick would skip it, so it ends 1 % earlier.
+    let tick_ms = case.run.map_or(u64::MAX, |run| run.config.tick_every.as_millis() as u64);
     let at_least_ms = at_least_ms.min(tick_ms - tick_ms / 100);
+    // The lock cannot be kept for longer than its lease.
     let lease_ms = case.lock(finding.lock).map_or(0, |lock| lock.ttl_ns / 1_000_000);
     let hold = (at_least_ms < lease_ms).then(|| Change::Set("lock_at_least", format!("{at_least_ms}ms")));
     Diagnosis::new(Cause::RepeatedTick { spread_ns }).with(hold).with(fences(case, finding, &[]))
@@ -149,8 +172,9 @@ fn repeated_tick(case: &Case<'_>, finding: &Finding) -> Diagnosis {
 /// Diagnoses a client that kept running past its deadline.
 fn missed_deadline(case: &Case<'_>, finding: &Finding, worker: Option<&Worker>, bug: ClientBug) -> Diagnosis {
     use ClientMisuse::{AnotherName, FinishesFirst, OnlyListens, ReadsFirst, WaitsForRenewal};
-    let check = worker.map_or(CheckDepth::None, |it| it.check);
-    let mut diagnosis = match case.misuse().filter(|it| !matches!(it, AnotherName | ReadsFirst)) {
+    let check = worker.map_or(CheckDepth::None, |worker| worker.check);
+    // Those two misuses have nothing to do with the deadline.
+    let mut diagnosis = match case.misuse().filter(|misuse| !matches!(misuse, AnotherName | ReadsFirst)) {
         _ if !case.is_lease(finding.lock) => keep_session(case),
         Some(misuse) => {
             // A library has no corrected variant, but an application can add its own check.
@@ -171,14 +195,17 @@ fn missed_deadline(case: &Case<'_>, finding: &Finding, worker: Option<&Worker>, 
             Diagnosis::new(Cause::LateStop).with(no_release).with(corrected(case))
         }
     };
-    // A check alone would abort such a job on every attempt. A simulated retry hides that by drawing a new duration.
+    // A client without a check gets one, unless its jobs outlast the lease. A check alone would abort such a
+    // job on every attempt, which a simulated retry hides by drawing a new duration.
     if check == CheckDepth::None && !needs_renewal(case, finding) {
+        // A check before the write protects the data, but only a timer ends an overlap.
         let depth = if finding.kind == FindingKind::Overlap { "timer" } else { "before-write" };
         diagnosis = diagnosis.set("deadline_check", depth);
     }
     diagnosis.with(fences(case, finding, &SOUND))
 }
 
+/// Returns `true` if the clients renew their lease.
 pub(super) fn renews(case: &Case<'_>) -> bool {
     case.header.workers.iter().any(|worker| worker.renew_every_ns.is_some())
 }
@@ -193,6 +220,7 @@ fn needs_renewal(case: &Case<'_>, finding: &Finding) -> bool {
     case.is_lease(finding.lock) && !renews(case) && outlasts_lease(case) == Some(true)
 }
 
+/// Diagnoses a session that ended during the work, and proposes a longer idle timeout or none.
 pub(super) fn keep_session(case: &Case<'_>) -> Diagnosis {
     let no_limit = case.run.and_then(|run| no_idle_limit(run.config.lock));
     // A team that has set a timeout wants one, so the first choice is one that a job does not reach.
@@ -206,14 +234,15 @@ pub(super) fn keep_session(case: &Case<'_>) -> Diagnosis {
     Diagnosis::new(Cause::SessionEnded).with(longer).with(no_limit).with(corrected(case))
 }
 
-/// Diagnoses a lease that is not renewed.
+/// Diagnoses a lease that is not renewed. It proposes renewals, and a longer lease unless every job fits.
 pub(super) fn outlast_the_work(case: &Case<'_>) -> Diagnosis {
     let may_outlast_lease = outlasts_lease(case) != Some(false);
     let longer = beyond_work(case, "lease").filter(|_| may_outlast_lease);
     Diagnosis::new(Cause::NotRenewed { may_outlast_lease }).set("renew", "on").with(longer)
 }
 
-/// Proposes twice the longest work, rounded up to seconds, for the parameter `name`.
+/// Proposes twice the longest work, rounded up to seconds, for the timer `name`. The factor is a margin, so
+/// that no job comes near the timer. Dividing milliseconds by 500 both doubles and converts.
 pub(super) fn beyond_work(case: &Case<'_>, name: &'static str) -> Option<Change> {
     Some(Change::Set(name, format!("{}s", case.longest_job()?.as_millis().div_ceil(500).max(1))))
 }

@@ -1,4 +1,9 @@
-//! Causes in a lock service or a resource, and the changes that address them.
+//! Diagnoses the findings that are blamed on the lock service or the resource, and proposes changes for them.
+//!
+//! The history shows only that a grant ended early or a write was lost. The reason comes from the faults and
+//! from the [`Notes`] of the models, which record such events as a promotion or a flush. A grant that
+//! vanishes when a replica is promoted calls for synchronous replication, and one that vanishes in a restart
+//! for an fsync. `remedy` then tests every candidate.
 
 use std::cell::LazyCell;
 
@@ -16,6 +21,7 @@ use crate::file::change::Change;
 use crate::verdict::Case;
 use crate::verdict::safeguards::durable_variant;
 
+/// Diagnoses a broken guarantee of the lock service.
 pub(super) fn service(case: &Case<'_>, finding: &Finding, fault: ServiceFault) -> Diagnosis {
     let blamed = Diagnosis::new(Cause::Blamed(finding.blame));
     let is_session = case.lock(finding.lock).is_some_and(|lock| lock.by_session);
@@ -36,8 +42,9 @@ pub(super) fn service(case: &Case<'_>, finding: &Finding, fault: ServiceFault) -
         ServiceFault::EarlyEnd(EndCause::Evicted)
             if notes.has(Note::FailedHealthCheck, ..=finding.time_ns) =>
         {
+            // A lock-delay of one lease keeps others out for as long as the holder may still believe.
             let lease = case.parameter("lease").unwrap_or_default();
-            let delay = case.model().and_then(|it| it.profile().expiry_setting);
+            let delay = case.model().and_then(|lock| lock.profile().expiry_setting);
             Diagnosis::new(Cause::HealthCheck)
                 .with(case.against(Hazard::FailedHealthCheck))
                 .with(delay.map(|name| Change::Set(name, lease.to_owned())))
@@ -50,10 +57,14 @@ pub(super) fn service(case: &Case<'_>, finding: &Finding, fault: ServiceFault) -
             blamed.with(case.against(Hazard::ServerBug)).with(corrected(case))
         }
     };
+    // A service that loses grants may lose its tokens too, and a version check needs nothing from it.
     diagnosis.with(fences(case, finding, &[FenceMode::Cas]))
 }
 
+/// Diagnoses a broken guarantee of the resource. If the data is on the lock's servers, a lost write has the
+/// same causes as a lost grant.
 pub(super) fn resource(case: &Case<'_>, finding: &Finding, fault: ResourceFault) -> Diagnosis {
+    // A setting has put the data on the lock's servers, so another can move it away.
     let is_shared = case.run.is_some_and(|run| run.config.is_data_moved());
     let is_in_service = is_shared || case.model().is_some_and(|lock| lock.data != DataPlacement::Elsewhere);
     let blamed = Cause::Blamed(finding.blame);
@@ -73,15 +84,18 @@ pub(super) fn resource(case: &Case<'_>, finding: &Finding, fault: ResourceFault)
     }
 }
 
-/// Returns `true` if the server's clock ran ahead, unless experiments have shown every clock fault to be harmless.
+/// Returns `true` if the server's clock ran ahead, unless experiments have shown every clock fault to be
+/// harmless.
 fn is_due_to_clock(case: &Case<'_>, finding: &Finding) -> bool {
-    let is_of_clock = |it: &Nemesis| matches!(it, Nemesis::ClockStep { .. } | Nemesis::ClockRate { .. });
+    let is_of_clock =
+        |fault: &Nemesis| matches!(fault, Nemesis::ClockStep { .. } | Nemesis::ClockRate { .. });
     let is_cleared = case.faults_until(finding.time_ns).any(is_of_clock)
         && !case.suspects_until(finding.time_ns).any(is_of_clock);
     finding.assumption == Some(Assumption::ClockDoesNotJump) && !is_cleared
 }
 
-/// Returns `true` if a failover cut the finding's older grant off on the shard to which it had moved.
+/// Returns `true` if the finding's older grant was lost because a failover interrupted the migration of its
+/// slot.
 fn is_lost_in_migration(case: &Case<'_>, finding: &Finding, notes: &Notes) -> bool {
     case.until(finding.time_ns).iter().any(|entry| match &entry.event {
         Event::End(end) if Some(end.hold) == finding.older => {
@@ -91,11 +105,13 @@ fn is_lost_in_migration(case: &Case<'_>, finding: &Finding, notes: &Notes) -> bo
     })
 }
 
-/// Diagnoses the way in which the lock service lost acknowledged state.
+/// Diagnoses the way in which the lock service lost acknowledged state: through its storage, an abandoned
+/// slot migration, a failover, or else a crash.
 fn lost_state(case: &Case<'_>, finding: &Finding, notes: &Notes) -> Diagnosis {
     if let Some(cause) = broken_storage(case, finding, true) {
         return Diagnosis::new(cause);
     }
+    // The time at which the older grant ended, and the server on which it did.
     let last_end = case.until(finding.time_ns).iter().rev().find_map(|entry| match &entry.event {
         Event::End(end) if Some(end.hold) == finding.older => Some((entry.time_ns, end.server)),
         _ => None,
@@ -103,7 +119,8 @@ fn lost_state(case: &Case<'_>, finding: &Finding, notes: &Notes) -> Diagnosis {
     if last_end.is_some_and(|(time_ns, server)| notes.at(time_ns, server) == Some(Note::AbandonedSlotMove)) {
         return Diagnosis::new(Cause::AbandonedMigration).with(case.against(Hazard::StrandedKey));
     }
-    // A grant that ends at the latest promoted server was lost after the failover, which is then not its cause.
+    // A grant that ends at the latest promoted server was lost after the failover, which is then not its
+    // cause.
     let is_failover = match last_end {
         Some((time_ns, server)) => {
             notes.latest(Note::Promotion, time_ns).is_some_and(|promoted| promoted != server)
@@ -115,9 +132,10 @@ fn lost_state(case: &Case<'_>, finding: &Finding, notes: &Notes) -> Diagnosis {
     diagnosis.with(case.run.and_then(|run| durable_variant(run.config.lock)).map(Change::Lock))
 }
 
-/// Diagnoses a promotion of a replica that lacked acknowledged state. Returns `None` if the service's replicas cannot lack any.
+/// Diagnoses a promotion of a replica that lacked acknowledged state. Returns `None` if the service's
+/// replicas cannot lack any.
 fn lost_in_failover(case: &Case<'_>) -> Option<Diagnosis> {
-    let safeguards = case.safeguards().filter(|it| it.lock.profile().has_async_replicas)?;
+    let safeguards = case.safeguards().filter(|safeguards| safeguards.lock.profile().has_async_replicas)?;
     let is_synchronous = case.waits_for_replica();
     if is_synchronous && safeguards.is_exposed_to(Hazard::UnsyncedReplica) {
         return Some(
@@ -143,17 +161,20 @@ fn lost_in_crash(case: &Case<'_>) -> Diagnosis {
     }
 }
 
-/// Proposes the lock of the same family that waits for a replica. A library or a flawed client has no such variant.
+/// Proposes the lock of the same family that waits for a replica. A library or a flawed client has no such
+/// variant.
 fn waiting_lock(case: &Case<'_>) -> Option<Change> {
     let lock = case.run?.config.lock;
-    let is_sound = |it: &LockInfo| it.family == lock.family && it.profile().corrected.is_none();
+    let is_sound = |other: &LockInfo| other.family == lock.family && other.profile().corrected.is_none();
     let is_plain = Library::of(lock).is_none() && is_sound(lock) && !case.waits_for_replica();
     catalogue::built_in_locks()
-        .find(|it| is_plain && is_sound(it) && it.profile().waits_for_replica)
+        .find(|other| is_plain && is_sound(other) && other.profile().waits_for_replica)
         .map(Change::Lock)
 }
 
-/// Returns an earlier fault against which syncing is no defence, if there was one.
+/// Returns an earlier fault against which syncing is no defence, if there was one: a restored backup or a
+/// disk that lies. Only faults of the node that lost the state count, which is the ledger unless
+/// `is_in_service`.
 fn broken_storage(case: &Case<'_>, finding: &Finding, is_in_service: bool) -> Option<Cause> {
     let is_resource = |node: NodeId| NodeRole::of(case.header, node) == NodeRole::Ledger;
     case.suspects_until(finding.time_ns).find_map(|fault| match fault {

@@ -1,4 +1,5 @@
-//! The named checks of an audit.
+//! The named checks of an audit. One table gives each its name, its severity, the property that it claims and
+//! the usual repair. The experiments that test them are in `fencepost-live`.
 
 /// The consequence of a failed check.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -12,6 +13,7 @@ pub enum Severity {
     Caution,
 }
 
+/// Defines [`Check`] and its accessors from rows of the form `Variant "name" Severity "claim" "repair"`.
 macro_rules! checks {
     ($($variant:ident $name:literal $severity:ident $claim:literal $repair:literal)*) => {
         /// A property of a lock client.

@@ -1,4 +1,14 @@
 //! Judges the runs of one test of a design.
+//!
+//! A [`FaultTest`] holds the summed runs of one scenario, and its [`Outcome`] is one cell of a review's
+//! table. `outcome` gives the first verdict. The review's searches then try to refute it, and may replace it
+//! with a worse one or promote `NoneSeen` to `Held`.
+//!
+//! ```text
+//! a pause, two holders, a lost debit       -> Corrupted
+//! a pause, two holders, correct data       -> Overlapped
+//! a pause, no second holder under a lease  -> Inconclusive, because a longer pause would admit one
+//! ```
 
 use std::borrow::Cow;
 
@@ -73,6 +83,7 @@ pub struct FaultTest {
 }
 
 impl FaultTest {
+    /// Judges the runs of a scenario that stands for `test`.
     pub(crate) fn new(
         design: &Design,
         test: Test,
@@ -99,8 +110,8 @@ impl FaultTest {
         runs
     }
 
-    /// Judges a test of which only a part applies, such as a restart in place of a failover, if that is the very part
-    /// that `failed` had.
+    /// Judges this test although only a part of it applies, such as a restart in place of a failover, if
+    /// `failed` had the very same part. A fix must be judged on the fault that the original design failed.
     pub(crate) fn judge_like(&mut self, failed: &FaultTest, design: &Design) {
         let is_same =
             self.lacks_replica() == failed.lacks_replica() && self.targets_hit() == failed.targets_hit();
@@ -115,7 +126,8 @@ impl FaultTest {
         faults.filter(|(_, firings)| firings.runs > 0).map(|(fault, _)| &fault.target).collect()
     }
 
-    /// Returns `true` if these runs show a failure beyond those of `other`. Runs that prove nothing are never worse.
+    /// Returns `true` if these runs show a failure beyond those of `other`. Runs that prove nothing are never
+    /// worse.
     pub(crate) fn is_worse_than(&self, other: &FaultTest) -> bool {
         // Arrays compare from their first element, so the most severe failure decides.
         let failures = |test: &FaultTest| {
@@ -137,11 +149,13 @@ impl FaultTest {
         self.loss.or(is_restart.then_some(ServerLoss { victim: Victim::Only, fate: Fate::Restarts }))
     }
 
-    /// Returns what happens to the one server that this test hits. A replaced primary is no restart.
+    /// Returns the fate of the one server that this test hits, or `None` if it is not such a test. A primary
+    /// that returns after it has been replaced does not count as a restart.
     pub(crate) fn fate(&self) -> Option<Fate> {
         let is_permanent =
-            matches!(self.scenario.faults_of(self.result.row.lock), [it] if it.lasts_ns.is_none());
-        self.loss().map(|it| it.fate).or((self.test == Test::Failover && is_permanent).then_some(Fate::Dies))
+            matches!(self.scenario.faults_of(self.result.row.lock), [fault] if fault.lasts_ns.is_none());
+        let dies_in_failover = self.test == Test::Failover && is_permanent;
+        self.loss().map(|loss| loss.fate).or(dies_in_failover.then_some(Fate::Dies))
     }
 
     /// Returns the claim about data safety under this fault.
@@ -152,7 +166,7 @@ impl FaultTest {
             Outcome::BadToken | Outcome::NoneSeen => Claim::NoneSeen,
             _ if self.endangers_data => Claim::NoneSeen,
             Outcome::Held => Claim::Withstands,
-            Outcome::Overlapped => match Basis::of(&judged(self)) {
+            Outcome::Overlapped => match Basis::of(&judged_result(self)) {
                 // Only the search made holders overlap. The data survived that.
                 Basis::NoAnomaly if is_fenced(self.result.row) => Claim::Withstands,
                 basis => basis.claim().max(Claim::NoneSeen),
@@ -160,30 +174,37 @@ impl FaultTest {
         }
     }
 
-    /// Returns a known weakness that these runs missed, and the scenario that shows it.
+    /// Returns the description of a known weakness that these runs missed, and the name of the scenario that
+    /// shows it. Returns `None` unless the outcome is [`Outcome::NoneSeen`].
     pub fn weak_spot(&self) -> Option<(&str, &str)> {
         let lock = self.result.row.lock;
-        // A weak spot lies in the servers' replication, so it also applies to other clients that use it in the same way.
-        let is_related = |it: &LockInfo| {
-            it.family == lock.family && it.profile().waits_for_replica == lock.profile().waits_for_replica
+        // A weak spot lies in the servers' replication, so it also applies to other clients that use it in
+        // the same way.
+        let is_related = |other: &LockInfo| {
+            other.family == lock.family
+                && other.profile().waits_for_replica == lock.profile().waits_for_replica
         };
-        let related = self.scenario.explanations.iter().filter(|(it, _)| is_related(it));
-        related
-            .filter(|_| self.outcome == Outcome::NoneSeen)
-            .find_map(|(_, why)| Some((&*why.reason, &**why.counterexample.as_ref()?.scenario.as_ref()?)))
+        let related = self.scenario.explanations.iter().filter(|(explained, _)| is_related(explained));
+        related.filter(|_| self.outcome == Outcome::NoneSeen).find_map(|(_, explanation)| {
+            let scenario = explanation.counterexample.as_ref()?.scenario.as_ref()?;
+            Some((&*explanation.reason, &**scenario))
+        })
     }
 
-    /// Returns `true` if this is a failover in which the server only restarts, because no replica is modelled.
+    /// Returns `true` if this is a failover in which the server only restarts, because no replica is
+    /// modelled.
     pub fn lacks_replica(&self) -> bool {
         self.lacks_replica
     }
 
-    /// Returns `true` if this is the form of the failover test in which a replica dies instead of the primary.
+    /// Returns `true` if this is the form of the failover test in which a replica dies instead of the
+    /// primary.
     pub fn hits_replica(&self) -> bool {
-        self.loss.is_some_and(|it| it.victim == Victim::Replica)
+        self.loss.is_some_and(|loss| loss.victim == Victim::Replica)
     }
 
-    /// Returns the outage of a failover in nanoseconds if it is only a lower bound, because a run ended too soon.
+    /// Returns the outage of a failover in nanoseconds if it is only a lower bound, because a run ended too
+    /// soon.
     pub fn cut_off_outage_ns(&self) -> Option<u64> {
         let longest = self.result.measure(Measure::OutageMaxMs)?;
         let is_cut_off = longest.is_lower_bound && !self.is_standstill;
@@ -203,8 +224,8 @@ impl FaultTest {
         self.result.tally(Count::DuplicateRuns).seeds
     }
 
-    /// Returns `true` if a search that finds `outcome` would change the verdict. A clean test is no better than
-    /// the worst form of its fault.
+    /// Returns `true` if a search that finds `outcome` would change the verdict. A clean test is no better
+    /// than the worst form of its fault.
     pub(crate) fn yields_to(&self, outcome: &Outcome) -> bool {
         match outcome {
             Outcome::Corrupted => self.outcome != Outcome::Corrupted,
@@ -226,12 +247,13 @@ impl FaultTest {
         }
     }
 
-    /// Accepts the scenario's explanation once a search has failed to refute it. An explanation covers only the
-    /// locks and libraries that it names, and not other server settings.
+    /// Accepts the scenario's explanation once a search has failed to refute it. An explanation covers only
+    /// the locks and libraries that it names, and not other server settings.
     pub(crate) fn record_clean_search(&mut self, design: &Design) {
         let lock = design.row().lock;
-        let is_explained = self.scenario.explanations.iter().any(|(it, why)| *it == lock && why.withstands);
-        let has_defaults = !lock.family.settings.iter().any(|it| design.sets(it.name));
+        let is_explained =
+            self.scenario.explanations.iter().any(|(explained, why)| *explained == lock && why.withstands);
+        let has_defaults = !lock.family.settings.iter().any(|setting| design.sets(setting.name));
         if self.outcome == Outcome::NoneSeen && is_explained && has_defaults {
             self.outcome = Outcome::Held;
         }
@@ -244,21 +266,25 @@ impl FaultTest {
     }
 }
 
+/// Returns `true` if a grant needs a replica's confirmation, and a failover leaves no replica to give it.
 fn needs_its_only_replica(design: &Design) -> bool {
     design.row().lock.profile().waits_for_replica && design.safeguards().is_exposed_to(Hazard::LastReplica)
 }
 
-/// Returns the index of the clock test's step of a later holder, if that alone never fired, because a stable leader rules
-/// out any handover.
+/// Returns the index of the fault that steps a holder's clock, if it is the only one of the clock test that
+/// never fired and the workload elects a leader. That fault aims at a later holder, and a stable leader never
+/// hands the lock over.
 fn step_without_handover(runs: &FaultTest) -> Option<usize> {
     let FaultTest { scenario, result, test, .. } = runs;
-    let [index] = Vec::from_iter(result.missing_faults())[..] else { return None };
+    let missing: Vec<_> = result.missing_faults().collect();
+    let [index] = missing[..] else { return None };
     let is_of_holder = is_client(&scenario.faults_of(result.row.lock)[index].target);
     (*test == Test::ClockStep && result.row.workload.elects_leader() && is_of_holder).then_some(index)
 }
 
-/// Returns the results without a fault that could not fire. Every other reason to doubt them remains.
-fn judged(runs: &FaultTest) -> Cow<'_, RowResult> {
+/// Returns the results without the fault that [`step_without_handover`] excuses, so that it does not make
+/// them inconclusive. Every other reason to doubt them remains.
+fn judged_result(runs: &FaultTest) -> Cow<'_, RowResult> {
     let mut result = Cow::Borrowed(&runs.result);
     if let Some(index) = step_without_handover(runs) {
         result.to_mut().faults.remove(index);
@@ -268,10 +294,10 @@ fn judged(runs: &FaultTest) -> Cow<'_, RowResult> {
 
 /// Judges a test. Unless `accepts_part`, one that has only a part of its fault does not count as passed.
 ///
-/// A failure is reported whatever else is wrong with the test. A clean result counts only once every reason to doubt
-/// it has been ruled out.
+/// A failure is reported whatever else is wrong with the test. A clean result counts only once every reason
+/// to doubt it has been ruled out.
 fn outcome(design: &Design, runs: &FaultTest, accepts_part: bool) -> Outcome {
-    let (test, scenario, result) = (runs.test, &runs.scenario, &*judged(runs));
+    let (test, scenario, result) = (runs.test, &runs.scenario, &*judged_result(runs));
     let lacks_handovers = step_without_handover(runs).is_some();
     let basis = Basis::of(result);
     let inconclusive = |reason: &str| Outcome::Inconclusive(reason.to_owned());
@@ -319,10 +345,12 @@ fn outcome(design: &Design, runs: &FaultTest, accepts_part: bool) -> Outcome {
 fn stalls(design: &Design, result: &RowResult) -> bool {
     // A short time limit also leaves work unfinished, but says nothing about the design.
     let never_starts = result.jobs == 0 && !design.sets("limit");
-    let outlives_lease = result.obstacles.keys().any(|it| matches!(it, Obstacle::WorkOutlivesLease { .. }));
+    let outlives_lease =
+        result.obstacles.keys().any(|obstacle| matches!(obstacle, Obstacle::WorkOutlivesLease { .. }));
     result.liveness() == Verdict::Fail || never_starts || outlives_lease
 }
 
+/// Explains why no client obtained the lock in a test.
 fn why_no_grant(design: &Design, test: Test) -> &'static str {
     if test == Test::Failover && needs_its_only_replica(design) {
         "no replica was left to confirm a grant, so no client obtained the lock. Add a second replica (redis_replicas=2)"

@@ -1,10 +1,11 @@
-//! The loss of one lock server, as the tests of the outage inject it.
+//! The loss of one lock server: which server it is, and whether it returns. `experiment::server_loss` injects
+//! each such loss, and a review reports the longest outage for each [`Fate`].
 
 use fencepost_models::base::aims::{NodeCount, NodeInfo};
 use fencepost_models::catalogue;
 use fencepost_models::client::lock::LockInfo;
 
-/// What happens to a server.
+/// The fate of a lost server.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Fate {
     /// It never returns.
@@ -13,14 +14,14 @@ pub enum Fate {
     Restarts,
 }
 
-/// The part that a server plays.
+/// The role of a lost server.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Victim {
     /// The lock has no other server.
     Only,
     /// A primary that a replica can replace.
     Primary,
-    /// Such a replica.
+    /// A replica that could replace the primary.
     Replica,
     /// Any other, such as a leader, a Sentinel or one of several equals.
     Other,
@@ -28,30 +29,33 @@ pub enum Victim {
     Helper,
 }
 
-/// The fault of a test.
+/// The fault of a test that loses one server.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct ServerLoss {
     /// The server.
     pub victim: Victim,
-    /// What happens to it.
+    /// Its fate.
     pub fate: Fate,
 }
 
 impl ServerLoss {
-    /// The loss that no lock can survive.
+    /// The death of a lock's only server, which no lock can survive.
     pub const TOTAL: ServerLoss = ServerLoss { victim: Victim::Only, fate: Fate::Dies };
 }
 
-/// Returns `true` if the model has one endpoint in place of a service's servers. A fault only silences that endpoint.
+/// Returns `true` if the model has one endpoint in place of a service's servers. A fault only silences that
+/// endpoint.
 pub(crate) fn hides_servers(lock: &LockInfo) -> bool {
     // A custom lock's server without a disk keeps its state in memory, and is a server like any other.
     catalogue::is_built_in(lock.family)
         && matches!(lock.family.aims.nodes, [NodeInfo { count: NodeCount::One, has_disk: false, .. }])
 }
 
-/// Returns the same client on servers with replicas, or else the nearest lock that has them.
+/// Returns this lock's client on servers with replicas, or else the nearest lock that has them. Returns
+/// `None` if the lock's profile names no replicated variant.
 pub fn replicated(lock: &'static LockInfo) -> Option<&'static LockInfo> {
     let nearest = catalogue::lock(lock.profile().replicated?)?;
-    let same_client = nearest.profile().deployment.and_then(|it| catalogue::place(lock, it.name));
+    let same_client =
+        nearest.profile().deployment.and_then(|deployment| catalogue::place(lock, deployment.name));
     Some(same_client.unwrap_or(nearest))
 }

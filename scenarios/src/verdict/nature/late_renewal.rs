@@ -1,6 +1,14 @@
-//! Recognises a session that expired although a renewal had just been acknowledged, because that renewal came too late.
+//! Recognises a session that expired although a renewal had just been acknowledged, because that renewal came
+//! too late.
 //!
 //! A ZooKeeper follower responds before it tells the leader, and a Consul leader while it commits the expiry.
+//! The checker sees an acknowledged renewal and then an early end, and blames the service. That is how these
+//! services work, so `nature` does not call it a defect. For a 10 s lease that expires at 20 s:
+//!
+//! ```text
+//! renewed at 9 s and 19.5 s        -> excused: the second renewal raced with the expiry
+//! renewed at 9 s, 15 s and 19.5 s  -> not excused: the service had the one at 15 s in good time
+//! ```
 
 use fencepost_checker::history::{End, EndCause, Entry, Event, F, Hold, Op};
 use fencepost_models::harness::config::RunConfig;
@@ -10,7 +18,8 @@ use crate::syntax::quantity::{SECOND, nanos};
 /// The longest time for which a follower keeps a renewal to itself.
 const REPORT_NS: i64 = SECOND;
 
-/// The tolerated error of a service's timer, as a divisor of the lease.
+/// The tolerated error of a service's timer, as a divisor of the lease. A lease that ends within its last
+/// 1 % has not ended early.
 const DRIFT_DIVISOR: u64 = 100;
 
 /// Returns `true` if one of the selected grants ended too early, and late renewals account for each that did.
@@ -18,28 +27,33 @@ pub(super) fn explains(config: &RunConfig, entries: &[Entry], is_selected: impl 
     if !config.lock.profile().acknowledges_late_renewals {
         return false;
     }
-    // A commit takes no longer than a request may.
+    // The race lasts while a follower keeps the renewal to itself, and then while the expiry is committed. A
+    // commit takes no longer than a request may.
     let window_ns = REPORT_NS.saturating_add(nanos(config.timeout)).unsigned_abs();
-    let early_ends = entries.iter().enumerate().filter_map(|(place, entry)| match entry.event {
+    // One item for each grant that ended early: `true` if a late renewal accounts for that.
+    let excuses = entries.iter().enumerate().filter_map(|(position, entry)| match entry.event {
         Event::End(End { cause: EndCause::Released | EndCause::Evicted, .. }) => None,
         Event::End(End { hold, cause, .. }) if is_selected(hold) => {
-            let (before, after) = entries.split_at(place);
+            // An end is early if a renewal before it should have prevented it, or if one after it was still
+            // acknowledged.
+            let (before, after) = entries.split_at(position);
             let renewed_ns = first_covering_ns(before, hold, entry.time_ns);
-            let times = Vec::from_iter(renewed_ns.into_iter().chain(last_acknowledged_ns(after, hold)));
-            let is_close = times.iter().all(|ns| ns.abs_diff(entry.time_ns) <= window_ns);
-            (!times.is_empty()).then_some(cause == EndCause::Expired && is_close)
+            let renewals_ns: Vec<_> =
+                renewed_ns.into_iter().chain(last_acknowledged_ns(after, hold)).collect();
+            let is_close = renewals_ns.iter().all(|ns| ns.abs_diff(entry.time_ns) <= window_ns);
+            (!renewals_ns.is_empty()).then_some(cause == EndCause::Expired && is_close)
         }
         _ => None,
     });
-    early_ends.reduce(|all, is_late| all && is_late) == Some(true)
+    excuses.reduce(|are_all_late, is_late| are_all_late && is_late) == Some(true)
 }
 
 /// Returns the time of the first grant or renewal of `hold` whose lease lasts beyond `end_ns`.
 fn first_covering_ns(entries: &[Entry], hold: Hold, end_ns: u64) -> Option<u64> {
     entries.iter().find_map(|entry| match &entry.event {
-        Event::Grant(it) | Event::Renew(it) if it.hold == hold => {
+        Event::Grant(tenure) | Event::Renew(tenure) if tenure.hold == hold => {
             let covers = |ttl_ns: u64| end_ns - entry.time_ns < ttl_ns - ttl_ns / DRIFT_DIVISOR;
-            it.ttl_ns.is_none_or(covers).then_some(entry.time_ns)
+            tenure.ttl_ns.is_none_or(covers).then_some(entry.time_ns)
         }
         _ => None,
     })
@@ -52,7 +66,8 @@ fn last_acknowledged_ns(entries: &[Entry], hold: Hold) -> Option<u64> {
         Event::Ok(op) if is_renewal(op) => Some(op.op),
         _ => None,
     })?;
-    entries.iter().find(|it| matches!(&it.event, Event::Invoke(op) if op.op == id)).map(|it| it.time_ns)
+    let invocation = entries.iter().find(|entry| matches!(&entry.event, Event::Invoke(op) if op.op == id))?;
+    Some(invocation.time_ns)
 }
 
 #[cfg(test)]
@@ -75,7 +90,7 @@ mod tests {
     fn is_explained(lock: &str, events: &[(u64, Event)], is_selected: fn(Hold) -> bool) -> bool {
         let (lock, workload) = (catalogue::lock(lock).unwrap(), catalogue::workload("ledger").unwrap());
         let entry = |(ms, event): &(u64, Event)| Entry { index: 0, time_ns: ms * MS, event: event.clone() };
-        let entries = Vec::from_iter(events.iter().map(entry));
+        let entries: Vec<_> = events.iter().map(entry).collect();
         explains(&RunConfig::new(0, lock, workload, FenceMode::Off), &entries, is_selected)
     }
 

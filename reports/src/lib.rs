@@ -1,10 +1,15 @@
-//! Renders scenario results, with one module per output format.
+//! Words and renders the results of scenarios, replays, reviews, hunts, diagnoses and audits.
+//!
+//! The verdicts come from `fencepost-scenarios`, and this crate puts them into words. A command builds a
+//! document of plain text, and one writer for each format renders it: terminal, Markdown, HTML or JUnit XML.
+//! The command line writes the files.
 //!
 //! - [`story`]: the narrative of one run, independent of the format;
 //! - [`cluster`]: the state of every node in one run, and their messages;
 //! - [`lesson`]: a run paired with the same seed under one change;
+//! - [`review`]: the content of a design review, for every format;
 //! - [`audit`]: the report card of a real lock library;
-//! - [`page`](mod@page): one HTML file for a design review;
+//! - [`page`](mod@page): self-contained HTML reports;
 //! - [`terminal`]: tables, verdicts and narratives for a terminal;
 //! - [`junit`](mod@junit) and [`github`]: a suite's outcome for CI systems;
 //! - [`perfetto`]: a run for trace viewers.

@@ -1,4 +1,15 @@
-//! Scenario files: schema, runner, suite.
+//! Experiments on simulated locks, the verdicts on their results, and tested advice.
+//!
+//! This crate decides what to run and what the results mean. `fencepost-models` simulates each run,
+//! `fencepost-checker` analyses its history, and `fencepost-reports` words the verdicts.
+//!
+//! - [`Scenario`] parses a scenario file, and [`builtin`] has those that ship with Fencepost.
+//! - [`runner`] runs a scenario's rows and seeds, and [`judge`] evaluates its expectations.
+//! - [`verdict`] decides what the counts mean, and [`trial`] tests a proposed fix on a failing seed.
+//! - [`review`] tests a team's design and searches for a fix, and [`hunt`] searches for failing schedules.
+//! - [`matrix`] rates the locks against each family of faults, and [`suite`] runs many files at once.
+//! - [`audit`] holds the results for a real lock library, which `fencepost-live` measures.
+//! - [`json`] and [`saved`] write results and runs for other programs and for replays.
 //!
 //! A [`Scenario`] lists locks, workloads, faults and expected results:
 //!
@@ -44,7 +55,8 @@
 //! # Ok::<(), Box<dyn std::error::Error>>(())
 //! ```
 
-// The layers, from the bottom: syntax, definition, file, execution, verdict, advice, experiment, failure, output, batch. The public paths are flat.
+// The layers, from the bottom: syntax, definition, file, execution, verdict, advice, experiment, failure,
+// output, batch. The public paths are flat.
 mod advice;
 mod batch;
 mod compat;
@@ -104,7 +116,8 @@ pub mod judge {
     pub use crate::verdict::requirement::{Requirement, RequirementError};
 }
 
-/// Tests a proposed fix by running a failing seed again with one change. A fix for one seed is evidence, not proof.
+/// Tests a proposed fix by running a failing seed again with one change. A fix for one seed is evidence, not
+/// proof.
 pub mod trial {
     pub use crate::file::change::Change;
     pub use crate::verdict::trial::{Baseline, Goal, Outcome};

@@ -282,7 +282,7 @@ fn a_lock_and_its_ledger_are_reported_together() {
     insta::assert_snapshot!(ran.stdout);
     let document: serde_json::Value = serde_json::from_slice(&fs::read(json).unwrap()).unwrap();
     jsonschema::validate(
-        &serde_json::from_str(include_str!("../../docs/check.schema.json")).unwrap(),
+        &serde_json::from_str(include_str!("../../docs/schemas/check.schema.json")).unwrap(),
         &document,
     )
     .unwrap();

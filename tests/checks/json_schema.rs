@@ -1,4 +1,4 @@
-//! Validates `--json` output against the schemas in `docs/`.
+//! Validates `--json` output against the schemas in `docs/schemas/`.
 
 #[path = "../../reports/tests/checks/audit/samples.rs"]
 mod audits;
@@ -52,10 +52,14 @@ pub fn assert_described(schema: &Value, mut document: Value, pointer: &str) {
     assert_eq!(errors(schema, &document), [expected]);
 }
 
-/// Reads a schema from `docs/`.
+fn read_from_docs(path: &str) -> Value {
+    let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("docs").join(path);
+    serde_json::from_slice(&fs::read(path).unwrap()).unwrap()
+}
+
+/// Reads a schema from `docs/schemas/`.
 pub fn published(file: &str) -> Value {
-    serde_json::from_slice(&fs::read(Path::new(env!("CARGO_MANIFEST_DIR")).join("docs").join(file)).unwrap())
-        .unwrap()
+    read_from_docs(&format!("schemas/{file}"))
 }
 
 pub fn scenario_schema() -> Value {
@@ -71,9 +75,33 @@ fn document() -> Value {
     serde_json::from_slice(&output.stdout).unwrap()
 }
 
+/// Releases had the schemas directly in `docs/`. Each of those files now refers to its successor, as do its definitions.
+#[test]
+fn the_released_paths_of_output_schemas_resolve() {
+    for name in "audit check diagnosis hunt job-audit matrix review scenario suite".split(' ') {
+        let file = format!("{name}.schema.json");
+        let (stub, schema) = (read_from_docs(&file), published(&file));
+        jsonschema::meta::validate(&stub).unwrap();
+        assert_eq!(stub["$schema"], schema["$schema"], "{file}");
+        assert_eq!(stub["$ref"], format!("schemas/{file}"));
+        for (key, definition) in stub["$defs"].as_object().into_iter().flatten() {
+            assert_eq!(definition["$ref"], format!("schemas/{file}#/$defs/{key}"));
+            assert!(schema["$defs"].get(key).is_some(), "{file} no longer defines {key}");
+        }
+    }
+}
+
+/// Editors read these through taplo, which cannot follow a relative `$ref`.
+#[test]
+fn the_released_paths_of_toml_schemas_hold_copies() {
+    for file in ["design.schema.json", "scenario-file.schema.json"] {
+        assert!(read_from_docs(file) == published(file), "copy docs/schemas/{file} to docs/");
+    }
+}
+
 #[test]
 fn the_hunt_schema_describes_a_hunt() {
-    let schema = serde_json::from_str(include_str!("../../docs/hunt.schema.json")).unwrap();
+    let schema = published("hunt.schema.json");
     let ran = fencepost(&["hunt", "--lock", "none", "--seeds", "10", "--json", "-"]);
     assert_described(&schema, serde_json::from_str(&ran.stdout).unwrap(), "/findings/0/counterexample");
 }
@@ -154,7 +182,7 @@ fn scenario_schema_accepts_the_output_and_rejects_mutations() {
 
 #[test]
 fn matrix_output_matches_its_schema() {
-    let schema: Value = serde_json::from_str(include_str!("../../docs/matrix.schema.json")).unwrap();
+    let schema = published("matrix.schema.json");
     let output = Command::new(env!("CARGO_BIN_EXE_fencepost"))
         .args(["matrix", "--lock", "redis", "--seeds", "1", "--json", "-"])
         .output()
@@ -193,7 +221,7 @@ fn slow_the_built_in_suite_matches_the_schema() {
 
 #[test]
 fn check_output_matches_its_schema() {
-    let schema: Value = serde_json::from_str(include_str!("../../docs/check.schema.json")).unwrap();
+    let schema = published("check.schema.json");
     let dir = scratch("check-schema");
     let acquired = |process: u8, ttl: &str| {
         let line = |kind: &str, time: u8| {

@@ -1,4 +1,4 @@
-//! An audit as JSON. `docs/audit.schema.json` describes the fields, which are added, never renamed or reused.
+//! An audit as JSON. `docs/schemas/audit.schema.json` describes the fields, which are added, never renamed or reused.
 
 use std::time::Duration;
 

@@ -1,4 +1,4 @@
-//! A diagnosis as JSON. `docs/diagnosis.schema.json` describes the fields, which are added, never renamed or reused.
+//! A diagnosis as JSON. `docs/schemas/diagnosis.schema.json` describes the fields, which are added, never renamed or reused.
 
 use fencepost_scenarios::internal::incident::{Effect, Fix, Misfit, Reproduction, Status, Suspect};
 use serde_json::{Value, json};

@@ -1,4 +1,4 @@
-//! A job's audit as JSON. `docs/job-audit.schema.json` describes the fields, which are added, never renamed or reused.
+//! A job's audit as JSON. `docs/schemas/job-audit.schema.json` describes the fields, which are added, never renamed or reused.
 
 use super::cause::anomaly_names;
 use super::fixes::{self, recipe};

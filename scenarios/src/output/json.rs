@@ -2,7 +2,7 @@
 //!
 //! Fields are added, never renamed or reused. The output contains no wall time or machine details: the same
 //! scenario and seeds give identical bytes at any thread count, except that `reproduce` names the program as it was
-//! started. Only a measurement on real servers differs from run to run. `docs/scenario.schema.json` describes the format.
+//! started. Only a measurement on real servers differs from run to run. `docs/schemas/scenario.schema.json` describes the format.
 
 use std::collections::BTreeMap;
 

@@ -1,4 +1,4 @@
-//! `docs/scenario-files.md` and `docs/scenario-file.schema.json` agree with the key tables.
+//! `docs/scenario-files.md` and `docs/schemas/scenario-file.schema.json` agree with the key tables.
 //!
 //! `FENCEPOST_WRITE_DOCS=1 cargo test -p fencepost-scenarios reference` regenerates them.
 
@@ -59,7 +59,10 @@ fn the_page_lists_every_key_alias() {
 #[test]
 fn the_schema_matches_the_tables() {
     let text = serde_json::to_string_pretty(&schema::schema()).unwrap();
-    check("scenario-file.schema.json", &format!("{text}\n"));
+    // The second path is the released one. It holds a copy, because taplo cannot follow a relative `$ref`.
+    for path in ["schemas/scenario-file.schema.json", "scenario-file.schema.json"] {
+        check(path, &format!("{text}\n"));
+    }
 }
 
 /// Returns the examples in the page that are complete files.

@@ -1,4 +1,4 @@
-//! The result of a hunt, which is also its checkpoint. `docs/hunt.schema.json` describes the JSON form, in which
+//! The result of a hunt, which is also its checkpoint. `docs/schemas/hunt.schema.json` describes the JSON form, in which
 //! fields are added, never renamed or reused.
 
 use std::collections::BTreeMap;

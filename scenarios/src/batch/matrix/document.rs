@@ -1,4 +1,4 @@
-//! The matrix as JSON, schema 1. Fields are added, never renamed or reused. `docs/matrix.schema.json` describes it.
+//! The matrix as JSON, schema 1. Fields are added, never renamed or reused. `docs/schemas/matrix.schema.json` describes it.
 
 use serde::Serialize;
 

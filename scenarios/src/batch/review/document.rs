@@ -1,4 +1,4 @@
-//! A review as JSON. `docs/review.schema.json` describes the fields, which are added, never renamed or reused.
+//! A review as JSON. `docs/schemas/review.schema.json` describes the fields, which are added, never renamed or reused.
 
 use fencepost_models::catalogue::behaviour::Mistake;
 use serde::{Serialize, Serializer};

@@ -1,5 +1,5 @@
 //! The results of a suite as JSON, schema 1. Its rules are those of [`crate::json`];
-//! `docs/suite.schema.json` describes it.
+//! `docs/schemas/suite.schema.json` describes it.
 
 use fencepost_models::catalogue;
 use fencepost_sim::EngineKind;

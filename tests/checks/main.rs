@@ -31,6 +31,7 @@ mod matrix;
 mod outages;
 mod output_files;
 mod overview;
+mod pages;
 mod pauses;
 mod readme;
 mod regressions;

@@ -1,15 +1,15 @@
-//! Runs the commands in README and the guide, and checks the documentation's sample output, timeline and links.
+//! Runs the commands in README and the manual, and checks their sample output and the guide's timeline.
 //!
 //! `UPDATE_README=1` rewrites the output. CONTRIBUTING.md describes the markup.
 
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::process::Command;
 use std::sync::Mutex;
 use std::{env, fs};
 
 use crate::support::{Ran, fencepost, names_in, scratch, shell};
 
-const ROOT: &str = env!("CARGO_MANIFEST_DIR");
+pub const ROOT: &str = env!("CARGO_MANIFEST_DIR");
 const README: &str = include_str!("../../README.md");
 const MARK: &str = "<!-- output of: ";
 const BLOCK_START: &str = " -->\n```text\n";
@@ -61,6 +61,7 @@ impl Example {
         }
     }
 
+    /// Returns the command's output, or its error message if it is expected to exit with 2.
     fn run(&self, dir: &Path) -> String {
         // The program suggests `cargo run` in its output only if it starts in the checkout, by its path.
         let ran = match self.line.strip_prefix(CARGO_RUN) {
@@ -68,14 +69,28 @@ impl Example {
             None => Ran::of(shell(&self.line).current_dir(dir).output().unwrap()),
         };
         assert_eq!(ran.code, self.code, "{}\n{}{}", self.line, ran.stdout, ran.stderr);
-        ran.stdout
+        if self.code == 2 { ran.stderr } else { ran.stdout }
     }
 }
 
-/// Returns the lines of a page's `sh` blocks and its inline `fencepost` commands, in order. A line states an exit code
-/// other than 0 in a comment.
+fn one_line(command: &str) -> String {
+    Vec::from_iter(command.split_whitespace()).join(" ")
+}
+
+/// Returns the lines of an `sh` block. A line states an exit code other than 0 in a comment.
+fn commands(script: &str) -> Vec<Example> {
+    let mut commands = Vec::new();
+    for line in script.replace("\\\n", "").lines() {
+        let (command, comment) = line.split_once(" # ").unwrap_or((line, ""));
+        let code = comment.strip_prefix("exits with ").map_or(0, |code| code.parse().unwrap());
+        commands.push(Example { line: one_line(command), code });
+    }
+    commands.retain(|command| !SETUP.iter().any(|setup| command.line.starts_with(setup)));
+    commands
+}
+
+/// Returns the lines of a page's `sh` blocks and its inline `fencepost` commands, in order.
 fn examples(text: &str) -> Vec<Example> {
-    let one_line = |command: &str| Vec::from_iter(command.split_whitespace()).join(" ");
     let mut examples = Vec::new();
     for (index, part) in text.split("```").enumerate() {
         if index % 2 == 0 {
@@ -84,11 +99,7 @@ fn examples(text: &str) -> Vec<Example> {
                 examples.push(Example { code: 0, line });
             }
         } else if let Some(script) = part.strip_prefix("sh\n") {
-            for line in script.replace("\\\n", "").lines() {
-                let (command, comment) = line.split_once(" # ").unwrap_or((line, ""));
-                let code = comment.strip_prefix("exits with ").map_or(0, |code| code.parse().unwrap());
-                examples.push(Example { line: one_line(command), code });
-            }
+            examples.extend(commands(script));
         } else {
             assert!(
                 part.starts_with("text\n") || !part.contains("fencepost "),
@@ -96,7 +107,6 @@ fn examples(text: &str) -> Vec<Example> {
             );
         }
     }
-    examples.retain(|example| !SETUP.iter().any(|setup| example.line.starts_with(setup)));
     examples
 }
 
@@ -155,7 +165,7 @@ fn blocks(text: &str) -> Vec<Block<'_>> {
     blocks
 }
 
-fn read(page: impl AsRef<Path>) -> String {
+pub fn read(page: impl AsRef<Path>) -> String {
     let _guard = PAGES.lock().unwrap();
     fs::read_to_string(Path::new(ROOT).join(page)).expect("the page is there")
 }
@@ -164,35 +174,74 @@ fn printed(arguments: &str) -> String {
     Example { line: format!("{CARGO_RUN}{arguments}"), code: 0 }.run(Path::new(ROOT))
 }
 
-/// Runs one tier of the commands in README and the guide. Each page starts in a directory with only `examples/`.
+/// Returns each `sh` block up to its last command whose output is shown. The rest of a reference page is not run,
+/// because it holds synopses and placeholders.
+fn samples(text: &str) -> Vec<Vec<Example>> {
+    let blocks = blocks(text);
+    let has_block = |example: &Example| blocks.iter().any(|block| block.arguments == example.arguments());
+    let mut samples = Vec::new();
+    for script in text.split("```").skip(1).step_by(2).filter_map(|part| part.strip_prefix("sh\n")) {
+        let mut sample = commands(script);
+        if let Some(last) = sample.iter().rposition(has_block) {
+            sample.truncate(last + 1);
+            samples.push(sample);
+        }
+    }
+    samples
+}
+
+fn assert_commands_are_shown(page: &str, text: &str, examples: &[&Example]) {
+    for block in blocks(text) {
+        let is_shown = examples.iter().any(|example| example.arguments() == block.arguments);
+        assert!(is_shown, "{page} does not show the command `{}`", block.arguments);
+    }
+}
+
+/// Runs a page's commands in a new directory with only `examples/`, and checks the blocks that show their output.
+fn run_page(page: &str, text: &str, examples: &[&Example], tier: Tier) {
+    if examples.is_empty() {
+        return;
+    }
+    let dir = scratch(&format!("readme-{}-{}", tier as u8, page.replace('/', "-")));
+    let copied = Command::new("cp").arg("-R").arg(Path::new(ROOT).join("examples")).arg(&dir).status();
+    assert!(copied.unwrap().success());
+    let blocks = blocks(text);
+    for example in examples {
+        let output = example.run(&dir);
+        for block in blocks.iter().filter(|block| block.arguments == example.arguments()) {
+            block.check(page, &output, tier);
+        }
+    }
+}
+
+/// Runs one tier of the commands in README and the guide.
 fn run_examples(tier: Tier) {
     let guide = names_in(&Path::new(ROOT).join("docs/guide"));
     let mut count = 0;
     for page in guide.iter().map(|name| format!("docs/guide/{name}")).chain(["README.md".to_owned()]) {
         let text = read(&page);
-        let (examples, blocks) = (examples(&text), blocks(&text));
-        assert_eq!(blocks.len(), text.matches("```text").count(), "{page}: a text block has no mark");
-        for block in &blocks {
-            let is_shown = examples.iter().any(|example| example.arguments() == block.arguments);
-            assert!(is_shown, "{page} does not show the command `{}`", block.arguments);
-        }
-        let dir = scratch(&format!("readme-{}", tier as u8));
-        assert!(
-            Command::new("cp")
-                .arg("-R")
-                .arg(Path::new(ROOT).join("examples"))
-                .arg(&dir)
-                .status()
-                .unwrap()
-                .success()
-        );
-        for example in examples.iter().filter(|example| example.tier(&page) == tier) {
-            let output = example.run(&dir);
-            for block in blocks.iter().filter(|block| block.arguments == example.arguments()) {
-                block.check(&page, &output, tier);
-            }
-            count += 1;
-        }
+        assert_eq!(blocks(&text).len(), text.matches("```text").count(), "{page}: a text block has no mark");
+        let examples = examples(&text);
+        assert_commands_are_shown(&page, &text, &Vec::from_iter(&examples));
+        let due = Vec::from_iter(examples.iter().filter(|example| example.tier(&page) == tier));
+        run_page(&page, &text, &due, tier);
+        count += due.len();
+    }
+    assert!(count > 0);
+}
+
+/// Runs one tier of the samples on the reference pages. The last command of a sample decides its tier.
+fn run_samples(tier: Tier) {
+    let names = names_in(&Path::new(ROOT).join("docs"));
+    let mut count = 0;
+    for page in names.iter().filter(|name| name.ends_with(".md")).map(|name| format!("docs/{name}")) {
+        let text = read(&page);
+        let samples = samples(&text);
+        assert_commands_are_shown(&page, &text, &Vec::from_iter(samples.iter().flatten()));
+        let due = samples.iter().filter(|sample| sample.last().is_some_and(|it| it.tier(&page) == tier));
+        let due = Vec::from_iter(due.flatten());
+        run_page(&page, &text, &due, tier);
+        count += due.len();
     }
     assert!(count > 0);
 }
@@ -221,11 +270,25 @@ fn real_commands_print_what_is_shown() {
 }
 
 #[test]
-fn reference_shows_what_the_program_prints() {
-    let page = "docs/matrix.md";
-    let text = read(page);
-    assert_eq!(blocks(&text).len(), 1);
-    blocks(&text).iter().for_each(|block| block.check(page, &printed(block.arguments), Tier::Quick));
+#[ignore = "slow: cargo test-slow runs it"]
+fn slow_the_reference_shows_what_the_program_prints() {
+    run_samples(Tier::Slow);
+}
+
+#[test]
+#[ignore = "needs Redis, PostgreSQL, redis-py and psycopg"]
+fn real_commands_in_the_reference_print_what_is_shown() {
+    run_samples(Tier::RealServers);
+}
+
+#[test]
+fn a_sample_is_a_block_up_to_its_marked_command() {
+    let text = "```sh\nfencepost review FILE\n```\n\
+        ```sh\ntouch a\nfencepost check a  # exits with 2\nfencepost check FILE\n```\n\
+        <!-- output of: check a | head -n 1 -->\n```text\nerror\n```\n";
+    let expected = [("touch a", 0), ("fencepost check a", 2)];
+    let expected = expected.map(|(line, code)| Example { line: line.to_owned(), code });
+    assert_eq!(samples(text), vec![Vec::from(expected)]);
 }
 
 #[test]
@@ -240,68 +303,6 @@ fn readme_begins_with_the_command_and_the_tests() {
     let first_screen: Vec<&str> = README.lines().take(20).collect();
     assert!(first_screen.iter().any(|line| line.starts_with("cargo run -- scenario gc-pause")));
     assert!(first_screen.iter().any(|line| line.starts_with("cargo test --workspace")));
-}
-
-/// Returns the anchors of a page's headings.
-fn anchors(page: &str) -> Vec<String> {
-    let headings = page.lines().filter_map(|line| line.strip_prefix('#'));
-    let anchor = |heading: &str| {
-        let kept = |c: &char| c.is_alphanumeric() || matches!(c, ' ' | '-' | '_');
-        let text: String = heading.trim_start_matches('#').trim().chars().filter(kept).collect();
-        text.to_lowercase().replace(' ', "-")
-    };
-    headings.map(anchor).collect()
-}
-
-fn pages_in(dir: &Path) -> Vec<PathBuf> {
-    names_in(dir).iter().filter(|name| name.ends_with(".md")).map(|name| dir.join(name)).collect()
-}
-
-fn pages_below(dir: &Path) -> Vec<PathBuf> {
-    let subdirectories = names_in(dir).into_iter().map(|name| dir.join(name)).filter(|path| path.is_dir());
-    subdirectories.flat_map(|path| pages_below(&path)).chain(pages_in(dir)).collect()
-}
-
-/// mdBook silently omits a page that its summary does not list.
-#[test]
-fn the_book_lists_every_page() {
-    let (docs, summary) = (Path::new(ROOT).join("docs"), read("docs/SUMMARY.md"));
-    for path in pages_below(&docs).iter().filter(|path| !path.ends_with("SUMMARY.md")) {
-        let page = path.strip_prefix(&docs).unwrap().display();
-        assert!(summary.contains(&format!("]({page})")), "add {page} to docs/SUMMARY.md");
-    }
-}
-
-#[test]
-fn links_between_documents_resolve() {
-    let root = Path::new(ROOT);
-    let mut seen = 0;
-    for path in [pages_in(root), pages_below(&root.join("docs"))].concat() {
-        let page = path.display();
-        let text = read(&path);
-        for link in text.split("](").skip(1).filter_map(|rest| rest.split(')').next()) {
-            if link.starts_with("http") {
-                continue;
-            }
-            let (file, anchor) = link.split_once('#').unwrap_or((link, ""));
-            let target = if file.is_empty() { path.clone() } else { path.with_file_name("").join(file) };
-            assert!(target.exists(), "{page}: {link}");
-            if !anchor.is_empty() {
-                let target = read(&target);
-                assert!(anchors(&target).iter().any(|it| it == anchor), "{page}: {link}");
-            }
-            seen += 1;
-        }
-    }
-    assert!(seen >= 10, "{seen}");
-}
-
-/// Messages of the program, and of its releases, send users to these pages.
-#[test]
-fn the_pages_that_the_program_names_exist() {
-    for page in "adapters custom-locks jobs libraries storage validation which-lock".split(' ') {
-        assert!(read(format!("docs/{page}.md")).starts_with("# "), "{page}");
-    }
 }
 
 #[test]

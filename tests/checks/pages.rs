@@ -66,3 +66,10 @@ fn the_pages_that_the_program_names_exist() {
         assert!(read(format!("docs/{page}.md")).starts_with("# "), "{page}");
     }
 }
+
+/// The page shows the output of this file.
+#[test]
+fn the_page_on_scenario_files_quotes_its_example() {
+    let block = format!("```toml\n{}```", read("examples/restart.toml"));
+    assert!(read("docs/scenario-files.md").contains(&block), "copy examples/restart.toml into the page");
+}

@@ -35,7 +35,8 @@ fn locks_exist_and_parameter_values_are_valid() {
 
 #[test]
 fn commands_succeed() {
-    let block = PAGE.split("```sh\n").nth(1).and_then(|rest| rest.split("```").next()).unwrap();
+    let mut blocks = PAGE.split("```").filter_map(|part| part.strip_prefix("sh\n"));
+    let block = blocks.find(|block| block.starts_with("fencepost scenario ")).unwrap();
     for line in block.lines() {
         let command = line.split(['>', '#']).next().unwrap();
         let arguments: Vec<&str> = command.split_whitespace().skip(1).collect();

@@ -338,6 +338,23 @@ fn monitor(commands: &[(u32, &str, &str)]) -> Report {
 }
 
 #[test]
+fn a_flush_frees_only_the_locks_of_its_own_database() {
+    for (flush, double_holders) in
+        [(r#"[1 c:1] "FLUSHDB""#, 0), (r#"[2 c:1] "FLUSHDB""#, 1), (r#"[1 c:1] "FLUSHALL""#, 1)]
+    {
+        let commands = [
+            r#"[2 a:1] "SET" "k" "a" "NX" "EX" "30""#,
+            flush,
+            r#"[2 b:1] "SET" "k" "b" "NX" "EX" "30""#,
+            r#"[2 a:1] "DEL" "k""#,
+        ];
+        let line = |(command, second): (&&str, u32)| format!("{second}.000000 {command}\n");
+        let log: String = commands.iter().zip(1_741_078_800..).map(line).collect();
+        assert_eq!(report(log).double_holders(), double_holders, "{flush}");
+    }
+}
+
+#[test]
 fn a_conditional_expire_applies_only_if_its_condition_holds() {
     for (condition, grants) in [("GT", 1), ("NX", 1), ("LT", 2), ("XX", 2)] {
         let expire = format!("PEXPIRE k 100 {condition}");

@@ -79,6 +79,8 @@ impl Claim {
 /// The replayed state of one key. The indices refer to `claims`.
 #[derive(Default)]
 struct Key {
+    /// The number of its database, once it has a claim.
+    database: String,
     claims: Vec<Claim>,
     /// The latest claim with each value, and the latest unreleased grant on each connection.
     by_value: FxHashMap<String, usize>,
@@ -153,7 +155,11 @@ impl Keys {
                     }
                 }
             }
-            "flushall" | "flushdb" => self.keys.values_mut().for_each(|key| key.holder = None),
+            "flushall" | "flushdb" => {
+                let is_flushed =
+                    |key: &&mut Key| command.word(0) == "flushall" || key.database == command.database;
+                self.keys.values_mut().filter(is_flushed).for_each(|key| key.holder = None);
+            }
             _ if !is_tracked => {}
             "expire" | "pexpire" | "expireat" | "pexpireat" | "persist" => {
                 if self.keys[&name].seems_refused(origin) {
@@ -302,6 +308,7 @@ impl Key {
 
     /// Adds a claim that is not granted, and returns its index.
     fn add(&mut self, origin: &Command, value: &str, is_guess: bool) -> usize {
+        self.database.clone_from(&origin.database);
         self.by_value.insert(value.to_owned(), self.claims.len());
         let (line, time_us, client, value) =
             (origin.line, origin.time_us, origin.client.clone(), value.to_owned());

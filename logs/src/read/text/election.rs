@@ -31,7 +31,7 @@ pub(super) enum Step {
     Attempt,
     Acquire,
     Renew,
-    /// ShedLock has finished a task. client-go has no such message.
+    /// The holder has released its lock, as ShedLock does after a task. client-go has no such message.
     Release,
     /// A renewal has failed for good.
     Fail,

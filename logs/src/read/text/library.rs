@@ -93,10 +93,10 @@ impl<'l> Message<'l> {
         MESSAGES.iter().copied().chain(aftermaths).chain(stops).find_map(|(library, before, after, step)| {
             let at = lower.find(before)?;
             let rest = &text[at + before.len()..];
-            let lock = if library == Library::ShedLock {
-                Some(rest.split_once(after).map(|(name, _)| name)?)
-            } else {
+            let lock = if library == Library::ClientGo {
                 lease(rest)
+            } else {
+                Some(rest.split_once(after).map(|(name, _)| name)?)
             };
             Some(Message { library, step, header: &text[..at], tail: rest, lock })
         })
@@ -379,7 +379,9 @@ fn is_other_lock(library: Library, line: &Line<'_>) -> bool {
         // A program that becomes the leader says so in its own words too.
         Library::ClientGo => &["leader", "leading", "feature gate"],
         // Logback abbreviates `net.javacrumbs.shedlock`.
-        _ => &["shedlock", "n.j.s."],
+        Library::ShedLock => &["shedlock", "n.j.s."],
+        // `monitor` reads these logs.
+        Library::Redis => &[],
     };
     let text = line.frame.text.to_ascii_lowercase();
     // The name of a lease includes its namespace.

@@ -129,6 +129,9 @@ impl<'a> Observation<'a> {
     /// Returns the meaning of a reading, and its causes. The second observation divides those that were reproduced.
     fn lines(&self, reading: &Reading) -> Vec<String> {
         let heading = |suspect: &Suspect| match (&suspect.status, &reading.details(suspect)[..]) {
+            (Status::Reproduced(run), _) if run.has_overlap && reading.answers == [Answer::InTurn] => {
+                "Not reproduced"
+            }
             (Status::Reproduced(_), [Some(Detail::OwnerGone)]) => "Reproduced, if its owner is gone",
             (Status::Reproduced(_), [Some(Detail::OwnerAlive)]) => "Reproduced, if its owner is alive",
             (Status::Reproduced(_), [Some(Detail::FirstLost)]) => {

@@ -195,6 +195,11 @@ impl Failure {
         if has_stopped && signs.iter().any(|sign| sign.detail == Some(Detail::FirstLost)) {
             signs.push(Sign { answer: Answer::InTurn, detail: None });
         }
+        // A cause that usually lets the runs take turns can also make them overlap, if the lease is shorter than the job.
+        let is_only_in_turn = signs.iter().all(|sign| sign.answer == Answer::InTurn);
+        if !symptom.is_outage() && is_only_in_turn && run.is_some_and(|run| run.has_overlap) {
+            signs.push(Sign { answer: Answer::Overlapped, detail: None });
+        }
         distinct(signs)
     }
 }

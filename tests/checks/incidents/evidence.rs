@@ -19,6 +19,17 @@ fn cause<'d>(document: &'d Value, name: &str) -> &'d Value {
 }
 
 #[test]
+fn a_cause_is_listed_under_the_answer_that_its_run_gave() {
+    let flags = "--library redis-py --set lease=10s --set work=15s..25s --symptom ran-twice --apart 12s";
+    assert_eq!(answers(&diagnosis(flags), "late-node"), ["overlapped", "in-turn"]);
+    let text = unwrapped(&review(flags).stdout);
+    assert!(
+        text.contains("after the first had ended: Not reproduced: a node that starts the job late"),
+        "{text}"
+    );
+}
+
+#[test]
 fn each_cause_stands_under_the_answer_that_it_gives_on_this_lock() {
     for (flags, expected) in [
         (

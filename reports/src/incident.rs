@@ -98,6 +98,9 @@ impl IncidentReport<'_> {
                 "The diagnosis was interrupted, so causes are missing.".to_owned()
             }
             _ if possible.is_empty() => "Check the settings that you gave, and look again.".to_owned(),
+            0 if self.seen.is_some() => {
+                "The simulation reproduced none of them, but each is possible.".to_owned()
+            }
             0 => format!(
                 "The simulation reproduced none of {among}. Check the settings and the timing that you gave."
             ),

@@ -86,7 +86,9 @@ static REPEATS: &[&Failure] = &[
     &calls::EARLY_RELEASE,
     &ownership::FOREIGN_RELEASE,
     &ownership::NON_ATOMIC_ACQUIRE,
+    &ownership::ASSUMED_GRANT,
     &ownership::REENTRY,
+    &ownership::TAKEOVER,
     &unobtained::STALE_CACHE,
 ];
 

@@ -59,10 +59,10 @@ impl CauseText<'_> {
         let mut sentences = vec![self.filled(self.wording().explanation)];
         if let Some(run) = self.suspect.run() {
             sentences.extend(self.suspect.is_design().then(|| self.design_flaw(run)).into_iter().flatten());
-            sentences.extend(
-                run.is_mid_operation
-                    .then(|| "It takes a stop between two requests of one lock operation.".to_owned()),
-            );
+            sentences.extend(run.is_mid_operation.then(|| {
+                "The client must stop in the middle of an acquire, a renewal or a release.".to_owned()
+            }));
+            sentences.extend(self.longer_job(run));
             sentences.extend(self.is_outage().then(|| self.outage(run)));
         }
         sentences.join(" ")
@@ -121,7 +121,10 @@ impl CauseText<'_> {
     fn filled(&self, text: &str) -> String {
         let Diagnosis { design, lease_ns, .. } = self.diagnosis;
         let lease = match lease_ns {
-            0 => "the server's idle timeout".to_owned(),
+            0 => match changes::idle_timeouts(design.row().lock) {
+                Some(names) => format!("the server's idle timeout ({names})"),
+                None => "the server's idle timeout".to_owned(),
+            },
             ns => format!("the lease of {}", exact(*ns as i64)),
         };
         let timer = match design.renews() && *lease_ns > 0 {
@@ -153,6 +156,15 @@ impl CauseText<'_> {
         let chain = is_freed
             .then(|| "The late holder's release then frees the next holder's lock for a third.".to_owned());
         [mechanism.or(busy), chain, needs("It", &run.settings)].into_iter().flatten().collect()
+    }
+
+    /// Says so if the run needed a longer job than the team has given.
+    fn longer_job(&self, run: &Reproduction) -> Option<String> {
+        let design = &self.diagnosis.design;
+        let given_ns = design.parameters().work().high;
+        let is_longer =
+            design.sets("work") && run.scenario.parameters_of(run.row.lock).work().high > given_ns;
+        is_longer.then(|| format!("That takes a job of more than the {} that you gave.", exact(given_ns)))
     }
 
     /// States the length of a reproduced outage.

@@ -20,9 +20,9 @@ use crate::failure::Failure;
 use crate::failure::trace::{Answer, Sign};
 use crate::file::change::Change;
 use crate::syntax::quantity::nanos;
-use crate::verdict::Case;
 use crate::verdict::incident::{Leeway, Misfit, Plausibility, Sighting, Timing, ordinary_wait_ns};
 use crate::verdict::trial::Baseline;
+use crate::verdict::{Case, Cause};
 
 /// The runs of each form of a cause, of its control and of each change.
 const SEEDS: u64 = 6;
@@ -38,8 +38,8 @@ pub struct Diagnosis {
     pub incident: Incident,
     /// The lease that the service grants, in nanoseconds. Zero if the lock has none.
     pub lease_ns: u64,
-    /// The causes that the design leaves room for. Those that reproduce the incident come first, and those that are not
-    /// simulated last. Among these, the most ordinary comes first.
+    /// The causes that the design leaves room for. Those that reproduce the incident come first, then those that are not
+    /// simulated, and then the rest. Among these, the most ordinary comes first.
     pub suspects: Vec<Suspect>,
     /// The number of runs of each experiment.
     pub seeds: u64,
@@ -272,6 +272,13 @@ impl Investigator {
         let mut proposal =
             candidates(&case, finding, timing, (self.stage.incident.symptom, sighting), design);
         proposal.changes.retain(|change| !failure.has_stand_in || matches!(change, Change::Fence(_)));
+        // A late node only stands in for the phase of a schedule that has no common instant.
+        if self.stage.has_own_phases()
+            && failure.is_design()
+            && matches!(proposal.mechanism, Some(Cause::RepeatedTick { .. }))
+        {
+            proposal.mechanism = Some(Cause::UnalignedSchedule);
+        }
         let mut fixes = Vec::new();
         for change in proposal.changes {
             let changed = change.apply(scenario, form.row).filter(|(it, row)| it.conflict(*row).is_none());

@@ -107,10 +107,13 @@ impl Stage {
         let profile = self.profile();
         // A flawed client can free or keep a lock in ways that its lease does not limit.
         let is_sound = profile.corrected.is_none() && config.request_policy().owner != OwnerScope::Shared;
+        // The modelled server's limit on a lease, such as ZooKeeper's `maxSessionTimeout`, is only an assumption.
+        let is_capped = nanos(self.probe.lease) < parameters.lease().low;
         // A dead holder's lease does not end the outage if its row stays locked, if no waiter stays long enough to time it, or
         // if the next attempt is far off.
         let can_outlast_lease = self.is_outage()
-            && (design.has_lease_row()
+            && (is_capped
+                || design.has_lease_row()
                 || profile.is_timed_by_waiters
                 || self.incident.assumes_schedule(design));
         let is_bounded = design.sets("lease") && is_sound && !can_outlast_lease;

@@ -59,8 +59,9 @@ pub(crate) enum Plausibility {
     Unusual,
     /// The cause needs a fault in the middle of an operation on the lock.
     Rare,
-    NotReproduced,
+    /// Nothing speaks for it or against it. Many reported incidents have such a cause.
     NotSimulated,
+    NotReproduced,
 }
 
 /// The way in which the timing of a cause depends on the lease.
@@ -219,6 +220,7 @@ impl Sighting {
         // A reported time can be a tenth too short, and a waiter that polls can come well after the expiry.
         let is_at_expiry = |ns: u64| (expiry_ns - expiry_ns / 10..=expiry_ns + expiry_ns / 2).contains(&ns);
         let is_released = incident.symptom == Symptom::RanTwice && self.from_ns < expiry_ns - expiry_ns / 10;
+        let needed_job_ns = incident.apart_ns.map_or(self.from_ns, i64::unsigned_abs);
         let is_brief = self.to_ns.is_some_and(|ns| ns < BRIEF_NS);
         match (incident.apart_ns.map(i64::unsigned_abs), incident.stuck_ns) {
             // A holder that dies within a millisecond's window is rarer than any cause that fits at any instant.
@@ -237,7 +239,7 @@ impl Sighting {
                 Plausibility::Unusual
             }
             // A job that takes several times as long as the team's longest is not ordinary.
-            (Some(ns), _) if timing == Timing::Overrun && work_ns.is_some_and(|work| ns / 3 > work) => {
+            _ if timing == Timing::Overrun && work_ns.is_some_and(|work| needed_job_ns / 3 > work) => {
                 Plausibility::Unusual
             }
             _ if self.is_too_long_for(incident) => Plausibility::Unusual,

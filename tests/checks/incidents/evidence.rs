@@ -19,6 +19,37 @@ fn cause<'d>(document: &'d Value, name: &str) -> &'d Value {
 }
 
 #[test]
+fn a_limit_of_the_simulated_server_rules_nothing_out() {
+    let ruled_out = |timeout_ms: u32| {
+        let flags =
+            format!("--library curator --set sessionTimeoutMs={timeout_ms} --symptom stuck --stuck-for 110s");
+        names(&diagnosis(&flags), "ruled_out").contains(&"host-dies")
+    };
+    assert_eq!([10_000, 120_000].map(ruled_out), [true, false]);
+}
+
+#[test]
+fn an_interval_stays_a_cause_although_the_lock_is_kept_for_most_of_it() {
+    let flags = "--library shedlock-jdbc --set lockAtMostFor=57s --set lockAtLeastFor=57s --set fixedRate=60000 \
+                 --set work=2s --symptom ran-twice";
+    for timing in ["", " --apart 58s"] {
+        let text = unwrapped(&review(&format!("{flags}{timing} --seen in-turn")).stdout).to_lowercase();
+        assert!(
+            text.contains("a schedule that counts from") && !text.contains("starts the job late"),
+            "{text}"
+        );
+    }
+}
+
+#[test]
+fn a_job_far_longer_than_the_given_one_is_named_as_such_and_does_not_lead() {
+    let document = diagnosis("--library redis-py --set lease=1min --set work=2s --symptom two-holders");
+    assert_ne!(names(&document, "causes")[0], "long-job");
+    let text = unwrapped(&cause(&document, "long-job").to_string());
+    assert!(text.contains("a job of more than the 2 s that you gave"), "{text}");
+}
+
+#[test]
 fn a_cause_is_listed_under_the_answer_that_its_run_gave() {
     let flags = "--library redis-py --set lease=10s --set work=15s..25s --symptom ran-twice --apart 12s";
     assert_eq!(answers(&diagnosis(flags), "late-node"), ["overlapped", "in-turn"]);

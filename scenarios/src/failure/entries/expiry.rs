@@ -85,8 +85,8 @@ pub(in crate::failure) static NOT_RENEWED: Failure = Failure {
 
 pub(in crate::failure) static WRONG_LEASE: Failure = Failure {
     title: "a lease that is not the one you set",
-    evidence: "Just after a grant, the command above shows an expiry that you do not expect. Look for seconds that are read \
-               as milliseconds or the reverse, an ignored setting, a wrong time zone, or a limit of the server.",
+    evidence: "Just after a grant, the lock's expiry or its session's timeout is not what you expect. Look for seconds that \
+               are read as milliseconds or the reverse, an ignored setting, a wrong time zone, or a limit of the server.",
     traces: &[Trace::LostLock, Trace::State(LockState::Expiring)],
     applies: |stage| stage.profile().lifetime.has_lease(),
     ..Failure::new(

@@ -188,7 +188,8 @@ pub(in crate::failure) static UNBALANCED_REENTRY: Failure = Failure {
 
 pub(in crate::failure) static LOST_MESSAGE: Failure = Failure {
     title: "a lost release or grant",
-    evidence: "The lock's owner logged a timeout or a connection error for an acquire or a release.",
+    evidence: "The lock's owner logged a timeout, a cancellation or an error for an acquire or a release. An acquire that \
+               failed can still leave a grant, a place in the queue or a raised hold count behind.",
     // The library may go on renewing the grant, or its session.
     traces: &[Trace::Forgotten, Trace::LiveOwner],
     staging: Some(lost_message),
@@ -279,7 +280,7 @@ pub(in crate::failure) static AWAITED_EXPIRY: Failure = Failure {
 
 pub(in crate::failure) static ORPHAN_RENEWAL: Failure = Failure {
     title: "renewals that outlive their job",
-    evidence: "The owner is alive and goes on renewing, although its job has ended or makes no progress.",
+    evidence: "The owner is alive and goes on renewing, although its job has ended, never began or makes no progress.",
     traces: &[Trace::State(LockState::Renewed)],
     applies: |stage| stage.profile().lifetime.has_lease(),
     ..Failure::new(

@@ -106,7 +106,8 @@ fn word_client_clock(context: &Context<'_>, wording: &mut Wording) {
     wording.fix = "Synchronise the clients' clocks, and give them all one time zone.";
     wording.explanation = match (context.is_outage(), context.is_scheduled()) {
         (true, _) if context.run.is_none() => {
-            "If your code computes or compares the expiry itself, a wrong clock or time zone prolongs the lock."
+            "If your code computes or compares the expiry itself, a wrong clock or time zone prolongs the lock, or makes \
+             an expired one look held."
         }
         (true, true) => {
             "A node whose clock or time zone is ahead dates the lock in the future, so the others take it for one that is held."
@@ -162,8 +163,8 @@ fn client_clock(stage: &Stage) -> Vec<Option<Form>> {
 pub(in crate::failure) static NON_ATOMIC_ACQUIRE: Failure = Failure {
     in_job: Some(JobView { name: "shared-lock", finding: "Both instances obtain the lock ({}) at once." }),
     title: "an acquire that is not atomic",
-    evidence: "The two grants are usually milliseconds apart. Look for a read that a separate write follows, a lock table \
-               without a unique key, or a wrapper that reports success wrongly.",
+    evidence: "The second client found the lock free after the first had, but before the first wrote it. Look for a read \
+               that a separate write follows, at once or after the job, or a lock table without a unique key.",
     // The second write can replace the first, or stand beside it.
     traces: &[Trace::LostLock, Trace::KeptLock],
     // A database grants its own locks in one step. So does each modelled library, unless its table lacks a unique key.
@@ -200,7 +201,18 @@ pub(in crate::failure) static FOREIGN_RENEWAL: Failure = Failure::new(
 );
 
 pub(in crate::failure) static TAKEOVER: Failure = Failure {
+    title: "a takeover of a lock that has not expired",
+    evidence: "The lock passed to the second client before the first one's lease had ended. Compare the lease settings \
+               and versions of all clients, and look for code that judges a lock to be stale by its age.",
+    reword: |_, wording| {
+        wording.fix = "Give all clients the same settings, and judge an expiry only by the lease that its holder stored."
+    },
     traces: &[Trace::LostLock],
+    // Elsewhere the server alone decides that a lease has ended, unless the team's own code interferes.
+    applies: |stage| {
+        let is_own_code = !stage.is_held_by_database() && Library::of(stage.lock()).is_none();
+        stage.profile().is_timed_by_waiters || stage.design.has_lease_row() || is_own_code
+    },
     ..Failure::new(
         "takeover",
         "A client takes over a lock that has not expired.",
@@ -209,8 +221,22 @@ pub(in crate::failure) static TAKEOVER: Failure = Failure {
     )
 };
 
-pub(in crate::failure) static ASSUMED_GRANT: Failure = Failure::new(
-    "assumed-grant",
-    "The client concludes that it holds a lock that it does not.",
-    "Rely only on your own grants. After the last response, check that the grant is still valid.",
-);
+pub(in crate::failure) static ASSUMED_GRANT: Failure = Failure {
+    title: "a client that is wrongly told that it has the lock",
+    evidence: "While both run, the store names only one of them as the owner. Look at what ended the other's wait: the \
+               exit of another waiter, a reconnection, the expiry of its own session, or an error.",
+    reword: |_, wording| {
+        wording.explanation =
+            "A library or a wrapper reports a grant that the store has not made, or has already ended.";
+        wording.fix = "Look for a release of your library that fixes this. After each wait, confirm in the store that \
+                       the client owns the lock.";
+    },
+    // The client logs a grant, but the store shows none.
+    traces: &[Trace::KeptLock, Trace::NoGrant],
+    applies: |stage| !stage.is_held_by_database(),
+    ..Failure::new(
+        "assumed-grant",
+        "The client concludes that it holds a lock that it does not.",
+        "Rely only on your own grants. After the last response, check that the grant is still valid.",
+    )
+};

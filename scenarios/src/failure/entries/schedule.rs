@@ -46,8 +46,10 @@ pub(in crate::failure) static UNALIGNED: Failure = Failure {
         wording.fix = "Start the job at the same wall-clock time on every node, as cron does."
     },
     traces: &[Trace::InTurn],
-    // If the team has said how its job is scheduled, this is the design as it is, or is excluded.
-    applies: |stage| stage.as_schedule().is_some() && !stage.design.sets("schedule"),
+    // Only cron excludes it. The design's own runs try a few phases, and can miss the one that repeats the job.
+    applies: |stage| {
+        stage.as_schedule().is_some() && (!stage.design.sets("schedule") || stage.has_own_phases())
+    },
     staging: Some(|stage| {
         let Some(stage) = stage.as_schedule() else { return Vec::new() };
         let work = stage.work_near(stage.incident.apart_ns.unwrap_or(SECOND) / 4);
@@ -67,14 +69,14 @@ pub(in crate::failure) static UNALIGNED: Failure = Failure {
 };
 
 pub(in crate::failure) static NOT_STARTED: Failure = Failure {
-    title: "a scheduler that does not start the job",
-    evidence: "No process logs an attempt at the scheduled time. Look for a disabled schedule, or a scheduler thread that \
-               another task occupies.",
-    traces: &[Trace::FREE],
+    title: "a job that is never started",
+    evidence: "No process logs an attempt at the scheduled time, or the leader logs its election but no work. Look for a \
+               disabled schedule, a thread that another task occupies, or a start-up step that the leader skips.",
+    traces: &[Trace::FREE, Trace::LiveOwner],
     applies: |stage| stage.incident.symptom == Symptom::NeverRuns,
     ..Failure::new(
         "not-started",
-        "Nothing asks for the lock, because the job is never started.",
-        "Give the job a scheduler thread of its own, and alert on the time since its last run.",
+        "The lock works, but the scheduler or the elected leader does not start the job.",
+        "Start the job after every election, on a thread of its own, and alert on the time since its last run.",
     )
 };

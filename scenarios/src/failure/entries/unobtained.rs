@@ -78,7 +78,8 @@ fn stalled_transaction(stage: &Stage) -> Vec<Option<Form>> {
 pub(in crate::failure) static FAILING_ACQUIRE: Failure = Failure {
     title: "an acquire that always fails",
     evidence: "The clients keep trying, and each attempt ends in an error that may be reported as a held lock. Log that \
-               error. Look for a wrong address or permission, a missing row or table, a read-only replica, or a lost quorum.",
+               error. Look for a wrong address or permission, a missing row or table, a session that has expired, a \
+               read-only replica, or a lost quorum.",
     traces: &[Trace::FREE],
     ..Failure::new(
         "failing-acquire",

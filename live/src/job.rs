@@ -2,7 +2,7 @@
 //!
 //! An audit has four stages. `servers` hold the data and the requests, and `execution` runs instances on them and leaves a
 //! `record` of each run. `comparison` judges those records, and `explanation` words the result. The `search` chooses the
-//! runs, and gets them from a `lab`: real servers, or a `recording`. The `guard` keeps the job from other servers throughout.
+//! runs, and gets them from a `runner`: real servers, or a `recording`. The `guard` keeps the job from other servers throughout.
 //! After a failure, `fix` repeats the search with changes that are made from outside the job.
 
 mod attempt;
@@ -11,11 +11,11 @@ mod execution;
 mod explanation;
 mod fix;
 mod guard;
-mod lab;
 mod operator;
 mod record;
 mod recording;
 mod repetition;
+mod runner;
 mod search;
 mod servers;
 mod variants;
@@ -27,7 +27,7 @@ use fencepost_scenarios::internal::job::{Access, Job, JobAudit, Obstacle, Schedu
 
 use crate::{Error, ProcessError, redact};
 use attempt::Attempt;
-use execution::bench::Bench;
+use execution::testbed::Testbed;
 use guard::Guard;
 pub use operator::Operator;
 use servers::schema::Schema;
@@ -113,13 +113,13 @@ impl<'a> JobAuditor<'a> {
 
     fn attempt(&mut self, audit: JobAudit, operator: &Operator<'_>) -> Result<JobAudit, Error> {
         let (guard, variants) = (&self.guard, &variants_of(self.job, audit.only));
-        let bench = Bench::start(&variants[0].job, &self.schemas, guard, operator, &mut self.secrets)?;
-        let mut attempt = Attempt { bench, variants };
-        let (mut audit, studies) = attempt.judge(&audit)?;
+        let testbed = Testbed::start(&variants[0].job, &self.schemas, guard, operator, &mut self.secrets)?;
+        let mut attempt = Attempt { testbed, variants };
+        let (mut audit, search_results) = attempt.judge(&audit)?;
         // Each further run could repeat an effect at an address that the user has not agreed to.
         let is_contained = guard.contacts().iter().all(|contact| contact.access != Access::Unchecked);
         if is_contained && guard.obstacle().is_none() && guard.questions().is_empty() {
-            audit.fixes = attempt.try_fixes(&audit, studies, |secrets| {
+            audit.fixes = attempt.try_fixes(&audit, search_results, |secrets| {
                 let (mut verdict, mut secrets) = (audit.clone(), secrets.clone());
                 publish(&mut verdict, guard, &mut secrets);
                 (operator.announce)(&verdict, &secrets);

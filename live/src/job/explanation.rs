@@ -1,11 +1,11 @@
 //! Turns judged records into findings and sentences. Like the comparison, it starts no process.
 
+pub(crate) mod access;
 pub(crate) mod coverage;
 pub(crate) mod cycle;
 pub(crate) mod mistake;
-pub(crate) mod story;
 pub(crate) mod tally;
-pub(crate) mod touch;
+pub(crate) mod timeline;
 pub(crate) mod untested;
 pub(crate) mod wording;
 
@@ -13,14 +13,14 @@ use fencepost_scenarios::internal::job::{Anomaly, Difference, Finding, Harm, Mis
 
 use self::cycle::History;
 use self::mistake::find_mistake;
-use self::story::story_of;
 use self::tally::Outcome;
-use self::wording::explain_doubt;
-use super::comparison::case::{Doubt, Verdict};
+use self::timeline::timeline_of;
+use self::wording::explain_ambiguity;
 use super::comparison::crash::Crash;
 use super::comparison::profile::Profile;
-use super::lab::Experiment;
+use super::comparison::verdict::{Ambiguity, Verdict};
 use super::record::{A, Fault, Participant, Record, Trial};
+use super::runner::Experiment;
 
 /// Explains a verdict.
 pub(crate) fn outcome_of(
@@ -47,29 +47,28 @@ pub(crate) fn outcome_of(
             let message = if experiment.has_waiter { cause } else { "" }.to_owned();
             failed(Finding { harm: Harm::Stuck, message, ..finding(Vec::new()) })
         }
-        Verdict::Serial(caveat) => Outcome::Passed(Box::new(trial), caveat),
-        _ if notes.has_overrun => Outcome::Doubt(
+        Verdict::Serializable(caveat) => Outcome::Passed(Box::new(trial), caveat),
+        _ if notes.has_overrun => Outcome::Inconclusive(
             "The data was wrong, but the run took so long that the lease may have expired.".to_owned(),
             None,
         ),
-        Verdict::Broken(differences) => failed(finding(differences)),
-        Verdict::Refuted(differences) => {
+        Verdict::Violation(differences) => failed(finding(differences)),
+        Verdict::CheckFailed(differences) => {
             let message = record.state.failed_check.clone().unwrap_or_default();
             failed(Finding { harm: Harm::FailedCheck, message, ..finding(differences) })
         }
-        Verdict::Doubt(doubt, differences) => {
-            let (reason, finding) = (explain_doubt(&doubt, &differences), finding(differences));
-            let mistake = finding
-                .mistake
-                .clone()
-                .filter(|mistake| *mistake == Mistake::IgnoredRowCount && doubt == Doubt::SkippedWork);
-            Outcome::Doubt(reason, Some(Box::new(without_accusation(finding, mistake))))
+        Verdict::Inconclusive(ambiguity, differences) => {
+            let (reason, finding) = (explain_ambiguity(&ambiguity, &differences), finding(differences));
+            let mistake = finding.mistake.clone().filter(|mistake| {
+                *mistake == Mistake::IgnoredRowCount && ambiguity == Ambiguity::SkippedWork
+            });
+            Outcome::Inconclusive(reason, Some(Box::new(as_uncertain(finding, mistake))))
         }
     }
 }
 
 /// Returns a finding that names no anomaly, because its run may be correct.
-pub(crate) fn without_accusation(mut finding: Finding, mistake: Option<Mistake>) -> Finding {
+pub(crate) fn as_uncertain(mut finding: Finding, mistake: Option<Mistake>) -> Finding {
     finding.events.iter_mut().for_each(|event| event.cycle_step = None);
     Finding { mistake, cycle: None, is_certain: false, ..finding }
 }
@@ -108,7 +107,7 @@ fn plain_finding(
     // After a crash, the instances run one after the other.
     let race = history.race().filter(|_| !schedule.condition.is_caution());
     let differences = history.ranked_differences(race);
-    let (cycle, steps) = race.map(|race| history.tell(race)).unzip();
+    let (cycle, steps) = race.map(|race| history.describe(race)).unzip();
     let causes = differences.first().map(|first| history.causes_of(first));
     Finding {
         schedule,
@@ -116,9 +115,9 @@ fn plain_finding(
         differences,
         cycle,
         message: String::new(),
-        events: story_of(record, profile, &causes.into_iter().chain(steps).flatten().collect()),
+        events: timeline_of(record, profile, &causes.into_iter().chain(steps).flatten().collect()),
         mistake: None,
         is_certain: false,
-        skips_time: record.faults.iter().any(|(_, fault)| matches!(fault, Fault::Expiry(_))),
+        skips_time: record.faults.iter().any(|timed| matches!(timed.fault, Fault::Expiry(_))),
     }
 }

@@ -10,12 +10,12 @@ use fencepost_scenarios::audit::Status;
 use fencepost_scenarios::internal::job::{Condition, Fix, FixStatus, Job, JobAudit};
 
 use self::candidates::Candidate;
-use super::execution::bench::Bench;
+use super::execution::testbed::Testbed;
 use super::record::patch::Patch;
-use super::record::serial::{Order, Serial};
-use super::search::{Scope, Study, measure};
+use super::record::serial::{Order, SerialRun};
+use super::search::{Scope, SearchResult, run_search};
 use super::servers::relay::Relays;
-use super::variants::{Variant, measure_variants};
+use super::variants::{Variant, audit_variants};
 use crate::Error;
 
 /// The time after which no alternative to a working fix is started.
@@ -23,9 +23,9 @@ const ALTERNATIVES_WITHIN: Duration = Duration::from_secs(15);
 
 /// An audit that has failed, and the means to repeat it.
 pub(crate) struct FixSearch<'s, 'a> {
-    pub(crate) bench: &'s mut Bench<'a>,
+    pub(crate) testbed: &'s mut Testbed<'a>,
     pub(crate) variants: &'a [Variant],
-    pub(crate) studies: Vec<Study>,
+    pub(crate) search_results: Vec<SearchResult>,
     /// The condition under which the job has failed.
     pub(crate) condition: Condition,
 }
@@ -45,12 +45,12 @@ impl FixSearch<'_, '_> {
     /// Tries the candidates in order. An error or a signal only leaves some of them untested.
     pub(crate) fn run(&mut self, job: &Job, candidates: Vec<Candidate>) -> Vec<Fix> {
         if !candidates.is_empty() {
-            self.study_other_variants(job);
+            self.calibrate_other_variants(job);
         }
         let (started, mut fixes, mut fallbacks) = (Instant::now(), Vec::<Fix>::new(), Vec::new());
         for candidate in candidates {
             let is_solved = fixes.iter().any(|fix| fix.status == FixStatus::Works);
-            if is_solved && (started.elapsed() > ALTERNATIVES_WITHIN || self.bench.is_stopped()) {
+            if is_solved && (started.elapsed() > ALTERNATIVES_WITHIN || self.testbed.is_stopped()) {
                 break;
             }
             let Assessment { status, evidence, has_errors } =
@@ -77,15 +77,16 @@ impl FixSearch<'_, '_> {
     }
 
     /// The audit has stopped at the first variant that failed, but a fix must keep the serial runs of each.
-    fn study_other_variants(&mut self, job: &Job) {
-        let (others, progress) = (&self.variants[self.studies.len()..], self.bench.operator.progress);
-        if self.bench.has_distinct_instances() && !others.is_empty() {
-            let studies =
-                measure_variants(self.bench, others, &mut JobAudit::untested(job, None), |bench, audit| {
-                    measure(bench, audit, Scope::Serial, progress)
+    fn calibrate_other_variants(&mut self, job: &Job) {
+        let (others, progress) =
+            (&self.variants[self.search_results.len()..], self.testbed.operator.progress);
+        if self.testbed.has_distinct_instances() && !others.is_empty() {
+            let search_results =
+                audit_variants(self.testbed, others, &mut JobAudit::untested(job, None), |testbed, audit| {
+                    run_search(testbed, audit, Scope::SerialOnly, progress)
                 });
             // Without them, `attempt` calls no fix tested.
-            self.studies.extend(studies.unwrap_or_default());
+            self.search_results.extend(search_results.unwrap_or_default());
         }
     }
 
@@ -94,42 +95,47 @@ impl FixSearch<'_, '_> {
         job: &Job,
         Candidate { patch, has_key, .. }: &Candidate,
     ) -> Result<Assessment, Error> {
-        if self.bench.is_stopped() {
+        if self.testbed.is_stopped() {
             return Err(Error::Interrupted);
         }
-        self.bench.apply(patch, *has_key)?;
+        self.testbed.apply(patch, *has_key)?;
         // The audit cannot move the job's writes to the connection that has this lock.
         let session = matches!(patch, Patch::SessionLock { .. }).then_some(Condition::Session);
         // A job can give up only on a lock of its own, and each such wait takes seconds.
         let has_lock = self
-            .studies
+            .search_results
             .iter()
-            .flat_map(|study| &study.profile.traces)
+            .flat_map(|search_result| &search_result.profile.traces)
             .any(|trace| trace.locks().next().is_some());
         let scope = Scope::Decisive([
             session,
             (!has_lock && self.condition != Condition::Wait).then_some(Condition::Wait),
         ]);
-        let (mut audit, progress) = (JobAudit::untested(job, None), self.bench.operator.progress);
-        let studies = measure_variants(self.bench, self.variants, &mut audit, |bench, audit| {
-            measure(bench, audit, scope, progress)
+        let (mut audit, progress) = (JobAudit::untested(job, None), self.testbed.operator.progress);
+        let search_results = audit_variants(self.testbed, self.variants, &mut audit, |testbed, audit| {
+            run_search(testbed, audit, scope, progress)
         })?;
-        if let Some(message) = self.bench.relays.as_ref().and_then(Relays::error) {
+        if let Some(message) = self.testbed.relays.as_ref().and_then(Relays::error) {
             return Err(Error::Refused(message));
         }
-        if self.studies.iter().zip(&studies).any(|(before, after)| !before.has_serial_runs_of(after)) {
+        if self
+            .search_results
+            .iter()
+            .zip(&search_results)
+            .any(|(before, after)| !before.has_serial_runs_of(after))
+        {
             return Ok(assessed(FixStatus::Fails, "It changes what the job does even without a race."));
         }
-        if studies.len() > self.studies.len() {
+        if search_results.len() > self.search_results.len() {
             return Ok(assessed(
                 FixStatus::Untested,
                 "Equal requests could not be run without it, for comparison.",
             ));
         }
-        Ok(self.weigh(&audit))
+        Ok(self.classify(&audit))
     }
 
-    fn weigh(&self, audit: &JobAudit) -> Assessment {
+    fn classify(&self, audit: &JobAudit) -> Assessment {
         if let Some(obstacle) = &audit.obstacle {
             return assessed(
                 FixStatus::Untested,
@@ -151,8 +157,9 @@ impl FixSearch<'_, '_> {
             };
         }
         if audit.exit() != Exit::AsExpected {
-            let doubt = audit.results.iter().find(|result| audit.exit_of(result) == Exit::Inconclusive);
-            let reason = doubt.map_or("", |result| &result.explanation);
+            let inconclusive =
+                audit.results.iter().find(|result| audit.exit_of(result) == Exit::Inconclusive);
+            let reason = inconclusive.map_or("", |result| &result.explanation);
             return assessed(FixStatus::Untested, &format!("With it, the audit was inconclusive. {reason}"));
         }
         let (errors, others): (Vec<_>, Vec<_>) =
@@ -173,13 +180,13 @@ impl FixSearch<'_, '_> {
     }
 }
 
-impl Study {
+impl SearchResult {
     /// A change that refuses the second of two serial runs would pass any audit, and fix nothing.
-    fn has_serial_runs_of(&self, other: &Study) -> bool {
-        let ends_alike = |(order, serial): (&Order, &Serial)| {
-            other.states.get(order).is_none_or(|own| own.ending == serial.ending)
+    fn has_serial_runs_of(&self, other: &SearchResult) -> bool {
+        let ends_alike = |(order, serial): (&Order, &SerialRun)| {
+            other.serial_runs.get(order).is_none_or(|own| own.ending == serial.ending)
         };
-        self.states.iter().all(ends_alike)
-            && self.profile.lens.disagreement([&self.states, &other.states]).is_empty()
+        self.serial_runs.iter().all(ends_alike)
+            && self.profile.normaliser.disagreement([&self.serial_runs, &other.serial_runs]).is_empty()
     }
 }

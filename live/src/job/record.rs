@@ -13,7 +13,7 @@ use std::time::{Duration, Instant, UNIX_EPOCH};
 use serde::{Deserialize, Serialize};
 
 use self::exchange::Exchange;
-use self::serial::Gap;
+use self::serial::ClockAdvance;
 use self::state::State;
 
 /// The instances of a trial: the one that suffers the fault, its rival, and that rival's second run.
@@ -25,11 +25,11 @@ pub(crate) const B_AGAIN: usize = 2;
 pub(crate) type Program = usize;
 
 /// A time since the Unix epoch.
-pub(crate) type Moment = Duration;
+pub(crate) type Timestamp = Duration;
 
 /// Returns the present, on a clock that never steps.
-pub(crate) fn now() -> Moment {
-    static START: LazyLock<(Moment, Instant)> =
+pub(crate) fn now() -> Timestamp {
+    static START: LazyLock<(Timestamp, Instant)> =
         LazyLock::new(|| (UNIX_EPOCH.elapsed().unwrap_or_default(), Instant::now()));
     let (wall_time, instant) = *START;
     wall_time + instant.elapsed()
@@ -45,9 +45,30 @@ pub(crate) enum Fault {
     SessionEnd,
     Resume,
     /// All have ended, and further runs get the chance to repair the data.
-    Aftermath,
+    #[serde(rename = "Aftermath")]
+    Recovery,
     /// All have ended, and this program runs once more.
     NextRun(Program),
+}
+
+/// A fault and the time at which it was injected.
+#[derive(Clone, Serialize, Deserialize)]
+#[serde(from = "(Timestamp, Fault)", into = "(Timestamp, Fault)")]
+pub(crate) struct TimedFault {
+    pub(crate) time: Timestamp,
+    pub(crate) fault: Fault,
+}
+
+impl From<(Timestamp, Fault)> for TimedFault {
+    fn from((time, fault): (Timestamp, Fault)) -> TimedFault {
+        TimedFault { time, fault }
+    }
+}
+
+impl From<TimedFault> for (Timestamp, Fault) {
+    fn from(timed: TimedFault) -> Self {
+        (timed.time, timed.fault)
+    }
 }
 
 /// The way in which an instance has ended.
@@ -93,7 +114,7 @@ pub(crate) enum Wait {
 #[derive(Clone, Serialize, Deserialize)]
 pub(crate) struct Participant {
     pub(crate) program: Program,
-    pub(crate) ending: Option<(Ending, Moment)>,
+    pub(crate) ending: Option<(Ending, Timestamp)>,
     /// The end of its output, if it has exited with an error.
     pub(crate) output: Vec<String>,
     /// The status and the start of the body, if its request has failed.
@@ -105,7 +126,7 @@ pub(crate) struct Record {
     /// The exchanges that were granted, in that order.
     pub(crate) exchanges: Vec<Exchange>,
     pub(crate) instances: Vec<Participant>,
-    pub(crate) faults: Vec<(Moment, Fault)>,
+    pub(crate) faults: Vec<TimedFault>,
     pub(crate) state: State,
 }
 
@@ -115,8 +136,8 @@ impl Record {
     }
 
     /// Returns the time at which A went on after its pause.
-    pub(crate) fn resumption(&self) -> Option<Moment> {
-        self.faults.iter().find(|(_, fault)| matches!(fault, Fault::Resume)).map(|(time, _)| *time)
+    pub(crate) fn resumption(&self) -> Option<Timestamp> {
+        self.faults.iter().find(|timed| matches!(timed.fault, Fault::Resume)).map(|timed| timed.time)
     }
 
     pub(crate) fn ending(&self, instance: usize) -> Option<&Ending> {
@@ -138,9 +159,11 @@ pub(crate) struct Trial {
 #[derive(Clone, Default, Serialize, Deserialize)]
 pub(crate) struct Notes {
     /// The time that was skipped.
-    pub(crate) gap: Option<Gap>,
-    /// The same before each run of the aftermath, if there was one.
-    pub(crate) aftermath: Option<Gap>,
+    #[serde(rename = "gap")]
+    pub(crate) clock_advance: Option<ClockAdvance>,
+    /// The same before each run of the recovery, if there was one.
+    #[serde(rename = "aftermath")]
+    pub(crate) recovery: Option<ClockAdvance>,
     /// The program that runs once more at the end.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) next_run: Option<Program>,
@@ -160,7 +183,7 @@ pub(crate) struct Notes {
 
 /// What the servers know about a job, apart from its data.
 #[derive(Clone, Default, Serialize, Deserialize)]
-pub(crate) struct Surroundings {
+pub(crate) struct ServerInfo {
     /// The start of the audit, in seconds since the Unix epoch.
     pub(crate) origin: f64,
     pub(crate) has_connected: bool,

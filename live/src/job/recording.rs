@@ -12,26 +12,26 @@ use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
 use super::comparison::profile::Profile;
-use super::lab::{Abort, Experiment, Lab, Purpose};
-use super::record::serial::{Order, Serial};
-use super::record::{Surroundings, Trial};
+use super::record::serial::{Order, SerialRun};
+use super::record::{ServerInfo, Trial};
+use super::runner::{Abort, Experiment, Purpose, Runner};
 use crate::Error;
 use crate::process::Context;
 
 /// The variable with the path of a new file for the recording. Nothing in it is redacted, and its format can change.
 pub(crate) const RECORD_TO: &str = "FENCEPOST_RECORD_JOB";
 
-/// A lab that writes down the results of another, or without one repeats what is written.
+/// A runner that writes down the results of another, or without one repeats what is written.
 #[derive(Default, Serialize, Deserialize)]
 pub(crate) struct Recording<'l> {
     #[serde(skip)]
-    source: Option<&'l mut dyn Lab>,
+    source: Option<&'l mut dyn Runner>,
     /// The results of each experiment, oldest first.
     results: BTreeMap<String, VecDeque<Value>>,
 }
 
 impl<'l> Recording<'l> {
-    pub(crate) fn of(source: &'l mut dyn Lab) -> Self {
+    pub(crate) fn of(source: &'l mut dyn Runner) -> Self {
         Recording { source: Some(source), ..Recording::default() }
     }
 
@@ -47,7 +47,7 @@ impl<'l> Recording<'l> {
     fn result<T: Serialize + DeserializeOwned>(
         &mut self,
         key: String,
-        run: impl FnOnce(&mut dyn Lab) -> Result<T, Abort>,
+        run: impl FnOnce(&mut dyn Runner) -> Result<T, Abort>,
     ) -> Result<T, Abort> {
         let queue = self.results.entry(key.clone()).or_default();
         if let Some(source) = &mut self.source {
@@ -63,14 +63,16 @@ impl<'l> Recording<'l> {
     }
 }
 
-impl Lab for Recording<'_> {
-    fn serial(&mut self, order: &Order, purpose: Purpose) -> Result<Vec<Serial>, Abort> {
-        self.result(format!("{purpose:?} {}", serde_json::json!(order)), |lab| lab.serial(order, purpose))
+impl Runner for Recording<'_> {
+    fn serial(&mut self, order: &Order, purpose: Purpose) -> Result<Vec<SerialRun>, Abort> {
+        self.result(format!("{purpose:?} {}", serde_json::json!(order)), |runner| {
+            runner.serial(order, purpose)
+        })
     }
 
     fn trial(&mut self, profile: &Profile, experiment: &Experiment) -> Result<Option<Trial>, Abort> {
-        self.result(experiment.key(), |lab| {
-            let mut trial = lab.trial(profile, experiment)?;
+        self.result(experiment.key(), |runner| {
+            let mut trial = runner.trial(profile, experiment)?;
             // A stack trace has the paths of this machine.
             let outputs = trial
                 .iter_mut()
@@ -81,13 +83,13 @@ impl Lab for Recording<'_> {
         })
     }
 
-    fn surroundings(&mut self) -> Result<Surroundings, Abort> {
-        self.result("surroundings".to_owned(), |lab| lab.surroundings())
+    fn server_info(&mut self) -> Result<ServerInfo, Abort> {
+        self.result("surroundings".to_owned(), |runner| runner.server_info())
     }
 
     fn session_timer(&mut self, lease: Duration, has_transaction: bool) -> Result<Option<Duration>, Abort> {
-        self.result(format!("timer {} {has_transaction}", lease.as_secs()), |lab| {
-            lab.session_timer(lease, has_transaction)
+        self.result(format!("timer {} {has_transaction}", lease.as_secs()), |runner| {
+            runner.session_timer(lease, has_transaction)
         })
     }
 }

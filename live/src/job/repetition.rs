@@ -7,12 +7,12 @@ use std::slice;
 
 use fencepost_scenarios::internal::job::{JobAudit, Obstacle};
 
-use super::execution::bench::Bench;
-use super::lab::{Abort, Lab, Purpose};
-use super::record::serial::{Order, States};
+use super::execution::testbed::Testbed;
+use super::record::serial::{Order, SerialRuns};
 use super::record::state::{Cell, Place};
-use super::search::{Scope, Study, measure};
-use super::variants::{Variant, measure_variants, merge};
+use super::runner::{Abort, Purpose, Runner};
+use super::search::{Scope, SearchResult, run_search};
+use super::variants::{Variant, audit_variants, merge};
 use crate::Error;
 
 /// What the last instance of an order has done, without the values.
@@ -25,14 +25,14 @@ struct Work<'s> {
 }
 
 impl<'s> Work<'s> {
-    fn of(order: &Order, states: &'s States) -> Work<'s> {
-        let (before, after) = (&states[&order.prefix(order.programs.len() - 1)], &states[order]);
+    fn of(order: &Order, serial_runs: &'s SerialRuns) -> Work<'s> {
+        let (before, after) = (&serial_runs[&order.prefix(order.programs.len() - 1)], &serial_runs[order]);
         let (changes, mut written) = (after.state.rows.minus(&before.state.rows), BTreeMap::new());
         for (row, count) in changes.iter().filter(|(_, count)| *count > 0) {
-            *written.entry(row.place.general()).or_default() += count;
+            *written.entry(row.place.generalised()).or_default() += count;
         }
         Work {
-            requests: after.exchanges.iter().map(|sent| &sent.stop.shape).collect(),
+            requests: after.exchanges.iter().map(|sent| &sent.id.fingerprint).collect(),
             written,
             replaced: changes.removed().map(|row| (row.place.clone(), row.key.clone())).collect(),
         }
@@ -47,23 +47,23 @@ impl<'s> Work<'s> {
 }
 
 /// Returns whether the second run of the job does more than its first, and the same for its rival.
-fn second_runs_differ(lab: &mut dyn Lab) -> Result<[bool; 2], Abort> {
-    let (order, mut states) = (Order::of(&[0, 1, 0, 1]), States::new());
-    lab.run_into(&mut states, &order, Purpose::Compare)?;
-    let work = |length| Work::of(&order.prefix(length), &states);
+fn second_runs_differ(runner: &mut dyn Runner) -> Result<[bool; 2], Abort> {
+    let (order, mut serial_runs) = (Order::of(&[0, 1, 0, 1]), SerialRuns::new());
+    runner.run_into(&mut serial_runs, &order, Purpose::Compare)?;
+    let work = |length| Work::of(&order.prefix(length), &serial_runs);
     Ok([1, 2].map(|first| work(first + 2).exceeds(&work(first))))
 }
 
-/// Adds the races of second runs to an audit that has not failed. Returns the study of a failure.
-pub(crate) fn measure_second_runs<'a>(
-    bench: &mut Bench<'a>,
+/// Adds the races of second runs to an audit that has not failed. Returns the search result of a failure.
+pub(crate) fn audit_second_runs<'a>(
+    testbed: &mut Testbed<'a>,
     variant: &'a Variant,
     audit: &mut JobAudit,
-) -> Result<Vec<Study>, Error> {
+) -> Result<Vec<SearchResult>, Error> {
     let untested =
         |reason: &str| format!("Not every race of a second run was tested. After a first run: {reason}");
-    variant.select(bench);
-    let differs = match second_runs_differ(bench) {
+    variant.select(testbed);
+    let differs = match second_runs_differ(testbed) {
         Ok(differs) => differs,
         Err(Abort::Fatal(error)) => return Err(error),
         Err(Abort::Limit(problem, _)) => {
@@ -81,7 +81,7 @@ pub(crate) fn measure_second_runs<'a>(
     let mut obstacle = None;
     for (has_run, _) in stages.into_iter().filter(|(_, is_needed)| *is_needed) {
         let mut own = JobAudit::untested(&audit.job, None);
-        let studies = measure_after(has_run, bench, variant, &mut own)?;
+        let search_results = audit_after_first_runs(has_run, testbed, variant, &mut own)?;
         // For example, one of the two is refused as a duplicate.
         if own.obstacle.is_some() {
             obstacle = own.obstacle;
@@ -90,7 +90,7 @@ pub(crate) fn measure_second_runs<'a>(
         merge(&mut own, audit);
         *audit = own;
         if audit.failure().is_some() {
-            return Ok(studies);
+            return Ok(search_results);
         }
     }
     audit.notes.extend(obstacle.map(|obstacle| untested(&obstacle.problem)));
@@ -98,23 +98,23 @@ pub(crate) fn measure_second_runs<'a>(
 }
 
 /// Fills in an audit of the data that one run of the job, of its rival or of both leaves.
-pub(crate) fn measure_after<'a>(
+pub(crate) fn audit_after_first_runs<'a>(
     has_run: [bool; 2],
-    bench: &mut Bench<'a>,
+    testbed: &mut Testbed<'a>,
     variant: &'a Variant,
     audit: &mut JobAudit,
-) -> Result<Vec<Study>, Error> {
-    variant.select(bench);
-    let programs = [0, bench.rival()]
+) -> Result<Vec<SearchResult>, Error> {
+    variant.select(testbed);
+    let programs = [0, testbed.rival()]
         .into_iter()
         .zip(has_run)
         .filter_map(|(program, has_run)| has_run.then_some(program));
     let first_runs = Order::of(&Vec::from_iter(programs));
     if audit.only.is_some() {
-        // No survey has shown yet when an instance has finished.
-        bench.serial(&first_runs, Purpose::WarmUp).map_err(Abort::into_error)?;
+        // No calibration has shown yet when an instance has finished.
+        testbed.serial(&first_runs, Purpose::WarmUp).map_err(Abort::into_error)?;
     }
-    match bench.start_from(first_runs) {
+    match testbed.start_from(first_runs) {
         Ok(()) => {}
         Err(Error::Interrupted) => return Err(Error::Interrupted),
         // A setup need not be repeatable, as when it creates a role.
@@ -125,12 +125,12 @@ pub(crate) fn measure_after<'a>(
             return Ok(Vec::new());
         }
     }
-    let progress = bench.operator.progress;
-    let studies = measure_variants(bench, slice::from_ref(variant), audit, |bench, audit| {
-        measure(bench, audit, Scope::Pruned, progress)
+    let progress = testbed.operator.progress;
+    let search_results = audit_variants(testbed, slice::from_ref(variant), audit, |testbed, audit| {
+        run_search(testbed, audit, Scope::Pruned, progress)
     });
     for finding in audit.results.iter_mut().flat_map(|result| &mut result.finding) {
         finding.schedule.has_run = has_run;
     }
-    studies
+    search_results
 }

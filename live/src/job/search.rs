@@ -1,46 +1,46 @@
 //! Chooses the experiments of an audit, from the weakest condition to the strongest.
 
+mod calibration;
 mod decision;
-mod later;
+mod later_runs;
 mod leases;
 mod next_run;
 mod plan;
 mod pruning;
-mod survey;
 
 use std::collections::BTreeMap;
 
 use fencepost_scenarios::audit::Status;
 use fencepost_scenarios::internal::job::{Condition, ConditionResult, Finding, Job, JobAudit, Schedule};
 
-use self::later::one_sided_place;
+use self::calibration::{Calibration, Untestable};
+use self::later_runs::one_sided_place;
 use self::leases::Leases;
 use self::plan::{sample, schedules_of, stages};
-use self::pruning::Neighbours;
-use self::survey::{Survey, Untestable};
+use self::pruning::AdjacentStops;
 use super::comparison::crash::crash_of;
 use super::comparison::footprint::Footprint;
-use super::comparison::part::writes;
+use super::comparison::participation::writes;
 use super::comparison::profile::Profile;
 use super::comparison::trace::Trace;
 use super::explanation::coverage::describe_coverage;
 use super::explanation::explain_crash;
 use super::explanation::tally::{Outcome, Tally};
 use super::explanation::untested::{TimeSkip, inconclusive, unaccounted, without_trials};
-use super::lab::{Abort, Experiment, Lab};
-use super::record::serial::States;
+use super::record::serial::SerialRuns;
 use super::record::state::Place;
-use super::record::{A, B, Record, Surroundings, Trial, Wait};
+use super::record::{A, B, Record, ServerInfo, Trial, Wait};
+use super::runner::{Abort, Experiment, Runner};
 use crate::Error;
 
 pub(crate) struct Search<'s> {
-    lab: &'s mut dyn Lab,
+    runner: &'s mut dyn Runner,
     job: &'s Job,
     profile: Profile,
-    states: States,
-    surroundings: Surroundings,
+    serial_runs: SerialRuns,
+    server_info: ServerInfo,
     /// The trials that have been run but not yet judged, by the key of their experiment.
-    spare: BTreeMap<String, Trial>,
+    unjudged: BTreeMap<String, Trial>,
     /// What the rival did in each schedule without a fault that has passed or was pruned.
     footprints: Vec<(Schedule, Footprint)>,
     /// The place of a record that the prepared data lacks, and for which the instances therefore cannot race.
@@ -49,7 +49,7 @@ pub(crate) struct Search<'s> {
     time_skip: TimeSkip,
     crashes: Crashes,
     has_tried_waiter: bool,
-    /// The number of runs since the survey that could have shown unstable data.
+    /// The number of runs since the calibration that could have shown unstable data.
     stable_runs: usize,
     /// The latest run of each schedule that did not pass or had a crash.
     suspects: BTreeMap<String, Record>,
@@ -63,15 +63,15 @@ pub(crate) enum Scope {
     Exhaustive,
     Pruned,
     /// None. This gets the serial runs with which a fix is compared.
-    Serial,
+    SerialOnly,
     /// Only those that can change the exit code, without these conditions. A failure is not repeated. This tests a fix.
     Decisive([Option<Condition>; 2]),
 }
 
 /// What a search has learnt, for choosing and testing fixes.
-pub(crate) struct Study {
+pub(crate) struct SearchResult {
     pub(crate) profile: Profile,
-    pub(crate) states: States,
+    pub(crate) serial_runs: SerialRuns,
     /// The run behind the audit's failure.
     pub(crate) failed: Option<Record>,
 }
@@ -86,21 +86,22 @@ struct Crashes {
 }
 
 /// Fills in an audit, each result as soon as it is known. Returns `None` if the job cannot be tested.
-pub(crate) fn measure(
-    lab: &mut dyn Lab,
+pub(crate) fn run_search(
+    runner: &mut dyn Runner,
     audit: &mut JobAudit,
     scope: Scope,
     progress: &dyn Fn(u64, u64),
-) -> Result<Option<Study>, Error> {
+) -> Result<Option<SearchResult>, Error> {
     let job = &audit.job.clone();
-    let Survey { profile, states, surroundings, spare, unraced } = match Survey::take(lab, job) {
-        Ok(survey) => survey,
-        Err(Untestable::Fatal(error)) => return Err(error),
-        Err(Untestable::Obstacle(obstacle)) => {
-            audit.obstacle = Some(*obstacle);
-            return Ok(None);
-        }
-    };
+    let Calibration { profile, serial_runs, server_info, unjudged, unraced } =
+        match Calibration::run(runner, job) {
+            Ok(calibration) => calibration,
+            Err(Untestable::Fatal(error)) => return Err(error),
+            Err(Untestable::Obstacle(obstacle)) => {
+                audit.obstacle = Some(*obstacle);
+                return Ok(None);
+            }
+        };
     let all = stages(&profile, job.has_rival());
     let only = audit.only.map(|schedule| locate(schedule, &all)).transpose()?;
     audit.requests = (
@@ -109,12 +110,12 @@ pub(crate) fn measure(
     );
     let (footprints, leases, crashes, has_tried_waiter, stable_runs) = Default::default();
     let mut search = Search {
-        lab,
+        runner,
         job,
         profile,
-        states,
-        surroundings,
-        spare,
+        serial_runs,
+        server_info,
+        unjudged,
         unraced,
         footprints,
         leases,
@@ -132,7 +133,7 @@ pub(crate) fn measure(
     for finding in audit.results.iter_mut().flat_map(|result| &mut result.finding) {
         finding.schedule = search.profile.numbered(finding.schedule);
     }
-    describe_coverage(audit, &search.profile, &search.states);
+    describe_coverage(audit, &search.profile, &search.serial_runs);
     let one_sided = one_sided_place(&search.profile).filter(|_| audit.failure().is_none());
     audit.notes.extend(one_sided.map(|Place { name, .. }| {
         format!(
@@ -140,7 +141,7 @@ pub(crate) fn measure(
              tested. If the first program also updates such records, add one to the prepared data."
         )
     }));
-    result.map(|()| Some(Study { profile: search.profile, states: search.states, failed }))
+    result.map(|()| Some(SearchResult { profile: search.profile, serial_runs: search.serial_runs, failed }))
 }
 
 /// Finds the request that the user's schedule names.
@@ -167,7 +168,7 @@ impl Search<'_> {
                 || condition != Condition::Order && !self.job.is_decisive(condition)
         };
         match only {
-            _ if self.scope == Scope::Serial => Vec::new(),
+            _ if self.scope == Scope::SerialOnly => Vec::new(),
             _ if matches!(self.scope, Scope::Decisive(skipped) if is_needless(skipped)) => Vec::new(),
             Some(schedule) => Vec::from_iter((schedule.condition == condition).then_some(schedule)),
             None => schedules_of(&self.profile, self.job.has_rival(), condition, &contended),
@@ -241,7 +242,7 @@ impl Search<'_> {
                  not tested, because a repeated instance leaves it alone. Create it with --schema, --setup or --prepare."
             )
         });
-        reason.or(unraced).or_else(|| unaccounted(self.job, &self.profile, &self.surroundings))
+        reason.or(unraced).or_else(|| unaccounted(self.job, &self.profile, &self.server_info))
     }
 
     fn run_condition(
@@ -260,8 +261,8 @@ impl Search<'_> {
                 continue;
             }
             let mut outcomes = self.run_schedule(schedule)?;
-            // A slow moment on the machine must not leave a doubt.
-            if matches!(outcomes.last(), Some(Outcome::Doubt(_, None) | Outcome::Unreached)) {
+            // A slow moment on the machine must not make the result inconclusive.
+            if matches!(outcomes.last(), Some(Outcome::Inconclusive(_, None) | Outcome::Unreached)) {
                 outcomes = self.run_schedule(schedule)?;
             }
             // A run may well lack a request that changes no data, such as a renewal.
@@ -279,7 +280,7 @@ impl Search<'_> {
             }
         }
         Ok(tally.map_or_else(
-            || without_trials(condition, &self.profile, &self.surroundings, self.time_skip),
+            || without_trials(condition, &self.profile, &self.server_info, self.time_skip),
             |tally| tally.result(condition),
         ))
     }
@@ -292,14 +293,14 @@ impl Search<'_> {
             for experiment in experiments {
                 if !matches!(outcomes.last(), Some(Outcome::Failed(_))) {
                     let outcome = self.decide(&experiment)?;
-                    outcomes.push(self.weigh_next_run(&experiment, outcome)?);
+                    outcomes.push(self.revise_after_next_run(&experiment, outcome)?);
                 }
             }
             Ok(outcomes)
         };
         decide_all().or_else(|abort| match abort {
             Abort::Fatal(error) => Err(error),
-            Abort::Limit(problem, _) => Ok(vec![Outcome::Doubt(
+            Abort::Limit(problem, _) => Ok(vec![Outcome::Inconclusive(
                 format!(
                     "In the schedule {}, an instance {problem}. If it is slow, raise --timeout.",
                     self.profile.numbered(schedule)
@@ -312,10 +313,11 @@ impl Search<'_> {
     /// Runs an experiment unless it has a spare trial, and keeps the trial for the judge.
     fn probe(&mut self, experiment: &Experiment) -> Result<Option<&Trial>, Abort> {
         let key = experiment.key();
-        if !self.spare.contains_key(&key) {
-            self.spare.extend(self.lab.trial(&self.profile, experiment)?.map(|trial| (key.clone(), trial)));
+        if !self.unjudged.contains_key(&key) {
+            self.unjudged
+                .extend(self.runner.trial(&self.profile, experiment)?.map(|trial| (key.clone(), trial)));
         }
-        Ok(self.spare.get(&key))
+        Ok(self.unjudged.get(&key))
     }
 
     fn learn_from(&mut self, trial: &Trial, schedule: Schedule) {
@@ -328,7 +330,7 @@ impl Search<'_> {
         let mut has_competed = first.is_subset(&own);
         for crash in [A, B]
             .into_iter()
-            .filter_map(|instance| crash_of(&trial.record, instance, &self.profile, &self.states))
+            .filter_map(|instance| crash_of(&trial.record, instance, &self.profile, &self.serial_runs))
         {
             self.suspects.insert(schedule.to_string(), trial.record.clone());
             // For example, it has waited for A's commit, and then got a duplicate key or a serialization failure.
@@ -360,14 +362,14 @@ impl Search<'_> {
     fn equivalent(&self, schedule: Schedule) -> Option<Footprint> {
         let before = schedule.stop.filter(|_| schedule.condition == Condition::Order)?.checked_sub(1)?;
         let footprint = self.footprint(Schedule { stop: Some(before), ..schedule })?;
-        let (profile, indirections) = (&self.profile, &self.surroundings.indirections);
-        let neighbours = Neighbours {
+        let (profile, indirections) = (&self.profile, &self.server_info.indirections);
+        let adjacent = AdjacentStops {
             profile,
             indirections,
             trace: profile.trace(schedule),
             index: before,
             rival: &footprint,
         };
-        neighbours.commute().then_some(footprint)
+        adjacent.commute().then_some(footprint)
     }
 }

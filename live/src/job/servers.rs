@@ -27,12 +27,12 @@ use self::messages::Publications;
 use self::schema::Schema;
 use self::tables::mysql::Mysql;
 use self::tables::postgres::{DATABASE, Postgres};
-use self::tables::{Answer, Dialect, Refusal, Tables};
+use self::tables::{Dialect, QueryError, QueryResult, Tables};
 use super::guard::Guard;
 use super::record::exchange::Server;
 use super::record::mask::Mask;
-use super::record::serial::Gap;
-use super::record::state::State;
+use super::record::serial::ClockAdvance;
+use super::record::state::{SessionLock, State};
 use super::record::{Wait, now};
 use crate::process::{Context, Error, Result, lock, poll};
 use crate::proxy::{Listener, Network, Peer, Route, Source};
@@ -237,13 +237,13 @@ impl Servers {
         self.tables.as_ref().is_some_and(|it| it.count() > 0)
     }
 
-    /// Reads everything. That fails with [`Refusal::Locked`] while the job alters or locks a whole table.
-    pub(crate) fn read(&mut self) -> Result<Answer<State>> {
+    /// Reads everything. That fails with [`QueryError::Locked`] while the job alters or locks a whole table.
+    pub(crate) fn read(&mut self) -> Result<QueryResult<State>> {
         let mut state = self.keys.as_ref().map(Keys::read).transpose()?.unwrap_or_default();
         if let Some(tables) = &mut self.tables {
             match tables.read(&mut state) {
                 Ok(()) => {}
-                Err(Refusal::Locked) => return Ok(Err(Refusal::Locked)),
+                Err(QueryError::Locked) => return Ok(Err(QueryError::Locked)),
                 Err(other) => return Err(other.into()),
             }
         }
@@ -266,16 +266,25 @@ impl Servers {
         Ok(Ok(state))
     }
 
-    pub(crate) fn session_locks(&mut self) -> Result<Vec<(String, u16)>> {
+    pub(crate) fn session_locks(&mut self) -> Result<Vec<SessionLock>> {
         let rows = self.tables.as_mut().map(|it| it.dialect.session_locks()).transpose()?.unwrap_or_default();
-        Ok(rows.iter().filter_map(|row| Some((row.first()?.clone(), row.get(1)?.parse().ok()?))).collect())
+        Ok(rows
+            .iter()
+            .filter_map(|row| {
+                Some(SessionLock { name: row.first()?.clone(), session: row.get(1)?.parse().ok()? })
+            })
+            .collect())
     }
 
     /// Makes it look as if time had passed. No clock moves, so this works whichever clock the job reads.
-    pub(crate) fn age(&mut self, gap: &Gap, mask: &Mask) -> Result<()> {
-        self.keys.iter().try_for_each(|it| it.age(gap.length, &gap.places, mask))?;
-        match self.tables.iter_mut().try_for_each(|tables| tables.age(gap.length, &gap.places, mask)) {
-            Ok(()) | Err(Refusal::Locked) => Ok(()),
+    pub(crate) fn age(&mut self, clock_advance: &ClockAdvance, mask: &Mask) -> Result<()> {
+        self.keys.iter().try_for_each(|it| it.age(clock_advance.length, &clock_advance.places, mask))?;
+        match self
+            .tables
+            .iter_mut()
+            .try_for_each(|tables| tables.age(clock_advance.length, &clock_advance.places, mask))
+        {
+            Ok(()) | Err(QueryError::Locked) => Ok(()),
             Err(other) => Err(other.into()),
         }
     }

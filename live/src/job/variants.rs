@@ -5,9 +5,9 @@ use std::collections::BTreeSet;
 use fencepost_scenarios::audit::Status;
 use fencepost_scenarios::internal::job::{Job, JobAudit, Schedule, Variety};
 
-use super::execution::bench::Bench;
 use super::execution::placeholder::has_placeholders;
-use super::search::Study;
+use super::execution::testbed::Testbed;
+use super::search::SearchResult;
 use crate::Error;
 
 pub(crate) struct Variant {
@@ -17,14 +17,14 @@ pub(crate) struct Variant {
 }
 
 impl Variant {
-    pub(crate) fn select<'a>(&'a self, bench: &mut Bench<'a>) {
-        (bench.job, bench.is_equal) = (&self.job, self.is_equal);
+    pub(crate) fn select<'a>(&'a self, testbed: &mut Testbed<'a>) {
+        (testbed.job, testbed.is_equal) = (&self.job, self.is_equal);
     }
 }
 
 /// Returns the variants that differ. A placeholder in the preparation need not reach the request.
-pub(crate) fn effective<'a>(variants: &'a [Variant], bench: &Bench<'_>) -> &'a [Variant] {
-    &variants[if bench.has_distinct_instances() { 0 } else { variants.len() - 1 }..]
+pub(crate) fn effective<'a>(variants: &'a [Variant], testbed: &Testbed<'_>) -> &'a [Variant] {
+    &variants[if testbed.has_distinct_instances() { 0 } else { variants.len() - 1 }..]
 }
 
 /// Returns the variants that an audit runs, or the one that has the `only` schedule.
@@ -44,33 +44,33 @@ pub(crate) fn variants_of(job: &Job, only: Option<Schedule>) -> Vec<Variant> {
 }
 
 /// Fills in an audit from each variant in turn, up to the first that fails or cannot be tested.
-pub(crate) fn measure_variants<'a>(
-    bench: &mut Bench<'a>,
+pub(crate) fn audit_variants<'a>(
+    testbed: &mut Testbed<'a>,
     variants: &'a [Variant],
     audit: &mut JobAudit,
-    mut search: impl FnMut(&mut Bench<'a>, &mut JobAudit) -> Result<Option<Study>, Error>,
-) -> Result<Vec<Study>, Error> {
-    let (blank, mut studies) = (audit.clone(), Vec::new());
-    let is_distinct = bench.has_distinct_instances();
-    for variant @ Variant { job, is_equal } in effective(variants, bench) {
-        variant.select(bench);
+    mut search: impl FnMut(&mut Testbed<'a>, &mut JobAudit) -> Result<Option<SearchResult>, Error>,
+) -> Result<Vec<SearchResult>, Error> {
+    let (blank, mut search_results) = (audit.clone(), Vec::new());
+    let is_distinct = testbed.has_distinct_instances();
+    for variant @ Variant { job, is_equal } in effective(variants, testbed) {
+        variant.select(testbed);
         let mut own = JobAudit { job: job.clone(), ..blank.clone() };
-        let study = search(bench, &mut own);
+        let search_result = search(testbed, &mut own);
         own.results
             .iter_mut()
             .flat_map(|result| &mut result.finding)
             .for_each(|finding| finding.schedule.is_equal = *is_equal);
-        if !studies.is_empty() {
+        if !search_results.is_empty() {
             merge(&mut own, audit);
         }
         let variety = if is_distinct { Variety::Both } else { own.variety };
         *audit = JobAudit { job: blank.job.clone(), variety, ..own };
-        studies.extend(study?);
+        search_results.extend(search_result?);
         if audit.obstacle.is_some() || audit.failure().is_some() {
             break;
         }
     }
-    Ok(studies)
+    Ok(search_results)
 }
 
 /// Keeps the worse result of each condition.

@@ -6,7 +6,7 @@ use fencepost_logs::internal::pattern;
 
 use crate::job::record::Record;
 use crate::job::record::exchange::Server;
-use crate::job::record::state::{Place, Row, Rows};
+use crate::job::record::state::{Cell, Place, Row, Rows};
 
 /// Returns `true` if some changes increase a number by one.
 pub(crate) fn adds_one(changes: &Rows, name: &str) -> bool {
@@ -14,7 +14,7 @@ pub(crate) fn adds_one(changes: &Rows, name: &str) -> bool {
         let old = changes.removed().find(|old| (&old.place, &old.key) == (&new.place, &new.key));
         let number = |row: &Row, column| row.value(column).and_then(|text| text.parse::<i64>().ok());
         let mut columns =
-            new.cells.iter().map(|(column, _)| column.as_str()).filter(|column| new.name_of(column) == name);
+            new.cells.iter().map(|cell| cell.column.as_str()).filter(|column| new.name_of(column) == name);
         columns.any(|column| {
             number(new, column) == old.and_then(|old| number(old, column)).unwrap_or(0).checked_add(1)
         })
@@ -24,7 +24,7 @@ pub(crate) fn adds_one(changes: &Rows, name: &str) -> bool {
 /// Returns `true` if each column is the same in all rows, or has the same sum in those that are added and removed.
 pub(crate) fn adds_up(surplus: &Rows) -> bool {
     surplus.removed().next().is_some_and(|sample| {
-        sample.all_cells().all(|(column, value)| {
+        sample.all_cells().all(|Cell { column, value }| {
             let amounts = surplus
                 .iter()
                 .map(|(row, count)| Some(row.value(column)?.parse::<f64>().ok()? * count as f64));
@@ -40,7 +40,7 @@ pub(crate) fn drawn_numbers(record: &Record) -> Option<u64> {
         .exchanges
         .iter()
         .enumerate()
-        .filter(|it| it.1.server == Server::Redis && it.1.stop.shape.starts_with("INCR"));
+        .filter(|it| it.1.server == Server::Redis && it.1.id.fingerprint.starts_with("INCR"));
     let (last, index) =
         draws.filter_map(|(index, it)| Some((it.response.parse::<u64>().ok()?, index))).max()?;
     let mut later =
@@ -61,9 +61,9 @@ pub(crate) fn without_numbers(rows: &Rows, last: u64) -> Rows {
         parts.map(|it| if is_drawn(&it) { "#".into() } else { it }).collect::<String>()
     };
     let mut replaced = Rows::default();
-    for (row, count) in &rows.0 {
+    for (row, count) in &rows.counts {
         let [key, cells] = [&row.key, &row.cells]
-            .map(|cells| cells.iter().map(|it| (it.0.clone(), replace(&it.1))).collect());
+            .map(|cells| cells.iter().map(|cell| Cell::new(&cell.column, replace(&cell.value))).collect());
         replaced
             .add(Row { place: Place { name: replace(&row.place.name), ..row.place }, key, cells }, *count);
     }
@@ -76,7 +76,7 @@ pub(crate) fn is_regrouped(surplus: &Rows) -> bool {
     let added: i64 = surplus.iter().map(|(_, count)| count.max(0)).sum();
     let Some(sample) = surplus.removed().next().filter(|_| added > 1) else { return false };
     let may_add_up = !sample.place.server.is_store() && surplus.growth() > 0;
-    sample.all_cells().all(|(column, _)| {
+    sample.all_cells().all(|Cell { column, .. }| {
         // The number of times that each word occurs in each row, with the copies of that row.
         let mut words = BTreeMap::<&str, BTreeMap<&Row, (i64, i64)>>::new();
         for (row, copies) in surplus.iter() {

@@ -4,7 +4,7 @@ use super::profile::Profile;
 use super::trace::Trace;
 use crate::job::record::exchange::Exchange;
 use crate::job::record::mask::pattern;
-use crate::job::record::serial::{Serial, States};
+use crate::job::record::serial::{SerialRun, SerialRuns};
 use crate::job::record::{Ending, Record};
 use crate::wire::Answer;
 
@@ -22,16 +22,20 @@ pub(crate) fn crash_of<'r>(
     record: &'r Record,
     instance: usize,
     profile: &Profile,
-    states: &States,
+    serial_runs: &SerialRuns,
 ) -> Option<Crash<'r>> {
     let (ending, exchanges) =
         (record.ending(instance).filter(|ending| !ending.is_success())?, record.of(instance));
     let own_runs = || {
-        states.iter().filter(|(order, _)| order.programs.last() == Some(&record.instances[instance].program))
+        serial_runs
+            .iter()
+            .filter(|(order, _)| order.programs.last() == Some(&record.instances[instance].program))
     };
     let is_known = |sent: &Exchange| {
         let mut all = own_runs().flat_map(|(_, serial)| &serial.exchanges);
-        all.any(|other| other.stop.shape == sent.stop.shape && other.summary.answer == sent.summary.answer)
+        all.any(|other| {
+            other.id.fingerprint == sent.id.fingerprint && other.summary.answer == sent.summary.answer
+        })
     };
     let error = exchanges.iter().copied().find(|sent| sent.is_error() && !is_known(sent));
     let locks = || profile.traces.iter().flat_map(Trace::locks).filter_map(|lock| lock.row.as_ref());
@@ -47,7 +51,7 @@ pub(crate) fn crash_of<'r>(
     };
     // An uncaught exception exits with 1, as many refusals do, so the last line must agree too.
     let last_line = record.instances[instance].output.last().map(|line| pattern(line));
-    let ends_alike = |serial: &Serial| {
+    let ends_alike = |serial: &SerialRun| {
         serial.ending.as_ref() == Some(ending)
             && (last_line.is_none() || last_line == serial.output.last().map(|line| pattern(line)))
     };

@@ -21,7 +21,7 @@ pub(crate) fn differences(actual: &Rows, expected: &Rows) -> Vec<Difference> {
         let partners = missing.iter().enumerate().take(SEARCH_MAX).filter(|it| is_partner(it.1));
         let best = partners.max_by_key(|it| likeness(it.1)).map(|it| it.0);
         // A surplus that is larger than its counterpart is more than a changed value.
-        match best.filter(|it| difference.0[missing[*it]] == -difference.0[row]) {
+        match best.filter(|it| difference.counts[missing[*it]] == -difference.counts[row]) {
             Some(index) => {
                 let initial = actual
                     .removed()
@@ -33,7 +33,7 @@ pub(crate) fn differences(actual: &Rows, expected: &Rows) -> Vec<Difference> {
         }
     }
     let counted = surplus.into_iter().chain(missing).map(|row| {
-        let [actual, expected] = [actual, expected].map(|it| it.0.get(row).copied().unwrap_or(0));
+        let [actual, expected] = [actual, expected].map(|it| it.counts.get(row).copied().unwrap_or(0));
         // A negative count is a prepared row that is gone.
         let prepared = -actual.min(expected).min(0);
         Difference {
@@ -69,8 +69,8 @@ fn changed_values<'r>(
     expected: &'r Row,
     initial: Option<&'r Row>,
 ) -> impl Iterator<Item = Difference> {
-    let added = actual.all_cells().filter(|it| expected.value(&it.0).is_none());
-    expected.all_cells().chain(added).filter_map(move |(column, _)| {
+    let added = actual.all_cells().filter(|cell| expected.value(&cell.column).is_none());
+    expected.all_cells().chain(added).filter_map(move |Cell { column, .. }| {
         let [value, wanted] = [actual, expected].map(|it| it.value(column).unwrap_or("no such column"));
         // Only a key or a member starts from nothing. A new row may hold any amount.
         let start =
@@ -104,9 +104,9 @@ fn harm_of(start: &str, actual: &str, expected: &str) -> Option<Harm> {
 
 fn describe<'c>(cells: impl Iterator<Item = &'c Cell>) -> String {
     // A value that is masked as a whole says nothing.
-    let cells =
-        cells.filter(|it| !["<time>", "<uuid>", "<random>", SERIAL_ID, VARIES].contains(&it.1.as_str()));
-    Vec::from_iter(cells.map(|(column, value)| format!("{column} = {value}"))).join(", ")
+    let cells = cells
+        .filter(|cell| !["<time>", "<uuid>", "<random>", SERIAL_ID, VARIES].contains(&cell.value.as_str()));
+    Vec::from_iter(cells.map(|Cell { column, value }| format!("{column} = {value}"))).join(", ")
 }
 
 #[cfg(test)]
@@ -118,12 +118,13 @@ mod tests {
     /// Takes each row's ID, balance and count.
     fn rows(rows: &[(&str, &str, i64)]) -> Rows {
         let place = Place { server: Server::Postgres, name: "t".to_owned() };
-        let cell = |column: &str, value: &str| vec![(column.to_owned(), value.to_owned())];
-        Rows(
-            rows.iter()
+        let cell = |column: &str, value: &str| vec![Cell::new(column, value)];
+        Rows {
+            counts: rows
+                .iter()
                 .map(|it| (Row { place: place.clone(), key: cell("id", it.0), cells: cell("n", it.1) }, it.2))
                 .collect(),
-        )
+        }
     }
 
     #[test]

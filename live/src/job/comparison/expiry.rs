@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use super::hold::Hold;
 use super::trace::Trace;
-use crate::job::record::serial::Gap;
+use crate::job::record::serial::ClockAdvance;
 
 /// The seconds that are tried for a lease whose length is in the job's code, as with `locked_at < now() - interval '1 hour'`.
 /// Each lies between common lengths, so that a lease can end before the next run is due.
@@ -21,7 +21,7 @@ pub(crate) struct Expiry {
     pub(crate) is_marker: bool,
     /// Whether the job takes that record back.
     pub(crate) is_released: bool,
-    pub(crate) gap: Gap,
+    pub(crate) clock_advance: ClockAdvance,
 }
 
 impl Trace {
@@ -37,7 +37,7 @@ impl Trace {
     pub(crate) fn expiries(&self, stop: usize) -> Vec<Expiry> {
         let stored =
             self.timed_holds(stop).filter(|hold| hold.stores_time).filter_map(|hold| hold.row.as_ref());
-        let places = BTreeSet::from_iter(stored.map(|row| row.place.general()));
+        let places = BTreeSet::from_iter(stored.map(|row| row.place.generalised()));
         // The longest would also delete the keys that the job keeps for a day or a week.
         let unknown = &UNKNOWN_LENGTHS[..UNKNOWN_LENGTHS.len() - usize::from(self.has_expiring_keys())];
         let mut holds = Vec::from_iter(self.timed_holds(stop));
@@ -49,16 +49,24 @@ impl Trace {
             for (length, seconds) in
                 known.chain(unknown.iter().filter(|_| hold.is_stamped).map(|seconds| (None, *seconds)))
             {
-                let gap = Gap { length: Duration::from_secs(seconds), places: places.clone() };
+                let clock_advance =
+                    ClockAdvance { length: Duration::from_secs(seconds), places: places.clone() };
                 if expiries.iter().all(|other| {
-                    other.gap.length.abs_diff(gap.length) > Duration::from_secs(1 + seconds / 50)
+                    other.clock_advance.length.abs_diff(clock_advance.length)
+                        > Duration::from_secs(1 + seconds / 50)
                 }) {
                     let (name, is_marker) = (hold.name.clone(), hold.to.is_none());
-                    expiries.push(Expiry { name, length, is_marker, is_released: hold.is_released, gap });
+                    expiries.push(Expiry {
+                        name,
+                        length,
+                        is_marker,
+                        is_released: hold.is_released,
+                        clock_advance,
+                    });
                 }
             }
         }
-        expiries.sort_by_key(|expiry| expiry.gap.length);
+        expiries.sort_by_key(|expiry| expiry.clock_advance.length);
         expiries
     }
 }

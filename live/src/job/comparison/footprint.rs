@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use super::hold::Hold;
-use super::lens::Lens;
+use super::normaliser::Normaliser;
 use super::trace::Trace;
 use crate::job::record::exchange::Exchange;
 use crate::job::record::state::{Cell, Place, Rows};
@@ -21,7 +21,7 @@ pub(crate) struct Footprint {
 
 /// A piece of progress, in a form that repeats from run to run.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) enum Mark {
+pub(crate) enum Progress {
     Request(String, Option<Answer>),
     Change(Place, Vec<Cell>),
 }
@@ -42,25 +42,28 @@ impl Footprint {
         Footprint { exchanges: trace.exchanges.clone(), changes: Some(trace.changes.clone()), wait: None }
     }
 
-    pub(crate) fn marks(&self, lens: &Lens) -> BTreeSet<Mark> {
-        let request =
-            |sent: &Exchange| Mark::Request(sent.stop.shape.clone(), sent.ended.map(|_| sent.summary.answer));
-        let changed = lens.identities(&self.changes.clone().unwrap_or_default());
-        let changes = changed.iter().map(|(row, _)| Mark::Change(row.place.clone(), row.key.clone()));
+    pub(crate) fn progress(&self, normaliser: &Normaliser) -> BTreeSet<Progress> {
+        let request = |sent: &Exchange| {
+            Progress::Request(sent.id.fingerprint.clone(), sent.ended.map(|_| sent.summary.answer))
+        };
+        let changed = normaliser.identities(&self.changes.clone().unwrap_or_default());
+        let changes = changed.iter().map(|(row, _)| Progress::Change(row.place.clone(), row.key.clone()));
         self.exchanges.iter().map(request).chain(changes).collect()
     }
 
     /// Returns `true` if the rival has sent such a request, and got such a response.
     fn repeats(&self, request: &Exchange) -> bool {
         let mut ended = self.exchanges.iter().filter(|own| own.ended.is_some());
-        ended.any(|own| own.stop.shape == request.stop.shape && own.summary.answer == request.summary.answer)
+        ended.any(|own| {
+            own.id.fingerprint == request.id.fingerprint && own.summary.answer == request.summary.answer
+        })
     }
 
     /// Returns `true` if the rival looked at a hold without taking it, and then waited or did less than it does `alone`.
-    pub(crate) fn is_deterred(&self, (hold, trace): (&Hold, &Trace), alone: &Trace) -> bool {
+    pub(crate) fn is_blocked_by(&self, (hold, trace): (&Hold, &Trace), alone: &Trace) -> bool {
         let acquire = trace.acquire(hold);
         let looks = |own: &Exchange| {
-            own.stop.shape == acquire.stop.shape
+            own.id.fingerprint == acquire.id.fingerprint
                 || hold.row.as_ref().is_some_and(|row| own.mentions(&row.place))
         };
         self.exchanges.iter().any(looks)

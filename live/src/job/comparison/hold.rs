@@ -6,7 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use crate::job::record::mask::Mask;
-use crate::job::record::state::{Cell, Place, Row, State};
+use crate::job::record::state::{Cell, Place, Row, SessionLock, State};
 
 /// A record or a session's lock that may keep other instances out.
 #[derive(Default)]
@@ -20,7 +20,7 @@ pub(crate) struct Hold {
     /// Whether the job takes it back.
     pub(crate) is_released: bool,
     /// Whether it makes a rival wait or give up.
-    pub(crate) deters: bool,
+    pub(crate) blocks_rival: bool,
     /// Whether the job creates the record, and whether it also deletes it.
     pub(crate) is_created: bool,
     pub(crate) is_deleted: bool,
@@ -39,7 +39,7 @@ impl Hold {
     }
 
     pub(crate) fn is_lock(&self) -> bool {
-        self.is_released && self.deters
+        self.is_released && self.blocks_rival
     }
 
     pub(crate) fn is_of_session(&self) -> bool {
@@ -88,7 +88,7 @@ fn value<'r>(row: &'r Option<Row>, column: &str) -> Option<&'r str> {
 fn hold_of(versions: &[Version], observations: &Observations, mask: &Mask) -> Option<Hold> {
     let (first, last) = (versions.first()?, versions.last()?);
     let row = first.new.as_ref()?;
-    let key = Vec::from_iter(row.key.iter().map(|(_, value)| value.as_str())).join(", ");
+    let key = Vec::from_iter(row.key.iter().map(|cell| cell.value.as_str())).join(", ");
     let mut hold = Hold {
         name: if row.place.server.is_database() {
             format!("{} row {key}", row.place.name)
@@ -106,7 +106,9 @@ fn hold_of(versions: &[Version], observations: &Observations, mask: &Mask) -> Op
     let is_future = |seconds: &f64| *seconds > 1.0;
     for version in &versions[..(versions.len() - 1).max(1)] {
         let written = version.new.iter().flat_map(Row::all_cells);
-        for (column, text) in written.filter(|(column, text)| value(&version.old, column) != Some(text)) {
+        for Cell { column, value: text } in
+            written.filter(|Cell { column, value: text }| value(&version.old, column) != Some(text))
+        {
             let (deadlines, stamps): (Vec<f64>, Vec<f64>) =
                 ahead(text, version).into_iter().partition(is_future);
             let end = value(&last.new, column);
@@ -147,17 +149,17 @@ fn session_holds(observations: &Observations) -> Vec<Hold> {
     let mut holds = Vec::<Hold>::new();
     for (&index, [_, after]) in observations {
         for hold in
-            holds.iter_mut().filter(|hold| after.session_locks.iter().all(|(name, _)| *name != hold.name))
+            holds.iter_mut().filter(|hold| after.session_locks.iter().all(|lock| lock.name != hold.name))
         {
             hold.to.get_or_insert(index);
         }
-        for (name, _) in &after.session_locks {
+        for SessionLock { name, .. } in &after.session_locks {
             if !holds.iter().any(|hold| hold.to.is_none() && hold.name == *name) {
                 holds.push(Hold {
                     name: name.clone(),
                     from: index,
                     is_released: true,
-                    deters: true,
+                    blocks_rival: true,
                     ..Hold::default()
                 });
             }

@@ -8,7 +8,7 @@ use fencepost_logs::internal::pattern;
 use regex::Captures;
 
 use crate::job::record::mask::pattern;
-use crate::job::record::state::{Row, Rows};
+use crate::job::record::state::{Cell, Row, Rows};
 
 pub(crate) const VARIES: &str = "<varies>";
 
@@ -78,11 +78,11 @@ fn visit(row: &mut Row, mut visitor: impl FnMut(Slot, &mut String)) {
     let name = |column: &str| {
         if place.server.is_database() { format!("{}.{column}", place.name) } else { pattern(&place.name) }
     };
-    for (column, value) in key.iter_mut() {
+    for Cell { column, value } in key.iter_mut() {
         visitor(Slot { layer: Layer::Key, name: name(column), family: String::new() }, value);
     }
-    let family = Vec::from_iter(key.iter().map(|(_, value)| pattern(value))).join(" ");
-    for (column, value) in cells {
+    let family = Vec::from_iter(key.iter().map(|cell| pattern(&cell.value))).join(" ");
+    for Cell { column, value } in cells {
         let name = if place.server.is_database() || family.is_empty() {
             name(column)
         } else {
@@ -194,7 +194,7 @@ mod tests {
     fn masked(noise: &Noise, text: &str) -> Row {
         let (name, value) = text.split_once(' ').unwrap();
         let place = Place { server: Server::Redis, name: name.to_owned() };
-        let mut row = Row { place, key: Vec::new(), cells: vec![("value".to_owned(), value.to_owned())] };
+        let mut row = Row { place, key: Vec::new(), cells: vec![Cell::new("value", value)] };
         noise.apply(&mut row);
         row
     }

@@ -7,7 +7,7 @@ use super::profile::Profile;
 use crate::job::record::Record;
 use crate::job::record::exchange::{Exchange, commits, words_of};
 use crate::job::record::mask::pattern;
-use crate::job::record::state::{Place, Row};
+use crate::job::record::state::{Cell, Place, Row};
 
 /// Returns the masked number that an instance has read, and then overwritten after another instance has changed it.
 pub(crate) fn masked_overwrite(record: &Record, profile: &Profile) -> Option<String> {
@@ -19,16 +19,16 @@ pub(crate) fn masked_overwrite(record: &Record, profile: &Profile) -> Option<Str
 
 /// Returns the cells with a masked number that one run leaves, and the next replaces.
 fn masked_numbers(profile: &Profile) -> impl Iterator<Item = (&Row, &String)> {
-    let (lens, follower) = (&profile.lens, &profile.traces[1]);
+    let (normaliser, follower) = (&profile.normaliser, &profile.traces[1]);
     let is_lock = |row: &Row| follower.locks().flat_map(|lock| &lock.row).any(|own| own.place == row.place);
     let is_left = |row: &Row| profile.traces[0].changes.added().any(|left| left == row);
     let replaced = follower.changes.removed().filter(move |row| is_left(row) && !is_lock(row));
     replaced.flat_map(move |old| {
         let new = follower.changes.added().find(|new| (&new.place, &new.key) == (&old.place, &old.key));
-        let mut masked = lens.selection.apply(old);
-        masked.iter_mut().for_each(|row| lens.noise.apply(row));
-        old.cells.iter().filter_map(move |(column, value)| {
-            let (rest, text) = (masked.as_ref()?.value(column)?, lens.mask.text(value));
+        let mut masked = normaliser.selection.apply(old);
+        masked.iter_mut().for_each(|row| normaliser.noise.apply(row));
+        old.cells.iter().filter_map(move |Cell { column, value }| {
+            let (rest, text) = (masked.as_ref()?.value(column)?, normaliser.mask.text(value));
             let has_number = words_of(&text)
                 .any(|word| word.parse::<u64>().is_ok() && words_of(rest).all(|kept| kept != word));
             (rest.contains(VARIES) && has_number && new?.value(column) != Some(value))
@@ -40,7 +40,9 @@ fn masked_numbers(profile: &Profile) -> impl Iterator<Item = (&Row, &String)> {
 fn is_overwritten(record: &Record, profile: &Profile, place: &Place, column: &str) -> bool {
     let concerns = |sent: &Exchange| {
         sent.mentions(place)
-            && (!place.server.is_database() || sent.names.contains(column) || sent.stop.shape.contains('*'))
+            && (!place.server.is_database()
+                || sent.names.contains(column)
+                || sent.id.fingerprint.contains('*'))
     };
     let all = Vec::from_iter(&record.exchanges);
     let committed =
@@ -63,11 +65,11 @@ fn is_increment(write: &Exchange, place: &Place, column: &str) -> bool {
     if !write.server.is_database() {
         let commands =
             write.shown.split([';', '[']).map(|command| Vec::from_iter(command.split_whitespace().take(2)));
-        let own = commands.filter(|words| words.get(1).is_some_and(|key| pattern(key) == place.last_name()));
+        let own = commands.filter(|words| words.get(1).is_some_and(|key| pattern(key) == place.bare_name()));
         let names = Vec::from_iter(own.map(|words| words[0].to_uppercase()));
         let has = |parts: [&str; 2]| names.iter().any(|name| parts.iter().any(|part| name.contains(part)));
         return has(["INCR", "DECR"]) && !has(["SET", "ZADD"]);
     }
-    let mut rests = write.stop.shape.split(column).skip(1);
+    let mut rests = write.id.fingerprint.split(column).skip(1);
     rests.any(|rest| rest.trim_start_matches([' ', '"', '`', ',', '?', ')']).starts_with(['+', '-']))
 }

@@ -6,12 +6,12 @@ use fencepost_scenarios::internal::job::Difference;
 
 use super::arithmetic::{adds_one, adds_up, drawn_numbers, is_regrouped, without_numbers};
 use super::difference::excess;
-use super::lens::values_in;
-use super::part::attempts;
+use super::normaliser::values_in;
+use super::participation::write_attempts;
 use super::profile::Profile;
 use super::trace::Trace;
 use crate::job::record::exchange::{Exchange, words_of};
-use crate::job::record::serial::{Gap, Order, States};
+use crate::job::record::serial::{ClockAdvance, Order, SerialRuns};
 use crate::job::record::state::{Cell, Place, Row, Rows, State};
 use crate::job::record::{A, B, Ending, Trial};
 use crate::wire::Access;
@@ -67,7 +67,7 @@ impl Rule {
 pub(crate) struct Mismatch<'m> {
     pub(crate) trial: &'m Trial,
     pub(crate) profile: &'m Profile,
-    pub(crate) states: &'m States,
+    pub(crate) serial_runs: &'m SerialRuns,
     pub(crate) actual: &'m Rows,
     pub(crate) expected: &'m Rows,
     pub(crate) differences: &'m [Difference],
@@ -79,7 +79,7 @@ pub(crate) struct Mismatch<'m> {
 }
 
 impl Mismatch<'_> {
-    pub(crate) fn excuse(&self) -> Option<Rule> {
+    pub(crate) fn benign_rule(&self) -> Option<Rule> {
         let rule = self.rule_for_data();
         if !rule.is_some_and(|rule| rule.is_certain() || rule == Rule::Regrouped) && self.is_overtaken() {
             Some(Rule::Overtaken)
@@ -102,13 +102,13 @@ impl Mismatch<'_> {
                 && record
                     .of(B)
                     .iter()
-                    .any(|other| other.stop == sent.stop && other.summary.answer == sent.summary.answer)
+                    .any(|other| other.id == sent.id && other.summary.answer == sent.summary.answer)
         };
         // Had B taken the item that a lone instance takes, both would have done the same one.
         let [taken, usual] = [&of_rival, &alone.changes]
             .map(|rows| BTreeSet::from_iter(rows.within(queue).removed().map(|row| row.key.clone())));
         self.left_out == 0
-            && notes.gap.is_none()
+            && notes.clock_advance.is_none()
             && record.instances.iter().all(|instance| instance.program == alone.program)
             && early.iter().filter(|sent| sent.mentions(queue)).all(is_claim)
             && !taken.is_empty()
@@ -151,7 +151,7 @@ impl Mismatch<'_> {
     }
 
     fn view(&self, state: &State) -> Rows {
-        self.profile.lens.view(state, &Gap::default())
+        self.profile.normaliser.normalise(state, &ClockAdvance::default())
     }
 
     fn instances(&self) -> impl Iterator<Item = Vec<&Exchange>> {
@@ -162,18 +162,19 @@ impl Mismatch<'_> {
     fn has_crash(&self) -> bool {
         let record = &self.trial.record;
         let is_fatal =
-            |sent: &Exchange| sent.is_doomed || sent.is_error() && !record.has_succeeded(sent.instance);
+            |sent: &Exchange| sent.loses_response || sent.is_error() && !record.has_succeeded(sent.instance);
         record.ending(A) == Some(&Ending::Killed) || record.exchanges.iter().any(is_fatal)
     }
 
     /// Returns `true` if an instance may have stopped in the middle of its work, so that its earlier writes are debris.
     fn is_interrupted(&self) -> bool {
-        self.has_crash() || self.instances().any(|exchanges| !attempts(&exchanges, self.profile).1.is_empty())
+        self.has_crash()
+            || self.instances().any(|exchanges| !write_attempts(&exchanges, self.profile).rejected.is_empty())
     }
 
     /// Returns `true` if no serial run has any of the added rows.
     fn is_novel(&self, surplus: &Rows) -> bool {
-        self.states.values().all(|serial| {
+        self.serial_runs.values().all(|serial| {
             self.view(&serial.state).added().all(|known| surplus.added().all(|row| row != known))
         })
     }
@@ -197,15 +198,13 @@ impl Mismatch<'_> {
         let (mut sum, mut rest) = (0.0, Rows::default());
         for (row, copies) in surplus.iter() {
             let is_count =
-                |(column, _): &Cell| changes.iter().any(|rows| adds_one(rows, &row.name_of(column)));
+                |Cell { column, .. }: &Cell| changes.iter().any(|rows| adds_one(rows, &row.name_of(column)));
             let (counts, cells): (Vec<_>, Vec<_>) = row.cells.iter().cloned().partition(is_count);
             if counts.is_empty() || self.is_read(&row.place) {
                 return false;
             }
-            sum += counts
-                .iter()
-                .map(|(_, value)| value.parse().unwrap_or(f64::NAN) * copies as f64)
-                .sum::<f64>();
+            sum +=
+                counts.iter().map(|cell| cell.value.parse().unwrap_or(f64::NAN) * copies as f64).sum::<f64>();
             if !cells.is_empty() {
                 rest.add(Row { cells, ..row.clone() }, copies);
             }
@@ -218,7 +217,8 @@ impl Mismatch<'_> {
             .places()
             .into_iter()
             .find(|place| place.name == difference.place && place.server.is_store());
-        let Some(place) = place.filter(|_| difference.is_count && self.trial.notes.gap.is_some()) else {
+        let Some(place) = place.filter(|_| difference.is_count && self.trial.notes.clock_advance.is_some())
+        else {
             return false;
         };
         let claims = Vec::from_iter(
@@ -242,14 +242,14 @@ impl Mismatch<'_> {
         }
         let counts = |changes: Rows| adds_one(&changes, &difference.name);
         let is_count = self.changes_by(Trace::has_effect).any(counts);
-        if self.trial.notes.gap.is_some() && self.changes_by(Trace::is_claim).any(counts) {
+        if self.trial.notes.clock_advance.is_some() && self.changes_by(Trace::is_claim).any(counts) {
             return Some(Rule::CountedClaim);
         }
-        let is_always_zero = values_in(self.states.values())
+        let is_always_zero = values_in(self.serial_runs.values())
             .get(&difference.name)
             .is_some_and(|all| all.iter().all(|value| value == "0"));
-        let is_attempt =
-            is_count && (self.unfinished == 0 || self.trial.notes.gap.is_some() || !self.is_interrupted());
+        let is_attempt = is_count
+            && (self.unfinished == 0 || self.trial.notes.clock_advance.is_some() || !self.is_interrupted());
         ((is_attempt || is_always_zero) && !self.has_crash()).then_some(Rule::CountedAttempt)
     }
 
@@ -276,20 +276,20 @@ impl Mismatch<'_> {
         let sent =
             self.profile.traces.iter().flat_map(|trace| &trace.exchanges).chain(&self.trial.record.exchanges);
         sent.filter(|request| request.mentions(place)).any(|request| {
-            let sources = request.stop.shape.split_once(" from ").map_or("", |(_, rest)| rest);
+            let sources = request.id.fingerprint.split_once(" from ").map_or("", |(_, rest)| rest);
             !self.profile.writes.contains(request)
                 || request.access == Access::Script
-                || words_of(sources).any(|word| word == place.last_name())
+                || words_of(sources).any(|word| word == place.bare_name())
         })
     }
 
     fn log_rule(&self, place: &Place, surplus: &Rows) -> Option<Rule> {
         let both = self
-            .states
+            .serial_runs
             .keys()
             .find(|order| order.programs.len() == 2 && **order == Order::of(&order.programs))?;
-        let first = self.view(&self.states[&both.prefix(1)].state);
-        let second = self.view(&self.states[both].state).minus(&first);
+        let first = self.view(&self.serial_runs[&both.prefix(1)].state);
+        let second = self.view(&self.serial_runs[both].state).minus(&first);
         if self.is_read(place) || first.places().iter().all(|other| *other == place) {
             return None;
         }

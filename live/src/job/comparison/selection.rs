@@ -65,11 +65,11 @@ impl Selection {
             let is_kept = |column: &str| {
                 (is_selected(column) || is_primary_key) && !self.is_ignored(&row.name_of(column))
             };
-            let kept = cells.iter().filter(|(column, _)| is_kept(column));
-            kept.map(|(column, value)| (column.clone(), self.without_fields(value))).collect()
+            let kept = cells.iter().filter(|cell| is_kept(&cell.column));
+            kept.map(|cell| Cell::new(&cell.column, self.without_fields(&cell.value))).collect()
         };
         let (key, cells) = (keep(&row.key, !row.cells.is_empty()), keep(&row.cells, false));
-        row.all_cells().any(|(column, _)| is_selected(column)).then(|| Row {
+        row.all_cells().any(|cell| is_selected(&cell.column)).then(|| Row {
             place: row.place.clone(),
             key,
             cells,

@@ -15,29 +15,30 @@ use crate::job::record::{A, Trial};
 const LINGERING: Duration = Duration::from_millis(500);
 
 /// The course of a lone instance that goes on after its work.
-pub(crate) struct Lifetime {
+pub(crate) struct SoloTiming {
     last_write: usize,
     /// The time from its first request to its last write, and from that to its last request.
     pub(crate) working: Duration,
     lingering: Duration,
 }
 
-impl Lifetime {
-    pub(crate) fn of(trace: &Trace, profile: &Profile) -> Option<Lifetime> {
+impl SoloTiming {
+    pub(crate) fn of(trace: &Trace, profile: &Profile) -> Option<SoloTiming> {
         let last_write = trace.exchanges.iter().rposition(|sent| profile.has_written(sent))?;
         let (written, last) = (trace.exchanges[last_write].ended?, trace.exchanges.last()?);
         let (working, lingering) = (
             written.saturating_sub(trace.exchanges[0].granted?),
             last.ended.or(last.granted)?.saturating_sub(written),
         );
-        (!trace.is_worker && lingering >= LINGERING && profile.habits.longest_sleep > Duration::ZERO)
-            .then_some(Lifetime { last_write, working, lingering })
+        (!trace.is_worker && lingering >= LINGERING && profile.solo_behaviour.longest_sleep > Duration::ZERO)
+            .then_some(SoloTiming { last_write, working, lingering })
     }
 }
 
 /// Returns `true` if A was paused before the end of its work, resumed when a lone instance is about to end, and ended at once.
 pub(crate) fn is_cut_short(Trial { record, notes }: &Trial, profile: &Profile, schedule: Schedule) -> bool {
-    let Some(Lifetime { last_write, working, lingering }) = Lifetime::of(profile.trace(schedule), profile)
+    let Some(SoloTiming { last_write, working, lingering }) =
+        SoloTiming::of(profile.trace(schedule), profile)
     else {
         return false;
     };

@@ -6,7 +6,7 @@ use std::time::Duration;
 use super::hold::{Hold, holds_in};
 use crate::job::record::exchange::{Exchange, Server, commits, words_of};
 use crate::job::record::mask::Mask;
-use crate::job::record::serial::{Order, Serial, States};
+use crate::job::record::serial::{Order, SerialRun, SerialRuns};
 use crate::job::record::state::{Rows, State};
 use crate::job::record::{Ending, Program};
 use crate::wire::Answer;
@@ -24,12 +24,12 @@ pub(crate) struct Trace {
 
 impl Trace {
     /// Takes the last instance of an observed order.
-    pub(crate) fn new(order: &Order, states: &States, mask: &Mask) -> Trace {
-        let (Serial { exchanges, observations, state, ending, .. }, last) =
-            (states[order].clone(), order.programs.len() - 1);
+    pub(crate) fn new(order: &Order, serial_runs: &SerialRuns, mask: &Mask) -> Trace {
+        let (SerialRun { exchanges, observations, state, ending, .. }, last) =
+            (serial_runs[order].clone(), order.programs.len() - 1);
         let mut trace = Trace {
             program: order.programs[last],
-            changes: state.rows.minus(&states[&order.prefix(last)].state.rows),
+            changes: state.rows.minus(&serial_runs[&order.prefix(last)].state.rows),
             is_worker: ending == Some(Ending::Idle),
             holds: holds_in(&observations, mask),
             exchanges,
@@ -43,7 +43,8 @@ impl Trace {
                     && words_of(command)
                         .any(|word| ["NX", "FNX", "SETNX", "HSETNX"].contains(&&*word.to_uppercase()))
             };
-            hold.deters |= request.server == Server::Redis && request.shown.split("; ").any(is_exclusive);
+            hold.blocks_rival |=
+                request.server == Server::Redis && request.shown.split("; ").any(is_exclusive);
         }
         trace
     }
@@ -72,7 +73,7 @@ impl Trace {
             let summary = self.exchanges[*it].summary;
             summary.is_row_count
                 && summary.answer == Answer::Yes
-                && !self.exchanges[*it].stop.shape.starts_with("commit")
+                && !self.exchanges[*it].id.fingerprint.starts_with("commit")
         };
         let writes = Vec::from_iter(committed.iter().copied().chain([index]).filter(has_written));
         // Without a row count, a function or a procedure has written.

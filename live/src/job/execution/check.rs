@@ -1,20 +1,20 @@
 //! Runs the user's checks on the data that a run has left.
 
-use super::bench::Bench;
+use super::testbed::Testbed;
 use crate::Error;
 use crate::job::record::Ending;
-use crate::job::servers::tables::Refusal;
+use crate::job::servers::tables::QueryError;
 use crate::process::poll;
 
 /// Returns a sentence on the first check that fails.
-pub(crate) fn failed_check(bench: &mut Bench<'_>) -> Result<Option<String>, Error> {
-    for check in &bench.job.checks {
+pub(crate) fn failed_check(testbed: &mut Testbed<'_>) -> Result<Option<String>, Error> {
+    for check in &testbed.job.checks {
         let first_word =
             check.split(|letter: char| letter.is_whitespace() || letter == '(').find(|word| !word.is_empty());
         let is_query =
             first_word.is_some_and(|word| ["select", "with"].contains(&word.to_lowercase().as_str()));
         if let Some(result) =
-            if is_query { failed_query(bench, check) } else { failed_command(bench, check)? }
+            if is_query { failed_query(testbed, check) } else { failed_command(testbed, check)? }
         {
             return Ok(Some(format!("The check `{check}` {result}.")));
         }
@@ -23,12 +23,12 @@ pub(crate) fn failed_check(bench: &mut Bench<'_>) -> Result<Option<String>, Erro
 }
 
 /// Quotes no value, because nothing would show that it is a secret.
-fn failed_query(bench: &mut Bench<'_>, query: &str) -> Option<String> {
-    let Some(tables) = &mut bench.servers.tables else { return Some("needs a database".to_owned()) };
+fn failed_query(testbed: &mut Testbed<'_>, query: &str) -> Option<String> {
+    let Some(tables) = &mut testbed.servers.tables else { return Some("needs a database".to_owned()) };
     let values = match tables.dialect.query_as_user(query, true) {
         Ok(rows) => rows.concat(),
-        Err(Refusal::Other(message)) => return Some(format!("fails: {message}")),
-        Err(Refusal::Locked) => return Some("waits for a lock that the job has left behind".to_owned()),
+        Err(QueryError::Other(message)) => return Some(format!("fails: {message}")),
+        Err(QueryError::Locked) => return Some("waits for a lock that the job has left behind".to_owned()),
     };
     let result = match values.iter().map(String::as_str).find(|value| !matches!(*value, "t" | "1")) {
         None if values.is_empty() => "returns no row",
@@ -39,14 +39,15 @@ fn failed_query(bench: &mut Bench<'_>, query: &str) -> Option<String> {
     Some(result.to_owned())
 }
 
-fn failed_command(bench: &Bench<'_>, line: &str) -> Result<Option<String>, Error> {
-    let host = bench.spawn_past_gate("the --check command", line)?;
-    poll(bench.job.timeout, || bench.is_stopped() || host.process.reap().is_some());
+fn failed_command(testbed: &Testbed<'_>, line: &str) -> Result<Option<String>, Error> {
+    let host = testbed.spawn_past_gate("the --check command", line)?;
+    poll(testbed.job.timeout, || testbed.is_stopped() || host.process.reap().is_some());
     match host.process.reap() {
-        _ if bench.is_stopped() => Err(Error::Interrupted),
-        None => {
-            Err(host.process.fail(&format!("did not finish within {} s", bench.job.timeout.as_secs())).into())
-        }
+        _ if testbed.is_stopped() => Err(Error::Interrupted),
+        None => Err(host
+            .process
+            .fail(&format!("did not finish within {} s", testbed.job.timeout.as_secs()))
+            .into()),
         Some(status) if status.success() => Ok(None),
         Some(status) => {
             let last_line = host.output().pop().map(|line| format!(": {}", line.trim_end_matches('.')));

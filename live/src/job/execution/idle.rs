@@ -3,11 +3,11 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use crate::job::comparison::lens::Lens;
+use crate::job::comparison::normaliser::Normaliser;
 use crate::job::record::exchange::Exchange;
-use crate::job::record::serial::Gap;
+use crate::job::record::serial::ClockAdvance;
 use crate::job::record::state::{Rows, State};
-use crate::job::record::{Moment, now};
+use crate::job::record::{Timestamp, now};
 
 /// The interval at which the data is read.
 const SAMPLING: Duration = Duration::from_millis(100);
@@ -17,20 +17,20 @@ const MARGIN: Duration = Duration::from_millis(500);
 const POLL_MAX: Duration = Duration::from_secs(5);
 
 /// The changes of the data in one run.
-pub(crate) struct Changes {
-    lens: Lens,
+pub(crate) struct IdleDetector {
+    normaliser: Normaliser,
     /// Every state so far. A lock that each poll takes and releases adds no new one.
     states: Vec<Rows>,
-    sampled: Moment,
+    sampled: Timestamp,
     /// The time of the last new state, or at which the running instance got its turn.
-    since: Moment,
+    since: Timestamp,
     longest_wait: Duration,
 }
 
-impl Changes {
-    pub(crate) fn new(lens: Lens) -> Changes {
-        Changes {
-            lens,
+impl IdleDetector {
+    pub(crate) fn new(normaliser: Normaliser) -> IdleDetector {
+        IdleDetector {
+            normaliser,
             states: vec![Rows::default()],
             sampled: now(),
             since: now(),
@@ -53,7 +53,7 @@ impl Changes {
     /// Takes the current state, unless a table is locked, and the exchanges of the running instance.
     pub(crate) fn record(&mut self, state: Option<State>, exchanges: &[Exchange]) {
         self.sampled = now();
-        let rows = state.map(|state| self.lens.view(&state, &Gap::default()));
+        let rows = state.map(|state| self.normaliser.normalise(&state, &ClockAdvance::default()));
         if let Some(rows) = rows.filter(|rows| !self.states.contains(rows)) {
             self.states.push(rows);
             self.longest_wait = self.longest_wait.max(now() - self.since);
@@ -66,9 +66,10 @@ impl Changes {
 
     /// Returns `true` if the instance has repeated a request since the last change, or waits in a blocking one.
     fn is_polling(&self, exchanges: &[Exchange]) -> bool {
-        let mut shapes = BTreeSet::new();
+        let mut fingerprints = BTreeSet::new();
         let mut recent = exchanges.iter().filter(|exchange| exchange.granted > Some(self.since));
-        recent.any(|exchange| !shapes.insert(&exchange.stop.shape)) || exchanges.iter().any(is_blocking_read)
+        recent.any(|exchange| !fingerprints.insert(&exchange.id.fingerprint))
+            || exchanges.iter().any(is_blocking_read)
     }
 
     /// Returns the time after which an instance that has reached the `timeout` can count as finished, or `None` if it hangs.

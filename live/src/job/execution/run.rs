@@ -7,18 +7,18 @@ use std::rc::Rc;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use super::bench::Bench;
 use super::check::failed_check;
 use super::client::{ending_of, excerpt_of};
-use super::idle::Changes;
+use super::idle::IdleDetector;
 use super::instance::{Host, PendingResponse};
+use super::testbed::Testbed;
 use crate::Error;
-use crate::job::comparison::lens::Lens;
-use crate::job::comparison::profile::Habits;
-use crate::job::record::exchange::{Exchange, Stop};
-use crate::job::record::serial::Gap;
+use crate::job::comparison::normaliser::Normaliser;
+use crate::job::comparison::profile::SoloBehaviour;
+use crate::job::record::exchange::{Exchange, RequestId};
+use crate::job::record::serial::ClockAdvance;
 use crate::job::record::state::State;
-use crate::job::record::{Ending, Fault, Moment, Participant, Program, Record, Wait, now};
+use crate::job::record::{Ending, Fault, Participant, Program, Record, TimedFault, Timestamp, Wait, now};
 use crate::job::servers::gate::{CLIENTS, Gate};
 use crate::process::{self, poll};
 
@@ -36,7 +36,7 @@ pub(crate) enum Until<'s> {
     /// The response to its next request.
     Step,
     /// This request, which is held.
-    Stop(&'s Stop),
+    Request(&'s RequestId),
     /// Its first sleep after this time.
     Sleep(Instant),
     End,
@@ -58,22 +58,22 @@ struct Instance {
     client: usize,
     host: Option<Rc<Host>>,
     response: Option<PendingResponse>,
-    ending: Option<(Ending, Moment)>,
+    ending: Option<(Ending, Timestamp)>,
 }
 
 pub(crate) struct Run<'r, 'a> {
-    pub(crate) bench: &'r mut Bench<'a>,
+    pub(crate) testbed: &'r mut Testbed<'a>,
     gate: Arc<Gate>,
-    /// Without habits, no instance counts as blocked.
-    habits: Option<&'r Habits>,
+    /// Without a solo behaviour, no instance counts as blocked.
+    solo_behaviour: Option<&'r SoloBehaviour>,
     instances: Vec<Instance>,
-    faults: Vec<(Moment, Fault)>,
+    faults: Vec<TimedFault>,
     /// The time limit, from which deliberate waits are exempt.
     deadline: Instant,
     pub(crate) longest_sleep: Duration,
     /// Whether an instance that reaches the time limit may turn out to be a worker.
     is_warm_up: bool,
-    changes: Changes,
+    idle_detector: IdleDetector,
     /// The instance that is running, unless it has been found idle.
     running: Option<usize>,
     is_finished: bool,
@@ -82,25 +82,25 @@ pub(crate) struct Run<'r, 'a> {
 impl<'r, 'a> Run<'r, 'a> {
     /// Resets the data, and starts to hold requests.
     pub(crate) fn new(
-        bench: &'r mut Bench<'a>,
-        habits: Option<&'r Habits>,
+        testbed: &'r mut Testbed<'a>,
+        solo_behaviour: Option<&'r SoloBehaviour>,
         is_warm_up: bool,
     ) -> Result<Self, Error> {
-        bench.reset(is_warm_up)?;
-        let changes = Changes::new(Lens::plain(bench.mask, bench.job));
-        let (gate, deadline) = (Arc::clone(&bench.servers.gate), Instant::now() + bench.job.timeout);
+        testbed.reset(is_warm_up)?;
+        let idle_detector = IdleDetector::new(Normaliser::plain(testbed.mask, testbed.job));
+        let (gate, deadline) = (Arc::clone(&testbed.servers.gate), Instant::now() + testbed.job.timeout);
         gate.close();
         let (instances, faults, longest_sleep) = Default::default();
         Ok(Run {
-            bench,
+            testbed,
             gate,
-            habits,
+            solo_behaviour,
             instances,
             faults,
             deadline,
             longest_sleep,
             is_warm_up,
-            changes,
+            idle_detector,
             running: None,
             is_finished: false,
         })
@@ -108,8 +108,8 @@ impl<'r, 'a> Run<'r, 'a> {
 
     /// Adds an instance, and returns its index. `side` selects one of the two copies of a service.
     pub(crate) fn add(&mut self, program: Program, side: usize) -> usize {
-        let is_service = self.bench.program(program).1.is_some();
-        let side = if self.bench.job.has_rival() { program } else { side };
+        let is_service = self.testbed.program(program).1.is_some();
+        let side = if self.testbed.job.has_rival() { program } else { side };
         let is_taken = self.instances.iter().any(|it| it.client == side && it.ending.is_none());
         let client = if is_taken && !is_service { CLIENTS - 1 } else { side };
         self.instances.push(Instance { program, client, host: None, response: None, ending: None });
@@ -123,22 +123,23 @@ impl<'r, 'a> Run<'r, 'a> {
             return Ok(());
         }
         self.gate.log().owners[instance.client] = index;
-        self.bench.relays.iter().for_each(|relays| relays.begin_turn(instance.client));
-        let (line, request) = self.bench.program(instance.program);
-        let host = match request.zip(self.bench.service(instance.client)) {
+        self.testbed.relays.iter().for_each(|relays| relays.begin_turn(instance.client));
+        let (line, request) = self.testbed.program(instance.program);
+        let host = match request.zip(self.testbed.service(instance.client)) {
             Some((request, service)) => {
-                instance.response = Some(service.trigger(self.bench.request_of(instance.program, request)?)?);
+                instance.response =
+                    Some(service.trigger(self.testbed.request_of(instance.program, request)?)?);
                 service
             }
-            None => Rc::new(self.bench.spawn("the job", &line, instance.client)?),
+            None => Rc::new(self.testbed.spawn("the job", &line, instance.client)?),
         };
         instance.host = Some(host);
-        self.deadline = self.deadline.max(Instant::now() + self.bench.job.timeout);
+        self.deadline = self.deadline.max(Instant::now() + self.testbed.job.timeout);
         Ok(())
     }
 
     pub(crate) fn is_service(&self, index: usize) -> bool {
-        self.bench.program(self.instances[index].program).1.is_some()
+        self.testbed.program(self.instances[index].program).1.is_some()
     }
 
     pub(crate) fn ending(&self, index: usize) -> Option<&Ending> {
@@ -154,7 +155,7 @@ impl<'r, 'a> Run<'r, 'a> {
         let response = self.instances[index].response.as_ref()?.get()?.as_ref();
         response
             .filter(|_| !ending_of(response).is_success())
-            .map(|response| excerpt_of(response, self.bench.secrets))
+            .map(|response| excerpt_of(response, self.testbed.secrets))
     }
 
     /// Returns the exchanges of an instance, in the order of their arrival.
@@ -164,11 +165,16 @@ impl<'r, 'a> Run<'r, 'a> {
 
     /// Returns the request that an instance is about to send.
     pub(crate) fn next_request(&self, index: usize) -> Option<Exchange> {
-        self.gate.log().open_of(index).find(|it| it.1.is_held()).map(|it| it.1.clone())
+        self.gate
+            .log()
+            .open_of(index)
+            .map(|(_, exchange)| exchange)
+            .find(|exchange| exchange.is_held())
+            .cloned()
     }
 
     pub(crate) fn note(&mut self, fault: Fault) {
-        self.faults.push((now(), fault));
+        self.faults.push(TimedFault { time: now(), fault });
     }
 
     /// Stops an instance's processes, so that neither its renewals nor its own timeouts run while its request is held.
@@ -177,12 +183,12 @@ impl<'r, 'a> Run<'r, 'a> {
     }
 
     /// Loses the response to a request of the first instance.
-    pub(crate) fn doom(&self, stop: &Stop) {
-        self.gate.log().doomed = Some(stop.clone());
+    pub(crate) fn lose_response(&self, id: &RequestId) {
+        self.gate.log().response_to_lose = Some(id.clone());
     }
 
-    pub(crate) fn age(&mut self, gap: &Gap) -> Result<(), Error> {
-        Ok(self.bench.servers.age(gap, &self.bench.mask)?)
+    pub(crate) fn age(&mut self, clock_advance: &ClockAdvance) -> Result<(), Error> {
+        Ok(self.testbed.servers.age(clock_advance, &self.testbed.mask)?)
     }
 
     /// Kills an instance. The request that it is about to send never arrives.
@@ -192,21 +198,21 @@ impl<'r, 'a> Run<'r, 'a> {
 
     fn stop(&mut self, index: usize, ending: Ending) {
         let instance = &mut self.instances[index];
-        self.bench.servers.disconnect(instance.client);
+        self.testbed.servers.disconnect(instance.client);
         instance.host.iter().for_each(|it| it.process.kill());
         instance.ending = Some((ending, now()));
         let mut sessions = Vec::from_iter(
             self.exchanges(index).iter().filter(|it| it.server.is_database()).map(|it| it.session),
         );
         sessions.dedup();
-        sessions.into_iter().for_each(|it| self.bench.servers.end_sessions(Some(it)));
+        sessions.into_iter().for_each(|it| self.testbed.servers.end_sessions(Some(it)));
     }
 
     /// Lets real time pass, or less if the database ends one of the first instance's sessions.
     pub(crate) fn wait(&mut self, length: Duration) {
         let ended = || self.gate.log().ended_sessions.len();
         let (before, started) = (ended(), Instant::now());
-        poll(length, || ended() > before || self.bench.is_stopped());
+        poll(length, || ended() > before || self.testbed.is_stopped());
         self.deadline += started.elapsed();
     }
 
@@ -216,16 +222,16 @@ impl<'r, 'a> Run<'r, 'a> {
 
     /// Reads the data, or returns `None` while the job has locked a whole table.
     pub(crate) fn state(&mut self) -> Result<Option<State>, Error> {
-        Ok(self.bench.servers.read()?.ok())
+        Ok(self.testbed.servers.read()?.ok())
     }
 
     /// Reads the data when no instance is running.
     pub(crate) fn settled_state(&mut self) -> Result<State, Error> {
-        let mut state = self.bench.servers.read()?;
+        let mut state = self.testbed.servers.read()?;
         // The server may not yet have ended the session of a process that has exited.
         for _ in 0..10 {
             if state.is_err() {
-                state = self.bench.servers.read()?;
+                state = self.testbed.servers.read()?;
             }
         }
         Ok(state.map_err(process::Error::from)?)
@@ -234,7 +240,7 @@ impl<'r, 'a> Run<'r, 'a> {
     /// Like [`Run::settled_state`], and also runs the user's checks.
     pub(crate) fn checked_state(&mut self) -> Result<State, Error> {
         let state = self.settled_state()?;
-        Ok(State { failed_check: failed_check(self.bench)?, ..state })
+        Ok(State { failed_check: failed_check(self.testbed)?, ..state })
     }
 
     /// Ends the run. Only the first `count` instances have taken part.
@@ -250,7 +256,7 @@ impl<'r, 'a> Run<'r, 'a> {
         let mut exchanges = self.clean_up();
         exchanges.retain(|it| it.instance < count && it.granted.is_some() && !it.is_preliminary);
         exchanges.sort_by_key(|it| it.granted);
-        self.bench.servers.verify()?;
+        self.testbed.servers.verify()?;
         Ok(Record {
             exchanges,
             instances,
@@ -261,19 +267,19 @@ impl<'r, 'a> Run<'r, 'a> {
 
     /// Ends what is still running, before any request that is held could pass.
     fn clean_up(&mut self) -> Vec<Exchange> {
-        let is_faulted = self.faults.iter().any(|it| matches!(it.1, Fault::SessionEnd))
-            || self.gate.log().doomed.is_some();
+        let is_faulted = self.faults.iter().any(|timed| matches!(timed.fault, Fault::SessionEnd))
+            || self.gate.log().response_to_lose.is_some();
         for (index, instance) in self.instances.iter_mut().enumerate() {
             let Some(host) = instance.host.take() else { continue };
             let is_sound = matches!(instance.ending, Some((Ending::Responded(Some(_)), _)))
                 && !(is_faulted && index == 0);
             if !is_sound {
-                self.bench.servers.disconnect(instance.client);
+                self.testbed.servers.disconnect(instance.client);
                 host.process.kill();
-                self.bench.discard_service(instance.client);
+                self.testbed.discard_service(instance.client);
             }
         }
-        self.bench
+        self.testbed
             .relays
             .iter()
             .for_each(|relays| (0..CLIENTS).for_each(|client| _ = relays.end_turn(client)));

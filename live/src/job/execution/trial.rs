@@ -4,16 +4,16 @@ use std::time::{Duration, Instant};
 
 use fencepost_scenarios::internal::job::{Condition, Schedule};
 
-use super::bench::Bench;
 use super::run::{Halt, Run, STUCK_AFTER, Until};
+use super::testbed::Testbed;
 use crate::job::comparison::profile::Profile;
-use crate::job::comparison::time_limit::Lifetime;
+use crate::job::comparison::time_limit::SoloTiming;
 use crate::job::comparison::trace::Trace;
-use crate::job::lab::{Abort, Experiment};
-use crate::job::record::exchange::{Exchange, Stop, commits};
-use crate::job::record::serial::Gap;
+use crate::job::record::exchange::{Exchange, RequestId, commits};
+use crate::job::record::serial::ClockAdvance;
 use crate::job::record::state::Row;
 use crate::job::record::{A, B, B_AGAIN, Fault, Notes, Trial, Wait, now};
+use crate::job::runner::{Abort, Experiment};
 
 struct Script<'r, 'a> {
     run: Run<'r, 'a>,
@@ -26,8 +26,8 @@ struct Script<'r, 'a> {
 }
 
 /// Returns `None` if A did not reach the request of the schedule.
-pub(crate) fn conduct(
-    bench: &mut Bench<'_>,
+pub(crate) fn run_trial(
+    testbed: &mut Testbed<'_>,
     profile: &Profile,
     experiment: &Experiment,
 ) -> Result<Option<Trial>, Abort> {
@@ -35,11 +35,11 @@ pub(crate) fn conduct(
     let stores_times =
         profile.trace(experiment.schedule).holds.iter().any(|hold| hold.stores_time && hold.to.is_some());
     let starts_together =
-        bench.starts_together && experiment.real_wait.is_zero() && (!stores_times || experiment.is_brief);
-    let mut trial = attempt(bench, profile, experiment, starts_together)?;
+        testbed.starts_together && experiment.real_wait.is_zero() && (!stores_times || experiment.is_brief);
+    let mut trial = attempt(testbed, profile, experiment, starts_together)?;
     if trial.is_none() && starts_together {
-        trial = attempt(bench, profile, experiment, false)?;
-        bench.starts_together = trial.is_none();
+        trial = attempt(testbed, profile, experiment, false)?;
+        testbed.starts_together = trial.is_none();
     }
     Ok(trial)
 }
@@ -47,14 +47,14 @@ pub(crate) fn conduct(
 /// If all processes start together and stop at their first request, their start-up takes one turn instead of several,
 /// and uses up none of A's lease.
 fn attempt(
-    bench: &mut Bench<'_>,
+    testbed: &mut Testbed<'_>,
     profile: &Profile,
     experiment: &Experiment,
     starts_together: bool,
 ) -> Result<Option<Trial>, Abort> {
     let (schedule, trace) = (experiment.schedule, profile.trace(experiment.schedule));
-    let rival = if schedule.is_swapped { 0 } else { bench.rival() };
-    let mut run = Run::new(bench, Some(&profile.habits), false)?;
+    let rival = if schedule.is_swapped { 0 } else { testbed.rival() };
+    let mut run = Run::new(testbed, Some(&profile.solo_behaviour), false)?;
     for (program, side) in [(trace.program, 0), (rival, 1), (rival, 1)] {
         run.add(program, side);
     }
@@ -63,21 +63,21 @@ fn attempt(
         run.complete(&[earlier])?;
     }
     // The proxy decides the fault of a request on its arrival, which for the first one is at the start.
-    let doomed = schedule.stop.filter(|_| schedule.condition == Condition::LostResponse);
-    doomed.into_iter().for_each(|index| run.doom(&trace.exchanges[index].stop));
+    let response_to_lose = schedule.stop.filter(|_| schedule.condition == Condition::LostResponse);
+    response_to_lose.into_iter().for_each(|index| run.lose_response(&trace.exchanges[index].id));
     let mut script =
         Script { run, profile, trace, experiment, schedule, notes: Notes::default(), runs_twice: false };
     if starts_together && !script.start()? || !script.play()? {
         return Ok(None);
     }
     let Script { mut run, mut notes, runs_twice, .. } = script;
-    if doomed.is_some() && !run.exchanges(A).iter().any(|exchange| exchange.is_doomed) {
+    if response_to_lose.is_some() && !run.exchanges(A).iter().any(|exchange| exchange.loses_response) {
         return Ok(None);
     }
     notes.next_run = experiment.next_run;
     experiment.next_run.into_iter().try_for_each(|program| run.run_again(program))?;
-    if experiment.has_aftermath {
-        run.aftermath(notes.aftermath.insert(notes.gap.clone().unwrap_or_default()))?;
+    if experiment.has_recovery {
+        run.recovery(notes.recovery.insert(notes.clock_advance.clone().unwrap_or_default()))?;
     }
     Ok(Some(Trial { record: run.finish(2 + usize::from(runs_twice))?, notes }))
 }
@@ -108,7 +108,7 @@ impl Script<'_, '_> {
     fn play(&mut self) -> Result<bool, Abort> {
         let Some(index) = self.schedule.stop else { return self.lockstep().map(|()| true) };
         let request = &self.trace.exchanges[index];
-        if !self.reach(&request.stop)? {
+        if !self.reach(&request.id)? {
             return Ok(false);
         }
         match self.schedule.condition {
@@ -124,9 +124,9 @@ impl Script<'_, '_> {
         Ok(true)
     }
 
-    fn reach(&mut self, stop: &Stop) -> Result<bool, Abort> {
+    fn reach(&mut self, stop: &RequestId) -> Result<bool, Abort> {
         loop {
-            match self.run.advance(A, Until::Stop(stop))? {
+            match self.run.advance(A, Until::Request(stop))? {
                 Halt::Blocked(_) if self.run.exchanges(A).len() <= 4 * self.trace.exchanges.len() + 20 => {}
                 halt => return Ok(halt == Halt::Arrived),
             }
@@ -202,25 +202,25 @@ impl Script<'_, '_> {
     }
 
     fn run_rival(&mut self, index: usize) -> Result<Halt, Abort> {
-        let lifetime = Lifetime::of(self.profile.rival_trace(self.schedule), self.profile);
-        match (self.rival_stop(index), lifetime) {
-            (_, Some(lifetime)) if self.experiment.is_brief => {
+        let timing = SoloTiming::of(self.profile.rival_trace(self.schedule), self.profile);
+        match (self.rival_stop(index), timing) {
+            (_, Some(timing)) if self.experiment.is_brief => {
                 self.run.advance(B, Until::Next)?;
-                self.run.advance(B, Until::Sleep(Instant::now() + lifetime.working))
+                self.run.advance(B, Until::Sleep(Instant::now() + timing.working))
             }
-            (Some(stop), _) => self.run.advance(B, Until::Stop(&stop)),
+            (Some(stop), _) => self.run.advance(B, Until::Request(&stop)),
             (None, _) => self.run.advance(B, Until::End),
         }
     }
 
     /// Returns the request before which B stops, if the two are to overlap.
-    fn rival_stop(&self, index: usize) -> Option<Stop> {
+    fn rival_stop(&self, index: usize) -> Option<RequestId> {
         let mut others = self.profile.traces.iter().filter(|it| it.program != self.trace.program);
         let write = match others.next() {
             Some(rival) => rival.exchanges.iter().rfind(|it| self.profile.has_written(it)),
             None => self.trace.exchanges.get(index),
         };
-        write.filter(|_| self.schedule.overlaps).map(|it| it.stop.clone())
+        write.filter(|_| self.schedule.overlaps).map(|it| it.id.clone())
     }
 
     fn let_rival_wait(&mut self, mut halt: Halt, paused: Instant) -> Result<Halt, Abort> {
@@ -229,7 +229,7 @@ impl Script<'_, '_> {
             .trace
             .shortest_lease()
             .map_or(Duration::MAX, |it| it * 2 / 3)
-            .min(self.run.bench.job.max_wait);
+            .min(self.run.testbed.job.max_wait);
         self.run.extend_deadline(limit);
         while halt == Halt::Blocked(Wait::Lock) && paused.elapsed() < limit {
             halt = self.run.advance(B, Until::End)?;
@@ -243,16 +243,17 @@ impl Script<'_, '_> {
         let exchanges = self.run.exchanges(A);
         let sent = Vec::from_iter(exchanges.iter().filter(|it| it.granted.is_some()));
         let open = sent.iter().zip(commits(&sent)).filter(|(it, commit)| it.locks_rows() && commit.is_none());
-        let named = self.run.bench.servers.session_locks()?;
-        let sessions = Vec::from_iter(named.iter().map(|it| it.1).chain(open.map(|it| it.0.session)));
-        sessions.iter().for_each(|it| self.run.bench.servers.end_sessions(Some(*it)));
+        let named = self.run.testbed.servers.session_locks()?;
+        let sessions =
+            Vec::from_iter(named.iter().map(|lock| lock.session).chain(open.map(|it| it.0.session)));
+        sessions.iter().for_each(|it| self.run.testbed.servers.end_sessions(Some(*it)));
         self.run.note(Fault::SessionEnd);
         Ok(!sessions.is_empty())
     }
 
     fn outlast_leases(&mut self) -> Result<(), Abort> {
         if let Some(expiry) = &self.experiment.expiry {
-            self.run.age(self.notes.gap.insert(expiry.gap.clone()))?;
+            self.run.age(self.notes.clock_advance.insert(expiry.clock_advance.clone()))?;
         }
         Ok(())
     }
@@ -268,7 +269,8 @@ impl Script<'_, '_> {
     /// Lets a dead holder's key expire in steps, between which B tries to get it, and notes whether it has survived.
     fn wait_out_lease(&mut self) -> Result<(), Abort> {
         let lease = self.experiment.expiry.as_ref().and_then(|expiry| expiry.length).unwrap_or_default();
-        let (before, step) = (self.run.settled_state()?, Gap { length: lease * 2 / 5, ..Gap::default() });
+        let (before, step) =
+            (self.run.settled_state()?, ClockAdvance { length: lease * 2 / 5, ..ClockAdvance::default() });
         for _ in 0..4 {
             if self.run.advance(B, Until::End)? != Halt::Blocked(Wait::Lock) {
                 return Ok(());

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
-use crate::job::comparison::profile::Habits;
+use crate::job::comparison::profile::SoloBehaviour;
 use crate::job::record::exchange::Exchange;
 use crate::wire::Answer;
 
@@ -51,10 +51,14 @@ impl Watch {
     }
 
     /// Counts an exchange that has ended. Returns `true` if the instance repeats it more often than a lone one does.
-    pub(crate) fn record_attempt(&mut self, exchange: &Exchange, habits: &Habits) -> bool {
+    pub(crate) fn record_attempt(&mut self, exchange: &Exchange, solo_behaviour: &SoloBehaviour) -> bool {
         let answer = exchange.summary.answer;
-        let count = self.attempts.entry((exchange.attempt.clone(), answer)).or_default();
+        let count = self.attempts.entry((exchange.masked_text.clone(), answer)).or_default();
         *count += usize::from(!exchange.is_preliminary);
-        *count >= habits.repeats.get(&(exchange.stop.shape.clone(), answer)).map_or(2, |usual| usual + 3)
+        *count
+            >= solo_behaviour
+                .repeats
+                .get(&(exchange.id.fingerprint.clone(), answer))
+                .map_or(2, |usual| usual + 3)
     }
 }

@@ -5,23 +5,25 @@ use std::collections::BTreeSet;
 use fencepost_scenarios::audit::Status;
 use fencepost_scenarios::internal::job::{JobAudit, Variety};
 
-use super::story::lone_story;
-use crate::job::comparison::part::writes;
+use super::timeline::solo_timeline;
+use crate::job::comparison::participation::writes;
 use crate::job::comparison::profile::Profile;
 use crate::job::record::Ending;
-use crate::job::record::serial::States;
+use crate::job::record::serial::SerialRuns;
 
-pub(crate) fn describe_coverage(audit: &mut JobAudit, profile: &Profile, states: &States) {
+pub(crate) fn describe_coverage(audit: &mut JobAudit, profile: &Profile, serial_runs: &SerialRuns) {
     let JobAudit { job, results, trace, compared, excluded, masked, notes, variety, .. } = audit;
-    let lens = &profile.lens;
-    *trace = lone_story(&profile.traces[0].exchanges, profile);
+    let normaliser = &profile.normaliser;
+    *trace = solo_timeline(&profile.traces[0].exchanges, profile);
     compared.extend(BTreeSet::from_iter(profile.touched.iter().map(|(place, _)| place.clone())));
-    masked.extend(lens.noise.names());
+    masked.extend(normaliser.noise.names());
     let (ignored, unused): (Vec<_>, Vec<_>) =
-        job.ignored.iter().cloned().partition(|name| lens.selection.has_matched(name));
+        job.ignored.iter().cloned().partition(|name| normaliser.selection.has_matched(name));
     // A key that skipped time outlasts is compared in every other run.
-    excluded.extend(lens.excluded.take().into_iter().chain(ignored).filter(|name| !compared.contains(name)));
-    if states.values().any(|serial| matches!(serial.ending, Some(Ending::Responded(Some(300..400))))) {
+    excluded.extend(
+        normaliser.excluded.take().into_iter().chain(ignored).filter(|name| !compared.contains(name)),
+    );
+    if serial_runs.values().any(|serial| matches!(serial.ending, Some(Ending::Responded(Some(300..400))))) {
         notes.push("The service responds with a redirect. If that leads to a login page, pass credentials with --header.".to_owned());
     }
     if profile.traces.iter().any(|trace| trace.is_worker) {

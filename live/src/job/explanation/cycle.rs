@@ -3,20 +3,20 @@
 //! An instance that reads data without seeing the other's write must come first in any serial order. If it must also
 //! come second, there is no such order. The cycle explains a verdict, and never changes it.
 
-pub(crate) mod telling;
+pub(crate) mod description;
 
 use std::collections::BTreeMap;
 
 use fencepost_scenarios::internal::job::{Anomaly, Difference};
 
-use super::touch::{Term, Touch, Verb, touches_of};
+use super::access::{DataAccess, Term, Verb, accesses_of};
 use crate::job::comparison::profile::Profile;
 use crate::job::record::exchange::{Exchange, Server, commits, transaction_before, words_of};
 use crate::job::record::state::Place;
-use crate::job::record::{A, Moment, Record};
+use crate::job::record::{A, Record, Timestamp};
 use crate::wire::Answer;
 
-/// The most requests of one shape that are examined at each end of an instance's run.
+/// The most requests of one fingerprint that are examined at each end of an instance's run.
 const PASSES_MAX: usize = 20;
 
 /// A read or a write in a run.
@@ -24,9 +24,9 @@ pub(crate) struct Operation<'r> {
     /// The index of its exchange in the record.
     pub(crate) index: usize,
     pub(crate) sent: &'r Exchange,
-    pub(crate) touch: Touch,
+    pub(crate) access: DataAccess,
     /// The time from which a write was visible. It is `None` for a read, and for a write without effect.
-    pub(crate) committed: Option<Moment>,
+    pub(crate) committed: Option<Timestamp>,
     /// The pattern of its place, as in [`History::patterns`].
     pattern: String,
 }
@@ -58,8 +58,8 @@ pub(crate) struct History<'r> {
 }
 
 impl Operation<'_> {
-    fn meets(&self, other: &Operation<'_>) -> bool {
-        self.sent.server == other.sent.server && self.touch.meets(&other.touch)
+    fn may_overlap(&self, other: &Operation<'_>) -> bool {
+        self.sent.server == other.sent.server && self.access.may_overlap(&other.access)
     }
 
     fn is_rival_of(&self, other: &Operation<'_>) -> bool {
@@ -69,13 +69,13 @@ impl Operation<'_> {
     /// Returns `true` if this read was waiting when an insert was committed. After a wait for a row lock, PostgreSQL
     /// reads that row again, but sees no new ones.
     fn waits_past(&self, write: &Operation<'_>) -> bool {
-        (self.sent.server, write.touch.verb) == (Server::Postgres, Verb::Insert)
+        (self.sent.server, write.access.verb) == (Server::Postgres, Verb::Insert)
             && (self.sent.granted..self.sent.ended).contains(&write.committed)
     }
 
     /// Returns `true` if it is a read whose response says that no row matches.
     pub(crate) fn finds_nothing(&self) -> bool {
-        matches!(self.sent.summary.answer, Answer::Nothing | Answer::No) != self.touch.is_negated
+        matches!(self.sent.summary.answer, Answer::Nothing | Answer::No) != self.access.is_negated
     }
 }
 
@@ -83,34 +83,34 @@ impl<'r> History<'r> {
     pub(crate) fn of(record: &'r Record, profile: &Profile, differences: &[Difference]) -> History<'r> {
         let all = Vec::from_iter(&record.exchanges);
         let passes = BTreeMap::from_iter(
-            all.iter().map(|sent| ((sent.instance, &sent.stop.shape), sent.stop.occurrence)),
+            all.iter().map(|sent| ((sent.instance, &sent.id.fingerprint), sent.id.occurrence)),
         );
         let mut operations = Vec::new();
         for (index, (&sent, commit)) in all.iter().zip(commits(&all)).enumerate() {
             let is_of_lock = (profile.acquires.contains(sent) || profile.releases.contains(sent))
                 && !profile.writes.contains(sent);
-            let left = passes[&(sent.instance, &sent.stop.shape)].saturating_sub(sent.stop.occurrence);
-            if is_of_lock || sent.stop.occurrence.min(left) >= PASSES_MAX {
+            let left = passes[&(sent.instance, &sent.id.fingerprint)].saturating_sub(sent.id.occurrence);
+            if is_of_lock || sent.id.occurrence.min(left) >= PASSES_MAX {
                 continue;
             }
             let effect = commit
                 .filter(|_| profile.has_written(sent) || sent.is_ddl())
                 .and_then(|commit| all[commit].granted);
-            let operation = |touch: Touch| Operation {
+            let operation = |access: DataAccess| Operation {
                 index,
                 sent,
-                committed: effect.filter(|_| touch.verb != Verb::Read),
-                pattern: Place { server: sent.server, name: profile.lens.mask.text(&touch.place) }
-                    .last_name(),
-                touch,
+                committed: effect.filter(|_| access.verb != Verb::Read),
+                pattern: Place { server: sent.server, name: profile.normaliser.mask.text(&access.place) }
+                    .bare_name(),
+                access,
             };
-            operations.extend(touches_of(sent, profile).into_iter().map(operation));
+            operations.extend(accesses_of(sent, profile).into_iter().map(operation));
         }
         let pattern_of = |difference: &Difference| {
             let server =
                 all.iter().map(|sent| sent.server).find(|server| server.storage() == difference.storage)?;
             let name = difference.place.split(" at ").next()?.to_owned();
-            Some((difference.place.clone(), Place { server, name }.last_name()))
+            Some((difference.place.clone(), Place { server, name }.bare_name()))
         };
         History {
             record,
@@ -132,18 +132,18 @@ impl<'r> History<'r> {
     /// Returns each read with a write that it has missed.
     pub(crate) fn stale_reads(&self) -> Vec<StaleRead<'_>> {
         let reads =
-            self.operations.iter().filter(|read| read.touch.verb == Verb::Read && read.sent.ended.is_some());
+            self.operations.iter().filter(|read| read.access.verb == Verb::Read && read.sent.ended.is_some());
         Vec::from_iter(reads.filter_map(|read| {
             let start = self.transaction_start(read);
             // A query that waits for a lock has taken its snapshot before that.
             let time = if read.sent.reads_snapshot() { start.granted } else { read.sent.ended };
             let missed = self.writes().filter(|write| {
                 write.is_rival_of(read)
-                    && write.meets(read)
+                    && write.may_overlap(read)
                     && (time < write.committed || read.waits_past(write))
             });
             // Where a read names no key, the write of the same pass through the code is the likeliest to have its row.
-            let write = missed.min_by_key(|write| write.sent.stop.occurrence != read.sent.stop.occurrence)?;
+            let write = missed.min_by_key(|write| write.sent.id.occurrence != read.sent.id.occurrence)?;
             Some(StaleRead { read, write })
         }))
     }
@@ -173,16 +173,16 @@ impl<'r> History<'r> {
             let mut key = difference.row.split(", ").filter_map(|cell| cell.split_once(" = "));
             !difference.is_count
                 && key.all(|(column, value)| {
-                    act.touch
+                    act.access
                         .values
                         .get(column)
                         .is_none_or(|own| own.eq_ignore_ascii_case(value) || value.parse::<i64>().is_err())
                 })
                 && self.concerns(act, difference)
-                && act.touch.overwritten.contains(&column)
-                && [read, write].iter().all(|operation| operation.touch.has_column(&column))
+                && act.access.overwritten.contains(&column)
+                && [read, write].iter().all(|operation| operation.access.has_column(&column))
         };
-        (act.meets(write) && act.committed > write.committed)
+        (act.may_overlap(write) && act.committed > write.committed)
             .then(|| self.differences.iter().find(is_lost))?
     }
 
@@ -195,16 +195,16 @@ impl<'r> History<'r> {
                 .filter(move |act| act.sent.instance == read.sent.instance && act.index >= read.index)
         };
         let rival_writes = move || self.writes().filter(move |other| other.is_rival_of(read));
-        let shares_row = later().any(|act| act.touch.verb == Verb::Change && act.meets(write));
+        let shares_row = later().any(|act| act.access.verb == Verb::Change && act.may_overlap(write));
         later().filter_map(move |act| {
             let is_missed = act.sent.is_error()
                 || all.iter().any(|other| other.read.is_rival_of(read) && other.write.index == act.index);
-            let both_insert =
-                [write, act].iter().all(|operation| operation.touch.verb == Verb::Insert) && act.meets(read);
-            let anomaly = if act.touch.verb == Verb::Read {
+            let both_insert = [write, act].iter().all(|operation| operation.access.verb == Verb::Insert)
+                && act.may_overlap(read);
+            let anomaly = if act.access.verb == Verb::Read {
                 let sees_rival =
-                    rival_writes().any(|other| other.meets(act) && other.committed < act.sent.granted);
-                (sees_rival && !act.meets(write)).then_some(Anomaly::ReadSkew)?
+                    rival_writes().any(|other| other.may_overlap(act) && other.committed < act.sent.granted);
+                (sees_rival && !act.may_overlap(write)).then_some(Anomaly::ReadSkew)?
             } else if act.committed.is_none() && !act.sent.is_error() {
                 return None;
             } else if self.lost_value(stale, act).is_some() {
@@ -215,7 +215,7 @@ impl<'r> History<'r> {
                 Anomaly::WriteSkew
             } else {
                 let precedes =
-                    |other: &Operation<'_>| other.touch.place == act.touch.place && other.index < act.index;
+                    |other: &Operation<'_>| other.access.place == act.access.place && other.index < act.index;
                 (is_missed || rival_writes().any(precedes)).then_some(Anomaly::CheckThenAct)?
             };
             Some(Race { anomaly, read, write, act })
@@ -228,16 +228,16 @@ impl<'r> History<'r> {
         let best = stale.iter().flat_map(|read| self.races_of(*read, &stale)).max_by_key(
             |&Race { anomaly, read, write, act }| {
                 let is_refreshed = self.operations.iter().any(|again| {
-                    (again.touch.verb, again.sent.instance) == (Verb::Read, read.sent.instance)
+                    (again.access.verb, again.sent.instance) == (Verb::Read, read.sent.instance)
                         && (read.index + 1..act.index).contains(&again.index)
-                        && again.meets(write)
+                        && again.may_overlap(write)
                 });
                 let is_harmful = self.is_damaged(act) || act.sent.is_error();
                 let weight = match anomaly {
                     Anomaly::LostUpdate => 5,
                     Anomaly::DuplicateInsert | Anomaly::WriteSkew if is_harmful => 4,
                     Anomaly::CheckThenAct if is_harmful && act.sent.server == Server::Http => 3,
-                    Anomaly::CheckThenAct => 1 + u8::from(act.meets(write) || is_harmful),
+                    Anomaly::CheckThenAct => 1 + u8::from(act.may_overlap(write) || is_harmful),
                     _ => 0,
                 };
                 (
@@ -282,7 +282,7 @@ impl<'r> History<'r> {
 
 /// Returns `true` for a read that finds no row with some values, or that finds the highest number in use.
 fn is_test_for_absence(read: &Operation<'_>) -> bool {
-    let Touch { terms, aggregates, .. } = &read.touch;
+    let DataAccess { terms, aggregates, .. } = &read.access;
     terms.iter().all(|term| matches!(term, Term::Equal(_) | Term::Filter(_)))
         && (aggregates.contains_key("max")
             || read.finds_nothing() && aggregates.keys().all(|name| name == "count"))

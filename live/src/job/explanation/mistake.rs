@@ -4,7 +4,7 @@ use fencepost_scenarios::internal::job::{Condition, Difference, Harm, Mistake, S
 use fencepost_scenarios::storage::Storage;
 
 use crate::job::comparison::expiry::Expiry;
-use crate::job::comparison::part::committed;
+use crate::job::comparison::participation::committed;
 use crate::job::comparison::profile::Profile;
 use crate::job::comparison::trace::Trace;
 use crate::job::record::exchange::{Exchange, Server, commits};
@@ -54,7 +54,7 @@ struct Evidence<'e> {
 /// Returns the key of a Redis lock, or else the statement that takes a lock.
 fn lock_of(acquire: &Exchange) -> String {
     let key = acquire.text.split([' ', ';']).skip(1).find(|it| !["<script>", ""].contains(it));
-    key.filter(|_| acquire.server == Server::Redis).unwrap_or(&acquire.attempt).to_owned()
+    key.filter(|_| acquire.server == Server::Redis).unwrap_or(&acquire.masked_text).to_owned()
 }
 
 impl Evidence<'_> {
@@ -101,7 +101,7 @@ impl Evidence<'_> {
             let working =
                 self.profile.traces.iter().filter(|trace| trace.effective_requests().next().is_some());
             let mut serial = working.flat_map(|trace| &trace.exchanges);
-            serial.any(|own| own.stop.shape == sent.stop.shape && own.summary == sent.summary)
+            serial.any(|own| own.id.fingerprint == sent.id.fingerprint && own.summary == sent.summary)
         };
         let goes_on = |instance| {
             let exchanges = self.record.of(instance);
@@ -115,24 +115,36 @@ impl Evidence<'_> {
             committed.iter().rposition(|it| is_rejected(it)).is_some_and(|index| {
                 let later = &committed[index + 1..];
                 // A job that reacts tries again, or takes another path than the one to which that write belongs.
-                let shape = &committed[index].stop.shape;
+                let fingerprint = &committed[index].id.fingerprint;
                 let is_on_path = |it: &Exchange| {
-                    let mut paths = self.profile.work.iter().map(|it| &it.1).filter(|it| it.contains(shape));
-                    !self.profile.writes.contains(it) || paths.any(|path| path.contains(&it.stop.shape))
+                    let mut paths = self
+                        .profile
+                        .write_sets
+                        .iter()
+                        .map(|write_set| &write_set.fingerprints)
+                        .filter(|it| it.contains(fingerprint));
+                    !self.profile.writes.contains(it) || paths.any(|path| path.contains(&it.id.fingerprint))
                 };
-                later.iter().all(|it| self.profile.knows(it) && it.stop.shape != *shape && is_on_path(it))
-                    && (can_roll_back && self.record.has_succeeded(instance) && !self.guards_write(shape)
+                later
+                    .iter()
+                    .all(|it| self.profile.knows(it) && it.id.fingerprint != *fingerprint && is_on_path(it))
+                    && (can_roll_back
+                        && self.record.has_succeeded(instance)
+                        && !self.guards_write(fingerprint)
                         || later.iter().any(|it| self.profile.has_written(it)))
             })
         };
         [A, B].into_iter().any(goes_on).then_some(Mistake::IgnoredRowCount)
     }
 
-    /// Returns `true` if another write follows the last one of this shape when the job runs alone. An instance that leaves it
+    /// Returns `true` if another write follows the last one of this fingerprint when the job runs alone. An instance that leaves it
     /// out has seen the row count.
-    fn guards_write(&self, shape: &str) -> bool {
+    fn guards_write(&self, fingerprint: &str) -> bool {
         let writes = Vec::from_iter(self.trace.exchanges.iter().filter(|it| self.profile.has_written(it)));
-        writes.iter().rposition(|it| it.stop.shape == shape).is_some_and(|index| index + 1 < writes.len())
+        writes
+            .iter()
+            .rposition(|it| it.id.fingerprint == fingerprint)
+            .is_some_and(|index| index + 1 < writes.len())
     }
 
     fn misplaced_release(&self) -> Option<Mistake> {
@@ -203,7 +215,7 @@ impl Evidence<'_> {
 
     fn lacks_lock(&self) -> bool {
         let is_plain = |it: &Trace| {
-            it.holds.iter().all(|hold| !hold.deters) && !it.exchanges.iter().any(Exchange::locks_rows)
+            it.holds.iter().all(|hold| !hold.blocks_rival) && !it.exchanges.iter().any(Exchange::locks_rows)
         };
         self.profile.traces.iter().all(is_plain)
     }

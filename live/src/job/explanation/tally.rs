@@ -7,7 +7,7 @@ use fencepost_scenarios::audit::Status;
 use fencepost_scenarios::internal::job::{Condition, ConditionResult, Finding};
 
 use super::wording::symptom;
-use crate::job::comparison::case::Caveat;
+use crate::job::comparison::verdict::Caveat;
 use crate::job::record::{B, Trial};
 
 /// The result of one schedule.
@@ -15,7 +15,7 @@ pub(crate) enum Outcome {
     Passed(Box<Trial>, Option<Caveat>),
     Failed(Box<Finding>),
     /// It is undecided for this reason, possibly with a run that shows why.
-    Doubt(String, Option<Box<Finding>>),
+    Inconclusive(String, Option<Box<Finding>>),
     Unreached,
 }
 
@@ -28,18 +28,18 @@ pub(crate) struct Tally {
     caveats: BTreeMap<Caveat, u64>,
     failed_rivals: u64,
     waited: Option<Duration>,
-    doubts: u64,
-    doubt: Option<(String, Option<Box<Finding>>)>,
+    inconclusive_count: u64,
+    first_inconclusive: Option<(String, Option<Box<Finding>>)>,
     failure: Option<Box<Finding>>,
 }
 
 impl Tally {
     /// The number of undecided schedules without a run after which a condition is given up. Each may take a timeout.
-    const DOUBTS_MAX: u64 = 3;
+    const INCONCLUSIVE_MAX: u64 = 3;
 
     /// Returns `true` if further schedules would not change the result.
     pub(crate) fn is_settled(&self) -> bool {
-        self.failure.is_some() || self.doubts >= Tally::DOUBTS_MAX
+        self.failure.is_some() || self.inconclusive_count >= Tally::INCONCLUSIVE_MAX
     }
 
     pub(crate) fn add(&mut self, outcome: Outcome, is_essential: bool) {
@@ -51,13 +51,13 @@ impl Tally {
                 self.waited = self.waited.or(trial.notes.waited);
             }
             Outcome::Failed(finding) => self.failure = Some(finding),
-            Outcome::Doubt(reason, finding) => {
-                self.doubts += u64::from(finding.is_none());
-                self.doubt.get_or_insert((reason, finding));
+            Outcome::Inconclusive(reason, finding) => {
+                self.inconclusive_count += u64::from(finding.is_none());
+                self.first_inconclusive.get_or_insert((reason, finding));
             }
             Outcome::Unreached if is_essential => {
                 let reason = "The job's requests vary, and one of its writes was not reached again.";
-                self.doubt.get_or_insert((reason.to_owned(), None));
+                self.first_inconclusive.get_or_insert((reason.to_owned(), None));
             }
             Outcome::Unreached => self.unreached += 1,
         }
@@ -78,7 +78,7 @@ impl Tally {
         let caveats =
             self.caveats.iter().map(|(caveat, count)| format!("In {count} of them, {}.", remark(*caveat)));
         let schedules = self.passes + u64::from(self.failure.is_some());
-        let (status, explanation, finding) = match (self.failure, self.doubt) {
+        let (status, explanation, finding) = match (self.failure, self.first_inconclusive) {
             (Some(finding), _) => (Status::Failed, String::new(), Some(finding)),
             (None, Some((reason, finding))) => (Status::Inconclusive, reason, finding),
             (None, None) if self.passes == 0 => {
@@ -99,6 +99,6 @@ fn remark(caveat: Caveat) -> &'static str {
         Caveat::Checked => "only your checks decided",
         Caveat::Repaired => "later runs finished the work",
         Caveat::SplitBatch => "one program ran between two items of the other",
-        Caveat::Excused(rule) => symptom(rule),
+        Caveat::Benign(rule) => symptom(rule),
     }
 }

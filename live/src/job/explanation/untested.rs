@@ -7,9 +7,9 @@ use super::wording::flags_for;
 use crate::job::comparison::hold::Hold;
 use crate::job::comparison::profile::Profile;
 use crate::job::comparison::trace::Trace;
-use crate::job::record::Surroundings;
+use crate::job::record::ServerInfo;
 use crate::job::record::mask::pattern;
-use crate::job::record::state::Row;
+use crate::job::record::state::{Cell, Row};
 
 /// The best chance to take over that skipped time has given a rival.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -28,11 +28,11 @@ pub(crate) fn inconclusive(condition: Condition, reason: &str) -> ConditionResul
 pub(crate) fn without_trials(
     condition: Condition,
     profile: &Profile,
-    surroundings: &Surroundings,
+    server_info: &ServerInfo,
     skip: TimeSkip,
 ) -> ConditionResult {
     let reason = match condition {
-        Condition::Expiry => return without_lease(profile, surroundings, skip),
+        Condition::Expiry => return without_lease(profile, server_info, skip),
         Condition::Wait => {
             "The rival was not seen to wait for a lock that covers a write of data, other than a row's."
         }
@@ -45,12 +45,13 @@ pub(crate) fn without_trials(
     ConditionResult::not_tested(condition, reason)
 }
 
-fn without_lease(profile: &Profile, surroundings: &Surroundings, skip: TimeSkip) -> ConditionResult {
+fn without_lease(profile: &Profile, server_info: &ServerInfo, skip: TimeSkip) -> ConditionResult {
     let locks = Vec::from_iter(profile.traces.iter().flat_map(Trace::locks));
     let mut endless = locks.iter().filter(|lock| !lock.is_timed() && !lock.is_of_session());
     let has_year = |lock: &&&Hold| {
-        lock.row.iter().flat_map(Row::all_cells).any(|(column, value)| {
-            (lock.is_created || lock.volatile.contains(column)) && profile.lens.mask.has_unread_date(value)
+        lock.row.iter().flat_map(Row::all_cells).any(|Cell { column, value }| {
+            (lock.is_created || lock.volatile.contains(column))
+                && profile.normaliser.mask.has_unread_date(value)
         })
     };
     if let Some(Hold { name, .. }) = endless.clone().find(has_year) {
@@ -64,7 +65,7 @@ fn without_lease(profile: &Profile, surroundings: &Surroundings, skip: TimeSkip)
             profile.traces.iter().filter(|trace| trace.program == program).flat_map(|trace| &trace.exchanges);
         requests.any(|sent| {
             locks.iter().any(|lock| {
-                lock.row.as_ref().is_none_or(|row| sent.may_reach(&row.place, &surroundings.indirections))
+                lock.row.as_ref().is_none_or(|row| sent.may_reach(&row.place, &server_info.indirections))
             })
         })
     };
@@ -93,12 +94,12 @@ fn without_lease(profile: &Profile, surroundings: &Surroundings, skip: TimeSkip)
 }
 
 /// Describes the writes that belong to neither the compared data nor a lock, unless the user has said what matters.
-pub(crate) fn unaccounted(job: &Job, profile: &Profile, surroundings: &Surroundings) -> Option<String> {
+pub(crate) fn unaccounted(job: &Job, profile: &Profile, server_info: &ServerInfo) -> Option<String> {
     let holds = profile
         .traces
         .iter()
         .flat_map(|trace| &trace.holds)
-        .filter(|hold| profile.is_fleeting(hold) && !hold.deters);
+        .filter(|hold| profile.is_short_lived(hold) && !hold.blocks_rival);
     let keys = Vec::from_iter(holds.map(|hold| pattern(&hold.name).replace('#', "*")));
     if !job.checks.is_empty() {
         None
@@ -108,7 +109,7 @@ pub(crate) fn unaccounted(job: &Job, profile: &Profile, surroundings: &Surroundi
             "No race was found, but {key} expires too soon to be compared. Give it a longer lifetime, or add {flags}."
         ))
     } else {
-        (surroundings.has_unknown_channel && job.selected.is_empty()).then(|| {
+        (server_info.has_unknown_channel && job.selected.is_empty()).then(|| {
             "No race was found, but the job notifies a channel whose name it computes, so those messages were not compared. \
              Say what matters with --only or --check."
                 .to_owned()

@@ -6,55 +6,55 @@ use fencepost_logs::internal::pattern;
 use fencepost_scenarios::internal::job::{Difference, Setting, arguments};
 use fencepost_scenarios::internal::quoted;
 
-use crate::job::comparison::case::Doubt;
 use crate::job::comparison::rules::Rule;
+use crate::job::comparison::verdict::Ambiguity;
 
-pub(crate) fn explain_doubt(doubt: &Doubt, differences: &[Difference]) -> String {
-    let reason = match doubt {
-        Doubt::SkippedWork => "An instance reported success although its write had no effect or was replaced, so its work may be \
+pub(crate) fn explain_ambiguity(ambiguity: &Ambiguity, differences: &[Difference]) -> String {
+    let reason = match ambiguity {
+        Ambiguity::SkippedWork => "An instance reported success although its write had no effect or was replaced, so its work may be \
                                lost. Check the result of the write, and retry or fail. If the skip is intended, add --allow skipped-work."
             .to_owned(),
-        Doubt::RepeatedWork => "Two instances did the same piece of work and left the data of one. If that sells or grants something \
+        Ambiguity::RepeatedWork => "Two instances did the same piece of work and left the data of one. If that sells or grants something \
                                 twice, it is a race. If the work is idempotent, add --allow repeated-work."
             .to_owned(),
-        Doubt::Undelivered => "Two instances sent different values under one idempotency key. The endpoint acted on the first, but the \
+        Ambiguity::Undelivered => "Two instances sent different values under one idempotency key. The endpoint acted on the first, but the \
                                job stored the other. Store the value only if there is none, and send the stored one. If the \
                                difference is harmless, add --allow repeated-work."
             .to_owned(),
-        Doubt::Excusable(Rule::Overtaken) => format!(
+        Ambiguity::PossiblyBenign(Rule::Overtaken) => format!(
             "B did a later item before A did its own, and the data depends on that order. If that is harmless, add {}. \
              If it matters, add {}.",
             flags_for(Setting::Ignore, differences.iter().map(|difference| &difference.name)),
             flags_for(Setting::Only, differences.iter().map(|difference| &difference.place)),
         ),
-        Doubt::Excusable(rule) => format!(
+        Ambiguity::PossiblyBenign(rule) => format!(
             "The data differs only in that {}. If that is harmless, add {}. If it matters, add {}.",
             symptom(*rule),
             flags_for(Setting::Ignore, differences.iter().map(|difference| &difference.name)),
             flags_for(Setting::Only, differences.iter().map(|difference| &difference.name)),
         ),
-        Doubt::MaskedOverwrite(name) => format!(
+        Ambiguity::MaskedOverwrite(name) => format!(
             "An instance read {name}, and overwrote it after the other had changed it. That value differs between serial runs, so \
              a lost update would not show. If the last write may win, add {}.",
             flags_for(Setting::Ignore, [name].into_iter()),
         ),
-        Doubt::SecondRandomValue => "Two instances did the same piece of work, and each used a random value of its own where serial \
+        Ambiguity::SecondRandomValue => "Two instances did the same piece of work, and each used a random value of its own where serial \
                                      runs share one. Store the value only if there is none, and use the stored one. If the difference \
                                      is harmless, add --allow repeated-work."
             .to_owned(),
-        Doubt::SplitBatch => format!(
+        Ambiguity::SplitBatch => format!(
             "One program seems to have run between two items of the other, which no serial run shows. If the difference is \
              harmless, add {}.",
             flags_for(Setting::Ignore, differences.iter().map(|difference| &difference.name)),
         ),
-        Doubt::PendingWork => "One program ran between two writes of the other, which no serial run shows. If those \
+        Ambiguity::PendingWork => "One program ran between two writes of the other, which no serial run shows. If those \
                                writes belong together, put them in one transaction. If they are independent, audit one at a time."
             .to_owned(),
-        Doubt::UnfitCheck => {
+        Ambiguity::UnfitCheck => {
             return "A check fails, but it also fails after as many serial runs. Write it so that it holds after any number of runs.".to_owned();
         }
     };
-    if doubt.can_be_checked(differences) {
+    if ambiguity.can_be_checked(differences) {
         format!("{reason} Or state what must hold with --check.")
     } else {
         reason

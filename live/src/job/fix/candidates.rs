@@ -7,11 +7,11 @@ use fencepost_scenarios::storage::Storage;
 
 use super::constraint::constraint_for;
 use crate::job::comparison::profile::Profile;
+use crate::job::explanation::access::Verb;
 use crate::job::explanation::cycle::{History, Operation, Race, StaleRead};
-use crate::job::explanation::touch::Verb;
 use crate::job::record::exchange::{Exchange, Server, words_of};
 use crate::job::record::patch::Patch;
-use crate::job::search::Study;
+use crate::job::search::SearchResult;
 use crate::wire::sql::condense;
 
 /// The most statements of one form that a fix shows.
@@ -40,13 +40,16 @@ impl Candidate {
     }
 }
 
-pub(crate) fn candidates_for(finding: &Finding, Study { profile, failed, .. }: &Study) -> Vec<Candidate> {
+pub(crate) fn candidates_for(
+    finding: &Finding,
+    SearchResult { profile, failed, .. }: &SearchResult,
+) -> Vec<Candidate> {
     let Some(record) = failed else { return Vec::new() };
     let history = History::of(record, profile, &finding.differences);
     let mut candidates =
         Vec::from_iter(late_release(finding, profile).into_iter().chain(idempotency_key(finding)));
     let Some(race) =
-        history.race().filter(|race| finding.cycle.is_some() && !race.read.touch.table.is_empty())
+        history.race().filter(|race| finding.cycle.is_some() && !race.read.access.table.is_empty())
     else {
         return candidates;
     };
@@ -56,7 +59,7 @@ pub(crate) fn candidates_for(finding: &Finding, Study { profile, failed, .. }: &
     let is_atomic = section.fits_one_transaction() && (has_end || section.is_in_transaction());
     let is_deadlock = race.anomaly == Anomaly::Deadlock;
     candidates.extend(section.row_locks().into_iter().filter(|_| is_atomic && !is_deadlock));
-    if race.act.touch.verb == Verb::Insert && race.act.committed.is_some() {
+    if race.act.access.verb == Verb::Insert && race.act.committed.is_some() {
         candidates.extend(constraint_for(race.read, race.anomaly, &record.state));
     }
     // Within a transaction, the lock would be granted only after the snapshot is taken.
@@ -88,8 +91,8 @@ fn late_release(finding: &Finding, profile: &Profile) -> Option<Candidate> {
     let lock = trace.locks().find(|lock| lock.name == *name)?;
     let release =
         Some(&trace.exchanges[lock.to?]).filter(|sent| sent.server == Server::Redis && !trace.is_worker)?;
-    let (acquire, response) = (trace.acquire(lock).stop.shape.clone(), release.response.parse().ok()?);
-    let patch = Patch::LateRelease { acquire, release: release.stop.shape.clone(), response };
+    let (acquire, response) = (trace.acquire(lock).id.fingerprint.clone(), release.response.parse().ok()?);
+    let patch = Patch::LateRelease { acquire, release: release.id.fingerprint.clone(), response };
     Some(Candidate::new(
         &format!("Release the lock ({name}) only after the last write is committed."),
         Vec::new(),
@@ -112,7 +115,7 @@ fn idempotency_key(finding: &Finding) -> Option<Candidate> {
 }
 
 fn signature(sent: &Exchange, statement: usize) -> String {
-    sent.stop.shape.split("; ").nth(statement).unwrap_or_default().to_owned()
+    sent.id.fingerprint.split("; ").nth(statement).unwrap_or_default().to_owned()
 }
 
 /// The part of each instance that must not overlap with the other's.
@@ -132,7 +135,7 @@ impl<'h> Section<'h> {
             let is_earlier = |own: &Operation<'_>| {
                 own.sent.instance == last.sent.instance
                     && own.index <= last.index
-                    && !own.touch.table.is_empty()
+                    && !own.access.table.is_empty()
             };
             let own = Vec::from_iter(all.iter().copied().filter(|stale| is_earlier(stale.read)));
             spans.push([own.first().map_or(last, |stale| stale.read), last]);
@@ -154,7 +157,7 @@ impl<'h> Section<'h> {
         self.spans.iter().all(|[first, last]| {
             let is_own =
                 |sent: &&Exchange| (sent.instance, sent.server) == (first.sent.instance, first.sent.server);
-            let is_commit = |sent: &Exchange| ["commit", "rollback"].contains(&sent.stop.shape.as_str());
+            let is_commit = |sent: &Exchange| ["commit", "rollback"].contains(&sent.id.fingerprint.as_str());
             let mut between = self.history.record.exchanges[first.index..=last.index].iter().filter(is_own);
             between.all(|sent| sent.session == first.sent.session && !is_commit(sent))
         })
@@ -164,8 +167,9 @@ impl<'h> Section<'h> {
     fn starts(&self) -> BTreeMap<String, String> {
         let start = |[first, _]: &[&'h Operation<'h>; 2]| {
             let sent = self.history.transaction_start(first);
-            let is_query = |shape: &str| !matches!(words_of(shape).next(), Some("begin" | "start" | "set"));
-            let index = sent.stop.shape.split("; ").position(is_query)?;
+            let is_query =
+                |fingerprint: &str| !matches!(words_of(fingerprint).next(), Some("begin" | "start" | "set"));
+            let index = sent.id.fingerprint.split("; ").position(is_query)?;
             Some((signature(sent, index), condense(sent.statements.get(index)?)))
         };
         self.spans.iter().rev().filter_map(start).collect()
@@ -188,7 +192,7 @@ impl<'h> Section<'h> {
 
     /// Completes the sentence for a change to a transaction that the job may not have.
     fn within_transaction(&self, change: &str) -> String {
-        let table = &self.race.read.touch.place;
+        let table = &self.race.read.access.place;
         match self.is_in_transaction() {
             true => format!("In the transaction that uses {table}, {change}."),
             false => format!(
@@ -209,18 +213,18 @@ impl<'h> Section<'h> {
         let all = Vec::from_iter(self.reads.iter().map(|stale| stale.read));
         let other = all.iter().copied().rfind(|own| {
             own.sent.instance == write.sent.instance
-                && [read, act].iter().any(|part| own.touch.place == part.touch.place)
+                && [read, act].iter().any(|part| own.access.place == part.access.place)
         });
         let suffixes = |reads: Vec<&Operation<'_>>| {
             BTreeMap::from_iter(reads.iter().filter_map(|own| {
-                Some((signature(own.sent, own.touch.statement), own.touch.lock_clause.clone()?))
+                Some((signature(own.sent, own.access.statement), own.access.lock_clause.clone()?))
             }))
         };
         let mut choices = vec![suffixes(other.into_iter().chain([read]).collect()), suffixes(all)];
         choices.dedup();
         choices
             .into_iter()
-            .filter(|_| read.touch.lock_clause.is_some())
+            .filter(|_| read.access.lock_clause.is_some())
             .map(|suffixes| self.locking(suffixes))
             .collect()
     }
@@ -230,16 +234,16 @@ impl<'h> Section<'h> {
         let mut statements = Vec::<(String, usize, String)>::new();
         let mut operations = Vec::from_iter(&self.history.operations);
         operations.sort_by_key(|operation| operation.sent.instance);
-        for Operation { sent, touch, .. } in operations {
-            let form = signature(sent, touch.statement);
-            let Some(clause) = suffixes.get(&form).filter(|_| sent.stop.occurrence < REPEATS_SHOWN) else {
+        for Operation { sent, access, .. } in operations {
+            let form = signature(sent, access.statement);
+            let Some(clause) = suffixes.get(&form).filter(|_| sent.id.occurrence < REPEATS_SHOWN) else {
                 continue;
             };
-            if !statements.iter().any(|(known, pass, _)| (known, *pass) == (&form, sent.stop.occurrence)) {
+            if !statements.iter().any(|(known, pass, _)| (known, *pass) == (&form, sent.id.occurrence)) {
                 statements.push((
                     form,
-                    sent.stop.occurrence,
-                    format!("{} {clause}", condense(&sent.statements[touch.statement])),
+                    sent.id.occurrence,
+                    format!("{} {clause}", condense(&sent.statements[access.statement])),
                 ));
             }
         }
@@ -266,7 +270,7 @@ impl<'h> Section<'h> {
     }
 
     fn transaction_lock(&self) -> Candidate {
-        let lock = format!("SELECT pg_advisory_xact_lock(hashtext('{}'))", self.race.read.touch.place);
+        let lock = format!("SELECT pg_advisory_xact_lock(hashtext('{}'))", self.race.read.access.place);
         Candidate::new(
             &self.within_each_transaction("take an advisory lock before the first query"),
             self.at_each_start(|start| self.transaction([lock.clone(), start])),
@@ -277,7 +281,7 @@ impl<'h> Section<'h> {
     }
 
     fn session_lock(&self) -> Candidate {
-        let table = &self.race.read.touch.place;
+        let table = &self.race.read.access.place;
         let [lock, unlock] = match self.is_postgres() {
             true => ["lock", "unlock"].map(|verb| format!("SELECT pg_advisory_{verb}(hashtext('{table}'))")),
             false => [format!("SELECT GET_LOCK('{table}', -1)"), format!("SELECT RELEASE_LOCK('{table}')")],

@@ -3,15 +3,15 @@
 use fencepost_scenarios::internal::job::Anomaly;
 
 use super::candidates::Candidate;
+use crate::job::explanation::access::{DataAccess, Term};
 use crate::job::explanation::cycle::Operation;
-use crate::job::explanation::touch::{Term, Touch};
 use crate::job::record::exchange::{Server, words_of};
 use crate::job::record::patch::Patch;
-use crate::job::record::state::{Row, State};
+use crate::job::record::state::{Cell, Row, State};
 
 /// Returns the constraint that refuses a second row for which `check` would have found the first.
 pub(crate) fn constraint_for(check: &Operation<'_>, anomaly: Anomaly, state: &State) -> Option<Candidate> {
-    let Touch { table, place, terms, aggregates, .. } = &check.touch;
+    let DataAccess { table, place, terms, aggregates, .. } = &check.access;
     let (mut keys, mut filters, mut bounds) = (Vec::new(), Vec::new(), Vec::new());
     for term in terms {
         match term {
@@ -82,8 +82,9 @@ fn range_of(bounds: &[&Term], table: &str, state: &State) -> Option<String> {
         }
         _ => return None,
     };
-    let mut cells = state.rows.added().filter(|row| row.place.last_name() == table).flat_map(Row::all_cells);
-    let (_, sample) = cells.find(|(column, _)| column.eq_ignore_ascii_case(start.trim_matches('"')))?;
+    let mut cells = state.rows.added().filter(|row| row.place.bare_name() == table).flat_map(Row::all_cells);
+    let Cell { value: sample, .. } =
+        cells.find(|cell| cell.column.eq_ignore_ascii_case(start.trim_matches('"')))?;
     let function = match sample.split_once(' ') {
         _ if sample.parse::<f64>().is_ok() => "numrange",
         None if sample.contains('-') => "daterange",

@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 
 use super::mask::{Mask, pattern};
 use super::state::Place;
-use super::{Moment, now};
+use super::{Timestamp, now};
 use crate::wire::{self, Access, Answer, Request, Response, Role, Summary};
 
 const REQUEST_WIDTH: usize = 400;
@@ -53,10 +53,11 @@ impl Server {
 
 /// The place of a request among those of its instance.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-pub(crate) struct Stop {
+pub(crate) struct RequestId {
     /// The signature and, for Redis, the pattern of the key.
-    pub(crate) shape: String,
-    /// The number of earlier requests with that shape.
+    #[serde(rename = "shape")]
+    pub(crate) fingerprint: String,
+    /// The number of earlier requests with that fingerprint.
     pub(crate) occurrence: usize,
 }
 
@@ -68,13 +69,15 @@ pub(crate) struct Exchange {
     pub(crate) node: usize,
     /// The peer port that the server sees.
     pub(crate) session: u16,
-    pub(crate) stop: Stop,
+    #[serde(rename = "stop")]
+    pub(crate) id: RequestId,
     pub(crate) text: String,
     /// The whole text of each SQL statement.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub(crate) statements: Vec<String>,
     /// The text without what changes in each attempt, such as a time or a random owner.
-    pub(crate) attempt: String,
+    #[serde(rename = "attempt")]
+    pub(crate) masked_text: String,
     /// The requests, if one of them runs a script.
     #[serde(skip)]
     pub(crate) scripted: Vec<Request>,
@@ -93,10 +96,10 @@ pub(crate) struct Exchange {
     /// The requests that still lack a response.
     pub(crate) awaited: Vec<u64>,
     #[serde(skip)]
-    pub(crate) arrived: Moment,
-    pub(crate) granted: Option<Moment>,
+    pub(crate) arrived: Timestamp,
+    pub(crate) granted: Option<Timestamp>,
     /// The time of the last response, or of the end of the connection.
-    pub(crate) ended: Option<Moment>,
+    pub(crate) ended: Option<Timestamp>,
     pub(crate) response: String,
     pub(crate) summary: Summary,
     /// Whether the server ran nothing, and expects the request in another form.
@@ -104,7 +107,8 @@ pub(crate) struct Exchange {
     /// Whether the client closed the connection before the response.
     pub(crate) is_abandoned: bool,
     /// Whether the response is lost on its way to the client.
-    pub(crate) is_doomed: bool,
+    #[serde(rename = "is_doomed")]
+    pub(crate) loses_response: bool,
 }
 
 /// Splits a text into identifiers and numbers.
@@ -129,7 +133,7 @@ impl Exchange {
         (server, node, session): (Server, usize, u16),
         requests: &[Request],
     ) -> Self {
-        let shape = |request: &Request| match server {
+        let fingerprint = |request: &Request| match server {
             Server::Redis => {
                 let key = request.text.split(' ').skip(1).find(|it| *it != "<script>");
                 format!("{} {}", request.signature, pattern(key.unwrap_or_default()))
@@ -144,9 +148,12 @@ impl Exchange {
             server,
             node,
             session,
-            stop: Stop { shape: Vec::from_iter(requests.iter().map(shape)).join("; "), occurrence: 0 },
+            id: RequestId {
+                fingerprint: Vec::from_iter(requests.iter().map(fingerprint)).join("; "),
+                occurrence: 0,
+            },
             statements: requests.iter().flat_map(|request| request.statements.clone()).collect(),
-            attempt: Mask::new().text(&text),
+            masked_text: Mask::new().text(&text),
             scripted: if has_script { requests.to_vec() } else { Vec::new() },
             shown: if has_script {
                 shorten(&wire::shown(requests.iter(), None), REQUEST_WIDTH)
@@ -167,7 +174,7 @@ impl Exchange {
             summary: Summary::default(),
             is_preliminary: false,
             is_abandoned: false,
-            is_doomed: false,
+            loses_response: false,
         }
     }
 
@@ -207,7 +214,7 @@ impl Exchange {
     /// Returns `true` for an SQL statement that locks the rows that it reads.
     pub(crate) fn locks_rows(&self) -> bool {
         self.server.is_database()
-            && ["for update", "for no key update"].iter().any(|it| self.stop.shape.contains(it))
+            && ["for update", "for no key update"].iter().any(|it| self.id.fingerprint.contains(it))
     }
 
     /// Returns `true` if it sees the data as of its transaction's first query, as MySQL does by default.
@@ -220,7 +227,7 @@ impl Exchange {
         let may_lock = |name: &String| {
             ["for", "share", "get_lock"].contains(&name.as_str()) || name.contains("_advisory_")
         };
-        let is_select = || self.stop.shape.split("; ").all(|statement| statement.starts_with("select"));
+        let is_select = || self.id.fingerprint.split("; ").all(|statement| statement.starts_with("select"));
         self.access == Access::Read
             && self.names.is_disjoint(indirections)
             && (!self.server.is_database() || is_select() && !self.names.iter().any(may_lock))
@@ -228,7 +235,7 @@ impl Exchange {
 
     /// Returns `true` if it names a table, or a key with the same pattern.
     pub(crate) fn mentions(&self, place: &Place) -> bool {
-        self.server == place.server && self.names.contains(&place.last_name())
+        self.server == place.server && self.names.contains(&place.bare_name())
     }
 
     /// Returns `true` if it names a place, or a view or routine that may lead there.
@@ -240,7 +247,7 @@ impl Exchange {
         let is_ddl = |statement| {
             matches!(words_of(statement).next(), Some("create" | "alter" | "drop" | "rename" | "do"))
         };
-        self.server.is_database() && self.stop.shape.split("; ").any(is_ddl)
+        self.server.is_database() && self.id.fingerprint.split("; ").any(is_ddl)
     }
 
     /// Returns `true` if the server has refused it with an error message.
@@ -249,7 +256,7 @@ impl Exchange {
     }
 
     fn rolls_back(&self) -> bool {
-        self.server.is_database() && self.stop.shape.starts_with("rollback")
+        self.server.is_database() && self.id.fingerprint.starts_with("rollback")
     }
 }
 

@@ -20,7 +20,7 @@ pub(crate) enum Patch {
         add: Vec<String>,
         remove: String,
     },
-    /// Gives the `response` to the Redis request with the shape `release`, and sends that only at the end, or before the next `acquire`.
+    /// Gives the `response` to the Redis request with the fingerprint `release`, and sends that only at the end, or before the next `acquire`.
     LateRelease {
         acquire: String,
         release: String,

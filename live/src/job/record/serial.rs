@@ -9,12 +9,12 @@ use super::exchange::Exchange;
 use super::state::{Place, State};
 use super::{Ending, Program};
 
-/// The number of runs in an aftermath. Some queues mark a stalled task in one sweep, and free it in the next.
-pub(crate) const AFTERMATH_RUNS: u32 = 2;
+/// The number of runs in a recovery. Some queues mark a stalled task in one sweep, and free it in the next.
+pub(crate) const RECOVERY_RUNS: u32 = 2;
 
 /// The time that passes while an instance is paused.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-pub(crate) struct Gap {
+pub(crate) struct ClockAdvance {
     pub(crate) length: Duration,
     /// The tables, and the patterns of the keys, in which a stored time says when a lease ends.
     pub(crate) places: BTreeSet<Place>,
@@ -25,9 +25,11 @@ pub(crate) struct Gap {
 pub(crate) struct Order {
     pub(crate) programs: Vec<Program>,
     /// The time that passes before the instance with this index.
-    pub(crate) gap: Option<(usize, Gap)>,
-    /// The time that passes before each of the [`AFTERMATH_RUNS`], if those follow.
-    pub(crate) aftermath: Option<Gap>,
+    #[serde(rename = "gap")]
+    pub(crate) clock_advance: Option<(usize, ClockAdvance)>,
+    /// The time that passes before each of the [`RECOVERY_RUNS`], if those follow.
+    #[serde(rename = "aftermath")]
+    pub(crate) recovery: Option<ClockAdvance>,
     /// The program that runs once more at the end.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) next_run: Option<Program>,
@@ -40,26 +42,31 @@ impl Order {
 
     pub(crate) fn prefix(&self, length: usize) -> Order {
         Order {
-            gap: self.gap.clone().filter(|(index, _)| *index < length),
+            clock_advance: self.clock_advance.clone().filter(|(index, _)| *index < length),
             ..Order::of(&self.programs[..length])
         }
     }
 
-    /// Returns the order up to each of its instances, and then with its aftermath.
+    /// Returns the order up to each of its instances, and then with its recovery.
     pub(crate) fn steps(&self) -> impl Iterator<Item = Order> {
         (1..=self.programs.len()).map(|length| self.prefix(length)).chain([self.clone()])
     }
 
     /// Returns all the time that is skipped.
-    pub(crate) fn skipped(&self) -> Gap {
-        Gap::total(self.gap.as_ref().map(|(_, gap)| gap), self.aftermath.as_ref())
+    pub(crate) fn skipped(&self) -> ClockAdvance {
+        ClockAdvance::total(
+            self.clock_advance.as_ref().map(|(_, clock_advance)| clock_advance),
+            self.recovery.as_ref(),
+        )
     }
 }
 
-impl Gap {
-    pub(crate) fn total(pause: Option<&Gap>, aftermath: Option<&Gap>) -> Gap {
-        match aftermath {
-            Some(gap) => Gap { length: gap.length * (AFTERMATH_RUNS + 1), ..gap.clone() },
+impl ClockAdvance {
+    pub(crate) fn total(pause: Option<&ClockAdvance>, recovery: Option<&ClockAdvance>) -> ClockAdvance {
+        match recovery {
+            Some(clock_advance) => {
+                ClockAdvance { length: clock_advance.length * (RECOVERY_RUNS + 1), ..clock_advance.clone() }
+            }
             None => pause.cloned().unwrap_or_default(),
         }
     }
@@ -67,7 +74,7 @@ impl Gap {
 
 /// The state after an order, and what its last instance has done.
 #[derive(Clone, Default, Serialize, Deserialize)]
-pub(crate) struct Serial {
+pub(crate) struct SerialRun {
     pub(crate) state: State,
     pub(crate) exchanges: Vec<Exchange>,
     /// The state before and after each exchange that was observed, by its index.
@@ -79,11 +86,11 @@ pub(crate) struct Serial {
     pub(crate) refusal: Option<String>,
 }
 
-impl Serial {
+impl SerialRun {
     pub(crate) fn has_succeeded(&self) -> bool {
         self.ending.as_ref().is_some_and(Ending::is_success)
     }
 }
 
 /// The result of each of some orders.
-pub(crate) type States = BTreeMap<Order, Serial>;
+pub(crate) type SerialRuns = BTreeMap<Order, SerialRun>;

@@ -18,7 +18,7 @@ pub(crate) struct Place {
 
 impl Place {
     /// Returns a table, or the pattern of a key.
-    pub(crate) fn general(&self) -> Place {
+    pub(crate) fn generalised(&self) -> Place {
         Place {
             name: if self.server.is_database() { self.name.clone() } else { pattern(&self.name) },
             ..*self
@@ -26,7 +26,7 @@ impl Place {
     }
 
     /// Returns the word by which a request refers to it, without any schema or database.
-    pub(crate) fn last_name(&self) -> String {
+    pub(crate) fn bare_name(&self) -> String {
         match self.server.is_database() {
             true => words_of(&self.name).next_back().unwrap_or_default().to_lowercase(),
             false => pattern(self.name.rsplit([' ', ';']).next().unwrap_or_default()),
@@ -35,7 +35,30 @@ impl Place {
 }
 
 /// A column and its value as text.
-pub(crate) type Cell = (String, String);
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(from = "(String, String)", into = "(String, String)")]
+pub(crate) struct Cell {
+    pub(crate) column: String,
+    pub(crate) value: String,
+}
+
+impl Cell {
+    pub(crate) fn new(column: impl Into<String>, value: impl Into<String>) -> Cell {
+        Cell { column: column.into(), value: value.into() }
+    }
+}
+
+impl From<(String, String)> for Cell {
+    fn from((column, value): (String, String)) -> Cell {
+        Cell { column, value }
+    }
+}
+
+impl From<Cell> for (String, String) {
+    fn from(cell: Cell) -> Self {
+        (cell.column, cell.value)
+    }
+}
 
 /// A row of a table, a string or member in Redis, or a call.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -52,13 +75,13 @@ impl Row {
     }
 
     pub(crate) fn value(&self, column: &str) -> Option<&str> {
-        self.all_cells().find(|it| it.0 == column).map(|it| it.1.as_str())
+        self.all_cells().find(|cell| cell.column == column).map(|cell| cell.value.as_str())
     }
 
     /// Returns the name by which `--ignore` selects one of its columns.
     pub(crate) fn name_of(&self, column: &str) -> String {
         match (self.place.server, self.key.first()) {
-            (Server::Redis, Some((_, member))) => member.clone(),
+            (Server::Redis, Some(member)) => member.value.clone(),
             (Server::Postgres | Server::Mysql, _) => format!("{}.{column}", self.place.name),
             _ => self.place.name.clone(),
         }
@@ -76,7 +99,9 @@ impl Row {
 /// The number of copies of each row, less the number in the prepared data. No count is zero.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(from = "Vec<(Row, i64)>", into = "Vec<(Row, i64)>")]
-pub(crate) struct Rows(pub(crate) BTreeMap<Row, i64>);
+pub(crate) struct Rows {
+    pub(crate) counts: BTreeMap<Row, i64>,
+}
 
 impl From<Vec<(Row, i64)>> for Rows {
     fn from(list: Vec<(Row, i64)>) -> Rows {
@@ -87,52 +112,48 @@ impl From<Vec<(Row, i64)>> for Rows {
 }
 
 impl From<Rows> for Vec<(Row, i64)> {
-    fn from(Rows(rows): Rows) -> Self {
-        rows.into_iter().collect()
+    fn from(rows: Rows) -> Self {
+        rows.counts.into_iter().collect()
     }
 }
 
 impl Rows {
     pub(crate) fn iter(&self) -> impl Iterator<Item = (&Row, i64)> {
-        self.0.iter().map(|(row, count)| (row, *count))
+        self.counts.iter().map(|(row, count)| (row, *count))
     }
 
     /// Returns the number of rows that were added, less those that were removed.
     pub(crate) fn growth(&self) -> i64 {
-        self.0.values().sum()
+        self.counts.values().sum()
     }
 
     pub(crate) fn places(&self) -> BTreeSet<&Place> {
-        self.0.keys().map(|row| &row.place).collect()
+        self.counts.keys().map(|row| &row.place).collect()
     }
 
     pub(crate) fn within(&self, place: &Place) -> Rows {
-        Rows(
-            self.iter()
-                .filter(|(row, _)| row.place == *place)
-                .map(|(row, count)| (row.clone(), count))
-                .collect(),
-        )
+        let in_place = self.iter().filter(|(row, _)| row.place == *place);
+        Rows { counts: in_place.map(|(row, count)| (row.clone(), count)).collect() }
     }
 
     pub(crate) fn add(&mut self, row: Row, count: i64) {
-        let sum = self.0.remove(&row).unwrap_or(0) + count;
-        self.0.extend((sum != 0).then_some((row, sum)));
+        let sum = self.counts.remove(&row).unwrap_or(0) + count;
+        self.counts.extend((sum != 0).then_some((row, sum)));
     }
 
     pub(crate) fn minus(&self, other: &Rows) -> Rows {
         let mut difference = self.clone();
-        other.0.iter().for_each(|(row, count)| difference.add(row.clone(), -count));
+        other.counts.iter().for_each(|(row, count)| difference.add(row.clone(), -count));
         difference
     }
 
     /// Learns the secrets that the name of a column, key or member gives away. A request need not show that name.
     pub(crate) fn learn_secrets(&self, secrets: &mut Secrets) {
-        for row in self.0.keys() {
+        for row in self.counts.keys() {
             if row.place.server.is_database() {
-                secrets.learn_row(&Vec::from_iter(row.all_cells().map(|(_, value)| value.clone())));
+                secrets.learn_row(&Vec::from_iter(row.all_cells().map(|cell| cell.value.clone())));
             }
-            for (column, value) in row.all_cells() {
+            for Cell { column, value } in row.all_cells() {
                 // The cell `member` of a Redis hash holds the name of the field.
                 let is_name = row.place.server == Server::Redis && column == "member";
                 let name = if row.place.server.is_database() { column.clone() } else { row.name_of(column) };
@@ -147,11 +168,32 @@ impl Rows {
     }
 
     pub(crate) fn added(&self) -> impl Iterator<Item = &Row> {
-        self.0.iter().filter(|it| *it.1 > 0).map(|it| it.0)
+        self.counts.iter().filter(|it| *it.1 > 0).map(|it| it.0)
     }
 
     pub(crate) fn removed(&self) -> impl Iterator<Item = &Row> {
-        self.0.iter().filter(|it| *it.1 < 0).map(|it| it.0)
+        self.counts.iter().filter(|it| *it.1 < 0).map(|it| it.0)
+    }
+}
+
+/// An advisory or named lock.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(from = "(String, u16)", into = "(String, u16)")]
+pub(crate) struct SessionLock {
+    pub(crate) name: String,
+    /// The peer port of the session that holds it.
+    pub(crate) session: u16,
+}
+
+impl From<(String, u16)> for SessionLock {
+    fn from((name, session): (String, u16)) -> SessionLock {
+        SessionLock { name, session }
+    }
+}
+
+impl From<SessionLock> for (String, u16) {
+    fn from(lock: SessionLock) -> Self {
+        (lock.name, lock.session)
     }
 }
 
@@ -169,8 +211,7 @@ pub(crate) struct State {
     pub(crate) failed_check: Option<String>,
     /// The remaining time of each Redis key or field that expires.
     pub(crate) lifetimes: BTreeMap<String, Duration>,
-    /// The advisory and named locks, each with the peer port of its session.
-    pub(crate) session_locks: Vec<(String, u16)>,
+    pub(crate) session_locks: Vec<SessionLock>,
     /// The values that were sent under an idempotency key whose first call lacked them.
     pub(crate) undelivered: Vec<String>,
 }
@@ -178,14 +219,15 @@ pub(crate) struct State {
 impl State {
     /// Adds a call or a message.
     pub(crate) fn add_sent(&mut self, server: Server, name: String, body: &str) {
-        let key = vec![("body".to_owned(), body.to_owned())];
+        let key = vec![Cell::new("body", body)];
         self.rows.add(Row { place: Place { server, name }, key, cells: Vec::new() }, 1);
     }
 
     /// Returns `true` if a row or a key has one of the undelivered values. Masks would hide a random one.
     pub(crate) fn keeps_undelivered(&self) -> bool {
         let stored = self.rows.added().filter(|it| it.place.server.is_store());
-        let mut texts = stored.flat_map(|row| row.all_cells().map(|it| &it.1).chain([&row.place.name]));
+        let mut texts =
+            stored.flat_map(|row| row.all_cells().map(|cell| &cell.value).chain([&row.place.name]));
         texts.any(|text| {
             text.split(|letter: char| !letter.is_ascii_alphanumeric())
                 .any(|word| self.undelivered.iter().any(|value| value == word))

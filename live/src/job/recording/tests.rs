@@ -9,7 +9,7 @@ use flate2::read::GzDecoder;
 
 use super::Recording;
 use crate::job::fix::candidates::candidates_for;
-use crate::job::search::{Scope, measure};
+use crate::job::search::{Scope, run_search};
 
 const JOBS: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../tests/jobs");
 
@@ -36,10 +36,13 @@ fn judged(row: &[String], prunes: bool, only: Option<Schedule>) -> JobAudit {
         .unwrap();
     let mut recording: Recording<'_> = serde_json::from_str(&json).unwrap();
     let scope = if prunes { Scope::Pruned } else { Scope::Exhaustive };
-    let study = measure(&mut recording, &mut audit, scope, &|_, _| {})
+    let search_result = run_search(&mut recording, &mut audit, scope, &|_, _| {})
         .unwrap_or_else(|error| panic!("{}: {error}", row[0]));
-    if let Some((finding, study)) = audit.failure().and_then(|result| result.finding.as_ref()).zip(study) {
-        audit.fixes = candidates_for(finding, &study).into_iter().map(|candidate| candidate.fix).collect();
+    if let Some((finding, search_result)) =
+        audit.failure().and_then(|result| result.finding.as_ref()).zip(search_result)
+    {
+        audit.fixes =
+            candidates_for(finding, &search_result).into_iter().map(|candidate| candidate.fix).collect();
     }
     audit
 }

@@ -7,15 +7,15 @@ use fencepost_scenarios::internal::job::{Condition, Schedule};
 
 use super::Search;
 use crate::job::comparison::expiry::Expiry;
-use crate::job::comparison::footprint::{Footprint, Mark};
+use crate::job::comparison::footprint::{Footprint, Progress};
 use crate::job::comparison::hold::Hold;
 use crate::job::explanation::untested::TimeSkip;
-use crate::job::lab::{Abort, Experiment};
 use crate::job::record::Wait;
-use crate::job::record::serial::Gap;
+use crate::job::record::serial::ClockAdvance;
+use crate::job::runner::{Abort, Experiment};
 
 /// The advances that have let the rival in, by those that were possible and by the rival's progress without any.
-pub(crate) type Leases = BTreeMap<Vec<Gap>, BTreeMap<BTreeSet<Mark>, Vec<Gap>>>;
+pub(crate) type Leases = BTreeMap<Vec<ClockAdvance>, BTreeMap<BTreeSet<Progress>, Vec<ClockAdvance>>>;
 
 impl Search<'_> {
     /// Returns the experiments of a schedule, or `None` if it cannot be reached. There are none if its condition does not arise.
@@ -59,21 +59,26 @@ impl Search<'_> {
         let lease = trace.expiries(stop).into_iter().rfind(|expiry| expiry.is_released);
         let Some(lease) = lease.filter(|_| self.job.is_decisive(Condition::Expiry)) else { return Ok(None) };
         let has_transaction = trace.exchanges[..stop].iter().any(|sent| sent.summary.is_in_transaction);
-        Ok(self.lab.session_timer(Duration::MAX, has_transaction)?.map(|_| lease))
+        Ok(self.runner.session_timer(Duration::MAX, has_transaction)?.map(|_| lease))
     }
 
     /// Returns the time after which the next run should be able to do the work of an instance that has crashed.
     /// A marker, which even a complete run leaves behind, is not waited for.
     fn lease_left_behind(&mut self, schedule: Schedule, stop: usize) -> Result<Option<Expiry>, Abort> {
         let mut expiries = self.profile.trace(schedule).expiries(stop);
-        let gaps = Vec::from_iter(expiries.iter().map(|expiry| expiry.gap.clone()));
+        let clock_advances = Vec::from_iter(expiries.iter().map(|expiry| expiry.clock_advance.clone()));
         expiries.retain(|expiry| !expiry.is_marker);
-        if !expiries.is_empty() && !self.leases.contains_key(&gaps) {
+        if !expiries.is_empty() && !self.leases.contains_key(&clock_advances) {
             self.leases(schedule, stop)?;
         }
-        let proven =
-            Vec::from_iter(self.leases.values().flat_map(BTreeMap::values).flatten().map(|gap| gap.length));
-        let lease = expiries.iter().rfind(|expiry| proven.contains(&expiry.gap.length));
+        let proven = Vec::from_iter(
+            self.leases
+                .values()
+                .flat_map(BTreeMap::values)
+                .flatten()
+                .map(|clock_advance| clock_advance.length),
+        );
+        let lease = expiries.iter().rfind(|expiry| proven.contains(&expiry.clock_advance.length));
         Ok(lease
             .or_else(|| expiries.iter().find(|expiry| expiry.is_released && expiry.length.is_some()))
             .cloned())
@@ -90,24 +95,25 @@ impl Search<'_> {
 
     fn leases(&mut self, schedule: Schedule, stop: usize) -> Result<Option<Vec<Expiry>>, Abort> {
         let Some(baseline) = self.baseline(schedule, stop)? else { return Ok(None) };
-        let (mut expiries, marks) =
-            (self.profile.trace(schedule).expiries(stop), baseline.marks(&self.profile.lens));
-        if marks.is_superset(&Footprint::alone(self.profile.rival_trace(schedule)).marks(&self.profile.lens))
-            && !self.job.has_rival()
+        let (mut expiries, progress) =
+            (self.profile.trace(schedule).expiries(stop), baseline.progress(&self.profile.normaliser));
+        if progress.is_superset(
+            &Footprint::alone(self.profile.rival_trace(schedule)).progress(&self.profile.normaliser),
+        ) && !self.job.has_rival()
         {
             // Nothing has held the rival back.
             return Ok(Some(Vec::new()));
         }
-        let gaps = Vec::from_iter(expiries.iter().map(|expiry| expiry.gap.clone()));
+        let clock_advances = Vec::from_iter(expiries.iter().map(|expiry| expiry.clock_advance.clone()));
         let skip = if baseline.wait == Some(Wait::Row) { TimeSkip::BehindRow } else { TimeSkip::AtLock };
         self.time_skip = self.time_skip.max(skip);
-        if self.leases.get(&gaps).is_none_or(|known| !known.contains_key(&marks)) {
+        if self.leases.get(&clock_advances).is_none_or(|known| !known.contains_key(&progress)) {
             let paused =
                 Schedule { condition: Condition::Expiry, stop: Some(stop), overlaps: false, ..schedule };
-            let Some(found) = self.climb(paused, &expiries, marks.clone())? else { return Ok(None) };
-            self.leases.entry(gaps.clone()).or_default().insert(marks.clone(), found);
+            let Some(found) = self.climb(paused, &expiries, progress.clone())? else { return Ok(None) };
+            self.leases.entry(clock_advances.clone()).or_default().insert(progress.clone(), found);
         }
-        expiries.retain(|expiry| self.leases[&gaps][&marks].contains(&expiry.gap));
+        expiries.retain(|expiry| self.leases[&clock_advances][&progress].contains(&expiry.clock_advance));
         Ok(Some(expiries))
     }
 
@@ -116,8 +122,8 @@ impl Search<'_> {
         &mut self,
         schedule: Schedule,
         expiries: &[Expiry],
-        mut marks: BTreeSet<Mark>,
-    ) -> Result<Option<Vec<Gap>>, Abort> {
+        mut progress: BTreeSet<Progress>,
+    ) -> Result<Option<Vec<ClockAdvance>>, Abort> {
         let experiment = |expiry: &Expiry| Experiment::new(schedule, Some(expiry.clone()));
         let mut found = Vec::new();
         // Most stored times only say when. Unless keys vanish on the way, the longest advance rules out all the others.
@@ -125,7 +131,7 @@ impl Search<'_> {
             let Some(footprint) = self.probe(&experiment(longest))?.map(Footprint::of) else {
                 return Ok(None);
             };
-            if footprint.marks(&self.profile.lens).is_subset(&marks) {
+            if footprint.progress(&self.profile.normaliser).is_subset(&progress) {
                 return Ok(Some(found));
             }
         }
@@ -133,10 +139,10 @@ impl Search<'_> {
             let Some(footprint) = self.probe(&experiment(expiry))?.map(Footprint::of) else {
                 return Ok(None);
             };
-            let count = marks.len();
-            marks.extend(footprint.marks(&self.profile.lens));
-            if marks.len() > count {
-                found.push(expiry.gap.clone());
+            let count = progress.len();
+            progress.extend(footprint.progress(&self.profile.normaliser));
+            if progress.len() > count {
+                found.push(expiry.clock_advance.clone());
                 if self.has_taken_over(&footprint, schedule, expiry) {
                     break;
                 }
@@ -154,11 +160,12 @@ impl Search<'_> {
         let remains = |hold: &Hold| match hold.is_stamped {
             true => hold.is_lock() && !has_acquired || expiry.is_marker && expiry.length.is_some(),
             false => {
-                hold.deadlines.first() > Some(&expiry.gap.length) && (hold.is_released || expiry.is_marker)
+                hold.deadlines.first() > Some(&expiry.clock_advance.length)
+                    && (hold.is_released || expiry.is_marker)
             }
         };
         let mut holds = self.profile.trace(schedule).timed_holds(schedule.stop.unwrap_or_default());
         footprint.wait != Some(Wait::Lock)
-            && !holds.any(|hold| (hold.to.is_some() || hold.deters) && remains(hold))
+            && !holds.any(|hold| (hold.to.is_some() || hold.blocks_rival) && remains(hold))
     }
 }

@@ -5,18 +5,19 @@ use std::collections::BTreeSet;
 use fencepost_scenarios::internal::job::{Condition, Finding, Harm, Schedule};
 
 use super::Search;
-use crate::job::comparison::case::{Caveat, Doubt};
+use super::decision::JudgedTrial;
 use crate::job::comparison::noise::VARIES;
 use crate::job::comparison::profile::Profile;
 use crate::job::comparison::trace::Trace;
+use crate::job::comparison::verdict::{Ambiguity, Caveat};
+use crate::job::explanation::as_uncertain;
 use crate::job::explanation::tally::Outcome;
-use crate::job::explanation::without_accusation;
-use crate::job::explanation::wording::explain_doubt;
-use crate::job::lab::{Abort, Experiment};
+use crate::job::explanation::wording::explain_ambiguity;
 use crate::job::record::exchange::Exchange;
-use crate::job::record::serial::{Gap, Order};
-use crate::job::record::state::Rows;
+use crate::job::record::serial::{ClockAdvance, Order};
+use crate::job::record::state::{Cell, Rows};
 use crate::job::record::{Program, Trial};
+use crate::job::runner::{Abort, Experiment};
 use crate::wire::Access;
 
 /// Returns `true` if a run replaces a stored integer with a masked one, such as the last ID that it has processed.
@@ -25,8 +26,8 @@ fn moves_masked_position(trace: &Trace, profile: &Profile) -> bool {
     trace.changes.added().any(|new| {
         let old = trace.changes.removed().find(|old| (&old.place, &old.key) == (&new.place, &new.key));
         let mut masked = new.clone();
-        profile.lens.noise.apply(&mut masked);
-        masked.cells.iter().any(|(column, text)| {
+        profile.normaliser.noise.apply(&mut masked);
+        masked.cells.iter().any(|Cell { column, value: text }| {
             text == VARIES
                 && is_integer(new.value(column))
                 && is_integer(old.and_then(|old| old.value(column)))
@@ -40,14 +41,14 @@ fn is_between_items(trace: &Trace, stop: usize) -> bool {
     let [done, left] = [0..stop, stop..commits.len()].map(|part| {
         let writes =
             part.filter(|index| trace.has_effect(*index)).flat_map(|index| trace.authors(index, &commits));
-        BTreeSet::from_iter(writes.map(|index| &trace.exchanges[index].stop.shape))
+        BTreeSet::from_iter(writes.map(|index| &trace.exchanges[index].id.fingerprint))
     });
     trace.changes.removed().next().is_none() && done == left
 }
 
 impl Search<'_> {
     /// Revises the outcome of an interleaving of two programs.
-    pub(super) fn weigh_next_run(
+    pub(super) fn revise_after_next_run(
         &mut self,
         experiment: &Experiment,
         outcome: Outcome,
@@ -78,7 +79,7 @@ impl Search<'_> {
         let mut reads =
             trace.exchanges.iter().filter(|sent| sent.access == Access::Read && !sent.is_of_catalogue);
         let is_private = |read: &Exchange| {
-            read.is_plain_read(&self.surroundings.indirections)
+            read.is_plain_read(&self.server_info.indirections)
                 && changes.iter().flat_map(Rows::places).all(|place| !read.mentions(place))
         };
         let effects = (0..trace.exchanges.len()).filter(|index| trace.has_effect(*index));
@@ -97,20 +98,20 @@ impl Search<'_> {
     }
 
     /// A consumer that runs between two items leaves the second for its next run. Only the user knows whether the
-    /// two belong together, so that is a doubt.
+    /// two belong together, so that is inconclusive.
     fn pending_work(&mut self, experiment: &Experiment, finding: &Finding) -> Result<Option<Outcome>, Abort> {
         let trial = match self.splits_items(experiment.schedule) {
-            true => self.lab.trial(&self.profile, experiment)?.map(Box::new),
+            true => self.runner.trial(&self.profile, experiment)?.map(Box::new),
             false => self.healed_trial(experiment)?,
         };
-        let doubt = Doubt::PendingWork;
-        let is_checked = doubt.can_be_checked(&finding.differences) && !self.job.checks.is_empty();
+        let ambiguity = Ambiguity::PendingWork;
+        let is_checked = ambiguity.can_be_checked(&finding.differences) && !self.job.checks.is_empty();
         Ok(trial.map(|trial| {
             if is_checked && trial.record.state.failed_check.is_none() {
                 return Outcome::Passed(trial, Some(Caveat::Checked));
             }
-            let reason = explain_doubt(&doubt, &finding.differences);
-            Outcome::Doubt(reason, Some(Box::new(without_accusation(finding.clone(), None))))
+            let reason = explain_ambiguity(&ambiguity, &finding.differences);
+            Outcome::Inconclusive(reason, Some(Box::new(as_uncertain(finding.clone(), None))))
         }))
     }
 
@@ -136,7 +137,7 @@ impl Search<'_> {
             let result = self.attempt(&Experiment { next_run: Some(consumer), ..experiment.clone() });
             self.suspects = suspects;
             match result {
-                Ok((Outcome::Passed(trial, _), _)) => return Ok(Some(trial)),
+                Ok(JudgedTrial { outcome: Outcome::Passed(trial, _), .. }) => return Ok(Some(trial)),
                 Ok(_) | Err(Abort::Limit(..)) => {}
                 Err(fatal) => return Err(fatal),
             }
@@ -148,12 +149,13 @@ impl Search<'_> {
     fn overwrites(&mut self, last: Program, earlier: Program) -> Result<bool, Abort> {
         let orders = [Order::of(&[last]), Order::of(&[earlier, last])];
         for order in &orders {
-            if !self.states.contains_key(order) {
+            if !self.serial_runs.contains_key(order) {
                 self.add_order(order)?;
             }
         }
-        let [alone, after] =
-            orders.map(|order| self.profile.lens.view(&self.states[&order].state, &Gap::default()));
+        let [alone, after] = orders.map(|order| {
+            self.profile.normaliser.normalise(&self.serial_runs[&order].state, &ClockAdvance::default())
+        });
         Ok(alone == after)
     }
 }

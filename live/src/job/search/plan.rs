@@ -4,18 +4,18 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use fencepost_scenarios::internal::job::{Condition, Schedule};
 
-use super::later::has_later_path;
+use super::later_runs::has_later_path;
 use crate::job::comparison::profile::Profile;
 use crate::job::comparison::trace::Trace;
 
 /// Returns the indices of the requests to fault. Of a loop, these are its first two passes and its last.
 pub(crate) fn sample(trace: &Trace) -> Vec<usize> {
     let mut passes = BTreeMap::<_, Vec<usize>>::new();
-    let shape = |index: usize| &trace.exchanges[index].stop.shape;
+    let fingerprint = |index: usize| &trace.exchanges[index].id.fingerprint;
     // The number of a worker's polls is chance.
-    let is_repeatable = |index: &usize| !trace.is_worker || trace.exchanges[*index].stop.occurrence < 2;
+    let is_repeatable = |index: &usize| !trace.is_worker || trace.exchanges[*index].id.occurrence < 2;
     for index in (0..trace.exchanges.len()).filter(|index| is_repeatable(index) || trace.has_effect(*index)) {
-        passes.entry((index.checked_sub(1).map(shape), shape(index))).or_default().push(index);
+        passes.entry((index.checked_sub(1).map(fingerprint), fingerprint(index))).or_default().push(index);
     }
     let chosen = passes.values().flat_map(|all| all.iter().take(2).chain(all.last()));
     BTreeSet::from_iter(chosen.copied()).into_iter().collect()

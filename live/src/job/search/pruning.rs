@@ -9,7 +9,7 @@ use crate::job::record::exchange::{Exchange, transaction_before};
 use crate::job::record::state::Rows;
 
 /// One request of A, and what the rival did when A was paused before it.
-pub(crate) struct Neighbours<'n> {
+pub(crate) struct AdjacentStops<'n> {
     pub(crate) profile: &'n Profile,
     pub(crate) indirections: &'n BTreeSet<String>,
     pub(crate) trace: &'n Trace,
@@ -17,7 +17,7 @@ pub(crate) struct Neighbours<'n> {
     pub(crate) rival: &'n Footprint,
 }
 
-impl Neighbours<'_> {
+impl AdjacentStops<'_> {
     /// Returns `true` if it makes no difference whether the request comes before or after all that the rival did.
     pub(crate) fn commute(&self) -> bool {
         let is_independent = self.near().next().is_none() || self.reads_other_data();
@@ -38,7 +38,7 @@ impl Neighbours<'_> {
             .next_back()
             .into_iter()
             .flat_map(|(_, states)| states);
-        let with_lock = states.flat_map(|state| &state.session_locks).map(|(_, session)| *session);
+        let with_lock = states.flat_map(|state| &state.session_locks).map(|lock| lock.session);
         in_transaction
             .chain(with_lock)
             .any(|session| later.iter().all(|exchange| exchange.session != session))
@@ -69,7 +69,7 @@ impl Neighbours<'_> {
         let next = self.trace.exchanges.get(self.index + 1).map(|sent| &sent.text);
         next.into_iter()
             .chain([&self.request().response])
-            .any(|text| !self.profile.lens.mask.times_after(0.0, text).is_empty())
+            .any(|text| !self.profile.normaliser.mask.times_after(0.0, text).is_empty())
     }
 
     /// A reads only what a rival that has finished left alone, such as a table of settings.

@@ -7,9 +7,9 @@ use std::time::Duration;
 use fencepost_logs::internal::pattern;
 
 use super::endpoint::Calls;
-use super::handshake::{Greeted, Handshakes};
+use super::handshake::{HandshakeWatcher, Handshakes};
 use super::timers::Timers;
-use crate::job::record::exchange::{Exchange, Server, Stop};
+use crate::job::record::exchange::{Exchange, RequestId, Server};
 use crate::job::record::now;
 use crate::process::lock;
 use crate::tap::{Interference, Observer};
@@ -48,7 +48,7 @@ pub(crate) struct Log {
     /// The instance to which each client's requests now belong.
     pub(crate) owners: [usize; CLIENTS],
     /// The request of the first instance whose response is to be lost.
-    pub(crate) doomed: Option<Stop>,
+    pub(crate) response_to_lose: Option<RequestId>,
     /// The servers that have had a connection.
     pub(crate) contacted: BTreeSet<Server>,
     /// The channels to which the job itself has listened.
@@ -79,7 +79,7 @@ impl Gate {
     /// Starts to hold requests.
     pub(crate) fn close(&self) {
         let mut log = self.log();
-        (log.is_gating, log.doomed) = (true, None);
+        (log.is_gating, log.response_to_lose) = (true, None);
         log.ended_sessions.clear();
     }
 
@@ -155,7 +155,7 @@ impl Observer for Gate {
             Server::Mysql => self.timers.watch(Box::<wire::mysql::Connection>::default()),
             _ => Box::<Calls>::default(),
         };
-        Some(Box::new(Greeted {
+        Some(Box::new(HandshakeWatcher {
             decoder,
             server,
             handshakes: Arc::clone(&self.handshakes),
@@ -190,12 +190,13 @@ impl Observer for Gate {
         }
         let mut exchange = Exchange::new(log.owners[client], (server, node, session), &requests);
         let is_earlier =
-            |it: &&Exchange| it.instance == exchange.instance && it.stop.shape == exchange.stop.shape;
+            |it: &&Exchange| it.instance == exchange.instance && it.id.fingerprint == exchange.id.fingerprint;
         let last = log.exchanges.iter().rev().filter(|it| !it.is_preliminary).find(is_earlier);
-        exchange.stop.occurrence = last.map_or(0, |it| it.stop.occurrence + 1);
+        exchange.id.occurrence = last.map_or(0, |it| it.id.occurrence + 1);
         exchange.keeps_snapshot = log.snapshots.get(&(node, session)).copied();
-        exchange.is_doomed = exchange.instance == 0 && log.doomed.as_ref() == Some(&exchange.stop);
-        let fault = exchange.is_doomed.then_some(Interference::LoseResponse);
+        exchange.loses_response =
+            exchange.instance == 0 && log.response_to_lose.as_ref() == Some(&exchange.id);
+        let fault = exchange.loses_response.then_some(Interference::LoseResponse);
         *log.activity.entry(exchange.instance).or_default() += 1;
         log.open.insert(log.exchanges.len());
         log.exchanges.push(exchange);
@@ -230,7 +231,7 @@ impl Observer for Gate {
                 {
                     it.show_script(&commands);
                 }
-                is_lost = it.is_doomed && it.ended.is_some();
+                is_lost = it.loses_response && it.ended.is_some();
             }
         });
         self.changed.notify_all();

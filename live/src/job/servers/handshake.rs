@@ -11,27 +11,27 @@ use crate::wire::{Decoder, Request, Response, mysql};
 const SSL_REQUEST: [u8; 8] = [0, 0, 0, 8, 4, 210, 22, 47];
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) enum Demand {
+pub(crate) enum UnsupportedFeature {
     Compression,
     Tls(Server),
     /// A client of MySQL has left after the greeting, which says that there is no TLS. A test of the port does that too.
     Unspoken,
 }
 
-impl Demand {
+impl UnsupportedFeature {
     /// Returns a sentence on the problem, and one on what to do.
     pub(crate) fn explain(self) -> [String; 2] {
         let advice = "Turn TLS off in the job's own settings for the audit.";
         match self {
-            Demand::Compression => [
+            UnsupportedFeature::Compression => [
                 "The job compresses its connection to MySQL, so the audit cannot read its requests.".to_owned(),
                 "Turn the driver's compression off for the audit.".to_owned(),
             ],
-            Demand::Tls(server) => [
+            UnsupportedFeature::Tls(server) => [
                 format!("The job insists on TLS for its {} connection, but the audit's servers have none.", server.storage().name()),
                 advice.to_owned(),
             ],
-            Demand::Unspoken => [
+            UnsupportedFeature::Unspoken => [
                 "The job leaves MySQL without logging in, as a client does that insists on TLS. The audit's servers have none.".to_owned(),
                 advice.to_owned(),
             ],
@@ -41,13 +41,13 @@ impl Demand {
 
 #[derive(Default)]
 pub(crate) struct Handshakes {
-    pub(crate) demands: BTreeSet<Demand>,
+    pub(crate) unsupported: BTreeSet<UnsupportedFeature>,
     /// The number of logins to the database.
     pub(crate) logins: usize,
 }
 
 /// A decoder that also watches how its connection begins.
-pub(crate) struct Greeted {
+pub(crate) struct HandshakeWatcher {
     pub(crate) decoder: Box<dyn Decoder>,
     pub(crate) server: Server,
     pub(crate) handshakes: Arc<Mutex<Handshakes>>,
@@ -55,42 +55,42 @@ pub(crate) struct Greeted {
     pub(crate) previous: Vec<u8>,
 }
 
-impl Greeted {
+impl HandshakeWatcher {
     /// An empty chunk is the end of the connection.
     fn inspect(&self, chunk: &[u8]) {
-        let Handshakes { demands, logins } = &mut *lock(&self.handshakes);
+        let Handshakes { unsupported, logins } = &mut *lock(&self.handshakes);
         let demand = match (self.server, &self.previous[..], chunk) {
-            (Server::Mysql, [], []) => (*logins == 0).then_some(Demand::Unspoken),
+            (Server::Mysql, [], []) => (*logins == 0).then_some(UnsupportedFeature::Unspoken),
             (Server::Mysql, [], [_, _, _, _, login @ ..]) => {
                 *logins += 1;
-                demands.remove(&Demand::Unspoken);
+                unsupported.remove(&UnsupportedFeature::Unspoken);
                 let has = |flag| {
                     login.first_chunk().is_some_and(|flags| u64::from(u32::from_le_bytes(*flags)) & flag != 0)
                 };
                 has(mysql::TLS)
-                    .then_some(Demand::Tls(Server::Mysql))
-                    .or(has(mysql::COMPRESSION).then_some(Demand::Compression))
+                    .then_some(UnsupportedFeature::Tls(Server::Mysql))
+                    .or(has(mysql::COMPRESSION).then_some(UnsupportedFeature::Compression))
             }
             (Server::Postgres, previous, [] | [b'X' | 0x16, ..]) if previous == SSL_REQUEST => {
-                Some(Demand::Tls(Server::Postgres))
+                Some(UnsupportedFeature::Tls(Server::Postgres))
             }
             // A driver that only prefers TLS can connect again without it.
             (Server::Postgres, previous, [_, _, _, _, 0, 3, ..])
                 if previous.is_empty() || previous == SSL_REQUEST =>
             {
                 *logins += 1;
-                demands.remove(&Demand::Tls(Server::Postgres));
+                unsupported.remove(&UnsupportedFeature::Tls(Server::Postgres));
                 None
             }
             // This is the start of a TLS handshake.
-            (server, [], [0x16, 3, ..]) => Some(Demand::Tls(server)),
+            (server, [], [0x16, 3, ..]) => Some(UnsupportedFeature::Tls(server)),
             _ => None,
         };
-        demands.extend(demand);
+        unsupported.extend(demand);
     }
 }
 
-impl Decoder for Greeted {
+impl Decoder for HandshakeWatcher {
     fn requests(&mut self, chunk: &[u8]) -> Vec<Request> {
         self.inspect(chunk);
         self.previous = chunk.iter().take(SSL_REQUEST.len()).copied().collect();

@@ -6,7 +6,7 @@ use std::time::Duration;
 use crate::job::record::exchange::Server;
 use crate::job::record::mask::Mask;
 use crate::job::record::now;
-use crate::job::record::state::{Place, Row, Rows, State};
+use crate::job::record::state::{Cell, Place, Row, Rows, State};
 use crate::process::{Error, Result};
 use crate::wire::redis::{Frame, Redis};
 
@@ -180,7 +180,7 @@ impl Keys {
                 }
             }
             let place = Place { server: Server::Redis, name };
-            let cell = |column: &str, value: &Frame| vec![(column.to_owned(), value.to_string())];
+            let cell = |column: &str, value: &Frame| vec![Cell::new(column, value.to_string())];
             let kind = kind.to_string();
             // The order of a list is left out: that two instances append in turn is no damage.
             for item in items.chunks(if matches!(kind.as_str(), "hash" | "zset") { 2 } else { 1 }) {
@@ -198,7 +198,7 @@ impl Keys {
     /// Shortens the life of every key, and moves back the times in the keys whose patterns are among `places`.
     pub(crate) fn age(&self, by: Duration, places: &BTreeSet<Place>, mask: &Mask) -> Result<()> {
         self.run(&[FUNCTIONS, SHORTEN_LIFETIMES, EACH_KEY].concat(), &[&by.as_millis().to_string()])?;
-        let is_timed = |row: &&Row| places.contains(&row.place.general());
+        let is_timed = |row: &&Row| places.contains(&row.place.generalised());
         for row in self.read()?.rows.added().filter(is_timed) {
             // Binary data has been escaped, and cannot be written back.
             let Some(value) = row.value("value").filter(|it| !it.contains('\\')) else { continue };

@@ -17,7 +17,7 @@ use crate::job::guard::Guard;
 use crate::job::record::Wait;
 use crate::job::record::exchange::Server;
 use crate::job::record::mask::Mask;
-use crate::job::record::state::{Place, Row, Rows, State};
+use crate::job::record::state::{Cell, Place, Row, State};
 use crate::process::{Error, Result};
 use crate::server::Cluster;
 
@@ -33,19 +33,19 @@ const SKIPPED_IDS: u64 = 7;
 pub(crate) const QUERY_TIMEOUT: Duration = Duration::from_secs(120);
 
 /// The reason why a statement failed.
-pub(crate) enum Refusal {
+pub(crate) enum QueryError {
     /// A session of the job holds a lock that it needs.
     Locked,
     Other(String),
 }
 
-pub(crate) type Answer<T> = std::result::Result<T, Refusal>;
+pub(crate) type QueryResult<T> = std::result::Result<T, QueryError>;
 
-impl From<Refusal> for Error {
-    fn from(refusal: Refusal) -> Error {
+impl From<QueryError> for Error {
+    fn from(refusal: QueryError) -> Error {
         let reason = match &refusal {
-            Refusal::Locked => "a session that the job has left open holds a lock",
-            Refusal::Other(reason) => reason,
+            QueryError::Locked => "a session that the job has left open holds a lock",
+            QueryError::Other(reason) => reason,
         };
         Error::Unsupported(format!("cannot read or reset the job's database: {reason}"))
     }
@@ -54,10 +54,10 @@ impl From<Refusal> for Error {
 /// A superuser's connection to the job's database, and the SQL that differs between the servers.
 pub(crate) trait Dialect {
     /// Runs statements, and returns the rows of the last.
-    fn query(&mut self, sql: &str) -> Answer<Vec<Vec<String>>>;
+    fn query(&mut self, sql: &str) -> QueryResult<Vec<Vec<String>>>;
 
     /// Replaces all databases by an empty one.
-    fn recreate(&mut self) -> Answer<()>;
+    fn recreate(&mut self) -> QueryResult<()>;
 
     /// Runs an SQL file. Returns `false` if it has created a role that the file needs, so that loading must start again.
     fn load(&mut self, cluster: &Cluster, guard: &Guard, schema: &Schema) -> Result<bool>;
@@ -66,33 +66,33 @@ pub(crate) trait Dialect {
     fn database(&self) -> &str;
 
     /// Selects the only database that has tables, if there is one. A dump can create its own.
-    fn adopt_database(&mut self) -> Answer<()>;
+    fn adopt_database(&mut self) -> QueryResult<()>;
 
     /// Returns the name of each partition with that of each table to which it belongs.
-    fn partitions(&mut self) -> Answer<Vec<Vec<String>>> {
+    fn partitions(&mut self) -> QueryResult<Vec<Vec<String>>> {
         Ok(Vec::new())
     }
 
     /// Returns one row for each column that can be written: the table's name in SQL and for people, the column's name,
     /// whether it is part of the primary key, and whether it is a serial ID.
-    fn columns(&mut self) -> Answer<Vec<Vec<String>>>;
+    fn columns(&mut self) -> QueryResult<Vec<Vec<String>>>;
 
     /// Returns a text that changes with any DDL.
-    fn fingerprint(&mut self) -> Answer<String>;
+    fn schema_fingerprint(&mut self) -> QueryResult<String>;
 
     /// Returns the statements that make each sequence continue where it is now, after skipping some values.
-    fn sequence_resets(&mut self, skipped: u64) -> Answer<Vec<String>>;
+    fn sequence_resets(&mut self, skipped: u64) -> QueryResult<Vec<String>>;
 
     /// Returns the names of the views, routines and other objects through which a query reads tables that it does not name.
-    fn indirections(&mut self) -> Answer<Vec<Vec<String>>>;
+    fn indirections(&mut self) -> QueryResult<Vec<Vec<String>>>;
 
     /// Connects to each database that this session cannot read, unless it is among the `known` ones.
-    fn other_databases(&mut self, _known: &[&String]) -> Answer<Vec<(String, Box<dyn Dialect>)>> {
+    fn other_databases(&mut self, _known: &[&String]) -> QueryResult<Vec<(String, Box<dyn Dialect>)>> {
         Ok(Vec::new())
     }
 
     /// Listens to the channels that some SQL notifies, or with `None` those that the stored routines do.
-    fn listen(&mut self, _sql: Option<&str>) -> Answer<()> {
+    fn listen(&mut self, _sql: Option<&str>) -> QueryResult<()> {
         Ok(())
     }
 
@@ -102,18 +102,18 @@ pub(crate) trait Dialect {
     }
 
     /// Runs a user's SQL as the job would, in a session of its own.
-    fn query_as_user(&mut self, sql: &str, is_read_only: bool) -> Answer<Vec<Vec<String>>>;
+    fn query_as_user(&mut self, sql: &str, is_read_only: bool) -> QueryResult<Vec<Vec<String>>>;
 
     /// Returns the settings that apply to every new session.
-    fn defaults(&mut self) -> Answer<String>;
+    fn defaults(&mut self) -> QueryResult<String>;
 
     /// Returns each advisory or named lock with the peer port of its session.
-    fn session_locks(&mut self) -> Answer<Vec<Vec<String>>>;
+    fn session_locks(&mut self) -> QueryResult<Vec<Vec<String>>>;
 
-    fn wait_of(&mut self, port: u16) -> Answer<Option<Wait>>;
+    fn wait_of(&mut self, port: u16) -> QueryResult<Option<Wait>>;
 
     /// Ends the session with this peer port, or all of the job's. Returns `true` if there was none left.
-    fn end_sessions(&mut self, port: Option<u16>) -> Answer<bool>;
+    fn end_sessions(&mut self, port: Option<u16>) -> QueryResult<bool>;
 
     fn quote(&self, column: &str) -> String;
 
@@ -143,7 +143,7 @@ pub(crate) struct Tables {
     /// The prepared tables by name, each with the name of its copy.
     saved: BTreeMap<String, (Table, String)>,
     copies: usize,
-    fingerprint: String,
+    schema_fingerprint: String,
     /// The statements that reset the sequences, and those that also skip some IDs.
     sequence_resets: [Vec<String>; 2],
     /// The start of the names of its tables in a report. It is empty for the job's own database.
@@ -155,13 +155,13 @@ pub(crate) struct Tables {
 
 impl Tables {
     pub(crate) fn new(dialect: Box<dyn Dialect>, server: Server) -> Tables {
-        let (saved, fingerprint, sequence_resets, prefix, others, notifications) = Default::default();
+        let (saved, schema_fingerprint, sequence_resets, prefix, others, notifications) = Default::default();
         Tables {
             dialect,
             server,
             saved,
             copies: 0,
-            fingerprint,
+            schema_fingerprint,
             sequence_resets,
             prefix,
             others,
@@ -169,13 +169,13 @@ impl Tables {
         }
     }
 
-    pub(crate) fn recreate(&mut self) -> Answer<()> {
+    pub(crate) fn recreate(&mut self) -> QueryResult<()> {
         self.others.clear();
         self.dialect.recreate()
     }
 
     /// Returns the other databases, including any that is new.
-    fn others(&mut self) -> Answer<impl Iterator<Item = &mut Tables>> {
+    fn others(&mut self) -> QueryResult<impl Iterator<Item = &mut Tables>> {
         for (name, dialect) in self.dialect.other_databases(&Vec::from_iter(self.others.keys()))? {
             let tables = Tables { prefix: format!("{name}."), ..Tables::new(dialect, self.server) };
             self.others.insert(name, tables);
@@ -183,12 +183,12 @@ impl Tables {
         Ok(self.others.values_mut())
     }
 
-    pub(crate) fn listen(&mut self, sql: Option<&str>) -> Answer<()> {
+    pub(crate) fn listen(&mut self, sql: Option<&str>) -> QueryResult<()> {
         self.others()?.try_for_each(|other| other.listen(sql))?;
         self.dialect.listen(sql)
     }
 
-    pub(crate) fn indirections(&mut self) -> Answer<BTreeSet<String>> {
+    pub(crate) fn indirections(&mut self) -> QueryResult<BTreeSet<String>> {
         let mut names =
             BTreeSet::from_iter(self.dialect.indirections()?.concat().iter().map(|name| name.to_lowercase()));
         for other in self.others()? {
@@ -197,7 +197,7 @@ impl Tables {
         Ok(names)
     }
 
-    fn catalogue(&mut self) -> Answer<BTreeMap<String, Table>> {
+    fn catalogue(&mut self) -> QueryResult<BTreeMap<String, Table>> {
         let mut tables = BTreeMap::new();
         for row in self.dialect.columns()? {
             let Ok([source, name, column, is_key, is_serial]) = <[String; 5]>::try_from(row) else {
@@ -215,7 +215,7 @@ impl Tables {
     }
 
     /// Makes the current rows those that [`Tables::restore`] returns to.
-    pub(crate) fn save(&mut self) -> Answer<()> {
+    pub(crate) fn save(&mut self) -> QueryResult<()> {
         self.saved.clear();
         for (name, table) in self.catalogue()? {
             self.copies += 1;
@@ -233,12 +233,12 @@ impl Tables {
     }
 
     /// Keeps the DDL so far from making [`Tables::restore`] fail.
-    pub(crate) fn accept_definitions(&mut self) -> Answer<()> {
-        self.fingerprint = self.dialect.fingerprint()?;
+    pub(crate) fn accept_definitions(&mut self) -> QueryResult<()> {
+        self.schema_fingerprint = self.dialect.schema_fingerprint()?;
         Ok(())
     }
 
-    pub(crate) fn learn_secrets(&mut self, secrets: &mut Secrets) -> Answer<()> {
+    pub(crate) fn learn_secrets(&mut self, secrets: &mut Secrets) -> QueryResult<()> {
         for Table { source, columns } in self.catalogue()?.values() {
             if columns.len() <= SETTINGS_COLUMNS_MAX {
                 let texts = Vec::from_iter(
@@ -262,11 +262,11 @@ impl Tables {
         }
         self.others()?.try_for_each(|other| other.learn_secrets(secrets))?;
         // The setup may drop or copy those databases, which an open session would prevent.
-        self.others.retain(|_, other| !other.fingerprint.is_empty());
+        self.others.retain(|_, other| !other.schema_fingerprint.is_empty());
         Ok(())
     }
 
-    pub(crate) fn reset_sequences(&mut self, skips_ids: bool) -> Answer<()> {
+    pub(crate) fn reset_sequences(&mut self, skips_ids: bool) -> QueryResult<()> {
         self.others.values_mut().try_for_each(|other| other.reset_sequences(skips_ids))?;
         self.sequence_resets[usize::from(skips_ids)]
             .iter()
@@ -278,8 +278,8 @@ impl Tables {
     }
 
     /// Puts the prepared rows back. Returns `false` if that is not enough, as after DDL.
-    pub(crate) fn restore(&mut self) -> Answer<bool> {
-        if self.dialect.fingerprint()? != self.fingerprint {
+    pub(crate) fn restore(&mut self) -> QueryResult<bool> {
+        if self.dialect.schema_fingerprint()? != self.schema_fingerprint {
             return Ok(false);
         }
         for other in self.others()? {
@@ -289,7 +289,7 @@ impl Tables {
         }
         self.dialect.take_notifications();
         self.notifications.clear();
-        let changed = BTreeSet::from_iter(self.read_own()?.rows.0.into_keys().map(|row| row.place.name));
+        let changed = BTreeSet::from_iter(self.read_own()?.rows.counts.into_keys().map(|row| row.place.name));
         for (table, copy) in changed.iter().filter_map(|name| self.saved.get(name)) {
             let (target, columns) = (table.source.trim_start_matches("ONLY "), self.list(table));
             let insert = format!(
@@ -299,13 +299,13 @@ impl Tables {
             self.dialect.query(&format!("DELETE FROM {}; {insert}", table.source))?;
         }
         // MySQL cannot switch triggers off.
-        Ok(self.server == Server::Postgres || self.read_own()?.rows.0.is_empty())
+        Ok(self.server == Server::Postgres || self.read_own()?.rows.counts.is_empty())
     }
 
     /// Adds the changed rows and the notifications of all databases to a state.
-    pub(crate) fn read(&mut self, state: &mut State) -> Answer<()> {
-        let State { rows: Rows(rows), serial_columns, .. } = self.read_own()?;
-        state.rows.0.extend(rows);
+    pub(crate) fn read(&mut self, state: &mut State) -> QueryResult<()> {
+        let State { rows, serial_columns, .. } = self.read_own()?;
+        state.rows.counts.extend(rows.counts);
         state.serial_columns.extend(serial_columns);
         self.notifications.extend(self.dialect.take_notifications());
         for (channel, payload) in &self.notifications {
@@ -314,7 +314,7 @@ impl Tables {
         self.others()?.try_for_each(|other| other.read(state))
     }
 
-    fn read_own(&mut self) -> Answer<State> {
+    fn read_own(&mut self) -> QueryResult<State> {
         let mut current = self.catalogue()?;
         // Each part is a table, with the sources whose rows count for and against it.
         let mut parts = Vec::new();
@@ -339,7 +339,7 @@ impl Tables {
         table: &Table,
         sources: &[(i8, String)],
         State { rows, serial_columns, .. }: &mut State,
-    ) -> Answer<()> {
+    ) -> QueryResult<()> {
         let aliases = Vec::from_iter((0..table.columns.len()).map(|index| format!("c{index}")));
         let value = |(it, alias): (&(String, _, _), _)| {
             format!("COALESCE({}, 'NULL') AS {alias}", self.dialect.text(&it.0))
@@ -355,8 +355,8 @@ impl Tables {
             Vec::from_iter(selects).join(" UNION ALL "),
             CHANGED_ROWS_MAX + 1
         ))?;
-        if rows.0.len() + changed.len() > CHANGED_ROWS_MAX {
-            return Err(Refusal::Other(format!(
+        if rows.counts.len() + changed.len() > CHANGED_ROWS_MAX {
+            return Err(QueryError::Other(format!(
                 "a run changes more than {CHANGED_ROWS_MAX} rows\nprepare less work for it"
             )));
         }
@@ -365,7 +365,7 @@ impl Tables {
             let mut row = Row { place: place.clone(), key: Vec::new(), cells: Vec::new() };
             for (index, (column, is_key, is_serial)) in (1..).zip(&table.columns) {
                 serial_columns.extend(is_serial.then(|| row.name_of(column)));
-                let cell = (column.clone(), values[index].clone());
+                let cell = Cell::new(column, &values[index]);
                 if *is_key || !has_key { row.key.push(cell) } else { row.cells.push(cell) }
             }
             rows.add(row, values[0].parse().unwrap_or_default());
@@ -374,7 +374,7 @@ impl Tables {
     }
 
     /// Moves back the times that the job has written to the tables among `places`.
-    pub(crate) fn age(&mut self, by: Duration, places: &BTreeSet<Place>, mask: &Mask) -> Answer<()> {
+    pub(crate) fn age(&mut self, by: Duration, places: &BTreeSet<Place>, mask: &Mask) -> QueryResult<()> {
         if places.iter().all(|it| it.server != self.server) {
             return Ok(());
         }
@@ -382,14 +382,17 @@ impl Tables {
         for row in rows.added().filter(|row| places.contains(&row.place)) {
             let dialect = &self.dialect;
             let before = rows.removed().find(|it| (&it.place, &it.key) == (&row.place, &row.key));
-            let written =
-                row.all_cells().filter(|it| before.is_none_or(|old| old.value(&it.0) != Some(&it.1)));
+            let written = row
+                .all_cells()
+                .filter(|cell| before.is_none_or(|old| old.value(&cell.column) != Some(&cell.value)));
             let times = Vec::from_iter(
-                written.map(|it| (it, mask.aged(&it.1, by))).filter(|(it, aged)| it.1 != *aged),
+                written
+                    .map(|cell| (cell, mask.aged(&cell.value, by)))
+                    .filter(|(cell, aged)| cell.value != *aged),
             );
             let Some(table) = catalogue.get(&row.place.name).filter(|_| !times.is_empty()) else { continue };
             let (assignments, conditions): (Vec<_>, Vec<_>) = (times.iter())
-                .map(|((column, old), new)| {
+                .map(|(Cell { column, value: old }, new)| {
                     let assignment = format!("{} = {}", dialect.quote(column), dialect.literal(new));
                     (assignment, format!("{} = {}", dialect.text(column), dialect.literal(old)))
                 })

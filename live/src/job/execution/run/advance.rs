@@ -7,9 +7,9 @@ use super::{Halt, QUIET, Run, Until};
 use crate::Error;
 use crate::job::execution::client::ending_of;
 use crate::job::execution::watch::{PROBE, Watch};
-use crate::job::lab::Abort;
 use crate::job::record::exchange::Exchange;
 use crate::job::record::{Ending, Wait, now};
+use crate::job::runner::Abort;
 use crate::process::poll;
 
 /// The most requests of one run.
@@ -22,10 +22,10 @@ impl Run<'_, '_> {
         let gate = Arc::clone(&self.gate);
         let (mut step, mut watch) = (None::<usize>, Watch::new());
         if self.running.replace(index) != Some(index) {
-            self.changes.restart();
+            self.idle_detector.restart();
         }
         // A worker repeats its requests whether or not it waits for another.
-        let habits = self.habits.filter(|_| self.settling_time(index).is_none());
+        let solo_behaviour = self.solo_behaviour.filter(|_| self.settling_time(index).is_none());
         loop {
             // Read before the log, so that no request from before the end is missed.
             let ending = self.poll_ending(index);
@@ -35,8 +35,10 @@ impl Run<'_, '_> {
             }
             self.check_limits(index)?;
             let log = gate.log();
-            let held = log.open_of(index).find(|it| it.1.is_held());
-            let in_flight = Vec::from_iter(log.open_of(index).map(|it| it.1).filter(|it| it.is_in_flight()));
+            let held = log.open_of(index).find(|(_, exchange)| exchange.is_held());
+            let in_flight = Vec::from_iter(
+                log.open_of(index).map(|(_, exchange)| exchange).filter(|it| it.is_in_flight()),
+            );
             watch.observe(log.activity.get(&index).copied().unwrap_or_default());
             // An instance with several threads must not be stalled by one that is blocked.
             let is_free = in_flight.iter().all(|it| it.granted.is_some_and(|at| now() - at > 4 * PROBE));
@@ -46,18 +48,21 @@ impl Run<'_, '_> {
             {
                 return Ok(Halt::Arrived);
             }
-            if ended.zip(habits).is_some_and(|(it, habits)| watch.record_attempt(it, habits)) {
+            if ended
+                .zip(solo_behaviour)
+                .is_some_and(|(it, solo_behaviour)| watch.record_attempt(it, solo_behaviour))
+            {
                 return Ok(Halt::Blocked(Wait::Lock));
             }
             if let Some((next, exchange)) = held.filter(|_| is_free) {
                 match until {
                     Until::Next => return Ok(Halt::Arrived),
-                    Until::Stop(stop) if *stop == exchange.stop => return Ok(Halt::Arrived),
+                    Until::Request(id) if *id == exchange.id => return Ok(Halt::Arrived),
                     _ => {}
                 }
                 let exchange = exchange.clone();
                 drop(log);
-                self.bench.listen_for(&exchange)?;
+                self.testbed.listen_for(&exchange)?;
                 step = Some(next);
                 gate.grant(next);
                 self.resume(index, Some(next));
@@ -66,13 +71,13 @@ impl Run<'_, '_> {
             if let Some(ending) = ending.filter(|_| held.is_none() && is_free) {
                 let quiet = match ending {
                     // A service that has only accepted the job does it afterwards.
-                    Ending::Responded(Some(202)) => self.bench.quiet + QUIET,
-                    Ending::Responded(Some(_)) => self.bench.quiet,
+                    Ending::Responded(Some(202)) => self.testbed.quiet + QUIET,
+                    Ending::Responded(Some(_)) => self.testbed.quiet,
                     _ => Duration::ZERO,
                 };
                 if self.ending(index).is_some() || watch.quiet_since.elapsed() >= quiet {
                     drop(log);
-                    let relays = self.bench.relays.as_ref().filter(|_| self.ending(index).is_none());
+                    let relays = self.testbed.relays.as_ref().filter(|_| self.ending(index).is_none());
                     if relays.is_some_and(|relays| !relays.end_turn(self.instances[index].client)) {
                         gate.wait(gate.log());
                         continue;
@@ -98,25 +103,29 @@ impl Run<'_, '_> {
     }
 
     fn settling_time(&self, index: usize) -> Option<Duration> {
-        self.bench.settles_after[self.instances[index].program]
+        self.testbed.settles_after[self.instances[index].program]
     }
 
     /// Returns `true` if an instance is a worker that has finished. Only the time limit tells a worker from a slow job.
     fn is_idle(&mut self, index: usize) -> Result<bool, Error> {
         let (settling_time, is_late) = (self.settling_time(index), Instant::now() + QUIET > self.deadline);
-        if !self.changes.is_due() || self.is_service(index) || settling_time.is_none() && !self.is_warm_up {
+        if !self.idle_detector.is_due()
+            || self.is_service(index)
+            || settling_time.is_none() && !self.is_warm_up
+        {
             return Ok(false);
         }
         let (exchanges, state) = (self.exchanges(index), self.state()?);
-        self.changes.record(state, &exchanges);
+        self.idle_detector.record(state, &exchanges);
         let super::Instance { program, host, .. } = &self.instances[index];
         let Some(time) = settling_time else {
-            let learnt = self.changes.settling_time(&exchanges, self.bench.job.timeout).filter(|_| is_late);
-            self.bench.settles_after[*program] = learnt;
+            let learnt =
+                self.idle_detector.settling_time(&exchanges, self.testbed.job.timeout).filter(|_| is_late);
+            self.testbed.settles_after[*program] = learnt;
             return Ok(learnt.is_some());
         };
         let is_busy = host.as_ref().is_some_and(|host| host.process.is_busy());
-        let is_idle = self.changes.has_settled(&exchanges, time, is_busy);
+        let is_idle = self.idle_detector.has_settled(&exchanges, time, is_busy);
         self.deadline += if is_idle { 4 * time } else { Duration::ZERO };
         Ok(is_idle)
     }
@@ -149,24 +158,25 @@ impl Run<'_, '_> {
         let is_served = in_flight.iter().any(|it| it.server.is_database() || !it.may_block);
         watch.record_probe(!is_busy && !is_served);
         self.longest_sleep = self.longest_sleep.max(watch.asleep);
-        let Some(habits) = self.habits.filter(|_| !is_busy) else { return Ok(None) };
+        let Some(solo_behaviour) = self.solo_behaviour.filter(|_| !is_busy) else { return Ok(None) };
         for exchange in in_flight.iter().filter(|it| it.server.is_database()) {
-            if let Some(wait) = self.bench.servers.wait_of(exchange.session)? {
+            if let Some(wait) = self.testbed.servers.wait_of(exchange.session)? {
                 return Ok(Some(wait));
             }
         }
         // What remains is a blocking pop, a subscription, a long delay between attempts or a lock outside the servers.
         let margin = if in_flight.is_empty() { 20 * PROBE } else { 4 * PROBE };
-        Ok((self.settling_time(index).is_none() && watch.asleep > habits.longest_sleep * 3 / 2 + margin)
+        Ok((self.settling_time(index).is_none()
+            && watch.asleep > solo_behaviour.longest_sleep * 3 / 2 + margin)
             .then_some(Wait::Lock))
     }
 
     fn check_limits(&mut self, index: usize) -> Result<(), Abort> {
-        let problem = if self.bench.is_stopped() {
+        let problem = if self.testbed.is_stopped() {
             return Err(Error::Interrupted.into());
         } else if Instant::now() > self.deadline {
-            self.bench.servers.verify()?;
-            format!("did not finish within {} s", self.bench.job.timeout.as_secs_f64())
+            self.testbed.servers.verify()?;
+            format!("did not finish within {} s", self.testbed.job.timeout.as_secs_f64())
         } else if self.instances[index].host.as_ref().is_some_and(|it| it.is_flooding()) {
             "wrote more than 256 MiB of output".to_owned()
         } else if self.gate.log().exchanges.len() > REQUESTS_MAX {

@@ -4,9 +4,9 @@ use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
 use super::{Halt, Run, STUCK_AFTER, Until};
-use crate::job::lab::Abort;
-use crate::job::record::serial::{AFTERMATH_RUNS, Gap};
+use crate::job::record::serial::{ClockAdvance, RECOVERY_RUNS};
 use crate::job::record::{Ending, Fault, Program};
+use crate::job::runner::Abort;
 
 impl Run<'_, '_> {
     /// Runs the instances to their ends, each for as long as it can go on.
@@ -14,14 +14,14 @@ impl Run<'_, '_> {
         // A worker has finished only if no other has changed the data since it was found idle.
         let mut idle_at = BTreeMap::new();
         let is_done = |run: &Self, idle_at: &BTreeMap<_, _>, index| {
-            run.ending(index).is_some() || idle_at.get(&index) == Some(&run.changes.count())
+            run.ending(index).is_some() || idle_at.get(&index) == Some(&run.idle_detector.count())
         };
         while !instances.iter().all(|index| is_done(self, &idle_at, *index)) {
             for &index in instances {
-                if idle_at.get(&index) != Some(&self.changes.count())
+                if idle_at.get(&index) != Some(&self.idle_detector.count())
                     && self.advance(index, Until::End)? == Halt::Idle
                 {
-                    idle_at.insert(index, self.changes.count());
+                    idle_at.insert(index, self.idle_detector.count());
                 }
             }
         }
@@ -36,11 +36,11 @@ impl Run<'_, '_> {
         }
     }
 
-    /// Runs an instance that has no rival. Kills it and returns `false` if it stays blocked for longer than `patience`.
-    pub(crate) fn finish_alone(&mut self, index: usize, patience: Duration) -> Result<bool, Abort> {
+    /// Runs an instance that has no rival. Kills it and returns `false` if it stays blocked for longer than `timeout`.
+    pub(crate) fn finish_alone(&mut self, index: usize, timeout: Duration) -> Result<bool, Abort> {
         let mut blocked = None;
         while let Halt::Blocked(_) = self.advance(index, Until::End)? {
-            if blocked.get_or_insert_with(Instant::now).elapsed() > patience {
+            if blocked.get_or_insert_with(Instant::now).elapsed() > timeout {
                 self.kill(index);
                 return Ok(false);
             }
@@ -57,16 +57,16 @@ impl Run<'_, '_> {
     }
 
     /// Lets time pass and the job run again, as it would in production. The rival, which may be a sweeper, comes first.
-    pub(crate) fn aftermath(&mut self, gap: &Gap) -> Result<(), Abort> {
-        self.note(Fault::Aftermath);
+    pub(crate) fn recovery(&mut self, clock_advance: &ClockAdvance) -> Result<(), Abort> {
+        self.note(Fault::Recovery);
         // An instance that was started early and not needed still occupies a client.
         for index in 0..self.instances.len() {
             if self.ending(index).is_none() && !self.is_service(index) {
                 self.kill(index);
             }
         }
-        for program in [self.bench.rival(), 0].into_iter().cycle().take(AFTERMATH_RUNS as usize) {
-            self.age(gap)?;
+        for program in [self.testbed.rival(), 0].into_iter().cycle().take(RECOVERY_RUNS as usize) {
+            self.age(clock_advance)?;
             let index = self.add(program, 1);
             self.finish_alone(index, STUCK_AFTER)?;
         }

@@ -95,12 +95,12 @@ impl Session<'_> {
     fn run(&mut self) -> Option<()> {
         let mut has_left = false;
         while !has_left || self.owed.is_some() {
-            let patience = if self.owed.is_some() { POLL } else { Duration::MAX };
+            let timeout = if self.owed.is_some() { POLL } else { Duration::MAX };
             match self
                 .backlog
                 .pop_front()
                 .map(Input::Client)
-                .or_else(|| self.inputs.recv_timeout(patience).ok())
+                .or_else(|| self.inputs.recv_timeout(timeout).ok())
             {
                 Some(Input::Client(chunk)) if chunk.is_empty() => has_left = true,
                 Some(Input::Client(chunk)) => self.send(chunk)?,
@@ -246,7 +246,7 @@ impl Session<'_> {
 }
 
 fn shape_of(requests: &[Request]) -> String {
-    Exchange::new(A, (Server::Redis, 0, 0), requests).stop.shape
+    Exchange::new(A, (Server::Redis, 0, 0), requests).id.fingerprint
 }
 
 impl Drop for Session<'_> {

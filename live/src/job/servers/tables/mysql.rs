@@ -2,7 +2,7 @@
 
 use fencepost_logs::internal::pattern;
 
-use super::{Answer, Dialect, QUERY_TIMEOUT, Refusal};
+use super::{Dialect, QUERY_TIMEOUT, QueryError, QueryResult};
 use crate::job::guard::Guard;
 use crate::job::record::Wait;
 use crate::job::servers::schema::{Schema, raw_bytes};
@@ -46,38 +46,38 @@ pub(crate) struct Mysql {
     database: String,
 }
 
-fn connect(port: u16, user: &str) -> Answer<Client> {
+fn connect(port: u16, user: &str) -> QueryResult<Client> {
     let client = Client::connect(port, user).ok_or(Failure::Broken)?;
     client.stream.set_read_timeout(Some(QUERY_TIMEOUT)).map_err(|_| Failure::Broken)?;
     Ok(client)
 }
 
-impl From<Failure> for Refusal {
-    fn from(failure: Failure) -> Refusal {
+impl From<Failure> for QueryError {
+    fn from(failure: Failure) -> QueryError {
         match failure {
-            Failure::Refused(1205, _) => Refusal::Locked,
-            Failure::Refused(_, message) => Refusal::Other(message),
-            Failure::Broken => Refusal::Other("the connection to MySQL has failed".to_owned()),
+            Failure::Refused(1205, _) => QueryError::Locked,
+            Failure::Refused(_, message) => QueryError::Other(message),
+            Failure::Broken => QueryError::Other("the connection to MySQL has failed".to_owned()),
         }
     }
 }
 
 impl Mysql {
-    pub(crate) fn new(port: u16, user: &'static str) -> Answer<Mysql> {
+    pub(crate) fn new(port: u16, user: &'static str) -> QueryResult<Mysql> {
         let mut client = connect(port, user)?;
         client.query(SESSION)?;
         Ok(Mysql { port, user, client, database: DATABASE.to_owned() })
     }
 
     /// Opens a session with the settings that the job gets.
-    fn session(&self) -> Answer<Client> {
+    fn session(&self) -> QueryResult<Client> {
         let mut client = connect(self.port, self.user)?;
         client.query(&format!("USE {}", self.quote(&self.database)))?;
         Ok(client)
     }
 
     /// Returns the schemas that are not part of the server itself.
-    fn schemas(&mut self) -> Answer<Vec<String>> {
+    fn schemas(&mut self) -> QueryResult<Vec<String>> {
         let system = ["information_schema", "mysql", "performance_schema", "sys"];
         Ok(self
             .query("SHOW DATABASES")?
@@ -88,18 +88,18 @@ impl Mysql {
     }
 
     /// Runs a query in which `:own` stands for those schemas.
-    fn query_catalogue(&mut self, sql: &str) -> Answer<Vec<Vec<String>>> {
+    fn query_catalogue(&mut self, sql: &str) -> QueryResult<Vec<Vec<String>>> {
         let schemas = Vec::from_iter(self.schemas()?.iter().map(|name| self.literal(name)));
         self.query(&sql.replace(":own", &schemas.join(", ")))
     }
 }
 
 impl Dialect for Mysql {
-    fn query(&mut self, sql: &str) -> Answer<Vec<Vec<String>>> {
+    fn query(&mut self, sql: &str) -> QueryResult<Vec<Vec<String>>> {
         Ok(self.client.query(sql)?.rows)
     }
 
-    fn recreate(&mut self) -> Answer<()> {
+    fn recreate(&mut self) -> QueryResult<()> {
         for name in self.schemas()? {
             self.query(&format!("DROP DATABASE {}", self.quote(&name)))?;
         }
@@ -132,7 +132,7 @@ impl Dialect for Mysql {
         &self.database
     }
 
-    fn adopt_database(&mut self) -> Answer<()> {
+    fn adopt_database(&mut self) -> QueryResult<()> {
         let filled = self.query_catalogue(
             "SELECT DISTINCT table_schema FROM information_schema.tables WHERE table_schema IN (:own)",
         )?;
@@ -143,15 +143,15 @@ impl Dialect for Mysql {
         Ok(())
     }
 
-    fn columns(&mut self) -> Answer<Vec<Vec<String>>> {
+    fn columns(&mut self) -> QueryResult<Vec<Vec<String>>> {
         self.query_catalogue(COLUMNS)
     }
 
-    fn fingerprint(&mut self) -> Answer<String> {
+    fn schema_fingerprint(&mut self) -> QueryResult<String> {
         Ok(self.query_catalogue(FINGERPRINT)?.concat().join(","))
     }
 
-    fn sequence_resets(&mut self, skipped: u64) -> Answer<Vec<String>> {
+    fn sequence_resets(&mut self, skipped: u64) -> QueryResult<Vec<String>> {
         let statements = self.query_catalogue(&format!(
             "SELECT CONCAT('ALTER TABLE `', REPLACE(table_schema, '`', '``'), '`.`', REPLACE(table_name, '`', '``'),
                 '` AUTO_INCREMENT = ', COALESCE(auto_increment, 1) + {skipped})
@@ -161,20 +161,20 @@ impl Dialect for Mysql {
         Ok(statements.concat())
     }
 
-    fn indirections(&mut self) -> Answer<Vec<Vec<String>>> {
+    fn indirections(&mut self) -> QueryResult<Vec<Vec<String>>> {
         self.query_catalogue(
             "SELECT table_name FROM information_schema.views WHERE table_schema IN (:own)
             UNION SELECT routine_name FROM information_schema.routines WHERE routine_schema IN (:own)",
         )
     }
 
-    fn query_as_user(&mut self, sql: &str, is_read_only: bool) -> Answer<Vec<Vec<String>>> {
+    fn query_as_user(&mut self, sql: &str, is_read_only: bool) -> QueryResult<Vec<Vec<String>>> {
         let mut client = self.session()?;
         client.query(&format!("SET transaction_read_only = {is_read_only}"))?;
         Ok(client.query(sql)?.rows)
     }
 
-    fn defaults(&mut self) -> Answer<String> {
+    fn defaults(&mut self) -> QueryResult<String> {
         // No job relies on the server's own default of eight hours.
         Ok(self
             .query("SELECT CONCAT('wait_timeout = ', NULLIF(@@GLOBAL.wait_timeout, 28800))")?
@@ -182,11 +182,11 @@ impl Dialect for Mysql {
             .concat())
     }
 
-    fn session_locks(&mut self) -> Answer<Vec<Vec<String>>> {
+    fn session_locks(&mut self) -> QueryResult<Vec<Vec<String>>> {
         self.query(SESSION_LOCKS)
     }
 
-    fn wait_of(&mut self, port: u16) -> Answer<Option<Wait>> {
+    fn wait_of(&mut self, port: u16) -> QueryResult<Option<Wait>> {
         let state = self.query(&format!(
             "SELECT p.state FROM performance_schema.processlist p
             JOIN performance_schema.threads t ON t.processlist_id = p.id
@@ -196,7 +196,7 @@ impl Dialect for Mysql {
         Ok(state.concat().first().map(|it| if it == "User lock" { Wait::Lock } else { Wait::Row }))
     }
 
-    fn end_sessions(&mut self, port: Option<u16>) -> Answer<bool> {
+    fn end_sessions(&mut self, port: Option<u16>) -> QueryResult<bool> {
         let port = port.map_or("%".to_owned(), |it| it.to_string());
         let sessions = format!(
             "FROM performance_schema.processlist WHERE host LIKE '%:{port}' AND id <> CONNECTION_ID()"

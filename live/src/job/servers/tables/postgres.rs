@@ -6,7 +6,7 @@ use std::process::Stdio;
 
 use fencepost_logs::internal::pattern;
 
-use super::{Answer, Dialect, QUERY_TIMEOUT, Refusal};
+use super::{Dialect, QUERY_TIMEOUT, QueryError, QueryResult};
 use crate::job::guard::Guard;
 use crate::job::record::Wait;
 use crate::job::servers::messages::{Message, notified_channels};
@@ -77,7 +77,7 @@ pub(crate) struct Postgres {
     is_main: bool,
 }
 
-fn connect(port: u16, password: &str, database: &str) -> Answer<Client> {
+fn connect(port: u16, password: &str, database: &str) -> QueryResult<Client> {
     let mut client = None;
     poll(QUERY_TIMEOUT / 10, || {
         client = Client::connect_to(port, password, database);
@@ -108,18 +108,18 @@ fn load_error(lines: &[String], schema: &Schema) -> Error {
     )
 }
 
-impl From<Failure> for Refusal {
-    fn from(failure: Failure) -> Refusal {
+impl From<Failure> for QueryError {
+    fn from(failure: Failure) -> QueryError {
         match failure {
-            Failure::Refused(code, _) if code == "55P03" => Refusal::Locked,
-            Failure::Refused(_, message) => Refusal::Other(message),
-            Failure::Broken => Refusal::Other("the connection to PostgreSQL has failed".to_owned()),
+            Failure::Refused(code, _) if code == "55P03" => QueryError::Locked,
+            Failure::Refused(_, message) => QueryError::Other(message),
+            Failure::Broken => QueryError::Other("the connection to PostgreSQL has failed".to_owned()),
         }
     }
 }
 
 impl Postgres {
-    pub(crate) fn new(port: u16, password: &'static str) -> Answer<Postgres> {
+    pub(crate) fn new(port: u16, password: &'static str) -> QueryResult<Postgres> {
         let mut client = connect(port, password, "postgres")?;
         // No fault loses the page cache, so nothing needs to wait for the disk.
         for setting in ["fsync = off", "autovacuum = off", "timezone = 'UTC'"] {
@@ -138,11 +138,11 @@ impl Postgres {
 }
 
 impl Dialect for Postgres {
-    fn query(&mut self, sql: &str) -> Answer<Vec<Vec<String>>> {
+    fn query(&mut self, sql: &str) -> QueryResult<Vec<Vec<String>>> {
         Ok(self.client.query(sql)?)
     }
 
-    fn recreate(&mut self) -> Answer<()> {
+    fn recreate(&mut self) -> QueryResult<()> {
         self.client = connect(self.port, self.password, "postgres")?;
         for name in self.query(DATABASES)?.concat().iter().filter(|name| *name != "postgres") {
             self.query(&format!("DROP DATABASE {} WITH (FORCE)", self.quote(name)))?;
@@ -194,7 +194,7 @@ impl Dialect for Postgres {
         &self.database
     }
 
-    fn adopt_database(&mut self) -> Answer<()> {
+    fn adopt_database(&mut self) -> QueryResult<()> {
         if !self.columns()?.is_empty() {
             return Ok(());
         }
@@ -209,20 +209,20 @@ impl Dialect for Postgres {
         Ok(())
     }
 
-    fn partitions(&mut self) -> Answer<Vec<Vec<String>>> {
+    fn partitions(&mut self) -> QueryResult<Vec<Vec<String>>> {
         self.query(PARTITIONS)
     }
 
-    fn columns(&mut self) -> Answer<Vec<Vec<String>>> {
+    fn columns(&mut self) -> QueryResult<Vec<Vec<String>>> {
         self.query(COLUMNS)
     }
 
-    fn fingerprint(&mut self) -> Answer<String> {
+    fn schema_fingerprint(&mut self) -> QueryResult<String> {
         Ok(self.query(FINGERPRINT)?.concat().concat())
     }
 
     /// Test data often sets its IDs by hand, so a sequence also moves past those.
-    fn sequence_resets(&mut self, skipped: u64) -> Answer<Vec<String>> {
+    fn sequence_resets(&mut self, skipped: u64) -> QueryResult<Vec<String>> {
         let mut calls = Vec::new();
         for row in self.query(SEQUENCES)? {
             let [name, step, low, high, unused] = &row[..] else { continue };
@@ -238,16 +238,16 @@ impl Dialect for Postgres {
         Ok(vec![calls.join(";")])
     }
 
-    fn indirections(&mut self) -> Answer<Vec<Vec<String>>> {
+    fn indirections(&mut self) -> QueryResult<Vec<Vec<String>>> {
         self.query(
             "SELECT relname FROM pg_class WHERE oid >= 16384 AND (relkind NOT IN ('r', 'i') OR relhassubclass OR relrowsecurity)
             UNION SELECT proname FROM pg_proc WHERE oid >= 16384",
         )
     }
 
-    fn other_databases(&mut self, known: &[&String]) -> Answer<Vec<(String, Box<dyn Dialect>)>> {
+    fn other_databases(&mut self, known: &[&String]) -> QueryResult<Vec<(String, Box<dyn Dialect>)>> {
         let names = if self.is_main { self.query(DATABASES)?.concat() } else { Vec::new() };
-        let open = |name: String| -> Answer<(String, Box<dyn Dialect>)> {
+        let open = |name: String| -> QueryResult<(String, Box<dyn Dialect>)> {
             let mut client = connect(self.port, self.password, &name)?;
             client.query(SESSION)?;
             Ok((
@@ -264,7 +264,7 @@ impl Dialect for Postgres {
         names.into_iter().filter(|name| *name != self.database && !known.contains(&name)).map(open).collect()
     }
 
-    fn listen(&mut self, sql: Option<&str>) -> Answer<()> {
+    fn listen(&mut self, sql: Option<&str>) -> QueryResult<()> {
         let sql = match sql {
             Some(sql) => sql.to_owned(),
             None => self.query("SELECT prosrc FROM pg_proc WHERE oid >= 16384")?.concat().join(";"),
@@ -279,7 +279,7 @@ impl Dialect for Postgres {
         std::mem::take(&mut self.client.notifications)
     }
 
-    fn query_as_user(&mut self, sql: &str, is_read_only: bool) -> Answer<Vec<Vec<String>>> {
+    fn query_as_user(&mut self, sql: &str, is_read_only: bool) -> QueryResult<Vec<Vec<String>>> {
         let mut client = connect(self.port, self.password, &self.database)?;
         client.query(&format!(
             "SET default_transaction_read_only = {is_read_only}; SET search_path = public"
@@ -287,22 +287,22 @@ impl Dialect for Postgres {
         Ok(client.query(sql)?)
     }
 
-    fn defaults(&mut self) -> Answer<String> {
+    fn defaults(&mut self) -> QueryResult<String> {
         Ok(self.query("SELECT unnest(setconfig) FROM pg_db_role_setting")?.concat().join(";"))
     }
 
-    fn session_locks(&mut self) -> Answer<Vec<Vec<String>>> {
+    fn session_locks(&mut self) -> QueryResult<Vec<Vec<String>>> {
         self.query(SESSION_LOCKS)
     }
 
-    fn wait_of(&mut self, port: u16) -> Answer<Option<Wait>> {
+    fn wait_of(&mut self, port: u16) -> QueryResult<Option<Wait>> {
         let event = self.query(&format!(
             "SELECT wait_event FROM pg_stat_activity WHERE client_port = {port} AND pg_blocking_pids(pid) <> '{{}}'"
         ))?;
         Ok(event.concat().first().map(|it| if it == "advisory" { Wait::Lock } else { Wait::Row }))
     }
 
-    fn end_sessions(&mut self, port: Option<u16>) -> Answer<bool> {
+    fn end_sessions(&mut self, port: Option<u16>) -> QueryResult<bool> {
         let condition = port.map_or("> 0".to_owned(), |port| format!("= {port}"));
         let sessions = format!(
             "FROM pg_stat_activity WHERE client_port {condition} AND pid <> pg_backend_pid() AND application_name <> 'fencepost_reader'"

@@ -2,14 +2,14 @@
 
 use std::collections::BTreeMap;
 
-use super::part::attempts;
+use super::participation::{WriteAttempts, write_attempts};
 use super::profile::Profile;
 use crate::job::record::Record;
-use crate::job::record::serial::Serial;
+use crate::job::record::serial::SerialRun;
 
 /// The way in which a trial's instances have shared the writes of a serial run.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Share {
+pub(crate) enum WorkSplit {
     /// Some write has taken effect more often.
     Repeated,
     /// None has, and one instance has made as many as it does alone.
@@ -20,31 +20,32 @@ pub(crate) enum Share {
     Contested,
 }
 
-impl Share {
-    pub(crate) fn of(record: &Record, turns: &[&Serial], profile: &Profile) -> Share {
+impl WorkSplit {
+    pub(crate) fn of(record: &Record, turns: &[&SerialRun], profile: &Profile) -> WorkSplit {
         let (mut unmatched, mut usual_rejections, mut whole) = (BTreeMap::<_, i64>::new(), Vec::new(), 0);
         for turn in turns {
-            let (written, rejected) = attempts(&Vec::from_iter(&turn.exchanges), profile);
-            written.iter().for_each(|it| *unmatched.entry(&it.stop.shape).or_default() += 1);
+            let WriteAttempts { written, rejected } =
+                write_attempts(&Vec::from_iter(&turn.exchanges), profile);
+            written.iter().for_each(|it| *unmatched.entry(&it.id.fingerprint).or_default() += 1);
             usual_rejections
-                .extend(rejected.iter().filter(|_| turn.has_succeeded()).map(|it| &it.stop.shape));
+                .extend(rejected.iter().filter(|_| turn.has_succeeded()).map(|it| &it.id.fingerprint));
             whole = whole.max(written.len());
         }
         let (mut largest, mut is_contested) = (0, false);
         for instance in 0..record.instances.len() {
-            let (written, rejected) = attempts(&record.of(instance), profile);
-            written.iter().for_each(|it| *unmatched.entry(&it.stop.shape).or_default() -= 1);
-            is_contested |= rejected.iter().any(|it| !usual_rejections.contains(&&it.stop.shape));
+            let WriteAttempts { written, rejected } = write_attempts(&record.of(instance), profile);
+            written.iter().for_each(|it| *unmatched.entry(&it.id.fingerprint).or_default() -= 1);
+            is_contested |= rejected.iter().any(|it| !usual_rejections.contains(&&it.id.fingerprint));
             largest = largest.max(written.len());
         }
         if unmatched.values().any(|it| *it < 0) {
-            Share::Repeated
+            WorkSplit::Repeated
         } else if largest >= whole {
-            Share::Undivided
+            WorkSplit::Undivided
         } else if is_contested {
-            Share::Contested
+            WorkSplit::Contested
         } else {
-            Share::Divided
+            WorkSplit::Divided
         }
     }
 }

@@ -1,13 +1,13 @@
 //! Puts a patch into effect for the following runs.
 
-use super::Bench;
+use super::Testbed;
 use crate::Error;
 use crate::job::record::patch::Patch;
 use crate::job::servers::relay::Relays;
-use crate::job::servers::tables::{Refusal, Tables};
+use crate::job::servers::tables::{QueryError, Tables};
 use crate::process::Context;
 
-impl Bench<'_> {
+impl Testbed<'_> {
     /// Replaces the current patch. If it `has_key`, calls also get an idempotency key.
     pub(crate) fn apply(&mut self, patch: &Patch, has_key: bool) -> Result<(), Error> {
         let relays = Relays::start(patch, &self.servers).context("start a relay")?;
@@ -42,7 +42,7 @@ impl Bench<'_> {
 
     fn alter(&mut self, sql: &str) -> Result<(), Error> {
         match self.servers.tables.as_mut().map(|tables| tables.dialect.query_as_user(sql, false)) {
-            Some(Err(Refusal::Other(message))) => Err(Error::Refused(message)),
+            Some(Err(QueryError::Other(message))) => Err(Error::Refused(message)),
             Some(Err(locked)) => Err(crate::ProcessError::from(locked).into()),
             _ => Ok(()),
         }

@@ -15,13 +15,13 @@ use super::placeholder::Identity;
 use crate::Error;
 use crate::adapter::shell;
 use crate::job::guard::Guard;
-use crate::job::lab::{Abort, Lab, Purpose};
 use crate::job::operator::Operator;
 use crate::job::record::Program;
 use crate::job::record::exchange::Exchange;
 use crate::job::record::mask::Mask;
 use crate::job::record::patch::Patch;
 use crate::job::record::serial::Order;
+use crate::job::runner::{Abort, Purpose, Runner};
 use crate::job::servers::Servers;
 use crate::job::servers::gate::CLIENTS;
 use crate::job::servers::messages::notified_channels;
@@ -33,7 +33,7 @@ use crate::process::{self, poll};
 /// The least time limit for `--setup`, which may run many migrations.
 const SETUP_TIMEOUT: Duration = Duration::from_secs(300);
 
-pub(crate) struct Bench<'a> {
+pub(crate) struct Testbed<'a> {
     pub(crate) job: &'a Job,
     schemas: &'a [Schema],
     /// The running service of each client that has one. Declared before the servers, so that it ends first.
@@ -62,7 +62,7 @@ pub(crate) struct Bench<'a> {
     guard: &'a Guard,
 }
 
-impl<'a> Bench<'a> {
+impl<'a> Testbed<'a> {
     /// Starts the servers.
     pub(crate) fn start(
         job: &'a Job,
@@ -70,8 +70,8 @@ impl<'a> Bench<'a> {
         guard: &'a Guard,
         operator: &'a Operator<'a>,
         secrets: &'a mut Secrets,
-    ) -> Result<Bench<'a>, Error> {
-        let bench = Bench {
+    ) -> Result<Testbed<'a>, Error> {
+        let testbed = Testbed {
             job,
             schemas,
             services: Default::default(),
@@ -91,15 +91,15 @@ impl<'a> Bench<'a> {
             operator,
             guard,
         };
-        bench.servers.ports.iter().flatten().for_each(|port| guard.admit_port(*port));
-        Ok(bench)
+        testbed.servers.ports.iter().flatten().for_each(|port| guard.admit_port(*port));
+        Ok(testbed)
     }
 
     /// Prepares the data, and learns its secrets even if that fails, because the error can quote them.
     pub(crate) fn prepare(&mut self) -> Result<(), Error> {
         self.first_runs = None;
         // The setup can delete or replace what the schema has stored.
-        for step in [Bench::load_schemas, Bench::set_up] {
+        for step in [Testbed::load_schemas, Testbed::set_up] {
             let result = step(self);
             if result.is_err() {
                 // A session of the failed program may still lock a table.

@@ -4,7 +4,7 @@ mod sql;
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use self::sql::sql_touches;
+use self::sql::sql_accesses;
 use crate::job::comparison::profile::Profile;
 use crate::job::record::exchange::{Exchange, Server};
 use crate::wire::Access;
@@ -39,7 +39,7 @@ pub(crate) enum Term {
 
 /// One request's use of one table, key or endpoint.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Touch {
+pub(crate) struct DataAccess {
     pub(crate) verb: Verb,
     /// A table's bare name in lower case, a key, or the method and path of a call.
     pub(crate) place: String,
@@ -62,13 +62,13 @@ pub(crate) struct Touch {
     pub(crate) lock_clause: Option<String>,
 }
 
-impl Touch {
+impl DataAccess {
     pub(crate) fn has_column(&self, column: &str) -> bool {
         self.columns.as_ref().is_none_or(|columns| columns.contains(column))
     }
 
     /// Returns `true` if the two may concern the same value.
-    pub(crate) fn meets(&self, other: &Touch) -> bool {
+    pub(crate) fn may_overlap(&self, other: &DataAccess) -> bool {
         self.place == other.place
             && self
                 .columns
@@ -82,16 +82,18 @@ impl Touch {
 }
 
 /// Returns nothing for SQL that cannot be parsed. Views, routines and triggers are not followed.
-pub(crate) fn touches_of(exchange: &Exchange, profile: &Profile) -> Vec<Touch> {
-    let touch = |verb, place: &str| Touch { verb, place: place.to_owned(), ..Touch::default() };
+pub(crate) fn accesses_of(exchange: &Exchange, profile: &Profile) -> Vec<DataAccess> {
+    let access = |verb, place: &str| DataAccess { verb, place: place.to_owned(), ..DataAccess::default() };
     match exchange.server {
-        _ if exchange.is_ddl() => vec![touch(Verb::Change, CATALOGUE)],
+        _ if exchange.is_ddl() => vec![access(Verb::Change, CATALOGUE)],
         _ if exchange.is_of_catalogue => {
-            Vec::from_iter(exchange.names.contains("select").then(|| touch(Verb::Read, CATALOGUE)))
+            Vec::from_iter(exchange.names.contains("select").then(|| access(Verb::Read, CATALOGUE)))
         }
         Server::Postgres | Server::Mysql => {
             let of = |(statement, text): (usize, &String)| {
-                sql_touches(text, exchange.server).into_iter().map(move |touch| Touch { statement, ..touch })
+                sql_accesses(text, exchange.server)
+                    .into_iter()
+                    .map(move |access| DataAccess { statement, ..access })
             };
             exchange.statements.iter().enumerate().flat_map(of).collect()
         }
@@ -101,13 +103,13 @@ pub(crate) fn touches_of(exchange: &Exchange, profile: &Profile) -> Vec<Touch> {
                 .shown
                 .split("; ")
                 .map(|command| command.trim_start_matches("script [").trim_end_matches(']'));
-            commands.flat_map(|command| key_touches(command, may_write)).collect()
+            commands.flat_map(|command| key_accesses(command, may_write)).collect()
         }
-        _ => vec![touch(Verb::Insert, &Vec::from_iter(exchange.text.split(' ').take(2)).join(" "))],
+        _ => vec![access(Verb::Insert, &Vec::from_iter(exchange.text.split(' ').take(2)).join(" "))],
     }
 }
 
-fn key_touches(command: &str, may_write: bool) -> Vec<Touch> {
+fn key_accesses(command: &str, may_write: bool) -> Vec<DataAccess> {
     let mut words = command.split(' ');
     let name = words.next().unwrap_or_default().to_uppercase();
     let verb = match name.as_str() {
@@ -118,11 +120,11 @@ fn key_touches(command: &str, may_write: bool) -> Vec<Touch> {
     };
     let overwritten = BTreeSet::from_iter((name.contains("SET") || name == "ZADD").then(String::new));
     let keys = words.take(if ["MGET", "DEL", "EXISTS"].contains(&name.as_str()) { usize::MAX } else { 1 });
-    keys.map(|key| Touch {
+    keys.map(|key| DataAccess {
         verb,
         place: key.to_owned(),
         overwritten: overwritten.clone(),
-        ..Touch::default()
+        ..DataAccess::default()
     })
     .collect()
 }

@@ -6,12 +6,12 @@ use std::time::Duration;
 use fencepost_scenarios::internal::job::{Event, EventKind};
 use fencepost_scenarios::quantity::written_duration;
 
-use super::cycle::telling::Highlights;
+use super::cycle::description::Highlights;
 use crate::job::comparison::profile::Profile;
 use crate::job::record::exchange::Exchange;
-use crate::job::record::{A, Ending, Fault, Moment, Record};
+use crate::job::record::{A, Ending, Fault, Record, TimedFault, Timestamp};
 
-/// The steps that are kept on each side of a fault, a lock or an exit, if a story is long.
+/// The steps that are kept on each side of a fault, a lock or an exit, if a timeline is long.
 const CONTEXT: usize = 3;
 const STEPS_MAX: usize = 28;
 /// The requests that are shown of a lone instance.
@@ -28,12 +28,12 @@ fn request(exchange: &Exchange, profile: &Profile) -> Event {
         it if profile.releases.has_succeeded(it) => EventKind::Release,
         _ => EventKind::Request,
     };
-    let lost = if exchange.is_doomed { " (this response is lost)" } else { "" };
+    let lost = if exchange.loses_response { " (this response is lost)" } else { "" };
     event(exchange.instance, exchange.shown.clone(), format!("{}{lost}", exchange.response), kind)
 }
 
 /// Returns the first requests of an instance that runs alone.
-pub(crate) fn lone_story(exchanges: &[Exchange], profile: &Profile) -> Vec<Event> {
+pub(crate) fn solo_timeline(exchanges: &[Exchange], profile: &Profile) -> Vec<Event> {
     let first = exchanges.iter().take(TRACE_MAX).filter_map(|it| Some((it.granted?, request(it, profile))));
     let mut events = timed(first.collect());
     events.extend(
@@ -55,7 +55,7 @@ fn omission(at: &Event, count: usize) -> Event {
     }
 }
 
-pub(crate) fn story_of(record: &Record, profile: &Profile, highlights: &Highlights) -> Vec<Event> {
+pub(crate) fn timeline_of(record: &Record, profile: &Profile, highlights: &Highlights) -> Vec<Event> {
     let mut events = Vec::new();
     for (index, exchange) in record.exchanges.iter().enumerate() {
         let Some(granted) = exchange.granted else { continue };
@@ -68,15 +68,15 @@ pub(crate) fn story_of(record: &Record, profile: &Profile, highlights: &Highligh
             events.push((
                 granted,
                 Event { result: "waits".to_owned(), kind: EventKind::Request, ..step.clone() },
-                Some(&exchange.attempt),
+                Some(&exchange.masked_text),
             ));
         }
         events.extend(
             if has_waited { exchange.ended } else { Some(granted) }
-                .map(|time| (time, step, Some(&exchange.attempt))),
+                .map(|time| (time, step, Some(&exchange.masked_text))),
         );
     }
-    for (time, fault) in &record.faults {
+    for TimedFault { time, fault } in &record.faults {
         let (action, kind) = match fault {
             Fault::Pause(request) => (format!("pauses before {request}"), EventKind::Fault),
             Fault::Expiry(Some(length)) => (
@@ -88,9 +88,7 @@ pub(crate) fn story_of(record: &Record, profile: &Profile, highlights: &Highligh
             ),
             Fault::Expiry(None) => ("stays paused until its claim is stale".to_owned(), EventKind::Loss),
             Fault::SessionEnd => ("loses the session that holds its lock".to_owned(), EventKind::Loss),
-            Fault::Aftermath => {
-                ("(time passes, and the job runs twice more)".to_owned(), EventKind::Omission)
-            }
+            Fault::Recovery => ("(time passes, and the job runs twice more)".to_owned(), EventKind::Omission),
             Fault::NextRun(program) => {
                 let name = if record.instances[A].program == *program { "A" } else { "B" };
                 (format!("({name} runs once more, as it does after the serial run)"), EventKind::Omission)
@@ -129,7 +127,7 @@ pub(crate) fn story_of(record: &Record, profile: &Profile, highlights: &Highligh
     shortened(timed(events), essential)
 }
 
-fn timed(events: Vec<(Moment, Event)>) -> Vec<Event> {
+fn timed(events: Vec<(Timestamp, Event)>) -> Vec<Event> {
     let start = events.first().map(|it| it.0);
     events
         .into_iter()
@@ -138,7 +136,7 @@ fn timed(events: Vec<(Moment, Event)>) -> Vec<Event> {
 }
 
 /// Shows the attempts of an instance that polls only once.
-fn folded(events: Vec<(Moment, Event, Option<&String>)>) -> Vec<(Moment, Event)> {
+fn folded(events: Vec<(Timestamp, Event, Option<&String>)>) -> Vec<(Timestamp, Event)> {
     let polls = events.chunk_by(|(_, first, attempt), (_, second, next)| {
         attempt == next
             && first.instance == second.instance
@@ -154,7 +152,7 @@ fn folded(events: Vec<(Moment, Event, Option<&String>)>) -> Vec<(Moment, Event)>
     counted.collect()
 }
 
-/// Leaves out steps of a long story, but none with an index that is `essential`.
+/// Leaves out steps of a long timeline, but none with an index that is `essential`.
 fn shortened(events: Vec<Event>, mut essential: BTreeSet<usize>) -> Vec<Event> {
     if events.len() <= STEPS_MAX {
         return events;
@@ -173,17 +171,17 @@ fn shortened(events: Vec<Event>, mut essential: BTreeSet<usize>) -> Vec<Event> {
         .enumerate()
         .filter(|(rank, _)| *rank < STEPS_MAX || rank + CONTEXT >= near.len())
         .map(|it| *it.1);
-    let (mut story, mut next) = (Vec::new(), 0);
+    let (mut timeline, mut next) = (Vec::new(), 0);
     essential.extend(kept);
     for index in essential {
         if index > next + 1 {
-            story.push(omission(&events[next], index - next));
+            timeline.push(omission(&events[next], index - next));
             next = index;
         }
-        story.extend(events[next..=index].iter().cloned());
+        timeline.extend(events[next..=index].iter().cloned());
         next = index + 1;
     }
-    story
+    timeline
 }
 
 #[cfg(test)]
@@ -191,17 +189,17 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_long_story_keeps_its_essential_steps() {
+    fn a_long_timeline_keeps_its_essential_steps() {
         let steps = (0..99).map(|index| event(A, index.to_string(), String::new(), EventKind::Request));
-        let story = shortened(steps.collect(), [50].into());
-        assert!(story.len() < STEPS_MAX && story.iter().any(|step| step.action == "50"));
+        let timeline = shortened(steps.collect(), [50].into());
+        assert!(timeline.len() < STEPS_MAX && timeline.iter().any(|step| step.action == "50"));
     }
 
     #[test]
     fn requests_that_only_look_alike_are_not_folded() {
         let attempts = ["EVAL a", "EVAL a", "EVAL b"].map(str::to_owned);
         let step = event(A, "script [GET lock]".to_owned(), "0".to_owned(), EventKind::Request);
-        let story = folded(attempts.iter().map(|it| (Moment::ZERO, step.clone(), Some(it))).collect());
-        assert_eq!(Vec::from_iter(story.iter().map(|it| &it.1.result)), ["0 (2 times)", "0"]);
+        let timeline = folded(attempts.iter().map(|it| (Timestamp::ZERO, step.clone(), Some(it))).collect());
+        assert_eq!(Vec::from_iter(timeline.iter().map(|it| &it.1.result)), ["0 (2 times)", "0"]);
     }
 }

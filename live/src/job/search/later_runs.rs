@@ -4,10 +4,10 @@ use std::collections::BTreeSet;
 
 use crate::job::comparison::profile::Profile;
 use crate::job::comparison::trace::Trace;
-use crate::job::lab::{Abort, Lab, Purpose};
 use crate::job::record::Program;
-use crate::job::record::serial::{Order, States};
+use crate::job::record::serial::{Order, SerialRuns};
 use crate::job::record::state::{Place, Row};
+use crate::job::runner::{Abort, Purpose, Runner};
 
 /// One program on the prepared data, and after the other instance.
 struct Runs<'p> {
@@ -23,7 +23,7 @@ fn runs_of(profile: &Profile) -> Vec<Runs<'_>> {
 }
 
 fn effects(trace: &Trace) -> BTreeSet<&String> {
-    trace.effective_requests().map(|sent| &sent.stop.shape).collect()
+    trace.effective_requests().map(|sent| &sent.id.fingerprint).collect()
 }
 
 impl<'p> Runs<'p> {
@@ -32,7 +32,7 @@ impl<'p> Runs<'p> {
         let is_inherited = |row: &&Row| {
             let locks = self.later.locks().filter_map(|lock| lock.row.as_ref());
             let mut others = self.predecessor.changes.removed().chain(locks);
-            profile.lens.selection.apply(row).is_some()
+            profile.normaliser.selection.apply(row).is_some()
                 && self.predecessor.changes.added().any(|added| added == *row)
                 && others.all(|other| (&other.place, &other.key) != (&row.place, &row.key))
         };
@@ -50,10 +50,11 @@ impl<'p> Runs<'p> {
         let (exchanges, commits) = (&self.first.exchanges, self.first.commits());
         let [first, later] = [self.first, self.later].map(effects);
         (0..exchanges.len()).any(|index| {
-            let shape = &exchanges[index].stop.shape;
-            let is_one_time = exchanges[index].is_ddl() || first.contains(shape) && !later.contains(shape);
+            let fingerprint = &exchanges[index].id.fingerprint;
+            let is_one_time =
+                exchanges[index].is_ddl() || first.contains(fingerprint) && !later.contains(fingerprint);
             let mut covered = exchanges[index + 1..commits[index].unwrap_or(index) + 1].iter();
-            is_one_time && covered.any(|sent| later.contains(&sent.stop.shape))
+            is_one_time && covered.any(|sent| later.contains(&sent.id.fingerprint))
         })
     }
 }
@@ -80,13 +81,13 @@ pub(crate) fn one_sided_place(profile: &Profile) -> Option<&Place> {
 
 /// Returns the place of a record for which the job and its rival cannot race once it exists. One of them must run
 /// first to create it, and neither changes it when it is repeated, as with two deposits that each have a reference.
-pub(crate) fn unraced_place(lab: &mut dyn Lab, profile: &Profile) -> Result<Option<Place>, Abort> {
+pub(crate) fn unraced_place(runner: &mut dyn Runner, profile: &Profile) -> Result<Option<Place>, Abort> {
     let places = Vec::from_iter(runs_of(profile).iter().map(|runs| runs.created_on_demand(profile)));
     let [Some(place), Some(_)] = places[..] else { return Ok(None) };
     for program in [0, 1] {
-        let (twice, mut states) = (Order::of(&[program, program]), States::default());
-        lab.run_into(&mut states, &twice, Purpose::Compare)?;
-        let changes = states[&twice].state.rows.minus(&states[&twice.prefix(1)].state.rows);
+        let (twice, mut serial_runs) = (Order::of(&[program, program]), SerialRuns::default());
+        runner.run_into(&mut serial_runs, &twice, Purpose::Compare)?;
+        let changes = serial_runs[&twice].state.rows.minus(&serial_runs[&twice.prefix(1)].state.rows);
         if changes.iter().any(|(row, _)| row.place == *place) {
             return Ok(None);
         }

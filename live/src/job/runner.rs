@@ -6,8 +6,8 @@ use fencepost_scenarios::internal::job::Schedule;
 
 use super::comparison::expiry::Expiry;
 use super::comparison::profile::Profile;
-use super::record::serial::{Order, Serial, States};
-use super::record::{Program, Surroundings, Trial};
+use super::record::serial::{Order, SerialRun, SerialRuns};
+use super::record::{Program, ServerInfo, Trial};
 use crate::{Error, process};
 
 /// The reason why a run has no result.
@@ -63,7 +63,7 @@ pub(crate) struct Experiment {
     /// Whether B is already waiting while the lease of a killed A runs down.
     pub(crate) has_waiter: bool,
     /// Whether further runs get the chance to repair the data.
-    pub(crate) has_aftermath: bool,
+    pub(crate) has_recovery: bool,
     /// Whether A resumes once B has had the time for its work, instead of when B has ended.
     pub(crate) is_brief: bool,
     /// The program that runs once more at the end.
@@ -77,7 +77,7 @@ impl Experiment {
             expiry,
             real_wait: Duration::ZERO,
             has_waiter: false,
-            has_aftermath: false,
+            has_recovery: false,
             is_brief: false,
             next_run: None,
         }
@@ -85,34 +85,39 @@ impl Experiment {
 
     /// Returns a text that is equal for equal experiments.
     pub(crate) fn key(&self) -> String {
-        let Experiment { schedule, expiry, real_wait, has_waiter, has_aftermath, is_brief, next_run } = self;
+        let Experiment { schedule, expiry, real_wait, has_waiter, has_recovery, is_brief, next_run } = self;
         let next = next_run.map(|program| format!(", then {program}")).unwrap_or_default();
         let brief = if *is_brief { ", brief" } else { "" };
-        let skipped = expiry.as_ref().map_or(0, |expiry| expiry.gap.length.as_secs());
+        let skipped = expiry.as_ref().map_or(0, |expiry| expiry.clock_advance.length.as_secs());
         let waited = real_wait.as_millis();
         format!(
-            "{schedule}, skips {skipped} s, waits {waited} ms, waiter {has_waiter}, aftermath {has_aftermath}{brief}{next}"
+            "{schedule}, skips {skipped} s, waits {waited} ms, waiter {has_waiter}, aftermath {has_recovery}{brief}{next}"
         )
     }
 }
 
 /// A source of runs: real servers, or a recording of them.
-pub(crate) trait Lab {
-    /// Returns the result of each instance of an order, and then that of its aftermath.
-    fn serial(&mut self, order: &Order, purpose: Purpose) -> Result<Vec<Serial>, Abort>;
+pub(crate) trait Runner {
+    /// Returns the result of each instance of an order, and then that of its recovery.
+    fn serial(&mut self, order: &Order, purpose: Purpose) -> Result<Vec<SerialRun>, Abort>;
 
     /// Returns `None` if A did not reach the request of the schedule.
     fn trial(&mut self, profile: &Profile, experiment: &Experiment) -> Result<Option<Trial>, Abort>;
 
-    fn surroundings(&mut self) -> Result<Surroundings, Abort>;
+    fn server_info(&mut self) -> Result<ServerInfo, Abort>;
 
     /// Returns the time by which each of the database's timers has fired that fires before a lease ends.
     fn session_timer(&mut self, lease: Duration, has_transaction: bool) -> Result<Option<Duration>, Abort>;
 
     /// Runs an order, and adds the result of each of its prefixes.
-    fn run_into(&mut self, states: &mut States, order: &Order, purpose: Purpose) -> Result<(), Abort> {
-        states.insert(Order::default(), Serial::default());
-        states.extend(order.steps().zip(self.serial(order, purpose)?));
+    fn run_into(
+        &mut self,
+        serial_runs: &mut SerialRuns,
+        order: &Order,
+        purpose: Purpose,
+    ) -> Result<(), Abort> {
+        serial_runs.insert(Order::default(), SerialRun::default());
+        serial_runs.extend(order.steps().zip(self.serial(order, purpose)?));
         Ok(())
     }
 }

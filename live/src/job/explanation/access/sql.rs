@@ -11,18 +11,18 @@ use sqlparser::ast::{
 use sqlparser::dialect::{Dialect, MySqlDialect, PostgreSqlDialect};
 use sqlparser::parser::Parser;
 
-use super::{Term, Touch, Verb};
+use super::{DataAccess, Term, Verb};
 use crate::job::record::exchange::{Server, words_of};
 
 /// The longest statement that is parsed. The depth of its tree, and so of the stack, grows with its length.
 const LENGTH_MAX: usize = 20_000;
 const STACK_BYTES: usize = 256 << 20;
 
-pub(crate) fn sql_touches(text: &str, server: Server) -> Vec<Touch> {
+pub(crate) fn sql_accesses(text: &str, server: Server) -> Vec<DataAccess> {
     let parse = || {
         let dialect: &dyn Dialect =
             if server == Server::Mysql { &MySqlDialect {} } else { &PostgreSqlDialect {} };
-        let mut found = Touches::default();
+        let mut found = AccessCollector::default();
         Parser::parse_sql(dialect, text)
             .unwrap_or_default()
             .iter()
@@ -108,10 +108,10 @@ fn term_of(expr: &Expr) -> Term {
 }
 
 /// Describes the rows that a condition selects from a table.
-fn selected(table: &impl ToString, alias: &str, condition: Option<&Expr>) -> Touch {
-    let mut touch = Touch { place: bare(table), table: table.to_string(), ..Touch::default() };
+fn selected(table: &impl ToString, alias: &str, condition: Option<&Expr>) -> DataAccess {
+    let mut access = DataAccess { place: bare(table), table: table.to_string(), ..DataAccess::default() };
     for expr in condition.map(conjuncts).unwrap_or_default() {
-        touch.terms.push(term_of(expr));
+        access.terms.push(term_of(expr));
         if let Expr::BinaryOp { left, op: BinaryOperator::Eq, right } = expr {
             let column = match &**left {
                 Expr::Identifier(column) => Some(column),
@@ -120,31 +120,31 @@ fn selected(table: &impl ToString, alias: &str, condition: Option<&Expr>) -> Tou
                 }
                 _ => None,
             };
-            touch.values.extend(column.map(bare).zip(identifying_value(right)));
+            access.values.extend(column.map(bare).zip(identifying_value(right)));
         }
     }
-    touch
+    access
 }
 
-fn assigning(touch: Touch, assignments: &[Assignment]) -> Touch {
+fn assigning(access: DataAccess, assignments: &[Assignment]) -> DataAccess {
     let column = |assignment: &Assignment| bare(&assignment.target);
     let is_overwrite = |assignment: &&Assignment| {
         is_column(&assignment.value) || !names_in(&assignment.value).contains(&column(assignment))
     };
-    Touch {
+    DataAccess {
         verb: Verb::Change,
         columns: Some(assignments.iter().map(column).collect()),
         overwritten: assignments.iter().filter(is_overwrite).map(column).collect(),
-        ..touch
+        ..access
     }
 }
 
 #[derive(Default)]
-struct Touches {
-    all: Vec<Touch>,
+struct AccessCollector {
+    all: Vec<DataAccess>,
 }
 
-impl Touches {
+impl AccessCollector {
     fn statement(&mut self, statement: &Statement) {
         match statement {
             Statement::Query(query) => {
@@ -155,14 +155,16 @@ impl Touches {
             Statement::Update(update) => {
                 update.assignments.iter().for_each(|assignment| self.subqueries(&assignment.value));
                 let rows = self.rows(std::slice::from_ref(&update.table), update.selection.as_ref());
-                self.all
-                    .extend(rows.into_iter().take(1).map(|(touch, _)| assigning(touch, &update.assignments)));
+                self.all.extend(
+                    rows.into_iter().take(1).map(|(access, _)| assigning(access, &update.assignments)),
+                );
             }
             Statement::Delete(delete) => {
                 let (FromTable::WithFromKeyword(from) | FromTable::WithoutKeyword(from)) = &delete.from;
                 let rows = self.rows(from, delete.selection.as_ref());
-                self.all
-                    .extend(rows.into_iter().take(1).map(|(touch, _)| Touch { verb: Verb::Change, ..touch }));
+                self.all.extend(
+                    rows.into_iter().take(1).map(|(access, _)| DataAccess { verb: Verb::Change, ..access }),
+                );
             }
             _ => {}
         }
@@ -186,7 +188,7 @@ impl Touches {
     }
 
     fn insert(&mut self, insert: &Insert) {
-        let mut touch = Touch { verb: Verb::Insert, ..selected(&insert.table, "", None) };
+        let mut access = DataAccess { verb: Verb::Insert, ..selected(&insert.table, "", None) };
         if let Some(source) = &insert.source {
             self.query(source, false);
             self.note_negation(source);
@@ -194,7 +196,7 @@ impl Touches {
                 && let [row] = &values.rows[..]
             {
                 let cells = insert.columns.iter().zip(&row.content);
-                touch.values.extend(
+                access.values.extend(
                     cells.filter_map(|(column, value)| Some((bare(column), identifying_value(value)?))),
                 );
             }
@@ -204,9 +206,9 @@ impl Touches {
             Some(OnInsert::OnConflict(OnConflict { action: OnConflictAction::DoUpdate(update), .. })) => {
                 &update.assignments
             }
-            _ => return self.all.push(touch),
+            _ => return self.all.push(access),
         };
-        self.all.push(assigning(Touch { values: BTreeMap::new(), ..touch }, assignments));
+        self.all.push(assigning(DataAccess { values: BTreeMap::new(), ..access }, assignments));
     }
 
     fn query(&mut self, query: &Query, can_lock: bool) {
@@ -245,21 +247,21 @@ impl Touches {
         let rows = self.rows(&select.from, select.selection.as_ref());
         let (is_joined, can_lock) =
             (rows.len() > 1, can_lock && aggregates.is_empty() && select.distinct.is_none());
-        for (mut touch, alias) in rows {
-            touch.terms.extend(is_joined.then_some(Term::Other));
+        for (mut access, alias) in rows {
+            access.terms.extend(is_joined.then_some(Term::Other));
             let lock_clause = can_lock
                 .then(|| if is_joined { format!("FOR UPDATE OF {alias}") } else { "FOR UPDATE".to_owned() });
-            self.all.push(Touch {
+            self.all.push(DataAccess {
                 columns: columns.clone(),
                 aggregates: aggregates.clone(),
                 lock_clause,
-                ..touch
+                ..access
             });
         }
     }
 
     /// Returns the rows that a condition selects from each table, with the name by which the statement refers to it.
-    fn rows(&mut self, from: &[TableWithJoins], condition: Option<&Expr>) -> Vec<(Touch, String)> {
+    fn rows(&mut self, from: &[TableWithJoins], condition: Option<&Expr>) -> Vec<(DataAccess, String)> {
         condition.into_iter().for_each(|expr| self.subqueries(expr));
         let mut rows = Vec::new();
         for factor in from.iter().flat_map(|table| {
@@ -317,8 +319,8 @@ impl Touches {
 mod tests {
     use super::*;
 
-    fn first(sql: &str) -> Touch {
-        sql_touches(sql, Server::Postgres).remove(0)
+    fn first(sql: &str) -> DataAccess {
+        sql_accesses(sql, Server::Postgres).remove(0)
     }
 
     #[test]
@@ -327,7 +329,7 @@ mod tests {
             r#"SELECT "w"."balance" FROM public."Wallets" "w" LEFT JOIN users u ON true WHERE "w"."id" = '1' AND u.id = 2"#,
         );
         assert_eq!(read.lock_clause.as_deref(), Some(r#"FOR UPDATE OF "w""#));
-        for (sql, meets, overwrites) in [
+        for (sql, may_overlap, overwrites) in [
             ("UPDATE wallets SET balance = 5 WHERE id = 1::int", true, true),
             ("UPDATE wallets SET balance = balance - 5 WHERE id = $1", true, false),
             ("UPDATE wallets SET balance = 5 WHERE id = 2", false, true),
@@ -336,8 +338,8 @@ mod tests {
             ("WITH gone AS (DELETE FROM wallets RETURNING 1) SELECT 1", true, false),
         ] {
             assert_eq!(
-                (read.meets(&first(sql)), first(sql).overwritten.contains("balance")),
-                (meets, overwrites),
+                (read.may_overlap(&first(sql)), first(sql).overwritten.contains("balance")),
+                (may_overlap, overwrites),
                 "{sql}"
             );
         }
@@ -383,6 +385,6 @@ mod tests {
     #[test]
     fn deep_sql_does_not_exhaust_the_stack() {
         assert_eq!(first(&format!("SELECT 1{} FROM t", "+1".repeat(LENGTH_MAX / 2 - 10))).place, "t");
-        assert!(sql_touches(&format!("SELECT {}", "(".repeat(999)), Server::Mysql).is_empty());
+        assert!(sql_accesses(&format!("SELECT {}", "(".repeat(999)), Server::Mysql).is_empty());
     }
 }

@@ -5,19 +5,19 @@ use std::collections::{BTreeMap, BTreeSet};
 use fencepost_scenarios::internal::job::{Anomaly, Cycle, Difference, Harm};
 
 use super::{History, Operation, Race, StaleRead};
-use crate::job::explanation::touch::Verb;
+use crate::job::explanation::access::Verb;
 use crate::job::record::exchange::Server;
 use crate::job::record::{A, B};
 
-/// The requests that a story must show, by their indices in the record. Those of the cycle have a number.
+/// The requests that a timeline must show, by their indices in the record. Those of the cycle have a number.
 pub(crate) type Highlights = BTreeMap<usize, Option<usize>>;
 
 fn actor(operation: &Operation<'_>) -> &'static str {
     ["A", "B", "B2"][operation.sent.instance]
 }
 
-fn place_name(Operation { touch, .. }: &Operation<'_>) -> String {
-    if touch.table.is_empty() { touch.place.clone() } else { touch.table.replace(['"', '`'], "") }
+fn place_name(Operation { access, .. }: &Operation<'_>) -> String {
+    if access.table.is_empty() { access.place.clone() } else { access.table.replace(['"', '`'], "") }
 }
 
 impl History<'_> {
@@ -34,7 +34,7 @@ impl History<'_> {
                 lost != Some(difference),
                 !(difference.harm == Harm::Unrefused
                     || difference.harm == Harm::Doubled && self.concerns(read, difference)),
-                !uses().any(|operation| operation.touch.verb == Verb::Read),
+                !uses().any(|operation| operation.access.verb == Verb::Read),
                 difference.harm,
                 uses().next().map_or(usize::MAX, |first| first.index),
             )
@@ -59,7 +59,7 @@ impl History<'_> {
     /// Returns the column that the instances contend for, or else its table or key.
     fn data_of(&self, Race { read, write, act, .. }: Race<'_>) -> String {
         let shared = Vec::from_iter(
-            write.touch.columns.iter().flatten().filter(|column| read.touch.has_column(column)),
+            write.access.columns.iter().flatten().filter(|column| read.access.has_column(column)),
         );
         match (self.lost_value(StaleRead { read, write }, act), &shared[..]) {
             (Some(lost), _) if read.sent.server.is_database() => lost.name.clone(),
@@ -81,18 +81,19 @@ impl History<'_> {
             .collect()
     }
 
-    pub(crate) fn tell(&self, race: Race<'_>) -> (Cycle, Highlights) {
+    pub(crate) fn describe(&self, race: Race<'_>) -> (Cycle, Highlights) {
         let Race { anomaly, read, write, act } = race;
         // In a deadlock, this is the request that took the lock. Otherwise it is the other instance's own check.
         let counterpart = |own: &Operation<'_>, before: &Operation<'_>| {
             let is_fit = |other: &Operation<'_>| {
-                (other.touch.verb == Verb::Read && !other.sent.locks_rows()) != (anomaly == Anomaly::Deadlock)
+                (other.access.verb == Verb::Read && !other.sent.locks_rows())
+                    != (anomaly == Anomaly::Deadlock)
             };
             self.operations.iter().rfind(|other| {
                 other.sent.instance == before.sent.instance
                     && other.index <= before.index
                     && !std::ptr::eq(*other, before)
-                    && other.meets(own)
+                    && other.may_overlap(own)
                     && is_fit(other)
             })
         };
@@ -119,7 +120,7 @@ impl History<'_> {
             [cite(Some(read)), cite(Some(write)), cite(Some(act)), cite(first), cite(second)];
         let (reader, writer, data, target) = (actor(read), actor(write), self.data_of(race), place_name(act));
         let key = |own: &Operation<'_>| {
-            if own.sent.server == Server::Redis && own.touch.verb != Verb::Insert { "the key " } else { "" }
+            if own.sent.server == Server::Redis && own.access.verb != Verb::Insert { "the key " } else { "" }
         };
         let (name, data, target) =
             (data.clone(), format!("{}{data}", key(write)), format!("{}{target}", key(act)));
@@ -142,7 +143,7 @@ impl History<'_> {
                 format!("{start}, and {reader} wrote a value computed from its old read{at_act}.")
             }
             Anomaly::CheckThenAct => {
-                let deed = match (act.sent.server, act.touch.verb) {
+                let deed = match (act.sent.server, act.access.verb) {
                     (Server::Http, _) => "called",
                     (Server::Redis, Verb::Insert) => "published to",
                     _ => "wrote to",

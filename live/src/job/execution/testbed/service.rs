@@ -5,17 +5,17 @@ use std::time::{Duration, Instant};
 
 use fencepost_scenarios::internal::job::{Job, Preparation, Trigger};
 
-use super::{Bench, overdue};
+use super::{Testbed, overdue};
 use crate::job::execution::client::{ending_of, excerpt_of, send_request};
 use crate::job::execution::instance::Host;
 use crate::job::execution::placeholder::{Identity, preparation_steps};
 use crate::job::record::{Ending, Program};
-use crate::job::servers::tables::Refusal;
+use crate::job::servers::tables::QueryError;
 use crate::{Error, redact};
 
 /// The time for which a service sleeps with only other ports open before the user is told. That is no error, because it
 /// can open one for metrics long before its own.
-const OTHER_PORT_PATIENCE: Duration = Duration::from_secs(2);
+const OTHER_PORT_WARNING_DELAY: Duration = Duration::from_secs(2);
 /// The interval at which its ports are read.
 const PORT_SAMPLING: Duration = Duration::from_millis(200);
 
@@ -27,7 +27,7 @@ fn port_hint(opened: &[String]) -> String {
     )
 }
 
-impl Bench<'_> {
+impl Testbed<'_> {
     pub(super) fn start_services(&mut self) -> Result<(), Error> {
         for (client, program) in [0, self.rival()].into_iter().enumerate() {
             let (line, request) = self.program(program);
@@ -53,7 +53,7 @@ impl Bench<'_> {
                 );
                 asleep += PORT_SAMPLING * u32::from(!opened.is_empty() && !service.process.is_busy());
                 sampled = Instant::now();
-                hint = (asleep > OTHER_PORT_PATIENCE).then(|| port_hint(&opened));
+                hint = (asleep > OTHER_PORT_WARNING_DELAY).then(|| port_hint(&opened));
                 if let Some(hint) = hint.as_ref().filter(|_| is_first_start) {
                     (operator.warn)(&format!("the service {hint}. Waiting until --timeout; Ctrl-C stops."));
                 }
@@ -95,10 +95,10 @@ impl Bench<'_> {
         let tables = self.servers.tables.as_mut().ok_or("SQL needs a database\ninstall its server")?;
         match tables.dialect.query_as_user(&sql, false) {
             Ok(_) => Ok(()),
-            Err(Refusal::Locked) => {
+            Err(QueryError::Locked) => {
                 Err("the service holds a lock that it needs\nmove the SQL to --schema".to_owned())
             }
-            Err(Refusal::Other(message)) => Err(format!("{message}\ncorrect the SQL")),
+            Err(QueryError::Other(message)) => Err(format!("{message}\ncorrect the SQL")),
         }
     }
 

@@ -4,35 +4,35 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use fencepost_scenarios::internal::job::{Job, Obstacle, Schedule, Setting};
 
-use super::later::unraced_place;
+use super::later_runs::unraced_place;
 use super::plan::stages;
 use crate::job::comparison::footprint::Footprint;
 use crate::job::comparison::hold::Hold;
-use crate::job::comparison::lens::Lens;
+use crate::job::comparison::normaliser::Normaliser;
 use crate::job::comparison::profile::Profile;
 use crate::job::comparison::trace::Trace;
 use crate::job::explanation::wording::flags_for;
-use crate::job::lab::{Abort, Experiment, Lab, Purpose};
 use crate::job::record::mask::Mask;
-use crate::job::record::serial::{Order, Serial, States};
+use crate::job::record::serial::{Order, SerialRun, SerialRuns};
 use crate::job::record::state::{Place, Rows};
-use crate::job::record::{Ending, Surroundings, Trial};
+use crate::job::record::{Ending, ServerInfo, Trial};
+use crate::job::runner::{Abort, Experiment, Purpose, Runner};
 use crate::{Error, ProcessError};
 
 /// The exit codes of a shell for a command that it cannot run.
 const NOT_A_COMMAND: [i32; 2] = [126, 127];
 const NO_CONNECTION: &str = "It must take the addresses of its servers from REDIS_URL and DATABASE_URL, or from variables such as PGHOST and REDIS_PORT.";
 
-pub(crate) struct Survey {
+pub(crate) struct Calibration {
     pub(crate) profile: Profile,
-    pub(crate) states: States,
-    pub(crate) surroundings: Surroundings,
+    pub(crate) serial_runs: SerialRuns,
+    pub(crate) server_info: ServerInfo,
     /// The trials that have been run but not yet judged, by the key of their experiment.
-    pub(crate) spare: BTreeMap<String, Trial>,
+    pub(crate) unjudged: BTreeMap<String, Trial>,
     pub(crate) unraced: Option<Place>,
 }
 
-/// The reason why there is no survey.
+/// The reason why there is no calibration.
 pub(crate) enum Untestable {
     Obstacle(Box<Obstacle>),
     Fatal(Error),
@@ -62,32 +62,32 @@ impl From<Abort> for Untestable {
     }
 }
 
-impl Survey {
+impl Calibration {
     /// Runs each order of two instances twice.
-    pub(crate) fn take(lab: &mut dyn Lab, job: &Job) -> Result<Survey, Untestable> {
+    pub(crate) fn run(runner: &mut dyn Runner, job: &Job) -> Result<Calibration, Untestable> {
         let rival = usize::from(job.has_rival());
         let orders = BTreeSet::from([[0, rival], [rival, 0]].map(|programs| Order::of(&programs)));
-        let (mut first, mut states) = (States::new(), States::new());
-        orders.iter().try_for_each(|order| lab.run_into(&mut first, order, Purpose::WarmUp))?;
-        orders.iter().try_for_each(|order| lab.run_into(&mut states, order, Purpose::Observe))?;
-        let surroundings = lab.surroundings()?;
-        check_endings(&states, &surroundings)?;
+        let (mut first, mut serial_runs) = (SerialRuns::new(), SerialRuns::new());
+        orders.iter().try_for_each(|order| runner.run_into(&mut first, order, Purpose::WarmUp))?;
+        orders.iter().try_for_each(|order| runner.run_into(&mut serial_runs, order, Purpose::Observe))?;
+        let server_info = runner.server_info()?;
+        check_endings(&serial_runs, &server_info)?;
         // The IDs that the warm-up has skipped may have changed what the job does.
-        let outline = |serial: &Serial| {
+        let outline = |serial: &SerialRun| {
             (serial.ending.clone(), serial.state.rows.growth(), serial.state.rows.iter().count())
         };
-        if first.values().map(outline).ne(states.values().map(outline)) {
-            orders.iter().try_for_each(|order| lab.run_into(&mut first, order, Purpose::Compare))?;
+        if first.values().map(outline).ne(serial_runs.values().map(outline)) {
+            orders.iter().try_for_each(|order| runner.run_into(&mut first, order, Purpose::Compare))?;
         }
-        let mask = Mask { origin: surroundings.origin, ..Mask::default() };
+        let mask = Mask { origin: server_info.origin, ..Mask::default() };
         let learn = |traces: Vec<Trace>| {
-            let mut lens = Lens::new(mask, job, &traces, &states, &surroundings);
-            let unstable = lens.reconcile([&first, &states]);
-            (Profile::new(traces, lens, &states), unstable)
+            let mut normaliser = Normaliser::new(mask, job, &traces, &serial_runs, &server_info);
+            let unstable = normaliser.reconcile([&first, &serial_runs]);
+            (Profile::new(traces, normaliser, &serial_runs), unstable)
         };
         let turns = orders.iter().flat_map(|order| [order.prefix(1), order.clone()]);
-        let (mut draft, _) = learn(turns.map(|order| Trace::new(&order, &states, &mask)).collect());
-        let spare = find_locks(lab, &mut draft, job.has_rival())?;
+        let (mut draft, _) = learn(turns.map(|order| Trace::new(&order, &serial_runs, &mask)).collect());
+        let unjudged = find_locks(runner, &mut draft, job.has_rival())?;
         let (profile, mut differences) = learn(draft.traces);
         if !differences.is_empty() {
             differences.dedup();
@@ -105,25 +105,27 @@ impl Survey {
                 output: Vec::new(),
             })));
         }
-        check_data(job, &profile, &states)?;
-        let unraced = unraced_place(lab, &profile)?;
-        Ok(Survey { profile, states, surroundings, spare, unraced })
+        check_data(job, &profile, &serial_runs)?;
+        let unraced = unraced_place(runner, &profile)?;
+        Ok(Calibration { profile, serial_runs, server_info, unjudged, unraced })
     }
 }
 
 /// Pauses A just after it has taken each kind of hold, and marks those that deter B. Returns the trials.
 fn find_locks(
-    lab: &mut dyn Lab,
+    runner: &mut dyn Runner,
     profile: &mut Profile,
     has_rival: bool,
 ) -> Result<BTreeMap<String, Trial>, Abort> {
     let kind = |hold: &Hold, trace: &Trace| {
-        (trace.acquire(hold).stop.shape.clone(), hold.row.as_ref().map(|row| row.place.general()))
+        (trace.acquire(hold).id.fingerprint.clone(), hold.row.as_ref().map(|row| row.place.generalised()))
     };
     let (mut trials, mut tried, mut locks) = (BTreeMap::new(), BTreeSet::new(), BTreeSet::new());
     for (base, trace) in stages(profile, has_rival) {
-        for hold in
-            trace.holds.iter().filter(|hold| !hold.deters && (hold.is_released || profile.is_fleeting(hold)))
+        for hold in trace
+            .holds
+            .iter()
+            .filter(|hold| !hold.blocks_rival && (hold.is_released || profile.is_short_lived(hold)))
         {
             let experiment = Experiment::new(Schedule { stop: Some(hold.from + 1), ..base }, None);
             if hold.from + 1 == trace.exchanges.len() || !tried.insert(kind(hold, trace)) {
@@ -131,7 +133,7 @@ fn find_locks(
             }
             let trial = match trials
                 .remove(&experiment.key())
-                .map_or_else(|| lab.trial(profile, &experiment), |trial| Ok(Some(trial)))
+                .map_or_else(|| runner.trial(profile, &experiment), |trial| Ok(Some(trial)))
             {
                 Ok(Some(trial)) => trial,
                 // The search runs this schedule again, and reports that.
@@ -140,7 +142,7 @@ fn find_locks(
             };
             locks.extend(
                 Footprint::of(&trial)
-                    .is_deterred((hold, trace), profile.rival_trace(base))
+                    .is_blocked_by((hold, trace), profile.rival_trace(base))
                     .then(|| kind(hold, trace)),
             );
             trials.insert(experiment.key(), trial);
@@ -148,27 +150,28 @@ fn find_locks(
     }
     for trace in &mut profile.traces {
         for index in 0..trace.holds.len() {
-            trace.holds[index].deters |= locks.contains(&kind(&trace.holds[index], trace));
+            trace.holds[index].blocks_rival |= locks.contains(&kind(&trace.holds[index], trace));
         }
     }
     Ok(trials)
 }
 
-fn advice_after_failure(surroundings: &Surroundings) -> &'static str {
-    match surroundings.has_tables {
+fn advice_after_failure(server_info: &ServerInfo) -> &'static str {
+    match server_info.has_tables {
         true => "It must succeed once on the prepared data, and finish its work before it ends.",
         false => "The database is empty. If it needs tables, add --schema or --setup.",
     }
 }
 
 /// Refuses a job that does not work even when it runs alone.
-fn check_endings(states: &States, surroundings: &Surroundings) -> Result<(), Untestable> {
+fn check_endings(serial_runs: &SerialRuns, server_info: &ServerInfo) -> Result<(), Untestable> {
     for (program, name) in ["job", "rival"].into_iter().enumerate() {
-        let mut own = states
+        let mut own = serial_runs
             .iter()
             .filter(|(order, _)| order.programs.last() == Some(&program))
             .map(|(_, serial)| serial);
-        let Some(Serial { ending: Some(ending), output, refusal, exchanges, .. }) = own.clone().next() else {
+        let Some(SerialRun { ending: Some(ending), output, refusal, exchanges, .. }) = own.clone().next()
+        else {
             continue;
         };
         if matches!(ending, Ending::Exited(Some(code)) if NOT_A_COMMAND.contains(code)) {
@@ -179,7 +182,7 @@ fn check_endings(states: &States, surroundings: &Surroundings) -> Result<(), Unt
         let cause = error
             .map(|sent| format!(" The server reported \"{}\" for: {}", sent.response, sent.shown))
             .unwrap_or_default();
-        if let Some(refusal) = refusal.as_ref().filter(|_| !own.clone().any(Serial::has_succeeded)) {
+        if let Some(refusal) = refusal.as_ref().filter(|_| !own.clone().any(SerialRun::has_succeeded)) {
             let advice = match ending {
                 Ending::Responded(Some(401 | 403)) => {
                     "Pass credentials with --header, or log in with --prepare."
@@ -187,8 +190,8 @@ fn check_endings(states: &States, surroundings: &Surroundings) -> Result<(), Unt
                 Ending::Responded(Some(..500)) => {
                     "Correct the request, or create the data that it needs with --prepare."
                 }
-                _ if !surroundings.has_connected => NO_CONNECTION,
-                _ => advice_after_failure(surroundings),
+                _ if !server_info.has_connected => NO_CONNECTION,
+                _ => advice_after_failure(server_info),
             };
             let request = ["request", "second request"][program];
             return Err(obstacle(
@@ -197,13 +200,13 @@ fn check_endings(states: &States, surroundings: &Surroundings) -> Result<(), Unt
                 output,
             ));
         }
-        if !surroundings.has_connected {
+        if !server_info.has_connected {
             let problem =
                 format!("The job {} and connects to none of the audit's servers.", ending.describe());
             return Err(obstacle(&problem, NO_CONNECTION, output));
         }
-        if !own.clone().any(Serial::has_succeeded) {
-            let advice = advice_after_failure(surroundings);
+        if !own.clone().any(SerialRun::has_succeeded) {
+            let advice = advice_after_failure(server_info);
             return Err(obstacle(
                 &format!("The {name} {} even when it runs alone.{cause}", ending.describe()),
                 advice,
@@ -220,7 +223,7 @@ fn check_endings(states: &States, surroundings: &Surroundings) -> Result<(), Unt
         }
     }
     let Some((order, failure)) =
-        states.iter().find_map(|(order, serial)| Some((order, serial.state.failed_check.as_ref()?)))
+        serial_runs.iter().find_map(|(order, serial)| Some((order, serial.state.failed_check.as_ref()?)))
     else {
         return Ok(());
     };
@@ -231,14 +234,14 @@ fn check_endings(states: &States, surroundings: &Surroundings) -> Result<(), Unt
 }
 
 /// Refuses a job of which nothing would be compared or checked.
-fn check_data(job: &Job, profile: &Profile, states: &States) -> Result<(), Untestable> {
-    let has_changes = states.values().any(|serial| serial.state.rows != Rows::default());
-    let masked = Vec::from_iter(profile.lens.noise.names()).join(", ");
-    if let Some(name) = job.selected.iter().find(|name| !profile.lens.selection.has_matched(name)) {
-        let places = states
+fn check_data(job: &Job, profile: &Profile, serial_runs: &SerialRuns) -> Result<(), Untestable> {
+    let has_changes = serial_runs.values().any(|serial| serial.state.rows != Rows::default());
+    let masked = Vec::from_iter(profile.normaliser.noise.names()).join(", ");
+    if let Some(name) = job.selected.iter().find(|name| !profile.normaliser.selection.has_matched(name)) {
+        let places = serial_runs
             .values()
             .flat_map(|serial| serial.state.rows.places())
-            .map(|place| place.general().name.replace('#', "*"));
+            .map(|place| place.generalised().name.replace('#', "*"));
         let places = Vec::from_iter(BTreeSet::from_iter(places).into_iter().take(10)).join(", ");
         let advice = if has_changes {
             format!("The job changes {places}.")
@@ -246,7 +249,7 @@ fn check_data(job: &Job, profile: &Profile, states: &States) -> Result<(), Untes
             "The job changes no data at all.".to_owned()
         };
         Err(obstacle(&format!("--only {name} matches nothing that a serial run changes."), &advice, &[]))
-    } else if profile.has_data(states) || has_changes && !job.checks.is_empty() {
+    } else if profile.has_data(serial_runs) || has_changes && !job.checks.is_empty() {
         Ok(())
     } else if masked.is_empty() {
         let advice = "Prepare work for it with --schema or --setup, and pass the variable of each HTTP service that it \
@@ -258,7 +261,7 @@ fn check_data(job: &Job, profile: &Profile, states: &States) -> Result<(), Untes
                 "The job changes no row or key and makes no call."
             },
             advice,
-            &states[&Order::of(&[0])].output,
+            &serial_runs[&Order::of(&[0])].output,
         ))
     } else {
         let problem = format!(

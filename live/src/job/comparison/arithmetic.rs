@@ -1,14 +1,24 @@
-//! The ways in which the values of two runs can agree although their rows do not.
+//! Tests for the ways in which the values of two runs can agree although their rows do not.
+//!
+//! `rules` builds its explanations from these. Most take a *surplus*: the rows of a trial less those of a
+//! serial run, in which an added row is one that only the trial has, and a removed row is one that only the
+//! serial run has.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use fencepost_logs::internal::pattern;
 
 use crate::job::record::Record;
-use crate::job::record::exchange::Server;
+use crate::job::record::exchange::{Exchange, Server};
 use crate::job::record::state::{Cell, Place, Row, Rows};
 
-/// Returns `true` if some changes increase a number by one.
+/// The largest sum that counts as zero. Decimal amounts do not add up exactly in floating point.
+const ROUNDING_ERROR: f64 = 1e-9;
+
+/// The most instances in a trial: A, B and B's second run. Each is taken to draw one number from a counter.
+const INSTANCES_MAX: u64 = 3;
+
+/// Returns `true` if some changes increase the column or key `name` by one. A missing number counts as zero.
 pub(crate) fn adds_one(changes: &Rows, name: &str) -> bool {
     changes.added().any(|new| {
         let old = changes.removed().find(|old| (&old.place, &old.key) == (&new.place, &new.key));
@@ -21,7 +31,8 @@ pub(crate) fn adds_one(changes: &Rows, name: &str) -> bool {
     })
 }
 
-/// Returns `true` if each column is the same in all rows, or has the same sum in those that are added and removed.
+/// Returns `true` if each column is either the same in all rows, or has the same sum in the added and the
+/// removed ones. For example, `items` is 1 and 1 in the trial, and 2 and 0 in the serial run.
 pub(crate) fn adds_up(surplus: &Rows) -> bool {
     surplus.removed().next().is_some_and(|sample| {
         sample.all_cells().all(|Cell { column, value }| {
@@ -29,36 +40,40 @@ pub(crate) fn adds_up(surplus: &Rows) -> bool {
                 .iter()
                 .map(|(row, count)| Some(row.value(column)?.parse::<f64>().ok()? * count as f64));
             surplus.iter().all(|(row, _)| row.value(column) == Some(value))
-                || amounts.sum::<Option<f64>>().is_some_and(|sum| sum.abs() < 1e-9)
+                || amounts.sum::<Option<f64>>().is_some_and(|sum| sum.abs() < ROUNDING_ERROR)
         })
     })
 }
 
-/// Returns the last number that an instance drew from a Redis counter, if it then used that number, as it would an ID.
-pub(crate) fn drawn_numbers(record: &Record) -> Option<u64> {
+/// Returns the highest number that an instance drew from a Redis counter, if it then used that number in a
+/// request, as it would an ID.
+pub(crate) fn last_drawn_id(record: &Record) -> Option<u64> {
     let draws = record
         .exchanges
         .iter()
         .enumerate()
-        .filter(|it| it.1.server == Server::Redis && it.1.id.fingerprint.starts_with("INCR"));
+        .filter(|(_, sent)| sent.server == Server::Redis && sent.id.fingerprint.starts_with("INCR"));
     let (last, index) =
-        draws.filter_map(|(index, it)| Some((it.response.parse::<u64>().ok()?, index))).max()?;
-    let mut later =
-        record.exchanges[index + 1..].iter().filter(|it| it.instance == record.exchanges[index].instance);
-    later
-        .any(|it| it.text.split(|it: char| !it.is_ascii_alphanumeric()).any(|word| word == last.to_string()))
-        .then_some(last)
+        draws.filter_map(|(index, draw)| Some((draw.response.parse::<u64>().ok()?, index))).max()?;
+    let uses_number = |sent: &Exchange| {
+        sent.text.split(|letter: char| !letter.is_ascii_alphanumeric()).any(|word| word == last.to_string())
+    };
+    let later = record.exchanges[index + 1..].iter();
+    later.filter(|sent| sent.instance == record.exchanges[index].instance).any(uses_number).then_some(last)
 }
 
-/// Replaces the numbers that three instances can have drawn, up to `last`.
+/// Replaces each number that the instances of a trial can have drawn with `#`. If `last` is 7, those are 5, 6
+/// and 7.
 pub(crate) fn without_numbers(rows: &Rows, last: u64) -> Rows {
     let replace = |text: &str| {
-        let is_drawn = |digits: &str| digits.parse().is_ok_and(|it: u64| it <= last && it + 3 > last);
+        let is_drawn = |digits: &str| {
+            digits.parse().is_ok_and(|number: u64| number <= last && number + INSTANCES_MAX > last)
+        };
         let parts = text
             .as_bytes()
             .chunk_by(|a, b| a.is_ascii_digit() == b.is_ascii_digit())
             .map(String::from_utf8_lossy);
-        parts.map(|it| if is_drawn(&it) { "#".into() } else { it }).collect::<String>()
+        parts.map(|part| if is_drawn(&part) { "#".into() } else { part }).collect::<String>()
     };
     let mut replaced = Rows::default();
     for (row, count) in &rows.counts {
@@ -70,33 +85,47 @@ pub(crate) fn without_numbers(rows: &Rows, last: u64) -> Rows {
     replaced
 }
 
-/// Returns `true` if several added rows of one place have the values of the removed ones, in another arrangement.
-/// Where there are more calls or messages, their numbers need only have the same sum.
+/// The occurrences of one word in one row of a surplus.
+struct WordUse {
+    /// The number of times that the row has the word.
+    times: i64,
+    /// The number of copies of the row. It is negative for a row of the serial run.
+    copies: i64,
+}
+
+/// Returns `true` if several added rows of one place have the values of the removed ones, in another
+/// arrangement.
+///
+/// `ids=1` and `ids=2` regroup `ids=1,2`, but `ids=1,2` and `ids=2` repeat a value. If the trial has more
+/// calls or messages, their numbers need only have the same sum, as `did 1` and `did 2` have for `did 3`.
+/// Stored numbers get no such allowance: balances of 90 and 110 instead of 80 and 120 are wrong.
 pub(crate) fn is_regrouped(surplus: &Rows) -> bool {
     let added: i64 = surplus.iter().map(|(_, count)| count.max(0)).sum();
     let Some(sample) = surplus.removed().next().filter(|_| added > 1) else { return false };
     let may_add_up = !sample.place.server.is_store() && surplus.growth() > 0;
     sample.all_cells().all(|Cell { column, .. }| {
-        // The number of times that each word occurs in each row, with the copies of that row.
-        let mut words = BTreeMap::<&str, BTreeMap<&Row, (i64, i64)>>::new();
+        // The rows in which each word of this column occurs.
+        let mut words = BTreeMap::<&str, BTreeMap<&Row, WordUse>>::new();
         for (row, copies) in surplus.iter() {
             for word in pattern!(r"-?[\w.]+").find_iter(row.value(column).unwrap_or_default()) {
-                let (times, _) = words.entry(word.as_str()).or_default().entry(row).or_insert((0, copies));
-                *times += 1;
+                let uses = words.entry(word.as_str()).or_default();
+                uses.entry(row).or_insert(WordUse { times: 0, copies }).times += 1;
             }
         }
         // A word that every row has equally often is part of their format.
         let rows = surplus.iter().count();
         words.retain(|_, uses| {
-            uses.len() < rows || BTreeSet::from_iter(uses.values().map(|(times, _)| times)).len() > 1
+            uses.len() < rows || uses.values().map(|used| used.times).collect::<BTreeSet<_>>().len() > 1
         });
+        // Each other word must occur as often in the trial as in the serial run, unless it is a number that
+        // may add up.
         let balances = words
             .iter()
-            .map(|(word, uses)| (word, uses.values().map(|(times, copies)| times * copies).sum::<i64>()));
+            .map(|(word, uses)| (word, uses.values().map(|used| used.times * used.copies).sum::<i64>()));
         let amounts = balances
             .filter(|(_, balance)| *balance != 0)
             .map(|(word, balance)| Some(word.parse::<f64>().ok().filter(|_| may_add_up)? * balance as f64));
-        amounts.sum::<Option<f64>>().is_some_and(|sum| sum.abs() < 1e-9)
+        amounts.sum::<Option<f64>>().is_some_and(|sum| sum.abs() < ROUNDING_ERROR)
     })
 }
 

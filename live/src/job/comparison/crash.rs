@@ -1,4 +1,8 @@
-//! Finds the errors that only concurrent runs have.
+//! Finds the errors that only concurrent runs have, for the condition `errors`.
+//!
+//! An instance may well fail when it loses to its rival, so a crash must be told from an orderly refusal.
+//! Exiting with 1 after `SET NX` was refused is orderly. A deadlock, a duplicate key or a status of 500 that
+//! no serial run has is a crash, even if the data is right.
 
 use super::profile::Profile;
 use super::trace::Trace;
@@ -13,37 +17,42 @@ pub(crate) struct Crash<'r> {
     pub(crate) instance: usize,
     /// The request that the server refused, if any.
     pub(crate) error: Option<&'r Exchange>,
-    /// Whether it failed at a lock. That was then tested, however rudely it turned the instance away.
+    /// Whether it failed at a lock. The lock has then kept it out, so the schedule has still tested that
+    /// lock.
     pub(crate) is_at_lock: bool,
 }
 
-/// Returns the crash of an instance. One that only reports that it has lost to its rival has none.
+/// Returns the crash of an instance, or `None` if it has succeeded or only reports that it has lost to its
+/// rival.
 pub(crate) fn crash_of<'r>(
     record: &'r Record,
     instance: usize,
     profile: &Profile,
     serial_runs: &SerialRuns,
 ) -> Option<Crash<'r>> {
-    let (ending, exchanges) =
-        (record.ending(instance).filter(|ending| !ending.is_success())?, record.of(instance));
+    let ending = record.ending(instance).filter(|ending| !ending.is_success())?;
+    let exchanges = record.of(instance);
+    // The serial runs of the same program show which errors and endings are normal for it.
     let own_runs = || {
         serial_runs
             .iter()
             .filter(|(order, _)| order.programs.last() == Some(&record.instances[instance].program))
     };
-    let is_known = |sent: &Exchange| {
-        let mut all = own_runs().flat_map(|(_, serial)| &serial.exchanges);
-        all.any(|other| {
+    let occurs_serially = |sent: &Exchange| {
+        let mut serial_exchanges = own_runs().flat_map(|(_, serial)| &serial.exchanges);
+        serial_exchanges.any(|other| {
             other.id.fingerprint == sent.id.fingerprint && other.summary.answer == sent.summary.answer
         })
     };
-    let error = exchanges.iter().copied().find(|sent| sent.is_error() && !is_known(sent));
-    let locks = || profile.traces.iter().flat_map(Trace::locks).filter_map(|lock| lock.row.as_ref());
+    let error = exchanges.iter().copied().find(|sent| sent.is_error() && !occurs_serially(sent));
+    let lock_rows = || profile.traces.iter().flat_map(Trace::locks).filter_map(|lock| lock.row.as_ref());
     let has_seen_lock = exchanges
         .iter()
-        .any(|sent| profile.acquires.contains(sent) || locks().any(|row| sent.mentions(&row.place)));
+        .any(|sent| profile.acquires.contains(sent) || lock_rows().any(|row| sent.mentions(&row.place)));
+    // It has met a lock and never got one, or the server has refused its `SELECT ... FOR UPDATE`.
     let is_at_lock = has_seen_lock && !exchanges.iter().any(|sent| profile.acquires.has_succeeded(sent))
         || error.is_some_and(Exchange::locks_rows);
+    // A write or a locking read that had no effect, such as an `UPDATE` that matched no row.
     let is_rejected = |sent: &&Exchange| {
         (profile.writes.contains(sent) || sent.locks_rows())
             && !profile.has_written(sent)
@@ -57,7 +66,9 @@ pub(crate) fn crash_of<'r>(
     };
     let is_orderly = match ending {
         _ if own_runs().any(|(_, serial)| ends_alike(serial)) => true,
+        // A 4xx status is a deliberate refusal.
         Ending::Responded(Some(status)) => *status < 500,
+        // An exit code counts as a refusal if the requests show a reason for one.
         Ending::Exited(Some(_)) => is_at_lock || exchanges.iter().any(is_rejected),
         _ => false,
     };

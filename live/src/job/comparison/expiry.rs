@@ -1,4 +1,9 @@
-//! The advances of time that could end a lease.
+//! Lists the clock advances that could end a lease which A holds at a stop.
+//!
+//! The audit does not know which of a job's times is a lease, so it derives advances from each timed hold in
+//! the trace. A key with a lifetime of 600 s gives an advance of 633 s. A column such as `locked_at` says
+//! nothing about the length, so it gives a series of guesses. The search uses the shortest advance after
+//! which B takes over, because a longer one could also expire unrelated data, or make the next run due.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -7,15 +12,33 @@ use super::hold::Hold;
 use super::trace::Trace;
 use crate::job::record::serial::ClockAdvance;
 
-/// The seconds that are tried for a lease whose length is in the job's code, as with `locked_at < now() - interval '1 hour'`.
+/// The seconds that are tried for a lease whose length is in the job's code, as with
+/// `locked_at < now() - interval '1 hour'`.
+///
 /// Each lies between common lengths, so that a lease can end before the next run is due.
 const UNKNOWN_LENGTHS: [u64; 5] = [45, 400, 3_000, 5 * 3_600, 8 * 86_400];
 
-/// One advance of time.
+/// Returns the seconds that outlast a lease of a known length.
+///
+/// The margin of 5% and 3 s allows for a lease that is renewed, or stored in whole seconds.
+fn outlasting_seconds(length: Duration) -> u64 {
+    length.as_secs() * 21 / 20 + 3
+}
+
+/// Returns the distance within which another advance counts as the same as one of so many seconds.
+///
+/// Two readings of one lease differ a little, and each advance costs a trial. The distance of 2% and 1 s must
+/// stay below the margin in [`outlasting_seconds`], so that the advance that is kept outlasts both leases.
+fn merge_distance(seconds: u64) -> Duration {
+    Duration::from_secs(1 + seconds / 50)
+}
+
+/// A clock advance, and the hold that it is meant to outlast.
 #[derive(Clone)]
 pub(crate) struct Expiry {
-    /// The name of the hold that it outlasts, and its length if that is known.
+    /// The name of the hold.
     pub(crate) name: String,
+    /// The length of the lease, or `None` if the advance is a guess.
     pub(crate) length: Option<Duration>,
     /// Whether the job leaves that record behind even if nothing goes wrong.
     pub(crate) is_marker: bool,
@@ -25,41 +48,47 @@ pub(crate) struct Expiry {
 }
 
 impl Trace {
+    /// Returns the possible leases that the job holds before the request `stop`.
     pub(crate) fn timed_holds(&self, stop: usize) -> impl Iterator<Item = &Hold> {
         self.holds.iter().filter(move |hold| hold.is_timed() && hold.covers(stop))
     }
 
+    /// Returns `true` if any Redis key or field has a lifetime during the run.
     pub(crate) fn has_expiring_keys(&self) -> bool {
         self.observations.values().any(|[_, state]| !state.lifetimes.is_empty())
     }
 
-    /// Returns the advances that outlast something that the job holds before a request, from the shortest.
+    /// Returns the advances that outlast something that the job holds before the request `stop`, from the
+    /// shortest.
     pub(crate) fn expiries(&self, stop: usize) -> Vec<Expiry> {
-        let stored =
-            self.timed_holds(stop).filter(|hold| hold.stores_time).filter_map(|hold| hold.row.as_ref());
-        let places = BTreeSet::from_iter(stored.map(|row| row.place.generalised()));
+        // Stored times are moved back only in the places of these holds.
+        let places: BTreeSet<_> = self
+            .timed_holds(stop)
+            .filter(|hold| hold.stores_time)
+            .filter_map(|hold| hold.row.as_ref())
+            .map(|row| row.place.generalised())
+            .collect();
         // The longest would also delete the keys that the job keeps for a day or a week.
-        let unknown = &UNKNOWN_LENGTHS[..UNKNOWN_LENGTHS.len() - usize::from(self.has_expiring_keys())];
-        let mut holds = Vec::from_iter(self.timed_holds(stop));
+        let guesses = &UNKNOWN_LENGTHS[..UNKNOWN_LENGTHS.len() - usize::from(self.has_expiring_keys())];
+        // Of two holds with the same advance, the first gives it its name, so the likeliest lease comes
+        // first.
+        let mut holds: Vec<_> = self.timed_holds(stop).collect();
         holds.sort_by_key(|hold| (!hold.is_lock(), !hold.is_released, hold.to.is_none()));
         let mut expiries = Vec::<Expiry>::new();
         for hold in holds {
-            // A lease that is renewed, or stored in whole seconds, must be outlasted too.
-            let known = hold.deadlines.iter().map(|length| (Some(*length), length.as_secs() * 21 / 20 + 3));
-            for (length, seconds) in
-                known.chain(unknown.iter().filter(|_| hold.is_stamped).map(|seconds| (None, *seconds)))
-            {
+            let known = hold.deadlines.iter().map(|length| (Some(*length), outlasting_seconds(*length)));
+            let guessed = guesses.iter().filter(|_| hold.is_stamped).map(|seconds| (None, *seconds));
+            for (length, seconds) in known.chain(guessed) {
                 let clock_advance =
                     ClockAdvance { length: Duration::from_secs(seconds), places: places.clone() };
-                if expiries.iter().all(|other| {
-                    other.clock_advance.length.abs_diff(clock_advance.length)
-                        > Duration::from_secs(1 + seconds / 50)
-                }) {
-                    let (name, is_marker) = (hold.name.clone(), hold.to.is_none());
+                let is_new = expiries.iter().all(|other| {
+                    other.clock_advance.length.abs_diff(clock_advance.length) > merge_distance(seconds)
+                });
+                if is_new {
                     expiries.push(Expiry {
-                        name,
+                        name: hold.name.clone(),
                         length,
-                        is_marker,
+                        is_marker: hold.to.is_none(),
                         is_released: hold.is_released,
                         clock_advance,
                     });

@@ -1,6 +1,19 @@
-//! The records that could be locks or leases: those that the job takes back, and those that expire or hold a time.
+//! Finds the records that could be locks or leases: those that the job takes back, and those that expire or
+//! hold a time.
 //!
-//! These are only candidates. A lock is one that has deterred a rival, and a lease is one whose end has let a rival in.
+//! The input is the state before and after each request of a lone instance. For example, each of these is a
+//! [`Hold`]:
+//!
+//! ```text
+//! taken by                                         ended by
+//! SET lock:1 abc NX PX 30000                       DEL lock:1
+//! UPDATE tasks SET owner = 'a'                     UPDATE tasks SET owner = NULL
+//! UPDATE jobs SET locked_until = now() + '5 min'   UPDATE jobs SET locked_until = now()
+//! SELECT pg_advisory_lock(1)                       SELECT pg_advisory_unlock(1)
+//! ```
+//!
+//! These are only candidates, because an invoice's due date looks just like a lease. The search decides by
+//! experiment: a lock is a hold that has deterred a rival, and a lease is one whose end has let a rival in.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -8,44 +21,57 @@ use std::time::Duration;
 use crate::job::record::mask::Mask;
 use crate::job::record::state::{Cell, Place, Row, SessionLock, State};
 
+/// The seconds by which a stored time must lie ahead to be a deadline. The current time can lie ahead by
+/// less, if it is rounded up to a whole second.
+const DEADLINE_MIN: f64 = 1.0;
+
 /// A record or a session's lock that may keep other instances out.
 #[derive(Default)]
 pub(crate) struct Hold {
+    /// The name for reports: a key, a table and a row, or the name of a session's lock.
     pub(crate) name: String,
     /// The record as the job first writes it. A session's lock has none.
     pub(crate) row: Option<Row>,
-    /// The index of the exchange with which it appears, and of the last one that changes it after that.
+    /// The index of the exchange with which it appears.
     pub(crate) from: usize,
+    /// The index of the last exchange that changes it after that, or `None` if none does.
     pub(crate) to: Option<usize>,
-    /// Whether the job takes it back.
+    /// Whether the job takes it back, by deleting it, restoring its old value or ending its deadline.
     pub(crate) is_released: bool,
     /// Whether it makes a rival wait or give up.
     pub(crate) blocks_rival: bool,
-    /// Whether the job creates the record, and whether it also deletes it.
+    /// Whether the job creates the record.
     pub(crate) is_created: bool,
+    /// Whether the job both creates and deletes the record.
     pub(crate) is_deleted: bool,
     /// Its time to live, and the distance of each future time in it.
     pub(crate) deadlines: BTreeSet<Duration>,
-    /// Whether it holds the time of its writing, and whether it holds any time.
+    /// Whether it holds the time of its writing, as `locked_at` does.
     pub(crate) is_stamped: bool,
+    /// Whether it holds that time or a future one.
     pub(crate) stores_time: bool,
     /// The columns that say only whether and since when it is held.
     pub(crate) volatile: Vec<String>,
 }
 
 impl Hold {
+    /// Returns `true` if the job has the hold when it is paused before the request `stop`.
     pub(crate) fn covers(&self, stop: usize) -> bool {
         self.from < stop && self.to.is_none_or(|to| stop <= to)
     }
 
+    /// Returns `true` if it keeps a rival out until the job takes it back. A marker such as "sent today"
+    /// keeps one out too, but stays, and is data.
     pub(crate) fn is_lock(&self) -> bool {
         self.is_released && self.blocks_rival
     }
 
+    /// Returns `true` for an advisory or named lock of a database session.
     pub(crate) fn is_of_session(&self) -> bool {
         self.row.is_none()
     }
 
+    /// Returns `true` if it expires or stores a time, and so could be a lease.
     pub(crate) fn is_timed(&self) -> bool {
         self.stores_time || !self.deadlines.is_empty()
     }
@@ -54,29 +80,46 @@ impl Hold {
 /// One change of a record.
 #[derive(Default)]
 struct Version {
+    /// The index of the exchange that made the change.
     index: usize,
+    /// The record before the change, or `None` if it was created.
     old: Option<Row>,
+    /// The record after the change, or `None` if it was deleted.
     new: Option<Row>,
 }
 
+/// The state before and after each observed exchange, by its index.
 type Observations = BTreeMap<usize, [State; 2]>;
 
+/// The place and the key of a record.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+struct RecordId {
+    place: Place,
+    key: Vec<Cell>,
+}
+
+/// Returns the holds of one instance, in the order in which it takes them.
 pub(crate) fn holds_in(observations: &Observations, mask: &Mask) -> Vec<Hold> {
-    let mut records = BTreeMap::<(Place, Vec<Cell>), BTreeMap<usize, Version>>::new();
+    let mut records = BTreeMap::<RecordId, BTreeMap<usize, Version>>::new();
     for (&index, [before, after]) in observations {
-        for (row, count) in
-            after.rows.minus(&before.rows).iter().filter(|(row, _)| row.place.server.is_store())
-        {
-            let versions = records.entry((row.place.clone(), row.key.clone())).or_default();
-            let Version { old, new, .. } =
-                versions.entry(index).or_insert(Version { index, ..Version::default() });
-            *if count > 0 { new } else { old } = Some(row.clone());
+        let changes = after.rows.minus(&before.rows);
+        for (row, count) in changes.iter().filter(|(row, _)| row.place.server.is_store()) {
+            let versions =
+                records.entry(RecordId { place: row.place.clone(), key: row.key.clone() }).or_default();
+            let version = versions.entry(index).or_insert(Version { index, ..Version::default() });
+            if count > 0 {
+                version.new = Some(row.clone());
+            } else {
+                version.old = Some(row.clone());
+            }
         }
     }
-    let of_records = records
-        .into_values()
-        .filter_map(|all| hold_of(&Vec::from_iter(all.into_values()), observations, mask));
-    let mut holds = Vec::from_iter(of_records.chain(session_holds(observations)));
+    let mut holds = Vec::new();
+    for versions in records.into_values() {
+        let versions: Vec<_> = versions.into_values().collect();
+        holds.extend(hold_of(&versions, observations, mask));
+    }
+    holds.extend(session_holds(observations));
     holds.sort_by_key(|hold| hold.from);
     holds
 }
@@ -85,10 +128,12 @@ fn value<'r>(row: &'r Option<Row>, column: &str) -> Option<&'r str> {
     row.as_ref()?.value(column)
 }
 
+/// Returns the hold that the changes of one record amount to, or `None` if it is neither taken back nor
+/// timed.
 fn hold_of(versions: &[Version], observations: &Observations, mask: &Mask) -> Option<Hold> {
     let (first, last) = (versions.first()?, versions.last()?);
     let row = first.new.as_ref()?;
-    let key = Vec::from_iter(row.key.iter().map(|cell| cell.value.as_str())).join(", ");
+    let key = row.key.iter().map(|cell| cell.value.as_str()).collect::<Vec<_>>().join(", ");
     let mut hold = Hold {
         name: if row.place.server.is_database() {
             format!("{} row {key}", row.place.name)
@@ -102,25 +147,31 @@ fn hold_of(versions: &[Version], observations: &Observations, mask: &Mask) -> Op
         is_deleted: first.old.is_none() && last.new.is_none(),
         ..Hold::default()
     };
-    let ahead = |text: &str, version: &Version| mask.times_after(observations[&version.index][1].time, text);
-    let is_future = |seconds: &f64| *seconds > 1.0;
+    // The seconds from a change to each time in a text.
+    let times_in = |text: &str, version: &Version| {
+        let [_, after] = &observations[&version.index];
+        mask.times_after(after.time, text)
+    };
+    let is_future = |seconds: &f64| *seconds > DEADLINE_MIN;
+    // The last of several changes ends the hold, so the earlier ones say what is held.
     for version in &versions[..(versions.len() - 1).max(1)] {
-        let written = version.new.iter().flat_map(Row::all_cells);
-        for Cell { column, value: text } in
-            written.filter(|Cell { column, value: text }| value(&version.old, column) != Some(text))
-        {
+        let cells = version.new.iter().flat_map(Row::all_cells);
+        let changed = cells.filter(|cell| value(&version.old, &cell.column) != Some(&cell.value));
+        for Cell { column, value: text } in changed {
             let (deadlines, stamps): (Vec<f64>, Vec<f64>) =
-                ahead(text, version).into_iter().partition(is_future);
-            let end = value(&last.new, column);
+                times_in(text, version).into_iter().partition(is_future);
+            let final_text = value(&last.new, column);
             // A deadline that the job ends early is a release, as in `SET locked_until = now()`.
-            let is_pulled_back =
-                !deadlines.is_empty() && end.is_none_or(|end| !ahead(end, last).iter().any(is_future));
-            let is_restored = end.is_some() && end == value(&first.old, column) && is_flag_or_owner(text);
-            hold.is_released |= hold.is_deleted || is_pulled_back || is_restored;
+            let is_ended_early = !deadlines.is_empty()
+                && final_text.is_none_or(|text| !times_in(text, last).iter().any(is_future));
+            let is_restored =
+                final_text.is_some() && final_text == value(&first.old, column) && is_flag_or_owner(text);
+            hold.is_released |= hold.is_deleted || is_ended_early || is_restored;
             hold.is_stamped |= !stamps.is_empty();
             hold.stores_time |= hold.is_stamped || !deadlines.is_empty();
-            hold.volatile
-                .extend((is_pulled_back || is_restored || !stamps.is_empty()).then(|| column.clone()));
+            if is_ended_early || is_restored || !stamps.is_empty() {
+                hold.volatile.push(column.clone());
+            }
             hold.deadlines.extend(deadlines.into_iter().map(rounded));
         }
     }
@@ -131,12 +182,16 @@ fn hold_of(versions: &[Version], observations: &Observations, mask: &Mask) -> Op
     (hold.is_released || hold.is_timed()).then_some(hold)
 }
 
-/// An amount that is reserved and then freed, such as `reserved = 40`, is data. `locked = 1` and `owner = 'a'` are not.
+/// Returns `true` for a value that could mark a lock, as in `locked = 1` or `owner = 'a'`. An amount that is
+/// reserved and then freed, such as `reserved = 40`, is data.
 fn is_flag_or_owner(text: &str) -> bool {
     text == "1" || text.parse::<f64>().is_err()
 }
 
-/// Allows for a first reading that is a little late.
+/// Returns the likely full length of a lease, from the seconds that were left when it was first read.
+///
+/// That reading is a little late, so the rounding leans upwards. Above 3 s it goes to whole seconds and makes
+/// up for a delay of 0.8 s, so 29.3 becomes 30. A shorter lease goes up to the next tenth.
 fn rounded(seconds: f64) -> Duration {
     Duration::from_secs_f64(if seconds > 3.0 {
         (seconds + 0.3).round()
@@ -145,6 +200,8 @@ fn rounded(seconds: f64) -> Duration {
     })
 }
 
+/// Returns a hold for each period in which a session has an advisory or named lock. Such a lock excludes
+/// others by definition, and ends with its session at the latest.
 fn session_holds(observations: &Observations) -> Vec<Hold> {
     let mut holds = Vec::<Hold>::new();
     for (&index, [_, after]) in observations {

@@ -1,6 +1,17 @@
-//! Masks the words that differ between identical serial runs, such as a short random code, a process ID or a duration.
+//! Learns and masks the words that differ between identical serial runs, such as a short random code, a
+//! process ID or a duration.
 //!
-//! A row with a masked word still counts, and so do its other words.
+//! The normaliser calls [`Noise::learn`] with pairs of runs that should be equal, and then applies the result
+//! to every row that it compares:
+//!
+//! ```text
+//! first run     {"n": 90, "ms": 3}
+//! second run    {"n": 90, "ms": 4}
+//! a trial       {"n": 70, "ms": 9}    becomes    {"n": 70, "ms": <varies>}
+//! ```
+//!
+//! Masking the whole value would hide the wrong `n`. So a row with a masked word still counts, and so do its
+//! other words. A whole text is masked only if no single word explains the difference.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -10,21 +21,27 @@ use regex::Captures;
 use crate::job::record::mask::pattern;
 use crate::job::record::state::{Cell, Row, Rows};
 
+/// The replacement for a masked word or text.
 pub(crate) const VARIES: &str = "<varies>";
 
-/// The parts of a row, in the order in which they are learnt. Each identifies the next.
+/// A part of a row. The parts are learnt in this order, because each identifies the next: the values of
+/// `order:xk` and `order:q7` can be matched only once both are called `order:<varies>`.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum Layer {
+    /// The name of a Redis key, channel or HTTP path.
     Name,
+    /// A cell that identifies the row.
     Key,
+    /// Any other cell.
     Value,
 }
 
-/// The same text in a family of rows.
+/// A position at which similar rows have a text, such as one column of a table. Masks are learnt for each
+/// slot.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
 struct Slot {
     layer: Layer,
-    /// Its name in a report.
+    /// The name of the slot in a report.
     name: String,
     /// The pattern of the row's key, which keeps the rows of a key-value table apart.
     family: String,
@@ -32,26 +49,43 @@ struct Slot {
 
 /// The words of a slot under one label, such as the name of a JSON field.
 struct Vocabulary {
-    /// Those that have been in every run.
-    stable: BTreeSet<String>,
-    /// The forms of the others. A number that repeats beside one that does not is a coincidence.
-    varying: BTreeSet<String>,
+    /// The words that were seen when the first difference was found. Any other word is masked.
+    seen: BTreeSet<String>,
+    /// The forms of the words that have differed. A seen word of such a form is masked too, because a number
+    /// that repeats beside one that does not is a coincidence.
+    varying_forms: BTreeSet<String>,
 }
 
+/// The masks that have been learnt.
 #[derive(Default)]
 pub(crate) struct Noise {
+    /// For each slot, the vocabulary of each label under which a word has differed. Words without a label
+    /// have the empty one.
     words: BTreeMap<Slot, BTreeMap<String, Vocabulary>>,
     /// The slots in which even the number of words varies, as in an encoded payload.
     opaque: BTreeSet<Slot>,
 }
 
-/// Returns a word with each number replaced.
+/// A text or a word in one pair of runs.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+struct Occurrence {
+    /// The index of the pair. A surplus in one pair must not cancel a deficit in another.
+    pair: usize,
+    text: String,
+}
+
+/// The number of copies of each text in the first run of its pair, less the number in the second.
+type Surpluses = BTreeMap<Occurrence, i64>;
+
+/// Returns a word with each number replaced: `pid42` becomes `pid#`.
 fn form(word: &str) -> String {
     pattern!("[0-9]+").replace_all(word, "#").into_owned()
 }
 
-/// Replaces each word of a text. `replace` also gets the last label before it, as in `"label": word` or `label=word`.
+/// Replaces each word of a text. `replace` also gets the last label before it, as in `"label": word` or
+/// `label=word`.
 fn map_words(layer: Layer, text: &str, mut replace: impl FnMut(&str, &str) -> String) -> String {
+    // An existing mask, such as `<time +5 min>`, is one word. In a cell, the two groups capture the labels.
     let word = match layer {
         Layer::Name => pattern!(r"<[^>]*>|[^\s:/?&=<]+"),
         _ => pattern!(r#""(\w+)"\s*:|(?:^|[&\s])(\w+)=\b|<[^>]*>|[^\s,;:|&"'{}\[\]()]+"#),
@@ -67,12 +101,15 @@ fn map_words(layer: Layer, text: &str, mut replace: impl FnMut(&str, &str) -> St
     replaced.into_owned()
 }
 
-/// Visits each text of a row with its slot, which depends on the texts before it.
+/// Calls `visitor` with each text of a row and its slot, layer by layer. The visitor may mask a text, and the
+/// later slots are then named after the masked one.
 fn visit(row: &mut Row, mut visitor: impl FnMut(Slot, &mut String)) {
     let Row { place, key, cells } = row;
     if !place.server.is_database() {
-        let start = place.name.split_inclusive([':', '/', ' ']).next().filter(|start| *start != place.name);
-        let name = format!("the names {}*", pattern(start.unwrap_or_default()));
+        // Names with the same first segment, such as `order:`, share a slot.
+        let prefix =
+            place.name.split_inclusive([':', '/', ' ']).next().filter(|prefix| *prefix != place.name);
+        let name = format!("the names {}*", pattern(prefix.unwrap_or_default()));
         visitor(Slot { layer: Layer::Name, name, family: String::new() }, &mut place.name);
     }
     let name = |column: &str| {
@@ -81,7 +118,7 @@ fn visit(row: &mut Row, mut visitor: impl FnMut(Slot, &mut String)) {
     for Cell { column, value } in key.iter_mut() {
         visitor(Slot { layer: Layer::Key, name: name(column), family: String::new() }, value);
     }
-    let family = Vec::from_iter(key.iter().map(|cell| pattern(&cell.value))).join(" ");
+    let family = key.iter().map(|cell| pattern(&cell.value)).collect::<Vec<_>>().join(" ");
     for Cell { column, value } in cells {
         let name = if place.server.is_database() || family.is_empty() {
             name(column)
@@ -93,7 +130,7 @@ fn visit(row: &mut Row, mut visitor: impl FnMut(Slot, &mut String)) {
 }
 
 impl Noise {
-    /// Returns the names of what is masked.
+    /// Returns the names of the masked slots and labels, for the report.
     pub(crate) fn names(&self) -> BTreeSet<String> {
         let partial = self.words.iter().filter(|(slot, _)| !self.opaque.contains(slot));
         let labelled = partial.flat_map(|(Slot { name, .. }, labels)| {
@@ -104,6 +141,7 @@ impl Noise {
         labelled.chain(self.opaque.iter().map(|slot| slot.name.clone())).collect()
     }
 
+    /// Replaces the varying words of a row with [`VARIES`].
     pub(crate) fn apply(&self, row: &mut Row) {
         if self.words.is_empty() && self.opaque.is_empty() {
             return;
@@ -113,36 +151,42 @@ impl Noise {
                 VARIES.clone_into(text);
             } else if let Some(labels) = self.words.get(&slot) {
                 *text = map_words(slot.layer, text, |label, word| {
-                    let is_known =
-                        |words: &Vocabulary| words.stable.contains(word) || word.eq_ignore_ascii_case("null");
-                    let varies = labels
-                        .get(label)
-                        .is_some_and(|words| !is_known(words) || words.varying.contains(&form(word)));
+                    // A null where there should be a random value is a real difference, so it stays visible.
+                    let is_known = |vocabulary: &Vocabulary| {
+                        vocabulary.seen.contains(word) || word.eq_ignore_ascii_case("null")
+                    };
+                    let varies = labels.get(label).is_some_and(|vocabulary| {
+                        !is_known(vocabulary) || vocabulary.varying_forms.contains(&form(word))
+                    });
                     if varies { VARIES } else { word }.to_owned()
                 });
             }
         });
     }
 
-    /// Masks more, given pairs of identical runs that are already masked. Returns `false` if nothing more would help.
+    /// Learns more masks for the first layer that still differs, from pairs of identical runs with the
+    /// present masks.
+    ///
+    /// Returns `true` if it has learnt any. The caller then masks the runs again, and repeats the call.
     pub(crate) fn learn(&mut self, pairs: &[[Rows; 2]]) -> bool {
+        // No mask can make different numbers of rows equal.
         if pairs.iter().any(|[first, second]| first.growth() != second.growth()) {
             return false;
         }
-        // For each text, the surplus of the first run of each pair.
-        let mut slots = BTreeMap::<Slot, BTreeMap<(usize, String), i64>>::new();
-        for (index, pair) in pairs.iter().enumerate() {
-            for (rows, sign) in pair.iter().zip([1, -1]) {
+        let mut slots = BTreeMap::<Slot, Surpluses>::new();
+        for (pair, runs) in pairs.iter().enumerate() {
+            for (rows, sign) in runs.iter().zip([1, -1]) {
                 for (row, count) in rows.iter() {
                     visit(&mut row.clone(), |slot, text| {
-                        *slots.entry(slot).or_default().entry((index, text.clone())).or_default() +=
-                            sign * count;
+                        let occurrence = Occurrence { pair, text: text.clone() };
+                        *slots.entry(slot).or_default().entry(occurrence).or_default() += sign * count;
                     });
                 }
             }
         }
         slots
             .retain(|slot, texts| texts.values().any(|surplus| *surplus != 0) && !self.opaque.contains(slot));
+        // Slots are sorted by their layer.
         let Some(layer) = slots.keys().next().map(|slot| slot.layer) else { return false };
         for (slot, texts) in slots.into_iter().filter(|(slot, _)| slot.layer == layer) {
             if !self.learn_words(&slot, &texts) {
@@ -152,32 +196,26 @@ impl Noise {
         true
     }
 
-    /// Returns `false` if no single word explains the difference.
-    fn learn_words(&mut self, slot: &Slot, texts: &BTreeMap<(usize, String), i64>) -> bool {
-        let mut labels = BTreeMap::<String, BTreeMap<(usize, String), i64>>::new();
-        for ((index, text), surplus) in texts {
+    /// Learns the words in which the texts of a slot differ. Returns `false` if that adds no mask, so that no
+    /// single word explains the difference.
+    fn learn_words(&mut self, slot: &Slot, texts: &Surpluses) -> bool {
+        let mut labels = BTreeMap::<String, Surpluses>::new();
+        for (Occurrence { pair, text }, surplus) in texts {
             map_words(slot.layer, text, |label, word| {
-                *labels.entry(label.to_owned()).or_default().entry((*index, word.to_owned())).or_default() +=
-                    surplus;
+                let occurrence = Occurrence { pair: *pair, text: word.to_owned() };
+                *labels.entry(label.to_owned()).or_default().entry(occurrence).or_default() += surplus;
                 String::new()
             });
         }
         let mut has_learnt = false;
         for (label, words) in labels {
-            for ((_, word), _) in words.iter().filter(|((_, word), surplus)| **surplus != 0 && word != VARIES)
-            {
-                let all = || Vocabulary {
-                    stable: words.keys().map(|(_, word)| word.clone()).collect(),
-                    varying: BTreeSet::new(),
-                };
-                has_learnt |= self
-                    .words
-                    .entry(slot.clone())
-                    .or_default()
-                    .entry(label.clone())
-                    .or_insert_with(all)
-                    .varying
-                    .insert(form(word));
+            for (word, _) in words.iter().filter(|(word, surplus)| **surplus != 0 && word.text != VARIES) {
+                let vocabularies = self.words.entry(slot.clone()).or_default();
+                let vocabulary = vocabularies.entry(label.clone()).or_insert_with(|| Vocabulary {
+                    seen: words.keys().map(|seen| seen.text.clone()).collect(),
+                    varying_forms: BTreeSet::new(),
+                });
+                has_learnt |= vocabulary.varying_forms.insert(form(&word.text));
             }
         }
         has_learnt
@@ -190,7 +228,7 @@ mod tests {
     use crate::job::record::exchange::Server;
     use crate::job::record::state::Place;
 
-    /// Takes a key and its value.
+    /// Returns the masked row of a Redis string, given as its key, a space and its value.
     fn masked(noise: &Noise, text: &str) -> Row {
         let (name, value) = text.split_once(' ').unwrap();
         let place = Place { server: Server::Redis, name: name.to_owned() };

@@ -1,7 +1,21 @@
-//! Reduces a state to the data that two correct runs have in common.
+//! Reduces the servers' state to the data that any two correct runs have in common.
+//!
+//! Two correct runs never leave identical bytes, so every comparison is between normalised states:
+//!
+//! ```text
+//! as stored                                             normalised
+//! lock:1 = 4f2a                                         (left out: a lock)
+//! entries: id 17, amount -10, at 2026-03-01 12:00:07    entries: id <id>, amount -10, at <time>
+//! entries: reference xk3                                entries: reference <varies>
+//! ```
+//!
+//! Each mask could hide damage, so the normaliser masks as little as it can. The calibration builds it from
+//! serial runs with [`Normaliser::new`], which assumes that values are repeatable. [`Normaliser::reconcile`]
+//! then masks more until two sets of identical serial runs agree.
 
 use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Range;
 use std::time::Duration;
 
 use fencepost_logs::internal::pattern;
@@ -17,37 +31,58 @@ use crate::job::record::mask::{Mask, SERIAL_ID, pattern, without_times};
 use crate::job::record::serial::{ClockAdvance, Order, SerialRun, SerialRuns};
 use crate::job::record::state::{Cell, Place, Row, Rows, State};
 
-/// The seconds by which a run with a pause may end later than a serial run, measured from a time that it has stored.
+/// The seconds by which a run with a pause may end later than a serial run, measured from a time that it has
+/// stored. It must exceed a usual pause, and stay well below the five minutes to which times are compared.
 const LAG_MAX: f64 = 60.0;
+
+/// The seconds from the end of a serial run within which a stored time is taken for the time of that run. The
+/// range must reach back to the start of the run, and allows for a time that was rounded up to the next
+/// second.
+const CURRENT_TIMES: Range<f64> = -120.0..2.0;
+
+/// The description of a record that stays the same from one instance to the next, such as the key `lock:#`.
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
+struct Identity {
+    /// The table, or the pattern of the Redis key or channel.
+    place: Place,
+    /// The pattern of each cell of the primary key. It is empty outside a database.
+    key: Vec<String>,
+}
 
 /// The values of each column and key, by its name.
 type Values = BTreeMap<String, BTreeSet<String>>;
 
+/// The rules, learnt from serial runs, for which data is compared and which values are masked.
 pub(crate) struct Normaliser {
+    /// The mask for values that their form gives away: times, UUIDs and long hexadecimal numbers.
     pub(crate) mask: Mask,
     pub(crate) selection: Selection,
+    /// The mask for any other words that differ between identical serial runs.
     pub(crate) noise: Noise,
-    /// The records of locks and heartbeats, as [`identity`] describes them, and the channels that wake the job's instances.
-    coordination: BTreeSet<(Place, Vec<String>)>,
-    /// The names of the columns that belong to a lock, and of those that a sequence fills.
+    /// The records of locks and heartbeats, and the channels that wake the job's instances. They are left
+    /// out, because they rightly depend on the interleaving.
+    coordination: BTreeSet<Identity>,
+    /// The names of the columns that hold a lock in a row of data, such as `tasks.locked_by`. They are left
+    /// out too.
     lock_columns: BTreeSet<String>,
+    /// The names of the columns that a sequence fills.
     serial_columns: BTreeSet<String>,
     /// The names of the columns and keys whose values repeat in serial runs, so that they are not masked.
     exact: BTreeSet<String>,
-    /// Whether times are compared to five minutes, instead of one hour.
+    /// Whether the times of the next hour are compared to five minutes, instead of one hour.
     is_precise: bool,
     /// The longest lifetime of the keys and fields of each pattern.
     lifetimes: BTreeMap<String, Duration>,
     /// The lifetime up to which a key may or may not have expired at the end of a serial run.
     transient: Duration,
-    /// The names of what has been left out.
+    /// The names of the places and columns that have been left out so far, for the report.
     pub(crate) excluded: RefCell<BTreeSet<String>>,
 }
 
-/// Returns what a record has in common with that of another instance.
-fn identity(row: &Row) -> (Place, Vec<String>) {
+/// Returns the description that a record shares with the same record of another instance.
+fn identity(row: &Row) -> Identity {
     let key = row.key.iter().filter(|_| row.place.server.is_database());
-    (row.place.generalised(), key.map(|cell| pattern(&cell.value)).collect())
+    Identity { place: row.place.generalised(), key: key.map(|cell| pattern(&cell.value)).collect() }
 }
 
 /// Returns the values of each column and key in some serial runs.
@@ -82,50 +117,67 @@ impl Normaliser {
         }
     }
 
-    /// Learns from instances that ran alone, and from the states that they left.
+    /// Learns the job's locks, lifetimes and repeatable values from its traces and serial runs.
     pub(crate) fn new(
         mask: Mask,
         job: &Job,
         traces: &[Trace],
-        ends: &SerialRuns,
+        serial_runs: &SerialRuns,
         ServerInfo { subscriptions, partitions, .. }: &ServerInfo,
     ) -> Normaliser {
         let mut normaliser = Normaliser { is_precise: true, ..Normaliser::plain(mask, job) };
         normaliser.selection.partitions.clone_from(partitions);
-        let lasting = BTreeSet::from_iter(
-            ends.values().flat_map(|serial| serial.state.rows.iter()).map(|(row, _)| identity(row)),
-        );
-        let is_heard = |place: &Place| {
+        // A record that outlives a serial run is data, even if the job sometimes deletes one like it.
+        let surviving: BTreeSet<_> = serial_runs
+            .values()
+            .flat_map(|serial| serial.state.rows.iter())
+            .map(|(row, _)| identity(row))
+            .collect();
+        // Messages to which the job itself listens only wake its other instances.
+        let is_subscribed = |place: &Place| {
             place.server.is_channel() && subscriptions.iter().any(|name| pattern(name) == place.bare_name())
         };
-        normaliser.coordination.extend(lasting.iter().filter(|(place, _)| is_heard(place)).cloned());
+        normaliser
+            .coordination
+            .extend(surviving.iter().filter(|record| is_subscribed(&record.place)).cloned());
         for trace in traces {
             for (name, lifetime) in trace.observations.values().flatten().flat_map(|state| &state.lifetimes) {
                 let longest = normaliser.lifetimes.entry(pattern(name)).or_default();
                 *longest = *lifetime.max(longest);
             }
-            trace.holds.iter().for_each(|hold| normaliser.leave_out(hold, trace, &lasting));
+            for hold in &trace.holds {
+                normaliser.exclude_hold(hold, trace, &surviving);
+            }
         }
-        for SerialRun { state, .. } in ends.values() {
+        for SerialRun { state, .. } in serial_runs.values() {
+            // A key that lives no longer than a run may be gone at its end. The extra half is a margin for a
+            // slower run.
             normaliser.transient = normaliser.transient.max(state.age * 3 / 2);
             normaliser.serial_columns.extend(state.serial_columns.iter().cloned());
         }
-        // Two quick runs can fall into the same second.
-        let is_present = |value: &String| {
-            let mut distances = ends.values().flat_map(|serial| mask.times_after(serial.state.time, value));
-            distances.any(|seconds| (-120.0..2.0).contains(&seconds))
+        // All values start as exact, and `reconcile` removes those that differ between runs. The current time
+        // must be removed here, because two quick runs can fall into the same second and seem to repeat it.
+        let is_current_time = |value: &String| {
+            let mut offsets =
+                serial_runs.values().flat_map(|serial| mask.times_after(serial.state.time, value));
+            offsets.any(|seconds| CURRENT_TIMES.contains(&seconds))
         };
-        let fixed = values_in(ends.values()).into_iter().filter(|(_, values)| !values.iter().any(is_present));
-        normaliser.exact = fixed.map(|(name, _)| name).collect();
+        normaliser.exact = values_in(serial_runs.values())
+            .into_iter()
+            .filter(|(_, values)| !values.iter().any(is_current_time))
+            .map(|(name, _)| name)
+            .collect();
         normaliser
     }
 
-    /// Leaves out a lock, or a record that would expire if a crash left it behind.
-    fn leave_out(&mut self, hold: &Hold, trace: &Trace, lasting: &BTreeSet<(Place, Vec<String>)>) {
+    /// Leaves a hold out of the comparison if it is a lock, or a record with a time that the job deletes
+    /// again, such as a heartbeat. A crash leaves those behind without any damage to the data.
+    fn exclude_hold(&mut self, hold: &Hold, trace: &Trace, surviving: &BTreeSet<Identity>) {
         let Some(row) = &hold.row else { return };
-        if hold.is_deleted && (hold.is_lock() || hold.is_timed()) && !lasting.contains(&identity(row)) {
+        if hold.is_deleted && (hold.is_lock() || hold.is_timed()) && !surviving.contains(&identity(row)) {
             self.coordination.insert(identity(row));
         } else if hold.is_lock() && !hold.is_deleted && row.place.server.is_database() {
+            // The lock is part of a row that stays, so the other columns of that row still count.
             self.lock_columns.extend(hold.volatile.iter().map(|column| row.name_of(column)));
         }
         // A release that changes nothing else sends its message to wake the waiters.
@@ -139,7 +191,7 @@ impl Normaliser {
         }
     }
 
-    /// Returns the data of each order that is in both sets of serial runs.
+    /// Returns the normalised data from both sets of serial runs, for each order that is in both.
     fn pairs(&self, [first, second]: [&SerialRuns; 2]) -> Vec<[Rows; 2]> {
         let pair = |(order, serial): (&Order, &SerialRun)| {
             let states = [&serial.state, &second.get(order)?.state];
@@ -148,7 +200,8 @@ impl Normaliser {
         first.iter().filter_map(pair).collect()
     }
 
-    /// Adds the time by which some runs have taken longer than the first serial runs did.
+    /// Adds to skipped time the real time by which the slower of two runs has exceeded the length of a usual
+    /// serial run. Keys expire during a real wait too.
     pub(crate) fn with_real_time(&self, skipped: ClockAdvance, [first, second]: [&State; 2]) -> ClockAdvance {
         ClockAdvance {
             length: skipped.length + first.age.max(second.age).saturating_sub(self.transient),
@@ -156,23 +209,31 @@ impl Normaliser {
         }
     }
 
+    /// Returns the differences between two sets of serial runs, order by order.
     pub(crate) fn disagreement(&self, runs: [&SerialRuns; 2]) -> Vec<Difference> {
         self.pairs(runs).iter().flat_map(|[first, second]| differences(second, first)).collect()
     }
 
     /// Masks as little as makes two sets of serial runs agree, and returns the differences that remain.
-    /// A run that has passed would pass again.
+    ///
+    /// It only ever masks more, so a trial that has passed would pass again. The steps go from the most
+    /// specific mask to the most general.
     pub(crate) fn reconcile(&mut self, runs: [&SerialRuns; 2]) -> Vec<Difference> {
         let is_common = |order: &Order| runs.iter().all(|serial_runs| serial_runs.contains_key(order));
         let [first, second] = runs.map(|serial_runs| {
             values_in(serial_runs.iter().filter(|(order, _)| is_common(order)).map(|(_, serial)| serial))
         });
+        // 1. Mask the times and random identifiers in each column whose values did not repeat.
         self.exact.retain(|name| first.get(name) == second.get(name));
-        let (count, was_wide) =
-            (self.disagreement(runs).len(), std::mem::replace(&mut self.mask.is_wide, true));
-        self.mask.is_wide = was_wide || self.disagreement(runs).len() < count;
-        let (count, was_precise) = (self.disagreement(runs).len(), std::mem::take(&mut self.is_precise));
-        self.is_precise = was_precise && self.disagreement(runs).len() >= count;
+        // 2. Take numbers in the far future for Unix times, if that removes a difference.
+        let differences_before = self.disagreement(runs).len();
+        let was_wide = std::mem::replace(&mut self.mask.is_wide, true);
+        self.mask.is_wide = was_wide || self.disagreement(runs).len() < differences_before;
+        // 3. Compare times only to the hour, if that removes a difference.
+        let differences_before = self.disagreement(runs).len();
+        let was_precise = std::mem::take(&mut self.is_precise);
+        self.is_precise = was_precise && self.disagreement(runs).len() >= differences_before;
+        // 4. Mask any other words that differ.
         loop {
             let pairs = self.pairs(runs);
             if !self.noise.learn(&pairs) {
@@ -181,47 +242,61 @@ impl Normaliser {
         }
     }
 
+    /// Returns `true` if a Redis key or field expires so soon that it may be gone at the end of a serial run.
     pub(crate) fn is_transient(&self, row: &Row) -> bool {
         row.lifetime_names()
             .any(|name| self.lifetimes.get(&pattern(&name)).is_some_and(|length| *length <= self.transient))
     }
 
-    /// Returns `true` if a key or one of its fields is no longer compared after a clock advance. Its name can have masked parts.
+    /// Returns `true` if a key or one of its fields is no longer compared after a clock advance. Its name can
+    /// have masked parts.
     pub(crate) fn expires_within(&self, key: &str, clock_advance: &ClockAdvance) -> bool {
-        let parts = Vec::from_iter(pattern!("<[^>]*>").split(key).map(|part| regex::escape(&pattern(part))));
-        let key_or_field = regex::Regex::new(&format!("^{}(?: |$)", parts.join(".*")));
-        let mut brief =
+        // A masked part, such as `<uuid>`, matches anything. The name of a field follows its key after a
+        // space.
+        let literal_parts: Vec<_> =
+            pattern!("<[^>]*>").split(key).map(|part| regex::escape(&pattern(part))).collect();
+        let key_or_field = regex::Regex::new(&format!("^{}(?: |$)", literal_parts.join(".*")));
+        let mut expiring =
             self.lifetimes.iter().filter(|(_, length)| **length <= self.transient + clock_advance.length);
-        brief.any(|(name, _)| key_or_field.as_ref().is_ok_and(|names| names.is_match(name)))
+        expiring.any(|(name, _)| key_or_field.as_ref().is_ok_and(|names| names.is_match(name)))
     }
 
-    fn exclude(&self, name: &str) -> bool {
+    /// Records for the report that a place or a column has been left out.
+    fn record_exclusion(&self, name: &str) {
         self.excluded.borrow_mut().insert(self.mask.text(name));
-        true
     }
 
-    /// Returns the data of a state. `clock_advance` is the time that has been skipped on the way to it.
+    /// Returns the data of a state that is compared, with its masks. `clock_advance` is the time that has
+    /// been skipped on the way to it.
     pub(crate) fn normalise(&self, state: &State, clock_advance: &ClockAdvance) -> Rows {
         self.normalise_at(state, clock_advance, state.time)
     }
 
     /// Returns the number of different identifiers and codes that the masks hide in the compared data.
+    ///
+    /// Masks make two secrets look like one, so this count is the only sign that a run has used a second.
     pub(crate) fn count_random_values(&self, state: &State, clock_advance: &ClockAdvance) -> usize {
-        let codes_in = |rows: &Rows| {
-            let texts = rows.added().flat_map(Row::all_cells).map(|cell| without_times(&cell.value));
-            let text = Vec::from_iter(texts).join(" ");
+        let codes_in = |rows: &Rows| -> BTreeSet<String> {
+            let texts: Vec<_> =
+                rows.added().flat_map(Row::all_cells).map(|cell| without_times(&cell.value)).collect();
+            let text = texts.join(" ");
+            // A word of fewer than six characters is not taken for a code, and nor is a measurement such as
+            // `0.01342`.
             let words = pattern!(r"[\w.+/-]{6,}").find_iter(&text).map(|word| word.as_str().to_owned());
-            // A measurement is no identifier.
-            BTreeSet::from_iter(words.filter(|word| !word.contains('.') || word.parse::<f64>().is_err()))
+            words.filter(|word| !word.contains('.') || word.parse::<f64>().is_err()).collect()
         };
-        let view = self.normalise(state, clock_advance);
-        let places = view.places();
+        let masked = self.normalise(state, clock_advance);
+        let places = masked.places();
         let compared = state.rows.added().filter(|row| places.contains(&row.place));
-        let unmasked = Vec::from_iter(compared.filter_map(|row| Some((self.selection.apply(row)?, 1))));
-        codes_in(&unmasked.into()).difference(&codes_in(&view)).count()
+        let unmasked: Vec<_> = compared.filter_map(|row| Some((self.selection.apply(row)?, 1))).collect();
+        codes_in(&unmasked.into()).difference(&codes_in(&masked)).count()
     }
 
-    /// Returns `true` if two states differ only because a time lies at the edge of a step of five minutes.
+    /// Returns `true` if two states are equal once the five-minute steps of their times are shifted by
+    /// [`LAG_MAX`].
+    ///
+    /// Those steps count from the end of the run. A trial that waits ends later, which can move a correct
+    /// deadline into the previous step.
     pub(crate) fn differ_by_rounding(&self, states: [&State; 2], clock_advance: &ClockAdvance) -> bool {
         let [first, second] =
             states.map(|state| self.normalise_at(state, clock_advance, state.time - LAG_MAX));
@@ -230,52 +305,62 @@ impl Normaliser {
 
     /// Returns the masked place and key of each changed row, whether or not it is compared.
     pub(crate) fn identities(&self, changes: &Rows) -> Rows {
-        let bare = |(row, _): (&Row, i64)| {
-            (
-                self.masked(
-                    Row { cells: Vec::new(), ..row.clone() },
-                    changes,
-                    &self.serial_columns,
-                    self.mask,
-                ),
-                1,
-            )
-        };
-        Vec::from_iter(changes.iter().map(bare)).into()
+        let mut identities = Rows::default();
+        for (row, _) in changes.iter() {
+            let without_values = Row { cells: Vec::new(), ..row.clone() };
+            identities.add(self.masked(without_values, changes, &self.serial_columns, self.mask), 1);
+        }
+        identities
     }
 
+    /// Normalises a state whose run is taken to have ended at `end`, in seconds since the Unix epoch.
     fn normalise_at(&self, state: &State, clock_advance: &ClockAdvance, end: f64) -> Rows {
-        let mut view = Rows::default();
+        let mut data = Rows::default();
+        // The time by which the audit has moved stored times back. An advance without places has only
+        // shortened lifetimes.
         let age = if clock_advance.places.is_empty() { Duration::ZERO } else { clock_advance.length };
         for (row, count) in state.rows.iter() {
             let Some(mut kept) = self.selection.apply(row) else { continue };
+            // The full lifetime is the same in each run, while the remainder depends on when the key was
+            // written. It applies if the key still expires, or if the row is one that has been removed.
             let lifetime = row.lifetime_names().find_map(|name| {
-                let left = state.lifetimes.get(&name);
-                self.lifetimes.get(&pattern(&name)).filter(|_| count < 0 || left.is_some()).or(left)
+                let remaining = state.lifetimes.get(&name);
+                let full = self.lifetimes.get(&pattern(&name));
+                full.filter(|_| count < 0 || remaining.is_some()).or(remaining)
             });
+            // The presence of a key that could have expired by now depends only on timing.
             if lifetime.is_some_and(|length| *length <= self.transient + clock_advance.length)
                 || self.coordination.contains(&identity(row))
             {
-                self.exclude(&row.place.name);
+                self.record_exclusion(&row.place.name);
                 continue;
             }
-            let is_of_lock = |name: String| {
-                row.place.server.is_database() && self.lock_columns.contains(&name) && self.exclude(&name)
-            };
-            kept.cells.retain(|cell| !is_of_lock(row.name_of(&cell.column)));
+            kept.cells.retain(|cell| {
+                let name = row.name_of(&cell.column);
+                let is_lock_column = row.place.server.is_database() && self.lock_columns.contains(&name);
+                if is_lock_column {
+                    self.record_exclusion(&name);
+                }
+                !is_lock_column
+            });
+            // Where the audit has moved times back, they cannot be compared to five minutes.
             let mask = match clock_advance.places.contains(&row.place.generalised()) {
                 true => Mask { age, ..self.mask },
                 false => Mask { age, run_end: self.is_precise.then_some(end), ..self.mask },
             };
-            view.add(self.masked(kept, &state.rows, &state.serial_columns, mask), count);
+            data.add(self.masked(kept, &state.rows, &state.serial_columns, mask), count);
         }
-        view
+        data
     }
 
+    /// Returns a row with its values and its name masked. `all` is the set of changes to which it belongs.
     fn masked(&self, row: Row, all: &Rows, serial_columns: &BTreeSet<String>, mask: Mask) -> Row {
+        // A time that the audit may have moved is not exact, even if serial runs repeat it.
         let is_aged = mask.run_end.is_none() && !mask.age.is_zero();
-        let cell = |Cell { column, value }: &Cell| {
+        let mask_cell = |Cell { column, value }: &Cell| {
             let name = row.name_of(column);
+            // A rollback leaves a gap in a sequence, so new IDs are masked. The ID of a prepared row is
+            // fixed, and says which row has changed.
             let is_prepared =
                 || all.removed().any(|old| old.place == row.place && old.value(column) == Some(value));
             let text = match serial_columns.contains(&name) && !is_prepared() {
@@ -285,12 +370,13 @@ impl Normaliser {
             };
             Cell::new(column, text)
         };
+        // The name of a key, channel or path can contain an identifier or a time.
         let name = if row.place.server.is_database() {
             row.place.name.clone()
         } else {
             self.mask.text(&row.place.name)
         };
-        let [key, cells] = [&row.key, &row.cells].map(|cells| cells.iter().map(cell).collect());
+        let [key, cells] = [&row.key, &row.cells].map(|cells| cells.iter().map(mask_cell).collect());
         let mut masked = Row { place: Place { name, ..row.place }, key, cells };
         self.noise.apply(&mut masked);
         masked

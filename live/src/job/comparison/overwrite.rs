@@ -1,15 +1,19 @@
 //! Finds an update that may be lost in a masked number, where no comparison of the data would show it.
 //!
-//! For example, two instances read a total, add a measured amount, and write the sum back.
+//! For example, two instances read a total, add a measured amount, and write the sum back. The total differs
+//! between serial runs, so it is masked, and the data always looks right. The requests still show the pattern
+//! of a lost update: A reads, B commits a write, and A overwrites. That makes a passing trial inconclusive,
+//! and not a failure, because the last write may be meant to win.
 
 use super::noise::VARIES;
 use super::profile::Profile;
-use crate::job::record::Record;
 use crate::job::record::exchange::{Exchange, commits, words_of};
 use crate::job::record::mask::pattern;
 use crate::job::record::state::{Cell, Place, Row};
+use crate::job::record::{Record, Timestamp};
 
-/// Returns the masked number that an instance has read, and then overwritten after another instance has changed it.
+/// Returns the name of a masked number that an instance has read, and then overwritten after another instance
+/// has changed it.
 pub(crate) fn masked_overwrite(record: &Record, profile: &Profile) -> Option<String> {
     let mut numbers = masked_numbers(profile);
     let (row, column) =
@@ -17,44 +21,65 @@ pub(crate) fn masked_overwrite(record: &Record, profile: &Profile) -> Option<Str
     Some(row.name_of(column))
 }
 
-/// Returns the cells with a masked number that one run leaves, and the next replaces.
+/// Returns the row and the column of each masked number that one serial run leaves, and the next replaces.
 fn masked_numbers(profile: &Profile) -> impl Iterator<Item = (&Row, &String)> {
-    let (normaliser, follower) = (&profile.normaliser, &profile.traces[1]);
-    let is_lock = |row: &Row| follower.locks().flat_map(|lock| &lock.row).any(|own| own.place == row.place);
-    let is_left = |row: &Row| profile.traces[0].changes.added().any(|left| left == row);
-    let replaced = follower.changes.removed().filter(move |row| is_left(row) && !is_lock(row));
+    let (normaliser, first_run, second_run) = (&profile.normaliser, &profile.traces[0], &profile.traces[1]);
+    // Each holder is meant to overwrite a lock's values, such as a process ID.
+    let is_lock = |row: &Row| second_run.locks().flat_map(|lock| &lock.row).any(|own| own.place == row.place);
+    let is_from_first_run = |row: &Row| first_run.changes.added().any(|added| added == row);
+    let replaced = second_run.changes.removed().filter(move |row| is_from_first_run(row) && !is_lock(row));
     replaced.flat_map(move |old| {
-        let new = follower.changes.added().find(|new| (&new.place, &new.key) == (&old.place, &old.key));
+        let new = second_run.changes.added().find(|new| (&new.place, &new.key) == (&old.place, &old.key));
         let mut masked = normaliser.selection.apply(old);
-        masked.iter_mut().for_each(|row| normaliser.noise.apply(row));
+        if let Some(row) = &mut masked {
+            normaliser.noise.apply(row);
+        }
         old.cells.iter().filter_map(move |Cell { column, value }| {
-            let (rest, text) = (masked.as_ref()?.value(column)?, normaliser.mask.text(value));
-            let has_number = words_of(&text)
-                .any(|word| word.parse::<u64>().is_ok() && words_of(rest).all(|kept| kept != word));
-            (rest.contains(VARIES) && has_number && new?.value(column) != Some(value))
+            let without_noise = masked.as_ref()?.value(column)?;
+            // The digits of times and identifiers are no amounts.
+            let without_times_and_ids = normaliser.mask.text(value);
+            let hides_number = words_of(&without_times_and_ids)
+                .any(|word| word.parse::<u64>().is_ok() && words_of(without_noise).all(|kept| kept != word));
+            (without_noise.contains(VARIES) && hides_number && new?.value(column) != Some(value))
                 .then_some((old, column))
         })
     })
 }
 
+/// A write that has taken effect.
+struct CommittedWrite<'r> {
+    sent: &'r Exchange,
+    /// The time at which its commit was granted.
+    committed: Option<Timestamp>,
+}
+
+/// Returns `true` if an instance has written a column after reading it, and another has committed a write to
+/// it in between.
 fn is_overwritten(record: &Record, profile: &Profile, place: &Place, column: &str) -> bool {
+    // `SELECT *` reads the column without naming it.
     let concerns = |sent: &Exchange| {
         sent.mentions(place)
             && (!place.server.is_database()
                 || sent.names.contains(column)
                 || sent.id.fingerprint.contains('*'))
     };
-    let all = Vec::from_iter(&record.exchanges);
-    let committed =
-        all.iter().zip(commits(&all)).filter_map(|(sent, commit)| Some((*sent, all[commit?].granted)));
-    let writes = Vec::from_iter(committed.filter(|(sent, _)| concerns(sent) && profile.has_written(sent)));
-    writes.iter().filter(|(write, _)| !is_increment(write, place, column)).any(|(write, _)| {
-        let is_input = |sent: &&Exchange| {
+    let exchanges: Vec<_> = record.exchanges.iter().collect();
+    let writes: Vec<_> = exchanges
+        .iter()
+        .zip(commits(&exchanges))
+        .filter_map(|(&sent, commit)| Some(CommittedWrite { sent, committed: exchanges[commit?].granted }))
+        .filter(|write| concerns(write.sent) && profile.has_written(write.sent))
+        .collect();
+    let mut overwrites =
+        writes.iter().map(|write| write.sent).filter(|write| !is_increment(write, place, column));
+    overwrites.any(|write| {
+        let is_earlier_read = |sent: &&Exchange| {
             concerns(sent) && !profile.writes.contains(sent) && sent.granted < write.granted
         };
-        record.of(write.instance).into_iter().rfind(is_input).is_some_and(|read| {
-            writes.iter().any(|(other, commit)| {
-                other.instance != write.instance && (read.ended..write.ended).contains(commit)
+        let last_read = record.of(write.instance).into_iter().rfind(is_earlier_read);
+        last_read.is_some_and(|read| {
+            writes.iter().any(|other| {
+                other.sent.instance != write.instance && (read.ended..write.ended).contains(&other.committed)
             })
         })
     })
@@ -63,13 +88,19 @@ fn is_overwritten(record: &Record, profile: &Profile, place: &Place, column: &st
 /// Returns `true` if the server adds to the stored number, so that the write does not depend on a read.
 fn is_increment(write: &Exchange, place: &Place, column: &str) -> bool {
     if !write.server.is_database() {
-        let commands =
-            write.shown.split([';', '[']).map(|command| Vec::from_iter(command.split_whitespace().take(2)));
-        let own = commands.filter(|words| words.get(1).is_some_and(|key| pattern(key) == place.bare_name()));
-        let names = Vec::from_iter(own.map(|words| words[0].to_uppercase()));
+        // A pipeline or a script has several commands. Only those on this key count, and none of them may set
+        // it.
+        let commands = write
+            .shown
+            .split([';', '['])
+            .map(|command| command.split_whitespace().take(2).collect::<Vec<_>>());
+        let on_key =
+            commands.filter(|words| words.get(1).is_some_and(|key| pattern(key) == place.bare_name()));
+        let names: Vec<_> = on_key.map(|words| words[0].to_uppercase()).collect();
         let has = |parts: [&str; 2]| names.iter().any(|name| parts.iter().any(|part| name.contains(part)));
         return has(["INCR", "DECR"]) && !has(["SET", "ZADD"]);
     }
-    let mut rests = write.id.fingerprint.split(column).skip(1);
-    rests.any(|rest| rest.trim_start_matches([' ', '"', '`', ',', '?', ')']).starts_with(['+', '-']))
+    // The column is followed by a sign, as in `total = total + 5` or `total = coalesce(total, 0) + 5`.
+    let mut after_column = write.id.fingerprint.split(column).skip(1);
+    after_column.any(|rest| rest.trim_start_matches([' ', '"', '`', ',', '?', ')']).starts_with(['+', '-']))
 }

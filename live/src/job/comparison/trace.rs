@@ -1,4 +1,8 @@
 //! The requests of an instance that runs alone, and their effects.
+//!
+//! During the calibration, the servers' state is read around an instance's requests. A [`Trace`] pairs those
+//! observations with the requests, and lists the possible locks among them. The profile learns from it which
+//! requests write, and the search takes its stops from it.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -11,6 +15,7 @@ use crate::job::record::state::{Rows, State};
 use crate::job::record::{Ending, Program};
 use crate::wire::Answer;
 
+/// One instance of a serial run.
 pub(crate) struct Trace {
     pub(crate) program: Program,
     pub(crate) exchanges: Vec<Exchange>,
@@ -18,15 +23,17 @@ pub(crate) struct Trace {
     pub(crate) observations: BTreeMap<usize, [State; 2]>,
     /// The rows that it adds and removes, from its start to its end.
     pub(crate) changes: Rows,
+    /// Whether it never exits, and was stopped once it was idle.
     pub(crate) is_worker: bool,
+    /// Its possible locks and leases, in the order in which it takes them.
     pub(crate) holds: Vec<Hold>,
 }
 
 impl Trace {
-    /// Takes the last instance of an observed order.
+    /// Returns the trace of the last instance of an order, which must have run with observations.
     pub(crate) fn new(order: &Order, serial_runs: &SerialRuns, mask: &Mask) -> Trace {
-        let (SerialRun { exchanges, observations, state, ending, .. }, last) =
-            (serial_runs[order].clone(), order.programs.len() - 1);
+        let SerialRun { exchanges, observations, state, ending, .. } = serial_runs[order].clone();
+        let last = order.programs.len() - 1;
         let mut trace = Trace {
             program: order.programs[last],
             changes: state.rows.minus(&serial_runs[&order.prefix(last)].state.rows),
@@ -52,32 +59,40 @@ impl Trace {
     /// Returns the request that takes a hold.
     pub(crate) fn acquire(&self, hold: &Hold) -> &Exchange {
         let Some(row) = &hold.row else { return &self.exchanges[hold.from] };
-        let authors = Vec::from_iter(
-            self.authors(hold.from, &self.commits()).into_iter().map(|index| &self.exchanges[index]),
-        );
+        // A row appears with its commit, so look among the writes of that transaction.
+        let authors: Vec<_> = self
+            .authors(hold.from, &self.commits())
+            .into_iter()
+            .map(|index| &self.exchanges[index])
+            .collect();
         authors.iter().find(|author| author.mentions(&row.place)).unwrap_or(&authors[0])
     }
 
+    /// Returns the holds that have proved to be locks.
     pub(crate) fn locks(&self) -> impl Iterator<Item = &Hold> {
-        self.holds.iter().filter(|it| it.is_lock())
+        self.holds.iter().filter(|hold| hold.is_lock())
     }
 
+    /// Returns, for each exchange, the index of the one with which it took effect, or `None` after an error
+    /// or a rollback.
     pub(crate) fn commits(&self) -> Vec<Option<usize>> {
-        commits(&Vec::from_iter(&self.exchanges))
+        commits(&self.exchanges.iter().collect::<Vec<_>>())
     }
 
-    /// Returns the exchanges whose effects appear with this one: the writes of the transaction that it commits.
+    /// Returns the indices of the exchanges that have caused the effects seen after the exchange `index`.
+    ///
+    /// For a `COMMIT`, these are the writes of its transaction. Outside a transaction, it is the exchange
+    /// itself. The result is never empty.
     pub(crate) fn authors(&self, index: usize, commits: &[Option<usize>]) -> Vec<usize> {
-        let committed = Vec::from_iter((0..index).filter(|it| commits[*it] == Some(index)));
-        let has_written = |it: &usize| {
-            let summary = self.exchanges[*it].summary;
-            summary.is_row_count
-                && summary.answer == Answer::Yes
-                && !self.exchanges[*it].id.fingerprint.starts_with("commit")
+        let transaction: Vec<_> = (0..index).filter(|earlier| commits[*earlier] == Some(index)).collect();
+        let has_written = |candidate: &usize| {
+            let Exchange { summary, id, .. } = &self.exchanges[*candidate];
+            summary.is_row_count && summary.answer == Answer::Yes && !id.fingerprint.starts_with("commit")
         };
-        let writes = Vec::from_iter(committed.iter().copied().chain([index]).filter(has_written));
-        // Without a row count, a function or a procedure has written.
-        if writes.is_empty() { vec![committed.last().copied().unwrap_or(index)] } else { writes }
+        let writes: Vec<_> = transaction.iter().copied().chain([index]).filter(has_written).collect();
+        // Without a row count, a function or a procedure has written. The last statement is taken for its
+        // call.
+        if writes.is_empty() { vec![transaction.last().copied().unwrap_or(index)] } else { writes }
     }
 
     /// Returns the requests that have an effect, by themselves or with their transaction.
@@ -87,10 +102,10 @@ impl Trace {
         effects.flat_map(move |index| self.authors(index, &commits)).map(|index| &self.exchanges[index])
     }
 
-    /// Returns the index of each request by its number in `--schedule`. Those for the catalogue come last, so that
-    /// a schedule from a release that did not count them still names the same request.
+    /// Returns the index of each request by its number in `--schedule`. Those for the catalogue come last, so
+    /// that a schedule from a release that did not count them still names the same request.
     pub(crate) fn numbering(&self) -> Vec<usize> {
-        let mut indices = Vec::from_iter(0..self.exchanges.len());
+        let mut indices: Vec<_> = (0..self.exchanges.len()).collect();
         indices.sort_by_key(|index| self.exchanges[*index].is_of_catalogue);
         indices
     }
@@ -102,7 +117,8 @@ impl Trace {
             .is_some_and(|[old, new]| old.rows != new.rows || old.session_locks != new.session_locks)
     }
 
-    /// Returns `true` if an exchange stores something with a time, which the job changes again once the work is done.
+    /// Returns `true` if an exchange stores something with a time, which the job changes again once the work
+    /// is done.
     pub(crate) fn is_claim(&self, index: usize) -> bool {
         self.holds.iter().any(|hold| hold.from == index && hold.to.is_some() && hold.is_timed())
     }

@@ -1,4 +1,21 @@
-//! Compares a trial with serial runs: its data, its writes and its successes.
+//! Classifies a trial as serializable, inconclusive or a violation, given the serial orders that could
+//! explain it.
+//!
+//! The parent module calls [`Classifier::compare`] for each candidate order. The trial passes at once if one
+//! of them agrees with it in three respects ([`Classifier::pass`]):
+//!
+//! - **Data.** The normalised rows, keys, messages and calls are equal.
+//! - **Writes.** Each write is made by at least as many instances in the order as in the trial.
+//! - **Successes.** At least as many instances succeed in the order.
+//!
+//! Data alone is not enough. If two instances both withdraw 600 from a balance of 1000, both write 400. That
+//! is also the data of a serial run, but there the second withdrawal is refused.
+//!
+//! If no order agrees in full, [`Classifier::classify`] goes through a list of cases, and the first that
+//! applies decides. A violation must be certain: where a correct job could leave the same evidence, the
+//! verdict is inconclusive, and the user settles it with `--allow`, `--check` or `--only`.
+//!
+//! Names such as `double_spend` are the jobs in `tests/jobs/VERDICTS.tsv` that show a case.
 
 use fencepost_scenarios::internal::job::{Difference, Harm, Job};
 use fencepost_scenarios::storage::Storage;
@@ -13,11 +30,13 @@ use crate::job::record::serial::{ClockAdvance, Order, SerialRun, SerialRuns};
 use crate::job::record::state::Rows;
 use crate::job::record::{Participant, Record, Trial};
 
+/// The result of comparing one trial with serial runs.
 pub(crate) enum Verdict {
-    /// It equals a serial order.
+    /// The trial is equivalent to a serial order.
     Serializable(Option<Caveat>),
-    /// The difference may be harmless.
+    /// The trial may be wrong, but a correct job could cause the same evidence.
     Inconclusive(Ambiguity, Vec<Difference>),
+    /// No serial order explains the trial. The most important difference comes first.
     Violation(Vec<Difference>),
     /// One of the user's checks fails.
     CheckFailed(Vec<Difference>),
@@ -28,7 +47,7 @@ pub(crate) enum Verdict {
 pub(crate) enum Caveat {
     /// The order leaves out an instance that reported success.
     Skip,
-    /// An instance did work for which it sees no need in that order.
+    /// Two instances did a piece of work that the serial order does once, with the same result.
     Repeat,
     /// The data differs, but this rule shows that to be harmless.
     Benign(Rule),
@@ -40,11 +59,13 @@ pub(crate) enum Caveat {
     SplitBatch,
 }
 
+/// The reason why a trial is inconclusive.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Ambiguity {
     /// An instance reported success although it did not do its work. That can be a deliberate skip.
     SkippedWork,
-    /// Two instances did the same piece of work, and left the data of one. That is right if the work is idempotent.
+    /// Two instances did the same piece of work, and left the data of one. That is right if the work is
+    /// idempotent.
     RepeatedWork,
     /// The data differs, but this rule gives a harmless reason for that.
     PossiblyBenign(Rule),
@@ -52,7 +73,8 @@ pub(crate) enum Ambiguity {
     UnfitCheck,
     /// The data has a value that was sent only in a call that its idempotency key made the endpoint drop.
     Undelivered,
-    /// Repeated work has left more random values than a serial run has, as when each instance creates a secret and sends it.
+    /// Repeated work has left more random values than a serial run has, as when each instance creates a
+    /// secret and sends it.
     SecondRandomValue,
     /// As with [`Caveat::SplitBatch`], except in data that each run writes.
     SplitBatch,
@@ -63,7 +85,8 @@ pub(crate) enum Ambiguity {
 }
 
 impl Ambiguity {
-    /// Returns `false` if it may concern a call or a message. The user's checks see only the stored data.
+    /// Returns `true` if the user's checks can settle the ambiguity. They see only the stored data, so they
+    /// cannot if it may concern a call or a message.
     pub(crate) fn can_be_checked(&self, differences: &[Difference]) -> bool {
         !matches!(self, Ambiguity::Undelivered | Ambiguity::SecondRandomValue)
             && differences
@@ -72,7 +95,7 @@ impl Ambiguity {
     }
 }
 
-/// A trial, prepared for comparisons.
+/// A trial, prepared for comparisons with serial orders.
 pub(crate) struct Classifier<'c> {
     job: &'c Job,
     profile: &'c Profile,
@@ -83,26 +106,31 @@ pub(crate) struct Classifier<'c> {
     /// The number of instances that ran before the trial.
     earlier: usize,
     pub(crate) instances: Vec<TrialInstance>,
+    /// The trial's final data, normalised.
     data: Rows,
     /// The fingerprints of the writes of the instances that have done all their work, once for each instance.
     writes: Vec<String>,
 }
 
-/// A trial beside one serial order.
+/// The comparison of a trial with one serial order.
 pub(crate) struct Comparison {
     order: Order,
-    left_out: Participation,
+    /// The highest participation among the trial's instances that the order omits.
+    omitted: Participation,
     differences: Vec<Difference>,
+    /// The rule that explains all the differences, if there is one.
     benign_rule: Option<Rule>,
+    /// Whether the data is equal, or differs only in a way that is certainly harmless.
     pub(crate) is_equal: bool,
-    /// Whether fewer instances make some write in that order than have made it in the trial.
-    is_short: bool,
-    /// The number of its instances that succeed.
+    /// Whether some write is made by fewer instances in the order than in the trial.
+    lacks_writes: bool,
+    /// The number of the order's instances that succeed.
     successes: usize,
 }
 
 impl Comparison {
-    /// Returns the verdict on its differences alone.
+    /// Returns the verdict on its differences alone: inconclusive if a rule explains them, and otherwise a
+    /// violation.
     fn verdict(&self) -> Verdict {
         match self.benign_rule {
             Some(rule) => Verdict::Inconclusive(Ambiguity::PossiblyBenign(rule), self.differences.clone()),
@@ -112,6 +140,7 @@ impl Comparison {
 }
 
 impl<'c> Classifier<'c> {
+    /// Prepares a trial that was preceded by `earlier` runs.
     pub(crate) fn new(job: &'c Job, profile: &'c Profile, trial: &'c Trial, earlier: usize) -> Self {
         let Trial { record, notes } = trial;
         let clock_advance = profile.normaliser.with_real_time(
@@ -124,6 +153,7 @@ impl<'c> Classifier<'c> {
             record.has_succeeded(index),
             profile,
         ) {
+            // With `--allow skipped-work`, an instance whose write had no effect may be omitted.
             Participation::Indeterminate if job.allows_skipped_work => {
                 TrialInstance { program, participation: Participation::Optional }
             }
@@ -143,36 +173,44 @@ impl<'c> Classifier<'c> {
             writes: Vec::new(),
         };
         Classifier {
-            writes: classifier.workers().flat_map(|it| writes(&record.of(it), profile)).collect(),
+            writes: classifier
+                .finished_instances()
+                .flat_map(|instance| writes(&record.of(instance), profile))
+                .collect(),
             ..classifier
         }
     }
 
     /// Returns the instances that have done all their work.
-    fn workers(&self) -> impl Iterator<Item = usize> {
-        (0..self.instances.len()).filter(|it| self.instances[*it].participation == Participation::Required)
+    fn finished_instances(&self) -> impl Iterator<Item = usize> {
+        (0..self.instances.len())
+            .filter(|instance| self.instances[*instance].participation == Participation::Required)
     }
 
     /// Returns the number of instances with at least this participation that have reported success.
     fn successes(&self, least: Participation) -> usize {
         (0..self.instances.len())
-            .filter(|it| self.instances[*it].participation >= least && self.record.has_succeeded(*it))
+            .filter(|instance| {
+                self.instances[*instance].participation >= least && self.record.has_succeeded(*instance)
+            })
             .count()
     }
 
-    fn view(&self, serial: &SerialRun) -> Rows {
+    /// Returns the data of a serial run, normalised in the same way as the trial's.
+    fn data_of(&self, serial: &SerialRun) -> Rows {
         self.profile.normaliser.normalise(&serial.state, &self.clock_advance)
     }
 
-    /// Returns the instances of an order that stand for those of the trial.
+    /// Returns the serial run of each instance of an order, except those that ran before the trial.
     fn turns<'s>(&self, order: &Order, serial_runs: &'s SerialRuns) -> Vec<&'s SerialRun> {
-        (self.earlier..order.programs.len()).map(|it| &serial_runs[&order.prefix(it + 1)]).collect()
+        (self.earlier..order.programs.len()).map(|index| &serial_runs[&order.prefix(index + 1)]).collect()
     }
 
+    /// Compares the trial with one order, which must be in `serial_runs`.
     pub(crate) fn compare(
         &self,
         order: Order,
-        left_out: Participation,
+        omitted: Participation,
         serial_runs: &SerialRuns,
     ) -> Comparison {
         let (profile, state) = (self.profile, &serial_runs[&order].state);
@@ -180,15 +218,21 @@ impl<'c> Classifier<'c> {
         let differences = with_direction(differences(&self.data, &expected), profile);
         let is_equal = differences.is_empty()
             || profile.normaliser.differ_by_rounding([&self.record.state, state], &self.clock_advance);
+
+        // Cross off one of the trial's writes for each write of the order.
         let turns = self.turns(&order, serial_runs);
         let mut unmatched = self.writes.clone();
-        for fingerprint in turns.iter().flat_map(|it| writes(&Vec::from_iter(&it.exchanges), profile)) {
-            if let Some(index) = unmatched.iter().position(|it| *it == fingerprint) {
-                unmatched.swap_remove(index);
+        for turn in &turns {
+            let exchanges: Vec<_> = turn.exchanges.iter().collect();
+            for fingerprint in writes(&exchanges, profile) {
+                if let Some(index) = unmatched.iter().position(|write| *write == fingerprint) {
+                    unmatched.swap_remove(index);
+                }
             }
         }
-        let (is_short, successes) =
-            (!unmatched.is_empty(), turns.iter().filter(|it| it.has_succeeded()).count());
+        let lacks_writes = !unmatched.is_empty();
+        let successes = turns.iter().filter(|turn| turn.has_succeeded()).count();
+
         let mismatch = Mismatch {
             trial: self.trial,
             profile,
@@ -196,81 +240,119 @@ impl<'c> Classifier<'c> {
             actual: &self.data,
             expected: &expected,
             differences: &differences,
-            left_out: self.instances.len() - turns.len(),
-            unfinished: self.instances.len() - self.workers().count(),
-            is_short: is_short && WorkSplit::of(self.record, &turns, profile) == WorkSplit::Repeated,
+            omitted_instances: self.instances.len() - turns.len(),
+            unfinished_instances: self.instances.len() - self.finished_instances().count(),
+            // Two instances that divide a batch also make a write that only one makes in the order.
+            repeats_work: lacks_writes && WorkSplit::of(self.record, &turns, profile) == WorkSplit::Repeated,
         };
-        // Data that the user has named is no log.
-        let benign_rule = (!is_equal)
-            .then(|| mismatch.benign_rule())
-            .flatten()
+        // The user has said that data named with `--only` matters, so a rule that only guesses does not
+        // apply.
+        let benign_rule = if is_equal { None } else { mismatch.benign_rule() }
             .filter(|rule| rule.is_certain() || self.job.selected.is_empty());
         let is_equal = is_equal || benign_rule.is_some_and(Rule::is_certain);
-        Comparison { order, left_out, differences, benign_rule, is_equal, is_short, successes }
+        Comparison { order, omitted, differences, benign_rule, is_equal, lacks_writes, successes }
     }
 
-    /// Returns the verdict if an order explains the trial in full.
-    pub(crate) fn pass(&self, it: &Comparison) -> Option<Verdict> {
-        let is_alike =
-            it.is_equal && !it.is_short && it.successes >= self.successes(Participation::Indeterminate);
-        let has_skip = it.order.programs.len() < self.earlier + self.successes(Participation::Optional);
-        (is_alike && it.left_out == Participation::Optional).then(|| {
-            Verdict::Serializable(it.benign_rule.map(Caveat::Benign).or(has_skip.then_some(Caveat::Skip)))
+    /// Returns a passing verdict if an order agrees with the trial in data, writes and successes, and omits
+    /// only optional instances. Otherwise returns `None`.
+    pub(crate) fn pass(&self, comparison: &Comparison) -> Option<Verdict> {
+        let agrees = comparison.is_equal
+            && !comparison.lacks_writes
+            && comparison.successes >= self.successes(Participation::Indeterminate);
+        let omits_success =
+            comparison.order.programs.len() < self.earlier + self.successes(Participation::Optional);
+        (agrees && comparison.omitted == Participation::Optional).then(|| {
+            Verdict::Serializable(
+                comparison.benign_rule.map(Caveat::Benign).or(omits_success.then_some(Caveat::Skip)),
+            )
         })
     }
 
     /// Decides a trial that no order explains in full.
+    ///
+    /// The first case that applies decides. Cases 1 to 3 have found the trial's exact data in a serial run,
+    /// which is stronger evidence than any difference from another one. Case 4 is certain, so it precedes the
+    /// guesses of case 5.
     pub(crate) fn classify(&self, comparisons: &[Comparison], serial_runs: &SerialRuns) -> Verdict {
-        let admissible =
-            Vec::from_iter(comparisons.iter().filter(|it| it.left_out == Participation::Optional));
-        if let Some(equal) = admissible.iter().filter(|it| it.is_equal).max_by_key(|it| it.successes) {
+        let admissible: Vec<_> =
+            comparisons.iter().filter(|comparison| comparison.omitted == Participation::Optional).collect();
+        // 1. The data is right, so the trial has too many writes or successes. The order with the most
+        //    successes gives the job the benefit of the doubt.
+        let with_equal_data = admissible.iter().filter(|comparison| comparison.is_equal);
+        if let Some(equal) = with_equal_data.max_by_key(|comparison| comparison.successes) {
             return self.classify_equal(equal, &admissible, serial_runs);
         }
         let has_error = self.has_failed_on_error();
-        // A reader expects the result of the program that finished first to stand.
-        let ends = self.record.instances.iter().filter_map(|instance| {
-            instance
-                .ending
-                .as_ref()
-                .filter(|(ending, _)| ending.is_success())
-                .map(|(_, time)| (time, instance.program))
-        });
-        let winner = ends.min().map_or(0, |(_, program)| program);
-        let closest = admissible.iter().min_by_key(|it| {
-            (
-                it.is_short,
-                it.order.programs.get(self.earlier).is_some_and(|first| *first != winner),
-                it.differences.len(),
-                has_error.then_some(it.successes),
-            )
-        });
-        let differences = closest.map(|it| it.differences.clone()).unwrap_or_default();
-        if comparisons.iter().any(|it| it.is_equal) {
+        let closest = self.closest(&admissible, has_error);
+        let differences = closest.map(|comparison| comparison.differences.clone()).unwrap_or_default();
+        if comparisons.iter().any(|comparison| comparison.is_equal) {
+            // 2. The data is right only without an instance that reported success. Its `UPDATE` matched no
+            //    row, for example, and the audit cannot see whether that skip is deliberate
+            //    (`checked_debit`).
             Verdict::Inconclusive(Ambiguity::SkippedWork, differences)
-        } else if admissible.iter().any(|it| self.leaves_work_pending(&it.order, serial_runs)) {
-            self.repetition(differences)
+        } else if admissible.iter().any(|comparison| self.leaves_work_pending(&comparison.order, serial_runs))
+        {
+            // 3. Both instances took the same item. The next one is not lost, but left for a later run
+            //    (`batch`).
+            self.repeated_work(differences)
         } else if let Some(unrefused) = self.surplus_successes(&admissible, serial_runs) {
+            // 4. More instances did the work than any order allows, whatever else differs (`redeem_code`).
+            //    Only a doubled effect is reported before that.
             let (doubled, rest) =
                 differences.into_iter().partition(|difference| difference.harm == Harm::Doubled);
             Verdict::Violation([doubled, unrefused, rest].concat())
         } else if let Some(benign) = comparisons.iter().find(|comparison| comparison.benign_rule.is_some()) {
+            // 5. A rule has a harmless reason for the differences from some order (`cache_metrics`).
             benign.verdict()
         } else {
-            let debris = |it: Difference| {
-                if has_error && !it.is_count { Difference { harm: Harm::Different, ..it } } else { it }
+            // 6. Nothing excuses the differences. After a server's error, a wrong value is a leftover of the
+            //    failed instance, so it is not called a lost or doubled update (`add_child`).
+            let relabel = |difference: Difference| {
+                if has_error && !difference.is_count {
+                    Difference { harm: Harm::Different, ..difference }
+                } else {
+                    difference
+                }
             };
-            Verdict::Violation(differences.into_iter().map(debris).collect())
+            Verdict::Violation(differences.into_iter().map(relabel).collect())
         }
     }
 
-    /// The server has refused the work of an instance that it failed, so that work is not what is missing.
-    /// For example, a count is too high because the loser of a unique key had already increased it.
+    /// Returns the order whose differences the report shows.
+    fn closest<'o>(&self, admissible: &[&'o Comparison], has_error: bool) -> Option<&'o Comparison> {
+        let successful_ends = self.record.instances.iter().filter_map(|instance| {
+            let (ending, time) = instance.ending.as_ref()?;
+            ending.is_success().then_some((time, instance.program))
+        });
+        let first_to_succeed = successful_ends.min().map_or(0, |(_, program)| program);
+        admissible.iter().copied().min_by_key(|comparison| {
+            let first_program = comparison.order.programs.get(self.earlier);
+            (
+                // An order without one of the trial's writes would show that write as the damage.
+                comparison.lacks_writes,
+                // A reader expects the result of the program that finished first to stand.
+                first_program.is_some_and(|first| *first != first_to_succeed),
+                comparison.differences.len(),
+                // Work that the server has refused is not expected.
+                has_error.then_some(comparison.successes),
+            )
+        })
+    }
+
+    /// Returns `true` if an instance got an error from a server, and did not succeed.
+    ///
+    /// Its work was refused, so that work is not what is missing. For example, a count is too high because
+    /// the loser of a unique key had already increased it.
     fn has_failed_on_error(&self) -> bool {
         self.record.exchanges.iter().any(|sent| sent.is_error() && !self.record.has_succeeded(sent.instance))
     }
 
-    /// States that more instances have done the same work with success than succeed in any order, if they have.
-    /// For example, both accept a one-time code, which matters more than the refusal that is then not counted.
+    /// Returns a difference in the number of successes, if more instances have done all their work with
+    /// success than succeed in any order. For example, both accept a one-time code, which matters more than
+    /// the missing count of the refusal.
+    ///
+    /// Returns `None` if there is no such surplus, or if it could be right: instances that divide a batch
+    /// both succeed, and a repeated call may be idempotent.
     fn surplus_successes(&self, orders: &[&Comparison], serial_runs: &SerialRuns) -> Option<Vec<Difference>> {
         let best =
             orders.iter().max_by_key(|comparison| (comparison.successes, comparison.order.programs.len()))?;
@@ -281,64 +363,73 @@ impl<'c> Classifier<'c> {
             .then(|| self.unrefused(Participation::Required, best, serial_runs))
     }
 
+    /// Returns `true` if an instance has made an HTTP call with an effect.
     fn has_called(&self) -> bool {
         self.record.exchanges.iter().any(|sent| sent.server == Server::Http && self.profile.has_written(sent))
     }
 
-    /// Decides a trial whose data equals only that of an order in which an instance does less, or is refused.
+    /// Decides a trial whose data equals only that of an order in which an instance writes less, or is
+    /// refused.
+    ///
+    /// The cases that can be violations come first, then those that are inconclusive. If none applies, the
+    /// extra writes were idempotent, as when both instances fill a cache.
     fn classify_equal(
         &self,
         equal: &Comparison,
         others: &[&Comparison],
         serial_runs: &SerialRuns,
     ) -> Verdict {
+        // The match is a coincidence if skipped time gave the second instance work of its own (`unreleased`).
         if let Some(due) = due_again(equal, others) {
             return due.verdict();
         }
+        // A serial run refuses an instance that succeeded here (`double_spend`).
         if equal.successes < self.successes(Participation::Indeterminate) {
             return self.classify_unrefused(equal, others, serial_runs);
         }
-        let random_values = |state| self.profile.normaliser.count_random_values(state, &self.clock_advance);
-        match replaced_rival(equal, others, self.earlier) {
-            Some(it) if !self.job.allows_skipped_work => {
-                Verdict::Inconclusive(Ambiguity::SkippedWork, it.differences.clone())
-            }
-            _ if self.record.state.keeps_undelivered() && !self.job.allows_repeated_work => {
-                Verdict::Inconclusive(Ambiguity::Undelivered, Vec::new())
-            }
-            _ if random_values(&self.record.state) > random_values(&serial_runs[&equal.order].state)
-                && !self.job.allows_repeated_work =>
-            {
-                Verdict::Inconclusive(Ambiguity::SecondRandomValue, Vec::new())
-            }
-            _ => {
-                let work_split =
-                    WorkSplit::of(self.record, &self.turns(&equal.order, serial_runs), self.profile);
-                Verdict::Serializable(
-                    equal
-                        .benign_rule
-                        .map(Caveat::Benign)
-                        .or((work_split == WorkSplit::Repeated).then_some(Caveat::Repeat)),
-                )
-            }
+        // Two different programs wrote, and one write replaced the other. The last write may be meant to win.
+        if let Some(reversed) = replaced_rival(equal, others, self.earlier)
+            && !self.job.allows_skipped_work
+        {
+            return Verdict::Inconclusive(Ambiguity::SkippedWork, reversed.differences.clone());
         }
+        // Masks make all random values look equal, so the next two cases look at the unmasked ones. The
+        // endpoint got one secret, and the job stored another (`mailed_secret`).
+        if self.record.state.keeps_undelivered() && !self.job.allows_repeated_work {
+            return Verdict::Inconclusive(Ambiguity::Undelivered, Vec::new());
+        }
+        // Each instance used a secret of its own, where serial runs share one (`own_secret`).
+        let random_values = |state| self.profile.normaliser.count_random_values(state, &self.clock_advance);
+        if random_values(&self.record.state) > random_values(&serial_runs[&equal.order].state)
+            && !self.job.allows_repeated_work
+        {
+            return Verdict::Inconclusive(Ambiguity::SecondRandomValue, Vec::new());
+        }
+        let work_split = WorkSplit::of(self.record, &self.turns(&equal.order, serial_runs), self.profile);
+        let repeat = (work_split == WorkSplit::Repeated).then_some(Caveat::Repeat);
+        Verdict::Serializable(equal.benign_rule.map(Caveat::Benign).or(repeat))
     }
 
-    /// Decides a trial in which more instances succeed than in any order with the same data. That is a failure only if
-    /// each did all the work, as when both spend one balance. Two instances that divide a batch rightly both succeed.
+    /// Decides a trial in which more instances succeed than in any order with the same data.
+    ///
+    /// That is a violation only if each did all the work, as when both spend one balance. Two instances that
+    /// divide a batch rightly both succeed.
     fn classify_unrefused(
         &self,
         equal: &Comparison,
         others: &[&Comparison],
         serial_runs: &SerialRuns,
     ) -> Verdict {
-        // An instance that is refused can write too, so the order with the most instances has all the writes.
-        let longest = others.iter().filter(|it| it.is_equal).max_by_key(|it| it.order.programs.len());
+        // An instance that is refused can write too (`saved_refusal`), so only the order with the most
+        // instances has all the writes.
+        let with_equal_data = others.iter().filter(|other| other.is_equal);
+        let longest = with_equal_data.max_by_key(|other| other.order.programs.len());
         let work_split = WorkSplit::of(
             self.record,
             &self.turns(&longest.unwrap_or(&equal).order, serial_runs),
             self.profile,
         );
+        // Whether there are too many successes even among the instances that made all their writes.
         let has_done_all = equal.successes < self.successes(Participation::Required);
         let differences = self.unrefused(
             if has_done_all { Participation::Required } else { Participation::Indeterminate },
@@ -346,75 +437,99 @@ impl<'c> Classifier<'c> {
             serial_runs,
         );
         match (work_split, has_done_all) {
+            // The extra success is that of an instance with only some of its writes, and a write was
+            // repeated.
             (WorkSplit::Repeated, false) if !self.job.allows_repeated_work => {
                 Verdict::Inconclusive(Ambiguity::RepeatedWork, differences)
             }
+            // That instance's write had no effect, which it may have noticed and accepted (`reused_code`).
             (_, false) => Verdict::Inconclusive(Ambiguity::SkippedWork, differences),
+            // Each got only some of the items, and one may not have noticed that (`partial_booking`). This
+            // precedes the next case, which would pass it.
             (WorkSplit::Contested, _) if !self.job.allows_skipped_work => {
                 Verdict::Inconclusive(Ambiguity::SkippedWork, differences)
             }
+            // Two instances of one job shared a queue that the second serial run finds empty
+            // (`shared_queue`).
             (WorkSplit::Divided | WorkSplit::Contested, _) if !self.job.has_rival() => {
                 Verdict::Serializable(None)
             }
-            // The calls count once, so they are idempotent. The rest of the work may be too.
-            _ if self.has_called() => self.repetition(differences),
+            // The data is equal, so the endpoint counted the calls once: they are idempotent. The rest of the
+            // work may be too (`keyed_call`).
+            _ if self.has_called() => self.repeated_work(differences),
+            // Both did all the work, which a serial run allows only one to do (`double_spend`).
             _ => Verdict::Violation(differences),
         }
     }
 
-    fn repetition(&self, differences: Vec<Difference>) -> Verdict {
+    /// Returns the verdict on work that was done twice and left the data of once. Only the user knows whether
+    /// that work is idempotent.
+    fn repeated_work(&self, differences: Vec<Difference>) -> Verdict {
         match self.job.allows_repeated_work {
             true => Verdict::Serializable(Some(Caveat::Repeat)),
             false => Verdict::Inconclusive(Ambiguity::RepeatedWork, differences),
         }
     }
 
-    /// Returns `true` if the data is that of the start of an order, whose later instances only take other rows from
-    /// the prepared data. A lost update differs from that, because each run changes the same row.
-    /// For example, both instances mark the first of two tasks as done, and the second is left for the next run.
+    /// Returns `true` if the trial's data is that of a prefix of an order, and the rest of that order only
+    /// changes other rows of the prepared data.
+    ///
+    /// For example, both instances mark the first of two tasks as done, and the second is left for the next
+    /// run. A lost update also leaves the data of a prefix, but there the rest of the order changes the same
+    /// row again.
     fn leaves_work_pending(&self, order: &Order, serial_runs: &SerialRuns) -> bool {
-        let is_start = |length| self.view(&serial_runs[&order.prefix(length)]) == self.data;
-        let rest = self.view(&serial_runs[order]).minus(&self.data);
+        let equals_prefix = |length| self.data_of(&serial_runs[&order.prefix(length)]) == self.data;
+        let pending = self.data_of(&serial_runs[order]).minus(&self.data);
         !self.job.has_rival()
-            && self.workers().count() > 1
-            && (self.earlier + 1..order.programs.len()).any(is_start)
-            && rest.removed().next().is_some()
-            && rest.removed().all(|row| !self.data.counts.contains_key(row))
+            && self.finished_instances().count() > 1
+            && (self.earlier + 1..order.programs.len()).any(equals_prefix)
+            && pending.removed().next().is_some()
+            && pending.removed().all(|row| !self.data.counts.contains_key(row))
     }
 
-    /// States that more instances have succeeded than do in a serial order, at the first data that they change.
+    /// Returns at most one difference, which says that more instances have succeeded than do in a serial
+    /// order.
+    ///
+    /// Only instances with at least the participation `least` count. A difference needs a place, so this one
+    /// names the first data that the trial has changed.
     fn unrefused(
         &self,
         least: Participation,
         equal: &Comparison,
         serial_runs: &SerialRuns,
     ) -> Vec<Difference> {
-        let before = self.view(&serial_runs[&equal.order.prefix(self.earlier)]);
-        let counted = |it: Difference| Difference {
+        let before = self.data_of(&serial_runs[&equal.order.prefix(self.earlier)]);
+        let counted = |difference: Difference| Difference {
             is_count: true,
             actual: self.successes(least).to_string(),
             expected: equal.successes.to_string(),
             harm: Harm::Unrefused,
-            ..it
+            ..difference
         };
         differences(&self.data, &before).into_iter().take(1).map(counted).collect()
     }
 }
 
-/// Returns an order in which the passing of time gives both instances work. If both wrote, the work of one is missing.
-/// For example, a fee is due again once its marker has expired, but the late holder overwrites the second one.
+/// Returns an order with other data in which the passing of time gives both instances work, if both have
+/// written in the trial although only one does in `equal`. The work of one is then missing.
+///
+/// For example, a fee is due again once its marker has expired, but the late holder overwrites the second
+/// fee. Among several such orders, one with a harmless explanation is preferred, and then the closest.
 fn due_again<'c>(equal: &Comparison, others: &[&'c Comparison]) -> Option<&'c Comparison> {
     let after_clock_advance = others
         .iter()
         .copied()
-        .filter(|other| !other.is_short && !other.is_equal && other.order.clock_advance.is_some());
+        .filter(|other| !other.lacks_writes && !other.is_equal && other.order.clock_advance.is_some());
     after_clock_advance
         .min_by_key(|other| (other.benign_rule.is_none(), other.differences.len()))
-        .filter(|_| equal.is_short)
+        .filter(|_| equal.lacks_writes)
 }
 
-/// Returns the reverse order, if the first of two rivals wins in each. If both wrote, one write has been replaced.
-/// For example, two users book one seat, and both are told that they have it.
+/// Returns the reverse of the order `equal`, if it has other data and also lacks one of the trial's writes.
+///
+/// Whichever of two rivals goes first then wins, and the other writes nothing. Both have written in the
+/// trial, so one write has been replaced. For example, two users book one seat, and both are told that they
+/// have it.
 fn replaced_rival<'c>(
     equal: &Comparison,
     others: &[&'c Comparison],
@@ -422,20 +537,25 @@ fn replaced_rival<'c>(
 ) -> Option<&'c Comparison> {
     let mut swapped = Order::of(&equal.order.programs);
     swapped.programs[earlier..].reverse();
-    others.iter().copied().find(|other| other.order == swapped && !other.is_equal && other.is_short)
+    others.iter().copied().find(|other| other.order == swapped && !other.is_equal && other.lacks_writes)
 }
 
-/// Tells a lost change of a number from a doubled one by the direction in which serial runs move it.
+/// Labels each wrong number as a lost or a doubled change, and sorts the differences by importance.
+///
+/// The label depends on the direction in which serial runs move the number. If each run subtracts 10, then
+/// 990 instead of 980 is a lost change, and 970 is a doubled one.
 fn with_direction(mut differences: Vec<Difference>, profile: &Profile) -> Vec<Difference> {
     for difference in &mut differences {
-        let steps = profile.steps.iter().filter(|((name, _), _)| *name == difference.name);
-        if let Some(((_, step), excess)) =
-            steps.max_by_key(|((_, row), _)| *row == difference.row).zip(excess(difference))
-        {
+        // The step of the same row is the best guide, but that of any row in the column will do.
+        let steps = profile.steps.iter().filter(|(number, _)| number.name == difference.name);
+        let step = steps.max_by_key(|(number, _)| number.row == difference.row).map(|(_, step)| step);
+        if let Some((step, excess)) = step.zip(excess(difference)) {
             difference.harm = if excess * step > 0.0 { Harm::Doubled } else { Harm::Lost };
         }
     }
     // A call cannot be taken back, so it matters most. A count that is one too high may only count attempts.
-    differences.sort_by_key(|it| (it.harm, it.storage != Storage::Http, excess(it) == Some(1.0)));
+    differences.sort_by_key(|difference| {
+        (difference.harm, difference.storage != Storage::Http, excess(difference) == Some(1.0))
+    });
     differences
 }

@@ -1,4 +1,9 @@
 //! Tells instances that have divided a batch between them from instances that have both done the same work.
+//!
+//! In both cases, two instances succeed and write where a second serial run would find nothing to do. The
+//! number of effective writes shows the difference. With three tasks, a serial run makes three. Two workers
+//! that make 2 + 1 have divided the batch, while 3 + 1 means that one task was done twice. `verdict` uses
+//! this to decide whether an extra success is a violation.
 
 use std::collections::BTreeMap;
 
@@ -10,37 +15,49 @@ use crate::job::record::serial::SerialRun;
 /// The way in which a trial's instances have shared the writes of a serial run.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum WorkSplit {
-    /// Some write has taken effect more often.
+    /// Some write has taken effect more often than in the serial run.
     Repeated,
-    /// None has, and one instance has made as many as it does alone.
+    /// No write is repeated, and one instance has made as many as the busiest instance of the serial run.
     Undivided,
-    /// Each has made only some of them.
+    /// Each instance has made only some of the writes.
     Divided,
-    /// Each has made only some, and one had a write rejected that a successful serial run has not. It may have missed that.
+    /// Each has made only some, and one had a write rejected that is not rejected in a successful serial run.
+    /// It may have missed that its rival took an item.
     Contested,
 }
 
 impl WorkSplit {
+    /// Compares the writes of a trial with those of `turns`, the instances of a serial order.
     pub(crate) fn of(record: &Record, turns: &[&SerialRun], profile: &Profile) -> WorkSplit {
-        let (mut unmatched, mut usual_rejections, mut whole) = (BTreeMap::<_, i64>::new(), Vec::new(), 0);
+        // For each fingerprint, the effective writes of the serial order less those of the trial.
+        let mut balances = BTreeMap::<_, i64>::new();
+        // A successful run can have rejected writes too, as when a loop ends with an `UPDATE` that matches no
+        // row.
+        let mut usual_rejections = Vec::new();
+        let mut most_serial_writes = 0;
         for turn in turns {
-            let WriteAttempts { written, rejected } =
-                write_attempts(&Vec::from_iter(&turn.exchanges), profile);
-            written.iter().for_each(|it| *unmatched.entry(&it.id.fingerprint).or_default() += 1);
-            usual_rejections
-                .extend(rejected.iter().filter(|_| turn.has_succeeded()).map(|it| &it.id.fingerprint));
-            whole = whole.max(written.len());
+            let exchanges: Vec<_> = turn.exchanges.iter().collect();
+            let WriteAttempts { written, rejected } = write_attempts(&exchanges, profile);
+            for write in &written {
+                *balances.entry(&write.id.fingerprint).or_default() += 1;
+            }
+            if turn.has_succeeded() {
+                usual_rejections.extend(rejected.iter().map(|write| &write.id.fingerprint));
+            }
+            most_serial_writes = most_serial_writes.max(written.len());
         }
-        let (mut largest, mut is_contested) = (0, false);
+        let (mut most_trial_writes, mut is_contested) = (0, false);
         for instance in 0..record.instances.len() {
             let WriteAttempts { written, rejected } = write_attempts(&record.of(instance), profile);
-            written.iter().for_each(|it| *unmatched.entry(&it.id.fingerprint).or_default() -= 1);
-            is_contested |= rejected.iter().any(|it| !usual_rejections.contains(&&it.id.fingerprint));
-            largest = largest.max(written.len());
+            for write in &written {
+                *balances.entry(&write.id.fingerprint).or_default() -= 1;
+            }
+            is_contested |= rejected.iter().any(|write| !usual_rejections.contains(&&write.id.fingerprint));
+            most_trial_writes = most_trial_writes.max(written.len());
         }
-        if unmatched.values().any(|it| *it < 0) {
+        if balances.values().any(|balance| *balance < 0) {
             WorkSplit::Repeated
-        } else if largest >= whole {
+        } else if most_trial_writes >= most_serial_writes {
             WorkSplit::Undivided
         } else if is_contested {
             WorkSplit::Contested

@@ -1,4 +1,29 @@
-//! Turns judged records into findings and sentences. Like the comparison, it starts no process.
+//! Turns the verdict on a trial into a finding that a user can act on.
+//!
+//! The search calls [`outcome_of`] with each verdict of the `comparison` stage. Like that stage, this one is
+//! a function of records and starts no process. The anomaly and the mistake that it names never change a
+//! verdict.
+//!
+//! # Example
+//!
+//! The comparison has found that `accounts.balance` is 990 instead of 980, after these requests:
+//!
+//! ```text
+//! A  SELECT balance FROM accounts WHERE id = 1         1000     [1]
+//! B  SELECT balance FROM accounts WHERE id = 1         1000
+//! B  UPDATE accounts SET balance = 990 WHERE id = 1             [2]
+//! A  UPDATE accounts SET balance = 990 WHERE id = 1             [3]
+//! ```
+//!
+//! 1. `access` parses each request into reads and writes. All four concern `accounts.balance` in row 1.
+//! 2. `cycle` finds that A's read missed B's write, and that A then overwrote it: a lost update. It is told
+//!    as "A read accounts.balance \[1\], B changed it \[2\], and A wrote a value computed from its old read
+//!    [3]."
+//! 3. `mistake` names the cause in the code. Here the job takes no lock.
+//! 4. `timeline` lists the steps of the run, with those numbers.
+//!
+//! `tally` then sums up the outcomes of a condition's schedules. `wording` explains an inconclusive trial,
+//! `untested` a condition without trials, and `coverage` what the audit has compared.
 
 pub(crate) mod access;
 pub(crate) mod coverage;
@@ -22,7 +47,8 @@ use super::comparison::verdict::{Ambiguity, Verdict};
 use super::record::{A, Fault, Participant, Record, Trial};
 use super::runner::Experiment;
 
-/// Explains a verdict.
+/// Returns the outcome of a trial, given its verdict. A failure has a full finding, and an inconclusive
+/// result has the reason and an uncertain finding.
 pub(crate) fn outcome_of(
     verdict: Verdict,
     trial: Trial,
@@ -34,20 +60,24 @@ pub(crate) fn outcome_of(
     let finding = |differences: Vec<Difference>| {
         let mistake = find_mistake(record, profile, schedule, expiry, &differences);
         let plain = plain_finding(record, profile, schedule, &differences);
-        let is_lost = plain.cycle.as_ref().is_some_and(|cycle| cycle.anomaly == Anomaly::LostUpdate);
+        // The cycle can show that an update was lost where the value alone does not, as with a text.
+        let is_lost_update = plain.cycle.as_ref().is_some_and(|cycle| cycle.anomaly == Anomaly::LostUpdate);
         let harm = plain.differences.first().map_or(Harm::Different, |first| {
-            if is_lost && first.is_stored() { Harm::Lost } else { first.harm }
+            if is_lost_update && first.is_stored() { Harm::Lost } else { first.harm }
         });
         Finding { harm, mistake, is_certain: true, ..plain }
     };
     let failed = |finding: Finding| Outcome::Failed(Box::new(finding));
     match verdict {
+        // An instance that never gets the lock is a failure even if the data is right, so this comes first.
         _ if notes.is_stuck => {
             let cause = "The lock outlives its lease, because each of B's attempts to take it extends it.";
             let message = if experiment.has_waiter { cause } else { "" }.to_owned();
             failed(Finding { harm: Harm::Stuck, message, ..finding(Vec::new()) })
         }
         Verdict::Serializable(caveat) => Outcome::Passed(Box::new(trial), caveat),
+        // The schedule has no expiry, so it is not to blame for damage that an accidental one may have
+        // caused.
         _ if notes.has_overrun => Outcome::Inconclusive(
             "The data was wrong, but the run took so long that the lease may have expired.".to_owned(),
             None,
@@ -58,7 +88,10 @@ pub(crate) fn outcome_of(
             failed(Finding { harm: Harm::FailedCheck, message, ..finding(differences) })
         }
         Verdict::Inconclusive(ambiguity, differences) => {
-            let (reason, finding) = (explain_ambiguity(&ambiguity, &differences), finding(differences));
+            let reason = explain_ambiguity(&ambiguity, &differences);
+            let finding = finding(differences);
+            // The run may be correct, so it gets no mistake, except the one that is the very reason for the
+            // doubt.
             let mistake = finding.mistake.clone().filter(|mistake| {
                 *mistake == Mistake::IgnoredRowCount && ambiguity == Ambiguity::SkippedWork
             });
@@ -73,7 +106,7 @@ pub(crate) fn as_uncertain(mut finding: Finding, mistake: Option<Mistake>) -> Fi
     Finding { mistake, cycle: None, is_certain: false, ..finding }
 }
 
-/// States a crash in the server's own words, or else in the job's.
+/// Returns the finding for a crash. It quotes the server's error, or else the job's own output or response.
 pub(crate) fn explain_crash(
     crash: &Crash<'_>,
     record: &Record,
@@ -81,13 +114,11 @@ pub(crate) fn explain_crash(
     schedule: Schedule,
 ) -> Finding {
     let Participant { ending, output, refusal, .. } = &record.instances[crash.instance];
-    let (actor, ending) = (
-        if crash.instance == A { "A" } else { "B" },
-        String::from_iter(ending.iter().map(|(ending, _)| ending.describe())),
-    );
+    let actor = if crash.instance == A { "A" } else { "B" };
+    let ending = ending.as_ref().map(|(ending, _)| ending.describe()).unwrap_or_default();
     // Most runtimes print a stack or a version after the error itself.
-    let own_words = output.iter().rfind(|line| line.contains("Error: ")).or(output.last());
-    let message = match (crash.error, own_words) {
+    let error_line = output.iter().rfind(|line| line.contains("Error: ")).or(output.last());
+    let message = match (crash.error, error_line) {
         (Some(request), _) => format!("{actor} {ending} after the server reports \"{}\".", request.response),
         (None, Some(line)) => format!("{actor} {ending} after it prints \"{}\".", line.trim()),
         (None, None) => refusal
@@ -97,6 +128,8 @@ pub(crate) fn explain_crash(
     Finding { message, ..plain_finding(record, profile, schedule, &[]) }
 }
 
+/// Returns a finding with the cycle, the ranked differences and the timeline. The caller fills in the harm,
+/// the message, the mistake and the certainty.
 fn plain_finding(
     record: &Record,
     profile: &Profile,
@@ -104,7 +137,7 @@ fn plain_finding(
     differences: &[Difference],
 ) -> Finding {
     let history = History::of(record, profile, differences);
-    // After a crash, the instances run one after the other.
+    // After a kill or a lost response, the instances run one after the other, so there is no race to tell.
     let race = history.race().filter(|_| !schedule.condition.is_caution());
     let differences = history.ranked_differences(race);
     let (cycle, steps) = race.map(|race| history.describe(race)).unzip();

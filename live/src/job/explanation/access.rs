@@ -1,4 +1,15 @@
-//! What each request reads and writes, as far as its text shows.
+//! Derives the data that a request reads and writes, as far as its text shows.
+//!
+//! `cycle` uses this to find conflicting requests, and `fix` to derive locks and constraints. For example:
+//!
+//! ```text
+//! SELECT balance FROM accounts WHERE id = 1    Read    accounts, where id = 1
+//! UPDATE accounts SET balance = 990            Change  accounts, overwriting balance
+//! INCR visits                                  Change  visits, overwriting nothing
+//! POST /charges                                Insert  POST /charges
+//! ```
+//!
+//! Where the text leaves the rows or columns open, the access is taken to concern all of them.
 
 mod sql;
 
@@ -12,6 +23,7 @@ use crate::wire::Access;
 /// The name under which the definitions of all tables are read and written.
 const CATALOGUE: &str = "the catalogue";
 
+/// The kind of an access.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) enum Verb {
     #[default]
@@ -27,13 +39,15 @@ pub(crate) enum Verb {
 pub(crate) enum Term {
     /// A column, or a function of one, has a given value.
     Equal(String),
-    /// A column is below a given value, or above it. The flag says whether it may also be equal.
+    /// A column is below a given value. The flag says whether it may also be equal.
     Below(String, bool),
+    /// A column is above a given value. The flag says whether it may also be equal.
     Above(String, bool),
     /// A range overlaps a given one.
     Overlaps(String),
     /// A test that is the same in each call, such as `deleted_at IS NULL`.
     Filter(String),
+    /// Any other test, or a join.
     Other,
 }
 
@@ -53,6 +67,7 @@ pub(crate) struct DataAccess {
     pub(crate) overwritten: BTreeSet<String>,
     /// The values that all of its rows have.
     pub(crate) values: BTreeMap<String, String>,
+    /// The terms of its `WHERE` clause.
     pub(crate) terms: Vec<Term>,
     /// The aggregate functions of a read, each with the SQL of its argument.
     pub(crate) aggregates: BTreeMap<String, String>,
@@ -67,7 +82,8 @@ impl DataAccess {
         self.columns.as_ref().is_none_or(|columns| columns.contains(column))
     }
 
-    /// Returns `true` if the two may concern the same value.
+    /// Returns `true` if the two may concern the same value: they have the same place and a column in common,
+    /// and do not require different values of one column, such as `id = 1` and `id = 2`.
     pub(crate) fn may_overlap(&self, other: &DataAccess) -> bool {
         self.place == other.place
             && self
@@ -81,44 +97,56 @@ impl DataAccess {
     }
 }
 
-/// Returns nothing for SQL that cannot be parsed. Views, routines and triggers are not followed.
+/// Returns the accesses of one exchange. SQL that cannot be parsed has none, and views, routines and triggers
+/// are not followed.
 pub(crate) fn accesses_of(exchange: &Exchange, profile: &Profile) -> Vec<DataAccess> {
     let access = |verb, place: &str| DataAccess { verb, place: place.to_owned(), ..DataAccess::default() };
     match exchange.server {
+        // The catalogue counts as one record, so that "create the table if it is missing" can form a cycle.
         _ if exchange.is_ddl() => vec![access(Verb::Change, CATALOGUE)],
         _ if exchange.is_of_catalogue => {
-            Vec::from_iter(exchange.names.contains("select").then(|| access(Verb::Read, CATALOGUE)))
+            exchange.names.contains("select").then(|| access(Verb::Read, CATALOGUE)).into_iter().collect()
         }
         Server::Postgres | Server::Mysql => {
-            let of = |(statement, text): (usize, &String)| {
+            let accesses_in = |(statement, text): (usize, &String)| {
                 sql_accesses(text, exchange.server)
                     .into_iter()
                     .map(move |access| DataAccess { statement, ..access })
             };
-            exchange.statements.iter().enumerate().flat_map(of).collect()
+            exchange.statements.iter().enumerate().flat_map(accesses_in).collect()
         }
         Server::Redis => {
             let may_write = profile.writes.contains(exchange) || exchange.access == Access::Store;
+            // `shown` has the commands that a script has run, as in `script [GET a; SET a 1]`.
             let commands = exchange
                 .shown
                 .split("; ")
                 .map(|command| command.trim_start_matches("script [").trim_end_matches(']'));
             commands.flat_map(|command| key_accesses(command, may_write)).collect()
         }
-        _ => vec![access(Verb::Insert, &Vec::from_iter(exchange.text.split(' ').take(2)).join(" "))],
+        _ => {
+            let method_and_path: Vec<_> = exchange.text.split(' ').take(2).collect();
+            vec![access(Verb::Insert, &method_and_path.join(" "))]
+        }
     }
 }
 
+/// Returns the accesses of one Redis command. Unless its exchange `may_write`, any command but a publication
+/// counts as a read.
 fn key_accesses(command: &str, may_write: bool) -> Vec<DataAccess> {
     let mut words = command.split(' ');
     let name = words.next().unwrap_or_default().to_uppercase();
     let verb = match name.as_str() {
+        // These neither return nor change a value.
         "WATCH" | "EXPIRE" | "PEXPIRE" => return Vec::new(),
         "PUBLISH" | "SPUBLISH" => Verb::Insert,
         _ if !may_write || crate::wire::redis::READS.contains(&name.as_str()) => Verb::Read,
         _ => Verb::Change,
     };
-    let overwritten = BTreeSet::from_iter((name.contains("SET") || name == "ZADD").then(String::new));
+    // `SET`, `HSET` and `ZADD` replace a value, while commands such as `INCR` and `RPUSH` build on it.
+    let overwrites = name.contains("SET") || name == "ZADD";
+    let overwritten: BTreeSet<_> = overwrites.then(String::new).into_iter().collect();
+    // All the arguments of these three are keys. Of other commands, only the first is taken.
     let keys = words.take(if ["MGET", "DEL", "EXISTS"].contains(&name.as_str()) { usize::MAX } else { 1 });
     keys.map(|key| DataAccess {
         verb,

@@ -1,4 +1,8 @@
-//! States what an audit has compared, masked and left out.
+//! Records in an audit what it has compared, masked and left out, so that the user can see how far a pass
+//! reaches.
+//!
+//! The search calls this once, with the final profile. It also adds notes on anything in the set-up that
+//! could make a pass misleading, such as an `--ignore` that matches nothing.
 
 use std::collections::BTreeSet;
 
@@ -11,15 +15,17 @@ use crate::job::comparison::profile::Profile;
 use crate::job::record::Ending;
 use crate::job::record::serial::SerialRuns;
 
+/// Fills in the trace, the lists of compared, excluded and masked data, and the notes of an audit.
 pub(crate) fn describe_coverage(audit: &mut JobAudit, profile: &Profile, serial_runs: &SerialRuns) {
     let JobAudit { job, results, trace, compared, excluded, masked, notes, variety, .. } = audit;
     let normaliser = &profile.normaliser;
     *trace = solo_timeline(&profile.traces[0].exchanges, profile);
-    compared.extend(BTreeSet::from_iter(profile.touched.iter().map(|(place, _)| place.clone())));
+    compared.extend(profile.touched.iter().map(|(place, _)| place.clone()).collect::<BTreeSet<_>>());
     masked.extend(normaliser.noise.names());
     let (ignored, unused): (Vec<_>, Vec<_>) =
         job.ignored.iter().cloned().partition(|name| normaliser.selection.has_matched(name));
-    // A key that skipped time outlasts is compared in every other run.
+    // A key that was left out only of the runs with skipped time was compared in all others, so it is not
+    // listed.
     excluded.extend(
         normaliser.excluded.take().into_iter().chain(ignored).filter(|name| !compared.contains(name)),
     );
@@ -30,9 +36,13 @@ pub(crate) fn describe_coverage(audit: &mut JobAudit, profile: &Profile, serial_
         notes.push("The job never exits, so each run ended once the data had stopped changing.".to_owned());
     }
     notes.extend(unused.iter().map(|name| format!("--ignore {name} matches nothing that the job changes.")));
-    let [first, second] =
-        [0, 1].map(|turn| writes(&Vec::from_iter(&profile.traces[turn].exchanges), profile));
-    if job.request.is_some() && !job.has_rival() && !first.is_subset(&second) {
+    // If a second, identical request makes fewer kinds of write, the service treats it as a duplicate. The
+    // audit has then not raced two distinct requests.
+    let [first_writes, second_writes] = [0, 1].map(|turn| {
+        let exchanges: Vec<_> = profile.traces[turn].exchanges.iter().collect();
+        writes(&exchanges, profile)
+    });
+    if job.request.is_some() && !job.has_rival() && !first_writes.is_subset(&second_writes) {
         *variety = Variety::Duplicate;
     }
     // A stale allowance would hide the return of a defect.

@@ -1,4 +1,9 @@
-//! Names the mistake that the requests of a failed run show. It never changes a verdict.
+//! Names the programming mistake that the requests of a failed run show.
+//!
+//! For example, if B's `SET lock:1 ... NX` is refused and B then sends its `UPDATE` anyway, the job ignores
+//! the refusal. Each [`Mistake`] has one such test, on the trial and on the trace of a lone instance. The
+//! report chooses its advice by the result. It never changes a verdict, so a test that lacks evidence names
+//! nothing.
 
 use fencepost_scenarios::internal::job::{Condition, Difference, Harm, Mistake, Schedule};
 use fencepost_scenarios::storage::Storage;
@@ -11,6 +16,8 @@ use crate::job::record::exchange::{Exchange, Server, commits};
 use crate::job::record::{A, B, Record};
 use crate::wire::Answer;
 
+/// Returns the mistake behind a trial's differences, or `None` if the requests show none. The condition
+/// decides which mistakes are possible.
 pub(crate) fn find_mistake(
     record: &Record,
     profile: &Profile,
@@ -20,10 +27,14 @@ pub(crate) fn find_mistake(
 ) -> Option<Mistake> {
     let trace = profile.trace(schedule);
     let evidence = Evidence { record, profile, trace, stop: schedule.stop };
-    let repeats_call = differences.iter().any(|it| it.storage == Storage::Http && it.harm == Harm::Doubled);
+    let repeats_call = differences
+        .iter()
+        .any(|difference| difference.storage == Storage::Http && difference.harm == Harm::Doubled);
     let unkeyed = repeats_call.then_some(Mistake::NoIdempotencyKey);
     match schedule.condition {
         Condition::Order | Condition::Wait => {
+            // No fault was injected, so the locking itself is wrong. The first match wins: what an instance
+            // was seen to do in the trial precedes what is only inferred from the shape of the job.
             (evidence.ignored_refusal().or_else(|| evidence.ignored_row_count(differences)))
                 .or_else(|| evidence.misplaced_release())
                 .or_else(|| evidence.mismatched_locks())
@@ -31,39 +42,46 @@ pub(crate) fn find_mistake(
                 .or_else(|| evidence.lacks_lock().then_some(Mistake::NoLock))
         }
         Condition::Expiry => {
+            // A job that ignores a rejected write already has a fence, and no fence stops a call. So the lack
+            // of a fence comes last.
             let unfenced =
                 || Some(Mistake::NoFence(expiry.filter(|_| evidence.has_late_write())?.name.clone()));
             evidence.ignored_row_count(differences).or(unkeyed).or_else(unfenced)
         }
+        // A write on the lock's own connection would have failed with it.
         Condition::Session => unkeyed.or_else(|| {
-            let lock = trace.locks().find(|it| it.is_of_session());
-            Some(Mistake::OtherConnection(lock.map_or("the row lock".to_owned(), |it| it.name.clone())))
+            let lock = trace.locks().find(|lock| lock.is_of_session());
+            Some(Mistake::OtherConnection(lock.map_or("the row lock".to_owned(), |lock| lock.name.clone())))
         }),
         Condition::Kill | Condition::LostResponse | Condition::Errors => unkeyed,
     }
 }
 
+/// A failed trial, and the knowledge of the job that is needed to read it.
 struct Evidence<'e> {
     record: &'e Record,
     profile: &'e Profile,
     /// The requests of A when it runs alone.
     trace: &'e Trace,
+    /// The index in that trace of the request before which A was paused.
     stop: Option<usize>,
 }
 
 /// Returns the key of a Redis lock, or else the statement that takes a lock.
 fn lock_of(acquire: &Exchange) -> String {
-    let key = acquire.text.split([' ', ';']).skip(1).find(|it| !["<script>", ""].contains(it));
+    let key = acquire.text.split([' ', ';']).skip(1).find(|word| !["<script>", ""].contains(word));
     key.filter(|_| acquire.server == Server::Redis).unwrap_or(&acquire.masked_text).to_owned()
 }
 
 impl Evidence<'_> {
+    /// Returns the name of the job's first lock, if it has one.
     fn lock_name(&self) -> Option<String> {
-        self.profile.traces.iter().flat_map(Trace::locks).next().map(|it| it.name.clone())
+        self.profile.traces.iter().flat_map(Trace::locks).next().map(|lock| lock.name.clone())
     }
 
+    /// Returns the first request with which an instance has got a lock.
     fn grant(&self, instance: usize) -> Option<&Exchange> {
-        self.record.of(instance).into_iter().find(|it| self.profile.acquires.has_succeeded(it))
+        self.record.of(instance).into_iter().find(|sent| self.profile.acquires.has_succeeded(sent))
     }
 
     /// Returns `true` if a write of A has taken effect after its pause.
@@ -78,21 +96,19 @@ impl Evidence<'_> {
             .any(|(sent, commit)| self.profile.has_written(sent) && is_late(commit))
     }
 
+    /// Detects an instance that has asked for a lock, has not got it, and has written anyway.
     fn ignored_refusal(&self) -> Option<Mistake> {
         let writes_unlocked = |instance| {
             let exchanges = self.record.of(instance);
-            let write = exchanges
+            let first_write = exchanges
                 .iter()
-                .position(|it| self.profile.has_written(it) && !self.profile.acquires.contains(it));
-            let mut earlier = exchanges[..write.unwrap_or(0)]
-                .iter()
-                .filter(|it| self.profile.acquires.contains(it))
-                .peekable();
-            earlier.peek().is_some() && !earlier.any(|it| self.profile.acquires.has_succeeded(it))
+                .position(|sent| self.profile.has_written(sent) && !self.profile.acquires.contains(sent));
+            self.profile.is_locked_out(&exchanges[..first_write.unwrap_or(0)])
         };
         self.lock_name().filter(|_| [A, B].into_iter().any(writes_unlocked)).map(Mistake::IgnoredRefusal)
     }
 
+    /// Detects an instance whose write has matched no row, and that has gone on as if it had matched one.
     fn ignored_row_count(&self, differences: &[Difference]) -> Option<Mistake> {
         // No rollback takes back a call or a message that came before the write.
         let can_roll_back = differences.iter().all(Difference::is_stored);
@@ -103,57 +119,63 @@ impl Evidence<'_> {
             let mut serial = working.flat_map(|trace| &trace.exchanges);
             serial.any(|own| own.id.fingerprint == sent.id.fingerprint && own.summary == sent.summary)
         };
+        let is_rejected = |sent: &Exchange| {
+            self.profile.writes.contains(sent)
+                && sent.summary.is_row_count
+                && sent.summary.answer == Answer::Nothing
+                && !is_routine(sent)
+        };
         let goes_on = |instance| {
             let exchanges = self.record.of(instance);
-            let committed = Vec::from_iter(committed(&exchanges));
-            let is_rejected = |it: &Exchange| {
-                self.profile.writes.contains(it)
-                    && it.summary.is_row_count
-                    && it.summary.answer == Answer::Nothing
-                    && !is_routine(it)
-            };
-            committed.iter().rposition(|it| is_rejected(it)).is_some_and(|index| {
-                let later = &committed[index + 1..];
-                // A job that reacts tries again, or takes another path than the one to which that write belongs.
-                let fingerprint = &committed[index].id.fingerprint;
-                let is_on_path = |it: &Exchange| {
-                    let mut paths = self
-                        .profile
-                        .write_sets
-                        .iter()
-                        .map(|write_set| &write_set.fingerprints)
-                        .filter(|it| it.contains(fingerprint));
-                    !self.profile.writes.contains(it) || paths.any(|path| path.contains(&it.id.fingerprint))
-                };
-                later
+            let committed: Vec<_> = committed(&exchanges).collect();
+            let Some(index) = committed.iter().rposition(|sent| is_rejected(sent)) else { return false };
+            let rejected = &committed[index].id.fingerprint;
+            let later = &committed[index + 1..];
+            // A job that reacts sends a request that no serial run has, tries again, or makes a write that
+            // belongs to another path than the rejected one.
+            let is_on_path = |sent: &Exchange| {
+                let mut paths = self
+                    .profile
+                    .write_sets
                     .iter()
-                    .all(|it| self.profile.knows(it) && it.id.fingerprint != *fingerprint && is_on_path(it))
-                    && (can_roll_back
-                        && self.record.has_succeeded(instance)
-                        && !self.guards_write(fingerprint)
-                        || later.iter().any(|it| self.profile.has_written(it)))
-            })
+                    .map(|write_set| &write_set.fingerprints)
+                    .filter(|path| path.contains(rejected));
+                !self.profile.writes.contains(sent) || paths.any(|path| path.contains(&sent.id.fingerprint))
+            };
+            let shows_no_reaction = later
+                .iter()
+                .all(|sent| self.profile.knows(sent) && sent.id.fingerprint != *rejected && is_on_path(sent));
+            let wrongly_succeeds =
+                can_roll_back && self.record.has_succeeded(instance) && !self.guards_write(rejected);
+            let writes_again = later.iter().any(|sent| self.profile.has_written(sent));
+            shows_no_reaction && (wrongly_succeeds || writes_again)
         };
         [A, B].into_iter().any(goes_on).then_some(Mistake::IgnoredRowCount)
     }
 
-    /// Returns `true` if another write follows the last one of this fingerprint when the job runs alone. An instance that leaves it
-    /// out has seen the row count.
+    /// Returns `true` if another write follows the last one with this fingerprint when the job runs alone. An
+    /// instance that leaves that other write out has seen the row count.
     fn guards_write(&self, fingerprint: &str) -> bool {
-        let writes = Vec::from_iter(self.trace.exchanges.iter().filter(|it| self.profile.has_written(it)));
+        let writes: Vec<_> =
+            self.trace.exchanges.iter().filter(|sent| self.profile.has_written(sent)).collect();
         writes
             .iter()
-            .rposition(|it| it.id.fingerprint == fingerprint)
+            .rposition(|write| write.id.fingerprint == fingerprint)
             .is_some_and(|index| index + 1 < writes.len())
     }
 
+    /// Detects a lock that A had released before its pause, although one of its writes was not yet committed.
     fn misplaced_release(&self) -> Option<Mistake> {
-        let released = self.trace.locks().filter_map(|it| Some((it.to?, it)));
-        let (release, lock) =
-            released.filter(|it| self.stop.is_some_and(|stop| it.0 < stop)).max_by_key(|it| it.0)?;
-        // Keeping a lock for longer would not stop a rival that never takes it.
+        let (release, lock) = self
+            .trace
+            .locks()
+            .filter_map(|lock| Some((lock.to?, lock)))
+            .filter(|(release, _)| self.stop.is_some_and(|stop| *release < stop))
+            .max_by_key(|(release, _)| *release)?;
+        // Keeping a lock for longer would not stop a rival that never takes it. And if A still held another
+        // lock, the release did not leave it unprotected.
         if self.grant(B).is_none()
-            || self.trace.locks().any(|it| self.stop.is_some_and(|stop| it.covers(stop)))
+            || self.trace.locks().any(|held| self.stop.is_some_and(|stop| held.covers(stop)))
         {
             return None;
         }
@@ -161,6 +183,8 @@ impl Evidence<'_> {
         let is_late = |index: &usize| {
             commits[*index] > Some(release) && self.profile.has_written(&self.trace.exchanges[*index])
         };
+        // The first write that takes effect after the release was sent either before it, in a transaction, or
+        // after it.
         let mistake = if (0..commits.len()).find(is_late)? < release {
             Mistake::ReleaseBeforeCommit
         } else {
@@ -169,18 +193,22 @@ impl Evidence<'_> {
         Some(mistake(lock.name.clone()))
     }
 
+    /// Detects locks that do not exclude each other: two different ones, one that both hold at once, or one
+    /// that only one instance asks for.
     fn mismatched_locks(&self) -> Option<Mistake> {
-        match [A, B].map(|it| self.grant(it)) {
+        match [A, B].map(|instance| self.grant(instance)) {
             [Some(a), Some(b)] if lock_of(a) != lock_of(b) => {
                 Some(Mistake::DifferentLocks(lock_of(a), lock_of(b)))
             }
             [Some(a), Some(b)] => {
+                // The second got the lock before the first had released it, as with a lock made of `GET` and
+                // `SET`.
                 let (first, second) = if a.ended < b.ended { (a, b) } else { (b, a) };
                 let release = self
                     .record
                     .of(first.instance)
                     .into_iter()
-                    .find(|it| self.profile.releases.contains(it))?;
+                    .find(|sent| self.profile.releases.contains(sent))?;
                 (release.granted > second.ended)
                     .then(|| Mistake::SharedLock(self.lock_name().unwrap_or_default()))
             }
@@ -196,27 +224,32 @@ impl Evidence<'_> {
         }
     }
 
+    /// Detects a job that reads the damaged table or key before it takes its lock, if A was paused before
+    /// that lock.
     fn early_read(&self, differences: &[Difference]) -> Option<Mistake> {
-        let is_lock = |it: &Exchange| self.profile.acquires.contains(it) || it.locks_rows();
+        let takes_lock = |sent: &Exchange| self.profile.acquires.contains(sent) || sent.locks_rows();
         let acquire = self
             .trace
             .exchanges
             .iter()
-            .position(is_lock)
-            .filter(|it| self.stop.is_none_or(|stop| stop <= *it))?;
-        let reads = self.trace.exchanges[..acquire].iter().filter(|it| !self.profile.writes.contains(it));
-        let words = Vec::from_iter(reads.flat_map(|it| it.text.split([' ', ',', '"', '`', ';', '(', ')'])));
+            .position(takes_lock)
+            .filter(|acquire| self.stop.is_none_or(|stop| stop <= *acquire))?;
+        let reads = self.trace.exchanges[..acquire].iter().filter(|sent| !self.profile.writes.contains(sent));
+        let words: Vec<_> =
+            reads.flat_map(|read| read.text.split([' ', ',', '"', '`', ';', '(', ')'])).collect();
         differences
             .iter()
-            .map(|it| it.place.clone())
-            .find(|it| words.contains(&it.as_str()))
+            .map(|difference| difference.place.clone())
+            .find(|place| words.contains(&place.as_str()))
             .map(Mistake::ReadBeforeLock)
     }
 
+    /// Returns `true` if no serial run takes anything that keeps a rival out, not even a row lock.
     fn lacks_lock(&self) -> bool {
-        let is_plain = |it: &Trace| {
-            it.holds.iter().all(|hold| !hold.blocks_rival) && !it.exchanges.iter().any(Exchange::locks_rows)
+        let is_unlocked = |trace: &Trace| {
+            trace.holds.iter().all(|hold| !hold.blocks_rival)
+                && !trace.exchanges.iter().any(Exchange::locks_rows)
         };
-        self.profile.traces.iter().all(is_plain)
+        self.profile.traces.iter().all(is_unlocked)
     }
 }

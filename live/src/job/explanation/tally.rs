@@ -1,4 +1,8 @@
-//! Sums the outcomes of a condition's schedules up.
+//! Sums up the outcomes of one condition's schedules into the result that the report shows.
+//!
+//! The search adds an [`Outcome`] for each schedule until the [`Tally`] is settled. One failure makes the
+//! condition fail. Otherwise one inconclusive schedule makes it inconclusive, and so does the lack of any
+//! pass. A pass comes with remarks such as "In 3 of them, B failed without damage."
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -14,9 +18,16 @@ use crate::job::record::{B, Trial};
 pub(crate) enum Outcome {
     Passed(Box<Trial>, Option<Caveat>),
     Failed(Box<Finding>),
-    /// It is undecided for this reason, possibly with a run that shows why.
+    /// The schedule is undecided for this reason, possibly with a run that shows why.
     Inconclusive(String, Option<Box<Finding>>),
+    /// A did not send the request before which it was to stop.
     Unreached,
+}
+
+/// An inconclusive schedule.
+struct Undecided {
+    reason: String,
+    finding: Option<Box<Finding>>,
 }
 
 /// The outcomes of one condition's schedules.
@@ -26,15 +37,19 @@ pub(crate) struct Tally {
     unreached: u64,
     /// The number of passes with each caveat.
     caveats: BTreeMap<Caveat, u64>,
+    /// The number of passes in which B did not succeed.
     failed_rivals: u64,
+    /// The time for which B was left to wait, in the first pass in which it never gave up.
     waited: Option<Duration>,
+    /// The number of inconclusive schedules that have no run to show, as after a timeout.
     inconclusive_count: u64,
-    first_inconclusive: Option<(String, Option<Box<Finding>>)>,
+    first_inconclusive: Option<Undecided>,
     failure: Option<Box<Finding>>,
 }
 
 impl Tally {
-    /// The number of undecided schedules without a run after which a condition is given up. Each may take a timeout.
+    /// The number of undecided schedules without a run after which a condition is given up. Each may take a
+    /// timeout.
     const INCONCLUSIVE_MAX: u64 = 3;
 
     /// Returns `true` if further schedules would not change the result.
@@ -42,22 +57,29 @@ impl Tally {
         self.failure.is_some() || self.inconclusive_count >= Tally::INCONCLUSIVE_MAX
     }
 
+    /// Adds the outcome of one schedule.
+    ///
+    /// `is_essential` says that the schedule stops at a write, or has no single stop. A run may lack another
+    /// request, such as a renewal, but a write that is not reached remains untested, so the condition cannot
+    /// pass.
     pub(crate) fn add(&mut self, outcome: Outcome, is_essential: bool) {
         match outcome {
             Outcome::Passed(trial, caveat) => {
                 self.passes += 1;
-                caveat.into_iter().for_each(|caveat| *self.caveats.entry(caveat).or_default() += 1);
+                if let Some(caveat) = caveat {
+                    *self.caveats.entry(caveat).or_default() += 1;
+                }
                 self.failed_rivals += u64::from(!trial.record.has_succeeded(B));
                 self.waited = self.waited.or(trial.notes.waited);
             }
             Outcome::Failed(finding) => self.failure = Some(finding),
             Outcome::Inconclusive(reason, finding) => {
                 self.inconclusive_count += u64::from(finding.is_none());
-                self.first_inconclusive.get_or_insert((reason, finding));
+                self.first_inconclusive.get_or_insert(Undecided { reason, finding });
             }
             Outcome::Unreached if is_essential => {
                 let reason = "The job's requests vary, and one of its writes was not reached again.";
-                self.first_inconclusive.get_or_insert((reason.to_owned(), None));
+                self.first_inconclusive.get_or_insert(Undecided { reason: reason.to_owned(), finding: None });
             }
             Outcome::Unreached => self.unreached += 1,
         }
@@ -65,10 +87,10 @@ impl Tally {
 
     pub(crate) fn result(self, condition: Condition) -> ConditionResult {
         let remarks = [
-            self.waited.map(|it| {
+            self.waited.map(|waited| {
                 format!(
                     "B was still waiting after {:.0} s; a longer timeout is not tested.",
-                    it.as_secs_f64()
+                    waited.as_secs_f64()
                 )
             }),
             (self.failed_rivals > 0)
@@ -80,18 +102,26 @@ impl Tally {
         let schedules = self.passes + u64::from(self.failure.is_some());
         let (status, explanation, finding) = match (self.failure, self.first_inconclusive) {
             (Some(finding), _) => (Status::Failed, String::new(), Some(finding)),
-            (None, Some((reason, finding))) => (Status::Inconclusive, reason, finding),
+            (None, Some(Undecided { reason, finding })) => (Status::Inconclusive, reason, finding),
             (None, None) if self.passes == 0 => {
                 (Status::Inconclusive, "None of its schedules could be reached.".to_owned(), None)
             }
             (None, None) => {
-                (Status::Passed, Vec::from_iter(caveats.chain(remarks.into_iter().flatten())).join(" "), None)
+                let sentences: Vec<_> = caveats.chain(remarks.into_iter().flatten()).collect();
+                (Status::Passed, sentences.join(" "), None)
             }
         };
-        ConditionResult { condition, status, explanation, schedules, finding: finding.map(|it| *it) }
+        ConditionResult {
+            condition,
+            status,
+            explanation,
+            schedules,
+            finding: finding.map(|finding| *finding),
+        }
     }
 }
 
+/// Returns a clause that completes "In 3 of them, ...".
 fn remark(caveat: Caveat) -> &'static str {
     match caveat {
         Caveat::Skip => "an instance skipped its work and reported success",

@@ -1,4 +1,9 @@
-//! Turns the record of a run into the few steps that a reader needs.
+//! Turns the record of a run into the timeline of a report.
+//!
+//! A run can have thousands of requests, and a reader needs a few. The requests, faults and exits are merged
+//! in the order of time. Repeated polling becomes one step that ends in "(12 times)". If the timeline is
+//! still long, stretches of it become "(40 more steps)", but never a request that the explanation has
+//! highlighted.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -11,22 +16,36 @@ use crate::job::comparison::profile::Profile;
 use crate::job::record::exchange::Exchange;
 use crate::job::record::{A, Ending, Fault, Record, TimedFault, Timestamp};
 
-/// The steps that are kept on each side of a fault, a lock or an exit, if a timeline is long.
+/// The steps that a long timeline keeps on each side of its start, a fault, an exit or a change of instance.
 const CONTEXT: usize = 3;
+/// The length up to which a timeline is shown in full, and about that to which a longer one is cut.
 const STEPS_MAX: usize = 28;
-/// The requests that are shown of a lone instance.
+/// The most requests that are shown of a lone instance.
 const TRACE_MAX: usize = 100;
+
+/// An event whose time is not yet relative to the start of its timeline.
+#[derive(Clone)]
+struct Step<'r> {
+    time: Timestamp,
+    event: Event,
+    /// The masked text of its request, by which polling is recognised. It is `None` for a fault or an exit.
+    masked_text: Option<&'r String>,
+}
 
 fn event(instance: usize, action: String, result: String, kind: EventKind) -> Event {
     Event { time: Duration::ZERO, instance, action, result, kind, cycle_step: None }
 }
 
+/// Returns the event for a request. One that both takes a lock and writes counts as an acquire.
 fn request(exchange: &Exchange, profile: &Profile) -> Event {
-    let kind = match exchange {
-        it if profile.acquires.has_succeeded(it) => EventKind::Acquire,
-        it if profile.has_written(it) => EventKind::Write,
-        it if profile.releases.has_succeeded(it) => EventKind::Release,
-        _ => EventKind::Request,
+    let kind = if profile.acquires.has_succeeded(exchange) {
+        EventKind::Acquire
+    } else if profile.has_written(exchange) {
+        EventKind::Write
+    } else if profile.releases.has_succeeded(exchange) {
+        EventKind::Release
+    } else {
+        EventKind::Request
     };
     let lost = if exchange.loses_response { " (this response is lost)" } else { "" };
     event(exchange.instance, exchange.shown.clone(), format!("{}{lost}", exchange.response), kind)
@@ -34,17 +53,23 @@ fn request(exchange: &Exchange, profile: &Profile) -> Event {
 
 /// Returns the first requests of an instance that runs alone.
 pub(crate) fn solo_timeline(exchanges: &[Exchange], profile: &Profile) -> Vec<Event> {
-    let first = exchanges.iter().take(TRACE_MAX).filter_map(|it| Some((it.granted?, request(it, profile))));
-    let mut events = timed(first.collect());
-    events.extend(
-        events
-            .last()
-            .filter(|_| exchanges.len() > TRACE_MAX)
-            .map(|it| omission(it, exchanges.len() - TRACE_MAX)),
-    );
+    let steps = exchanges.iter().take(TRACE_MAX).filter_map(|sent| {
+        Some(Step {
+            time: sent.granted?,
+            event: request(sent, profile),
+            masked_text: Some(&sent.masked_text),
+        })
+    });
+    let mut events = with_relative_times(steps.collect());
+    if let Some(last) = events.last()
+        && exchanges.len() > TRACE_MAX
+    {
+        events.push(omission(last, exchanges.len() - TRACE_MAX));
+    }
     events
 }
 
+/// Returns a placeholder for `count` steps, with the time and the instance of the event `at`.
 fn omission(at: &Event, count: usize) -> Event {
     Event {
         action: format!("({count} more steps)"),
@@ -55,26 +80,26 @@ fn omission(at: &Event, count: usize) -> Event {
     }
 }
 
+/// Returns the timeline of a trial. It shows every request in `highlights`.
 pub(crate) fn timeline_of(record: &Record, profile: &Profile, highlights: &Highlights) -> Vec<Event> {
-    let mut events = Vec::new();
+    let mut steps = Vec::new();
     for (index, exchange) in record.exchanges.iter().enumerate() {
         let Some(granted) = exchange.granted else { continue };
-        let step =
+        let event =
             Event { cycle_step: highlights.get(&index).copied().flatten(), ..request(exchange, profile) };
-        // A request that has waited for the other instance takes effect at its end.
-        let next = record.exchanges.get(index + 1).filter(|it| it.instance != exchange.instance);
+        let masked_text = Some(&exchange.masked_text);
+        // A request that has waited for the other instance takes effect at its end. It appears twice: when it
+        // begins to wait, and with its response if it gets one.
+        let next = record.exchanges.get(index + 1).filter(|next| next.instance != exchange.instance);
         let has_waited = next.is_some_and(|next| exchange.ended.is_none() || next.granted < exchange.ended);
         if has_waited {
-            events.push((
-                granted,
-                Event { result: "waits".to_owned(), kind: EventKind::Request, ..step.clone() },
-                Some(&exchange.masked_text),
-            ));
+            let waiting = Event { result: "waits".to_owned(), kind: EventKind::Request, ..event.clone() };
+            steps.push(Step { time: granted, event: waiting, masked_text });
         }
-        events.extend(
-            if has_waited { exchange.ended } else { Some(granted) }
-                .map(|time| (time, step, Some(&exchange.masked_text))),
-        );
+        let effective = if has_waited { exchange.ended } else { Some(granted) };
+        if let Some(time) = effective {
+            steps.push(Step { time, event, masked_text });
+        }
     }
     for TimedFault { time, fault } in &record.faults {
         let (action, kind) = match fault {
@@ -95,59 +120,55 @@ pub(crate) fn timeline_of(record: &Record, profile: &Profile, highlights: &Highl
             }
             Fault::Resume => ("resumes".to_owned(), EventKind::Fault),
         };
-        events.push((*time, event(A, action, String::new(), kind), None));
+        steps.push(Step { time: *time, event: event(A, action, String::new(), kind), masked_text: None });
     }
-    for (instance, (ending, time)) in
-        record.instances.iter().enumerate().filter_map(|(index, it)| Some((index, it.ending.as_ref()?)))
-    {
+    for (instance, participant) in record.instances.iter().enumerate() {
+        let Some((ending, time)) = &participant.ending else { continue };
+        // Only A is killed as a fault. Another instance is killed because it did not finish.
         let action = if *ending == Ending::Killed && instance != A {
             "is still waiting".to_owned()
         } else {
             ending.describe()
         };
-        let action = record.instances[instance]
-            .refusal
-            .as_ref()
-            .map_or(action, |text| format!("responds with {text}"));
-        events.push((*time, event(instance, action, String::new(), EventKind::Exit), None));
+        let action = participant.refusal.as_ref().map_or(action, |text| format!("responds with {text}"));
+        let event = event(instance, action, String::new(), EventKind::Exit);
+        steps.push(Step { time: *time, event, masked_text: None });
     }
-    events.sort_by_key(|it| it.0);
-    let events = folded(events);
-    let times = Vec::from_iter(
-        highlights
-            .keys()
-            .flat_map(|index| [record.exchanges[*index].granted, record.exchanges[*index].ended]),
-    );
-    let essential = events
-        .iter()
-        .enumerate()
-        .filter(|(_, (time, _))| times.contains(&Some(*time)))
-        .map(|(index, _)| index)
+    steps.sort_by_key(|step| step.time);
+    let steps = folded(steps);
+    // Sorting and folding have changed the indices, so the highlighted requests are found again by their
+    // times.
+    let highlighted_times: Vec<_> = highlights
+        .keys()
+        .flat_map(|index| [record.exchanges[*index].granted, record.exchanges[*index].ended])
         .collect();
-    shortened(timed(events), essential)
+    let essential =
+        (0..steps.len()).filter(|index| highlighted_times.contains(&Some(steps[*index].time))).collect();
+    shortened(with_relative_times(steps), essential)
 }
 
-fn timed(events: Vec<(Timestamp, Event)>) -> Vec<Event> {
-    let start = events.first().map(|it| it.0);
-    events
-        .into_iter()
-        .map(|(time, event)| Event { time: start.map(|it| time - it).unwrap_or_default(), ..event })
-        .collect()
+/// Returns the events of some steps, with times that count from the first.
+fn with_relative_times(steps: Vec<Step<'_>>) -> Vec<Event> {
+    let start = steps.first().map(|first| first.time).unwrap_or_default();
+    steps.into_iter().map(|step| Event { time: step.time - start, ..step.event }).collect()
 }
 
-/// Shows the attempts of an instance that polls only once.
-fn folded(events: Vec<(Timestamp, Event, Option<&String>)>) -> Vec<(Timestamp, Event)> {
-    let polls = events.chunk_by(|(_, first, attempt), (_, second, next)| {
-        attempt == next
-            && first.instance == second.instance
-            && [first, second].iter().all(|it| it.kind == EventKind::Request && it.cycle_step.is_none())
+/// Folds each series of equal requests by one instance into its first step, with a count. A request that has
+/// an effect or belongs to the cycle is never folded.
+fn folded(steps: Vec<Step<'_>>) -> Vec<Step<'_>> {
+    let is_plain = |step: &Step<'_>| step.event.kind == EventKind::Request && step.event.cycle_step.is_none();
+    let series = steps.chunk_by(|first, second| {
+        first.masked_text == second.masked_text
+            && first.event.instance == second.event.instance
+            && is_plain(first)
+            && is_plain(second)
     });
-    let counted = polls.map(|poll| {
-        let (time, mut event, _) = poll[0].clone();
-        if poll.len() > 1 {
-            event.result += &format!(" ({} times)", poll.len());
+    let counted = series.map(|attempts| {
+        let mut step = attempts[0].clone();
+        if attempts.len() > 1 {
+            step.event.result += &format!(" ({} times)", attempts.len());
         }
-        (time, event)
+        step
     });
     counted.collect()
 }
@@ -164,16 +185,17 @@ fn shortened(events: Vec<Event>, mut essential: BTreeSet<usize>) -> Vec<Event> {
             || matches!(events[*index].kind, EventKind::Fault | EventKind::Loss | EventKind::Exit)
     };
     let around = |index: usize| index.saturating_sub(CONTEXT)..events.len().min(index + CONTEXT + 1);
-    let near = BTreeSet::from_iter((0..events.len()).filter(is_landmark).flat_map(around));
-    // In lockstep, every step is a turn.
+    let near: BTreeSet<_> = (0..events.len()).filter(is_landmark).flat_map(around).collect();
+    // If the instances alternate, every step is a landmark. Only the start and the very end are then kept.
     let kept = near
         .iter()
         .enumerate()
         .filter(|(rank, _)| *rank < STEPS_MAX || rank + CONTEXT >= near.len())
-        .map(|it| *it.1);
+        .map(|(_, index)| *index);
     let (mut timeline, mut next) = (Vec::new(), 0);
     essential.extend(kept);
     for index in essential {
+        // A placeholder for a single step would save nothing, so that step is shown.
         if index > next + 1 {
             timeline.push(omission(&events[next], index - next));
             next = index;
@@ -198,8 +220,10 @@ mod tests {
     #[test]
     fn requests_that_only_look_alike_are_not_folded() {
         let attempts = ["EVAL a", "EVAL a", "EVAL b"].map(str::to_owned);
-        let step = event(A, "script [GET lock]".to_owned(), "0".to_owned(), EventKind::Request);
-        let timeline = folded(attempts.iter().map(|it| (Timestamp::ZERO, step.clone(), Some(it))).collect());
-        assert_eq!(Vec::from_iter(timeline.iter().map(|it| &it.1.result)), ["0 (2 times)", "0"]);
+        let event = event(A, "script [GET lock]".to_owned(), "0".to_owned(), EventKind::Request);
+        let step = |text| Step { time: Timestamp::ZERO, event: event.clone(), masked_text: Some(text) };
+        let timeline = folded(attempts.iter().map(step).collect());
+        let results: Vec<_> = timeline.iter().map(|step| &step.event.result).collect();
+        assert_eq!(results, ["0 (2 times)", "0"]);
     }
 }

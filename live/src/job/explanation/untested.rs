@@ -1,4 +1,9 @@
-//! The reasons why a condition was not tested, or why its runs do not add up to a pass.
+//! Words the reasons why a condition was not tested, or why its runs do not add up to a pass.
+//!
+//! The search calls this when a condition has had no trial, and when it has found no race. The status matters
+//! as well as the text. "Not tested" says that the condition does not arise, as `expiry` does not for a job
+//! without a lease. "Inconclusive" says that it may arise but the audit could not cause it, as when a lock
+//! stores its deadline as `Sun, 01 Mar 2026 12:00:00 GMT`. That must not look like a pass.
 
 use fencepost_scenarios::audit::Status;
 use fencepost_scenarios::internal::job::{Condition, ConditionResult, Job, Setting};
@@ -11,15 +16,18 @@ use crate::job::record::ServerInfo;
 use crate::job::record::mask::pattern;
 use crate::job::record::state::{Cell, Row};
 
-/// The best chance to take over that skipped time has given a rival.
+/// The best chance to take over that skipped time has given a rival, from the worst to the best.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum TimeSkip {
+    /// No time was skipped.
     None,
-    /// It was waiting for a row, whose lock has no lease.
+    /// The rival was waiting for a row, whose lock has no lease.
     BehindRow,
+    /// The rival was held back by something else, which an expiry could have ended.
     AtLock,
 }
 
+/// Returns an inconclusive result without any schedule.
 pub(crate) fn inconclusive(condition: Condition, reason: &str) -> ConditionResult {
     ConditionResult { status: Status::Inconclusive, ..ConditionResult::not_tested(condition, reason) }
 }
@@ -45,21 +53,25 @@ pub(crate) fn without_trials(
     ConditionResult::not_tested(condition, reason)
 }
 
+/// Returns the result of `expiry` if no lease was found. It is inconclusive if there are signs of a lease
+/// that the audit cannot end.
 fn without_lease(profile: &Profile, server_info: &ServerInfo, skip: TimeSkip) -> ConditionResult {
-    let locks = Vec::from_iter(profile.traces.iter().flat_map(Trace::locks));
-    let mut endless = locks.iter().filter(|lock| !lock.is_timed() && !lock.is_of_session());
-    let has_year = |lock: &&&Hold| {
+    let locks: Vec<_> = profile.traces.iter().flat_map(Trace::locks).collect();
+    let mut untimed = locks.iter().filter(|lock| !lock.is_timed() && !lock.is_of_session());
+    // Only the lock's own values count. A row of data that also serves as a lock may have other dates.
+    let has_unread_date = |lock: &&&Hold| {
         lock.row.iter().flat_map(Row::all_cells).any(|Cell { column, value }| {
             (lock.is_created || lock.volatile.contains(column))
                 && profile.normaliser.mask.has_unread_date(value)
         })
     };
-    if let Some(Hold { name, .. }) = endless.clone().find(has_year) {
+    if let Some(Hold { name, .. }) = untimed.clone().find(has_unread_date) {
         let reason = format!(
             "The lock ({name}) seems to hold a time in a format that the audit cannot move. If it never expires, add --allow expiry."
         );
         return inconclusive(Condition::Expiry, &reason);
     }
+    // A rival that never uses the lock cannot take it over, so the trials say nothing about its lease.
     let is_used_by = |program| {
         let mut requests =
             profile.traces.iter().filter(|trace| trace.program == program).flat_map(|trace| &trace.exchanges);
@@ -73,7 +85,7 @@ fn without_lease(profile: &Profile, server_info: &ServerInfo, skip: TimeSkip) ->
         let reason = "Only one of the two programs uses the lock. To test its lease, audit that program without a rival.";
         return ConditionResult::not_tested(Condition::Expiry, reason);
     }
-    let reason = match endless.next() {
+    let reason = match untimed.next() {
         _ if skip == TimeSkip::BehindRow => {
             "The rival waits for a row lock, so an expiry alone does not let it take over."
         }
@@ -83,7 +95,8 @@ fn without_lease(profile: &Profile, server_info: &ServerInfo, skip: TimeSkip) ->
         Some(_) => "The lock has no lifetime, and no time that the audit can read.",
         None => "No lease was seen.",
     };
-    // With nothing else to keep B out, the end of the lease may be stored in a way that the audit cannot move.
+    // With nothing else to keep B out, the end of the lease may be stored in a way that the audit cannot
+    // move.
     let is_only_leased =
         skip == TimeSkip::AtLock && !locks.is_empty() && locks.iter().all(|lock| !lock.deadlines.is_empty());
     if is_only_leased {
@@ -93,14 +106,19 @@ fn without_lease(profile: &Profile, server_info: &ServerInfo, skip: TimeSkip) ->
     }
 }
 
-/// Describes the writes that belong to neither the compared data nor a lock, unless the user has said what matters.
+/// Returns the reason why a search without failures is still no pass, if the job has an effect that could not
+/// be compared.
+///
+/// Such an effect is a key that is no lock and expires during a run, or a message on an unknown channel. A
+/// race there would go unseen. Returns `None` if the user has said what matters: `--check` covers both cases,
+/// and `--only` the second.
 pub(crate) fn unaccounted(job: &Job, profile: &Profile, server_info: &ServerInfo) -> Option<String> {
     let holds = profile
         .traces
         .iter()
         .flat_map(|trace| &trace.holds)
         .filter(|hold| profile.is_short_lived(hold) && !hold.blocks_rival);
-    let keys = Vec::from_iter(holds.map(|hold| pattern(&hold.name).replace('#', "*")));
+    let keys: Vec<_> = holds.map(|hold| pattern(&hold.name).replace('#', "*")).collect();
     if !job.checks.is_empty() {
         None
     } else if let Some(key) = keys.first() {

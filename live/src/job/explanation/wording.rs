@@ -1,4 +1,8 @@
-//! The sentences on a run that the comparison cannot decide.
+//! Words the reason why a trial is inconclusive, and the flags that would decide it.
+//!
+//! The comparison gives an [`Ambiguity`] where a correct job and a broken one could leave the same evidence.
+//! Only the user knows which applies, so each text says what was seen and what to do, such as "If the work is
+//! idempotent, add --allow repeated-work."
 
 use std::collections::BTreeSet;
 
@@ -9,6 +13,12 @@ use fencepost_scenarios::internal::quoted;
 use crate::job::comparison::rules::Rule;
 use crate::job::comparison::verdict::Ambiguity;
 
+/// The most flags that one message suggests. A run can differ in any number of keys, and the message must
+/// stay short.
+const FLAGS_MAX: usize = 5;
+
+/// Returns the text for an inconclusive trial. It suggests `--check` only if a check could settle the
+/// question.
 pub(crate) fn explain_ambiguity(ambiguity: &Ambiguity, differences: &[Difference]) -> String {
     let reason = match ambiguity {
         Ambiguity::SkippedWork => "An instance reported success although its write had no effect or was replaced, so its work may be \
@@ -50,6 +60,7 @@ pub(crate) fn explain_ambiguity(ambiguity: &Ambiguity, differences: &[Difference
         Ambiguity::PendingWork => "One program ran between two writes of the other, which no serial run shows. If those \
                                writes belong together, put them in one transaction. If they are independent, audit one at a time."
             .to_owned(),
+        // The user already has a check, so this skips the suggestion below.
         Ambiguity::UnfitCheck => {
             return "A check fails, but it also fails after as many serial runs. Write it so that it holds after any number of runs.".to_owned();
         }
@@ -61,7 +72,8 @@ pub(crate) fn explain_ambiguity(ambiguity: &Ambiguity, differences: &[Difference
     }
 }
 
-/// Returns a clause on the difference that a rule explains.
+/// Returns a clause on the difference that a rule explains. It follows "The data differs only in that" for an
+/// inconclusive trial, and "In 3 of them," for passes.
 pub(crate) fn symptom(rule: Rule) -> &'static str {
     match rule {
         Rule::SkippedToken => "a fencing token skipped a number",
@@ -79,11 +91,14 @@ pub(crate) fn symptom(rule: Rule) -> &'static str {
     }
 }
 
-/// Returns a flag for each of the first few names. The flags see real names, so a masked part becomes `*`.
+/// Returns a flag for each of the first few names, such as `--ignore accounts.balance`. The flags are matched
+/// against real names, so a masked part such as `<uuid>` becomes `*`.
 pub(crate) fn flags_for<'n>(setting: Setting, names: impl Iterator<Item = &'n String>) -> String {
-    let settings = BTreeSet::from_iter(names)
+    let distinct_names: BTreeSet<_> = names.collect();
+    let settings: Vec<_> = distinct_names
         .into_iter()
-        .take(5)
-        .map(|name| (setting, pattern!("<[^>]*>").replace_all(name, "*").into_owned()));
-    arguments(None, &Vec::from_iter(settings), quoted)
+        .take(FLAGS_MAX)
+        .map(|name| (setting, pattern!("<[^>]*>").replace_all(name, "*").into_owned()))
+        .collect();
+    arguments(None, &settings, quoted)
 }

@@ -1,4 +1,11 @@
-//! Finds the tables, columns and conditions of an SQL statement.
+//! Finds the tables, columns and conditions of an SQL statement, for the parent module.
+//!
+//! The statement is parsed, and each table in it or in its subqueries yields one [`DataAccess`]. For example,
+//! `UPDATE wallets SET balance = 5 WHERE id = 1` changes the place `wallets`, overwrites the column
+//! `balance`, and concerns only rows with `id = 1`. With `balance = balance - 5` it overwrites nothing, so it
+//! cannot lose an update.
+//!
+//! The result serves only explanations and fixes, so a construct that is not understood is skipped.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -16,24 +23,27 @@ use crate::job::record::exchange::{Server, words_of};
 
 /// The longest statement that is parsed. The depth of its tree, and so of the stack, grows with its length.
 const LENGTH_MAX: usize = 20_000;
+/// The stack of the thread that parses. It must hold the deepest statement of [`LENGTH_MAX`] bytes.
 const STACK_BYTES: usize = 256 << 20;
 
+/// Returns the accesses of a statement, or none if it is too long or cannot be parsed.
 pub(crate) fn sql_accesses(text: &str, server: Server) -> Vec<DataAccess> {
     let parse = || {
         let dialect: &dyn Dialect =
             if server == Server::Mysql { &MySqlDialect {} } else { &PostgreSqlDialect {} };
-        let mut found = AccessCollector::default();
-        Parser::parse_sql(dialect, text)
-            .unwrap_or_default()
-            .iter()
-            .for_each(|statement| found.statement(statement));
-        found.all
+        let mut collector = AccessCollector::default();
+        for statement in &Parser::parse_sql(dialect, text).unwrap_or_default() {
+            collector.statement(statement);
+        }
+        collector.accesses
     };
     // Without optimisation, the parser's frames are too large for an ordinary stack.
     let thread = (text.len() <= LENGTH_MAX).then(|| std::thread::Builder::new().stack_size(STACK_BYTES));
     std::thread::scope(|scope| thread?.spawn_scoped(scope, parse).ok()?.join().ok()).unwrap_or_default()
 }
 
+/// Returns the words of some SQL in lower case, except those in string literals. They include every column
+/// that it names.
 fn names_in(sql: &impl ToString) -> BTreeSet<String> {
     words_of(&pattern!("'[^']*'").replace_all(&sql.to_string(), "")).map(str::to_lowercase).collect()
 }
@@ -43,12 +53,15 @@ fn bare(name: &impl ToString) -> String {
     words_of(&name.to_string()).next_back().unwrap_or_default().to_lowercase()
 }
 
+/// Returns SQL without the qualifiers of its names, so that `b.room` becomes `room`. String literals stay as
+/// they are.
 fn unqualified(sql: &impl ToString) -> String {
     pattern!(r#"('[^']*')|(?:"[^"]*"|`[^`]*`|\b[A-Za-z_]\w*)\."#)
         .replace_all(&sql.to_string(), "$1")
         .into_owned()
 }
 
+/// Returns an expression without its outer parentheses and casts.
 fn unwrapped(expr: &Expr) -> &Expr {
     match expr {
         Expr::Nested(inner) | Expr::Cast { expr: inner, .. } => unwrapped(inner),
@@ -60,13 +73,15 @@ fn is_column(expr: &Expr) -> bool {
     matches!(unwrapped(expr), Expr::Identifier(_) | Expr::CompoundIdentifier(_))
 }
 
-/// Returns a value that has only one spelling, so that another text means another row.
+/// Returns a literal that has only one spelling, so that another text means another row. A time, a decimal or
+/// a Boolean has several, and gives `None`.
 fn identifying_value(expr: &Expr) -> Option<String> {
     let Expr::Value(value) = unwrapped(expr) else { return None };
     let text = value.to_string().trim_matches('\'').to_lowercase();
     (pattern!(r"^[\w@-]+$").is_match(&text) && !matches!(value.value, Value::Boolean(_))).then_some(text)
 }
 
+/// Splits a condition at each `AND`.
 fn conjuncts(expr: &Expr) -> Vec<&Expr> {
     match unwrapped(expr) {
         Expr::BinaryOp { left, op: BinaryOperator::And, right } => {
@@ -76,21 +91,30 @@ fn conjuncts(expr: &Expr) -> Vec<&Expr> {
     }
 }
 
+/// Classifies one conjunct of a `WHERE` clause. `fix` builds a unique or exclusion constraint from such
+/// terms.
 fn term_of(expr: &Expr) -> Term {
     use BinaryOperator::{Eq, Gt, GtEq, Lt, LtEq, NotEq, PGOverlap};
     let filter = Term::Filter(unqualified(expr));
     match expr {
         Expr::BinaryOp { left, op, right } => {
+            // `9 > low` means `low < 9`.
             let is_mirrored = is_column(right);
-            let (own, given) = if is_mirrored { (right, left) } else { (left, right) };
-            let sql = unqualified(own);
+            let (subject, given) = if is_mirrored { (right, left) } else { (left, right) };
+            let sql = unqualified(subject);
             match op {
+                // A comparison of two columns has no given value.
                 _ if is_column(given) => Term::Other,
+                // Tests such as `active = true` and `state <> 'cancelled'` are taken to be the same in each
+                // call.
                 Eq if matches!(unwrapped(given), Expr::Value(value) if matches!(value.value, Value::Boolean(_))) => {
                     filter
                 }
                 NotEq => filter,
-                Eq if matches!(**own, Expr::Identifier(_) | Expr::CompoundIdentifier(_)) => Term::Equal(sql),
+                Eq if matches!(**subject, Expr::Identifier(_) | Expr::CompoundIdentifier(_)) => {
+                    Term::Equal(sql)
+                }
+                // An index needs parentheses around an expression, as in `(lower(email))`.
                 Eq => Term::Equal(format!("({sql})")),
                 PGOverlap => Term::Overlaps(sql),
                 Lt | LtEq | Gt | GtEq if matches!(op, Lt | LtEq) != is_mirrored => {
@@ -107,7 +131,8 @@ fn term_of(expr: &Expr) -> Term {
     }
 }
 
-/// Describes the rows that a condition selects from a table.
+/// Returns a read of the rows that a condition selects from a table. `alias` is the table's name in the
+/// statement.
 fn selected(table: &impl ToString, alias: &str, condition: Option<&Expr>) -> DataAccess {
     let mut access = DataAccess { place: bare(table), table: table.to_string(), ..DataAccess::default() };
     for expr in condition.map(conjuncts).unwrap_or_default() {
@@ -115,6 +140,7 @@ fn selected(table: &impl ToString, alias: &str, condition: Option<&Expr>) -> Dat
         if let Expr::BinaryOp { left, op: BinaryOperator::Eq, right } = expr {
             let column = match &**left {
                 Expr::Identifier(column) => Some(column),
+                // In a join, `u.id = 2` says nothing about the rows of another table.
                 Expr::CompoundIdentifier(parts) => {
                     parts.last().filter(|_| parts.iter().any(|part| bare(part) == bare(&alias)))
                 }
@@ -126,8 +152,10 @@ fn selected(table: &impl ToString, alias: &str, condition: Option<&Expr>) -> Dat
     access
 }
 
+/// Turns an access into a change of the assigned columns.
 fn assigning(access: DataAccess, assignments: &[Assignment]) -> DataAccess {
     let column = |assignment: &Assignment| bare(&assignment.target);
+    // `n = n + 1` builds on the stored value. `n = excluded.n` names the column too, but only copies a value.
     let is_overwrite = |assignment: &&Assignment| {
         is_column(&assignment.value) || !names_in(&assignment.value).contains(&column(assignment))
     };
@@ -139,9 +167,20 @@ fn assigning(access: DataAccess, assignments: &[Assignment]) -> DataAccess {
     }
 }
 
+/// The read of one table in a `FROM` clause.
+struct TableRead {
+    access: DataAccess,
+    /// The name by which the statement refers to the table.
+    alias: String,
+}
+
+/// A visitor that collects the accesses of a statement and its subqueries.
+///
+/// The parameter `can_lock` of its methods says whether `FOR UPDATE` could be appended to the query. That is
+/// so only for an outermost `SELECT` that has no locking clause yet.
 #[derive(Default)]
 struct AccessCollector {
-    all: Vec<DataAccess>,
+    accesses: Vec<DataAccess>,
 }
 
 impl AccessCollector {
@@ -153,25 +192,34 @@ impl AccessCollector {
             }
             Statement::Insert(insert) => self.insert(insert),
             Statement::Update(update) => {
-                update.assignments.iter().for_each(|assignment| self.subqueries(&assignment.value));
+                for assignment in &update.assignments {
+                    self.subqueries(&assignment.value);
+                }
+                // Only the first table is taken to be changed. Any others are joined to select its rows.
                 let rows = self.rows(std::slice::from_ref(&update.table), update.selection.as_ref());
-                self.all.extend(
-                    rows.into_iter().take(1).map(|(access, _)| assigning(access, &update.assignments)),
+                self.accesses.extend(
+                    rows.into_iter()
+                        .take(1)
+                        .map(|TableRead { access, .. }| assigning(access, &update.assignments)),
                 );
             }
             Statement::Delete(delete) => {
                 let (FromTable::WithFromKeyword(from) | FromTable::WithoutKeyword(from)) = &delete.from;
                 let rows = self.rows(from, delete.selection.as_ref());
-                self.all.extend(
-                    rows.into_iter().take(1).map(|(access, _)| DataAccess { verb: Verb::Change, ..access }),
+                self.accesses.extend(
+                    rows.into_iter()
+                        .take(1)
+                        .map(|TableRead { access, .. }| DataAccess { verb: Verb::Change, ..access }),
                 );
             }
             _ => {}
         }
     }
 
+    /// Marks the only read so far as negated if the query is true when that read finds no row, as with
+    /// `NOT EXISTS (...)` and `count(*) = 0`.
     fn note_negation(&mut self, query: &Query) {
-        let (SetExpr::Select(select), [read]) = (&*query.body, &mut self.all[..]) else { return };
+        let (SetExpr::Select(select), [read]) = (&*query.body, &mut self.accesses[..]) else { return };
         let results = select.projection.iter().take(1).filter_map(|item| match item {
             SelectItem::UnnamedExpr(expr) | SelectItem::ExprWithAlias { expr, .. } => Some(expr),
             _ => None,
@@ -201,18 +249,22 @@ impl AccessCollector {
                 );
             }
         }
+        // An upsert counts as a change. The conflict decides which row it changes, so the inserted values do
+        // not identify that row.
         let assignments = match &insert.on {
             Some(OnInsert::DuplicateKeyUpdate(assignments)) => assignments,
             Some(OnInsert::OnConflict(OnConflict { action: OnConflictAction::DoUpdate(update), .. })) => {
                 &update.assignments
             }
-            _ => return self.all.push(access),
+            _ => return self.accesses.push(access),
         };
-        self.all.push(assigning(DataAccess { values: BTreeMap::new(), ..access }, assignments));
+        self.accesses.push(assigning(DataAccess { values: BTreeMap::new(), ..access }, assignments));
     }
 
     fn query(&mut self, query: &Query, can_lock: bool) {
-        query.with.iter().flat_map(|with| &with.cte_tables).for_each(|cte| self.query(&cte.query, false));
+        for cte in query.with.iter().flat_map(|with| &with.cte_tables) {
+            self.query(&cte.query, false);
+        }
         self.body(&query.body, can_lock);
     }
 
@@ -221,10 +273,13 @@ impl AccessCollector {
             SetExpr::Select(select) => self.select(select, can_lock),
             SetExpr::Query(query) => self.query(query, false),
             SetExpr::SetOperation { left, right, .. } => {
-                [left, right].into_iter().for_each(|side| self.body(side, false))
+                self.body(left, false);
+                self.body(right, false);
             }
             SetExpr::Values(values) => {
-                values.rows.iter().flat_map(|row| &row.content).for_each(|value| self.subqueries(value))
+                for value in values.rows.iter().flat_map(|row| &row.content) {
+                    self.subqueries(value);
+                }
             }
             SetExpr::Insert(inner) | SetExpr::Update(inner) | SetExpr::Delete(inner) => self.statement(inner),
             _ => {}
@@ -238,6 +293,7 @@ impl AccessCollector {
                 SelectItem::UnnamedExpr(expr) | SelectItem::ExprWithAlias { expr, .. } => {
                     self.subqueries(expr)
                 }
+                // A wildcard reads every column.
                 _ => columns = None,
             }
             let text = unqualified(item);
@@ -245,13 +301,15 @@ impl AccessCollector {
             aggregates.extend(calls.map(|call| (call[1].to_lowercase(), call[2].to_owned())));
         }
         let rows = self.rows(&select.from, select.selection.as_ref());
-        let (is_joined, can_lock) =
-            (rows.len() > 1, can_lock && aggregates.is_empty() && select.distinct.is_none());
-        for (mut access, alias) in rows {
+        let is_joined = rows.len() > 1;
+        // PostgreSQL does not allow `FOR UPDATE` with an aggregate or with `DISTINCT`.
+        let can_lock = can_lock && aggregates.is_empty() && select.distinct.is_none();
+        for TableRead { mut access, alias } in rows {
+            // A join selects rows in a way that no constraint on one table can express.
             access.terms.extend(is_joined.then_some(Term::Other));
             let lock_clause = can_lock
                 .then(|| if is_joined { format!("FOR UPDATE OF {alias}") } else { "FOR UPDATE".to_owned() });
-            self.all.push(DataAccess {
+            self.accesses.push(DataAccess {
                 columns: columns.clone(),
                 aggregates: aggregates.clone(),
                 lock_clause,
@@ -260,9 +318,12 @@ impl AccessCollector {
         }
     }
 
-    /// Returns the rows that a condition selects from each table, with the name by which the statement refers to it.
-    fn rows(&mut self, from: &[TableWithJoins], condition: Option<&Expr>) -> Vec<(DataAccess, String)> {
-        condition.into_iter().for_each(|expr| self.subqueries(expr));
+    /// Returns the rows that a condition selects from each table of a `FROM` clause, and visits the
+    /// subqueries of both.
+    fn rows(&mut self, from: &[TableWithJoins], condition: Option<&Expr>) -> Vec<TableRead> {
+        if let Some(condition) = condition {
+            self.subqueries(condition);
+        }
         let mut rows = Vec::new();
         for factor in from.iter().flat_map(|table| {
             [&table.relation].into_iter().chain(table.joins.iter().map(|join| &join.relation))
@@ -270,7 +331,7 @@ impl AccessCollector {
             match factor {
                 TableFactor::Table { name, alias, .. } => {
                     let alias = alias.as_ref().map_or(unqualified(name), |alias| alias.name.to_string());
-                    rows.push((selected(name, &alias, condition), alias));
+                    rows.push(TableRead { access: selected(name, &alias, condition), alias });
                 }
                 TableFactor::Derived { subquery, .. } => self.query(subquery, false),
                 _ => {}
@@ -293,13 +354,15 @@ impl AccessCollector {
         }
     }
 
+    /// Visits the subqueries within an expression.
     fn subqueries(&mut self, expr: &Expr) {
         match unwrapped(expr) {
             Expr::Subquery(subquery)
             | Expr::Exists { subquery, .. }
             | Expr::In { target: InTarget::Subquery(subquery), .. } => self.query(subquery, false),
             Expr::BinaryOp { left, right, .. } => {
-                [left, right].into_iter().for_each(|side| self.subqueries(side))
+                self.subqueries(left);
+                self.subqueries(right);
             }
             Expr::UnaryOp { expr, .. } | Expr::IsNull(expr) | Expr::IsNotNull(expr) => self.subqueries(expr),
             Expr::Case { operand, conditions, else_result, .. } => {

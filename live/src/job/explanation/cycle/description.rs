@@ -1,4 +1,8 @@
-//! Tells a cycle in one sentence, and picks the requests and the difference that go with it.
+//! Describes a cycle for the report, and picks the requests and the difference that go with it.
+//!
+//! The parent module finds the [`Race`]. This one puts it into words, such as "A read accounts.balance \[1\],
+//! B changed it \[2\], and A wrote a value computed from its old read \[3\]." The numbers refer to steps of
+//! the timeline, which gets them as [`Highlights`].
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -12,17 +16,24 @@ use crate::job::record::{A, B};
 /// The requests that a timeline must show, by their indices in the record. Those of the cycle have a number.
 pub(crate) type Highlights = BTreeMap<usize, Option<usize>>;
 
+/// The most writes of each instance that are highlighted for a difference. Two can show a duplicate, and all
+/// those of a loop would fill the timeline.
+const CAUSES_MAX: usize = 2;
+
 fn actor(operation: &Operation<'_>) -> &'static str {
     ["A", "B", "B2"][operation.sent.instance]
 }
 
+/// Returns the table as the statement spells it, without quotes, or else the key or the endpoint.
 fn place_name(Operation { access, .. }: &Operation<'_>) -> String {
     if access.table.is_empty() { access.place.clone() } else { access.table.replace(['"', '`'], "") }
 }
 
 impl History<'_> {
-    /// Returns the differences with the business data first: what cannot be taken back, then the data of the cycle, then
-    /// what the job reads. A log is written last, and never read.
+    /// Returns the differences, with the one that should head the report first.
+    ///
+    /// A race often damages a log as well as the business data, and the report should name the latter.
+    /// Without a race, the order stays as it is.
     pub(crate) fn ranked_differences(&self, race: Option<Race<'_>>) -> Vec<Difference> {
         let mut differences = self.differences.clone();
         let Some(race @ Race { read, write, act, .. }) = race else { return differences };
@@ -30,15 +41,21 @@ impl History<'_> {
         differences.sort_by_cached_key(|difference| {
             let uses = || self.operations.iter().filter(|operation| self.concerns(operation, difference));
             (
+                // `false` sorts first. A repeated call or message leads, because it cannot be taken back.
                 difference.is_stored() || difference.harm != Harm::Doubled,
+                // Then the value that the cycle has lost.
                 lost != Some(difference),
+                // Then a missing refusal, or a duplicate in the data that was read stale.
                 !(difference.harm == Harm::Unrefused
                     || difference.harm == Harm::Doubled && self.concerns(read, difference)),
+                // Then any data that the job reads. A log is never read, and is written last.
                 !uses().any(|operation| operation.access.verb == Verb::Read),
                 difference.harm,
                 uses().next().map_or(usize::MAX, |first| first.index),
             )
         });
+        // The comparison has put a missing refusal at the first data that changed. The contended data is a
+        // better place for it.
         for difference in differences
             .iter_mut()
             .filter(|difference| difference.harm == Harm::Unrefused && !self.concerns(write, difference))
@@ -58,9 +75,8 @@ impl History<'_> {
 
     /// Returns the column that the instances contend for, or else its table or key.
     fn data_of(&self, Race { read, write, act, .. }: Race<'_>) -> String {
-        let shared = Vec::from_iter(
-            write.access.columns.iter().flatten().filter(|column| read.access.has_column(column)),
-        );
+        let shared: Vec<_> =
+            write.access.columns.iter().flatten().filter(|column| read.access.has_column(column)).collect();
         match (self.lost_value(StaleRead { read, write }, act), &shared[..]) {
             (Some(lost), _) if read.sent.server.is_database() => lost.name.clone(),
             (_, [column]) => format!("{}.{column}", place_name(write)),
@@ -68,7 +84,8 @@ impl History<'_> {
         }
     }
 
-    /// Returns each instance's first writes to the place of a difference.
+    /// Returns the first writes of A and B to the place of a difference, so that a shortened timeline still
+    /// shows them.
     pub(crate) fn causes_of(&self, difference: &Difference) -> Highlights {
         let writes = |instance| {
             self.writes()
@@ -76,14 +93,17 @@ impl History<'_> {
         };
         [A, B]
             .into_iter()
-            .flat_map(|instance| writes(instance).take(2))
+            .flat_map(|instance| writes(instance).take(CAUSES_MAX))
             .map(|write| (write.index, None))
             .collect()
     }
 
+    /// Returns a race in words, and the requests that those words refer to.
     pub(crate) fn describe(&self, race: Race<'_>) -> (Cycle, Highlights) {
         let Race { anomaly, read, write, act } = race;
-        // In a deadlock, this is the request that took the lock. Otherwise it is the other instance's own check.
+        // Finds the latest operation of `before`'s instance, up to `before`, on the data of `own`. In a
+        // deadlock, that is the request that took the lock. Otherwise it is that instance's own check, a
+        // plain read.
         let counterpart = |own: &Operation<'_>, before: &Operation<'_>| {
             let is_fit = |other: &Operation<'_>| {
                 (other.access.verb == Verb::Read && !other.sent.locks_rows())
@@ -97,6 +117,7 @@ impl History<'_> {
                     && is_fit(other)
             })
         };
+        // Some anomalies are symmetric, so their description cites more than three requests.
         let [first, second] = match anomaly {
             Anomaly::Deadlock => [counterpart(read, write), counterpart(write, read)],
             Anomaly::WriteSkew | Anomaly::DuplicateInsert
@@ -106,24 +127,23 @@ impl History<'_> {
             }
             _ => [None; 2],
         };
-        let indices = BTreeSet::from_iter(
-            [read, write, act]
-                .map(|own| own.index)
-                .into_iter()
-                .chain(first.iter().chain(&second).map(|own| own.index)),
-        );
-        let highlights = Highlights::from_iter(indices.into_iter().zip((1..).map(Some)));
+        // The steps are numbered from 1, in the order of the record.
+        let cited = [read, write, act].into_iter().chain(first).chain(second);
+        let indices: BTreeSet<_> = cited.map(|operation| operation.index).collect();
+        let highlights: Highlights = indices.into_iter().zip((1..).map(Some)).collect();
         let cite = |own: Option<&Operation<'_>>| {
             own.and_then(|own| highlights[&own.index]).map(|step| format!(" [{step}]")).unwrap_or_default()
         };
         let [at_read, at_write, at_act, at_first, at_second] =
             [cite(Some(read)), cite(Some(write)), cite(Some(act)), cite(first), cite(second)];
-        let (reader, writer, data, target) = (actor(read), actor(write), self.data_of(race), place_name(act));
-        let key = |own: &Operation<'_>| {
+        let (reader, writer) = (actor(read), actor(write));
+        let key_prefix = |own: &Operation<'_>| {
             if own.sent.server == Server::Redis && own.access.verb != Verb::Insert { "the key " } else { "" }
         };
-        let (name, data, target) =
-            (data.clone(), format!("{}{data}", key(write)), format!("{}{target}", key(act)));
+        let name = self.data_of(race);
+        let data = format!("{}{name}", key_prefix(write));
+        let target = format!("{}{}", key_prefix(act), place_name(act));
+        // The opening says how the read came to miss the write.
         let start = match write.index < read.index {
             _ if read.waits_past(write) => format!(
                 "{reader}'s read of {data}{at_read} took its snapshot before it waited for a lock, so it missed {writer}'s new row{at_write}"
@@ -143,17 +163,17 @@ impl History<'_> {
                 format!("{start}, and {reader} wrote a value computed from its old read{at_act}.")
             }
             Anomaly::CheckThenAct => {
-                let deed = match (act.sent.server, act.access.verb) {
+                let action = match (act.sent.server, act.access.verb) {
                     (Server::Http, _) => "called",
                     (Server::Redis, Verb::Insert) => "published to",
                     _ => "wrote to",
                 };
                 if act.index < write.index && !read.waits_past(write) {
                     format!(
-                        "{reader} read {data}{at_read} and {deed} {target}{at_act} before {writer} had changed {data}{at_write}."
+                        "{reader} read {data}{at_read} and {action} {target}{at_act} before {writer} had changed {data}{at_write}."
                     )
                 } else {
-                    format!("{start}, and {reader}, relying on its old read, {deed} {target}{at_act}.")
+                    format!("{start}, and {reader}, relying on its old read, {action} {target}{at_act}.")
                 }
             }
             Anomaly::ReadSkew => {
@@ -180,9 +200,9 @@ impl History<'_> {
             ),
         };
         // A write without its commit would look as if it had been rolled back.
-        let ends = [write, act]
+        let commits = [write, act]
             .map(|own| self.record.exchanges.iter().position(|sent| sent.granted == own.committed));
-        let highlights = ends.into_iter().flatten().map(|index| (index, None)).chain(highlights).collect();
+        let highlights = commits.into_iter().flatten().map(|index| (index, None)).chain(highlights).collect();
         (Cycle { anomaly, story, data: name, storage: read.sent.server.storage() }, highlights)
     }
 }

@@ -1,9 +1,36 @@
-//! Tests an unmodified program: runs two instances of it behind proxies, and compares the data with that of serial runs.
+//! Audits an unmodified program for races.
 //!
-//! An audit has four stages. `servers` hold the data and the requests, and `execution` runs instances on them and leaves a
-//! `record` of each run. `comparison` judges those records, and `explanation` words the result. The `search` chooses the
-//! runs, and gets them from a `runner`: real servers, or a `recording`. The `guard` keeps the job from other servers throughout.
-//! After a failure, `fix` repeats the search with changes that are made from outside the job.
+//! Two instances of the program, A and B, run against temporary servers. Proxies hold each request, so the
+//! audit decides whose request goes next. A concurrent run passes if it leaves the data of some serial run of
+//! the same instances, so the user writes no specification.
+//!
+//! # Example
+//!
+//! A job reads a balance of 100, and writes it back less 10.
+//!
+//! ```text
+//! serial run         A reads 100, writes 90. B reads 90, writes 80.         balance = 80
+//! schedule order:2   A reads 100, and is held before its second request.
+//!                    B reads 100, writes 90. A resumes, writes 90.          balance = 90
+//! ```
+//!
+//! Both instances have written and succeeded, so only the serial run of both can explain this one, and its
+//! data differs. The audit repeats the schedule, reports a lost update, and then tests fixes such as `FOR
+//! UPDATE`.
+//!
+//! # Modules
+//!
+//! - `attempt` conducts one audit. It runs the search for each of the job's `variants`, and `repetition` runs
+//!   it again on the data of first runs.
+//! - `search` chooses the runs, and gets them from a `runner`: real servers, or a `recording`.
+//! - `execution` runs instances on the `servers`, which hold the data and the requests, and leaves a `record`
+//!   of each run.
+//! - `comparison` judges those records, and `explanation` words the result.
+//! - `fix` repeats the search after a failure, with changes that are made from outside the job.
+//! - `guard` keeps the job from other servers throughout, and `operator` is the way to the user.
+//!
+//! This file is the entry point. It starts the audit again whenever the user has been asked about an address,
+//! and redacts everything that leaves it.
 
 mod attempt;
 mod comparison;
@@ -42,14 +69,16 @@ pub struct JobAuditor<'a> {
 }
 
 impl<'a> JobAuditor<'a> {
-    /// Prepares an audit, and runs nothing. Unless it `can_ask`, [`Operator::ask`] is never called.
+    /// Prepares an audit, and runs nothing. Unless `can_ask` is set, [`Operator::ask`] is never called.
     ///
     /// # Errors
-    /// Fails if a schema cannot be read, or if the job is to be isolated and its connections cannot be watched.
+    /// Fails if a schema cannot be read, or if the job is to be isolated and its connections cannot be
+    /// watched.
     pub fn new(job: &'a Job, can_ask: bool) -> Result<Self, Error> {
         let schemas: Vec<Schema> =
             job.schema_paths().into_iter().map(|path| Schema::read(path, job)).collect::<Result<_, _>>()?;
-        // Among the guard's settings, a password that the command repeats would pass for an ordinary word.
+        // The job's secrets are learnt before the guard reads its settings. Among those, a password that the
+        // command repeats would pass for an ordinary word.
         let mut secrets = Secrets::inherited().clone();
         redact::learn_job(job, &mut secrets);
         Ok(JobAuditor { job, guard: Guard::new(job, &schemas, can_ask, &mut secrets)?, schemas, secrets })
@@ -70,7 +99,8 @@ impl<'a> JobAuditor<'a> {
         &self.secrets
     }
 
-    /// Audits the job under every condition, or under `only` one schedule. The result and the error are redacted.
+    /// Audits the job under every condition, or under `only` one schedule. The result and the error are
+    /// redacted.
     ///
     /// # Errors
     /// Fails if a server that the job needs is missing, or if the data cannot be prepared.
@@ -80,7 +110,11 @@ impl<'a> JobAuditor<'a> {
         Ok(audit)
     }
 
-    /// Starts again after each question, and discards the results of a job that has tried to reach a database.
+    /// Attempts the audit until the guard has no question left for the user.
+    ///
+    /// A connection to an unknown address is refused until the user decides, which spoils that attempt. If
+    /// the job has tried to reach a database of the user's, the results are discarded, and the audit reports
+    /// only that.
     fn run_guarded(&mut self, only: Option<Schedule>, operator: &Operator<'_>) -> Result<JobAudit, Error> {
         let untested = JobAudit::untested(self.job, only);
         while self.guard.obstacle().is_none() {
@@ -89,12 +123,12 @@ impl<'a> JobAuditor<'a> {
             match (result, self.guard.questions().first()) {
                 // The verdict has been announced, and nothing in the search for a fix changes it.
                 (Ok(mut audit), _) if !audit.fixes.is_empty() => {
-                    let stopped = audit.fixes.last_mut().zip(self.guard.obstacle());
-                    stopped
-                        .into_iter()
-                        .for_each(|(fix, obstacle)| fix.evidence += &format!(" {}", obstacle.problem));
+                    if let Some((fix, obstacle)) = audit.fixes.last_mut().zip(self.guard.obstacle()) {
+                        fix.evidence += &format!(" {}", obstacle.problem);
+                    }
                     return Ok(audit);
                 }
+                // The loop ends, and the obstacle replaces the result.
                 _ if self.guard.obstacle().is_some() => {}
                 (_, Some(question)) if !is_stopped() => self.guard.decide(question, (operator.ask)(question)),
                 // The setup or the service may be sound, and have failed only because of the refusal.
@@ -111,8 +145,10 @@ impl<'a> JobAuditor<'a> {
         Ok(JobAudit { obstacle: self.guard.obstacle(), ..untested })
     }
 
+    /// Starts new servers, reaches a verdict on them, and after a failure tries fixes.
     fn attempt(&mut self, audit: JobAudit, operator: &Operator<'_>) -> Result<JobAudit, Error> {
-        let (guard, variants) = (&self.guard, &variants_of(self.job, audit.only));
+        let guard = &self.guard;
+        let variants = &variants_of(self.job, audit.only);
         let testbed = Testbed::start(&variants[0].job, &self.schemas, guard, operator, &mut self.secrets)?;
         let mut attempt = Attempt { testbed, variants };
         let (mut audit, search_results) = attempt.judge(&audit)?;
@@ -128,7 +164,8 @@ impl<'a> JobAuditor<'a> {
         Ok(audit)
     }
 
-    /// An error ends the audit without a report, so it also names the addresses that have been reached.
+    /// Redacts an error. It ends the audit without a report, so it also names the addresses that were
+    /// reached.
     fn redacted(&mut self, error: Error) -> Error {
         if matches!(error, Error::Interrupted) {
             return error;
@@ -142,7 +179,7 @@ impl<'a> JobAuditor<'a> {
     }
 }
 
-/// Adds what the guard has seen to an audit, and redacts it.
+/// Adds the connections that the guard has seen to an audit, and redacts it.
 fn publish(audit: &mut JobAudit, guard: &Guard, secrets: &mut Secrets) {
     audit.unwatched = guard.unwatched().map(str::to_owned);
     audit.contacts = guard.contacts();

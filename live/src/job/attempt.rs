@@ -1,4 +1,9 @@
-//! One audit on one set of servers: the verdict, and then the search for a fix.
+//! Conducts one audit on one set of servers: first the verdict, and then the search for a fix.
+//!
+//! `JobAuditor` starts the servers and calls [`Attempt::judge`], which prepares the data and runs the search
+//! for each variant of the job. It also handles a driver that cannot talk to the proxies. One that requires
+//! TLS gets a second try with `sslmode=disable`, and otherwise the report names the feature instead of
+//! blaming the job.
 
 use fencepost_logs::internal::Secrets;
 use fencepost_scenarios::internal::job::{ConditionResult, Fix, JobAudit, Obstacle};
@@ -15,42 +20,47 @@ use super::variants::{Variant, audit_variants, effective};
 use crate::process::lock;
 use crate::{Error, ProcessError};
 
-/// The verdict, and what the search has learnt about each variant.
+/// The verdict, and the search's result for each variant that was tested.
 type Judged = Result<(JobAudit, Vec<SearchResult>), Error>;
 
+/// An audit in progress, with its running servers.
 pub(crate) struct Attempt<'a> {
     pub(crate) testbed: Testbed<'a>,
     pub(crate) variants: &'a [Variant],
 }
 
 impl Attempt<'_> {
-    /// Audits the job, a second time if its driver has required TLS.
+    /// Audits the job, and does so a second time if it has failed after its driver asked PostgreSQL for TLS.
     pub(crate) fn judge(&mut self, untested: &JobAudit) -> Judged {
-        let (mut result, mut handshakes) = self.watched_search(untested);
+        let (mut result, mut handshakes) = self.search_with_handshakes(untested);
         if output_of_failure(&result).is_some()
             && handshakes.unsupported.contains(&UnsupportedFeature::Tls(Server::Postgres))
         {
             self.testbed.refuses_tls_in_url = true;
-            let (second, later) = self.watched_search(untested);
+            let (retry, retry_handshakes) = self.search_with_handshakes(untested);
             // A driver may also reject the parameter, and TLS is then still the problem.
-            if later.logins > handshakes.logins || output_of_failure(&second).is_none() {
-                (result, handshakes) = (second, later);
+            if retry_handshakes.logins > handshakes.logins || output_of_failure(&retry).is_none() {
+                (result, handshakes) = (retry, retry_handshakes);
             }
         }
-        // Whatever the data has shown, compressed requests were never held.
-        let is_unread = result.is_ok() && handshakes.unsupported.contains(&UnsupportedFeature::Compression);
-        let output = output_of_failure(&result).or(is_unread.then(Vec::new));
+        // The proxies cannot read compressed requests, and so never held them. No verdict then stands.
+        let was_compressed =
+            result.is_ok() && handshakes.unsupported.contains(&UnsupportedFeature::Compression);
+        let output = output_of_failure(&result).or(was_compressed.then(Vec::new));
         let Some((feature, output)) = handshakes.unsupported.first().zip(output) else { return result };
         let [problem, advice] = feature.explain();
         let obstacle = Some(Obstacle { problem, advice, output, differences: Vec::new() });
         Ok((JobAudit { obstacle, ..untested.clone() }, Vec::new()))
     }
 
-    fn watched_search(&mut self, untested: &JobAudit) -> (Judged, Handshakes) {
+    /// Runs the search, and also returns the logins and the unsupported features that the proxies saw
+    /// meanwhile.
+    fn search_with_handshakes(&mut self, untested: &JobAudit) -> (Judged, Handshakes) {
         let result = self.search(untested.clone());
         (result, std::mem::take(&mut lock(&self.testbed.servers.gate.handshakes)))
     }
 
+    /// Prepares the data and fills in the audit. An interrupted audit keeps the results that it has.
     fn search(&mut self, mut audit: JobAudit) -> Judged {
         self.testbed.prepare()?;
         let result = self.run_search(&mut audit);
@@ -74,6 +84,7 @@ impl Attempt<'_> {
             None => run_search(testbed, audit, Scope::Pruned, progress),
         };
         let first = &effective(self.variants, &self.testbed)[0];
+        // The user's `--schedule` is one that needs the data of first runs.
         if let Some(schedule) = audit.only.filter(|schedule| schedule.has_run.contains(&true)) {
             return audit_after_first_runs(schedule.has_run, &mut self.testbed, first, audit);
         }
@@ -88,7 +99,10 @@ impl Attempt<'_> {
         Ok(search_results)
     }
 
-    /// Returns the fixes that were tried for a failure. Unless there are none, it first calls `announce`.
+    /// Tries fixes for the audit's failure, and returns them with their results.
+    ///
+    /// That takes many more runs, so it first calls `announce` to show the verdict, unless there is nothing
+    /// to try.
     pub(crate) fn try_fixes(
         &mut self,
         audit: &JobAudit,
@@ -110,7 +124,7 @@ impl Attempt<'_> {
     }
 }
 
-/// Returns the job's last words if it could not be tested.
+/// Returns the end of the job's output, or the audit's error, if the job could not be tested.
 fn output_of_failure(result: &Judged) -> Option<Vec<String>> {
     match result {
         Ok((audit, _)) => audit.obstacle.as_ref().map(|obstacle| obstacle.output.clone()),

@@ -1,4 +1,31 @@
-//! Runs instances of a job on real servers, and returns what they did as records.
+//! Runs instances of a job on real servers, and returns their behaviour as records.
+//!
+//! The search asks for runs through [`Runner`], which this file implements for the [`Testbed`]. Every request
+//! of an instance is held at the *gate* of the proxies until it is granted. Only one instance's requests are
+//! granted at a time, so the audit chooses the interleaving. Nothing here judges a run.
+//!
+//! # Example
+//!
+//! The schedule `expiry:3` stops A before its third request, and lets its lease expire.
+//!
+//! ```text
+//! reset       The servers return to the prepared data.
+//! advance A   SET lock a NX PX 30000 and SELECT balance are granted. UPDATE arrives, and is held.
+//! pause A     A's processes are stopped, so that it cannot renew the lease.
+//! age         34 s are taken off the lifetime of each key, so the lock expires.
+//! advance B   B's requests are granted one by one, until it ends or has to wait for A.
+//! complete    A's UPDATE is granted, and both instances run to their ends.
+//! finish      The requests, the endings and the final data become a Record.
+//! ```
+//!
+//! # Modules
+//!
+//! - `testbed` owns the servers and the services, and prepares and resets the data.
+//! - `trial` carries out a schedule, as above, and `serial` runs instances one after the other.
+//! - `run` provides the steps of both. It uses `watch` to tell that an instance is blocked, and `idle` to
+//!   tell that a worker has finished.
+//! - `instance` starts a process, `client` sends a request to a service, `placeholder` fills in that request,
+//!   and `check` runs the user's checks.
 
 mod check;
 pub(crate) mod client;

@@ -1,4 +1,4 @@
-//! The ways in which a running audit reaches its user.
+//! The callbacks through which a running audit reaches its user. The command line supplies them.
 
 use std::sync::atomic::AtomicBool;
 
@@ -9,12 +9,13 @@ use fencepost_scenarios::internal::job::{Contact, JobAudit};
 pub struct Operator<'a> {
     /// Ends the audit early once it is set.
     pub stop: &'a AtomicBool,
-    /// Gets the numbers of finished and planned runs.
+    /// Receives the numbers of finished and planned schedules.
     pub progress: &'a dyn Fn(u64, u64),
-    /// Returns `true` if the job may reach an address outside the audit.
+    /// Asks the user about an address outside the audit. Returns `true` if the job may reach it.
     pub ask: &'a dyn Fn(&Contact) -> bool,
-    /// Gets the likely reason for a long wait. It quotes nothing from the job.
+    /// Receives the likely reason for a long wait. It quotes nothing from the job, and so needs no redaction.
     pub warn: &'a dyn Fn(&str),
-    /// Gets the redacted verdict, with the secrets so far, before any fix is tried. Without such a search, it is not called.
+    /// Receives the redacted verdict, with the secrets so far, before the first fix is tried. It is not
+    /// called if no fix is tried.
     pub announce: &'a dyn Fn(&JobAudit, &Secrets),
 }

@@ -1,4 +1,10 @@
-//! What has happened in a run, as plain data.
+//! The results of runs, as plain data.
+//!
+//! `execution` produces these types, and `search`, `comparison` and `explanation` read them. A concurrent run
+//! leaves a [`Trial`], and a serial one a [`serial::SerialRun`]. Both consist of requests (`exchange`) and of
+//! the data on the servers (`state`).
+//!
+//! The tests load these types from stored recordings, so their serialised names and forms must not change.
 
 pub(crate) mod exchange;
 pub(crate) mod mask;
@@ -16,18 +22,25 @@ use self::exchange::Exchange;
 use self::serial::ClockAdvance;
 use self::state::State;
 
-/// The instances of a trial: the one that suffers the fault, its rival, and that rival's second run.
+/// The index of the instance that is paused or suffers the fault in a trial.
 pub(crate) const A: usize = 0;
+/// The index of the instance that runs meanwhile. It is also called the rival, whichever program it runs.
 pub(crate) const B: usize = 1;
+/// The index of a second run of B during the same pause, which only some trials have.
 pub(crate) const B_AGAIN: usize = 2;
 
-/// The job, or its rival.
+/// The program that an instance runs: [`JOB`] or [`RIVAL`].
 pub(crate) type Program = usize;
+/// The program of `--job`. Without a rival, every instance runs it.
+pub(crate) const JOB: Program = 0;
+/// The program of `--rival` or `--rival-request`.
+pub(crate) const RIVAL: Program = 1;
 
 /// A time since the Unix epoch.
 pub(crate) type Timestamp = Duration;
 
-/// Returns the present, on a clock that never steps.
+/// Returns the current time. It advances with the monotonic clock, so that events stay in order if the
+/// system's clock is set.
 pub(crate) fn now() -> Timestamp {
     static START: LazyLock<(Timestamp, Instant)> =
         LazyLock::new(|| (UNIX_EPOCH.elapsed().unwrap_or_default(), Instant::now()));
@@ -35,19 +48,21 @@ pub(crate) fn now() -> Timestamp {
     wall_time + instant.elapsed()
 }
 
-/// Something that the audit does during a trial.
+/// An action of the audit during a trial, as the report's timeline shows it.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(crate) enum Fault {
     /// A is paused before the request with this text.
     Pause(String),
-    /// Its lease, of this length if that is known, expires.
+    /// A's lease expires. This is its length, if that is known.
     Expiry(Option<Duration>),
+    /// The database ends the sessions that hold A's locks.
     SessionEnd,
+    /// A continues after its pause.
     Resume,
-    /// All have ended, and further runs get the chance to repair the data.
+    /// All instances have ended, and further runs get the chance to repair the data.
     #[serde(rename = "Aftermath")]
     Recovery,
-    /// All have ended, and this program runs once more.
+    /// All instances have ended, and this program runs once more.
     NextRun(Program),
 }
 
@@ -78,6 +93,7 @@ pub(crate) enum Ending {
     Exited(Option<i32>),
     /// The service has responded with this status, or `None` if it has closed the connection.
     Responded(Option<u16>),
+    /// The audit has killed it, as a fault or because it was stuck.
     Killed,
     /// It never exits, and was stopped once the data had settled.
     Idle,
@@ -88,7 +104,7 @@ impl Ending {
         matches!(self, Ending::Exited(Some(0)) | Ending::Responded(Some(..400)) | Ending::Idle)
     }
 
-    /// Returns a predicate such as `exits with 1`.
+    /// Returns a phrase such as `exits with 1`, to follow the instance's name.
     pub(crate) fn describe(&self) -> String {
         match self {
             Ending::Exited(Some(code)) => format!("exits with {code}"),
@@ -101,12 +117,14 @@ impl Ending {
     }
 }
 
-/// The reason why a session waits.
+/// The reason why an instance cannot go on.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) enum Wait {
-    /// For a row or a table. A timeout raises an error, which is hard to ignore.
+    /// It waits for a row or a table. A timeout there raises an error, which is hard to ignore, so `wait` is
+    /// not tested for it.
     Row,
-    /// For any other lock.
+    /// It waits for any other lock, by blocking or by polling. It might give up and go ahead without the
+    /// lock.
     Lock,
 }
 
@@ -114,6 +132,7 @@ pub(crate) enum Wait {
 #[derive(Clone, Serialize, Deserialize)]
 pub(crate) struct Participant {
     pub(crate) program: Program,
+    /// The way in which it has ended and the time of that, or `None` if it has not.
     pub(crate) ending: Option<(Ending, Timestamp)>,
     /// The end of its output, if it has exited with an error.
     pub(crate) output: Vec<String>,
@@ -121,21 +140,24 @@ pub(crate) struct Participant {
     pub(crate) refusal: Option<String>,
 }
 
+/// The requests, faults and final data of a concurrent run.
 #[derive(Clone, Serialize, Deserialize)]
 pub(crate) struct Record {
     /// The exchanges that were granted, in that order.
     pub(crate) exchanges: Vec<Exchange>,
+    /// The instances, indexed by [`A`], [`B`] and [`B_AGAIN`].
     pub(crate) instances: Vec<Participant>,
     pub(crate) faults: Vec<TimedFault>,
     pub(crate) state: State,
 }
 
 impl Record {
+    /// Returns the exchanges of one instance.
     pub(crate) fn of(&self, instance: usize) -> Vec<&Exchange> {
         self.exchanges.iter().filter(|exchange| exchange.instance == instance).collect()
     }
 
-    /// Returns the time at which A went on after its pause.
+    /// Returns the time at which A went on after its pause, or `None` if the schedule has no pause.
     pub(crate) fn resumption(&self) -> Option<Timestamp> {
         self.faults.iter().find(|timed| matches!(timed.fault, Fault::Resume)).map(|timed| timed.time)
     }
@@ -156,12 +178,13 @@ pub(crate) struct Trial {
     pub(crate) notes: Notes,
 }
 
+/// The observations about a trial that its requests and final data do not show.
 #[derive(Clone, Default, Serialize, Deserialize)]
 pub(crate) struct Notes {
     /// The time that was skipped.
     #[serde(rename = "gap")]
     pub(crate) clock_advance: Option<ClockAdvance>,
-    /// The same before each run of the recovery, if there was one.
+    /// The time that was skipped before each run of the recovery, or `None` if there was no recovery.
     #[serde(rename = "aftermath")]
     pub(crate) recovery: Option<ClockAdvance>,
     /// The program that runs once more at the end.
@@ -181,11 +204,12 @@ pub(crate) struct Notes {
     pub(crate) is_stuck: bool,
 }
 
-/// What the servers know about a job, apart from its data.
+/// The facts that the servers have about a job, apart from its data.
 #[derive(Clone, Default, Serialize, Deserialize)]
 pub(crate) struct ServerInfo {
     /// The start of the audit, in seconds since the Unix epoch.
     pub(crate) origin: f64,
+    /// Whether the job has connected to any of the audit's servers.
     pub(crate) has_connected: bool,
     pub(crate) has_tables: bool,
     /// The views, routines and other objects through which a query reads tables that it does not name.

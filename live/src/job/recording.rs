@@ -1,4 +1,9 @@
 //! Records the runs of an audit, so that tests can judge them again without any server.
+//!
+//! If [`RECORD_TO`] is set, a [`Recording`] sits between the search and the testbed, and stores each result
+//! as JSON under a key that describes the request. The tests load those of `tests/jobs/recordings` and replay
+//! them, which checks a change to the search or the comparison against every known job. The keys must
+//! therefore not change.
 
 #[cfg(test)]
 mod tests;
@@ -18,12 +23,14 @@ use super::runner::{Abort, Experiment, Purpose, Runner};
 use crate::Error;
 use crate::process::Context;
 
-/// The variable with the path of a new file for the recording. Nothing in it is redacted, and its format can change.
+/// The variable with the path of a new file for the recording. Nothing in it is redacted, and its format can
+/// change.
 pub(crate) const RECORD_TO: &str = "FENCEPOST_RECORD_JOB";
 
-/// A runner that writes down the results of another, or without one repeats what is written.
+/// A runner that stores the results of another runner, or without one replays the stored results.
 #[derive(Default, Serialize, Deserialize)]
 pub(crate) struct Recording<'l> {
+    /// The runner that is being recorded, or `None` during a replay.
     #[serde(skip)]
     source: Option<&'l mut dyn Runner>,
     /// The results of each experiment, oldest first.
@@ -35,6 +42,7 @@ impl<'l> Recording<'l> {
         Recording { source: Some(source), ..Recording::default() }
     }
 
+    /// Writes the recording to a new file. Fails if the file exists.
     pub(crate) fn save(&self, path: &Path) -> Result<(), Error> {
         let save = || -> std::io::Result<()> {
             let file = tempfile::NamedTempFile::new_in(path.parent().unwrap_or(path))?;
@@ -44,6 +52,8 @@ impl<'l> Recording<'l> {
         Ok(save().context(format!("write {}", path.display()))?)
     }
 
+    /// Calls `run` and stores its result under `key`, or during a replay returns the next result for that
+    /// key.
     fn result<T: Serialize + DeserializeOwned>(
         &mut self,
         key: String,
@@ -55,7 +65,8 @@ impl<'l> Recording<'l> {
             queue.extend(serde_json::to_value(&result));
             return Ok(result);
         }
-        // A search that prunes has fewer passes as evidence, and so may repeat a serial run more often.
+        // The last result is kept for further requests. A search that prunes has fewer passes as evidence
+        // than the recorded one had, and so may repeat a serial run more often.
         let next = if queue.len() > 1 { queue.pop_front() } else { queue.front().cloned() };
         Ok(next
             .and_then(|value| serde_json::from_value(value).ok())
@@ -73,12 +84,10 @@ impl Runner for Recording<'_> {
     fn trial(&mut self, profile: &Profile, experiment: &Experiment) -> Result<Option<Trial>, Abort> {
         self.result(experiment.key(), |runner| {
             let mut trial = runner.trial(profile, experiment)?;
-            // A stack trace has the paths of this machine.
-            let outputs = trial
-                .iter_mut()
-                .flat_map(|trial| &mut trial.record.instances)
-                .map(|instance| &mut instance.output);
-            outputs.for_each(|lines| lines.retain(|line| !line.contains('/')));
+            // Recordings are committed, and a stack trace has the paths of the machine that made them.
+            for instance in trial.iter_mut().flat_map(|trial| &mut trial.record.instances) {
+                instance.output.retain(|line| !line.contains('/'));
+            }
             Ok(trial)
         })
     }

@@ -1,4 +1,7 @@
-//! The experiments that a search can ask for. Everything that starts a process is behind this interface.
+//! The interface through which the search gets its runs.
+//!
+//! Everything that starts a process is behind [`Runner`]. `execution` implements it on real servers and
+//! `recording` on stored results, so the tests can run the whole search without a server.
 
 use std::time::Duration;
 
@@ -12,7 +15,8 @@ use crate::{Error, process};
 
 /// The reason why a run has no result.
 pub(crate) enum Abort {
-    /// It broke a limit, as this sentence says. The lines are the end of the instance's output.
+    /// An instance broke a limit, but the audit can go on. The text completes "an instance ...", as in "did
+    /// not finish within 30 s", and the lines are the end of its output.
     Limit(String, Vec<String>),
     /// The audit cannot go on.
     Fatal(Error),
@@ -42,29 +46,32 @@ impl From<process::Error> for Abort {
     }
 }
 
-/// The reason for a serial run.
+/// The reason for a serial run. The names of the variants are keys of stored recordings.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Purpose {
-    /// It warms caches up, and shows when the job has finished. Sequences skip some IDs, which shows where those end up.
+    /// The first run. It fills caches, such as that of Redis's scripts, and shows how to tell that the job
+    /// has finished. Sequences skip some IDs, which shows where those end up.
     WarmUp,
-    /// The state is read after each request.
+    /// A run in which the state is read after each request, to learn the effect of each.
     Observe,
+    /// A run of which only the result is needed, for a comparison.
     Compare,
 }
 
-/// The parameters of a trial.
+/// The parameters of a trial: a schedule, and the details of carrying it out.
 #[derive(Clone)]
 pub(crate) struct Experiment {
     pub(crate) schedule: Schedule,
     /// The time that passes after the fault.
     pub(crate) expiry: Option<Expiry>,
-    /// The real time that passes before the rest of that is skipped.
+    /// The real time that passes before the `expiry` is skipped, so that real timers can fire.
     pub(crate) real_wait: Duration,
     /// Whether B is already waiting while the lease of a killed A runs down.
     pub(crate) has_waiter: bool,
     /// Whether further runs get the chance to repair the data.
     pub(crate) has_recovery: bool,
-    /// Whether A resumes once B has had the time for its work, instead of when B has ended.
+    /// Whether A resumes once B has had the time for its work, instead of when B has ended. A job with a time
+    /// limit of its own needs that shorter pause.
     pub(crate) is_brief: bool,
     /// The program that runs once more at the end.
     pub(crate) next_run: Option<Program>,
@@ -83,7 +90,8 @@ impl Experiment {
         }
     }
 
-    /// Returns a text that is equal for equal experiments.
+    /// Returns a text that is equal for equal experiments. Stored recordings use it as a key, so its wording
+    /// must not change.
     pub(crate) fn key(&self) -> String {
         let Experiment { schedule, expiry, real_wait, has_waiter, has_recovery, is_brief, next_run } = self;
         let next = next_run.map(|program| format!(", then {program}")).unwrap_or_default();
@@ -98,15 +106,18 @@ impl Experiment {
 
 /// A source of runs: real servers, or a recording of them.
 pub(crate) trait Runner {
-    /// Returns the result of each instance of an order, and then that of its recovery.
+    /// Runs an order. Returns the result after each instance, and then that after its recovery or next run,
+    /// if any.
     fn serial(&mut self, order: &Order, purpose: Purpose) -> Result<Vec<SerialRun>, Abort>;
 
-    /// Returns `None` if A did not reach the request of the schedule.
+    /// Runs A and B concurrently. Returns `None` if A did not reach the stop of the schedule.
     fn trial(&mut self, profile: &Profile, experiment: &Experiment) -> Result<Option<Trial>, Abort>;
 
+    /// Returns the facts that the servers have gathered about the job so far.
     fn server_info(&mut self) -> Result<ServerInfo, Abort>;
 
-    /// Returns the time by which each of the database's timers has fired that fires before a lease ends.
+    /// Returns the longest timeout that the job has set for its database sessions and that is no longer than
+    /// the `lease`, or `None` if there is none. Timeouts of transactions count only if it `has_transaction`.
     fn session_timer(&mut self, lease: Duration, has_transaction: bool) -> Result<Option<Duration>, Abort>;
 
     /// Runs an order, and adds the result of each of its prefixes.

@@ -1,4 +1,33 @@
-//! Chooses the experiments of an audit, from the weakest condition to the strongest.
+//! Chooses the concurrent runs of an audit, and turns their outcomes into one result for each condition.
+//!
+//! The search starts no process. It gets each run from a [`Runner`], has `comparison` judge it, and fills in
+//! the [`JobAudit`] that becomes the report.
+//!
+//! A *schedule* names a condition and a *stop*: the request before which instance A is held while instance B
+//! runs. An *experiment* is a schedule with its parameters, such as the time to skip, and a *trial* is one
+//! run of an experiment. Conditions are tried from the weakest, so that a job that breaks without any fault
+//! is not blamed on an expired lease.
+//!
+//! # Example
+//!
+//! A job sends four requests. `calibration` runs it serially, and learns that two runs leave a balance of 80
+//! and that the key `lock` keeps B out. `plan` then lists the schedules.
+//!
+//! ```text
+//! 1  SET lock <owner> NX PX 30000
+//! 2  SELECT balance FROM accounts       -> 100
+//! 3  UPDATE accounts SET balance = 90
+//! 4  DEL lock
+//!
+//! order:2         B is refused the lock, and gives up. The data is that of one run: a pass.
+//! order:3         Skipped by `pruning`: B sent nothing to the database, so request 2 cannot matter.
+//! order:lockstep  A and B take turns, request by request: a pass.
+//! expiry:2        `leases` finds that B takes over once 34 s are skipped. A then reads 90: a pass.
+//! expiry:3        A has read 100, so both write 90. `decision` repeats this, and reports a failure.
+//! ```
+//!
+//! Two more modules add runs for special cases: `later_runs` races the instances on the data of an earlier
+//! run, and `next_run` runs a program once more after a race.
 
 mod calibration;
 mod decision;
@@ -16,13 +45,12 @@ use fencepost_scenarios::internal::job::{Condition, ConditionResult, Finding, Jo
 use self::calibration::{Calibration, Untestable};
 use self::later_runs::one_sided_place;
 use self::leases::Leases;
-use self::plan::{sample, schedules_of, stages};
+use self::plan::{Stage, sample, schedules_of, stages};
 use self::pruning::AdjacentStops;
 use super::comparison::crash::crash_of;
 use super::comparison::footprint::Footprint;
 use super::comparison::participation::writes;
 use super::comparison::profile::Profile;
-use super::comparison::trace::Trace;
 use super::explanation::coverage::describe_coverage;
 use super::explanation::explain_crash;
 use super::explanation::tally::{Outcome, Tally};
@@ -33,6 +61,7 @@ use super::record::{A, B, Record, ServerInfo, Trial, Wait};
 use super::runner::{Abort, Experiment, Runner};
 use crate::Error;
 
+/// The state of a search on one set of prepared data.
 pub(crate) struct Search<'s> {
     runner: &'s mut dyn Runner,
     job: &'s Job,
@@ -41,34 +70,44 @@ pub(crate) struct Search<'s> {
     server_info: ServerInfo,
     /// The trials that have been run but not yet judged, by the key of their experiment.
     unjudged: BTreeMap<String, Trial>,
-    /// What the rival did in each schedule without a fault that has passed or was pruned.
-    footprints: Vec<(Schedule, Footprint)>,
+    /// The `order` schedules that have passed or were pruned.
+    footprints: Vec<KnownFootprint>,
     /// The place of a record that the prepared data lacks, and for which the instances therefore cannot race.
     unraced: Option<Place>,
     leases: Leases,
+    /// The best chance to take over that skipped time has given B. It explains an `expiry` that has no trial.
     time_skip: TimeSkip,
     crashes: Crashes,
+    /// Whether B has once been left waiting for the lock of a killed A. One such trial is run per search.
     has_tried_waiter: bool,
     /// The number of runs since the calibration that could have shown unstable data.
     stable_runs: usize,
-    /// The latest run of each schedule that did not pass or had a crash.
+    /// The latest run of each schedule that did not pass or had a crash, by the schedule's name.
     suspects: BTreeMap<String, Record>,
     scope: Scope,
+}
+
+/// The behaviour of B while A was paused in a schedule without a fault.
+struct KnownFootprint {
+    schedule: Schedule,
+    footprint: Footprint,
 }
 
 /// The schedules that a search runs.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Scope {
-    /// Equivalent ones too.
+    /// Every planned schedule. A recording uses this.
     Exhaustive,
+    /// Every planned schedule, except those that are equivalent to the one before them.
     Pruned,
-    /// None. This gets the serial runs with which a fix is compared.
+    /// No schedule. This gets the serial runs with which a fix is compared.
     SerialOnly,
-    /// Only those that can change the exit code, without these conditions. A failure is not repeated. This tests a fix.
+    /// Only `order` and the conditions that can change the exit code, except the ones listed. A failure is
+    /// repeated only if that needs a real wait. This tests a fix.
     Decisive([Option<Condition>; 2]),
 }
 
-/// What a search has learnt, for choosing and testing fixes.
+/// The knowledge that a search has gained about a job, from which fixes are chosen and tested.
 pub(crate) struct SearchResult {
     pub(crate) profile: Profile,
     pub(crate) serial_runs: SerialRuns,
@@ -79,13 +118,18 @@ pub(crate) struct SearchResult {
 /// The crashes in the schedules without a fault whose data was correct.
 #[derive(Default)]
 struct Crashes {
+    /// The number of such schedules, with or without a crash.
     schedules: u64,
-    /// Whether the rival has once competed for the job's work. A crash at a lock or as the loser of a race counts.
+    /// Whether B has competed for the job's work in any of them. A crash at a lock, or as the loser of a
+    /// race, counts as competing.
     has_competed: bool,
+    /// The first crash, which is reported under `errors`.
     first: Option<Finding>,
 }
 
-/// Fills in an audit, each result as soon as it is known. Returns `None` if the job cannot be tested.
+/// Fills in an audit, each result as soon as it is known, so that an interrupted audit keeps its results.
+///
+/// Returns `None` if the job cannot be tested. The reason is then in the audit's `obstacle`.
 pub(crate) fn run_search(
     runner: &mut dyn Runner,
     audit: &mut JobAudit,
@@ -102,13 +146,11 @@ pub(crate) fn run_search(
                 return Ok(None);
             }
         };
-    let all = stages(&profile, job.has_rival());
-    let only = audit.only.map(|schedule| locate(schedule, &all)).transpose()?;
-    audit.requests = (
-        all.iter().map(|(_, trace)| trace.exchanges.len()).sum(),
-        all.iter().map(|(_, trace)| sample(trace).len()).sum(),
-    );
-    let (footprints, leases, crashes, has_tried_waiter, stable_runs) = Default::default();
+    let stages = stages(&profile, job.has_rival());
+    let only = audit.only.map(|schedule| locate(schedule, &stages)).transpose()?;
+    let request_count = stages.iter().map(|stage| stage.trace.exchanges.len()).sum();
+    let sampled_count = stages.iter().map(|stage| sample(stage.trace).len()).sum();
+    audit.requests = (request_count, sampled_count);
     let mut search = Search {
         runner,
         job,
@@ -117,12 +159,12 @@ pub(crate) fn run_search(
         server_info,
         unjudged,
         unraced,
-        footprints,
-        leases,
+        footprints: Vec::new(),
+        leases: Leases::new(),
         time_skip: TimeSkip::None,
-        crashes,
-        has_tried_waiter,
-        stable_runs,
+        crashes: Crashes::default(),
+        has_tried_waiter: false,
+        stable_runs: 0,
         suspects: BTreeMap::new(),
         scope,
     };
@@ -130,6 +172,7 @@ pub(crate) fn run_search(
     search.conclude_interleavings(audit);
     let failure = audit.failure().and_then(|result| result.finding.as_ref());
     let failed = failure.and_then(|finding| search.suspects.remove(&finding.schedule.to_string()));
+    // The search identifies a stop by its index in the trace, and the user by its number in `--schedule`.
     for finding in audit.results.iter_mut().flat_map(|result| &mut result.finding) {
         finding.schedule = search.profile.numbered(finding.schedule);
     }
@@ -144,12 +187,13 @@ pub(crate) fn run_search(
     result.map(|()| Some(SearchResult { profile: search.profile, serial_runs: search.serial_runs, failed }))
 }
 
-/// Finds the request that the user's schedule names.
-fn locate(schedule: Schedule, stages: &[(Schedule, &Trace)]) -> Result<Schedule, Error> {
-    let stage = stages.iter().find(|(base, _)| {
+/// Translates the stop of the user's `--schedule` into an index of the trace. Fails if the job has no such
+/// request, or if the condition is `expiry` and nothing can expire there.
+fn locate(schedule: Schedule, stages: &[Stage<'_>]) -> Result<Schedule, Error> {
+    let stage = stages.iter().find(|Stage { base, .. }| {
         (base.is_swapped, base.is_later_run) == (schedule.is_swapped, schedule.is_later_run)
     });
-    let located = stage.and_then(|(_, trace)| {
+    let located = stage.and_then(|Stage { trace, .. }| {
         let Some(number) = schedule.stop else { return Some(schedule) };
         let stop = *trace.numbering().get(number)?;
         (schedule.condition != Condition::Expiry || !trace.expiries(stop).is_empty())
@@ -160,9 +204,16 @@ fn locate(schedule: Schedule, stages: &[(Schedule, &Trace)]) -> Result<Schedule,
 }
 
 impl Search<'_> {
+    /// Returns the schedules of a condition that are within the scope, or the `only` one that the user asked
+    /// for.
     fn plan(&self, condition: Condition, only: Option<Schedule>) -> Vec<Schedule> {
-        let contended = self.footprints.iter().filter(|(_, footprint)| footprint.wait == Some(Wait::Lock));
-        let contended = Vec::from_iter(contended.map(|(schedule, _)| *schedule));
+        let contended: Vec<Schedule> = self
+            .footprints
+            .iter()
+            .filter(|known| known.footprint.wait == Some(Wait::Lock))
+            .map(|known| known.schedule)
+            .collect();
+        // `order` always runs, because `wait` and `errors` are derived from its trials.
         let is_needless = |skipped: [_; 2]| {
             skipped.contains(&Some(condition))
                 || condition != Condition::Order && !self.job.is_decisive(condition)
@@ -170,11 +221,12 @@ impl Search<'_> {
         match only {
             _ if self.scope == Scope::SerialOnly => Vec::new(),
             _ if matches!(self.scope, Scope::Decisive(skipped) if is_needless(skipped)) => Vec::new(),
-            Some(schedule) => Vec::from_iter((schedule.condition == condition).then_some(schedule)),
+            Some(schedule) => (schedule.condition == condition).then_some(schedule).into_iter().collect(),
             None => schedules_of(&self.profile, self.job.has_rival(), condition, &contended),
         }
     }
 
+    /// Tests each condition in turn, and stores its result in the audit.
     fn run(
         &mut self,
         audit: &mut JobAudit,
@@ -185,7 +237,9 @@ impl Search<'_> {
         for (index, condition) in Condition::ALL.into_iter().enumerate() {
             let schedules = self.plan(condition, only);
             let left: usize = Condition::ALL[index..].iter().map(|later| self.plan(*later, only).len()).sum();
-            // Whatever breaks under a weak condition would break under the stronger ones too.
+            // Whatever breaks under a weak condition would break under the stronger ones too. A caution such
+            // as `kill` is still tested, unless the job breaks without a fault and `--require` does not name
+            // it.
             let is_moot = audit.failure().is_some_and(|failure| {
                 !condition.is_caution()
                     || failure.condition == Condition::Order && !self.job.required.contains(&condition)
@@ -229,7 +283,7 @@ impl Search<'_> {
         }
     }
 
-    /// Returns the reason why interleavings that all left correct data are no pass.
+    /// Returns the reason why `order` is inconclusive although every interleaving left correct data, if any.
     fn gap_in_evidence(&self) -> Option<String> {
         let Crashes { has_competed, first, .. } = &self.crashes;
         let crash = first.as_ref().filter(|_| !has_competed);
@@ -245,6 +299,7 @@ impl Search<'_> {
         reason.or(unraced).or_else(|| unaccounted(self.job, &self.profile, &self.server_info))
     }
 
+    /// Runs the schedules of one condition, until more of them could not change its result.
     fn run_condition(
         &mut self,
         condition: Condition,
@@ -254,10 +309,10 @@ impl Search<'_> {
         let mut tally = None::<Tally>;
         for (done, &schedule) in (0..).zip(schedules) {
             progress(done);
-            if let Some(footprint) =
-                self.equivalent(schedule).filter(|_| self.scope != Scope::Exhaustive && schedules.len() > 1)
-            {
-                self.footprints.push((schedule, footprint));
+            // A lone schedule, such as that of `--schedule`, is always run.
+            let may_prune = self.scope != Scope::Exhaustive && schedules.len() > 1;
+            if let Some(footprint) = self.equivalent(schedule).filter(|_| may_prune) {
+                self.footprints.push(KnownFootprint { schedule, footprint });
                 continue;
             }
             let mut outcomes = self.run_schedule(schedule)?;
@@ -265,7 +320,8 @@ impl Search<'_> {
             if matches!(outcomes.last(), Some(Outcome::Inconclusive(_, None) | Outcome::Unreached)) {
                 outcomes = self.run_schedule(schedule)?;
             }
-            // A run may well lack a request that changes no data, such as a renewal.
+            // An unreached stop makes the result inconclusive only if it is a write. A run may well lack a
+            // request that changes no data, such as a renewal.
             let is_essential = schedule
                 .stop
                 .is_none_or(|stop| self.profile.has_written(&self.profile.trace(schedule).exchanges[stop]));
@@ -310,31 +366,39 @@ impl Search<'_> {
         })
     }
 
-    /// Runs an experiment unless it has a spare trial, and keeps the trial for the judge.
+    /// Returns a trial of an experiment, or `None` if A did not reach its stop.
+    ///
+    /// The trial stays in `unjudged`, so that the run from which a lock or a lease is learnt also gives a
+    /// verdict.
     fn probe(&mut self, experiment: &Experiment) -> Result<Option<&Trial>, Abort> {
         let key = experiment.key();
         if !self.unjudged.contains_key(&key) {
-            self.unjudged
-                .extend(self.runner.trial(&self.profile, experiment)?.map(|trial| (key.clone(), trial)));
+            let trial = self.runner.trial(&self.profile, experiment)?;
+            self.unjudged.extend(trial.map(|trial| (key.clone(), trial)));
         }
         Ok(self.unjudged.get(&key))
     }
 
+    /// Records the footprint and the crashes of an `order` trial whose data was correct.
     fn learn_from(&mut self, trial: &Trial, schedule: Schedule) {
-        self.footprints.push((schedule, Footprint::of(trial)));
+        self.footprints.push(KnownFootprint { schedule, footprint: Footprint::of(trial) });
         self.crashes.schedules += 1;
         self.stable_runs += 1;
         // A later run says nothing about work that only the first one does.
-        let [first, own] = [Schedule { is_later_run: false, ..schedule }, schedule]
-            .map(|stage| writes(&Vec::from_iter(&self.profile.trace(stage).exchanges), &self.profile));
-        let mut has_competed = first.is_subset(&own);
+        let [first_run_writes, own_writes] =
+            [Schedule { is_later_run: false, ..schedule }, schedule].map(|stage| {
+                let exchanges: Vec<_> = self.profile.trace(stage).exchanges.iter().collect();
+                writes(&exchanges, &self.profile)
+            });
+        let mut has_competed = first_run_writes.is_subset(&own_writes);
         for crash in [A, B]
             .into_iter()
             .filter_map(|instance| crash_of(&trial.record, instance, &self.profile, &self.serial_runs))
         {
             self.suspects.insert(schedule.to_string(), trial.record.clone());
-            // For example, it has waited for A's commit, and then got a duplicate key or a serialization failure.
-            // One that is refused while it creates its tables has not reached its work.
+            // B has lost a race if, for example, it waited for A's commit and then got a duplicate key or a
+            // serialization failure. One that is refused while it creates its tables has not reached its
+            // work.
             let has_lost_race =
                 crash.error.is_some_and(|sent| !sent.is_ddl()) && trial.notes.rival_wait.is_some();
             has_competed &= crash.instance == A || crash.is_at_lock || has_lost_race;
@@ -345,20 +409,23 @@ impl Search<'_> {
         self.crashes.has_competed |= has_competed;
     }
 
+    /// Returns the behaviour of B at the stop of an `order` schedule, or `None` if that takes a run to find
+    /// out.
     fn footprint(&self, schedule: Schedule) -> Option<Footprint> {
         match schedule.stop {
             // No trace shows what a rival does after a run of its own.
             Some(0) if schedule.is_later_run && self.job.has_rival() => None,
+            // A has sent nothing yet, so B behaves as it does alone.
             Some(0) => Some(Footprint::alone(self.profile.rival_trace(schedule))),
             _ => self
                 .footprints
                 .iter()
-                .find(|(own, _)| *own == schedule)
-                .map(|(_, footprint)| footprint.clone()),
+                .find(|known| known.schedule == schedule)
+                .map(|known| known.footprint.clone()),
         }
     }
 
-    /// Returns the footprint of the stop before this one, if the two are the same experiment.
+    /// Returns the footprint of the previous stop if this `order` schedule must end as that one did.
     fn equivalent(&self, schedule: Schedule) -> Option<Footprint> {
         let before = schedule.stop.filter(|_| schedule.condition == Condition::Order)?.checked_sub(1)?;
         let footprint = self.footprint(Schedule { stop: Some(before), ..schedule })?;

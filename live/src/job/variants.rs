@@ -1,4 +1,8 @@
 //! Audits a job whose instances have placeholders twice: with different values for them, and with equal ones.
+//!
+//! With `Idempotency-Key: {{uuid}}`, for example, different values race two payments, and equal values race a
+//! payment against its own retry. Either can be broken while the other is correct. `attempt` and `fix` run
+//! the search once for each variant, and this module merges the results into one audit.
 
 use std::collections::BTreeSet;
 
@@ -10,6 +14,7 @@ use super::execution::testbed::Testbed;
 use super::search::SearchResult;
 use crate::Error;
 
+/// A job with one choice of values for its second instance.
 pub(crate) struct Variant {
     pub(crate) job: Job,
     /// Whether the second instance gets the values of the first.
@@ -17,14 +22,17 @@ pub(crate) struct Variant {
 }
 
 impl Variant {
+    /// Makes the testbed run this variant from now on.
     pub(crate) fn select<'a>(&'a self, testbed: &mut Testbed<'a>) {
         (testbed.job, testbed.is_equal) = (&self.job, self.is_equal);
     }
 }
 
-/// Returns the variants that differ. A placeholder in the preparation need not reach the request.
+/// Returns the variants that are worth running. A placeholder in the preparation need not reach the request,
+/// and if the instances turn out to be equal anyway, the last variant is enough.
 pub(crate) fn effective<'a>(variants: &'a [Variant], testbed: &Testbed<'_>) -> &'a [Variant] {
-    &variants[if testbed.has_distinct_instances() { 0 } else { variants.len() - 1 }..]
+    let first = if testbed.has_distinct_instances() { 0 } else { variants.len() - 1 };
+    &variants[first..]
 }
 
 /// Returns the variants that an audit runs, or the one that has the `only` schedule.
@@ -54,17 +62,17 @@ pub(crate) fn audit_variants<'a>(
     let is_distinct = testbed.has_distinct_instances();
     for variant @ Variant { job, is_equal } in effective(variants, testbed) {
         variant.select(testbed);
-        let mut own = JobAudit { job: job.clone(), ..blank.clone() };
-        let search_result = search(testbed, &mut own);
-        own.results
-            .iter_mut()
-            .flat_map(|result| &mut result.finding)
-            .for_each(|finding| finding.schedule.is_equal = *is_equal);
-        if !search_results.is_empty() {
-            merge(&mut own, audit);
+        let mut current = JobAudit { job: job.clone(), ..blank.clone() };
+        let search_result = search(testbed, &mut current);
+        for finding in current.results.iter_mut().flat_map(|result| &mut result.finding) {
+            finding.schedule.is_equal = *is_equal;
         }
-        let variety = if is_distinct { Variety::Both } else { own.variety };
-        *audit = JobAudit { job: blank.job.clone(), variety, ..own };
+        if !search_results.is_empty() {
+            merge(&mut current, audit);
+        }
+        let variety = if is_distinct { Variety::Both } else { current.variety };
+        *audit = JobAudit { job: blank.job.clone(), variety, ..current };
+        // An error is returned only here, so that an interrupted audit keeps its results.
         search_results.extend(search_result?);
         if audit.obstacle.is_some() || audit.failure().is_some() {
             break;
@@ -73,16 +81,20 @@ pub(crate) fn audit_variants<'a>(
     Ok(search_results)
 }
 
-/// Keeps the worse result of each condition.
+/// Merges an `earlier` audit of the same job into this one. Each condition keeps the worse result, and a note
+/// stays only if both have it.
 pub(crate) fn merge(audit: &mut JobAudit, earlier: &JobAudit) {
     if audit.obstacle.is_some() {
         return;
     }
-    let rank =
-        |status| [Status::Passed, Status::Inconclusive, Status::Failed].iter().position(|own| *own == status);
+    // A condition that was not tested has the rank `None`, which is the lowest.
+    let rank = |status| {
+        [Status::Passed, Status::Inconclusive, Status::Failed].iter().position(|ranked| *ranked == status)
+    };
     let has_failed = audit.failure().is_some();
     for (result, other) in audit.results.iter_mut().zip(&earlier.results) {
         let schedules = result.schedules + other.schedules;
+        // A condition that was skipped because of a failure must not show the other audit's pass.
         if rank(other.status) > rank(result.status) && !(has_failed && other.status == Status::Passed) {
             *result = other.clone();
         }
@@ -93,7 +105,8 @@ pub(crate) fn merge(audit: &mut JobAudit, earlier: &JobAudit) {
         (&mut audit.excluded, &earlier.excluded),
         (&mut audit.masked, &earlier.masked),
     ] {
-        *names = BTreeSet::from_iter(names.iter().chain(others).cloned()).into_iter().collect();
+        let union: BTreeSet<String> = names.iter().chain(others).cloned().collect();
+        *names = union.into_iter().collect();
     }
     audit.notes.retain(|note| earlier.notes.contains(note));
 }

@@ -1,4 +1,8 @@
-//! Runs the user's checks on the data that a run has left.
+//! Runs the user's `--check` queries and commands on the data that a run has left.
+//!
+//! A check that begins with `SELECT` or `WITH` is a query, such as `SELECT min(balance) >= 0 FROM accounts`.
+//! Any other is a shell command. The first failure is stored in the run's state, where the comparison finds
+//! it.
 
 use super::testbed::Testbed;
 use crate::Error;
@@ -6,23 +10,25 @@ use crate::job::record::Ending;
 use crate::job::servers::tables::QueryError;
 use crate::process::poll;
 
-/// Returns a sentence on the first check that fails.
+/// Returns a sentence on the first check that fails, or `None` if all hold.
 pub(crate) fn failed_check(testbed: &mut Testbed<'_>) -> Result<Option<String>, Error> {
     for check in &testbed.job.checks {
         let first_word =
             check.split(|letter: char| letter.is_whitespace() || letter == '(').find(|word| !word.is_empty());
         let is_query =
             first_word.is_some_and(|word| ["select", "with"].contains(&word.to_lowercase().as_str()));
-        if let Some(result) =
-            if is_query { failed_query(testbed, check) } else { failed_command(testbed, check)? }
-        {
+        let failure = if is_query { failed_query(testbed, check) } else { failed_command(testbed, check)? };
+        if let Some(result) = failure {
             return Ok(Some(format!("The check `{check}` {result}.")));
         }
     }
     Ok(None)
 }
 
-/// Quotes no value, because nothing would show that it is a secret.
+/// Returns a phrase such as "returns false", or `None` if the query returns at least one value and all are
+/// true.
+///
+/// The phrase quotes no value, because nothing would show that the value is a secret.
 fn failed_query(testbed: &mut Testbed<'_>, query: &str) -> Option<String> {
     let Some(tables) = &mut testbed.servers.tables else { return Some("needs a database".to_owned()) };
     let values = match tables.dialect.query_as_user(query, true) {
@@ -30,6 +36,7 @@ fn failed_query(testbed: &mut Testbed<'_>, query: &str) -> Option<String> {
         Err(QueryError::Other(message)) => return Some(format!("fails: {message}")),
         Err(QueryError::Locked) => return Some("waits for a lock that the job has left behind".to_owned()),
     };
+    // PostgreSQL writes booleans as `t` and `f`, and MySQL as `1` and `0`.
     let result = match values.iter().map(String::as_str).find(|value| !matches!(*value, "t" | "1")) {
         None if values.is_empty() => "returns no row",
         None => return None,
@@ -39,6 +46,7 @@ fn failed_query(testbed: &mut Testbed<'_>, query: &str) -> Option<String> {
     Some(result.to_owned())
 }
 
+/// Returns a phrase such as "exits with 3", or `None` if the command exits with 0.
 fn failed_command(testbed: &Testbed<'_>, line: &str) -> Result<Option<String>, Error> {
     let host = testbed.spawn_past_gate("the --check command", line)?;
     poll(testbed.job.timeout, || testbed.is_stopped() || host.process.reap().is_some());

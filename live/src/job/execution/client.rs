@@ -1,4 +1,6 @@
-//! Sends one HTTP request to a service.
+//! Sends one HTTP request to a service: the request that triggers an instance, or a step of `--prepare`.
+//!
+//! The response's status becomes the instance's ending, and an excerpt of a refusal goes into the report.
 
 use std::io::{Read, Write};
 use std::time::Duration;
@@ -11,23 +13,28 @@ use crate::job::record::Ending;
 use crate::proxy::connect;
 use crate::wire::http::{Parsed, Parser};
 
-/// The bytes of a response that are kept, and the characters that are quoted.
+/// The bytes of a response that are kept. The rest is read and dropped.
 const RESPONSE_MAX: usize = 4 << 20;
+/// The characters of a response that a report quotes.
 const EXCERPT_WIDTH: usize = 300;
+/// The silence after which a response that has begun counts as complete, even if the connection stays open.
+const BODY_TIMEOUT: Duration = Duration::from_secs(1);
 
+/// Returns the name in a header line, in lower case.
 pub(crate) fn header_name(line: &str) -> String {
     line.split(':').next().unwrap_or_default().trim().to_lowercase()
 }
 
-/// Returns the response, or `None` if the service closes the connection or has not begun one within the `timeout`.
+/// Returns the response, or `None` if the service closes the connection or has not begun one within the
+/// `timeout`.
 pub(crate) fn send_request(port: u16, request: &Trigger, timeout: Option<Duration>) -> Option<Parsed> {
     let Trigger { method, path, headers, body } = request;
-    let kind =
+    let content_type =
         if body.starts_with(['{', '[']) { "application/json" } else { "application/x-www-form-urlencoded" };
-    let defaults = [format!("Host: 127.0.0.1:{port}"), format!("Content-Type: {kind}")];
+    let defaults = [format!("Host: 127.0.0.1:{port}"), format!("Content-Type: {content_type}")];
     let defaults =
         defaults.iter().filter(|line| headers.iter().all(|own| header_name(own) != header_name(line)));
-    let lines = String::from_iter(defaults.chain(headers).map(|line| format!("{line}\r\n")));
+    let lines: String = defaults.chain(headers).map(|line| format!("{line}\r\n")).collect();
     let text = format!(
         "{method} {path} HTTP/1.1\r\n{lines}Content-Length: {}\r\nConnection: close\r\n\r\n{body}",
         body.len()
@@ -37,8 +44,8 @@ pub(crate) fn send_request(port: u16, request: &Trigger, timeout: Option<Duratio
     let (mut bytes, mut chunk) = (Vec::new(), [0; 16 << 10]);
     while let Ok(length @ 1..) = stream.read(&mut chunk) {
         bytes.extend(&chunk[..length.min(RESPONSE_MAX - bytes.len())]);
-        // A handler may go on working while it sends the body.
-        stream.set_read_timeout(Some(Duration::from_secs(1))).ok()?;
+        // A handler may go on working while it sends the body, so the status alone is not the end.
+        stream.set_read_timeout(Some(BODY_TIMEOUT)).ok()?;
     }
     let (mut parser, mut responses) = (Parser::default(), Vec::new());
     // A malformed body does not undo the status before it.
@@ -46,6 +53,7 @@ pub(crate) fn send_request(port: u16, request: &Trigger, timeout: Option<Duratio
     responses.into_iter().next().or_else(|| parser.finish())
 }
 
+/// Returns the ending that a response, or the lack of one, means for an instance.
 pub(crate) fn ending_of(response: Option<&Parsed>) -> Ending {
     Ending::Responded(response.and_then(|response| response.start.get(..3)?.parse().ok()))
 }
@@ -55,13 +63,16 @@ pub(crate) fn excerpt_of(Parsed { start, text, .. }: &Parsed, secrets: &Secrets)
     // Cutting or reflowing the text could change a secret, or separate it from its label.
     let mut body = text.clone();
     secrets.clone().redact_all(vec![&mut body]);
+    // Only the text of an HTML error page is of use.
     if body.trim_start().starts_with('<') {
         body = pattern!(r"(?is)<style.*?</style>|<script.*?</script>|<[^>]*>")
             .replace_all(&body, " ")
             .into_owned();
     }
+    // A body such as `Not Found` only repeats the status line.
     let body = if start.ends_with(body.trim()) { "" } else { &body };
-    shorten(&Vec::from_iter(start.split_whitespace().chain(body.split_whitespace())).join(" "), EXCERPT_WIDTH)
+    let words: Vec<&str> = start.split_whitespace().chain(body.split_whitespace()).collect();
+    shorten(&words.join(" "), EXCERPT_WIDTH)
 }
 
 #[cfg(test)]

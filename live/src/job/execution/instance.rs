@@ -1,4 +1,7 @@
 //! The processes of a job: a command that runs once, or a service that runs the job for each request.
+//!
+//! The testbed starts each as a [`Host`], with its own `TMPDIR` and `PORT`. Two instances therefore share no
+//! lock file there, just as on two machines.
 
 use std::process::Command;
 use std::sync::Arc;
@@ -12,12 +15,14 @@ use crate::proxy::connect;
 use crate::server::Port;
 use crate::wire::http::Parsed;
 
-/// The variable by which the descendants of an instance are found, even after they have left its process group.
+/// The variable by which the descendants of an instance are found, even after they have left its process
+/// group.
 const MARK: &str = "FENCEPOST_SCRATCH";
-/// The output after which a process counts as a flood.
+/// The amount of output after which a run is aborted, because the process seems to print without end.
 const OUTPUT_BYTES_MAX: u64 = 256 << 20;
 
-/// The place where a response appears, or `None` if the service closes the connection.
+/// A cell that is set once a request has ended: to the response, or to `None` if the service closed the
+/// connection.
 pub(crate) type PendingResponse = Arc<std::sync::OnceLock<Option<Parsed>>>;
 
 /// A process with its own temporary directory, as on a host of its own. Dropping it ends all its descendants.
@@ -28,6 +33,7 @@ pub(crate) struct Host {
 }
 
 impl Host {
+    /// Starts a command under the guard's watch. `name` stands for it in errors, as in "the job".
     pub(crate) fn spawn(name: &'static str, mut command: Command, guard: &Guard) -> Result<Host> {
         let (directory, port) =
             (Directory::new().context("create a directory")?, Port::reserve().context("find a port")?);
@@ -47,6 +53,8 @@ impl Host {
         connect(self.port.number).is_ok()
     }
 
+    /// Returns the last lines of its output. If it has exited, this first waits for the rest of that to be
+    /// read.
     pub(crate) fn output(&self) -> Vec<String> {
         if self.process.reap().is_some() {
             self.process.tail.wait_for_end();

@@ -1,4 +1,14 @@
 //! Gives each instance its own values for the placeholders in its requests, and its own cookies.
+//!
+//! That lets two different users race. The testbed keeps an [`Identity`] for each instance, which remembers
+//! the responses to the steps of `--prepare` and fills in later requests:
+//!
+//! ```text
+//! step      login = POST /login {"user": "buyer{{instance}}"}     sent as buyer1, and again as buyer2
+//! header    Authorization: Bearer {{login.token}}                 each instance gets its own token
+//! ```
+//!
+//! A value is escaped to suit its place, so that it stays one value in a URL, in JSON or in a header.
 
 use std::collections::BTreeMap;
 
@@ -12,6 +22,10 @@ use crate::wire::http::Parsed;
 
 /// The placeholders that differ between the instances by themselves.
 const BUILT_IN: [&str; 2] = ["instance", "uuid"];
+/// The most names that the error about an unknown placeholder offers instead.
+const SUGGESTIONS_MAX: usize = 20;
+/// The characters that are percent-encoded in a path or a form. A `/` stays, so that a value can be a whole
+/// path, such as that of a `Location` header.
 const RESERVED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'.').remove(b'_').remove(b'/');
 
 /// Returns the first part of each placeholder in a text, such as `login` for `{{login.token}}`.
@@ -24,19 +38,28 @@ fn sources(text: &str) -> Vec<String> {
     names
 }
 
+/// Returns `true` if a text has a placeholder whose first part is one of the `names`.
 fn uses(text: &str, names: &[&str]) -> bool {
     sources(text).iter().any(|source| names.contains(&source.as_str()))
 }
 
-/// Returns each step of the preparation, and whether it runs once for each instance.
-pub(crate) fn preparation_steps(job: &Job) -> Vec<(&Preparation, bool)> {
+/// A step of `--prepare`.
+pub(crate) struct PreparationStep<'j> {
+    pub(crate) preparation: &'j Preparation,
+    /// Whether it runs once for each instance, because it uses a built-in placeholder or the response to
+    /// another such step. Any other step runs once.
+    pub(crate) is_personal: bool,
+}
+
+/// Returns the steps of the preparation, in order.
+pub(crate) fn preparation_steps(job: &Job) -> Vec<PreparationStep<'_>> {
     let (mut personal, mut steps) = (BUILT_IN.to_vec(), Vec::new());
     for step in &job.preparations {
         let is_personal = uses(&step.to_string(), &personal);
         if let (Preparation::Request(Some(name), _), true) = (step, is_personal) {
             personal.push(name);
         }
-        steps.push((step, is_personal));
+        steps.push(PreparationStep { preparation: step, is_personal });
     }
     steps
 }
@@ -54,20 +77,22 @@ pub(crate) fn has_placeholders(job: &Job) -> bool {
     settings.into_iter().flat_map(|setting| job.values(setting)).any(|text| uses(&text, &BUILT_IN))
 }
 
-/// What one client of a service knows.
+/// The values and the session of one instance, as a client of a service.
 pub(crate) struct Identity {
+    /// The value of `{{instance}}`: 1 or 2.
     number: usize,
     uuid: String,
-    /// The responses that have a name.
+    /// The responses to the steps that have a name.
     responses: BTreeMap<String, Parsed>,
     cookies: BTreeMap<String, String>,
 }
 
-/// Looks up a path such as `items.0.id`, `header.location` or `cookie.session`. An empty one is the whole body.
+/// Looks up a path such as `items.0.id`, `header.location` or `cookie.session`. An empty one is the whole
+/// body.
 fn value_in(response: &Parsed, path: &str) -> Option<String> {
-    let pointer = String::from_iter(
-        path.split(['.', '[', ']']).filter(|part| !part.is_empty()).map(|part| format!("/{part}")),
-    );
+    let pointer: String =
+        path.split(['.', '[', ']']).filter(|part| !part.is_empty()).map(|part| format!("/{part}")).collect();
+    // A field of the body takes precedence over a header or a cookie.
     match (response.body.pointer(&pointer), path.split_once('.')) {
         (Some(Value::String(text)), _) => Some(text.clone()),
         _ if path.is_empty() => Some(response.text.trim().to_owned()),
@@ -84,7 +109,8 @@ fn value_in(response: &Parsed, path: &str) -> Option<String> {
     }
 }
 
-/// Returns the paths of the values in some JSON. Unlike those values, they are no secrets.
+/// Returns the paths of the values in some JSON, for an error message. Unlike the values, they are no
+/// secrets.
 fn paths_in(value: &Value, path: &str) -> Vec<String> {
     match value {
         Value::Object(fields) => {
@@ -102,11 +128,13 @@ impl Identity {
         Identity { number, uuid: random_uuid(), responses: BTreeMap::new(), cookies: BTreeMap::new() }
     }
 
+    /// Forgets the responses and the cookies, before the preparation runs again.
     pub(crate) fn log_out(&mut self) {
         (self.responses, self.cookies) = Default::default();
     }
 
-    /// Remembers a response. One that was sent to the other client replaces no cookie, because that would merge their sessions.
+    /// Remembers a response under the `name` of its step. `takes_cookies` is `false` for a response to the
+    /// other instance while the two have different sessions, because its cookies would merge them.
     pub(crate) fn receive(&mut self, name: Option<&String>, response: &Parsed, takes_cookies: bool) {
         let cookies = response.cookies().filter(|_| takes_cookies);
         self.cookies.extend(cookies.map(|(name, value)| (name.to_owned(), value.to_owned())));
@@ -130,7 +158,8 @@ impl Identity {
         fill_placeholders(line, |name| self.built_in(name))
     }
 
-    /// Fills in a text, or returns the problem and on a second line what would be right.
+    /// Fills in a text, passing each value through `escape`. The error names a placeholder without a value,
+    /// and on a second line those that are available.
     pub(crate) fn fill(
         &self,
         text: &str,
@@ -154,7 +183,7 @@ impl Identity {
                 };
                 problem = Some(format!(
                     "the placeholder {{{{{name}}}}} has no value\navailable: {}",
-                    known[..known.len().min(20)].join(", ")
+                    known[..known.len().min(SUGGESTIONS_MAX)].join(", ")
                 ));
             }
             value.map(|value| escape(&value))
@@ -162,8 +191,10 @@ impl Identity {
         problem.map_or(Ok(filled), Err)
     }
 
-    /// Completes a request. A step of the preparation lacks the shared headers that have no value yet, and those that
-    /// are an instance's own, because it would use up an idempotency key.
+    /// Fills in a request, and adds the headers of `--header` and the cookies.
+    ///
+    /// A step of the preparation lacks the shared headers that have no value yet. It also lacks those with a
+    /// built-in placeholder, because it would use up the instance's idempotency key.
     pub(crate) fn request(
         &self,
         template: &Trigger,
@@ -183,7 +214,8 @@ impl Identity {
         let mut headers: Vec<String> =
             shared.chain(&template.headers).map(in_header).collect::<Result<_, _>>()?;
         if !self.cookies.is_empty() && headers.iter().all(|line| header_name(line) != "cookie") {
-            let pairs = Vec::from_iter(self.cookies.iter().map(|(name, value)| format!("{name}={value}")));
+            let pairs: Vec<String> =
+                self.cookies.iter().map(|(name, value)| format!("{name}={value}")).collect();
             headers.push(format!("Cookie: {}", pairs.join("; ")));
         }
         Ok(Trigger {
@@ -214,7 +246,8 @@ mod tests {
 
     #[test]
     fn a_step_runs_for_each_instance_if_it_uses_a_value_of_one() {
-        assert_eq!(Vec::from_iter(preparation_steps(&job()).iter().map(|step| step.1)), [false, true, true]);
+        let is_personal: Vec<bool> = preparation_steps(&job()).iter().map(|step| step.is_personal).collect();
+        assert_eq!(is_personal, [false, true, true]);
     }
 
     #[test]

@@ -1,4 +1,9 @@
 //! Starts and ends the instances of one run, and records it.
+//!
+//! A [`Run`] provides the steps from which `serial` and `trial` build their runs: add an instance, advance it
+//! to a request, pause or kill it, skip time, and read the data. It closes the gate when it is created, so
+//! that no request reaches a server until `advance` grants it. When it is finished or dropped, it ends the
+//! instances that are left, and opens the gate again.
 
 mod advance;
 mod completion;
@@ -18,7 +23,7 @@ use crate::job::comparison::profile::SoloBehaviour;
 use crate::job::record::exchange::{Exchange, RequestId};
 use crate::job::record::serial::ClockAdvance;
 use crate::job::record::state::State;
-use crate::job::record::{Ending, Fault, Participant, Program, Record, TimedFault, Timestamp, Wait, now};
+use crate::job::record::{A, Ending, Fault, Participant, Program, Record, TimedFault, Timestamp, Wait, now};
 use crate::job::servers::gate::{CLIENTS, Gate};
 use crate::process::{self, poll};
 
@@ -28,16 +33,20 @@ pub(crate) const QUIET: Duration = Duration::from_secs(1);
 /// The time for which an instance may stay blocked when no other is running, before it counts as stuck.
 pub(crate) const STUCK_AFTER: Duration = Duration::from_secs(2);
 
+/// The number of further readings of the data while a table stays locked after a run. The server may not yet
+/// have ended the session of a process that has exited.
+const LOCKED_RETRIES: usize = 10;
+
 /// The point up to which an instance runs.
 #[derive(Clone, Copy)]
 pub(crate) enum Until<'s> {
-    /// Its next request, which is held.
+    /// Until its next request arrives, which stays held.
     Next,
-    /// The response to its next request.
+    /// Until its next request has been granted and answered.
     Step,
-    /// This request, which is held.
+    /// Until this request arrives, which stays held.
     Request(&'s RequestId),
-    /// Its first sleep after this time.
+    /// Until its first sleep after this time.
     Sleep(Instant),
     End,
 }
@@ -45,6 +54,7 @@ pub(crate) enum Until<'s> {
 /// The reason why an instance has stopped running.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Halt {
+    /// It has reached the point that was asked for.
     Arrived,
     Ended,
     /// It is waiting for another instance.
@@ -53,23 +63,30 @@ pub(crate) enum Halt {
     Idle,
 }
 
+/// One execution of a program: a process, or a request to a service.
 struct Instance {
     program: Program,
+    /// The set of proxies that it uses.
     client: usize,
+    /// Its process, or its service, once it has started.
     host: Option<Rc<Host>>,
+    /// The response to its request, if the program is a service.
     response: Option<PendingResponse>,
     ending: Option<(Ending, Timestamp)>,
 }
 
+/// A serial or concurrent run in progress. Its instances are named by their indices, in the order of adding.
 pub(crate) struct Run<'r, 'a> {
     pub(crate) testbed: &'r mut Testbed<'a>,
     gate: Arc<Gate>,
-    /// Without a solo behaviour, no instance counts as blocked.
+    /// The behaviour from which a waiting instance departs. A serial run has none, and no instance of it
+    /// counts as blocked.
     solo_behaviour: Option<&'r SoloBehaviour>,
     instances: Vec<Instance>,
     faults: Vec<TimedFault>,
     /// The time limit, from which deliberate waits are exempt.
     deadline: Instant,
+    /// The longest time for which any instance has slept between requests.
     pub(crate) longest_sleep: Duration,
     /// Whether an instance that reaches the time limit may turn out to be a worker.
     is_warm_up: bool,
@@ -90,15 +107,14 @@ impl<'r, 'a> Run<'r, 'a> {
         let idle_detector = IdleDetector::new(Normaliser::plain(testbed.mask, testbed.job));
         let (gate, deadline) = (Arc::clone(&testbed.servers.gate), Instant::now() + testbed.job.timeout);
         gate.close();
-        let (instances, faults, longest_sleep) = Default::default();
         Ok(Run {
             testbed,
             gate,
             solo_behaviour,
-            instances,
-            faults,
+            instances: Vec::new(),
+            faults: Vec::new(),
             deadline,
-            longest_sleep,
+            longest_sleep: Duration::ZERO,
             is_warm_up,
             idle_detector,
             running: None,
@@ -106,24 +122,30 @@ impl<'r, 'a> Run<'r, 'a> {
         })
     }
 
-    /// Adds an instance, and returns its index. `side` selects one of the two copies of a service.
+    /// Adds an instance without starting it, and returns its index.
+    ///
+    /// `side` selects one of the first two clients, and with it one of the two copies of a service. With a
+    /// rival, each program keeps to its own side instead.
     pub(crate) fn add(&mut self, program: Program, side: usize) -> usize {
-        let is_service = self.testbed.program(program).1.is_some();
+        let is_service = self.testbed.is_service(program);
         let side = if self.testbed.job.has_rival() { program } else { side };
-        let is_taken = self.instances.iter().any(|it| it.client == side && it.ending.is_none());
+        // Two processes that run at once need different proxies. The last client is the spare for that.
+        let is_taken = self.instances.iter().any(|other| other.client == side && other.ending.is_none());
         let client = if is_taken && !is_service { CLIENTS - 1 } else { side };
         self.instances.push(Instance { program, client, host: None, response: None, ending: None });
         self.instances.len() - 1
     }
 
-    /// Starts an instance, unless it is running.
+    /// Starts an instance, unless it has been started. Each gets the whole timeout from its own start.
     pub(crate) fn start(&mut self, index: usize) -> Result<(), Error> {
         let instance = &mut self.instances[index];
         if instance.host.is_some() {
             return Ok(());
         }
         self.gate.log().owners[instance.client] = index;
-        self.testbed.relays.iter().for_each(|relays| relays.begin_turn(instance.client));
+        if let Some(relays) = &self.testbed.relays {
+            relays.begin_turn(instance.client);
+        }
         let (line, request) = self.testbed.program(instance.program);
         let host = match request.zip(self.testbed.service(instance.client)) {
             Some((request, service)) => {
@@ -139,15 +161,15 @@ impl<'r, 'a> Run<'r, 'a> {
     }
 
     pub(crate) fn is_service(&self, index: usize) -> bool {
-        self.testbed.program(self.instances[index].program).1.is_some()
+        self.testbed.is_service(self.instances[index].program)
     }
 
     pub(crate) fn ending(&self, index: usize) -> Option<&Ending> {
-        self.instances[index].ending.as_ref().map(|it| &it.0)
+        self.instances[index].ending.as_ref().map(|(ending, _)| ending)
     }
 
     pub(crate) fn output(&self, index: usize) -> Vec<String> {
-        self.instances[index].host.iter().flat_map(|it| it.output()).collect()
+        self.instances[index].host.iter().flat_map(|host| host.output()).collect()
     }
 
     /// Returns the status and the start of the body with which a service has refused an instance's request.
@@ -160,7 +182,7 @@ impl<'r, 'a> Run<'r, 'a> {
 
     /// Returns the exchanges of an instance, in the order of their arrival.
     pub(crate) fn exchanges(&self, index: usize) -> Vec<Exchange> {
-        self.gate.log().exchanges.iter().filter(|it| it.instance == index).cloned().collect()
+        self.gate.log().exchanges.iter().filter(|exchange| exchange.instance == index).cloned().collect()
     }
 
     /// Returns the request that an instance is about to send.
@@ -173,20 +195,25 @@ impl<'r, 'a> Run<'r, 'a> {
             .cloned()
     }
 
+    /// Adds a fault to the record. The caller injects it.
     pub(crate) fn note(&mut self, fault: Fault) {
         self.faults.push(TimedFault { time: now(), fault });
     }
 
-    /// Stops an instance's processes, so that neither its renewals nor its own timeouts run while its request is held.
+    /// Stops an instance's processes, so that neither its renewals nor its own timeouts run while its request
+    /// is held.
     pub(crate) fn pause(&self, index: usize) {
-        self.instances[index].host.iter().for_each(|it| it.process.pause());
+        if let Some(host) = &self.instances[index].host {
+            host.process.pause();
+        }
     }
 
-    /// Loses the response to a request of the first instance.
+    /// Makes the proxy close the connection instead of delivering the response to this request of A.
     pub(crate) fn lose_response(&self, id: &RequestId) {
         self.gate.log().response_to_lose = Some(id.clone());
     }
 
+    /// Changes the data as if some time had passed.
     pub(crate) fn age(&mut self, clock_advance: &ClockAdvance) -> Result<(), Error> {
         Ok(self.testbed.servers.age(clock_advance, &self.testbed.mask)?)
     }
@@ -199,16 +226,24 @@ impl<'r, 'a> Run<'r, 'a> {
     fn stop(&mut self, index: usize, ending: Ending) {
         let instance = &mut self.instances[index];
         self.testbed.servers.disconnect(instance.client);
-        instance.host.iter().for_each(|it| it.process.kill());
+        if let Some(host) = &instance.host {
+            host.process.kill();
+        }
         instance.ending = Some((ending, now()));
-        let mut sessions = Vec::from_iter(
-            self.exchanges(index).iter().filter(|it| it.server.is_database()).map(|it| it.session),
-        );
+        // The database may not notice a closed connection at once, and would keep its locks until then.
+        let mut sessions: Vec<u16> = self
+            .exchanges(index)
+            .iter()
+            .filter(|exchange| exchange.server.is_database())
+            .map(|exchange| exchange.session)
+            .collect();
         sessions.dedup();
-        sessions.into_iter().for_each(|it| self.testbed.servers.end_sessions(Some(it)));
+        for session in sessions {
+            self.testbed.servers.end_sessions(Some(session));
+        }
     }
 
-    /// Lets real time pass, or less if the database ends one of the first instance's sessions.
+    /// Lets real time pass. Returns early if a session of the database ends, as when its timeout fires.
     pub(crate) fn wait(&mut self, length: Duration) {
         let ended = || self.gate.log().ended_sessions.len();
         let (before, started) = (ended(), Instant::now());
@@ -228,8 +263,7 @@ impl<'r, 'a> Run<'r, 'a> {
     /// Reads the data when no instance is running.
     pub(crate) fn settled_state(&mut self) -> Result<State, Error> {
         let mut state = self.testbed.servers.read()?;
-        // The server may not yet have ended the session of a process that has exited.
-        for _ in 0..10 {
+        for _ in 0..LOCKED_RETRIES {
             if state.is_err() {
                 state = self.testbed.servers.read()?;
             }
@@ -237,13 +271,14 @@ impl<'r, 'a> Run<'r, 'a> {
         Ok(state.map_err(process::Error::from)?)
     }
 
-    /// Like [`Run::settled_state`], and also runs the user's checks.
+    /// Reads the data when no instance is running, and runs the user's checks on it.
     pub(crate) fn checked_state(&mut self) -> Result<State, Error> {
         let state = self.settled_state()?;
         Ok(State { failed_check: failed_check(self.testbed)?, ..state })
     }
 
-    /// Ends the run. Only the first `count` instances have taken part.
+    /// Ends the run, and returns the record of its first `count` instances. Later ones only prepared or
+    /// repaired the data, or were not needed. With a `count` of 0, the data is not read either.
     pub(crate) fn finish(mut self, count: usize) -> Result<Record, Error> {
         self.is_finished = true;
         let participant = |index: usize| {
@@ -254,8 +289,10 @@ impl<'r, 'a> Run<'r, 'a> {
         };
         let instances = (0..count).map(participant).collect();
         let mut exchanges = self.clean_up();
-        exchanges.retain(|it| it.instance < count && it.granted.is_some() && !it.is_preliminary);
-        exchanges.sort_by_key(|it| it.granted);
+        exchanges.retain(|exchange| {
+            exchange.instance < count && exchange.granted.is_some() && !exchange.is_preliminary
+        });
+        exchanges.sort_by_key(|exchange| exchange.granted);
         self.testbed.servers.verify()?;
         Ok(Record {
             exchanges,
@@ -265,24 +302,28 @@ impl<'r, 'a> Run<'r, 'a> {
         })
     }
 
-    /// Ends what is still running, before any request that is held could pass.
+    /// Ends the processes that are left, and only then opens the gate, so that no held request can still
+    /// change the data. Returns all exchanges of the run.
     fn clean_up(&mut self) -> Vec<Exchange> {
-        let is_faulted = self.faults.iter().any(|timed| matches!(timed.fault, Fault::SessionEnd))
+        let has_broken_connection = self.faults.iter().any(|timed| matches!(timed.fault, Fault::SessionEnd))
             || self.gate.log().response_to_lose.is_some();
         for (index, instance) in self.instances.iter_mut().enumerate() {
             let Some(host) = instance.host.take() else { continue };
-            let is_sound = matches!(instance.ending, Some((Ending::Responded(Some(_)), _)))
-                && !(is_faulted && index == 0);
-            if !is_sound {
+            // A service is kept for the next run if it has responded, unless a fault has broken its
+            // connections.
+            let is_reusable = matches!(instance.ending, Some((Ending::Responded(Some(_)), _)))
+                && !(has_broken_connection && index == A);
+            if !is_reusable {
                 self.testbed.servers.disconnect(instance.client);
                 host.process.kill();
                 self.testbed.discard_service(instance.client);
             }
         }
-        self.testbed
-            .relays
-            .iter()
-            .for_each(|relays| (0..CLIENTS).for_each(|client| _ = relays.end_turn(client)));
+        if let Some(relays) = &self.testbed.relays {
+            for client in 0..CLIENTS {
+                relays.end_turn(client);
+            }
+        }
         self.gate.open()
     }
 }

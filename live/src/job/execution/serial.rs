@@ -1,4 +1,8 @@
-//! Runs instances one after the other.
+//! Runs instances one after the other, which gives the results with which concurrent runs are compared.
+//!
+//! The search supplies an [`Order`], and gets a [`SerialRun`] for each instance in it. Two purposes add to
+//! that. A warm-up measures how long a service goes on working after its response. An observed run reads the
+//! data after each request, from which the search learns which requests write and which take locks.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::thread;
@@ -12,11 +16,14 @@ use crate::job::record::serial::{ClockAdvance, Order, SerialRun};
 use crate::job::record::state::State;
 use crate::job::runner::{Abort, Purpose};
 
-/// The requests after each of which the state is read. Of later ones, that is done only for those of a new fingerprint.
+/// The number of requests after each of which the state is read. Each reading queries every server, so beyond
+/// this only a request with a new fingerprint is observed.
 const OBSERVED_MAX: usize = 100;
 
 /// The time for which the data is watched after the responses of a service.
 const LATE_WORK_MAX: Duration = Duration::from_secs(3);
+/// The interval at which the data is read during that time.
+const LATE_WORK_SAMPLING: Duration = Duration::from_millis(100);
 
 /// Runs an order, and learns the secrets in its data.
 pub(crate) fn run_serially(
@@ -29,18 +36,22 @@ pub(crate) fn run_serially(
     let Some(delay) = last.map(|turn| late_work(testbed, &turn.state)).transpose()?.flatten() else {
         return Ok(turns);
     };
+    // The run was ended before the service had finished. This run and all later ones must wait longer.
     testbed.quiet += delay + QUIET;
     run_once(testbed, order, purpose)
 }
 
-/// An observed run swaps the copies of a service, so that what depends on the process shows as a difference.
+/// Resets the data, and runs an order.
 fn run_once(testbed: &mut Testbed<'_>, order: &Order, purpose: Purpose) -> Result<Vec<SerialRun>, Abort> {
     let (mut run, mut turns) = (Run::new(testbed, None, purpose == Purpose::WarmUp)?, Vec::new());
     for (index, &program) in order.programs.iter().enumerate() {
         if let Some((_, clock_advance)) = order.clock_advance.as_ref().filter(|(at, _)| *at == index) {
             run.age(clock_advance)?;
         }
-        run.add(program, (index + usize::from(purpose != Purpose::Observe)) % 2);
+        // An observed run swaps the copies of a service, so that a value that depends on the process differs
+        // between serial runs, and is masked.
+        let side = (index + usize::from(purpose != Purpose::Observe)) % 2;
+        run.add(program, side);
         let observations =
             if purpose == Purpose::Observe { observe(&mut run, index)? } else { BTreeMap::new() };
         run.complete(&[index])?;
@@ -58,39 +69,53 @@ fn run_once(testbed: &mut Testbed<'_>, order: &Order, purpose: Purpose) -> Resul
         });
     }
     if order.next_run.is_some() || order.recovery.is_some() {
-        order.next_run.into_iter().try_for_each(|program| run.run_again(program))?;
-        order.recovery.iter().try_for_each(|clock_advance| run.recovery(clock_advance))?;
+        if let Some(program) = order.next_run {
+            run.run_again(program)?;
+        }
+        if let Some(clock_advance) = &order.recovery {
+            run.recovery(clock_advance)?;
+        }
         turns.push(SerialRun { state: run.checked_state()?, ..SerialRun::default() });
     }
     run.finish(0)?;
     Ok(turns)
 }
 
-/// Returns the time for which a service goes on changing the data after a run has ended in `state`.
+/// Returns the time for which a service goes on changing the data after a run has ended in `state`, or `None`
+/// if it does not.
 fn late_work(testbed: &mut Testbed<'_>, state: &State) -> Result<Option<Duration>, Abort> {
     if testbed.job.request.is_none() && testbed.job.rival_request.is_none() {
         return Ok(None);
     }
     let normaliser = Normaliser::plain(testbed.mask, testbed.job);
-    let (started, mut data, mut delay) =
-        (Instant::now(), normaliser.normalise(state, &ClockAdvance::default()), None);
+    let started = Instant::now();
+    let mut data = normaliser.normalise(state, &ClockAdvance::default());
+    let mut delay = None;
     while started.elapsed() < LATE_WORK_MAX {
-        thread::sleep(Duration::from_millis(100));
+        thread::sleep(LATE_WORK_SAMPLING);
         let Ok(state) = testbed.servers.read()? else { continue };
-        let now = normaliser.normalise(&state, &ClockAdvance::default());
-        if now != data {
-            (data, delay) = (now, Some(started.elapsed()));
+        let current = normaliser.normalise(&state, &ClockAdvance::default());
+        if current != data {
+            (data, delay) = (current, Some(started.elapsed()));
         }
     }
     Ok(delay)
 }
 
+/// Returns the requests of an instance that were granted, except those that the server wanted in another
+/// form.
 fn sent(run: &Run<'_, '_>, index: usize) -> Vec<Exchange> {
-    run.exchanges(index).into_iter().filter(|it| !it.is_preliminary && it.granted.is_some()).collect()
+    run.exchanges(index)
+        .into_iter()
+        .filter(|exchange| !exchange.is_preliminary && exchange.granted.is_some())
+        .collect()
 }
 
+/// Runs an instance one request at a time. Returns the state before and after each observed request, by its
+/// index among those that were [`sent`].
 fn observe(run: &mut Run<'_, '_>, index: usize) -> Result<BTreeMap<usize, [State; 2]>, Abort> {
     let (mut observations, mut fingerprints) = (BTreeMap::new(), BTreeSet::new());
+    // The state after one request serves as that before the next. It is `None` after an unobserved request.
     let mut state = Some(run.settled_state()?);
     while run.advance(index, Until::Next)? == Halt::Arrived {
         let Some(Exchange { id, .. }) = run.next_request(index) else { continue };
@@ -112,7 +137,9 @@ fn observe(run: &mut Run<'_, '_>, index: usize) -> Result<BTreeMap<usize, [State
     }
     run.retire(index);
     let exchanges = sent(run, index);
-    let numbered =
-        exchanges.iter().enumerate().filter_map(|(index, it)| Some((index, observations.remove(&it.id)?)));
+    let numbered = exchanges
+        .iter()
+        .enumerate()
+        .filter_map(|(index, exchange)| Some((index, observations.remove(&exchange.id)?)));
     Ok(numbered.collect())
 }

@@ -1,4 +1,11 @@
 //! The servers and services of an audit, which it returns to their prepared state before each run.
+//!
+//! The *prepared data* is the result of `--schema`, `--setup`, the start of the services and `--prepare`, in
+//! that order. It is saved once and restored before each run, so that all runs can be compared. After a run
+//! that changes the schema, the whole preparation runs again.
+//!
+//! The [`Testbed`] also starts every process of the job, with variables that lead to the proxies of one
+//! *client*. Each client has its own proxies, which is how the gate knows the instance that sent a request.
 
 mod fix;
 mod service;
@@ -16,11 +23,11 @@ use crate::Error;
 use crate::adapter::shell;
 use crate::job::guard::Guard;
 use crate::job::operator::Operator;
-use crate::job::record::Program;
 use crate::job::record::exchange::Exchange;
 use crate::job::record::mask::Mask;
 use crate::job::record::patch::Patch;
 use crate::job::record::serial::Order;
+use crate::job::record::{JOB, Program};
 use crate::job::runner::{Abort, Purpose, Runner};
 use crate::job::servers::Servers;
 use crate::job::servers::gate::CLIENTS;
@@ -33,6 +40,7 @@ use crate::process::{self, poll};
 /// The least time limit for `--setup`, which may run many migrations.
 const SETUP_TIMEOUT: Duration = Duration::from_secs(300);
 
+/// The environment in which instances run, and the knowledge about running them that outlasts one run.
 pub(crate) struct Testbed<'a> {
     pub(crate) job: &'a Job,
     schemas: &'a [Schema],
@@ -46,17 +54,21 @@ pub(crate) struct Testbed<'a> {
     pub(crate) settles_after: [Option<Duration>; 2],
     /// Whether the processes of a trial can start together, and wait at their first request.
     pub(crate) starts_together: bool,
+    /// Whether the job has notified a channel whose name is computed, so that its messages are unknown.
     pub(crate) has_unknown_channel: bool,
-    /// The values of the placeholders for the job and for its rival, and whether both get the first.
+    /// The values of the placeholders for the job and for its rival.
     identities: [Identity; 2],
+    /// Whether both get the first of those identities.
     pub(crate) is_equal: bool,
     /// The runs whose data is part of the prepared data.
     first_runs: Option<Order>,
+    /// Whether the database's URL has `sslmode=disable`, for a driver that requires TLS without it.
     pub(crate) refuses_tls_in_url: bool,
     /// The secrets that are known so far. The data, and the responses of a service, add to them.
     pub(crate) secrets: &'a mut Secrets,
-    /// The fix that is being tried, and the relays through which it changes the job's requests.
+    /// The fix that is being tried.
     patch: Option<Patch>,
+    /// The relays through which that fix changes the job's requests, if it needs any.
     pub(crate) relays: Option<Relays>,
     pub(crate) operator: &'a Operator<'a>,
     guard: &'a Guard,
@@ -91,14 +103,17 @@ impl<'a> Testbed<'a> {
             operator,
             guard,
         };
-        testbed.servers.ports.iter().flatten().for_each(|port| guard.admit_port(*port));
+        for port in testbed.servers.ports.iter().flatten() {
+            guard.admit_port(*port);
+        }
         Ok(testbed)
     }
 
     /// Prepares the data, and learns its secrets even if that fails, because the error can quote them.
     pub(crate) fn prepare(&mut self) -> Result<(), Error> {
         self.first_runs = None;
-        // The setup can delete or replace what the schema has stored.
+        // The secrets are read after each step, because the setup can delete or replace what the schema has
+        // stored.
         for step in [Testbed::load_schemas, Testbed::set_up] {
             let result = step(self);
             if result.is_err() {
@@ -115,6 +130,8 @@ impl<'a> Testbed<'a> {
 
     /// Makes the data that some runs leave part of the prepared data, in place of that of earlier such runs.
     pub(crate) fn start_from(&mut self, first_runs: Order) -> Result<(), Error> {
+        // If the new runs continue the earlier ones, only the rest is run. Otherwise the data is prepared
+        // again.
         let done = self.first_runs.as_ref().map_or(&[][..], |order| &order.programs);
         let missing = first_runs.programs.strip_prefix(done).map(Order::of);
         if missing.is_none() {
@@ -126,17 +143,23 @@ impl<'a> Testbed<'a> {
     }
 
     fn identity(&self, program: Program) -> &Identity {
-        &self.identities[if self.is_equal { 0 } else { program }]
+        &self.identities[if self.is_equal { JOB } else { program }]
     }
 
     /// Returns a program's command, and its request if it is a service.
     pub(crate) fn program(&self, program: Program) -> (String, Option<&'a Trigger>) {
         let job = self.job;
         let (line, request) = match program {
-            0 => (&job.command, job.request.as_ref()),
+            JOB => (&job.command, job.request.as_ref()),
             _ => (job.rival.as_ref().unwrap_or(&job.command), job.rival_request.as_ref()),
         };
         (self.identity(program).command(line), request)
+    }
+
+    /// Returns `true` if a program runs for each request to it, instead of once for each process.
+    pub(crate) fn is_service(&self, program: Program) -> bool {
+        let (_, request) = self.program(program);
+        request.is_some()
     }
 
     /// Returns the program that the second of two instances runs.
@@ -153,16 +176,17 @@ impl<'a> Testbed<'a> {
     /// Starts a shell command whose requests are neither held nor recorded.
     pub(crate) fn spawn_past_gate(&self, name: &'static str, line: &str) -> Result<Host, Error> {
         let ports = self.servers.direct_ports();
-        ports.iter().for_each(|port| self.guard.admit_port(*port));
+        for port in &ports {
+            self.guard.admit_port(*port);
+        }
         self.spawn_with(name, line, &ports)
     }
 
     /// Prepares to receive the notifications of a request, which PostgreSQL sends only to those who listen.
     pub(crate) fn listen_for(&mut self, exchange: &Exchange) -> Result<(), process::Error> {
         let is_call = exchange.names.contains("pg_notify");
-        if let Some(tables) =
-            self.servers.tables.as_mut().filter(|_| is_call || exchange.names.contains("notify"))
-        {
+        let notifies = is_call || exchange.names.contains("notify");
+        if let Some(tables) = self.servers.tables.as_mut().filter(|_| notifies) {
             let channels = notified_channels(&exchange.text);
             self.has_unknown_channel |= is_call && (channels.is_empty() || channels.contains(&None));
             tables.listen(Some(&exchange.text))?;
@@ -184,7 +208,7 @@ impl<'a> Testbed<'a> {
         Ok(Host::spawn(name, command, self.guard)?)
     }
 
-    /// Returns `true` if a signal or a connection has ended this attempt at the audit.
+    /// Returns `true` if the user has interrupted the audit, or the guard has halted it at a connection.
     pub(crate) fn is_stopped(&self) -> bool {
         self.operator.stop.load(Ordering::Relaxed) || self.guard.is_halted()
     }
@@ -205,6 +229,7 @@ impl<'a> Testbed<'a> {
         Ok(self.servers.load(self.schemas, self.guard)?)
     }
 
+    /// Runs the part of the preparation that follows the schemas, and saves the data.
     fn set_up(&mut self) -> Result<(), Error> {
         if let Some(line) = &self.job.setup {
             self.guard.set_actor(Actor::Setup);
@@ -222,18 +247,23 @@ impl<'a> Testbed<'a> {
         Ok(self.servers.save()?)
     }
 
-    /// Returns to the prepared data, with every service running.
+    /// Returns to the prepared data, with every service running. With `skips_ids`, sequences skip some IDs,
+    /// as a warm-up needs.
     pub(crate) fn reset(&mut self, skips_ids: bool) -> Result<(), Error> {
+        // The audit starts again once the user has answered, so further runs would be wasted.
         if !self.guard.questions().is_empty() {
             return Err(Error::Interrupted);
         }
+        // A lock that outlasts a run is held by a service's connection, and would block the next run.
         if !self.servers.session_locks()?.is_empty() {
             self.services = Default::default();
         }
+        // Leftover sessions can be ended only if no service still needs its connections.
         if self.services.iter().all(Option::is_none) {
             self.servers.end_sessions(None);
         }
         self.start_services()?;
+        // Restoring rows cannot undo a change to the schema.
         if !self.servers.restore()? {
             self.load_schemas()?;
             self.set_up()?;
@@ -261,11 +291,13 @@ impl<'a> Testbed<'a> {
     }
 }
 
+/// Returns a phrase such as "did not finish within 300 s".
 fn overdue(goal: &str, limit: Duration) -> String {
     format!("did not {goal} within {} s", limit.as_secs())
 }
 
-/// Returns the error of a step after which the data could not be read. Its output may quote secrets that are unknown.
+/// Returns the error for a step after which the data could not be read. The step's output is withheld,
+/// because it may quote secrets that have not been learnt.
 fn without_output(step: Result<(), Error>, unread: process::Error) -> Error {
     match step {
         Err(Error::Process(process::Error::Failed { problem, .. })) => {

@@ -1,4 +1,16 @@
-//! One request of a job, and the identity by which it is found again in another run.
+//! One request of a job with its response, and the identity by which it is found again in another run.
+//!
+//! The gate creates an [`Exchange`] when a request arrives at a proxy, and completes it as the request is
+//! granted and answered. The search and the comparison then use the predicates here to tell what the request
+//! does.
+//!
+//! Values such as IDs and times change between runs, so a request is identified by a fingerprint without
+//! them:
+//!
+//! ```text
+//! GET account:17    fingerprint "GET account:#", occurrence 0
+//! GET account:42    fingerprint "GET account:#", occurrence 1
+//! ```
 
 use std::collections::BTreeSet;
 
@@ -11,7 +23,13 @@ use super::state::Place;
 use super::{Timestamp, now};
 use crate::wire::{self, Access, Answer, Request, Response, Role, Summary};
 
+/// The lengths, in characters, to which texts are shortened, so that a large payload does not fill the
+/// record.
 const REQUEST_WIDTH: usize = 400;
+const RESPONSE_WIDTH: usize = 200;
+/// The most words of a Redis write or an HTTP call that are taken for names. The rest is mostly payload.
+const WRITE_NAMES_MAX: usize = 400;
+/// The text that stands for the response if the connection ends first.
 const NO_RESPONSE: &str = "no response; the connection is closed";
 
 /// A kind of server that a job can use.
@@ -51,7 +69,7 @@ impl Server {
     }
 }
 
-/// The place of a request among those of its instance.
+/// The identity of a request among those of its instance, which stays the same from run to run.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub(crate) struct RequestId {
     /// The signature and, for Redis, the pattern of the key.
@@ -61,11 +79,14 @@ pub(crate) struct RequestId {
     pub(crate) occurrence: usize,
 }
 
-/// The requests that an instance sent in one piece.
+/// The requests that an instance sent in one piece, such as a pipeline, with their responses.
+///
+/// An exchange is *held* from its arrival until it is granted, and then *in flight* until it ends.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(crate) struct Exchange {
     pub(crate) instance: usize,
     pub(crate) server: Server,
+    /// The proxy at which it arrived. Together with `session`, this identifies the connection.
     pub(crate) node: usize,
     /// The peer port that the server sees.
     pub(crate) session: u16,
@@ -84,7 +105,8 @@ pub(crate) struct Exchange {
     pub(crate) access: Access,
     /// Whether it concerns only the catalogue, and no rows.
     pub(crate) is_of_catalogue: bool,
-    /// Whether the isolation level that its session has last asked for keeps one snapshot for a transaction.
+    /// Whether its session's isolation level keeps one snapshot for a whole transaction, or `None` if the
+    /// session has not set a level.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) keeps_snapshot: Option<bool>,
     /// The identifiers of its SQL, or the patterns of its arguments and of those in its script.
@@ -93,16 +115,18 @@ pub(crate) struct Exchange {
     pub(crate) shown: String,
     /// Whether the server may make it wait for another client.
     pub(crate) may_block: bool,
-    /// The requests that still lack a response.
+    /// The IDs of the requests that still lack a response.
     pub(crate) awaited: Vec<u64>,
     #[serde(skip)]
     pub(crate) arrived: Timestamp,
+    /// The time at which the audit let it pass to the server.
     pub(crate) granted: Option<Timestamp>,
     /// The time of the last response, or of the end of the connection.
     pub(crate) ended: Option<Timestamp>,
     pub(crate) response: String,
     pub(crate) summary: Summary,
-    /// Whether the server ran nothing, and expects the request in another form.
+    /// Whether the server ran nothing, and expects the request in another form, as after an `EVALSHA` of a
+    /// script that it has not cached.
     pub(crate) is_preliminary: bool,
     /// Whether the client closed the connection before the response.
     pub(crate) is_abandoned: bool,
@@ -116,18 +140,18 @@ pub(crate) fn words_of(text: &str) -> impl DoubleEndedIterator<Item = &str> {
     text.split(|letter: char| !letter.is_alphanumeric() && letter != '_').filter(|word| !word.is_empty())
 }
 
+/// Returns the words of a request that may name a table or a family of keys.
 fn names_in(server: Server, request: &Request) -> Vec<String> {
-    match server.is_database() {
-        true => words_of(&request.signature).map(str::to_lowercase).collect(),
-        false => {
-            // Any argument of a read may be a key, but those of a long write are mostly its payload.
-            let count = if request.access == Access::Read { usize::MAX } else { REQUEST_WIDTH };
-            request.text.split([' ', ';']).take(count).map(pattern).collect()
-        }
+    if server.is_database() {
+        return words_of(&request.signature).map(str::to_lowercase).collect();
     }
+    // Any argument of a read may be a key.
+    let count = if request.access == Access::Read { usize::MAX } else { WRITE_NAMES_MAX };
+    request.text.split([' ', ';']).take(count).map(pattern).collect()
 }
 
 impl Exchange {
+    /// Returns an exchange that has just arrived, and is held. The gate numbers its `occurrence`.
     pub(crate) fn new(
         instance: usize,
         (server, node, session): (Server, usize, u16),
@@ -135,21 +159,22 @@ impl Exchange {
     ) -> Self {
         let fingerprint = |request: &Request| match server {
             Server::Redis => {
-                let key = request.text.split(' ').skip(1).find(|it| *it != "<script>");
+                let key = request.text.split(' ').skip(1).find(|word| *word != "<script>");
                 format!("{} {}", request.signature, pattern(key.unwrap_or_default()))
             }
             Server::Http => pattern(&request.signature),
             _ => request.signature.to_lowercase(),
         };
-        let text = Vec::from_iter(requests.iter().map(|it| shorten(&it.text, REQUEST_WIDTH))).join("; ");
-        let has_script = requests.iter().any(|it| it.access == Access::Script);
+        let texts: Vec<_> = requests.iter().map(|request| shorten(&request.text, REQUEST_WIDTH)).collect();
+        let text = texts.join("; ");
+        let has_script = requests.iter().any(|request| request.access == Access::Script);
         Exchange {
             instance,
             server,
             node,
             session,
             id: RequestId {
-                fingerprint: Vec::from_iter(requests.iter().map(fingerprint)).join("; "),
+                fingerprint: requests.iter().map(fingerprint).collect::<Vec<_>>().join("; "),
                 occurrence: 0,
             },
             statements: requests.iter().flat_map(|request| request.statements.clone()).collect(),
@@ -164,8 +189,8 @@ impl Exchange {
             access: requests.iter().map(|request| request.access).max().unwrap_or(Access::Other),
             is_of_catalogue: requests.iter().all(|request| request.role == Role::Chatter),
             names: requests.iter().flat_map(|request| names_in(server, request)).collect(),
-            may_block: requests.iter().any(|it| it.role == Role::MayBlock) || server.is_database(),
-            awaited: requests.iter().map(|it| it.id).collect(),
+            may_block: requests.iter().any(|request| request.role == Role::MayBlock) || server.is_database(),
+            awaited: requests.iter().map(|request| request.id).collect(),
             keeps_snapshot: None,
             arrived: now(),
             granted: None,
@@ -178,10 +203,11 @@ impl Exchange {
         }
     }
 
+    /// Records the response to one of its requests. The last one ends the exchange.
     pub(crate) fn receive(&mut self, response: &Response) {
         self.awaited.retain(|id| *id != response.id);
         self.response += if self.response.is_empty() { "" } else { "; " };
-        self.response += &shorten(&response.text, 200);
+        self.response += &shorten(&response.text, RESPONSE_WIDTH);
         self.summary.merge(response.summary);
         self.is_preliminary |= response.is_preliminary;
         self.ended = self.awaited.is_empty().then(now);
@@ -191,6 +217,7 @@ impl Exchange {
         !self.scripted.is_empty()
     }
 
+    /// Records the commands that Redis ran for its script, so that the keys which those touch count as named.
     pub(crate) fn show_script(&mut self, commands: &[Request]) {
         self.names.extend(commands.iter().flat_map(|command| names_in(Server::Redis, command)));
         self.shown = shorten(&wire::shown(self.scripted.iter(), Some(commands)), REQUEST_WIDTH);
@@ -214,7 +241,7 @@ impl Exchange {
     /// Returns `true` for an SQL statement that locks the rows that it reads.
     pub(crate) fn locks_rows(&self) -> bool {
         self.server.is_database()
-            && ["for update", "for no key update"].iter().any(|it| self.id.fingerprint.contains(it))
+            && ["for update", "for no key update"].iter().any(|clause| self.id.fingerprint.contains(clause))
     }
 
     /// Returns `true` if it sees the data as of its transaction's first query, as MySQL does by default.
@@ -222,8 +249,10 @@ impl Exchange {
         self.keeps_snapshot.unwrap_or(self.server == Server::Mysql) && !self.locks_rows()
     }
 
-    /// Returns `true` if it only reads the tables or keys that it names, and takes no lock that could hold up a write.
+    /// Returns `true` if it only reads the tables or keys that it names, and takes no lock that could hold up
+    /// a write. `indirections` are the views and routines, which can reach other tables.
     pub(crate) fn is_plain_read(&self, indirections: &BTreeSet<String>) -> bool {
+        // These words occur in `FOR UPDATE`, `LOCK IN SHARE MODE`, `GET_LOCK` and `pg_advisory_lock`.
         let may_lock = |name: &String| {
             ["for", "share", "get_lock"].contains(&name.as_str()) || name.contains("_advisory_")
         };
@@ -243,6 +272,7 @@ impl Exchange {
         self.mentions(place) || self.server == place.server && !self.names.is_disjoint(indirections)
     }
 
+    /// Returns `true` if it may change the schema. A `DO` block counts, because it can run any statement.
     pub(crate) fn is_ddl(&self) -> bool {
         let is_ddl = |statement| {
             matches!(words_of(statement).next(), Some("create" | "alter" | "drop" | "rename" | "do"))
@@ -260,26 +290,35 @@ impl Exchange {
     }
 }
 
-/// Returns, for each exchange, the index of the one with which it took effect: itself, or its transaction's commit.
-/// It is `None` after an error or a rollback.
+/// Returns, for each exchange, the index of the one with which it took effect: itself, or its transaction's
+/// commit. That is `None` after an error or a rollback, and in a transaction that is still open.
+///
+/// ```text
+/// exchange   SET k   BEGIN   UPDATE   COMMIT   BEGIN   UPDATE   ROLLBACK
+/// result     0       3       3        3        None    None     None
+/// ```
 pub(crate) fn commits(exchanges: &[&Exchange]) -> Vec<Option<usize>> {
-    let (mut commits, mut open) = (vec![None; exchanges.len()], Vec::<usize>::new());
-    for (index, it) in exchanges.iter().enumerate() {
-        let has_failed = it.summary.answer == Answer::Error || it.ended.is_none();
-        open.extend((!has_failed).then_some(index));
-        if it.rolls_back() || !it.summary.is_in_transaction {
-            let is_own = |other: &mut usize| {
-                (exchanges[*other].node, exchanges[*other].session) == (it.node, it.session)
+    let mut commits = vec![None; exchanges.len()];
+    // The indices of the exchanges that await the end of their transaction, on any connection.
+    let mut open = Vec::<usize>::new();
+    for (index, exchange) in exchanges.iter().enumerate() {
+        let has_failed = exchange.summary.answer == Answer::Error || exchange.ended.is_none();
+        if !has_failed {
+            open.push(index);
+        }
+        if exchange.rolls_back() || !exchange.summary.is_in_transaction {
+            let is_on_same_connection = |other: &mut usize| {
+                (exchanges[*other].node, exchanges[*other].session) == (exchange.node, exchange.session)
             };
-            for other in open.extract_if(.., is_own) {
-                commits[other] = (!has_failed && !it.rolls_back()).then_some(index);
+            for other in open.extract_if(.., is_on_same_connection) {
+                commits[other] = (!has_failed && !exchange.rolls_back()).then_some(index);
             }
         }
     }
     commits
 }
 
-/// Returns the earlier requests of the transaction to which one belongs, from the latest.
+/// Returns the earlier requests of the transaction to which the one at `index` belongs, latest first.
 pub(crate) fn transaction_before(exchanges: &[Exchange], index: usize) -> impl Iterator<Item = &Exchange> {
     let Exchange { node, session, .. } = exchanges[index];
     let earlier =

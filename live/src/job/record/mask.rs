@@ -1,6 +1,19 @@
 //! Replaces the parts of a value that differ between two correct runs: times and random identifiers.
 //!
-//! Each is replaced where it stands, so that a missing entry in a list of them still shows.
+//! The comparison masks every value before it compares two runs. For an audit that starts at 2026-03-01
+//! 12:00:00:
+//!
+//! ```text
+//! 2026-03-01 12:00:07             <time>
+//! 2026-03-31 12:00:03             <time +720 h>
+//! INV-7318002 9f86d081884c7d65    INV-7318002 <random>
+//! ```
+//!
+//! Each part is replaced where it stands, so that a missing entry in a list of them still shows. A time far
+//! from the present keeps its rough distance, so that a due date which was moved twice differs from one moved
+//! once.
+//!
+//! The same recognition of times serves to find leases, and to move stored times back when time is skipped.
 
 use std::sync::LazyLock;
 use std::time::Duration;
@@ -13,15 +26,30 @@ use super::now;
 /// The value of a new row in a column that a sequence fills. A rollback leaves a gap in those.
 pub(crate) const SERIAL_ID: &str = "<id>";
 
+// Times in this module are in seconds.
 const HOUR: f64 = 3_600.0;
-/// The offset of the steps in which other times are compared. Few leases and delays end near it.
+/// The precision with which the times of the next hour are compared. Others are compared in whole hours.
+const FINE_STEP: f64 = 300.0;
+/// The time by which each hourly step begins before the full hour. A time near a boundary would fall on
+/// either side by chance, and few leases and delays end near this one.
 const STEP_OFFSET: f64 = 450.0;
-/// The same for steps of five minutes. A whole number of minutes keeps its step if it was stored in the last 50 s.
+/// The time by which each five-minute step begins early. With it, a deadline of a whole number of minutes
+/// keeps its step if it was stored in the last 50 s of the run.
 const FINE_OFFSET: f64 = 110.0;
+/// The hours ahead, a little over a day, within which a bare number is taken for a Unix time.
+const REACH_HOURS: f64 = 25.0;
+/// The reach of a wide mask: ten years.
+const WIDE_REACH_HOURS: f64 = 87_600.0;
+/// The number of digits in which a Unix time has its whole seconds.
+const SECONDS_DIGITS: usize = 10;
+/// The length from which a word can be a generated identifier: 64 bits in hexadecimal.
+const IDENTIFIER_LENGTH_MIN: usize = 16;
 
 static UUID: LazyLock<Regex> =
     LazyLock::new(|| regex("[0-9a-fA-F]{8}(?:-[0-9a-fA-F]{4}){3}-[0-9a-fA-F]{12}"));
 static WORD: LazyLock<Regex> = LazyLock::new(|| regex("[0-9A-Za-z]+"));
+/// An ISO 8601 time or a possible Unix time. Group 1 is the date and time, 2 and 3 are the hours and minutes
+/// of its zone, and 4 is the digits of a Unix time.
 static TIME: LazyLock<Regex> = LazyLock::new(|| {
     let day_and_time = "([0-9]{4}-[0-9]{2}-[0-9]{2}[ T][0-9]{2}:[0-9]{2}:[0-9]{2})";
     regex(&format!(
@@ -33,6 +61,7 @@ fn regex(pattern: &str) -> Regex {
     Regex::new(pattern).expect("the pattern is valid")
 }
 
+/// The settings with which times are recognised and rounded.
 #[derive(Clone, Copy, Default)]
 pub(crate) struct Mask {
     /// The start of the audit, in seconds since the Unix epoch.
@@ -51,35 +80,40 @@ impl Mask {
         Mask { origin: now().as_secs_f64(), ..Mask::default() }
     }
 
+    /// Returns a text with its UUIDs, random identifiers and times replaced.
     pub(crate) fn text(&self, text: &str) -> String {
         let text = UUID.replace_all(text, "<uuid>");
-        let text = WORD.replace_all(&text, |it: &Captures<'_>| match &it[0] {
+        let text = WORD.replace_all(&text, |found: &Captures<'_>| match &found[0] {
             word if is_random(word) => "<random>".to_owned(),
             word => word.to_owned(),
         });
-        let text = TIME.replace_all(&text, |it: &Captures<'_>| match self.offset(it) {
-            // The audit has moved such a time if it was written before the pause, and otherwise has not.
+        let text = TIME.replace_all(&text, |time: &Captures<'_>| match self.offset(time) {
+            // The audit has moved such a time back if it was written before the pause, and otherwise has
+            // not. The two must compare as equal.
             Some(offset)
                 if self.run_end.is_none()
                     && (0.0..self.age.as_secs_f64() + STEP_OFFSET).contains(&offset) =>
             {
                 "<time>".to_owned()
             }
-            // A due date that is moved twice must differ from one that is moved once.
+            // A distant time is compared in whole hours.
             Some(offset) if offset + STEP_OFFSET >= HOUR || offset < -self.past() => {
                 format!("<time {:+} h>", ((offset + STEP_OFFSET) / HOUR).floor())
             }
             Some(offset) => {
-                match self.run_end.map(|end| ((self.origin + offset - end + FINE_OFFSET) / 300.0).floor()) {
+                let steps_after = |end: f64| ((self.origin + offset - end + FINE_OFFSET) / FINE_STEP).floor();
+                match self.run_end.map(steps_after) {
                     Some(steps @ 1.0..) => format!("<time +{} min>", 5.0 * steps),
                     _ => "<time>".to_owned(),
                 }
             }
-            None => it[0].to_owned(),
+            None => time[0].to_owned(),
         });
         text.into_owned()
     }
 
+    /// Returns the seconds before the origin within which a time still counts as current. That must exceed
+    /// the time by which the audit has moved stored times back.
     fn past(&self) -> f64 {
         HOUR + 2.0 * self.age.as_secs_f64()
     }
@@ -87,17 +121,20 @@ impl Mask {
     /// Returns the seconds from the origin to a match of [`TIME`], or `None` if that is just a number.
     fn offset(&self, time: &Captures<'_>) -> Option<f64> {
         let Some(digits) = time.get(4) else {
-            let number = |group| time.get(group).and_then(|it| it.as_str().parse::<i64>().ok()).unwrap_or(0);
+            let number =
+                |group| time.get(group).and_then(|part| part.as_str().parse::<i64>().ok()).unwrap_or(0);
             let zone = number(2) * 3_600 + number(2).signum() * number(3) * 60;
             return Some((calendar(&time[1])?.and_utc().timestamp() - zone) as f64 - self.origin);
         };
-        let offset = digits.as_str()[..10].parse::<f64>().ok()? - self.origin;
-        let reach = if self.is_wide { 87_600.0 } else { 25.0 } * HOUR;
+        let offset = digits.as_str()[..SECONDS_DIGITS].parse::<f64>().ok()? - self.origin;
+        let reach = if self.is_wide { WIDE_REACH_HOURS } else { REACH_HOURS } * HOUR;
+        // These are the lengths of a time in seconds, milliseconds, microseconds and nanoseconds.
         (matches!(digits.len(), 10 | 13 | 16 | 19) && (-self.past()..reach).contains(&offset))
             .then_some(offset)
     }
 
-    /// Returns the seconds from `moment` to each time in a text that is not older than the audit.
+    /// Returns the seconds from `moment` to each time in a text that the job may have written during the
+    /// audit.
     pub(crate) fn times_after(&self, moment: f64, text: &str) -> Vec<f64> {
         let offsets = TIME
             .captures_iter(text)
@@ -106,30 +143,39 @@ impl Mask {
         offsets.map(|offset| self.origin + offset - moment).collect()
     }
 
-    /// Returns `true` if a text has the present year outside any time or identifier that is recognised.
+    /// Returns `true` if a text has the present year outside any time or identifier that is recognised, as in
+    /// `Sun, 01 Mar 2026`. Such a date could be a lease that the audit cannot move.
     pub(crate) fn has_unread_date(&self, text: &str) -> bool {
         let year = DateTime::from_timestamp(self.origin as i64, 0).unwrap_or_default().year().to_string();
-        // The year stands alone, or begins a date without separators. Five to seven digits could be a process ID.
+        // The year stands alone, or begins a date without separators. Five to seven digits could be a process
+        // ID.
         let is_date = |digits: &str| digits.starts_with(&year) && !(5..8).contains(&digits.len());
-        self.text(text).split(|it: char| !it.is_ascii_digit()).any(is_date)
+        self.text(text).split(|letter: char| !letter.is_ascii_digit()).any(is_date)
     }
 
-    /// Moves back the recent times in a text, and those that `by` would reach, as if that much time had passed.
+    /// Moves times in a text back, as if the time `by` had passed. Only those that are recent, or that `by`
+    /// would reach, are moved. Others, such as a distant due date, are data.
     pub(crate) fn aged(&self, text: &str, by: Duration) -> String {
         let (seconds, elapsed) = (by.as_secs(), now().as_secs_f64() - self.origin);
         let shift = |time: &Captures<'_>| {
-            self.offset(time).filter(|it| is_recent(*it) && *it <= elapsed + seconds as f64)?;
+            self.offset(time).filter(|&offset| is_recent(offset) && offset <= elapsed + seconds as f64)?;
             let whole = &time[0];
             Some(match time.get(1) {
                 Some(date) => {
                     let earlier = calendar(date.as_str())? - TimeDelta::seconds(seconds as i64);
-                    let format = format!("%Y-%m-%d{}%H:%M:%S", &whole[10..11]);
+                    // A space or a `T` follows the ten characters of the date.
+                    let separator = &whole[10..11];
+                    let format = format!("%Y-%m-%d{separator}%H:%M:%S");
                     format!("{}{}", earlier.format(&format), &whole[date.len()..])
                 }
-                None => format!("{}{}", whole[..10].parse::<u64>().ok()?.checked_sub(seconds)?, &whole[10..]),
+                None => {
+                    let (unix_seconds, fraction) = whole.split_at(SECONDS_DIGITS);
+                    format!("{}{fraction}", unix_seconds.parse::<u64>().ok()?.checked_sub(seconds)?)
+                }
             })
         };
-        TIME.replace_all(text, |it: &Captures<'_>| shift(it).unwrap_or_else(|| it[0].to_owned())).into_owned()
+        TIME.replace_all(text, |time: &Captures<'_>| shift(time).unwrap_or_else(|| time[0].to_owned()))
+            .into_owned()
     }
 }
 
@@ -139,7 +185,8 @@ pub(crate) fn without_times(text: &str) -> String {
     WHOLE.replace_all(text, " ").into_owned()
 }
 
-/// Allows for a local time in any zone.
+/// Returns `true` if a time with this offset from the origin may have been written during the audit. A local
+/// time without its zone can seem to be up to 12 hours old.
 fn is_recent(offset: f64) -> bool {
     offset > -13.0 * HOUR
 }
@@ -150,19 +197,26 @@ fn calendar(text: &str) -> Option<NaiveDateTime> {
 
 /// Returns `true` for a long hexadecimal number or a ULID.
 fn is_random(word: &str) -> bool {
-    let has_letter = || word.contains(|it: char| it.is_ascii_alphabetic());
+    let has_letter = || word.contains(|letter: char| letter.is_ascii_alphabetic());
     match word.len() {
-        ..16 => false,
+        ..IDENTIFIER_LENGTH_MIN => false,
+        // A ULID has 26 characters, and begins with a timestamp whose first digit is 0.
         26 if word.starts_with('0') && has_letter() => true,
-        length => word.chars().all(|it| it.is_ascii_hexdigit()) && (length >= 32 || has_letter()),
+        // A shorter word of digits alone may be data, such as a card number.
+        length => word.chars().all(|letter| letter.is_ascii_hexdigit()) && (length >= 32 || has_letter()),
     }
 }
 
-/// Returns what the names of a family of keys or paths have in common, such as `account:#`.
+/// Returns the pattern of a key or a path, such as `account:#` for `account:17`. Each word that is long or
+/// has a digit is taken for an identifier.
 pub(crate) fn pattern(name: &str) -> String {
     let name = UUID.replace_all(name, "#");
-    let general = |it: &Captures<'_>| match &it[0] {
-        word if word.len() >= 16 || word.contains(|it: char| it.is_ascii_digit()) => "#".to_owned(),
+    let general = |found: &Captures<'_>| match &found[0] {
+        word if word.len() >= IDENTIFIER_LENGTH_MIN
+            || word.contains(|letter: char| letter.is_ascii_digit()) =>
+        {
+            "#".to_owned()
+        }
         word => word.to_owned(),
     };
     WORD.replace_all(&name, general).into_owned()

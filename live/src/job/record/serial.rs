@@ -1,4 +1,8 @@
 //! The results of instances that run one after the other. They are the job's specification.
+//!
+//! An [`Order`] describes such a run, as in "the job, then 34 s pass, then the job again". A runner returns a
+//! [`SerialRun`] for each step of it, and `comparison` looks among those for one that equals a concurrent
+//! run.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -12,7 +16,8 @@ use super::{Ending, Program};
 /// The number of runs in a recovery. Some queues mark a stalled task in one sweep, and free it in the next.
 pub(crate) const RECOVERY_RUNS: u32 = 2;
 
-/// The time that passes while an instance is paused.
+/// A span of time that the audit skips. It changes no clock: it shortens the lifetimes of Redis keys, and
+/// moves stored times back.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub(crate) struct ClockAdvance {
     pub(crate) length: Duration,
@@ -24,7 +29,7 @@ pub(crate) struct ClockAdvance {
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 pub(crate) struct Order {
     pub(crate) programs: Vec<Program>,
-    /// The time that passes before the instance with this index.
+    /// The index of an instance, and the time that passes before it starts.
     #[serde(rename = "gap")]
     pub(crate) clock_advance: Option<(usize, ClockAdvance)>,
     /// The time that passes before each of the [`RECOVERY_RUNS`], if those follow.
@@ -40,6 +45,7 @@ impl Order {
         Order { programs: programs.to_vec(), ..Order::default() }
     }
 
+    /// Returns the order of the first `length` instances, without any recovery or next run.
     pub(crate) fn prefix(&self, length: usize) -> Order {
         Order {
             clock_advance: self.clock_advance.clone().filter(|(index, _)| *index < length),
@@ -47,7 +53,8 @@ impl Order {
         }
     }
 
-    /// Returns the order up to each of its instances, and then with its recovery.
+    /// Returns the prefix that ends with each instance, and then the whole order with its recovery or next
+    /// run.
     pub(crate) fn steps(&self) -> impl Iterator<Item = Order> {
         (1..=self.programs.len()).map(|length| self.prefix(length)).chain([self.clone()])
     }
@@ -62,6 +69,8 @@ impl Order {
 }
 
 impl ClockAdvance {
+    /// Returns all the time that a run skips. With a recovery, the same advance is made once for the fault
+    /// and once before each of the [`RECOVERY_RUNS`].
     pub(crate) fn total(pause: Option<&ClockAdvance>, recovery: Option<&ClockAdvance>) -> ClockAdvance {
         match recovery {
             Some(clock_advance) => {
@@ -77,10 +86,13 @@ impl ClockAdvance {
 pub(crate) struct SerialRun {
     pub(crate) state: State,
     pub(crate) exchanges: Vec<Exchange>,
-    /// The state before and after each exchange that was observed, by its index.
+    /// The state before and after each exchange that was observed, by the exchange's index.
     pub(crate) observations: BTreeMap<usize, [State; 2]>,
+    /// The way in which the last instance has ended, or `None` for the empty order and for further runs.
     pub(crate) ending: Option<Ending>,
+    /// The longest time for which an instance has slept between requests, up to this point of the order.
     pub(crate) longest_sleep: Duration,
+    /// The end of the instance's output.
     pub(crate) output: Vec<String>,
     /// The status and the start of the body, if its request has failed.
     pub(crate) refusal: Option<String>,
@@ -92,5 +104,5 @@ impl SerialRun {
     }
 }
 
-/// The result of each of some orders.
+/// The result of each order that has been run. The empty order stands for the prepared data.
 pub(crate) type SerialRuns = BTreeMap<Order, SerialRun>;

@@ -1,4 +1,14 @@
-//! The data of all servers, as the rows that a run has added and removed.
+//! The data of all servers, as the rows that a run has added to the prepared data and removed from it.
+//!
+//! Table rows, Redis values, messages and HTTP calls all become a [`Row`], so that one comparison covers
+//! them. `servers` reads a [`State`], and `comparison` masks it and compares it with others. An update is a
+//! removal and an addition:
+//!
+//! ```text
+//! UPDATE accounts SET balance = 90 WHERE id = 1
+//! -1  accounts  id = 1  balance = 100
+//! +1  accounts  id = 1  balance = 90
+//! ```
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -17,7 +27,7 @@ pub(crate) struct Place {
 }
 
 impl Place {
-    /// Returns a table, or the pattern of a key.
+    /// Returns a table unchanged, and any other place with the pattern of its name, such as `account:#`.
     pub(crate) fn generalised(&self) -> Place {
         Place {
             name: if self.server.is_database() { self.name.clone() } else { pattern(&self.name) },
@@ -66,6 +76,7 @@ pub(crate) struct Row {
     pub(crate) place: Place,
     /// The cells that identify it. Without a primary key, these are all of them.
     pub(crate) key: Vec<Cell>,
+    /// The remaining cells.
     pub(crate) cells: Vec<Cell>,
 }
 
@@ -96,7 +107,8 @@ impl Row {
     }
 }
 
-/// The number of copies of each row, less the number in the prepared data. No count is zero.
+/// A change to the data: the number of copies of each row that were added, or if negative removed. No count
+/// is zero. In a [`State`], the change is relative to the prepared data.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(from = "Vec<(Row, i64)>", into = "Vec<(Row, i64)>")]
 pub(crate) struct Rows {
@@ -106,7 +118,9 @@ pub(crate) struct Rows {
 impl From<Vec<(Row, i64)>> for Rows {
     fn from(list: Vec<(Row, i64)>) -> Rows {
         let mut rows = Rows::default();
-        list.into_iter().for_each(|(row, count)| rows.add(row, count));
+        for (row, count) in list {
+            rows.add(row, count);
+        }
         rows
     }
 }
@@ -138,20 +152,27 @@ impl Rows {
 
     pub(crate) fn add(&mut self, row: Row, count: i64) {
         let sum = self.counts.remove(&row).unwrap_or(0) + count;
-        self.counts.extend((sum != 0).then_some((row, sum)));
+        if sum != 0 {
+            self.counts.insert(row, sum);
+        }
     }
 
+    /// Returns the change that leads from `other` to these rows.
     pub(crate) fn minus(&self, other: &Rows) -> Rows {
         let mut difference = self.clone();
-        other.counts.iter().for_each(|(row, count)| difference.add(row.clone(), -count));
+        for (row, count) in other.iter() {
+            difference.add(row.clone(), -count);
+        }
         difference
     }
 
-    /// Learns the secrets that the name of a column, key or member gives away. A request need not show that name.
+    /// Learns the secrets in these rows, such as the value of a column named `password`, so that reports can
+    /// mask them. A request that contains such a value need not show that name.
     pub(crate) fn learn_secrets(&self, secrets: &mut Secrets) {
         for row in self.counts.keys() {
             if row.place.server.is_database() {
-                secrets.learn_row(&Vec::from_iter(row.all_cells().map(|cell| cell.value.clone())));
+                let values: Vec<String> = row.all_cells().map(|cell| cell.value.clone()).collect();
+                secrets.learn_row(&values);
             }
             for Cell { column, value } in row.all_cells() {
                 // The cell `member` of a Redis hash holds the name of the field.
@@ -168,11 +189,11 @@ impl Rows {
     }
 
     pub(crate) fn added(&self) -> impl Iterator<Item = &Row> {
-        self.counts.iter().filter(|it| *it.1 > 0).map(|it| it.0)
+        self.iter().filter(|(_, count)| *count > 0).map(|(row, _)| row)
     }
 
     pub(crate) fn removed(&self) -> impl Iterator<Item = &Row> {
-        self.counts.iter().filter(|it| *it.1 < 0).map(|it| it.0)
+        self.iter().filter(|(_, count)| *count < 0).map(|(row, _)| row)
     }
 }
 
@@ -212,7 +233,8 @@ pub(crate) struct State {
     /// The remaining time of each Redis key or field that expires.
     pub(crate) lifetimes: BTreeMap<String, Duration>,
     pub(crate) session_locks: Vec<SessionLock>,
-    /// The values that were sent under an idempotency key whose first call lacked them.
+    /// The values that an endpoint has dropped: those of a repeated call, which the first call with the same
+    /// idempotency key lacked.
     pub(crate) undelivered: Vec<String>,
 }
 
@@ -223,9 +245,10 @@ impl State {
         self.rows.add(Row { place: Place { server, name }, key, cells: Vec::new() }, 1);
     }
 
-    /// Returns `true` if a row or a key has one of the undelivered values. Masks would hide a random one.
+    /// Returns `true` if a row or a key has one of the undelivered values, as when the job stores a code that
+    /// it believes it has mailed. The comparison alone would miss that, because it masks random values.
     pub(crate) fn keeps_undelivered(&self) -> bool {
-        let stored = self.rows.added().filter(|it| it.place.server.is_store());
+        let stored = self.rows.added().filter(|row| row.place.server.is_store());
         let mut texts =
             stored.flat_map(|row| row.all_cells().map(|cell| &cell.value).chain([&row.place.name]));
         texts.any(|text| {

@@ -1,4 +1,5 @@
-//! Judges the recordings of the known jobs. `CONTRIBUTING.md` says how to record them again.
+//! Runs the search on the recordings of the known jobs, and checks the verdicts against
+//! `tests/jobs/VERDICTS.tsv`. `CONTRIBUTING.md` says how to record them again.
 
 use std::fs::{self, File};
 use std::io::Read;
@@ -13,17 +14,34 @@ use crate::job::search::{Scope, run_search};
 
 const JOBS: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../tests/jobs");
 
-/// Returns the name, the verdict and the flags of each job.
-fn known_jobs() -> Vec<Vec<String>> {
-    let table = fs::read_to_string(format!("{JOBS}/VERDICTS.tsv")).unwrap();
-    table.lines().skip(1).map(|line| line.split('\t').map(str::to_owned).collect()).collect()
+/// A row of the table.
+struct KnownJob {
+    name: String,
+    /// The exit code, and each decisive condition with its mistake, as in `1 order no-lock`.
+    verdict: String,
+    /// The job's flags, each as `name=value`.
+    flags: Vec<String>,
 }
 
-/// Returns the audit, with the candidates for a fix as if none had been tried.
-fn judged(row: &[String], prunes: bool, only: Option<Schedule>) -> JobAudit {
+fn known_jobs() -> Vec<KnownJob> {
+    let table = fs::read_to_string(format!("{JOBS}/VERDICTS.tsv")).unwrap();
+    let parse = |line: &str| {
+        let mut columns = line.split('\t').map(str::to_owned);
+        KnownJob { name: columns.next().unwrap(), verdict: columns.next().unwrap(), flags: columns.collect() }
+    };
+    table.lines().skip(1).map(parse).collect()
+}
+
+fn known_job(name: &str) -> KnownJob {
+    known_jobs().into_iter().find(|job| job.name == name).unwrap()
+}
+
+/// Replays a job's recording. Returns the audit, with the candidates for a fix as if none had been tried.
+fn judged(job: &KnownJob, prunes: bool, only: Option<Schedule>) -> JobAudit {
     use Setting::{Allow, Check, Ignore, Only, Require, Rival};
     let (mut audit, mut json) = (JobAudit::untested(&Default::default(), only), String::new());
-    for (name, value) in row[2..].iter().filter_map(|flag| flag.split_once('=')) {
+    for (name, value) in job.flags.iter().filter_map(|flag| flag.split_once('=')) {
+        // Only these settings affect the search. The others have had their effect on the recording.
         for setting in [Allow, Check, Ignore, Only, Require, Rival]
             .into_iter()
             .filter(|setting| setting.flag()[2..] == *name)
@@ -31,13 +49,13 @@ fn judged(row: &[String], prunes: bool, only: Option<Schedule>) -> JobAudit {
             audit.job.set(setting, value).unwrap();
         }
     }
-    GzDecoder::new(File::open(format!("{JOBS}/recordings/{}.json.gz", row[0])).unwrap())
+    GzDecoder::new(File::open(format!("{JOBS}/recordings/{}.json.gz", job.name)).unwrap())
         .read_to_string(&mut json)
         .unwrap();
     let mut recording: Recording<'_> = serde_json::from_str(&json).unwrap();
     let scope = if prunes { Scope::Pruned } else { Scope::Exhaustive };
     let search_result = run_search(&mut recording, &mut audit, scope, &|_, _| {})
-        .unwrap_or_else(|error| panic!("{}: {error}", row[0]));
+        .unwrap_or_else(|error| panic!("{}: {error}", job.name));
     if let Some((finding, search_result)) =
         audit.failure().and_then(|result| result.finding.as_ref()).zip(search_result)
     {
@@ -47,7 +65,7 @@ fn judged(row: &[String], prunes: bool, only: Option<Schedule>) -> JobAudit {
     audit
 }
 
-/// Returns the second column of the table, without its hyphens.
+/// Returns an audit's verdict in the form of [`KnownJob::verdict`], without its hyphens.
 fn verdict(audit: &JobAudit) -> String {
     let mut words = vec![audit.exit().code().to_string()];
     for ConditionResult { condition, status, finding, .. } in &audit.results {
@@ -66,18 +84,19 @@ fn verdict(audit: &JobAudit) -> String {
 
 #[test]
 fn known_jobs_get_their_verdicts_with_and_without_pruning() {
-    let (mut wrong, mut pruned) = (Vec::new(), 0);
-    for row in known_jobs() {
-        let [short, full] = [true, false].map(|prunes| judged(&row, prunes, None));
-        let statuses = |audit: &JobAudit| Vec::from_iter(audit.results.iter().map(|result| result.status));
-        if [&short, &full].iter().any(|audit| verdict(audit) != row[1].replace('-', ""))
-            || statuses(&short) != statuses(&full)
+    let (mut wrong, mut saved_runs) = (Vec::new(), 0);
+    for job in known_jobs() {
+        let [pruned, full] = [true, false].map(|prunes| judged(&job, prunes, None));
+        let statuses =
+            |audit: &JobAudit| audit.results.iter().map(|result| result.status).collect::<Vec<_>>();
+        if [&pruned, &full].iter().any(|audit| verdict(audit) != job.verdict.replace('-', ""))
+            || statuses(&pruned) != statuses(&full)
         {
-            wrong.push(format!("{}: {}, and without pruning {}", row[0], verdict(&short), verdict(&full)));
+            wrong.push(format!("{}: {}, and without pruning {}", job.name, verdict(&pruned), verdict(&full)));
         }
-        pruned += full.results[0].schedules - short.results[0].schedules;
+        saved_runs += full.results[0].schedules - pruned.results[0].schedules;
     }
-    assert!(wrong.is_empty() && pruned > 0, "{wrong:#?}");
+    assert!(wrong.is_empty() && saved_runs > 0, "{wrong:#?}");
 }
 
 #[test]
@@ -120,16 +139,15 @@ fn a_result_says_what_it_rests_on() {
         ("check_unfit", "`exit 3` exits with 3"),
         ("fleeting_key", "--ignore quota"),
     ] {
-        let audit =
-            format!("{:?}", judged(known_jobs().iter().find(|row| row[0] == name).unwrap(), true, None));
+        let audit = format!("{:?}", judged(&known_job(name), true, None));
         assert!(audit.contains(expected), "{name}: {audit}");
     }
 }
 
 #[test]
 fn a_read_of_the_catalogue_does_not_shift_the_number_of_a_schedule() {
-    let row = known_jobs().into_iter().find(|row| row[0] == "catalogue").unwrap();
-    let failing = |only| judged(&row, true, only).results[0].finding.as_ref().unwrap().schedule;
+    let job = known_job("catalogue");
+    let failing = |only| judged(&job, true, only).results[0].finding.as_ref().unwrap().schedule;
     let schedule = failing(None);
     assert_eq!((schedule.to_string().as_str(), failing(Some(schedule))), ("order:2", schedule));
 }
@@ -156,7 +174,7 @@ fn a_failure_has_its_anomaly_its_business_data_and_a_fitting_candidate() {
         ("statement", "ReadSkew", "job_runs", "the code of the other instance"),
         ("deadlock", "Deadlock", "", "pg_advisory_xact_lock"),
     ] {
-        let audit = judged(known_jobs().iter().find(|row| row[0] == name).unwrap(), true, None);
+        let audit = judged(&known_job(name), true, None);
         let finding = audit.failure().unwrap().finding.as_ref().unwrap();
         let (cycle, fixes) = (finding.cycle.as_ref().expect(name), format!("{:?}", audit.fixes));
         let first = finding.differences.first().map_or("", |first| &first.place);

@@ -1,11 +1,18 @@
-//! Runs a job serially to learn whether it can be tested, and against a rival to learn what its locks are.
+//! Learns a job's normal behaviour before the search begins, or finds out why it cannot be tested.
+//!
+//! The serial runs are the specification: a concurrent run is correct if it ends as one of them does. They
+//! must therefore succeed, change some data, and agree with each other once times and random values are
+//! masked. A job that fails any of those tests gets an [`Obstacle`], with advice for the user.
+//!
+//! A few concurrent runs then show which records are locks. A key that A sets and deletes again could be a
+//! lock or a heartbeat, and is a lock only if it makes B wait or give up.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use fencepost_scenarios::internal::job::{Job, Obstacle, Schedule, Setting};
 
 use super::later_runs::unraced_place;
-use super::plan::stages;
+use super::plan::{Stage, stages};
 use crate::job::comparison::footprint::Footprint;
 use crate::job::comparison::hold::Hold;
 use crate::job::comparison::normaliser::Normaliser;
@@ -15,26 +22,32 @@ use crate::job::explanation::wording::flags_for;
 use crate::job::record::mask::Mask;
 use crate::job::record::serial::{Order, SerialRun, SerialRuns};
 use crate::job::record::state::{Place, Rows};
-use crate::job::record::{Ending, ServerInfo, Trial};
+use crate::job::record::{Ending, JOB, ServerInfo, Trial};
 use crate::job::runner::{Abort, Experiment, Purpose, Runner};
 use crate::{Error, ProcessError};
 
 /// The exit codes of a shell for a command that it cannot run.
 const NOT_A_COMMAND: [i32; 2] = [126, 127];
+/// The most places that are listed when `--only` matches none of them.
+const LISTED_PLACES_MAX: usize = 10;
 const NO_CONNECTION: &str = "It must take the addresses of its servers from REDIS_URL and DATABASE_URL, or from variables such as PGHOST and REDIS_PORT.";
 
+/// The knowledge about a job with which a search begins.
 pub(crate) struct Calibration {
     pub(crate) profile: Profile,
     pub(crate) serial_runs: SerialRuns,
     pub(crate) server_info: ServerInfo,
     /// The trials that have been run but not yet judged, by the key of their experiment.
     pub(crate) unjudged: BTreeMap<String, Trial>,
+    /// The place of a record that the prepared data lacks, and for which the instances therefore cannot race.
     pub(crate) unraced: Option<Place>,
 }
 
 /// The reason why there is no calibration.
 pub(crate) enum Untestable {
+    /// The job is unsuitable. The audit still reports that, as inconclusive.
     Obstacle(Box<Obstacle>),
+    /// The audit ends with an error.
     Fatal(Error),
 }
 
@@ -63,28 +76,37 @@ impl From<Abort> for Untestable {
 }
 
 impl Calibration {
-    /// Runs each order of two instances twice.
+    /// Runs each order of two instances at least twice, because only a repetition shows which values vary.
     pub(crate) fn run(runner: &mut dyn Runner, job: &Job) -> Result<Calibration, Untestable> {
         let rival = usize::from(job.has_rival());
-        let orders = BTreeSet::from([[0, rival], [rival, 0]].map(|programs| Order::of(&programs)));
-        let (mut first, mut serial_runs) = (SerialRuns::new(), SerialRuns::new());
-        orders.iter().try_for_each(|order| runner.run_into(&mut first, order, Purpose::WarmUp))?;
-        orders.iter().try_for_each(|order| runner.run_into(&mut serial_runs, order, Purpose::Observe))?;
+        let orders = BTreeSet::from([[JOB, rival], [rival, JOB]].map(|programs| Order::of(&programs)));
+        let (mut control_runs, mut serial_runs) = (SerialRuns::new(), SerialRuns::new());
+        for order in &orders {
+            runner.run_into(&mut control_runs, order, Purpose::WarmUp)?;
+        }
+        for order in &orders {
+            runner.run_into(&mut serial_runs, order, Purpose::Observe)?;
+        }
         let server_info = runner.server_info()?;
         check_endings(&serial_runs, &server_info)?;
-        // The IDs that the warm-up has skipped may have changed what the job does.
+        // The IDs that the warm-up has skipped may have changed what the job does. If so, it is no fair
+        // control, and ordinary runs replace it.
         let outline = |serial: &SerialRun| {
             (serial.ending.clone(), serial.state.rows.growth(), serial.state.rows.iter().count())
         };
-        if first.values().map(outline).ne(serial_runs.values().map(outline)) {
-            orders.iter().try_for_each(|order| runner.run_into(&mut first, order, Purpose::Compare))?;
+        if control_runs.values().map(outline).ne(serial_runs.values().map(outline)) {
+            for order in &orders {
+                runner.run_into(&mut control_runs, order, Purpose::Compare)?;
+            }
         }
         let mask = Mask { origin: server_info.origin, ..Mask::default() };
         let learn = |traces: Vec<Trace>| {
             let mut normaliser = Normaliser::new(mask, job, &traces, &serial_runs, &server_info);
-            let unstable = normaliser.reconcile([&first, &serial_runs]);
+            let unstable = normaliser.reconcile([&control_runs, &serial_runs]);
             (Profile::new(traces, normaliser, &serial_runs), unstable)
         };
+        // Finding the locks takes a profile, and locks are left out of the comparison, which changes that
+        // profile. It is therefore learnt twice.
         let turns = orders.iter().flat_map(|order| [order.prefix(1), order.clone()]);
         let (mut draft, _) = learn(turns.map(|order| Trace::new(&order, &serial_runs, &mask)).collect());
         let unjudged = find_locks(runner, &mut draft, job.has_rival())?;
@@ -111,40 +133,41 @@ impl Calibration {
     }
 }
 
-/// Pauses A just after it has taken each kind of hold, and marks those that deter B. Returns the trials.
+/// Pauses A just after it has taken each kind of hold, and marks the holds that deter B as locks.
+///
+/// Returns the trials by the key of their experiment, so that the search need not run them again.
 fn find_locks(
     runner: &mut dyn Runner,
     profile: &mut Profile,
     has_rival: bool,
 ) -> Result<BTreeMap<String, Trial>, Abort> {
+    // One trial stands for all holds that the same request takes in one table or family of keys.
     let kind = |hold: &Hold, trace: &Trace| {
         (trace.acquire(hold).id.fingerprint.clone(), hold.row.as_ref().map(|row| row.place.generalised()))
     };
     let (mut trials, mut tried, mut locks) = (BTreeMap::new(), BTreeSet::new(), BTreeSet::new());
-    for (base, trace) in stages(profile, has_rival) {
-        for hold in trace
-            .holds
-            .iter()
-            .filter(|hold| !hold.blocks_rival && (hold.is_released || profile.is_short_lived(hold)))
-        {
+    for Stage { base, trace } in stages(profile, has_rival) {
+        let may_be_lock =
+            |hold: &&Hold| !hold.blocks_rival && (hold.is_released || profile.is_short_lived(hold));
+        for hold in trace.holds.iter().filter(may_be_lock) {
             let experiment = Experiment::new(Schedule { stop: Some(hold.from + 1), ..base }, None);
             if hold.from + 1 == trace.exchanges.len() || !tried.insert(kind(hold, trace)) {
                 continue;
             }
-            let trial = match trials
-                .remove(&experiment.key())
-                .map_or_else(|| runner.trial(profile, &experiment), |trial| Ok(Some(trial)))
-            {
+            // One request can take several holds, which then share a trial.
+            let result = match trials.remove(&experiment.key()) {
+                Some(trial) => Ok(Some(trial)),
+                None => runner.trial(profile, &experiment),
+            };
+            let trial = match result {
                 Ok(Some(trial)) => trial,
                 // The search runs this schedule again, and reports that.
                 Ok(None) | Err(Abort::Limit(..)) => continue,
                 Err(fatal) => return Err(fatal),
             };
-            locks.extend(
-                Footprint::of(&trial)
-                    .is_blocked_by((hold, trace), profile.rival_trace(base))
-                    .then(|| kind(hold, trace)),
-            );
+            if Footprint::of(&trial).is_blocked_by((hold, trace), profile.rival_trace(base)) {
+                locks.insert(kind(hold, trace));
+            }
             trials.insert(experiment.key(), trial);
         }
     }
@@ -163,14 +186,16 @@ fn advice_after_failure(server_info: &ServerInfo) -> &'static str {
     }
 }
 
-/// Refuses a job that does not work even when it runs alone.
+/// Refuses a job that does not work even when it runs alone, or that fails the user's checks without a race.
+///
+/// One successful run of each program is enough, because a correct job may refuse its second run.
 fn check_endings(serial_runs: &SerialRuns, server_info: &ServerInfo) -> Result<(), Untestable> {
     for (program, name) in ["job", "rival"].into_iter().enumerate() {
-        let mut own = serial_runs
+        let mut runs = serial_runs
             .iter()
             .filter(|(order, _)| order.programs.last() == Some(&program))
             .map(|(_, serial)| serial);
-        let Some(SerialRun { ending: Some(ending), output, refusal, exchanges, .. }) = own.clone().next()
+        let Some(SerialRun { ending: Some(ending), output, refusal, exchanges, .. }) = runs.clone().next()
         else {
             continue;
         };
@@ -182,7 +207,7 @@ fn check_endings(serial_runs: &SerialRuns, server_info: &ServerInfo) -> Result<(
         let cause = error
             .map(|sent| format!(" The server reported \"{}\" for: {}", sent.response, sent.shown))
             .unwrap_or_default();
-        if let Some(refusal) = refusal.as_ref().filter(|_| !own.clone().any(SerialRun::has_succeeded)) {
+        if let Some(refusal) = refusal.as_ref().filter(|_| !runs.clone().any(SerialRun::has_succeeded)) {
             let advice = match ending {
                 Ending::Responded(Some(401 | 403)) => {
                     "Pass credentials with --header, or log in with --prepare."
@@ -205,7 +230,7 @@ fn check_endings(serial_runs: &SerialRuns, server_info: &ServerInfo) -> Result<(
                 format!("The job {} and connects to none of the audit's servers.", ending.describe());
             return Err(obstacle(&problem, NO_CONNECTION, output));
         }
-        if !own.clone().any(SerialRun::has_succeeded) {
+        if !runs.clone().any(SerialRun::has_succeeded) {
             let advice = advice_after_failure(server_info);
             return Err(obstacle(
                 &format!("The {name} {} even when it runs alone.{cause}", ending.describe()),
@@ -213,7 +238,7 @@ fn check_endings(serial_runs: &SerialRuns, server_info: &ServerInfo) -> Result<(
                 output,
             ));
         }
-        if program > 0 && own.all(|serial| serial.exchanges.is_empty()) {
+        if program > JOB && runs.all(|serial| serial.exchanges.is_empty()) {
             let advice = "Like the job, it must take their addresses from its environment.";
             return Err(obstacle(
                 "The rival reads and writes no data on the audit's servers.",
@@ -233,16 +258,17 @@ fn check_endings(serial_runs: &SerialRuns, server_info: &ServerInfo) -> Result<(
     Err(obstacle(&format!("{failure} That is after {runs}, without any race."), advice, &[]))
 }
 
-/// Refuses a job of which nothing would be compared or checked.
+/// Refuses a job of which nothing would be compared or checked, because it would pass whatever it did.
 fn check_data(job: &Job, profile: &Profile, serial_runs: &SerialRuns) -> Result<(), Untestable> {
     let has_changes = serial_runs.values().any(|serial| serial.state.rows != Rows::default());
-    let masked = Vec::from_iter(profile.normaliser.noise.names()).join(", ");
+    let masked = profile.normaliser.noise.names().into_iter().collect::<Vec<_>>().join(", ");
     if let Some(name) = job.selected.iter().find(|name| !profile.normaliser.selection.has_matched(name)) {
-        let places = serial_runs
+        let places: BTreeSet<String> = serial_runs
             .values()
             .flat_map(|serial| serial.state.rows.places())
-            .map(|place| place.generalised().name.replace('#', "*"));
-        let places = Vec::from_iter(BTreeSet::from_iter(places).into_iter().take(10)).join(", ");
+            .map(|place| place.generalised().name.replace('#', "*"))
+            .collect();
+        let places = places.into_iter().take(LISTED_PLACES_MAX).collect::<Vec<_>>().join(", ");
         let advice = if has_changes {
             format!("The job changes {places}.")
         } else {
@@ -261,7 +287,7 @@ fn check_data(job: &Job, profile: &Profile, serial_runs: &SerialRuns) -> Result<
                 "The job changes no row or key and makes no call."
             },
             advice,
-            &serial_runs[&Order::of(&[0])].output,
+            &serial_runs[&Order::of(&[JOB])].output,
         ))
     } else {
         let problem = format!(

@@ -1,4 +1,9 @@
-//! Decides one experiment. A failure gets the chance to repair itself, and must then repeat.
+//! Decides one experiment, in up to three steps. The search adds the [`Outcome`] to its condition's tally.
+//!
+//! 1. `attempt` runs a trial and has it judged, adding the serial runs that the comparison asks for.
+//! 2. If a fault has left work undone, `decide_after_recovery` judges the data again after further runs. A
+//!    task that a queue delivers again after a kill is therefore not called lost.
+//! 3. `confirm` repeats a failure, so that chance, unstable data or skipped time accuses no correct job.
 
 use std::time::Duration;
 
@@ -15,13 +20,21 @@ use crate::job::explanation::wording::flags_for;
 use crate::job::explanation::{as_uncertain, outcome_of};
 use crate::job::record::exchange::Exchange;
 use crate::job::record::serial::{ClockAdvance, Order, SerialRun, SerialRuns};
-use crate::job::record::{A, B, Notes, Record};
+use crate::job::record::{A, B, JOB, Notes, Record};
 use crate::job::runner::{Abort, Experiment, Purpose};
 
-/// The longest lease that the repetition of a failure waits for, instead of skipping it.
+/// The longest lease that the repetition of a failure waits out in real time. Longer ones are skipped, to
+/// keep the audit short.
 const SHORT_LEASE: Duration = Duration::from_secs(5);
-/// The longest timer of the database that it waits for.
+/// The longest session timeout of the database that the repetition waits for. A longer one is inconclusive.
 const TIMER_MAX: Duration = Duration::from_secs(60);
+/// The time that is added to a real wait, so that a timer that is due at its end has fired.
+const WAIT_MARGIN: Duration = Duration::from_millis(500);
+/// The number of chances that a failure gets to occur again.
+const REPETITIONS: usize = 2;
+/// The number of runs that must agree with the calibration before the data counts as stable. A choice among a
+/// few values, such as a delay with jitter, often comes out the same twice.
+const STABLE_RUNS_MIN: usize = 2;
 
 /// The result of one trial, before any confirmation.
 pub(super) struct JudgedTrial {
@@ -31,23 +44,28 @@ pub(super) struct JudgedTrial {
 }
 
 impl Search<'_> {
+    /// Runs an experiment, and returns its final outcome.
     pub(crate) fn decide(&mut self, experiment: &Experiment) -> Result<Outcome, Abort> {
         let JudgedTrial { outcome, may_heal } = self.attempt(experiment)?;
         match outcome {
-            _ if may_heal => self.decide_settled(experiment, outcome),
+            _ if may_heal => self.decide_after_recovery(experiment, outcome),
             Outcome::Failed(finding) => self.confirm(experiment, finding),
             _ => Ok(outcome),
         }
     }
 
-    /// Judges the data after further runs. The `early` outcome stands if they have not changed the damage.
-    fn decide_settled(&mut self, experiment: &Experiment, early: Outcome) -> Result<Outcome, Abort> {
+    /// Runs the experiment again, followed by further runs of the job, and judges the data after those.
+    ///
+    /// The `early` outcome, from before any such runs, stands if they have not changed the damage.
+    fn decide_after_recovery(&mut self, experiment: &Experiment, early: Outcome) -> Result<Outcome, Abort> {
         let settled = Experiment { has_recovery: true, ..experiment.clone() };
+        // The first difference in sort order stands for a finding's damage.
         let damage = |finding: &Finding| {
             finding.differences.iter().map(|difference| (difference.harm, difference.name.clone())).min()
         };
         match (self.attempt(&settled)?.outcome, early) {
             (Outcome::Passed(trial, _), early) => {
+                // A wrong key that has merely expired is no repair.
                 let Some(key) = self.key_lost_in_recovery(&trial.notes) else {
                     return Ok(Outcome::Passed(trial, Some(Caveat::Repaired)));
                 };
@@ -62,6 +80,7 @@ impl Search<'_> {
             (Outcome::Failed(late), Outcome::Failed(early)) if damage(&late) != damage(&early) => {
                 self.confirm(&settled, late)
             }
+            // Work that only seemed to be undone has been done twice.
             (Outcome::Failed(late), Outcome::Inconclusive(..))
                 if matches!(damage(&late), Some((Harm::Doubled, _))) =>
             {
@@ -77,14 +96,17 @@ impl Search<'_> {
     fn key_lost_in_recovery(&self, notes: &Notes) -> Option<&String> {
         let [early, late] = [None, notes.recovery.as_ref()]
             .map(|recovery| ClockAdvance::total(notes.clock_advance.as_ref(), recovery));
-        let (normaliser, mut keys) =
-            (&self.profile.normaliser, self.profile.touched.iter().map(|(place, _)| place));
+        let normaliser = &self.profile.normaliser;
+        let mut keys = self.profile.touched.iter().map(|(place, _)| place);
         keys.find(|key| normaliser.expires_within(key, &late) && !normaliser.expires_within(key, &early))
     }
 
-    /// Adds the states of an order. Time that passes while no data has a lifetime or a lease needs no run of its own.
+    /// Adds an order, and each of its prefixes, to the serial runs.
+    ///
+    /// Skipped time changes nothing while no data has a lifetime or a lease. Such an order needs no run if
+    /// the same order without the skip is known.
     pub(super) fn add_order(&mut self, order: &Order) -> Result<(), Abort> {
-        let is_timeless = |(index, clock_advance): &(usize, ClockAdvance)| {
+        let is_skip_irrelevant = |(index, clock_advance): &(usize, ClockAdvance)| {
             self.serial_runs.get(&order.prefix(*index)).is_some_and(|SerialRun { state, .. }| {
                 state.lifetimes.is_empty()
                     && !self.profile.has_prepared_lifetimes()
@@ -93,21 +115,24 @@ impl Search<'_> {
                     && state.rows.added().all(|row| !clock_advance.places.contains(&row.place.generalised()))
             })
         };
-        let plain = |order: &Order| Order { clock_advance: None, ..order.clone() };
-        if !order.clock_advance.as_ref().is_some_and(is_timeless)
-            || !self.serial_runs.contains_key(&plain(order))
+        let without_skip = |order: &Order| Order { clock_advance: None, ..order.clone() };
+        if !order.clock_advance.as_ref().is_some_and(is_skip_irrelevant)
+            || !self.serial_runs.contains_key(&without_skip(order))
         {
             return self.runner.run_into(&mut self.serial_runs, order, Purpose::Compare);
         }
         for step in order.steps() {
-            let serial = self.serial_runs[&plain(&step)].clone();
+            let serial = self.serial_runs[&without_skip(&step)].clone();
             self.serial_runs.insert(step, serial);
         }
         Ok(())
     }
 
-    /// Runs each instance that seems to have crashed in a race of later runs as the last of three in sequence. The calibration
-    /// stops at two, so it has not seen a refusal that only a third run gets.
+    /// Adds a serial order of three runs for each instance that seems to have crashed in a race of later
+    /// runs.
+    ///
+    /// Such a race has three instances, and the calibration only two. Without this, a job that refuses every
+    /// third call would seem to fail because of the race.
     fn add_third_runs(&mut self, record: &Record) -> Result<(), Abort> {
         for (other, last) in [(A, B), (B, A)] {
             let order = Order::of(&[B, other, last].map(|instance| record.instances[instance].program));
@@ -127,9 +152,10 @@ impl Search<'_> {
             return Ok(JudgedTrial { outcome: Outcome::Unreached, may_heal: false });
         };
         let (schedule, record) = (experiment.schedule, &trial.record);
-        let is_early =
+        let is_during_pause =
             |first: &&Exchange| record.resumption().is_none_or(|resumed| first.granted < Some(resumed));
-        if !record.of(B).first().is_some_and(is_early) && !schedule.condition.is_caution() {
+        // After a kill or a lost response, B runs only when A has ended, so there is no pause to check.
+        if !record.of(B).first().is_some_and(is_during_pause) && !schedule.condition.is_caution() {
             let reason = "B sent no request while A was paused, so something outside the servers holds it back, such as a \
                           lock file. That would not stop a second host. Put such files in $TMPDIR.";
             return Ok(JudgedTrial {
@@ -137,13 +163,15 @@ impl Search<'_> {
                 may_heal: false,
             });
         }
+        // The judge runs nothing itself, and returns each serial order that it lacks.
         let verdict = loop {
             match judge(self.job, &self.profile, &self.serial_runs, schedule, &trial) {
                 Ok(verdict) => break verdict,
                 Err(order) => self.add_order(&order)?,
             }
         };
-        // Under `wait`, the job's timers are meant to fire.
+        // Correct data proves nothing if A ran out of time during the pause, and so never did its work.
+        // Under `wait`, however, the job's timers are meant to fire.
         if matches!(verdict, Verdict::Serializable(_))
             && schedule.condition != Condition::Wait
             && is_cut_short(&trial, &self.profile, schedule)
@@ -160,6 +188,7 @@ impl Search<'_> {
         if matches!(verdict, Verdict::Serializable(_)) && schedule.is_later_run {
             self.add_third_runs(record)?;
         }
+        // Later runs can finish work that is missing, but cannot take back work that was done twice.
         let is_undone = match &verdict {
             Verdict::Violation(differences) | Verdict::CheckFailed(differences) => {
                 let is_duplicate = |difference: &Difference| {
@@ -181,7 +210,11 @@ impl Search<'_> {
         Ok(JudgedTrial { outcome: outcome_of(verdict, trial, &self.profile, experiment), may_heal })
     }
 
-    /// Repeats a failure, with real time for short leases and timers, and against new serial runs.
+    /// Repeats a failure, and returns the outcome that is reported.
+    ///
+    /// Skipped time fires no timers, so a job that a timeout protects can fail its `first` trial. The
+    /// repetition therefore waits for a short lease or a session timeout in real time. It is judged against
+    /// new serial runs, which shows whether the data differs even without a race.
     fn confirm(&mut self, experiment: &Experiment, first: Box<Finding>) -> Result<Outcome, Abort> {
         let expiry = experiment.expiry.as_ref().filter(|_| first.schedule.condition == Condition::Expiry);
         let has_transaction =
@@ -195,20 +228,23 @@ impl Search<'_> {
                           To test it, shorten the timeout to at most 60 s.";
             return Ok(Outcome::Inconclusive(reason.to_owned(), Some(first)));
         }
-        let short = expiry.and_then(|lease| lease.length).filter(|length| *length <= SHORT_LEASE);
-        let real_wait = short.or(timer).map_or(Duration::ZERO, |length| length + Duration::from_millis(500));
+        let short_lease = expiry.and_then(|lease| lease.length).filter(|length| *length <= SHORT_LEASE);
+        let real_wait = short_lease.or(timer).map_or(Duration::ZERO, |length| length + WAIT_MARGIN);
         if matches!(self.scope, Scope::Decisive(_)) && real_wait.is_zero() {
             return Ok(Outcome::Failed(first));
         }
         // A result that cannot change the exit code is only checked for unstable data.
         let repeats = self.job.is_decisive(first.schedule.condition) || !real_wait.is_zero();
         let earlier = if repeats { std::mem::take(&mut self.serial_runs) } else { self.serial_runs.clone() };
-        self.run_both()?;
-        for _ in 0..2 {
-            let repetition =
-                repeats.then(|| self.attempt(&Experiment { real_wait, ..experiment.clone() })).transpose()?;
-            let outcome = repetition.map_or_else(|| Outcome::Failed(first.clone()), |judged| judged.outcome);
+        self.add_serial_pair()?;
+        for _ in 0..REPETITIONS {
+            let outcome = if repeats {
+                self.attempt(&Experiment { real_wait, ..experiment.clone() })?.outcome
+            } else {
+                Outcome::Failed(first.clone())
+            };
             if !self.instability(&earlier)?.is_empty() {
+                // Mask the values that vary. If something is left to compare, start again with those masks.
                 let unstable = self.profile.normaliser.reconcile([&earlier, &self.serial_runs]);
                 if unstable.is_empty() && self.profile.has_data(&self.serial_runs) {
                     return self.decide(experiment);
@@ -224,7 +260,7 @@ impl Search<'_> {
             }
             match outcome {
                 Outcome::Failed(mut finding) => {
-                    finding.skips_time &= short.is_none();
+                    finding.skips_time &= short_lease.is_none();
                     return Ok(Outcome::Failed(finding));
                 }
                 // The job's own timers protect it.
@@ -238,22 +274,23 @@ impl Search<'_> {
         ))
     }
 
-    fn run_both(&mut self) -> Result<(), Abort> {
+    /// Runs the job and then the second instance, and replaces any earlier result of that order.
+    fn add_serial_pair(&mut self) -> Result<(), Abort> {
         self.runner.run_into(
             &mut self.serial_runs,
-            &Order::of(&[0, usize::from(self.job.has_rival())]),
+            &Order::of(&[JOB, usize::from(self.job.has_rival())]),
             Purpose::Compare,
         )
     }
 
-    /// Returns the differences of new serial runs from `earlier` ones, which show that the data depends on chance or
-    /// on the time. A choice among a few values, such as a delay with jitter, often comes out the same twice.
+    /// Returns the differences between new serial runs and `earlier` ones. Any such difference shows that the
+    /// data depends on chance or on the time.
     fn instability(&mut self, earlier: &SerialRuns) -> Result<Vec<Difference>, Abort> {
         while self.profile.normaliser.disagreement([earlier, &self.serial_runs]).is_empty()
-            && self.stable_runs < 2
+            && self.stable_runs < STABLE_RUNS_MIN
         {
             self.stable_runs += 1;
-            self.run_both()?;
+            self.add_serial_pair()?;
         }
         Ok(self.profile.normaliser.disagreement([earlier, &self.serial_runs]))
     }

@@ -1,4 +1,14 @@
-//! Finds leases by experiment: a lease is a time whose passing lets the rival do what it otherwise cannot.
+//! Turns a schedule into experiments, by finding out how much time must pass at its stop.
+//!
+//! A lease is a time whose passing lets B, the rival, do something that it otherwise cannot. The data alone
+//! does not show that: `locked_until` and an invoice's `due_at` are both times in the future. So each
+//! candidate is tried, and B's progress is compared with a *baseline* in which no time passes:
+//!
+//! ```text
+//! A is paused after SET lock a NX PX 30000.
+//! no time passes   B's SET is refused.
+//! 34 s pass        B's SET succeeds, and B updates a row. That is new progress, so this is a lease.
+//! ```
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -14,33 +24,45 @@ use crate::job::record::Wait;
 use crate::job::record::serial::ClockAdvance;
 use crate::job::runner::{Abort, Experiment};
 
-/// The advances that have let the rival in, by those that were possible and by the rival's progress without any.
+/// The advances that have let the rival in. Stops with the same candidate advances (the outer key) and the
+/// same baseline progress (the inner key) share one search.
 pub(crate) type Leases = BTreeMap<Vec<ClockAdvance>, BTreeMap<BTreeSet<Progress>, Vec<ClockAdvance>>>;
 
+fn advances_of(expiries: &[Expiry]) -> Vec<ClockAdvance> {
+    expiries.iter().map(|expiry| expiry.clock_advance.clone()).collect()
+}
+
 impl Search<'_> {
-    /// Returns the experiments of a schedule, or `None` if it cannot be reached. There are none if its condition does not arise.
+    /// Returns the experiments of a schedule, or `None` if its stop cannot be reached.
+    ///
+    /// The list is empty if the condition does not arise there, as for `expiry` without a lease.
     pub(crate) fn experiments(&mut self, schedule: Schedule) -> Result<Option<Vec<Experiment>>, Abort> {
-        let with = |expiry| Experiment::new(schedule, expiry);
+        let with_expiry = |expiry| Experiment::new(schedule, expiry);
         let last = self.profile.trace(schedule).exchanges.len().saturating_sub(1);
         let stop = match (schedule.condition, schedule.stop) {
             (Condition::Expiry, Some(stop)) => {
-                return Ok(self
-                    .leases(schedule, stop)?
-                    .map(|leases| leases.into_iter().map(Some).map(with).collect()));
+                let Some(leases) = self.leases(schedule, stop)? else { return Ok(None) };
+                return Ok(Some(leases.into_iter().map(|lease| with_expiry(Some(lease))).collect()));
             }
             (Condition::Session, Some(stop)) => {
-                let both = self.lease_lost_with_session(schedule, stop)?.map(Some);
-                return Ok(Some([None].into_iter().chain(both).map(with).collect()));
+                let mut experiments = vec![with_expiry(None)];
+                if let Some(lease) = self.lease_lost_with_session(schedule, stop)? {
+                    experiments.push(with_expiry(Some(lease)));
+                }
+                return Ok(Some(experiments));
             }
             (Condition::Kill, Some(stop)) => stop,
+            // The request takes effect, so A holds what it would hold at the next stop.
             (Condition::LostResponse, Some(stop)) => last.min(stop + 1),
-            _ => return Ok(Some(vec![with(None)])),
+            _ => return Ok(Some(vec![with_expiry(None)])),
         };
-        let experiment = with(self.lease_left_behind(schedule, stop)?);
-        let has_key =
+        let experiment = with_expiry(self.lease_left_behind(schedule, stop)?);
+        let has_expiring_lock =
             self.profile.trace(schedule).timed_holds(stop).any(|hold| hold.is_lock() && !hold.stores_time);
+        // If each attempt of a waiter extends the key's lifetime, a dead holder's lock never expires. The
+        // ordinary experiment misses that, because it lets the key expire before B starts.
         if schedule.condition == Condition::Kill
-            && has_key
+            && has_expiring_lock
             && !self.has_tried_waiter
             && self.baseline(schedule, stop)?.is_some_and(|footprint| footprint.wait == Some(Wait::Lock))
         {
@@ -53,7 +75,8 @@ impl Search<'_> {
         Ok(Some(vec![experiment]))
     }
 
-    /// Returns a lease that one long pause would end together with the session, because the session has a timeout.
+    /// Returns the longest lease that A holds at a stop, if its database session has a timeout. One long
+    /// pause then ends both the lease and the session.
     fn lease_lost_with_session(&mut self, schedule: Schedule, stop: usize) -> Result<Option<Expiry>, Abort> {
         let trace = self.profile.trace(schedule);
         let lease = trace.expiries(stop).into_iter().rfind(|expiry| expiry.is_released);
@@ -62,29 +85,33 @@ impl Search<'_> {
         Ok(self.runner.session_timer(Duration::MAX, has_transaction)?.map(|_| lease))
     }
 
-    /// Returns the time after which the next run should be able to do the work of an instance that has crashed.
-    /// A marker, which even a complete run leaves behind, is not waited for.
+    /// Returns the time after which the next run should be able to do the work of an instance that has
+    /// crashed.
+    ///
+    /// That is the longest advance that has let a rival in, or else the shortest known lifetime of a record
+    /// that the job releases. A marker such as "sent today", which even a complete run leaves behind, is not
+    /// waited for: its expiry would make the work due again.
     fn lease_left_behind(&mut self, schedule: Schedule, stop: usize) -> Result<Option<Expiry>, Abort> {
         let mut expiries = self.profile.trace(schedule).expiries(stop);
-        let clock_advances = Vec::from_iter(expiries.iter().map(|expiry| expiry.clock_advance.clone()));
+        let clock_advances = advances_of(&expiries);
         expiries.retain(|expiry| !expiry.is_marker);
         if !expiries.is_empty() && !self.leases.contains_key(&clock_advances) {
             self.leases(schedule, stop)?;
         }
-        let proven = Vec::from_iter(
-            self.leases
-                .values()
-                .flat_map(BTreeMap::values)
-                .flatten()
-                .map(|clock_advance| clock_advance.length),
-        );
+        let proven: Vec<Duration> = self
+            .leases
+            .values()
+            .flat_map(BTreeMap::values)
+            .flatten()
+            .map(|clock_advance| clock_advance.length)
+            .collect();
         let lease = expiries.iter().rfind(|expiry| proven.contains(&expiry.clock_advance.length));
         Ok(lease
             .or_else(|| expiries.iter().find(|expiry| expiry.is_released && expiry.length.is_some()))
             .cloned())
     }
 
-    /// Returns what the rival does at a stop if no time passes.
+    /// Returns the rival's behaviour at a stop if no time passes, or `None` if the stop cannot be reached.
     fn baseline(&mut self, schedule: Schedule, stop: usize) -> Result<Option<Footprint>, Abort> {
         let plain = Schedule { condition: Condition::Order, stop: Some(stop), overlaps: false, ..schedule };
         match self.footprint(plain) {
@@ -93,32 +120,39 @@ impl Search<'_> {
         }
     }
 
+    /// Returns the expiries that let the rival get further at a stop, or `None` if the stop cannot be
+    /// reached.
     fn leases(&mut self, schedule: Schedule, stop: usize) -> Result<Option<Vec<Expiry>>, Abort> {
         let Some(baseline) = self.baseline(schedule, stop)? else { return Ok(None) };
-        let (mut expiries, progress) =
-            (self.profile.trace(schedule).expiries(stop), baseline.progress(&self.profile.normaliser));
-        if progress.is_superset(
-            &Footprint::alone(self.profile.rival_trace(schedule)).progress(&self.profile.normaliser),
-        ) && !self.job.has_rival()
-        {
-            // Nothing has held the rival back.
+        let mut expiries = self.profile.trace(schedule).expiries(stop);
+        let progress = baseline.progress(&self.profile.normaliser);
+        let progress_alone =
+            Footprint::alone(self.profile.rival_trace(schedule)).progress(&self.profile.normaliser);
+        if progress.is_superset(&progress_alone) && !self.job.has_rival() {
+            // Nothing has held B back. Another program, such as a sweeper, may still do more once time has
+            // passed.
             return Ok(Some(Vec::new()));
         }
-        let clock_advances = Vec::from_iter(expiries.iter().map(|expiry| expiry.clock_advance.clone()));
+        let clock_advances = advances_of(&expiries);
         let skip = if baseline.wait == Some(Wait::Row) { TimeSkip::BehindRow } else { TimeSkip::AtLock };
         self.time_skip = self.time_skip.max(skip);
         if self.leases.get(&clock_advances).is_none_or(|known| !known.contains_key(&progress)) {
             let paused =
                 Schedule { condition: Condition::Expiry, stop: Some(stop), overlaps: false, ..schedule };
-            let Some(found) = self.climb(paused, &expiries, progress.clone())? else { return Ok(None) };
+            let Some(found) = self.try_advances(paused, &expiries, progress.clone())? else {
+                return Ok(None);
+            };
             self.leases.entry(clock_advances.clone()).or_default().insert(progress.clone(), found);
         }
         expiries.retain(|expiry| self.leases[&clock_advances][&progress].contains(&expiry.clock_advance));
         Ok(Some(expiries))
     }
 
-    /// Tries the advances from the shortest, because a long one can make the work due again and so excuse a duplicate.
-    fn climb(
+    /// Returns the advances that add to the rival's `progress`, or `None` if the stop cannot be reached.
+    ///
+    /// They are tried from the shortest, and only until the rival takes over, because a long advance can make
+    /// the work due again and so excuse a duplicate.
+    fn try_advances(
         &mut self,
         schedule: Schedule,
         expiries: &[Expiry],
@@ -126,7 +160,8 @@ impl Search<'_> {
     ) -> Result<Option<Vec<ClockAdvance>>, Abort> {
         let experiment = |expiry: &Expiry| Experiment::new(schedule, Some(expiry.clone()));
         let mut found = Vec::new();
-        // Most stored times only say when. Unless keys vanish on the way, the longest advance rules out all the others.
+        // Most stored times are plain timestamps. If the longest advance changes nothing, no shorter one
+        // does, so one run rules them all out. That does not hold if keys expire on the way.
         if let Some(longest) = expiries.last().filter(|_| !self.profile.trace(schedule).has_expiring_keys()) {
             let Some(footprint) = self.probe(&experiment(longest))?.map(Footprint::of) else {
                 return Ok(None);
@@ -139,9 +174,9 @@ impl Search<'_> {
             let Some(footprint) = self.probe(&experiment(expiry))?.map(Footprint::of) else {
                 return Ok(None);
             };
-            let count = progress.len();
+            let known_count = progress.len();
             progress.extend(footprint.progress(&self.profile.normaliser));
-            if progress.len() > count {
+            if progress.len() > known_count {
                 found.push(expiry.clock_advance.clone());
                 if self.has_taken_over(&footprint, schedule, expiry) {
                     break;
@@ -151,14 +186,19 @@ impl Search<'_> {
         Ok(Some(found))
     }
 
-    /// Returns `false` if something longer may still hold the rival back, as when only a cache has expired.
+    /// Returns `true` if the rival has got past all that A holds, so that no longer advance needs to be
+    /// tried.
+    ///
+    /// New progress alone does not show that, because only a cache may have expired.
     fn has_taken_over(&self, footprint: &Footprint, schedule: Schedule, expiry: &Expiry) -> bool {
         let has_acquired = footprint
             .exchanges
             .iter()
             .any(|sent| sent.ended.is_some() && self.profile.acquires.has_succeeded(sent));
-        let remains = |hold: &Hold| match hold.is_stamped {
+        let may_remain = |hold: &Hold| match hold.is_stamped {
+            // A time such as `locked_at` does not say when the lease ends, so only the rival's behaviour can.
             true => hold.is_lock() && !has_acquired || expiry.is_marker && expiry.length.is_some(),
+            // The hold has a known lifetime, which this advance may not have reached.
             false => {
                 hold.deadlines.first() > Some(&expiry.clock_advance.length)
                     && (hold.is_released || expiry.is_marker)
@@ -166,6 +206,6 @@ impl Search<'_> {
         };
         let mut holds = self.profile.trace(schedule).timed_holds(schedule.stop.unwrap_or_default());
         footprint.wait != Some(Wait::Lock)
-            && !holds.any(|hold| (hold.to.is_some() || hold.blocks_rival) && remains(hold))
+            && !holds.any(|hold| (hold.to.is_some() || hold.blocks_rival) && may_remain(hold))
     }
 }

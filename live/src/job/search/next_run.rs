@@ -1,4 +1,15 @@
-//! Runs one of two programs once more after their race, when the data alone does not show whether work is lost or pending.
+//! Revises the outcome of a race between two different programs, where the data alone cannot tell lost work
+//! from work that is still pending.
+//!
+//! Take a producer that adds events, and a consumer that processes them. The search passes each outcome of
+//! `order` through two rules:
+//!
+//! - A pass can hide damage. If the consumer's `last_id` has moved past an event that it never saw, the
+//!   comparison misses that, because new IDs are masked. One more run of the consumer shows the skipped
+//!   event.
+//! - A failure can be harmless. If the consumer runs between two events, the second waits for its next run,
+//!   although no serial order has that result. Only the user knows whether the two events belong together, so
+//!   the failure becomes inconclusive, or a pass if the user's checks hold.
 
 use std::collections::BTreeSet;
 
@@ -20,7 +31,8 @@ use crate::job::record::{Program, Trial};
 use crate::job::runner::{Abort, Experiment};
 use crate::wire::Access;
 
-/// Returns `true` if a run replaces a stored integer with a masked one, such as the last ID that it has processed.
+/// Returns `true` if a run replaces a stored integer with a masked one, such as the last ID that it has
+/// processed.
 fn moves_masked_position(trace: &Trace, profile: &Profile) -> bool {
     let is_integer = |text: Option<&str>| text.is_some_and(|text| text.parse::<i64>().is_ok());
     trace.changes.added().any(|new| {
@@ -35,19 +47,20 @@ fn moves_masked_position(trace: &Trace, profile: &Profile) -> bool {
     })
 }
 
-/// Returns `true` if a run that only adds records has committed some at a stop, and will add more of the same kinds.
+/// Returns `true` if a run that only adds records has committed some at a stop, and will add more of the same
+/// kinds.
 fn is_between_items(trace: &Trace, stop: usize) -> bool {
     let commits = trace.commits();
     let [done, left] = [0..stop, stop..commits.len()].map(|part| {
         let writes =
             part.filter(|index| trace.has_effect(*index)).flat_map(|index| trace.authors(index, &commits));
-        BTreeSet::from_iter(writes.map(|index| &trace.exchanges[index].id.fingerprint))
+        writes.map(|index| &trace.exchanges[index].id.fingerprint).collect::<BTreeSet<_>>()
     });
     trace.changes.removed().next().is_none() && done == left
 }
 
 impl Search<'_> {
-    /// Revises the outcome of an interleaving of two programs.
+    /// Returns the revised outcome of an interleaving of two programs, and any other outcome unchanged.
     pub(super) fn revise_after_next_run(
         &mut self,
         experiment: &Experiment,
@@ -70,23 +83,24 @@ impl Search<'_> {
         self.profile.traces.iter().filter(|trace| is_chosen(trace)).map(|trace| trace.program).collect()
     }
 
-    /// Returns `true` if a run commits several times and reads nothing that the other program changes, so that its
-    /// writes may be independent items.
+    /// Returns `true` if a run commits several times and reads nothing that the other program changes, so
+    /// that its writes may be independent items.
     fn only_produces(&self, trace: &Trace) -> bool {
         let others = self.profile.traces.iter().filter(|other| other.program != trace.program);
         let steps = others.flat_map(|other| other.observations.values());
-        let changes = Vec::from_iter(steps.map(|[before, after]| after.rows.minus(&before.rows)));
+        let changes: Vec<Rows> = steps.map(|[before, after]| after.rows.minus(&before.rows)).collect();
         let mut reads =
             trace.exchanges.iter().filter(|sent| sent.access == Access::Read && !sent.is_of_catalogue);
-        let is_private = |read: &Exchange| {
+        let is_unaffected = |read: &Exchange| {
             read.is_plain_read(&self.server_info.indirections)
                 && changes.iter().flat_map(Rows::places).all(|place| !read.mentions(place))
         };
         let effects = (0..trace.exchanges.len()).filter(|index| trace.has_effect(*index));
-        effects.count() > 1 && reads.all(is_private)
+        effects.count() > 1 && reads.all(is_unaffected)
     }
 
-    /// A position that has moved too far shows only when the next run skips an item.
+    /// Repeats a passed experiment with one more run of each program that moves a masked position. Returns
+    /// the first outcome that is no pass, or `None` if the pass stands.
     fn hidden_damage(&mut self, experiment: &Experiment) -> Result<Option<Outcome>, Abort> {
         for program in self.programs_where(|trace| moves_masked_position(trace, &self.profile)) {
             let outcome = self.decide(&Experiment { next_run: Some(program), ..experiment.clone() })?;
@@ -97,9 +111,10 @@ impl Search<'_> {
         Ok(None)
     }
 
-    /// A consumer that runs between two items leaves the second for its next run. Only the user knows whether the
-    /// two belong together, so that is inconclusive.
+    /// Returns a milder outcome if the failure may only be an item that awaits the consumer's next run, or
+    /// `None` if the failure stands.
     fn pending_work(&mut self, experiment: &Experiment, finding: &Finding) -> Result<Option<Outcome>, Abort> {
+        // A finding does not keep its trial, which a pass needs.
         let trial = match self.splits_items(experiment.schedule) {
             true => self.runner.trial(&self.profile, experiment)?.map(Box::new),
             false => self.healed_trial(experiment)?,
@@ -117,22 +132,23 @@ impl Search<'_> {
 
     /// Returns `true` if a schedule lets one program run between two items of the other.
     fn splits_items(&self, schedule: Schedule) -> bool {
-        let traces = [self.profile.trace(schedule), self.profile.rival_trace(schedule)];
+        let (of_a, of_b) = (self.profile.trace(schedule), self.profile.rival_trace(schedule));
         let has_items = |trace: &Trace| (1..trace.exchanges.len()).any(|stop| is_between_items(trace, stop));
         match schedule.stop {
-            Some(stop) => self.only_produces(traces[0]) && is_between_items(traces[0], stop),
-            None => traces.iter().any(|trace| self.only_produces(trace) && has_items(trace)),
+            Some(stop) => self.only_produces(of_a) && is_between_items(of_a, stop),
+            // In lockstep, each instance interrupts the other at every request.
+            None => [of_a, of_b].iter().any(|trace| self.only_produces(trace) && has_items(trace)),
         }
     }
 
-    /// Returns a trial in which the consumer's next run has removed the difference.
+    /// Returns a trial in which the consumer's next run has removed the difference, or `None` if it does not.
     fn healed_trial(&mut self, experiment: &Experiment) -> Result<Option<Box<Trial>>, Abort> {
         for producer in self.programs_where(|trace| self.only_produces(trace)) {
             let consumer = 1 - producer;
             if self.overwrites(consumer, producer)? {
                 continue;
             }
-            // The explanation and the fixes of a failure that stands are for its own run.
+            // A failure that stands must be explained, and fixed, from its own run instead of this one.
             let suspects = self.suspects.clone();
             let result = self.attempt(&Experiment { next_run: Some(consumer), ..experiment.clone() });
             self.suspects = suspects;
@@ -145,7 +161,8 @@ impl Search<'_> {
         Ok(None)
     }
 
-    /// Returns `true` if a program leaves no trace of an earlier one, so that its next run would hide any damage.
+    /// Returns `true` if a program leaves no trace of an earlier one, so that its next run would hide any
+    /// damage.
     fn overwrites(&mut self, last: Program, earlier: Program) -> Result<bool, Abort> {
         let orders = [Order::of(&[last]), Order::of(&[earlier, last])];
         for order in &orders {

@@ -1,4 +1,11 @@
-//! Finds the stops that are the same experiment as the stop before them.
+//! Finds the `order` schedules that need no run, because they must end as the schedule before them did.
+//!
+//! Two adjacent stops differ only in whether one request of A comes before or after all that B, the rival,
+//! does. If that request commutes with B's, the search skips the later stop. For example, A's `SELECT * FROM
+//! settings` commutes with a B that changes only `accounts`.
+//!
+//! This is a partial-order reduction. A wrong `true` would hide a race, so a request whose effect is unknown
+//! is assumed to matter. The tests in `recording` check that pruning changes no known verdict.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -11,33 +18,35 @@ use crate::job::record::state::Rows;
 /// One request of A, and what the rival did when A was paused before it.
 pub(crate) struct AdjacentStops<'n> {
     pub(crate) profile: &'n Profile,
+    /// The views and routines through which a query can reach tables that it does not name.
     pub(crate) indirections: &'n BTreeSet<String>,
     pub(crate) trace: &'n Trace,
+    /// The index in `trace` of the request between the two stops.
     pub(crate) index: usize,
     pub(crate) rival: &'n Footprint,
 }
 
 impl AdjacentStops<'_> {
-    /// Returns `true` if it makes no difference whether the request comes before or after all that the rival did.
+    /// Returns `true` if it makes no difference whether the request comes before or after all that the rival
+    /// did.
     pub(crate) fn commute(&self) -> bool {
-        let is_independent = self.near().next().is_none() || self.reads_other_data();
+        let is_independent = self.rival_requests().next().is_none() || self.reads_other_data();
         (is_independent && !self.is_clock_read() || self.is_rival_shut_out()) && !self.may_disconnect()
     }
 
-    /// Closing a connection frees its locks without a request. A has certainly not done so only if it uses it again.
+    /// Returns `true` if A may close a connection that holds a lock or a transaction before its next request.
+    ///
+    /// That frees locks without any request. A has certainly not closed a connection only if it uses it
+    /// again.
     fn may_disconnect(&self) -> bool {
         let (sent, later) = self.trace.exchanges.split_at(self.index + 1);
-        let last = BTreeMap::from_iter(
-            sent.iter().map(|exchange| (exchange.session, exchange.summary.is_in_transaction)),
-        );
-        let in_transaction = last.into_iter().filter_map(|(session, is_open)| is_open.then_some(session));
-        let states = self
-            .trace
-            .observations
-            .range(..=self.index)
-            .next_back()
-            .into_iter()
-            .flat_map(|(_, states)| states);
+        // The last request of each session overwrites the earlier ones.
+        let is_in_transaction: BTreeMap<u16, bool> =
+            sent.iter().map(|exchange| (exchange.session, exchange.summary.is_in_transaction)).collect();
+        let in_transaction =
+            is_in_transaction.into_iter().filter_map(|(session, is_open)| is_open.then_some(session));
+        let latest_observation = self.trace.observations.range(..=self.index).next_back();
+        let states = latest_observation.into_iter().flat_map(|(_, states)| states);
         let with_lock = states.flat_map(|state| &state.session_locks).map(|lock| lock.session);
         in_transaction
             .chain(with_lock)
@@ -49,7 +58,7 @@ impl AdjacentStops<'_> {
     }
 
     /// Returns the rival's requests to the same server.
-    fn near(&self) -> impl Iterator<Item = &Exchange> {
+    fn rival_requests(&self) -> impl Iterator<Item = &Exchange> {
         self.rival.exchanges.iter().filter(|sent| sent.server == self.request().server)
     }
 
@@ -58,13 +67,17 @@ impl AdjacentStops<'_> {
         transaction_before(&self.trace.exchanges, self.index)
     }
 
-    /// Returns the rows that the request changes, unless those are unknown, or it takes or frees a session's lock.
+    /// Returns the rows that the request changes, or `None` if they are unknown or it takes or frees a
+    /// session's lock.
     fn changes(&self) -> Option<Rows> {
         let [before, after] = self.trace.observations.get(&self.index)?;
         (before.session_locks == after.session_locks).then(|| after.rows.minus(&before.rows))
     }
 
-    /// A time that A takes before the rival runs is older than the rival's, although it is stored later.
+    /// Returns `true` if the response, or A's next request, contains a current time.
+    ///
+    /// A time that A reads before the rival runs is older than the rival's, although it is stored later. The
+    /// order therefore matters even if the two share no data.
     fn is_clock_read(&self) -> bool {
         let next = self.trace.exchanges.get(self.index + 1).map(|sent| &sent.text);
         next.into_iter()
@@ -72,7 +85,9 @@ impl AdjacentStops<'_> {
             .any(|text| !self.profile.normaliser.mask.times_after(0.0, text).is_empty())
     }
 
-    /// A reads only what a rival that has finished left alone, such as a table of settings.
+    /// Returns `true` if the request only reads data that the rival left alone, such as a table of settings.
+    ///
+    /// The rival must not have been waiting, because the rest of its work is then unknown.
     fn reads_other_data(&self) -> bool {
         let (request, Some(changes)) = (self.request(), &self.rival.changes) else { return false };
         // The first read of a transaction can fix the snapshot that later ones see.
@@ -82,11 +97,12 @@ impl AdjacentStops<'_> {
             && has_snapshot
             && self.changes() == Some(Rows::default())
             && self.rival.wait.is_none()
-            && !self.near().any(Exchange::is_ddl)
+            && !self.rival_requests().any(Exchange::is_ddl)
             && !changes.places().iter().any(|place| request.mentions(place))
     }
 
-    /// The rival has only read and then waited or been refused, and A changes neither what it read nor what keeps it out.
+    /// Returns `true` if the rival has only read and then waited or been refused the lock, and the request
+    /// changes neither what it read nor what keeps it out.
     fn is_rival_shut_out(&self) -> bool {
         let (request, Some(changes)) = (self.request(), self.changes()) else { return false };
         let is_refused = |sent: &Exchange| {
@@ -95,16 +111,19 @@ impl AdjacentStops<'_> {
         let is_passive = |sent: &Exchange| {
             sent.ended.is_none() || is_refused(sent) || sent.is_plain_read(self.indirections)
         };
+        // The end of a transaction frees the row locks for which the rival may be waiting.
         let frees_rows = request.names.contains("rollback")
             || request.names.contains("commit")
             || !request.summary.is_in_transaction && self.transaction().next().is_some();
+        // DDL does not show in `changes`, and takes effect at once outside a transaction. A message on a
+        // channel may wake the rival.
         self.rival.changes == Some(Rows::default())
-            && self.near().all(is_passive)
+            && self.rival_requests().all(is_passive)
             && !frees_rows
             && (!request.is_ddl() || request.summary.is_in_transaction)
             && changes.places().into_iter().all(|place| {
                 !place.server.is_channel()
-                    && !self.near().any(|sent| sent.may_reach(place, self.indirections))
+                    && !self.rival_requests().any(|sent| sent.may_reach(place, self.indirections))
             })
     }
 }

@@ -1,17 +1,21 @@
-//! Runs instances to their ends.
+//! Runs instances to their ends, and adds the further runs that show whether the data repairs itself.
+//!
+//! Serial runs and trials both end this way, so that their data can be compared.
 
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
 use super::{Halt, Run, STUCK_AFTER, Until};
 use crate::job::record::serial::{ClockAdvance, RECOVERY_RUNS};
-use crate::job::record::{Ending, Fault, Program};
+use crate::job::record::{Ending, Fault, JOB, Program};
 use crate::job::runner::Abort;
 
 impl Run<'_, '_> {
-    /// Runs the instances to their ends, each for as long as it can go on.
+    /// Runs the instances to their ends. Each goes on for as long as it can, and the next takes over when it
+    /// has to wait.
     pub(crate) fn complete(&mut self, instances: &[usize]) -> Result<(), Abort> {
-        // A worker has finished only if no other has changed the data since it was found idle.
+        // A worker has finished only if no other instance has changed the data since it was found idle. This
+        // maps each idle worker to the number of states that had been seen by then.
         let mut idle_at = BTreeMap::new();
         let is_done = |run: &Self, idle_at: &BTreeMap<_, _>, index| {
             run.ending(index).is_some() || idle_at.get(&index) == Some(&run.idle_detector.count())
@@ -25,22 +29,25 @@ impl Run<'_, '_> {
                 }
             }
         }
-        idle_at.into_keys().for_each(|index| self.retire(index));
+        for index in idle_at.into_keys() {
+            self.retire(index);
+        }
         Ok(())
     }
 
-    /// Stops a worker that is idle.
+    /// Stops an instance that has not ended by itself, and records it as an idle worker.
     pub(crate) fn retire(&mut self, index: usize) {
         if self.ending(index).is_none() {
             self.stop(index, Ending::Idle);
         }
     }
 
-    /// Runs an instance that has no rival. Kills it and returns `false` if it stays blocked for longer than `timeout`.
+    /// Runs an instance to its end while no other is running. Kills it and returns `false` if it is still
+    /// blocked `timeout` after it first was, as behind a lock that is never released.
     pub(crate) fn finish_alone(&mut self, index: usize, timeout: Duration) -> Result<bool, Abort> {
-        let mut blocked = None;
+        let mut blocked_since = None;
         while let Halt::Blocked(_) = self.advance(index, Until::End)? {
-            if blocked.get_or_insert_with(Instant::now).elapsed() > timeout {
+            if blocked_since.get_or_insert_with(Instant::now).elapsed() > timeout {
                 self.kill(index);
                 return Ok(false);
             }
@@ -56,7 +63,8 @@ impl Run<'_, '_> {
         self.complete(&[index])
     }
 
-    /// Lets time pass and the job run again, as it would in production. The rival, which may be a sweeper, comes first.
+    /// Lets time pass and the job run again, as it would in production. The rival, which may be a sweeper,
+    /// comes first.
     pub(crate) fn recovery(&mut self, clock_advance: &ClockAdvance) -> Result<(), Abort> {
         self.note(Fault::Recovery);
         // An instance that was started early and not needed still occupies a client.
@@ -65,7 +73,7 @@ impl Run<'_, '_> {
                 self.kill(index);
             }
         }
-        for program in [self.testbed.rival(), 0].into_iter().cycle().take(RECOVERY_RUNS as usize) {
+        for program in [self.testbed.rival(), JOB].into_iter().cycle().take(RECOVERY_RUNS as usize) {
             self.age(clock_advance)?;
             let index = self.add(program, 1);
             self.finish_alone(index, STUCK_AFTER)?;

@@ -1,4 +1,7 @@
-//! Puts a patch into effect for the following runs.
+//! Puts a candidate fix into effect for the following runs, in place of the previous one.
+//!
+//! A [`Patch`] that edits requests gets relays between the job and the proxies, so the gate and the
+//! comparison see the edited requests as the job's own. A constraint is added to the database instead.
 
 use super::Testbed;
 use crate::Error;
@@ -8,12 +11,15 @@ use crate::job::servers::tables::{QueryError, Tables};
 use crate::process::Context;
 
 impl Testbed<'_> {
-    /// Replaces the current patch. If it `has_key`, calls also get an idempotency key.
+    /// Replaces the current patch. With `has_key`, the endpoints also treat each call as if it had an
+    /// idempotency key.
     pub(crate) fn apply(&mut self, patch: &Patch, has_key: bool) -> Result<(), Error> {
         let relays = Relays::start(patch, &self.servers).context("start a relay")?;
-        relays.iter().flat_map(|relays| relays.ports.concat()).for_each(|port| self.guard.admit_port(port));
+        for port in relays.iter().flat_map(|relays| relays.ports.concat()) {
+            self.guard.admit_port(port);
+        }
         if relays.is_some() || self.relays.is_some() {
-            // They have the old addresses, and may have prepared the old statements.
+            // Running services have the old addresses, and may have prepared the old statements.
             self.services = Default::default();
         }
         self.relays = relays;
@@ -24,7 +30,11 @@ impl Testbed<'_> {
         }
         self.patch = Some(patch.clone());
         let added = self.add_constraint();
-        self.patch.take_if(|_| added.is_err());
+        if added.is_err() {
+            // The next patch must not try to remove a constraint that is not there.
+            self.patch = None;
+        }
+        // Otherwise the next reset would take the changed schema for the job's doing, and load it again.
         self.servers
             .tables
             .iter_mut()
@@ -33,6 +43,7 @@ impl Testbed<'_> {
         added
     }
 
+    /// Adds the constraint of the current patch, if it has one.
     pub(super) fn add_constraint(&mut self) -> Result<(), Error> {
         match self.patch.clone() {
             Some(Patch::Constraint { add, .. }) => add.iter().try_for_each(|sql| self.alter(sql)),

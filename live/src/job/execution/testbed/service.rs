@@ -1,4 +1,8 @@
 //! Starts the two copies of a service, and seeds it or logs in as a client would.
+//!
+//! A job with `--request` is a web service, and an instance is one request to it. A and B each get their own
+//! copy, with its own proxies, so that the gate can tell their database requests apart. The copies keep
+//! running from one run to the next. The steps of `--prepare` go to the first copy, before the data is saved.
 
 use std::rc::Rc;
 use std::time::{Duration, Instant};
@@ -8,17 +12,18 @@ use fencepost_scenarios::internal::job::{Job, Preparation, Trigger};
 use super::{Testbed, overdue};
 use crate::job::execution::client::{ending_of, excerpt_of, send_request};
 use crate::job::execution::instance::Host;
-use crate::job::execution::placeholder::{Identity, preparation_steps};
+use crate::job::execution::placeholder::{Identity, PreparationStep, preparation_steps};
 use crate::job::record::{Ending, Program};
 use crate::job::servers::tables::QueryError;
 use crate::{Error, redact};
 
-/// The time for which a service sleeps with only other ports open before the user is told. That is no error, because it
-/// can open one for metrics long before its own.
+/// The time for which a service sleeps with only other ports open before the user is told. That is no error,
+/// because it can open one for metrics long before its own.
 const OTHER_PORT_WARNING_DELAY: Duration = Duration::from_secs(2);
 /// The interval at which its ports are read.
 const PORT_SAMPLING: Duration = Duration::from_millis(200);
 
+/// Returns the advice for a service that listens only on the `opened` addresses.
 fn port_hint(opened: &[String]) -> String {
     format!(
         "listens on {}, but not on 127.0.0.1 at the port in $PORT. Two copies run at once, so pass $PORT to its own flag or \
@@ -28,6 +33,7 @@ fn port_hint(opened: &[String]) -> String {
 }
 
 impl Testbed<'_> {
+    /// Starts each copy that is needed and not running.
     pub(super) fn start_services(&mut self) -> Result<(), Error> {
         for (client, program) in [0, self.rival()].into_iter().enumerate() {
             let (line, request) = self.program(program);
@@ -39,19 +45,27 @@ impl Testbed<'_> {
         Ok(())
     }
 
+    /// Starts one copy, and waits until it listens. A service that ignores `$PORT` would use up the whole
+    /// timeout, so the user gets a hint once it sits idle on other ports.
     fn start_service(&mut self, line: &str, client: usize) -> Result<Host, Error> {
         let (guard, operator, earlier) = (self.guard, self.operator, self.guard.listeners());
         let service = self.spawn("the service", line, client)?;
         let (mut hint, mut sampled, mut asleep) = (None, Instant::now(), Duration::ZERO);
         let goal = "listen on 127.0.0.1 at the port in $PORT";
+        // A second copy of the same command, or one that is restarted for a fix, would only repeat the
+        // warning.
         let is_first_start = self.patch.is_none() && (client == 0 || line != self.job.command);
         let is_in_time = self.wait_for(&service, self.job.timeout, || {
             if sampled.elapsed() > PORT_SAMPLING && hint.is_none() {
                 let listeners = guard.listeners();
-                let opened = Vec::from_iter(
-                    listeners.iter().filter(|address| !earlier.contains(address)).map(ToString::to_string),
-                );
-                asleep += PORT_SAMPLING * u32::from(!opened.is_empty() && !service.process.is_busy());
+                let opened: Vec<String> = listeners
+                    .iter()
+                    .filter(|address| !earlier.contains(address))
+                    .map(ToString::to_string)
+                    .collect();
+                if !opened.is_empty() && !service.process.is_busy() {
+                    asleep += PORT_SAMPLING;
+                }
                 sampled = Instant::now();
                 hint = (asleep > OTHER_PORT_WARNING_DELAY).then(|| port_hint(&opened));
                 if let Some(hint) = hint.as_ref().filter(|_| is_first_start) {
@@ -72,9 +86,9 @@ impl Testbed<'_> {
     /// Runs the steps of `--prepare`.
     pub(super) fn prepare_service(&mut self) -> Result<(), Error> {
         self.identities.iter_mut().for_each(Identity::log_out);
-        for (number, (step, is_personal)) in (1..).zip(preparation_steps(self.job)) {
+        for (number, PreparationStep { preparation, is_personal }) in (1..).zip(preparation_steps(self.job)) {
             for instance in 0..=usize::from(is_personal) {
-                let result = match step {
+                let result = match preparation {
                     _ if self.is_stopped() => return Err(Error::Interrupted),
                     Preparation::Sql(sql) => self.run_sql(sql, instance),
                     Preparation::Request(name, request) => {
@@ -90,6 +104,7 @@ impl Testbed<'_> {
         Ok(())
     }
 
+    /// Runs an SQL step. The error has the problem, and on a second line the advice.
     fn run_sql(&mut self, template: &str, instance: usize) -> Result<(), String> {
         let sql = self.identities[instance].fill(template, self.job, &|value| value.replace('\'', "''"))?;
         let tables = self.servers.tables.as_mut().ok_or("SQL needs a database\ninstall its server")?;
@@ -102,6 +117,7 @@ impl Testbed<'_> {
         }
     }
 
+    /// Sends a request step, and remembers its response. The error has the problem, and then the advice.
     fn call(
         &mut self,
         name: Option<&String>,
@@ -114,7 +130,9 @@ impl Testbed<'_> {
         let service = self.services.iter().flatten().next().ok_or("there is no service\nadd --request")?;
         let (method, path) = (&template.method, &template.path);
         let response = send_request(service.port(), &request, Some(self.job.timeout));
-        response.iter().for_each(|response| redact::learn_response(response, self.secrets));
+        if let Some(response) = &response {
+            redact::learn_response(response, self.secrets);
+        }
         let response = match response {
             Some(response) if ending_of(Some(&response)).is_success() => response,
             failed => {
@@ -131,6 +149,8 @@ impl Testbed<'_> {
                 return Err(format!("{method} {path} got {result}\n{advice}"));
             }
         };
+        // A step that runs once, such as a shared login, runs as the first instance and serves the second
+        // too.
         if !is_personal {
             let shares_session = self.identities[1].has_cookies_of(&self.identities[0]);
             self.identities[1].receive(name, &response, shares_session);
@@ -139,7 +159,8 @@ impl Testbed<'_> {
         Ok(())
     }
 
-    /// Returns `true` if the placeholders or the cookies make a command or a request differ between the instances.
+    /// Returns `true` if the placeholders or the cookies make a command or a request differ between the
+    /// instances.
     pub(crate) fn has_distinct_instances(&self) -> bool {
         let Job { command, rival, request, rival_request, .. } = self.job;
         let [first, second] = &self.identities;

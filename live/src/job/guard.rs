@@ -1,8 +1,25 @@
-//! Decides which addresses the job may reach, and remembers each one that is not the audit's own.
+//! Keeps a job from reaching the user's real data, and records every outside address that it tries.
 //!
-//! `settings` reads the job's variables and `.env` files, `targets` finds the addresses in them, and `rules` applies
-//! them to one connection. A question for the user ends the attempt, because a job that waited for the response would
-//! time out. The audit then starts again.
+//! An audit runs the job dozens of times, so one forgotten URL would repeat its writes on a real server.
+//! `intercept` suspends each connection of the job and asks the guard whether it may proceed. `settings`
+//! reads the job's variables and `.env` files, `targets` finds the addresses in them, `rules` decides one
+//! connection, and `obstacles` words the reason if the audit must stop.
+//!
+//! # Example
+//!
+//! ```text
+//! .env   LEDGER_URL=postgres://app@10.0.3.7:7001/app
+//!
+//! The job connects to   The guard finds             Result
+//! 127.0.0.1:41873       one of the audit's ports    admitted
+//! 10.0.0.2:53           a name lookup               admitted
+//! 10.0.3.7:7001         PostgreSQL, by LEDGER_URL   refused, and the audit stops
+//! 203.0.113.9:443       no rule                     refused with --isolate, asked about at a terminal,
+//!                                                   and otherwise admitted; the verdict names it
+//! ```
+//!
+//! A job that waited for the user's decision would time out. The guard therefore refuses the connection and
+//! ends the run, and the audit starts again once the user has decided.
 
 mod obstacles;
 mod rules;
@@ -27,14 +44,16 @@ use crate::process::{self, Context, Process, lock};
 use rules::{Rules, Unlisted};
 use settings::Settings;
 
+/// The supervisor of the connections of every process that is started through [`Guard::spawn`].
 pub(crate) struct Guard {
     shared: Arc<Shared>,
     /// The thread that starts watched processes, or the reason why there is none.
     interceptor: Result<Interceptor, String>,
-    /// See [`targets::outranking`].
+    /// The variables such as `DIRECT_URL` that the audit must also set. See [`targets::outranking`].
     pub(crate) outranking: Vec<&'static str>,
 }
 
+/// The state that the audit shares with the interceptor's thread.
 struct Shared {
     rules: Mutex<Rules>,
     /// A copy of [`Rules::is_halted`], because the rules stay locked while they look a name up.
@@ -42,6 +61,7 @@ struct Shared {
 }
 
 impl Shared {
+    /// Changes the rules, and keeps `is_halted` in step with them.
     fn update<T>(&self, change: impl FnOnce(&mut Rules) -> T) -> T {
         let mut rules = lock(&self.rules);
         let result = change(&mut rules);
@@ -65,7 +85,10 @@ impl Policy for Shared {
 }
 
 impl Guard {
-    /// Starts to watch, if that is possible, and adds the secrets in the job's `.env` files.
+    /// Starts to watch connections, if this system allows it, and adds the secrets in the job's settings to
+    /// `secrets`. `can_ask` is `true` if a user is there to decide about unknown addresses.
+    ///
+    /// Fails if the job is to be isolated and its connections cannot be watched.
     pub(crate) fn new(
         job: &Job,
         schemas: &[Schema],
@@ -89,6 +112,7 @@ impl Guard {
                  run the audit on Linux 5.5 or newer, or remove the setting and check the job's addresses yourself"
             ))),
             Err(_) => {
+                // No connection can be refused, so the settings are the only evidence of a real database.
                 shared.update(Rules::check_settings);
                 Ok(Guard { shared, interceptor, outranking })
             }
@@ -130,7 +154,7 @@ impl Guard {
             .collect()
     }
 
-    /// Attributes the following connections to an actor.
+    /// Attributes the following connections to an actor, such as the job or its setup, for the report.
     pub(crate) fn set_actor(&self, actor: Actor) {
         self.shared.update(|rules| rules.actor = actor);
     }
@@ -140,7 +164,7 @@ impl Guard {
         self.shared.is_halted.load(Ordering::Relaxed)
     }
 
-    /// Returns the reason why the audit cannot go on.
+    /// Returns the reason why the audit must stop, or `None` if it may go on.
     pub(crate) fn obstacle(&self) -> Option<Obstacle> {
         lock(&self.shared.rules).obstacle.clone()
     }
@@ -150,10 +174,12 @@ impl Guard {
         lock(&self.shared.rules).questions()
     }
 
+    /// Records the user's decision about one of the [`Guard::questions`].
     pub(crate) fn decide(&self, question: &Contact, is_allowed: bool) {
         self.shared.update(|rules| rules.decide(question, is_allowed));
     }
 
+    /// Returns the outside addresses that have been tried, whether they were admitted or refused.
     pub(crate) fn contacts(&self) -> Vec<Contact> {
         lock(&self.shared.rules).contacts()
     }

@@ -1,4 +1,7 @@
 //! Words the reasons for which the guard stops an audit.
+//!
+//! `rules` decides when to stop. Each function here returns the problem and the advice that the report then
+//! prints in place of a verdict.
 
 use std::collections::BTreeSet;
 
@@ -12,24 +15,31 @@ fn obstacle(problem: String, advice: &str) -> Obstacle {
     Obstacle { problem, advice: advice.to_owned(), ..Obstacle::default() }
 }
 
-/// Several variables can name one server, and nothing shows which one the job has used. The advice covers each.
+/// Reports a refused connection to a database that the audit did not start.
+///
+/// Several variables can name one server, and nothing shows which one the job has used. The advice therefore
+/// redirects each of them, as in `export LEDGER_URL=$DATABASE_URL;`.
 pub(super) fn foreign_database(contact: &Contact, database: Database, targets: &[Target]) -> Obstacle {
-    let own = if database == Database::Redis { "REDIS_URL" } else { "DATABASE_URL" };
-    let is_own_url = |target: &&Target| {
+    let audit_variable = if database == Database::Redis { "REDIS_URL" } else { "DATABASE_URL" };
+    // Only a variable that holds a whole URL can take the value of the audit's variable.
+    let is_redirectable = |target: &&Target| {
         target.is_url && target.database.is_some() && !target.variable.is_empty() && !target.is_replaced
     };
-    let urls = Vec::from_iter(targets.iter().filter(is_own_url));
-    let assignments = BTreeSet::from_iter(urls.iter().map(|target| format!("{}=${own}", target.variable)));
-    let assignments = Vec::from_iter(assignments).join(" ");
+    let urls: Vec<&Target> = targets.iter().filter(is_redirectable).collect();
+    let assignments: BTreeSet<String> =
+        urls.iter().map(|target| format!("{}=${audit_variable}", target.variable)).collect();
+    let assignments = assignments.into_iter().collect::<Vec<_>>().join(" ");
     let mut advice = vec![if urls.is_empty() {
-        format!("It must take that address from {own}, or from another variable in docs/jobs.md.")
+        format!("It must take that address from {audit_variable}, or from another variable in docs/jobs.md.")
     } else if urls.iter().all(|target| matches!(target.source, Source::Command | Source::Process(_))) {
+        // An assignment within the command would override an `export` before it.
         format!("To use the audit's server instead, change the assignment to `{assignments}`.")
     } else {
         format!(
             "To use the audit's server instead, start --job and any --setup with `export {assignments};`."
         )
     }];
+    // Some loaders let a `.env` file override the environment, which would undo that advice.
     advice.extend(targets.iter().find_map(|target| match &target.source {
         Source::File(file) if !target.variable.is_empty() => {
             Some(format!("Check that {file} does not override the environment."))
@@ -51,9 +61,11 @@ pub(super) fn foreign_database(contact: &Contact, database: Database, targets: &
     obstacle(problem, &advice.join(" "))
 }
 
+/// Reports the databases that the settings name, on a system where connections cannot be watched.
 pub(super) fn named_databases(targets: &[Target]) -> Obstacle {
     let mut named = Vec::new();
     for setting in targets.chunk_by(|one, next| one.origin() == next.origin()) {
+        // An address that was read from a URL's login may be part of a password, and must not be printed.
         let public = setting.iter().filter(|target| !target.is_in_login);
         let addresses: Vec<String> = public.map(|target| target.address.to_string()).collect();
         let addresses = if addresses.is_empty() { "a database".to_owned() } else { addresses.join(" and ") };
@@ -65,6 +77,7 @@ pub(super) fn named_databases(targets: &[Target]) -> Obstacle {
     )
 }
 
+/// Reports a program whose calls cannot be inspected.
 pub(super) fn unreadable(program: &str, reason: &str) -> Obstacle {
     obstacle(
         format!(
@@ -74,6 +87,7 @@ pub(super) fn unreadable(program: &str, reason: &str) -> Obstacle {
     )
 }
 
+/// Reports a job that opens more addresses than the verdict can name.
 pub(super) fn too_many_addresses(limit: usize) -> Obstacle {
     obstacle(
         format!("The job opens more than {limit} addresses outside the audit."),

@@ -1,4 +1,13 @@
-//! Classifies one address as the job's own, a name service, a database or something else.
+//! Decides whether one connection of the job may proceed, and records outside addresses for the report.
+//!
+//! The interceptor supplies each attempt, and `targets` the addresses that the job's settings name. In order:
+//!
+//! - The audit's own ports, name lookups and the job's own sockets are admitted, because a job needs them to
+//!   run.
+//! - A Redis, PostgreSQL or MySQL server, such as `10.0.3.7:5432`, is refused and stops the audit, because it
+//!   may hold real data.
+//! - Any other address, such as `203.0.113.9:443`, is admitted if the user has allowed it. Otherwise
+//!   [`Unlisted`] decides.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::{IpAddr, ToSocketAddrs};
@@ -14,7 +23,8 @@ use crate::intercept::{Address, Attempt, Usage};
 
 /// The ports of DNS and multicast DNS.
 const NAME_PORTS: [u16; 2] = [53, 5353];
-/// The ports to which glibc, Go and musl connect a UDP socket in order to sort the addresses of a name.
+/// The ports to which glibc, Go and musl connect a UDP socket in order to sort the addresses of a name. That
+/// only makes the kernel choose a route, and sends nothing.
 const SORTING_PORTS: [u16; 3] = [0, 9, 65535];
 /// The directories of the daemons that look up hosts and users for the C library.
 const NAME_SERVICES: [&str; 8] = [
@@ -27,39 +37,52 @@ const NAME_SERVICES: [&str; 8] = [
     "/run/systemd/machine/",
     "/var/lib/sss/pipes/",
 ];
-/// The most addresses that are recorded. The audit stops at the next, since it could not name it.
+/// The most addresses that are recorded. The audit stops at the next one, because the verdict must name every
+/// outside address.
 pub(super) const CONTACTS_MAX: usize = 200;
-/// The most variables that are named for one address.
+/// The most variables that the report names for one address, which keeps its sentence short.
 const VARIABLES_SHOWN: usize = 3;
 
 /// The treatment of an address that no rule covers.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Unlisted {
+    /// Admits it. This is for a script, which has no user to ask.
     Admit,
+    /// Refuses it until the user decides. This is for a terminal.
     Ask,
+    /// Refuses it, as `--isolate` demands.
     Refuse,
 }
 
+/// An outside address that the job has tried.
 struct Entry {
     address: Address,
     usage: Usage,
+    /// The address as the report shows it, with the decision about it.
     contact: Contact,
+    /// Whether the user has yet to be asked about it.
     is_undecided: bool,
 }
 
+/// The guard's knowledge of the job, and its decisions so far.
 pub(super) struct Rules {
     settings: Settings,
+    /// The job's directory, from which the relative path of a socket is resolved.
     directory: PathBuf,
     /// The variables of `--http`.
     endpoints: Vec<String>,
     unlisted: Unlisted,
+    /// The addresses of `--allow-address`, and those that the user has allowed when asked.
     allowed: Vec<AddressPattern>,
     /// The addresses that the user has refused when asked.
     declined: Vec<AddressPattern>,
+    /// The ports on `localhost` that the audit has opened or reserved.
     pub(super) own_ports: BTreeSet<u16>,
     /// The sockets that the job has bound, by inode.
     pub(super) own_sockets: BTreeMap<u64, Address>,
+    /// The program to which new connections are attributed.
     pub(super) actor: Actor,
+    /// The reason why the audit must stop. Once it is set, no outside address is admitted.
     pub(super) obstacle: Option<Obstacle>,
     entries: Vec<Entry>,
 }
@@ -81,41 +104,50 @@ impl Rules {
         }
     }
 
-    /// A question about a UDP peer waits for the end of the run, which shows whether that was only a name lookup.
+    /// Returns `true` if the current run must end, because of an obstacle or a question for the user.
+    ///
+    /// A question about a UDP peer waits for the end of the run, which shows whether that was only a name
+    /// lookup.
     pub(super) fn is_halted(&self) -> bool {
         self.obstacle.is_some()
             || self.entries.iter().any(|entry| entry.is_undecided && entry.usage != Usage::DatagramPeer)
     }
 
+    /// Returns `true` if the call may proceed.
     pub(super) fn admits(&mut self, attempt: &Attempt) -> bool {
         let Attempt { address, usage, .. } = attempt;
         if matches!(address, Address::Ip(ip) if is_localhost(ip.ip()) && self.own_ports.contains(&ip.port()))
         {
             return true;
         }
+        // An address has one entry for UDP and one for connections.
         let earlier = self.entries.iter().position(|entry| {
             entry.address == *address && entry.contact.is_udp == (*usage != Usage::Connection)
         });
+        // A peer to which a datagram is sent was no mere name lookup, so `shown` must not hide it.
         if let Some(index) = earlier.filter(|_| *usage == Usage::Datagram) {
             self.entries[index].usage = Usage::Datagram;
         }
+        // An address that was admitted before stays admitted until the audit must stop.
         if earlier.is_some_and(|index| self.entries[index].contact.access != Access::Refused) {
             return self.obstacle.is_none();
         }
         if is_name_lookup(attempt) || self.is_own(attempt) {
-            // The job has been waiting for its own server to start.
+            // An earlier refusal means only that the job was waiting for its own server to start.
             self.entries.retain(|entry| entry.address != *address);
             return true;
         }
+        // An address that was refused before stays refused.
         earlier.is_none() && self.obstacle.is_none() && self.admits_new(attempt)
     }
 
-    /// Returns `true` if only a socket that the job has bound itself can be reached.
+    /// Returns `true` if every socket that can receive the attempt is one that the job has bound itself.
     fn is_own(&self, attempt: &Attempt) -> bool {
         match &attempt.address {
             _ if self.own_sockets.is_empty() => false,
             Address::Ip(address) => {
                 let mut receivers = sockets::receivers(*address, attempt.usage != Usage::Connection);
+                // The C library also sets a UDP peer when it sorts the addresses of a TCP server's name.
                 if receivers.is_empty() && attempt.usage == Usage::DatagramPeer {
                     receivers = sockets::receivers(*address, false);
                 }
@@ -126,9 +158,12 @@ impl Rules {
         }
     }
 
+    /// Decides about an address that has no entry yet, and records it. Returns `true` if the call may
+    /// proceed.
     fn admits_new(&mut self, attempt: &Attempt) -> bool {
         let Attempt { address, usage, .. } = attempt;
-        // Libraries try optional sockets, and the call fails in any case.
+        // Libraries try optional sockets, and the call fails in any case if the file is missing. A database's
+        // socket is no such exception: it shows that the job is looking for another server.
         let is_missing =
             |path: &str| path.starts_with('/') && matches!(Path::new(path).try_exists(), Ok(false));
         if matches!(address, Address::Unix(path) if is_missing(path))
@@ -161,11 +196,13 @@ impl Rules {
         self.obstacle.is_none() && access != Access::Refused
     }
 
-    /// Returns the settings that name an address, or else those that name only its host.
+    /// Returns the settings that name the attempt's address or, if there are none, those that name only its
+    /// host.
     fn targets(&self, Attempt { caller, address, .. }: &Attempt) -> Vec<Target> {
         let mut targets = targets::of(&self.settings.with_process(*caller));
         targets.retain(|target| self.matches(&target.address, address));
-        // Many unrelated servers share `localhost`.
+        // Many unrelated servers share `localhost`, so `DB_HOST=localhost` says nothing about a port that no
+        // database usually has.
         let is_shared_host = matches!(address, Address::Ip(ip) if is_localhost(ip.ip()));
         if targets.iter().any(Target::is_exact) || is_shared_host && Database::usually_at(address).is_none() {
             targets.retain(Target::is_exact);
@@ -173,16 +210,18 @@ impl Rules {
         targets
     }
 
+    /// Describes an attempt for the report, with the host name and the variables that led to it.
     fn contact(&self, attempt: &Attempt, targets: &[Target], access: Access) -> Contact {
         let mut seen = BTreeSet::new();
         let distinct = targets.iter().filter(|target| seen.insert(&target.variable));
         let mut hosts = targets.iter().map(|target| &target.address).filter(|pattern| !pattern.is_socket());
-        let named =
+        let named_host =
             hosts.find(|pattern| pattern.host != "localhost" && pattern.host.parse::<IpAddr>().is_err());
+        // The job has used the real address in a variable that `--http` was meant to replace.
         let is_bypassed = |endpoint: &&String| targets.iter().any(|target| target.variable == **endpoint);
         Contact {
             address: attempt.address.to_string(),
-            host: named.map(|pattern| pattern.host.clone()),
+            host: named_host.map(|pattern| pattern.host.clone()),
             sources: distinct.take(VARIABLES_SHOWN).map(Target::origin).collect(),
             is_udp: attempt.usage != Usage::Connection,
             endpoint: self.endpoints.iter().find(is_bypassed).cloned(),
@@ -191,8 +230,10 @@ impl Rules {
         }
     }
 
+    /// Returns `true` if a pattern covers an address. This may look up the pattern's host name.
     fn matches(&self, pattern: &AddressPattern, address: &Address) -> bool {
         match address {
+            // An abstract socket has a name, but no path.
             Address::Unix(name) if name.starts_with('@') => pattern.host == *name,
             // PostgreSQL's settings name the directory of the socket.
             Address::Unix(path) => {
@@ -210,11 +251,13 @@ impl Rules {
         }
     }
 
+    /// Stops the audit, because the address in a process's call could not be read and might be a database.
     pub(super) fn record_unreadable(&mut self, caller: u32, reason: &str) {
         self.obstacle.get_or_insert(obstacles::unreadable(&program_of(caller), reason));
     }
 
-    /// Stops at a database that a setting names, since nothing else would keep the job from it.
+    /// Stops the audit if any setting names a database. This is for systems on which connections cannot be
+    /// watched, where nothing else would keep the job from that server.
     pub(super) fn check_settings(&mut self) {
         let mut targets = targets::of(&self.settings);
         // A file can override the audit's variables, whereas the inherited values are gone.
@@ -224,7 +267,10 @@ impl Rules {
         self.obstacle = (!targets.is_empty()).then(|| obstacles::named_databases(&targets));
     }
 
-    /// Leaves out a UDP peer with the port of a connection: the C library has only sorted the addresses of a name.
+    /// Returns the entries that the user sees.
+    ///
+    /// It leaves out a UDP peer with the port of a connection: the C library has only sorted the addresses of
+    /// a name.
     fn shown(&self) -> impl Iterator<Item = &Entry> {
         self.entries.iter().filter(move |entry| {
             let is_its_connection = |other: &Entry| {
@@ -244,9 +290,8 @@ impl Rules {
 
     /// Applies the user's decision to every address of the host, if its name is known.
     pub(super) fn decide(&mut self, question: &Contact, is_allowed: bool) {
-        let patterns = Vec::from_iter(
-            [&question.pattern(), &question.address].into_iter().flat_map(|text| text.parse()),
-        );
+        let patterns: Vec<AddressPattern> =
+            [&question.pattern(), &question.address].into_iter().flat_map(|text| text.parse()).collect();
         let access = if is_allowed { Access::Allowed } else { Access::Refused };
         let mut entries = std::mem::take(&mut self.entries);
         for entry in entries.iter_mut().filter(|entry| entry.is_undecided) {
@@ -262,8 +307,14 @@ impl Rules {
     }
 }
 
-/// Returns the kind of database at an address. The user can overrule a vague name, or a host without a port.
+/// Returns the kind of database at an address, or `None` if there is no sign of one.
+///
+/// The evidence is, from the strongest: a setting that names the product and the exact address, a usual port
+/// or socket, the program that listens, and the program that connects. Last comes a vague name such as
+/// `SEARCH_DB_HOST`, or a host without a port. Only that can be overruled by the user, because it may well
+/// mean another kind of server.
 fn database(attempt: &Attempt, targets: &[Target], access: Access) -> Option<Database> {
+    // None of these databases is reached over UDP.
     if attempt.usage != Usage::Connection {
         return None;
     }
@@ -278,6 +329,7 @@ fn database(attempt: &Attempt, targets: &[Target], access: Access) -> Option<Dat
         .or(likely.then_some(Database::Unknown))
 }
 
+/// Returns the name of the program that a thread runs.
 fn program_of(caller: u32) -> String {
     sockets::program(Path::new(&format!("/proc/{caller}")))
 }
@@ -286,6 +338,7 @@ fn port_of(address: &Address) -> Option<u16> {
     if let Address::Ip(address) = address { Some(address.port()) } else { None }
 }
 
+/// Returns `true` if the attempt is part of looking up a host or a user.
 fn is_name_lookup(attempt: &Attempt) -> bool {
     match &attempt.address {
         Address::Ip(address) => {

@@ -1,4 +1,14 @@
-//! Finds the addresses in settings, and recognises those of Redis, PostgreSQL and MySQL.
+//! Finds the addresses in a job's settings, and recognises those of Redis, PostgreSQL and MySQL.
+//!
+//! `rules` compares each connection with these [`Target`]s, to recognise a database on an unusual port and to
+//! name the variable that led there.
+//!
+//! ```text
+//! A=postgres://app:pw@db:7001/app            db:7001          PostgreSQL
+//! A='host=db port=7001 dbname=app'           db:7001          some database
+//! LEDGER_DB_HOST=db, LEDGER_DB_PORT=7001     db:7001          some database
+//! PAY_URL=https://pay.example/v1             pay.example:443  no database
+//! ```
 
 use std::fmt;
 use std::net::IpAddr;
@@ -20,12 +30,24 @@ pub(super) enum Database {
     Unknown,
 }
 
-/// Each product, the starts of the words by which schemes, variables, sockets and programs name it, and its usual ports.
-/// The first port is the default, and the others are those of TLS, Sentinel, a second server and PgBouncer.
-const PRODUCTS: [(Database, &[&str], &[u16]); 3] = [
-    (Database::Redis, &["redis", "valkey"], &[6379, 6380, 26379]),
-    (Database::Postgres, &["postgres", "postgis", "postmaster", "pg", "psql"], &[5432, 5433, 6432]),
-    (Database::Mysql, &["mysql", "mariadb", "trilogy"], &[3306, 3307]),
+/// The signs by which one kind of database is recognised.
+struct Product {
+    database: Database,
+    /// The starts of the words by which schemes, variables, sockets and programs name it.
+    stems: &'static [&'static str],
+    /// Its usual ports. The first is the default, and the others are those of TLS, Sentinel, a second server
+    /// or PgBouncer.
+    ports: &'static [u16],
+}
+
+const PRODUCTS: [Product; 3] = [
+    Product { database: Database::Redis, stems: &["redis", "valkey"], ports: &[6379, 6380, 26379] },
+    Product {
+        database: Database::Postgres,
+        stems: &["postgres", "postgis", "postmaster", "pg", "psql"],
+        ports: &[5432, 5433, 6432],
+    },
+    Product { database: Database::Mysql, stems: &["mysql", "mariadb", "trilogy"], ports: &[3306, 3307] },
 ];
 /// The programs that serve those products.
 const SERVERS: [&str; 8] = [
@@ -38,9 +60,10 @@ const SERVERS: [&str; 8] = [
     "mysqld",
     "mariadbd",
 ];
-/// Their own clients, which speak no other protocol.
+/// The products' own clients. They speak no other protocol, so any server that they connect to is a database.
 const CLIENTS: [&str; 6] = ["redis-cli", "valkey-cli", "psql", "pg_restore", "mysql", "mariadb"];
-/// The words in the name of a variable that holds a host.
+/// The words in the name of a variable that holds a host. The first match counts, so each comes before any
+/// word that it contains.
 const HOST_WORDS: [&str; 9] =
     ["HOSTNAME", "HOSTADDR", "HOSTS", "HOST", "ADDRESS", "ADDR", "SERVER", "ENDPOINT", "SOCKET"];
 
@@ -48,13 +71,17 @@ impl Database {
     /// Returns the product that a scheme, a variable or a file is named after.
     fn named(name: &str) -> Option<Database> {
         let name = name.to_lowercase();
-        let words = Vec::from_iter(name.split(|character: char| !character.is_ascii_alphabetic()));
+        let words: Vec<&str> = name.split(|character: char| !character.is_ascii_alphabetic()).collect();
         let is_named =
             |stems: &[&str]| words.iter().any(|word| stems.iter().any(|stem| word.starts_with(stem)));
-        PRODUCTS.iter().find(|(_, stems, _)| is_named(stems)).map(|(database, ..)| *database)
+        PRODUCTS.iter().find(|product| is_named(product.stems)).map(|product| product.database)
     }
 
-    /// A name such as `REDIS_EXPORTER_HOST` or `SEARCH_DB_HOST` only suggests a database.
+    /// Returns the database that a variable's name indicates, if any.
+    ///
+    /// A name such as `PGHOST` or `CACHE_REDIS_URL` gives the product. One such as `REDIS_EXPORTER_HOST` or
+    /// `SEARCH_DB_HOST` may belong to another kind of server. It gives [`Database::Unknown`], which the user
+    /// can overrule.
     fn of_variable(name: &str) -> Option<Database> {
         let exact = pattern!(
             r"(?:^|[_.])(?:REDIS|VALKEY|POSTGRES|POSTGRESQL|PG|MYSQL|MARIADB)[_.]?(?:HOST[A-Z]*|PORT|ADDR[A-Z]*|SOCKET|URL|DSN)?$"
@@ -71,26 +98,28 @@ impl Database {
     }
 
     fn default_port(self) -> Option<u16> {
-        PRODUCTS.iter().find(|(database, ..)| *database == self).map(|(.., ports)| ports[0])
+        PRODUCTS.iter().find(|product| product.database == self).map(|product| product.ports[0])
     }
 
-    /// Recognises a usual port or socket.
+    /// Returns the product that usually has this port, or after which this socket is named. The socket's
+    /// directory does not count: `/srv/redis-app/puma.sock` is no database.
     pub(super) fn usually_at(address: &Address) -> Option<Database> {
         match address {
             Address::Ip(address) => PRODUCTS
                 .iter()
-                .find(|(.., ports)| ports.contains(&address.port()))
-                .map(|(database, ..)| *database),
+                .find(|product| product.ports.contains(&address.port()))
+                .map(|product| product.database),
             Address::Unix(path) => Database::named(path.rsplit('/').next()?),
         }
     }
 
-    /// Recognises the program that connects.
+    /// Returns the product whose own client this program is.
     pub(super) fn of_client(program: &str) -> Option<Database> {
         Database::named(program).filter(|_| CLIENTS.contains(&program))
     }
 
-    /// Recognises the program behind an address of this machine.
+    /// Returns the product whose server listens at an address of this machine. Every program that may be
+    /// listening there must be a database server.
     pub(super) fn listening_at(address: &Address) -> Option<Database> {
         let programs = sockets::programs_at(address);
         Database::named(programs.first()?)
@@ -113,19 +142,20 @@ impl fmt::Display for Database {
 #[derive(Clone, Debug)]
 pub(super) struct Target {
     pub(super) address: AddressPattern,
+    /// The kind of database there, or `None` if the setting does not suggest one.
     pub(super) database: Option<Database>,
     /// The variable, which is empty for an argument.
     pub(super) variable: String,
     pub(super) source: Source,
     pub(super) is_url: bool,
-    /// Whether this is a second reading of a URL, and so may be part of its password.
+    /// Whether it comes from a second reading of a URL (see [`in_login`]), and so may be part of a password.
     pub(super) is_in_login: bool,
     /// Whether the audit sets or removes the variable in the job's environment.
     pub(super) is_replaced: bool,
 }
 
 impl Target {
-    /// Returns `true` unless it names only a host.
+    /// Returns `true` if it names a port or a socket, and not only a host.
     pub(super) fn is_exact(&self) -> bool {
         self.address.port.is_some() || self.address.is_socket()
     }
@@ -147,6 +177,8 @@ impl Target {
 /// An address, and the product that its own text names.
 type Found = (AddressPattern, Option<Database>);
 
+/// Returns every address that the settings name, in their order. A value is read as URLs if it has any, or
+/// else as a connection string, or else as a host or a port.
 pub(super) fn of(settings: &Settings) -> Vec<Target> {
     let outranking = outranking(settings);
     let targets = |setting: &Setting| {
@@ -178,29 +210,34 @@ pub(super) fn of(settings: &Settings) -> Vec<Target> {
     settings.all.iter().flat_map(targets).collect()
 }
 
-/// Returns those of [`OUTRANKING`] that the audit points at its own database. The job keeps the others.
+/// Returns the variables of [`OUTRANKING`] that the audit points at its own database. The job keeps any that
+/// it uses for something else, such as `DIRECT_URL=https://cdn.example`.
 pub(super) fn outranking(settings: &Settings) -> Vec<&'static str> {
     OUTRANKING.into_iter().filter(|name| !has_other_use(settings, name)).collect()
 }
 
 /// Returns `true` if the job's own value of a variable is the URL of something other than an SQL server.
 pub(super) fn has_other_use(settings: &Settings, variable: &str) -> bool {
-    let mut own = settings.all.iter().filter(|setting| setting.name == variable);
-    let schemes = Vec::from_iter(own.by_ref().filter_map(|setting| Some(setting.value.split_once(':')?.0)));
+    let assignments = settings.all.iter().filter(|setting| setting.name == variable);
+    let schemes: Vec<&str> =
+        assignments.filter_map(|setting| setting.value.split_once(':')).map(|(scheme, _)| scheme).collect();
     !schemes.is_empty()
         && schemes
             .iter()
             .all(|scheme| !matches!(Database::named(scheme), Some(Database::Postgres | Database::Mysql)))
 }
 
+/// Parses `host`, `host:port` or the path of a socket. A host without a port gets the `default`.
 fn with_port(host: &str, default: Option<u16>) -> Option<AddressPattern> {
     let address: AddressPattern = host.trim().parse().ok()?;
     Some(AddressPattern { port: address.port.or(default).filter(|_| !address.is_socket()), ..address })
 }
 
-/// Reads the part of a URL that follows its login. Drivers accept several hosts there, or a host in the query.
+/// Returns the addresses in the `location` of a URL, which is the part after its login. Drivers accept
+/// several hosts there, or a host in the query: `one:7001,two:7002/app` or `/app?host=/cloudsql/main`.
 fn in_url(variable: &str, scheme: &str, location: &str) -> Vec<Found> {
-    // A scheme that names only a transport leaves the product to the variable.
+    // A scheme that names only a transport leaves the product to the variable, as in
+    // `REDIS=tcp://cache:7001`.
     let is_transport = ["tcp", "tls", "ssl", "unix", "ecto"].contains(&scheme);
     let database =
         Database::named(scheme).or_else(|| Database::of_variable(variable).filter(|_| is_transport));
@@ -210,6 +247,7 @@ fn in_url(variable: &str, scheme: &str, location: &str) -> Vec<Found> {
         _ => database.and_then(Database::default_port),
     };
     let (hosts, path) = location.split_at(location.find(['/', '?', '#']).unwrap_or(location.len()));
+    // A socket is either the path, as in `redis+socket:///run/a.sock`, or a host with encoded slashes.
     let hosts = if hosts.is_empty() && (scheme.contains("unix") || scheme.contains("socket")) {
         path.split('?').next().unwrap_or_default().to_owned()
     } else {
@@ -220,7 +258,10 @@ fn in_url(variable: &str, scheme: &str, location: &str) -> Vec<Found> {
     listed.chain(in_query.into_iter().filter(|_| database.is_some())).collect()
 }
 
-/// Returns the addresses that a strict driver finds in what others take for a login: `app:12` in `app:12/ab@db`.
+/// Returns the addresses that a strict driver finds in what others take for a login.
+///
+/// Drivers disagree about a password with a raw `/` or `?`. In `app:12/ab@db`, some connect to `db` and
+/// others to `app:12`, so the guard must know both.
 fn in_login(variable: &str, url: &RawUrl<'_>) -> Vec<Found> {
     let location = url.standard_location();
     if location == url.location() {
@@ -228,7 +269,8 @@ fn in_login(variable: &str, url: &RawUrl<'_>) -> Vec<Found> {
     }
     let user = url.rest.split(':').next().unwrap_or_default();
     let mut found = in_url(variable, url.scheme, location);
-    // Looking up the `ss` of `app:p@ss/word@db` would send part of a password to a name server.
+    // Each host that is kept may be looked up. For the `ss` of `app:p@ss/word@db`, that would send part of a
+    // password to a name server, so a host must have a port, be the user's name, or need no lookup.
     found.retain(|(AddressPattern { host, port }, _)| {
         let has_port = port.is_some_and(|port| location.contains(&format!("{host}:{port}")));
         has_port || user.ends_with(host) || host == "localhost" || host.parse::<IpAddr>().is_ok()
@@ -236,15 +278,21 @@ fn in_login(variable: &str, url: &RawUrl<'_>) -> Vec<Found> {
     found
 }
 
-/// Reads the forms of libpq, PDO, .NET and Go: `host=db port=5432`, `Server=db;Port=3306` and `app@tcp(db:3306)/app`.
+/// Returns the addresses in a connection string of libpq, PDO, .NET or Go: `host=db port=5432`,
+/// `pgsql:host=db`, `Server=db;Port=3306` or `app@tcp(db:3306)/app`.
 fn in_connection_string(variable: &str, value: &str) -> Vec<Found> {
-    let go = pattern!(r"(?:tcp|unix)\(([^)]+)\)/").captures(value);
-    if let Some(address) = go.and_then(|go| with_port(&go[1], Database::Mysql.default_port())) {
+    // This form belongs to Go's driver for MySQL.
+    let go_form = pattern!(r"(?:tcp|unix)\(([^)]+)\)/").captures(value);
+    if let Some(address) =
+        go_form.and_then(|captures| with_port(&captures[1], Database::Mysql.default_port()))
+    {
         return vec![(address, Some(Database::Mysql))];
     }
+    // PDO begins with the name of its driver.
     let (prefix, pairs) =
         value.split_once(':').filter(|(prefix, _)| !prefix.contains('=')).unwrap_or(("", value));
-    let pairs = Vec::from_iter(pairs.split([' ', ';', '&']).filter_map(|pair| pair.split_once('=')));
+    let pairs: Vec<(&str, &str)> =
+        pairs.split([' ', ';', '&']).filter_map(|pair| pair.split_once('=')).collect();
     let value_of = |keys: &[&str]| {
         let pair = pairs.iter().find(|(key, _)| keys.contains(&key.to_lowercase().as_str()));
         pair.map(|(_, value)| value.trim_matches('\''))
@@ -257,21 +305,26 @@ fn in_connection_string(variable: &str, value: &str) -> Vec<Found> {
     hosts.split(',').filter_map(|host| Some((with_port(host, port)?, database))).collect()
 }
 
-/// Reads `DB_HOST` with each value of `DB_PORT`, `REDIS_ADDR=cache:7000`, or a `REDIS_PORT` that has no host.
+/// Returns the addresses of a variable that holds a host or a port: `DB_HOST` with each value of `DB_PORT`,
+/// `REDIS_ADDR=cache:7000`, or a `REDIS_PORT` that has no host.
 fn in_variables(setting: &Setting, settings: &Settings) -> Vec<Found> {
     let (name, database) = (setting.name.to_uppercase(), Database::of_variable(&setting.name));
     let siblings =
         |name: String| settings.all.iter().filter(move |other| other.name.eq_ignore_ascii_case(&name));
     let is_nearby = |other: &Setting| other.source == setting.source;
     let host_word = HOST_WORDS.iter().find(|word| name.contains(**word));
-    let ports =
-        Vec::from_iter(host_word.into_iter().flat_map(|word| siblings(name.replacen(word, "PORT", 1))));
+    let ports: Vec<&Setting> =
+        host_word.into_iter().flat_map(|word| siblings(name.replacen(word, "PORT", 1))).collect();
+    // Drivers connect to `localhost` if they are given only a port.
     let is_lone_port = name.ends_with("PORT") && !siblings(name.replace("PORT", "HOST")).any(is_nearby);
     let hosts = if is_lone_port { format!("localhost:{}", setting.value) } else { setting.value.clone() };
-    let numbers = ports.iter().filter_map(|port| port.value.parse().ok()).map(Some);
-    let numbers = numbers.chain((!ports.iter().any(|port| is_nearby(port))).then_some(None));
-    let addresses = numbers.flat_map(|port| hosts.split(',').filter_map(move |host| with_port(host, port)));
-    // Without a port, a value needs a name that ends in a word such as HOST: `DB_SERVER_MODE=local` is no address.
+    let port_numbers = ports.iter().filter_map(|port| port.value.parse().ok()).map(Some);
+    // A port from another source may not belong to this host, which then also counts without a port.
+    let port_numbers = port_numbers.chain((!ports.iter().any(|port| is_nearby(port))).then_some(None));
+    let addresses =
+        port_numbers.flat_map(|port| hosts.split(',').filter_map(move |host| with_port(host, port)));
+    // Without a port, a value needs a name that ends in a word such as HOST: `DB_SERVER_MODE=local` is no
+    // address.
     let is_host = host_word.is_some_and(|word| name.ends_with(word));
     let is_address = |address: &AddressPattern| match address.port {
         Some(_) => database.is_some() || host_word.is_some(),

@@ -1,3 +1,5 @@
+//! Tests how the guard reads settings and classifies addresses. Nothing here opens a connection.
+
 use fencepost_scenarios::internal::job::Job;
 
 use super::rules::{CONTACTS_MAX, Rules, Unlisted};
@@ -5,6 +7,7 @@ use super::settings::{Settings, Source};
 use super::targets::{self, Database};
 use crate::intercept::{Address, Attempt, Usage};
 
+/// Returns the settings of a job that has only this `.env` file.
 fn settings(file: &[u8]) -> Settings {
     let mut settings = Settings::default();
     settings.add_file(".env", file);
@@ -17,7 +20,7 @@ fn named(file: &[u8]) -> String {
         Some(database) => format!("{} {database}", target.address),
         None => target.address.to_string(),
     };
-    Vec::from_iter(targets::of(&settings(file)).into_iter().map(describe)).join(", ")
+    targets::of(&settings(file)).into_iter().map(describe).collect::<Vec<_>>().join(", ")
 }
 
 #[test]
@@ -64,7 +67,7 @@ fn each_usual_form_of_an_address_is_read() {
 
 #[test]
 fn a_file_is_read_however_it_was_saved() {
-    let utf16 = Vec::from_iter("\u{feff}A=redis://cache\r\n".encode_utf16().flat_map(u16::to_le_bytes));
+    let utf16: Vec<u8> = "\u{feff}A=redis://cache\r\n".encode_utf16().flat_map(u16::to_le_bytes).collect();
     for file in [
         b"\xef\xbb\xbfA=redis://cache\r\n".as_slice(),
         b"NAME=caf\xe9 au lait\rexport A = \"redis://cache\" # staging\r",
@@ -78,7 +81,7 @@ fn a_file_is_read_however_it_was_saved() {
 #[test]
 fn a_quoted_value_can_span_lines() {
     let pairs = settings(b"KEY=\"one\ntwo\"\nEMPTY=\nLAST='open\n").pairs();
-    let pairs = Vec::from_iter(pairs.iter().map(|(name, value)| (name.as_str(), value.as_str())));
+    let pairs: Vec<_> = pairs.iter().map(|(name, value)| (name.as_str(), value.as_str())).collect();
     assert_eq!(pairs, [("KEY", "one\ntwo"), ("EMPTY", ""), ("LAST", "'open")]);
 }
 

@@ -1,4 +1,24 @@
-//! The throw-away servers of a job, and the proxies in front of them.
+//! The temporary servers that hold a job's data, and the proxies that hold its requests.
+//!
+//! This is the first stage of a job's audit. `execution` uses [`Servers`] to prepare the data, to let
+//! requests through one at a time, to read what a run has changed, and to restore the data for the next run.
+//!
+//! - `variables` points the job at the proxies, and `schema` reads its SQL files.
+//! - `gate` holds and records each request. It watches for TLS with `handshake`, and for session timeouts
+//!   with `timers`. While a fix is tested, `relay` edits the requests before they get there.
+//! - `keys` and `tables` save, read, restore and age the data of Redis and of the database.
+//! - `endpoint` and `messages` record the HTTP calls and the messages that the job sends.
+//!
+//! # Example
+//!
+//! ```text
+//! load, save   accounts has the row (id 1, balance 100), and the audit keeps a copy.
+//! begin_run    Sequences are reset, and earlier calls and messages are forgotten.
+//! the job      sends UPDATE accounts SET balance = 90 to the proxy in its DATABASE_URL.
+//! the gate     holds that request until `execution` grants it, and records the response.
+//! read         returns the difference from the copy: -1 of (1, 100), and +1 of (1, 90).
+//! restore      puts (1, 100) back for the next run.
+//! ```
 
 pub(crate) mod endpoint;
 pub(crate) mod gate;
@@ -20,7 +40,7 @@ use fencepost_logs::internal::Secrets;
 use fencepost_scenarios::internal::job::Job;
 use fencepost_scenarios::storage::Storage;
 
-use self::endpoint::{Effects, Listening, serve};
+use self::endpoint::{Call, Effects, Listening, serve};
 use self::gate::{CLIENTS, Gate};
 use self::keys::Keys;
 use self::messages::Publications;
@@ -38,9 +58,21 @@ use crate::process::{Context, Error, Result, lock, poll};
 use crate::proxy::{Listener, Network, Peer, Route, Source};
 use crate::server::{Cluster, Config, Kind, secret};
 
-/// A server, or a port that stands in for one that is not installed. Only a job that connects to it needs it.
+/// The index of Redis among the nodes of the network, and so in each list of ports.
+const REDIS_NODE: usize = 0;
+/// The index of the database. The HTTP endpoints follow it.
+const DATABASE_NODE: usize = 1;
+/// The longest wait for ended sessions to disappear. That ordinarily takes a moment, and the limit only keeps
+/// the audit from hanging.
+const END_SESSIONS_TIMEOUT: Duration = Duration::from_secs(10);
+
+/// A server, or a port that stands in for one that is not installed.
+///
+/// The audit cannot know beforehand which servers a job uses, so a missing one is an error only once the job
+/// connects to it.
 enum Backend {
     Running(Box<Cluster>, Kind),
+    /// A port whose state becomes `true` at the first connection, and the error to report then.
     Missing(Listening<bool>, Option<Error>),
 }
 
@@ -68,32 +100,41 @@ impl Backend {
     }
 }
 
+/// Redis, the database and the HTTP endpoints of one audit, with a proxy to each for every client.
 pub(crate) struct Servers {
     pub(crate) gate: Arc<Gate>,
     network: Network,
     /// The ports of each client's proxies: Redis, the database, and each endpoint.
     pub(crate) ports: Vec<Vec<u16>>,
+    /// The kind of SQL server.
     pub(crate) database: Server,
+    /// The data of Redis, or `None` if it is not installed.
     keys: Option<Keys>,
+    /// The messages that Redis has published in the current run.
     publications: Option<Publications>,
+    /// The data of the database, or `None` if it is not installed.
     pub(crate) tables: Option<Tables>,
     /// The start of the current run.
     started: Instant,
+    /// Each variable of `--http`, with the server that stands in for its API.
     endpoints: Vec<(String, Listening<Effects>)>,
     /// Redis and the database.
     backends: [Backend; 2],
 }
 
+/// Returns the error for a failed `MONITOR` connection, without which messages would go unnoticed.
 fn unmonitored() -> Error {
     Error::Unsupported("cannot read the messages of the job's Redis: MONITOR has failed".to_owned())
 }
 
 impl Servers {
+    /// Starts the servers, the endpoints and the proxies. The servers are still empty.
     pub(crate) fn start(job: &Job) -> Result<Servers> {
         let (database, kind) = match job.database {
             Storage::Mysql => (Server::Mysql, Kind::Mysql),
             _ => (Server::Postgres, Kind::Postgres),
         };
+        // A job with a schema certainly needs the database, so a missing one is reported at once.
         if !job.schemas.is_empty() {
             kind.version()?;
         }
@@ -112,21 +153,24 @@ impl Servers {
         let endpoint = |name: &String| Ok((name.clone(), Listening::start(serve).context("open a port")?));
         let kinds = [Server::Redis, database].into_iter().chain(job.endpoints.iter().map(|_| Server::Http));
         let mut servers = Servers {
-            gate: Arc::new(Gate::new(kinds.collect(), backends[0].port())),
+            gate: Arc::new(Gate::new(kinds.collect(), backends[REDIS_NODE].port())),
             network: Network::default(),
             ports: Vec::new(),
             database,
             publications: None,
             started: Instant::now(),
-            keys: backends[0].cluster().map(|it| Keys::new(it.port(0))),
-            tables: backends[1].cluster().map(dialect).transpose()?.map(|it| Tables::new(it, database)),
+            keys: backends[REDIS_NODE].cluster().map(|redis| Keys::new(redis.port(0))),
+            tables: backends[DATABASE_NODE]
+                .cluster()
+                .map(dialect)
+                .transpose()?
+                .map(|dialect| Tables::new(dialect, database)),
             endpoints: job.endpoints.iter().map(endpoint).collect::<Result<_>>()?,
             backends,
         };
-        servers
-            .endpoints
-            .iter()
-            .for_each(|(_, endpoint)| lock(&endpoint.state).canned.clone_from(&job.responses));
+        for (_, endpoint) in &servers.endpoints {
+            lock(&endpoint.state).canned.clone_from(&job.responses);
+        }
         (0..CLIENTS).try_for_each(|client| servers.add_client(client)).context("start a proxy")?;
         Ok(servers)
     }
@@ -140,6 +184,8 @@ impl Servers {
             .collect()
     }
 
+    /// Starts a client's proxy to each server. The port on which a request arrives then shows who has sent
+    /// it.
     fn add_client(&mut self, client: usize) -> std::io::Result<()> {
         let (peer, mut ports) = (Peer::Client(client), Vec::new());
         self.network.tap(peer, self.gate.clone());
@@ -154,7 +200,8 @@ impl Servers {
         Ok(())
     }
 
-    /// Returns an error if a server or a proxy has failed, or if the job needs a server that is not installed.
+    /// Returns an error if a server or a proxy has failed, or if the job needs a server that is not
+    /// installed.
     pub(crate) fn verify(&mut self) -> Result<()> {
         self.network.verify().context("forward a connection")?;
         self.backends.iter_mut().try_for_each(|backend| match backend {
@@ -165,7 +212,7 @@ impl Servers {
 
     /// Names the servers among `used`, with their versions.
     pub(crate) fn versions(&self, used: &BTreeSet<Server>) -> Vec<String> {
-        let is_used = [Server::Redis, self.database].map(|it| used.contains(&it));
+        let is_used = [Server::Redis, self.database].map(|server| used.contains(&server));
         let version = |(backend, is_used): (&Backend, bool)| match backend {
             Backend::Running(_, kind) if is_used => kind.version().ok(),
             _ => None,
@@ -176,14 +223,16 @@ impl Servers {
     /// Empties the servers, and loads the SQL files.
     pub(crate) fn load(&mut self, schemas: &[Schema], guard: &Guard) -> Result<()> {
         self.keys.iter().try_for_each(Keys::clear)?;
-        let (Some(tables), Some(cluster)) = (&mut self.tables, self.backends[1].cluster()) else {
+        let (Some(tables), Some(cluster)) = (&mut self.tables, self.backends[DATABASE_NODE].cluster()) else {
             return Ok(());
         };
         tables.recreate()?;
         for (index, schema) in schemas.iter().enumerate() {
             if !tables.dialect.load(cluster, guard, schema)? {
+                // The file stopped halfway for lack of a role, which exists from here on.
                 return self.load(schemas, guard);
             }
+            // If the first file has created a database of its own, later files and the job use that one.
             if index == 0 {
                 tables.dialect.adopt_database()?;
             }
@@ -191,15 +240,17 @@ impl Servers {
         Ok(())
     }
 
+    /// Returns the name of the database that the job's variables select.
     pub(crate) fn database_name(&self) -> &str {
         self.tables.as_ref().map_or(DATABASE, |tables| tables.dialect.database())
     }
 
-    /// Makes the current data that to which each run returns.
+    /// Saves the current data as the prepared data, from which each run starts.
     pub(crate) fn save(&mut self) -> Result<()> {
         self.keys.iter_mut().try_for_each(Keys::save)?;
         if let Some(tables) = &mut self.tables {
             tables.save()?;
+            // A timeout that is stored for a role or a database appears in none of the job's requests.
             self.gate.timers.scan(&tables.dialect.defaults()?);
         }
         Ok(())
@@ -213,31 +264,38 @@ impl Servers {
         Ok(self.tables.iter_mut().try_for_each(|tables| tables.learn_secrets(secrets))?)
     }
 
-    /// Resets the sequences, and forgets the calls and messages so far.
+    /// Resets the sequences, and forgets the calls and messages so far. With `skips_ids`, each sequence skips
+    /// some values, which shows where the job copies its IDs to.
     pub(crate) fn begin_run(&mut self, skips_ids: bool) -> Result<()> {
         self.endpoints.iter().for_each(|(_, endpoint)| lock(&endpoint.state).forget_calls());
         let monitor = |redis: &Cluster| Publications::start(redis.port(0)).ok_or_else(unmonitored);
-        (self.publications, self.started) =
-            (self.backends[0].cluster().map(monitor).transpose()?, Instant::now());
+        self.publications = self.backends[REDIS_NODE].cluster().map(monitor).transpose()?;
+        self.started = Instant::now();
         Ok(self.tables.iter_mut().try_for_each(|tables| tables.reset_sequences(skips_ids))?)
     }
 
-    /// Returns to the saved data. Returns `false` if it has to be prepared again.
+    /// Puts the prepared data back. Returns `false` if it has to be prepared again, as after a change to the
+    /// schema.
     pub(crate) fn restore(&mut self) -> Result<bool> {
         self.keys.iter().try_for_each(Keys::restore)?;
-        Ok(self.tables.as_mut().is_none_or(|it| matches!(it.restore(), Ok(true))))
+        Ok(self.tables.as_mut().is_none_or(|tables| matches!(tables.restore(), Ok(true))))
     }
 
-    /// Makes the endpoints act as if each call had an idempotency key that is derived from its body, or ends that.
+    /// Sets whether the endpoints act as if each call had an idempotency key that is derived from its body.
     pub(crate) fn derive_keys(&self, is_on: bool) {
         self.endpoints.iter().for_each(|(_, endpoint)| lock(&endpoint.state).derives_keys = is_on);
     }
 
+    /// Returns `true` if the prepared data has a table in the job's database.
     pub(crate) fn has_tables(&self) -> bool {
-        self.tables.as_ref().is_some_and(|it| it.count() > 0)
+        self.tables.as_ref().is_some_and(|tables| tables.count() > 0)
     }
 
-    /// Reads everything. That fails with [`QueryError::Locked`] while the job alters or locks a whole table.
+    /// Returns the changes to the prepared data, the session locks, and the messages and calls of the run so
+    /// far.
+    ///
+    /// The inner result is [`QueryError::Locked`] while the job alters or locks a whole table. That is no
+    /// failure of the audit, so it is kept apart from other errors.
     pub(crate) fn read(&mut self) -> Result<QueryResult<State>> {
         let mut state = self.keys.as_ref().map(Keys::read).transpose()?.unwrap_or_default();
         if let Some(tables) = &mut self.tables {
@@ -257,7 +315,7 @@ impl Servers {
         for (variable, endpoint) in &self.endpoints {
             let effects = lock(&endpoint.state);
             state.undelivered.extend_from_slice(&effects.undelivered);
-            for (target, body) in &effects.calls {
+            for Call { target, body } in &effects.calls {
                 let name =
                     if self.endpoints.len() > 1 { format!("{target} at {variable}") } else { target.clone() };
                 state.add_sent(Server::Http, name, body);
@@ -266,8 +324,14 @@ impl Servers {
         Ok(Ok(state))
     }
 
+    /// Returns the advisory and named locks that are held in the database.
     pub(crate) fn session_locks(&mut self) -> Result<Vec<SessionLock>> {
-        let rows = self.tables.as_mut().map(|it| it.dialect.session_locks()).transpose()?.unwrap_or_default();
+        let rows = self
+            .tables
+            .as_mut()
+            .map(|tables| tables.dialect.session_locks())
+            .transpose()?
+            .unwrap_or_default();
         Ok(rows
             .iter()
             .filter_map(|row| {
@@ -276,27 +340,29 @@ impl Servers {
             .collect())
     }
 
-    /// Makes it look as if time had passed. No clock moves, so this works whichever clock the job reads.
+    /// Simulates the passing of time: shortens lifetimes, and moves stored times back. No clock moves, so
+    /// this works whichever clock the job reads.
     pub(crate) fn age(&mut self, clock_advance: &ClockAdvance, mask: &Mask) -> Result<()> {
-        self.keys.iter().try_for_each(|it| it.age(clock_advance.length, &clock_advance.places, mask))?;
-        match self
-            .tables
-            .iter_mut()
-            .try_for_each(|tables| tables.age(clock_advance.length, &clock_advance.places, mask))
-        {
+        let (length, places) = (clock_advance.length, &clock_advance.places);
+        self.keys.iter().try_for_each(|keys| keys.age(length, places, mask))?;
+        match self.tables.iter_mut().try_for_each(|tables| tables.age(length, places, mask)) {
+            // The paused job may have locked a whole table, whose times then stay as they are.
             Ok(()) | Err(QueryError::Locked) => Ok(()),
             Err(other) => Err(other.into()),
         }
     }
 
+    /// Returns the kind of lock for which a session of the database waits, or `None` if it is not blocked. A
+    /// session is identified by the peer port that the server sees.
     pub(crate) fn wait_of(&mut self, session: u16) -> Result<Option<Wait>> {
-        Ok(self.tables.as_mut().map(|it| it.dialect.wait_of(session)).transpose()?.flatten())
+        Ok(self.tables.as_mut().map(|tables| tables.dialect.wait_of(session)).transpose()?.flatten())
     }
 
-    /// Ends one session of the database, or all, and waits until their locks are free.
+    /// Ends one session of the database, or with `None` all of the job's, and waits until their locks are
+    /// free.
     pub(crate) fn end_sessions(&mut self, session: Option<u16>) {
         if let Some(tables) = &mut self.tables {
-            poll(Duration::from_secs(10), || tables.dialect.end_sessions(session).unwrap_or(true));
+            poll(END_SESSIONS_TIMEOUT, || tables.dialect.end_sessions(session).unwrap_or(true));
         }
     }
 

@@ -1,4 +1,17 @@
 //! An HTTP endpoint that records the calls of a job, as a payment or mail service would act on them.
+//!
+//! Each variable of `--http` points to one. `Servers::read` adds its [`Effects`] to the state of a run, so a
+//! call that is made twice counts as damage. Like a real API, the endpoint ignores a call that is safe to
+//! repeat:
+//!
+//! ```text
+//! POST /charges, twice                            two effects
+//! POST /charges with one Idempotency-Key, twice   one effect, and both get the same response
+//! PUT /orders/7, twice                            one effect: the last
+//! GET /orders/7                                   no effect
+//! ```
+//!
+//! This file also has [`Calls`], the gate's decoder for HTTP, and [`Listening`], a small TCP server.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::io::{self, Read, Write};
@@ -12,10 +25,11 @@ use crate::proxy::connect;
 use crate::wire::http::{Parsed, Parser};
 use crate::wire::{Access, Answer, Decoder, Request, Response, Role, Summary, uuid};
 
-/// The length of the shortest one-time code. A shorter value also occurs in the data by chance.
+/// The length of the shortest value that [`Effects::undelivered`] records, which is that of the shortest
+/// one-time codes. A shorter value would also occur in the data by chance.
 const VALUE_MIN: usize = 4;
 
-/// A server on loopback. Dropping it closes its port.
+/// A TCP server on loopback whose connections share a state. Dropping it closes its port.
 pub(crate) struct Listening<T> {
     pub(crate) port: u16,
     pub(crate) state: Arc<Mutex<T>>,
@@ -43,7 +57,8 @@ impl<T> Drop for Listening<T> {
     fn drop(&mut self) {
         let mut is_closed = lock(&self.is_closed);
         *is_closed = true;
-        // Wakes the thread in `accept`. It keeps its port until the lock is released.
+        // This wakes the thread in `accept`. That thread cannot close the port until the lock is released, so
+        // the connection cannot reach another program.
         let _ = connect(self.port);
     }
 }
@@ -60,47 +75,75 @@ const KEY_NAMES: [&str; 8] = [
     "messagededuplicationid",
 ];
 
-/// Returns the key in a call's headers, in a top-level field of its JSON, or in its form or query.
+/// Returns the idempotency key in a call's headers, in a top-level field of its JSON, or in its query or
+/// form. A nested field does not count, because it is only data to the API, as in `metadata`.
 fn idempotency_key(call: &Parsed) -> Option<String> {
     let headers = call.headers.iter().map(|(name, value)| (name.as_str(), value.clone()));
     let fields = call.body.as_object().into_iter().flatten().filter(|(_, value)| !value.is_null());
     let fields =
         fields.map(|(name, value)| (name.as_str(), value.as_str().map_or(value.to_string(), str::to_owned)));
-    let forms =
-        [call.start.split_once('?').map(|(_, query)| query), call.body.is_null().then_some(&call.text)];
-    let pairs =
-        forms.into_iter().flatten().flat_map(|form| form.split('&')).filter_map(|pair| pair.split_once('='));
+    let query = call.start.split_once('?').map(|(_, query)| query);
+    // A body that is not JSON may be a form.
+    let form = call.body.is_null().then_some(call.text.as_str());
+    let pairs = [query, form]
+        .into_iter()
+        .flatten()
+        .flat_map(|encoded| encoded.split('&'))
+        .filter_map(|pair| pair.split_once('='));
     let is_key =
         |name: &str| KEY_NAMES.iter().any(|end| name.to_lowercase().replace(['-', '_'], "").ends_with(end));
     let mut all = headers.chain(fields).chain(pairs.map(|(name, value)| (name, value.to_owned())));
     all.find(|(name, value)| is_key(name) && !value.is_empty()).map(|(_, value)| value)
 }
 
+/// Returns a random UUID of version 4.
 pub(crate) fn random_uuid() -> String {
     let random = || u128::from(getrandom::u64().unwrap_or_default());
-    // Validators check the bits of version 4.
+    // Validators check the version, which is 4 in the high half, and the variant, binary 10 in the low half.
     uuid((random() & !0xf000 | 0x4000) << 64 | random() >> 2 | 1 << 63)
+}
+
+/// A call that has taken effect.
+pub(crate) struct Call {
+    /// The method and the path, as in `POST /charges`.
+    pub(crate) target: String,
+    pub(crate) body: String,
+}
+
+/// An idempotency key, which holds only for one path.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+struct ScopedKey {
+    path: String,
+    key: String,
+}
+
+/// The first call with an idempotency key.
+struct FirstCall {
+    body: String,
+    /// The response, which each repetition gets too.
+    response: String,
 }
 
 /// The effects of the calls so far.
 #[derive(Default)]
 pub(crate) struct Effects {
-    /// The method and path of each call that took effect, and its body.
-    pub(crate) calls: Vec<(String, String)>,
-    /// The values in repeated calls that the first call with their key lacked.
+    pub(crate) calls: Vec<Call>,
+    /// The values in repeated calls that the first call with their key lacked. A job that stores one, such as
+    /// a new one-time code, relies on a value that was never delivered.
     pub(crate) undelivered: Vec<String>,
-    /// The body of the first call with each path and idempotency key, and the response to it.
-    responses: BTreeMap<(String, String), (String, String)>,
+    first_calls: BTreeMap<ScopedKey, FirstCall>,
+    /// The bodies of `--http-response`.
     pub(crate) canned: Vec<CannedResponse>,
-    /// Whether each call counts as if it had a key that is derived from its body.
+    /// Whether each `POST` and `PATCH` counts as if its body were its idempotency key. This tests such a fix.
     pub(crate) derives_keys: bool,
 }
 
 impl Effects {
     pub(crate) fn forget_calls(&mut self) {
-        (self.calls, self.undelivered, self.responses) = Default::default();
+        (self.calls, self.undelivered, self.first_calls) = Default::default();
     }
 
+    /// Returns the canned body with the longest path that matches a call, or else the `default`.
     fn respond(&self, call: &Parsed, default: &str) -> String {
         let canned = self.canned.iter().filter(|response| response.applies_to(&call.method, &call.start));
         let body = canned
@@ -113,27 +156,31 @@ impl Effects {
     fn apply(&mut self, call: Parsed) -> String {
         let derived = (self.derives_keys && matches!(call.method.as_str(), "POST" | "PATCH"))
             .then(|| call.text.clone());
-        let key = derived.or_else(|| idempotency_key(&call)).map(|key| (call.start.clone(), key));
-        if let Some((first, response)) = key.as_ref().and_then(|key| self.responses.get(key)) {
-            let values = call.text.split(|it: char| !it.is_ascii_alphanumeric());
-            self.undelivered
-                .extend(values.filter(|it| it.len() >= VALUE_MIN && !first.contains(it)).map(str::to_owned));
-            return response.clone();
+        let key =
+            derived.or_else(|| idempotency_key(&call)).map(|key| ScopedKey { path: call.start.clone(), key });
+        if let Some(first) = key.as_ref().and_then(|key| self.first_calls.get(key)) {
+            let values = call.text.split(|character: char| !character.is_ascii_alphanumeric());
+            let new_values = values.filter(|value| value.len() >= VALUE_MIN && !first.body.contains(value));
+            self.undelivered.extend(new_values.map(str::to_owned));
+            return first.response.clone();
         }
         let target = format!("{} {}", call.method, call.start);
         match call.method.as_str() {
             "GET" | "HEAD" | "OPTIONS" => return self.respond(&call, "{}"),
-            // These are idempotent by definition.
-            "PUT" | "DELETE" => self.calls.retain(|it| it.0 != target),
+            // These are idempotent by definition, so only the last one for a path counts.
+            "PUT" | "DELETE" => self.calls.retain(|earlier| earlier.target != target),
             _ => {}
         }
-        self.calls.push((target, call.text.clone()));
+        self.calls.push(Call { target, body: call.text.clone() });
         let response = self.respond(&call, r#"{"id": "{{uuid}}"}"#);
-        self.responses.extend(key.map(|key| (key, (call.text, response.clone()))));
+        if let Some(key) = key {
+            self.first_calls.insert(key, FirstCall { body: call.text, response: response.clone() });
+        }
         response
     }
 }
 
+/// Responds with 200 to each call on a connection, until it closes or sends something other than HTTP.
 pub(crate) fn serve(mut stream: TcpStream, effects: &Mutex<Effects>) {
     let (mut parser, mut chunk, mut calls) = (Parser::default(), [0; 4096], Vec::new());
     while let Some(length) = stream.read(&mut chunk).ok().filter(|length| *length > 0) {
@@ -152,12 +199,13 @@ pub(crate) fn serve(mut stream: TcpStream, effects: &Mutex<Effects>) {
     }
 }
 
-/// Pairs the calls on one connection with their responses.
+/// The decoder that pairs the calls on one connection with their responses.
 #[derive(Default)]
 pub(crate) struct Calls {
     sent: Parser,
     received: Parser,
     last_id: u64,
+    /// The IDs of the calls without a response. HTTP/1.1 responds in the order of the calls.
     pending: VecDeque<u64>,
 }
 
@@ -190,8 +238,13 @@ impl Decoder for Calls {
         let _ = self.received.parse(chunk, &mut responses);
         // The endpoint accepts every call.
         let summary = Summary { answer: Answer::Yes, is_row_count: true, is_in_transaction: false };
-        let response = |it: Parsed| {
-            Some(Response { id: self.pending.pop_front()?, text: it.start, is_preliminary: false, summary })
+        let response = |parsed: Parsed| {
+            Some(Response {
+                id: self.pending.pop_front()?,
+                text: parsed.start,
+                is_preliminary: false,
+                summary,
+            })
         };
         responses.into_iter().filter_map(response).collect()
     }
@@ -230,19 +283,27 @@ mod tests {
 
     #[test]
     fn a_call_counts_again_unless_it_is_idempotent() {
+        #[derive(Clone, Debug, PartialEq)]
+        struct Outcome {
+            effects: usize,
+            response: String,
+        }
+
         let mut effects = Effects::default();
         let mut call = |method: &str, key: Option<&str>| {
-            let (method, headers) = (
-                method.to_owned(),
-                Vec::from_iter(key.map(|key| ("paypal-request-id".to_owned(), key.to_owned()))),
-            );
+            let method = method.to_owned();
+            let headers =
+                key.map(|key| ("paypal-request-id".to_owned(), key.to_owned())).into_iter().collect();
             let response = effects.apply(Parsed { method, headers, start: "/a".into(), ..Parsed::default() });
-            (effects.calls.len(), response)
+            Outcome { effects: effects.calls.len(), response }
         };
-        assert_eq!([call("GET", None).0, call("POST", None).0, call("POST", None).0], [0, 1, 2]);
-        assert_eq!([call("PUT", None).0, call("PUT", None).0], [3, 3]);
+        assert_eq!(
+            [call("GET", None).effects, call("POST", None).effects, call("POST", None).effects],
+            [0, 1, 2]
+        );
+        assert_eq!([call("PUT", None).effects, call("PUT", None).effects], [3, 3]);
         let first = call("POST", Some("k"));
-        assert_eq!((first.0, call("POST", Some("k"))), (4, first.clone()));
-        assert_ne!(call("POST", Some("other")).1, first.1);
+        assert_eq!((first.effects, call("POST", Some("k"))), (4, first.clone()));
+        assert_ne!(call("POST", Some("other")).response, first.response);
     }
 }

@@ -1,4 +1,17 @@
 //! Holds each request of a job at the proxy until it is granted, and records it with its response.
+//!
+//! This lets `execution` choose how two instances interleave. The proxies call the [`Observer`] methods from
+//! their own threads, while `execution` reads the [`Log`] and calls [`Gate::grant`]:
+//!
+//! ```text
+//! arrive    A's SELECT reaches its proxy, and becomes exchange 0 of the log.
+//! begin     The proxy blocks here. A stays stopped for as long as `execution` grants only B's requests.
+//! grant(0)  `begin` returns, and the proxy forwards the SELECT.
+//! respond   The response is recorded, which ends the exchange.
+//! ```
+//!
+//! A *node* is the index of a server. A connection is a node with a *session*, the peer port that the server
+//! sees.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
@@ -10,25 +23,33 @@ use super::endpoint::Calls;
 use super::handshake::{HandshakeWatcher, Handshakes};
 use super::timers::Timers;
 use crate::job::record::exchange::{Exchange, RequestId, Server};
-use crate::job::record::now;
+use crate::job::record::{A, now};
 use crate::process::lock;
 use crate::tap::{Interference, Observer};
 use crate::wire::redis::Monitor;
 use crate::wire::{self, Access, Decoder, Request, Response, Role};
 
-/// The number of clients, each of which has its own proxies.
+/// The number of clients, each of which has its own proxies. The two racing instances have one each, and the
+/// third is for an instance that starts while its usual client is still in use.
 pub(crate) const CLIENTS: usize = 3;
 
-/// The index of requests that pass without being recorded.
+/// The index of requests that pass without being recorded. No exchange has it, so `begin` does not block.
 const UNGATED: usize = usize::MAX;
 
+/// The longest time for which [`Gate::wait`] blocks. Its caller also watches for events that the gate does
+/// not signal, such as the exit of a process.
+const POLL: Duration = Duration::from_millis(3);
+
+/// The observer of all proxies of a job.
 pub(crate) struct Gate {
     /// The server behind each node of the network.
     servers: Vec<Server>,
     pub(crate) timers: Arc<Timers>,
     pub(crate) handshakes: Arc<Mutex<Handshakes>>,
+    /// The `MONITOR` connection that shows which commands a Redis script runs.
     monitor: Mutex<Monitor>,
     log: Mutex<Log>,
+    /// Signals a change of `log`.
     changed: Condvar,
 }
 
@@ -37,17 +58,19 @@ pub(crate) struct Gate {
 pub(crate) struct Log {
     /// Whether a run is in progress. Between runs, everything passes.
     is_gating: bool,
-    /// The number of exchanges in earlier runs.
+    /// The number of exchanges in earlier runs. The indices that the proxies get include it, so that a
+    /// request that is left over from one run is not taken for a request of the next.
     offset: usize,
     /// The exchanges in the order of their arrival.
     pub(crate) exchanges: Vec<Exchange>,
     /// The indices of those that have not ended, so that a long run is not searched for each request.
     open: BTreeSet<usize>,
-    /// The number of requests and responses of each instance so far.
+    /// The number of requests and responses of each instance so far. A change shows that it is making
+    /// progress.
     pub(crate) activity: BTreeMap<usize, usize>,
     /// The instance to which each client's requests now belong.
     pub(crate) owners: [usize; CLIENTS],
-    /// The request of the first instance whose response is to be lost.
+    /// The request of instance A whose response is to be lost.
     pub(crate) response_to_lose: Option<RequestId>,
     /// The servers that have had a connection.
     pub(crate) contacted: BTreeSet<Server>,
@@ -76,14 +99,14 @@ impl Gate {
         lock(&self.log)
     }
 
-    /// Starts to hold requests.
+    /// Begins a run: from here on, requests are held.
     pub(crate) fn close(&self) {
         let mut log = self.log();
         (log.is_gating, log.response_to_lose) = (true, None);
         log.ended_sessions.clear();
     }
 
-    /// Lets everything pass, and returns the exchanges of the run.
+    /// Ends a run: lets every request pass, and returns the run's exchanges.
     pub(crate) fn open(&self) -> Vec<Exchange> {
         let mut log = self.log();
         (log.is_gating, log.offset) = (false, log.offset + log.exchanges.len());
@@ -93,24 +116,26 @@ impl Gate {
         std::mem::take(&mut log.exchanges)
     }
 
+    /// Lets the exchange with this index in [`Log::exchanges`] go on to its server.
     pub(crate) fn grant(&self, index: usize) {
         self.log().exchanges[index].granted = Some(now());
         self.changed.notify_all();
     }
 
-    /// Waits until a request or a response arrives, or for a moment.
+    /// Unlocks the log, and waits until it changes or [`POLL`] has passed.
     pub(crate) fn wait(&self, log: MutexGuard<'_, Log>) {
-        drop(self.changed.wait_timeout(log, Duration::from_millis(3)));
+        drop(self.changed.wait_timeout(log, POLL));
     }
 }
 
 impl Log {
     /// Returns the exchanges of an instance that have not ended, each after its index.
     pub(crate) fn open_of(&self, instance: usize) -> impl Iterator<Item = (usize, &Exchange)> {
-        self.open.iter().map(|it| (*it, &self.exchanges[*it])).filter(move |it| it.1.instance == instance)
+        let open = self.open.iter().map(|&index| (index, &self.exchanges[index]));
+        open.filter(move |(_, exchange)| exchange.instance == instance)
     }
 
-    /// Changes the exchanges of a connection that have not ended.
+    /// Applies `change` to each open exchange of a connection, and drops those from `open` that have ended.
     fn update(&mut self, connection: (usize, u16), mut change: impl FnMut(&mut Exchange)) {
         self.open.retain(|index| {
             let exchange = &mut self.exchanges[*index];
@@ -124,10 +149,13 @@ impl Log {
 }
 
 /// Returns `true` if a request can read or change data, a lock or the catalogue.
+///
+/// Only those requests are held. The order of the others cannot matter, and each would add a schedule to try.
 fn is_relevant(server: Server, request: &Request, is_in_transaction: bool) -> bool {
     let signature = request.signature.to_lowercase();
-    // An audit of a library takes these for set-up, but a migration consists of them.
-    let uses_catalogue = |statement: &str| match Vec::from_iter(statement.split(' ')).as_slice() {
+    // The decoders class these as chatter, which suits the audit of a library. But a migration consists of
+    // them, and two instances can race between finding that a table is missing and creating it.
+    let uses_catalogue = |statement: &str| match statement.split(' ').collect::<Vec<_>>().as_slice() {
         ["create" | "alter", ..] => true,
         ["commit" | "end" | "rollback", ..] => is_in_transaction,
         ["select", rest @ ..] => rest.iter().any(|word| *word == "from" || word.starts_with("to_reg")),
@@ -137,7 +165,7 @@ fn is_relevant(server: Server, request: &Request, is_in_transaction: bool) -> bo
         _ => false,
     };
     match signature.as_str() {
-        // A pool sends these at any time.
+        // A connection pool sends these health checks at any time, so they would differ from run to run.
         ";" | "com_ping" | "select ?" => false,
         _ => {
             request.role != Role::Chatter || server.is_database() && signature.split("; ").any(uses_catalogue)
@@ -170,16 +198,18 @@ impl Observer for Gate {
     ) -> (usize, Option<Interference>) {
         let server = self.servers[node];
         let log = &mut *self.log();
+        // Subscriptions and isolation levels are recorded even for requests that are not held. The comparison
+        // leaves out the messages that the job itself listens to.
         for request in requests.iter().filter(|request| request.access == Access::Subscribe) {
             log.subscriptions
                 .extend(request.text.split([' ', ';']).skip(1).map(|name| name.replace('"', "")));
         }
-        let setting = pattern!(
+        let isolation = pattern!(
             r"(?is)\b(?:set|begin|start)\b.*isolation(?: level| to)?\W+(read|repeatable|serializable)"
         );
-        for level in
-            requests.iter().flat_map(|request| &request.statements).filter_map(|sql| setting.captures(sql))
-        {
+        let statements = requests.iter().flat_map(|request| &request.statements);
+        for level in statements.filter_map(|sql| isolation.captures(sql)) {
+            // Only READ COMMITTED and READ UNCOMMITTED keep no snapshot for the whole transaction.
             log.snapshots.insert((node, session), !level[1].eq_ignore_ascii_case("read"));
         }
         let previous = log.exchanges.iter().rfind(|other| (other.node, other.session) == (node, session));
@@ -189,13 +219,16 @@ impl Observer for Gate {
             return (UNGATED, None);
         }
         let mut exchange = Exchange::new(log.owners[client], (server, node, session), &requests);
-        let is_earlier =
-            |it: &&Exchange| it.instance == exchange.instance && it.id.fingerprint == exchange.id.fingerprint;
-        let last = log.exchanges.iter().rev().filter(|it| !it.is_preliminary).find(is_earlier);
-        exchange.id.occurrence = last.map_or(0, |it| it.id.occurrence + 1);
+        // A schedule names a request by its fingerprint and occurrence. A preliminary request does not count:
+        // the server ran nothing, and the client sends it again in another form.
+        let is_same_request = |other: &&Exchange| {
+            other.instance == exchange.instance && other.id.fingerprint == exchange.id.fingerprint
+        };
+        let last = log.exchanges.iter().rev().filter(|other| !other.is_preliminary).find(is_same_request);
+        exchange.id.occurrence = last.map_or(0, |last| last.id.occurrence + 1);
         exchange.keeps_snapshot = log.snapshots.get(&(node, session)).copied();
         exchange.loses_response =
-            exchange.instance == 0 && log.response_to_lose.as_ref() == Some(&exchange.id);
+            exchange.instance == A && log.response_to_lose.as_ref() == Some(&exchange.id);
         let fault = exchange.loses_response.then_some(Interference::LoseResponse);
         *log.activity.entry(exchange.instance).or_default() += 1;
         log.open.insert(log.exchanges.len());
@@ -212,9 +245,11 @@ impl Observer for Gate {
         let log = self.changed.wait_while(self.log(), is_held).unwrap_or_else(PoisonError::into_inner);
         let runs_script =
             |at: &&usize| log.exchanges[**at].has_script() && log.exchanges[**at].is_in_flight();
-        match Vec::from_iter(log.open.iter().filter(runs_script))[..] {
+        let running_scripts: Vec<&usize> = log.open.iter().filter(runs_script).collect();
+        match running_scripts[..] {
+            // The monitor records the commands of this script until its response arrives.
             [only] if log.offset + only == index => lock(&self.monitor).start(),
-            // Redis does not say which of two scripts ran a command.
+            // Redis does not say which of two scripts ran a command, so neither gets its commands shown.
             [_, _, ..] => drop(lock(&self.monitor).stop()),
             _ => {}
         }
@@ -222,16 +257,17 @@ impl Observer for Gate {
 
     fn respond(&self, connection: (usize, u16), response: Response) -> Option<Interference> {
         let mut is_lost = false;
-        self.log().update(connection, |it| {
-            if it.awaited.contains(&response.id) {
-                it.receive(&response);
-                if it.has_script()
-                    && it.ended.is_some()
+        self.log().update(connection, |exchange| {
+            if exchange.awaited.contains(&response.id) {
+                exchange.receive(&response);
+                if exchange.has_script()
+                    && exchange.ended.is_some()
                     && let Some(commands) = lock(&self.monitor).stop()
                 {
-                    it.show_script(&commands);
+                    exchange.show_script(&commands);
                 }
-                is_lost = it.loses_response && it.ended.is_some();
+                // The loss waits for the last response, by which all of the exchange has taken effect.
+                is_lost = exchange.loses_response && exchange.ended.is_some();
             }
         });
         self.changed.notify_all();
@@ -239,15 +275,16 @@ impl Observer for Gate {
     }
 
     fn hang_up(&self, connection: (usize, u16)) {
-        self.log().update(connection, |it| it.is_abandoned = true);
+        self.log().update(connection, |exchange| exchange.is_abandoned = true);
     }
 
     fn disconnect(&self, connection: (usize, u16)) {
         let mut log = self.log();
         log.update(connection, Exchange::break_off);
         log.snapshots.remove(&connection);
-        if self.servers[connection.0].is_database() {
-            log.ended_sessions.insert(connection.1);
+        let (node, session) = connection;
+        if self.servers[node].is_database() {
+            log.ended_sessions.insert(session);
         }
         self.changed.notify_all();
     }

@@ -1,4 +1,11 @@
-//! Notices a client that wants TLS or compression, behind which the proxies would see no request.
+//! Detects a client that wants TLS or compression, behind which the proxies would see no request.
+//!
+//! The audit's servers have no TLS, so such a job fails in a way that its own output may not explain. The
+//! gate wraps each connection's decoder in a [`HandshakeWatcher`]. After the search, `attempt` reads the
+//! [`Handshakes`] to name the cause, or to try again with `sslmode=disable`.
+//!
+//! For example, a PostgreSQL driver sends `SSLRequest`, and the server declines. A driver that then logs in
+//! has only preferred TLS. One that hangs up requires it.
 
 use std::collections::BTreeSet;
 use std::sync::{Arc, Mutex};
@@ -7,14 +14,20 @@ use crate::job::record::exchange::Server;
 use crate::process::lock;
 use crate::wire::{Decoder, Request, Response, mysql};
 
-/// PostgreSQL's `SSLRequest`.
+/// PostgreSQL's `SSLRequest`: a length of 8, and the code 80877103.
 const SSL_REQUEST: [u8; 8] = [0, 0, 0, 8, 4, 210, 22, 47];
+/// The type of PostgreSQL's `Terminate` message.
+const TERMINATE: u8 = b'X';
+/// The type of the record with which a TLS handshake begins.
+const TLS_HANDSHAKE: u8 = 0x16;
 
+/// A feature that a client has demanded. If there are several, the report explains the first in this order.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum UnsupportedFeature {
     Compression,
     Tls(Server),
-    /// A client of MySQL has left after the greeting, which says that there is no TLS. A test of the port does that too.
+    /// A client of MySQL has left after the greeting, which says that there is no TLS. A check of whether the
+    /// port is open does that too, so this counts only if no client logs in.
     Unspoken,
 }
 
@@ -39,6 +52,7 @@ impl UnsupportedFeature {
     }
 }
 
+/// The results of the handshakes of all connections.
 #[derive(Default)]
 pub(crate) struct Handshakes {
     pub(crate) unsupported: BTreeSet<UnsupportedFeature>,
@@ -51,16 +65,19 @@ pub(crate) struct HandshakeWatcher {
     pub(crate) decoder: Box<dyn Decoder>,
     pub(crate) server: Server,
     pub(crate) handshakes: Arc<Mutex<Handshakes>>,
-    /// The start of the last chunk from the client.
+    /// The first bytes of the client's previous chunk. It is empty at the start of the connection.
     pub(crate) previous: Vec<u8>,
 }
 
 impl HandshakeWatcher {
-    /// An empty chunk is the end of the connection.
+    /// Records what a chunk from the client shows about the handshake. An empty chunk is the end of the
+    /// connection.
     fn inspect(&self, chunk: &[u8]) {
         let Handshakes { unsupported, logins } = &mut *lock(&self.handshakes);
         let demand = match (self.server, &self.previous[..], chunk) {
+            // The client has left without sending anything.
             (Server::Mysql, [], []) => (*logins == 0).then_some(UnsupportedFeature::Unspoken),
+            // MySQL's first packet has a header of four bytes, followed by the client's capability flags.
             (Server::Mysql, [], [_, _, _, _, login @ ..]) => {
                 *logins += 1;
                 unsupported.remove(&UnsupportedFeature::Unspoken);
@@ -71,10 +88,12 @@ impl HandshakeWatcher {
                     .then_some(UnsupportedFeature::Tls(Server::Mysql))
                     .or(has(mysql::COMPRESSION).then_some(UnsupportedFeature::Compression))
             }
-            (Server::Postgres, previous, [] | [b'X' | 0x16, ..]) if previous == SSL_REQUEST => {
+            // The server has declined TLS, and the client leaves or starts TLS regardless.
+            (Server::Postgres, previous, [] | [TERMINATE | TLS_HANDSHAKE, ..]) if previous == SSL_REQUEST => {
                 Some(UnsupportedFeature::Tls(Server::Postgres))
             }
-            // A driver that only prefers TLS can connect again without it.
+            // A plain start-up message has a length and then protocol version 3. It withdraws an earlier
+            // demand, because a driver that only prefers TLS can hang up and connect again without it.
             (Server::Postgres, previous, [_, _, _, _, 0, 3, ..])
                 if previous.is_empty() || previous == SSL_REQUEST =>
             {
@@ -82,8 +101,8 @@ impl HandshakeWatcher {
                 unsupported.remove(&UnsupportedFeature::Tls(Server::Postgres));
                 None
             }
-            // This is the start of a TLS handshake.
-            (server, [], [0x16, 3, ..]) => Some(UnsupportedFeature::Tls(server)),
+            // The client begins with TLS, as for a `rediss://` URL. Every TLS record has the major version 3.
+            (server, [], [TLS_HANDSHAKE, 3, ..]) => Some(UnsupportedFeature::Tls(server)),
             _ => None,
         };
         unsupported.extend(demand);

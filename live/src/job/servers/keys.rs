@@ -1,4 +1,16 @@
-//! Reads, restores and ages the keys of a job's Redis server.
+//! Saves, reads, restores and ages the keys of a job's Redis server, on behalf of `Servers`.
+//!
+//! Keys are read as rows, so that the comparison treats Redis and SQL alike:
+//!
+//! ```text
+//! SET stock 5          place stock    no member    value 5
+//! HSET user:1 age 30   place user:1   member age   value 30
+//! SADD seen 7          place seen     member 7     no value
+//! ```
+//!
+//! Each operation on all keys is one Lua script, which Redis runs atomically. Such a script is put together
+//! from the constants below: [`FUNCTIONS`] if needed, a part that defines `out` and `visit`, and
+//! [`EACH_KEY`].
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -10,7 +22,7 @@ use crate::job::record::state::{Cell, Place, Row, Rows, State};
 use crate::process::{Error, Result};
 use crate::wire::redis::{Frame, Redis};
 
-/// Runs the function `visit` on each key of each database.
+/// Calls `visit` for each key in each of Redis's 16 default databases, and returns `out`.
 const EACH_KEY: &str = "
 for db = 0, 15 do
     redis.call('select', db)
@@ -18,8 +30,9 @@ for db = 0, 15 do
 end
 return out";
 
-/// Defines `pending`, which returns the ID, consumer, idle time and group of each unacknowledged entry of a stream, and
-/// `expiring_fields`, which returns each field of a hash that expires, followed by its time to live (Redis 7.4).
+/// Defines `pending`, which returns the ID, consumer, idle time and group of each unacknowledged entry of a
+/// stream, and `expiring_fields`, which returns each field of a hash that expires, followed by its time to
+/// live (Redis 7.4).
 const FUNCTIONS: &str = "
 local function pending(key)
     local found = {}
@@ -40,10 +53,11 @@ local function expiring_fields(key)
     return found
 end";
 
-/// Returns the database, name, type, time to live and content of each key, and the time to live of each field.
+/// Returns the database, name, type, time to live and content of each key, and the time to live of each
+/// field.
 ///
-/// The unacknowledged entries of a stream appear as a hash of claims. An idle time would differ in each reading, so the
-/// argument stands for the time of their delivery.
+/// The unacknowledged entries of a stream appear as a hash of claims. An idle time would differ in each
+/// reading, so the argument stands for the time of their delivery.
 const READ: &str = "
 local out = {}
 local function visit(db, key)
@@ -62,7 +76,8 @@ local function visit(db, key)
     end
 end";
 
-/// Returns all keys as one text, which [`RESTORE`] takes.
+/// Returns `db,key,ttl,dump` for each key, which [`RESTORE`] takes. The key and the dump are in hexadecimal,
+/// because they can be binary. A time to live of 0 means that the key does not expire.
 const SAVE: &str = "
 local out = {}
 local function hex(text) return (text:gsub('.', function(c) return string.format('%02x', c:byte()) end)) end
@@ -70,6 +85,7 @@ local function visit(db, key)
     out[#out + 1] = db .. ',' .. hex(key) .. ',' .. math.max(redis.call('pttl', key), 0) .. ',' .. hex(redis.call('dump', key))
 end";
 
+/// Replaces all keys by those in the argument, which is the joined output of [`SAVE`].
 const RESTORE: &str = "
 local function raw(text) return (text:gsub('..', function(c) return string.char(tonumber(c, 16)) end)) end
 redis.call('flushall')
@@ -79,6 +95,8 @@ for db, key, ttl, value in ARGV[1]:gmatch('(%d+),(%x*),(%d+),(%x+)') do
 end
 return 0";
 
+/// Lets the argument's number of milliseconds pass for everything that can be a lease: the lifetimes of keys
+/// and hash fields shrink, and the idle times of a stream's pending entries grow.
 const SHORTEN_LIFETIMES: &str = "
 local out = 0
 local function visit(db, key)
@@ -93,6 +111,8 @@ local function visit(db, key)
     end
 end";
 
+/// Replaces the value of a string, of a hash's field, or the score of a sorted set's member. The key keeps
+/// its lifetime.
 const REWRITE: &str = "
 local db, key, member, value = unpack(ARGV)
 redis.call('select', db)
@@ -102,12 +122,15 @@ elseif kind == 'hash' then redis.call('hset', key, member, value)
 elseif kind == 'zset' then redis.call('zadd', key, value, member) end
 return 0";
 
+/// A direct connection to the job's Redis, and the prepared data.
 pub(crate) struct Keys {
     wire: Redis,
-    /// The prepared data, as rows and in the form of [`SAVE`].
+    /// The prepared data as rows, which [`Keys::read`] subtracts.
     initial: Rows,
+    /// The prepared data in the form of [`SAVE`].
     saved: String,
-    /// The start of the audit, in seconds since the Unix epoch.
+    /// The start of the audit, in seconds since the Unix epoch. [`READ`] gives it as the time at which each
+    /// pending entry was delivered.
     origin: String,
 }
 
@@ -121,6 +144,7 @@ impl Keys {
         }
     }
 
+    /// Runs a script, and returns the items of its result, or none if that is not a list.
     fn run(&self, script: &str, arguments: &[&str]) -> Result<Vec<Frame>> {
         let failure =
             |reason: &str| Error::Unsupported(format!("cannot read or reset the job's Redis: {reason}"));
@@ -134,12 +158,13 @@ impl Keys {
 
     /// Makes the current keys those that [`Keys::restore`] returns to.
     pub(crate) fn save(&mut self) -> Result<()> {
-        self.saved =
-            Vec::from_iter(self.run(&[SAVE, EACH_KEY].concat(), &[])?.iter().map(Frame::to_string)).join(" ");
+        let dumps = self.run(&[SAVE, EACH_KEY].concat(), &[])?;
+        self.saved = dumps.iter().map(Frame::to_string).collect::<Vec<_>>().join(" ");
         self.initial = self.read_all()?.rows;
         Ok(())
     }
 
+    /// Puts the prepared keys back, with the lifetimes that they had when they were saved.
     pub(crate) fn restore(&self) -> Result<()> {
         self.run(RESTORE, &[&self.saved]).map(drop)
     }
@@ -148,11 +173,14 @@ impl Keys {
         self.run(RESTORE, &[""]).map(drop)
     }
 
+    /// Returns the rows that differ from the prepared data, and the lifetimes of all keys.
     pub(crate) fn read(&self) -> Result<State> {
         let state = self.read_all()?;
         Ok(State { rows: state.rows.minus(&self.initial), ..state })
     }
 
+    /// Returns every key as rows, with the lifetimes of keys and hash fields. A key outside database 0 is
+    /// named as in `db3 stock`.
     pub(crate) fn read_all(&self) -> Result<State> {
         let mut state = State::default();
         for key in self.run(&[FUNCTIONS, READ, EACH_KEY].concat(), &[&self.origin])? {
@@ -169,9 +197,10 @@ impl Keys {
                 continue;
             };
             let name = if *db == 0 { name.to_string() } else { format!("db{db} {name}") };
-            state
-                .lifetimes
-                .extend(u64::try_from(*ttl_ms).map(|ms| (name.clone(), Duration::from_millis(ms))));
+            // The time to live is negative if the key does not expire.
+            if let Ok(ms) = u64::try_from(*ttl_ms) {
+                state.lifetimes.insert(name.clone(), Duration::from_millis(ms));
+            }
             for field in fields.chunks(2) {
                 if let [field, Frame::Number(ms)] = field {
                     state
@@ -182,8 +211,10 @@ impl Keys {
             let place = Place { server: Server::Redis, name };
             let cell = |column: &str, value: &Frame| vec![Cell::new(column, value.to_string())];
             let kind = kind.to_string();
-            // The order of a list is left out: that two instances append in turn is no damage.
-            for item in items.chunks(if matches!(kind.as_str(), "hash" | "zset") { 2 } else { 1 }) {
+            // Hashes and sorted sets come as pairs of a member and its value or score.
+            let frames_per_item = if matches!(kind.as_str(), "hash" | "zset") { 2 } else { 1 };
+            // The order of a list is left out: it is no damage if two instances append in turn.
+            for item in items.chunks(frames_per_item) {
                 let (key, cells) = match (kind.as_str(), item) {
                     (_, [member, value]) => (cell("member", member), cell("value", value)),
                     ("string", _) => (Vec::new(), cell("value", &item[0])),
@@ -195,21 +226,23 @@ impl Keys {
         Ok(state)
     }
 
-    /// Shortens the life of every key, and moves back the times in the keys whose patterns are among `places`.
+    /// Shortens the life of every key, and moves back the times in the keys whose patterns are among
+    /// `places`.
     pub(crate) fn age(&self, by: Duration, places: &BTreeSet<Place>, mask: &Mask) -> Result<()> {
         self.run(&[FUNCTIONS, SHORTEN_LIFETIMES, EACH_KEY].concat(), &[&by.as_millis().to_string()])?;
         let is_timed = |row: &&Row| places.contains(&row.place.generalised());
         for row in self.read()?.rows.added().filter(is_timed) {
             // Binary data has been escaped, and cannot be written back.
-            let Some(value) = row.value("value").filter(|it| !it.contains('\\')) else { continue };
+            let Some(value) = row.value("value").filter(|value| !value.contains('\\')) else { continue };
             let (name, aged) = (&row.place.name, mask.aged(value, by));
             if aged == value {
                 continue;
             }
+            // This undoes the naming of `read_all`: `db3 stock` is the key `stock` in database 3.
             let in_db = name
                 .strip_prefix("db")
-                .and_then(|it| it.split_once(' '))
-                .filter(|it| it.0.parse::<u8>().is_ok());
+                .and_then(|rest| rest.split_once(' '))
+                .filter(|(number, _)| number.parse::<u8>().is_ok());
             let (db, key) = in_db.unwrap_or(("0", name));
             self.run(REWRITE, &[db, key, row.value("member").unwrap_or_default(), &aged])?;
         }

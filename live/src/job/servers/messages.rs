@@ -1,4 +1,9 @@
-//! Records what a job sends with `PUBLISH` and `NOTIFY`. Like a call, a message cannot be taken back.
+//! Finds the messages that a job sends with Redis's `PUBLISH` and PostgreSQL's `NOTIFY`.
+//!
+//! A message leaves no data behind and cannot be taken back, so one that is sent twice is damage that only
+//! this record shows. `Servers::read` adds the publications to the state of a run. PostgreSQL delivers only
+//! to sessions that listen to a channel by name, so [`notified_channels`] finds the names in SQL: `paid` in
+//! `NOTIFY Paid`.
 
 use std::io::{BufRead, BufReader, Write};
 use std::net::TcpStream;
@@ -11,24 +16,32 @@ use crate::wire::connect;
 /// The channel and payload of a message.
 pub(crate) type Message = (String, String);
 
-/// Follows Redis through `MONITOR`. A subscriber would change the number that `PUBLISH` returns.
+/// The longest wait for a line from Redis, after which the connection counts as failed. It only keeps the
+/// audit from hanging.
+const MONITOR_TIMEOUT: Duration = Duration::from_secs(30);
+
+/// The messages that Redis has published, as `MONITOR` shows them. A subscriber would change the number of
+/// receivers that `PUBLISH` returns to the job.
 pub(crate) struct Publications {
     monitor: BufReader<TcpStream>,
     messages: Vec<Message>,
 }
 
 impl Publications {
+    /// Starts to record. Returns `None` if Redis cannot be reached.
     pub(crate) fn start(port: u16) -> Option<Publications> {
         let mut stream = connect(port)?;
-        stream.set_read_timeout(Some(Duration::from_secs(30))).ok()?;
+        stream.set_read_timeout(Some(MONITOR_TIMEOUT)).ok()?;
         stream.write_all(b"MONITOR\r\n").ok()?;
         let mut publications = Publications { monitor: BufReader::new(stream), messages: Vec::new() };
+        // Once this returns, Redis has processed `MONITOR`.
         publications.read()?;
         Some(publications)
     }
 
     /// Returns all messages so far, or `None` if the connection has failed.
     pub(crate) fn read(&mut self) -> Option<Vec<Message>> {
+        // The response to this comes after the lines of all earlier commands.
         self.monitor.get_mut().write_all(b"PING\r\n").ok()?;
         loop {
             match (&mut self.monitor).lines().next()?.ok()?.as_str() {
@@ -39,10 +52,12 @@ impl Publications {
     }
 }
 
-/// Reads a line such as `+1.5 [0 lua] "publish" "orders" "7"`.
+/// Parses a line of `MONITOR` such as `+1.5 [0 lua] "publish" "orders" "7"`. Returns `None` for any other
+/// command.
 fn publication(line: &str) -> Option<Message> {
     let (_, words) = line.strip_suffix('"')?.split_once("] \"")?;
-    let [command, channel, payload] = Vec::from_iter(words.splitn(3, "\" \""))[..] else { return None };
+    let words: Vec<&str> = words.splitn(3, "\" \"").collect();
+    let [command, channel, payload] = words[..] else { return None };
     let is_publish = ["publish", "spublish"].iter().any(|name| command.eq_ignore_ascii_case(name));
     is_publish.then(|| (channel.to_owned(), payload.replace("\\\"", "\"")))
 }
@@ -51,6 +66,8 @@ fn publication(line: &str) -> Option<Message> {
 pub(crate) fn notified_channels(sql: &str) -> Vec<Option<String>> {
     let notifications =
         pattern!(r#"(?i)\bnotify\s+(?:"([^"]+)"|(\w+))|\bpg_notify\s*\(\s*(?:'([^']+)'(?:::\w+)?\s*,)?"#);
+    // The groups are `NOTIFY "quoted"`, `NOTIFY bare` and `pg_notify('literal', …)`. PostgreSQL folds only a
+    // bare name to lower case.
     let channel = |found: regex::Captures<'_>| {
         let quoted = found.get(1).or(found.get(3)).map(|name| name.as_str().to_owned());
         quoted.or_else(|| Some(found.get(2)?.as_str().to_lowercase()))
@@ -71,7 +88,7 @@ mod tests {
             r#"NOTIFY Paid; notify "B"; SELECT pg_notify('C', 'x'), pg_notify('d' || id, '')"#,
         );
         assert_eq!(
-            Vec::from_iter(channels.iter().map(Option::as_deref)),
+            channels.iter().map(Option::as_deref).collect::<Vec<_>>(),
             [Some("paid"), Some("B"), Some("C"), None]
         );
     }

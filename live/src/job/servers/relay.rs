@@ -1,6 +1,12 @@
-//! Applies a patch to a job's requests before they reach the proxies.
+//! Applies a fix's [`Patch`] to a job's requests before they reach the proxies.
 //!
-//! The gate therefore sees what a job with changed code would send, and the same search and judge audit it.
+//! ```text
+//! job --SELECT …--> relay --BEGIN, SELECT … FOR UPDATE--> proxy and gate --> server
+//! ```
+//!
+//! The gate therefore sees what a job with changed code would send, and the same search and comparison can
+//! audit it. The testbed starts one relay for each client, and gives the job their ports. `session` relays
+//! one connection.
 
 mod session;
 
@@ -11,15 +17,23 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use self::session::relay_session;
-use super::Servers;
 use super::endpoint::Listening;
+use super::{DATABASE_NODE, REDIS_NODE, Servers};
 use crate::job::record::exchange::Server;
 use crate::job::record::patch::Patch;
 use crate::process::lock;
 
-/// One instance's use of a client. A connection keeps a reference for as long as it owes a commit or a release.
+/// The longest wait for the server to close the session that holds a lock. A session that is still waiting
+/// for the lock may not notice that its client has left.
+const CLOSE_TIMEOUT: Duration = Duration::from_secs(1);
+
+/// The time for which one instance uses a client's relay.
+///
+/// A connection keeps a reference for as long as it owes the server a commit or a release, so the number of
+/// references shows when all of those have been sent.
 #[derive(Default)]
 pub(crate) struct Turn {
+    /// Whether the instance has ended, which makes the owed requests due.
     is_over: AtomicBool,
     /// The connection that holds the lock of [`Patch::SessionLock`].
     lock_session: Mutex<Option<TcpStream>>,
@@ -29,39 +43,42 @@ impl Drop for Turn {
     /// Waits for the server to end the session, so that the next instance finds the lock free.
     fn drop(&mut self) {
         if let Some(mut stream) = lock(&self.lock_session).take() {
-            let closed = stream
-                .shutdown(Shutdown::Write)
-                .and_then(|()| stream.set_read_timeout(Some(Duration::from_secs(1))));
+            let closed =
+                stream.shutdown(Shutdown::Write).and_then(|()| stream.set_read_timeout(Some(CLOSE_TIMEOUT)));
             let _ = closed.and_then(|()| stream.read_to_end(&mut Vec::new()));
         }
     }
 }
 
-/// What the connections of one client share.
+/// The state that the connections of one client share.
 pub(crate) struct Lane {
     patch: Patch,
     server: Server,
     /// The port of that client's proxy.
     port: u16,
+    /// The database in which a session lock is taken.
     database: String,
+    /// The current turn, or `None` between instances.
     turn: Mutex<Option<Arc<Turn>>>,
     /// The server's error for a statement of the patch.
     error: Mutex<Option<String>>,
 }
 
+/// One relay for each client, in front of the server whose requests the patch changes.
 pub(crate) struct Relays {
     /// The ports that replace [`Servers::ports`].
     pub(crate) ports: Vec<Vec<u16>>,
     lanes: Vec<Arc<Lane>>,
+    /// The open ports, which close when this is dropped.
     listeners: Vec<Listening<Option<Arc<Lane>>>>,
 }
 
 impl Relays {
-    /// Returns `None` for a patch that changes no request.
+    /// Starts the relays. Returns `None` for a patch that changes no request.
     pub(crate) fn start(patch: &Patch, servers: &Servers) -> io::Result<Option<Relays>> {
         let (server, node) = match patch {
-            Patch::LateRelease { .. } => (Server::Redis, 0),
-            Patch::Transaction { .. } | Patch::SessionLock { .. } => (servers.database, 1),
+            Patch::LateRelease { .. } => (Server::Redis, REDIS_NODE),
+            Patch::Transaction { .. } | Patch::SessionLock { .. } => (servers.database, DATABASE_NODE),
             Patch::Constraint { .. } | Patch::IdempotencyKey => return Ok(None),
         };
         let mut relays = Relays { ports: servers.ports.clone(), lanes: Vec::new(), listeners: Vec::new() };
@@ -70,8 +87,9 @@ impl Relays {
                 let lane = lock(lane).clone();
                 lane.and_then(|lane| relay_session(stream, &lane));
             })?;
-            let (port, database) =
-                (std::mem::replace(&mut ports[node], listener.port), servers.database_name().to_owned());
+            // The job gets the relay's port, and the relay forwards to the proxy's.
+            let port = std::mem::replace(&mut ports[node], listener.port);
+            let database = servers.database_name().to_owned();
             let lane = Arc::new(Lane {
                 patch: patch.clone(),
                 server,
@@ -87,11 +105,13 @@ impl Relays {
         Ok(Some(relays))
     }
 
+    /// Records that an instance starts on a client.
     pub(crate) fn begin_turn(&self, client: usize) {
         *lock(&self.lanes[client].turn) = Some(Arc::default());
     }
 
-    /// Tells a client's connections that its instance has ended. Returns `true` once they have sent all that they owe.
+    /// Notifies a client's connections that its instance has ended. Returns `true` once they have sent all
+    /// that they owe, so the caller polls it.
     pub(crate) fn end_turn(&self, client: usize) -> bool {
         let mut turn = lock(&self.lanes[client].turn);
         turn.iter().for_each(|turn| turn.is_over.store(true, Ordering::Relaxed));
@@ -99,6 +119,8 @@ impl Relays {
         turn.is_none()
     }
 
+    /// Returns a server's error for a statement of the patch, if there was one. The fix has then not been
+    /// applied.
     pub(crate) fn error(&self) -> Option<String> {
         self.lanes.iter().find_map(|lane| lock(&lane.error).clone())
     }

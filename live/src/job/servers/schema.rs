@@ -1,4 +1,8 @@
-//! Reads the SQL files of `--schema`, and the files that they include.
+//! Reads an SQL file of `--schema`, and the files that it includes, into one text.
+//!
+//! `tables` loads that text, and the guard searches it for `\connect`. Includes such as `\ir seed.sql` are
+//! replaced by the file's content, and `dump` adapts each statement to the audit's server. The origin of each
+//! part is kept, so that an error in the joined text is reported as, say, `seed.sql:2: …`.
 
 mod dump;
 
@@ -15,14 +19,26 @@ use self::dump::DumpAdapter;
 use crate::process::{Context, Error, Result};
 use crate::wire::sql::{Dialect, script};
 
+/// The deepest nesting of includes. It is far beyond ordinary use, and stops a file that includes itself.
 const DEPTH_MAX: usize = 16;
 
+/// The start of a part of [`Schema::text`] that comes from one file.
+struct Origin {
+    /// The offset in the text.
+    offset: usize,
+    path: PathBuf,
+    /// The line of the file at that offset, from 1.
+    line: usize,
+}
+
+/// One SQL file with its includes, ready to be loaded.
 pub(crate) struct Schema {
     pub(crate) path: PathBuf,
-    /// The SQL that is sent to the server. Each character stands for one byte, because a dump can hold binary data.
+    /// The SQL that is sent to the server. Each character stands for one byte, because a dump can hold binary
+    /// data.
     pub(crate) text: String,
-    /// The offsets in `text` at which a part of a file begins, each with that file and line.
-    origins: Vec<(usize, PathBuf, usize)>,
+    /// The origins of the parts of `text`, in order.
+    origins: Vec<Origin>,
     dialect: Dialect,
     /// The number of `\if` blocks around the statement that is being read.
     open_conditions: usize,
@@ -33,15 +49,18 @@ pub(crate) fn raw_bytes(text: &str) -> Vec<u8> {
     text.chars().map(|byte| byte as u8).collect()
 }
 
+/// Reads a file, which may be in gzip or UTF-16, and returns one character for each byte of its SQL.
 fn decode(path: &Path) -> Result<String> {
     let name = path.display();
     let mut bytes = fs::read(path).context(format!("read {name}"))?;
-    // The decoder of gzip and UTF-16 limits the length of a line, which plain text need not keep to.
+    // The decoder of gzip and UTF-16 limits the length of a line, and a dump can have very long ones. A file
+    // that begins with two ASCII characters is neither, and so bypasses it.
     if !bytes.iter().take(2).all(|byte| matches!(byte, 1..0x80)) {
         let stored = std::mem::take(&mut bytes);
         let decoded = Source::bytes("", &stored[..]).text().and_then(|mut text| text.read_to_end(&mut bytes));
         decoded.context(format!("read {name}"))?;
     }
+    // These begin `pg_dump`'s custom and tar formats.
     if bytes.starts_with(b"PGDMP") || bytes.starts_with(b"toc.dat\0") {
         return Err(Error::Unsupported(format!(
             "{name}: this is an archive of pg_dump, not SQL\nconvert it with `pg_restore --file schema.sql`"
@@ -50,13 +69,15 @@ fn decode(path: &Path) -> Result<String> {
     Ok(bytes.into_iter().map(char::from).collect())
 }
 
-/// Appends the marker that ends the data of `COPY`, with the same line ends.
+/// Appends the marker `\.` that ends the data of `COPY`. PostgreSQL requires it to have the same line ending
+/// as the rows.
 fn as_copy_data(rows: String) -> String {
     let end = if rows.split('\n').next().is_some_and(|line| line.ends_with('\r')) { "\r\n" } else { "\n" };
     format!("{rows}{}\\.{end}", if rows.is_empty() || rows.ends_with('\n') { "" } else { end })
 }
 
 impl Schema {
+    /// Reads a file and its includes, as SQL for the job's kind of database.
     pub(crate) fn read(path: PathBuf, job: &Job) -> Result<Schema> {
         let dialect = if job.database == Storage::Mysql { Dialect::Mysql } else { Dialect::Postgres };
         let mut schema = Schema {
@@ -77,9 +98,19 @@ impl Schema {
         }
     }
 
+    /// Records that the text from here on comes from a line of a file.
+    fn mark_origin(&mut self, path: PathBuf, line: usize) {
+        self.origins.push(Origin { offset: self.text.len(), path, line });
+    }
+
+    /// Appends the adapted statements of a file. `directory` is the job's, and `depth` counts the includes
+    /// that have led here.
     fn append(&mut self, path: &Path, directory: &Path, depth: usize) -> Result<()> {
-        let (text, mut copied, mut adapter) = (decode(path)?, 0, DumpAdapter::new(self.dialect));
-        self.origins.push((self.text.len(), path.to_owned(), 1));
+        let text = decode(path)?;
+        // The offset in `text` up to which it has been handled.
+        let mut copied = 0;
+        let mut adapter = DumpAdapter::new(self.dialect);
+        self.mark_origin(path.to_owned(), 1);
         for span in script(&text, self.dialect) {
             self.text += &text[copied..span.start];
             copied = span.end;
@@ -98,22 +129,23 @@ impl Schema {
                     return Err(self.error(self.text.len(), &problem));
                 }
                 match pattern!(r"(?i)^(\\copy\s.*?\sfrom)\s+(?:'[^']+'|[^\s;]+)(.*)").captures(statement) {
-                    // `psql` runs in another directory, and maybe as another user.
+                    // `psql` runs in another directory, and maybe as another user, so `\copy … from 'file'`
+                    // becomes `\copy … from stdin` followed by the rows.
                     Some(copy) => {
                         self.text +=
                             &format!("{} stdin{}\n{}", &copy[1], &copy[2], as_copy_data(decode(&included)?))
                     }
                     None => self.append(&included, directory, depth + 1)?,
                 }
-                self.origins.push((self.text.len(), included, 1));
+                // This also lists a file of `\copy` among the inputs.
+                self.mark_origin(included, 1);
+                // The included file's last statement may lack its semicolon.
                 self.text += "\n;\n";
-                self.origins.push((
-                    self.text.len(),
-                    path.to_owned(),
-                    text[..copied].matches('\n').count() + 1,
-                ));
+                let line = text[..copied].matches('\n').count() + 1;
+                self.mark_origin(path.to_owned(), line);
             } else {
                 self.text += &adapted;
+                // The statement keeps its number of lines, so that later errors have the right line.
                 self.text += &"\n".repeat(statement.matches('\n').count() - adapted.matches('\n').count());
             }
         }
@@ -121,7 +153,8 @@ impl Schema {
         Ok(())
     }
 
-    /// Returns the file that a command includes. One that is named by a variable is left to `psql`.
+    /// Returns the file that a command such as `\i`, `\ir`, `source` or `\copy` reads, or `None` if the
+    /// command stays as it is. A file that is named by a variable is left to `psql`.
     fn included(&self, command: &str, parent: &Path, directory: &Path) -> Result<Option<PathBuf>> {
         let include = pattern!(
             r"(?i)^(?:\\(?<relative>ir|include_relative)|\\i|\\include|\\\.|source)[ \t]+'?(?<name>[^:' \t].*?)[' \t\r;]*$"
@@ -132,16 +165,13 @@ impl Schema {
         let Some(found) = include.captures(command).or_else(|| copy.captures(command)) else {
             return Ok(None);
         };
-        let name = String::from_utf8_lossy(&raw_bytes(
-            found.name("quoted").map_or_else(|| &found["name"], |name| name.as_str()),
-        ))
-        .into_owned();
+        let raw_name = found.name("quoted").map_or_else(|| &found["name"], |name| name.as_str());
+        let name = String::from_utf8_lossy(&raw_bytes(raw_name)).into_owned();
+        // `\ir` looks only beside the including file. The other commands try the job's directory first.
         let places = [directory.join(&name), parent.parent().unwrap_or(directory).join(&name)];
-        let path = places
-            .into_iter()
-            .skip(usize::from(found.name("relative").is_some()))
-            .find(|path| path.is_file());
-        // Only `psql` knows whether a conditional block runs.
+        let is_relative = found.name("relative").is_some();
+        let path = places.into_iter().skip(usize::from(is_relative)).find(|path| path.is_file());
+        // Only `psql` knows whether a conditional block runs, so a file may be missing within one.
         if path.is_none() && self.open_conditions == 0 {
             let problem =
                 format!("the included file {name} does not exist\ngive its path relative to this file");
@@ -150,28 +180,30 @@ impl Schema {
         Ok(path)
     }
 
+    /// Returns the file and those that it includes. A path can appear more than once.
     pub(crate) fn files(&self) -> impl Iterator<Item = &PathBuf> {
-        self.origins.iter().map(|(_, path, _)| path)
+        self.origins.iter().map(|origin| &origin.path)
     }
 
-    /// Returns each statement after its offset.
+    /// Returns the offset and the text of each statement.
     pub(crate) fn statements(&self) -> impl Iterator<Item = (usize, &str)> {
         script(&self.text, self.dialect).into_iter().map(|span| (span.start, &self.text[span]))
     }
 
-    /// Returns the offset that lies some lines after another.
+    /// Returns the offset after the next `count` line breaks from `offset`, or the end of the text.
     pub(crate) fn lines_after(&self, offset: usize, count: usize) -> usize {
         offset + self.text[offset..].split_inclusive('\n').take(count).map(str::len).sum::<usize>()
     }
 
+    /// Returns an error that begins with the file and line from which an offset comes.
     fn error(&self, offset: usize, message: &str) -> Error {
-        let (start, path, line) =
-            &self.origins[self.origins.partition_point(|(start, ..)| *start <= offset) - 1];
-        let line = line + self.text[*start..offset].matches('\n').count();
-        Error::Unsupported(format!("{}:{line}: {message}", path.display()))
+        let origin = &self.origins[self.origins.partition_point(|origin| origin.offset <= offset) - 1];
+        let line = origin.line + self.text[origin.offset..offset].matches('\n').count();
+        Error::Unsupported(format!("{}:{line}: {message}", origin.path.display()))
     }
 
-    /// Words a server's refusal of the SQL at an offset.
+    /// Returns the error for a statement that the server has rejected, with advice. A file that seems to be
+    /// written for the other kind of server needs another flag, and not a correction.
     pub(crate) fn refusal(&self, offset: usize, message: &str) -> Error {
         let advice = match self.dialect {
             Dialect::Postgres
@@ -203,7 +235,8 @@ mod tests {
 
     #[test]
     fn an_error_has_the_line_of_its_own_file_in_any_encoding() {
-        let wide = Vec::from_iter("\u{feff}\r\nSELECT 'é', inner".encode_utf16().flat_map(u16::to_le_bytes));
+        let wide: Vec<u8> =
+            "\u{feff}\r\nSELECT 'é', inner".encode_utf16().flat_map(u16::to_le_bytes).collect();
         let outer = b"CREATE DATABASE a\nLOCALE 'x';\n\\ir b.sql\nSELECT '\xff', outer;";
         let schema = read(&[("a.sql", outer), ("b.sql", &wide)]).unwrap();
         for (word, place) in [("inner", "b.sql:2: no"), ("outer", "a.sql:4: no")] {

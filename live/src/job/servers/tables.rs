@@ -1,7 +1,18 @@
-//! Reads, restores and ages the tables of a job's database.
+//! Saves, reads, restores and ages the tables of a job's database, on behalf of `Servers`.
 //!
-//! Temporary tables of the audit's own session hold the prepared rows. The job cannot see them, the server computes
-//! what has changed, and a reset leaves the connections of a service open.
+//! Temporary tables of the audit's own session hold copies of the prepared rows. The job cannot see those,
+//! and the server itself computes what has changed. A reset only rewrites tables, so it leaves the
+//! connections of a service open.
+//!
+//! To find the changes, each row of the copy counts -1 and each current row +1. Equal rows cancel out:
+//!
+//! ```text
+//! copy       (1, 100)   (2, 50)
+//! accounts   (1, 90)    (2, 50)
+//! changes    -1 of (1, 100), and +1 of (1, 90)
+//! ```
+//!
+//! `postgres` and `mysql` implement [`Dialect`], the SQL that differs between the servers.
 
 pub(crate) mod mysql;
 pub(crate) mod postgres;
@@ -21,15 +32,19 @@ use crate::job::record::state::{Cell, Place, Row, State};
 use crate::process::{Error, Result};
 use crate::server::Cluster;
 
-/// The largest number of rows that a run may change.
+/// The largest number of rows that a run may change. Each changed row is kept in memory and compared, in
+/// every run.
 const CHANGED_ROWS_MAX: usize = 20_000;
-/// The most prepared values of one column that are masked as secrets.
+/// The most prepared rows that one search for secrets reads, which bounds its cost on a large dump.
 const SECRETS_MAX: usize = 1_000;
-/// The most columns of a prepared table that is searched for settings.
+/// The most columns of a prepared table that is searched for settings, such as the row
+/// `('smtp_password', …)`. It must cover a name, a value, and a few columns such as an ID, a type and times.
 const SETTINGS_COLUMNS_MAX: usize = 8;
-/// The values that each sequence skips in the run that shows where its IDs are copied to, as after that many rollbacks.
+/// The number of values that each sequence skips in the warm-up run, as after that many rollbacks. Its new
+/// IDs then differ from those of other runs, which shows where the job copies them to.
 const SKIPPED_IDS: u64 = 7;
-/// The time limit for one of the audit's own statements.
+/// The time limit for one of the audit's own statements. It must be long enough to load or copy all prepared
+/// data.
 pub(crate) const QUERY_TIMEOUT: Duration = Duration::from_secs(120);
 
 /// The reason why a statement failed.
@@ -59,7 +74,8 @@ pub(crate) trait Dialect {
     /// Replaces all databases by an empty one.
     fn recreate(&mut self) -> QueryResult<()>;
 
-    /// Runs an SQL file. Returns `false` if it has created a role that the file needs, so that loading must start again.
+    /// Runs an SQL file. Returns `false` if the file failed for lack of a role, which has then been created.
+    /// The caller must empty the server and load all files again.
     fn load(&mut self, cluster: &Cluster, guard: &Guard, schema: &Schema) -> Result<bool>;
 
     /// Returns the name of the database that the job's variables select.
@@ -68,13 +84,13 @@ pub(crate) trait Dialect {
     /// Selects the only database that has tables, if there is one. A dump can create its own.
     fn adopt_database(&mut self) -> QueryResult<()>;
 
-    /// Returns the name of each partition with that of each table to which it belongs.
+    /// Returns a row with the name of a partition and that of a table, for each table to which it belongs.
     fn partitions(&mut self) -> QueryResult<Vec<Vec<String>>> {
         Ok(Vec::new())
     }
 
-    /// Returns one row for each column that can be written: the table's name in SQL and for people, the column's name,
-    /// whether it is part of the primary key, and whether it is a serial ID.
+    /// Returns one row for each column that can be written: the table's name in SQL, its name in a report,
+    /// the column's name, `1` if it is part of the primary key, and `1` if it is a serial ID.
     fn columns(&mut self) -> QueryResult<Vec<Vec<String>>>;
 
     /// Returns a text that changes with any DDL.
@@ -83,7 +99,8 @@ pub(crate) trait Dialect {
     /// Returns the statements that make each sequence continue where it is now, after skipping some values.
     fn sequence_resets(&mut self, skipped: u64) -> QueryResult<Vec<String>>;
 
-    /// Returns the names of the views, routines and other objects through which a query reads tables that it does not name.
+    /// Returns the names of the views, routines and other objects through which a query reads tables that it
+    /// does not name.
     fn indirections(&mut self) -> QueryResult<Vec<Vec<String>>>;
 
     /// Connects to each database that this session cannot read, unless it is among the `known` ones.
@@ -104,17 +121,21 @@ pub(crate) trait Dialect {
     /// Runs a user's SQL as the job would, in a session of its own.
     fn query_as_user(&mut self, sql: &str, is_read_only: bool) -> QueryResult<Vec<Vec<String>>>;
 
-    /// Returns the settings that apply to every new session.
+    /// Returns the stored settings that apply to new sessions, as text in which `timers` can find timeouts.
     fn defaults(&mut self) -> QueryResult<String>;
 
     /// Returns each advisory or named lock with the peer port of its session.
     fn session_locks(&mut self) -> QueryResult<Vec<Vec<String>>>;
 
+    /// Returns the kind of lock for which the session with this peer port waits, or `None` if it is not
+    /// blocked.
     fn wait_of(&mut self, port: u16) -> QueryResult<Option<Wait>>;
 
-    /// Ends the session with this peer port, or all of the job's. Returns `true` if there was none left.
+    /// Ends the session with this peer port, or with `None` all of the job's. A session takes a moment to
+    /// end, so the caller repeats this until it returns `true`, which means that none was left.
     fn end_sessions(&mut self, port: Option<u16>) -> QueryResult<bool>;
 
+    /// Returns a name as a quoted identifier.
     fn quote(&self, column: &str) -> String;
 
     /// Returns an expression for a column as text that compares exactly.
@@ -123,52 +144,89 @@ pub(crate) trait Dialect {
     /// Returns an expression that groups equal texts.
     fn group(&self, text: &str) -> String;
 
+    /// Returns a value as a string literal.
     fn literal(&self, value: &str) -> String;
 
-    /// Returns the words that go between the columns and the rows of an `INSERT`.
+    /// Returns the clause with which an `INSERT` may set an identity column, if the server needs one.
     fn overriding(&self) -> &'static str;
 }
 
+/// The definition of a table, as far as it is needed to copy and compare rows.
 #[derive(Clone, PartialEq, Eq)]
 struct Table {
-    /// The name in SQL.
+    /// The text that names it after `FROM`. In PostgreSQL, that begins with `ONLY`, because partitions and
+    /// child tables are read on their own.
     source: String,
-    /// Each column, whether it is part of the primary key, and whether it is a serial ID.
-    columns: Vec<(String, bool, bool)>,
+    columns: Vec<Column>,
 }
 
+#[derive(Clone, PartialEq, Eq)]
+struct Column {
+    name: String,
+    /// Whether it is part of the primary key.
+    is_key: bool,
+    /// Whether the server numbers it, from a sequence or with `AUTO_INCREMENT`.
+    is_serial: bool,
+}
+
+/// A table of the prepared data.
+struct SavedTable {
+    table: Table,
+    /// The name of the temporary table that holds its rows.
+    copy: String,
+}
+
+/// A table or a copy whose rows go into a difference.
+struct Operand {
+    /// -1 for the prepared rows, and 1 for the current ones.
+    sign: i8,
+    source: String,
+}
+
+/// The statements that set each sequence for the start of a run.
+#[derive(Default)]
+struct SequenceResets {
+    /// These continue after the prepared data.
+    plain: Vec<String>,
+    /// These also skip [`SKIPPED_IDS`] values.
+    skipping: Vec<String>,
+}
+
+/// The tables of one database, and their prepared rows.
 pub(crate) struct Tables {
     pub(crate) dialect: Box<dyn Dialect>,
     pub(crate) server: Server,
-    /// The prepared tables by name, each with the name of its copy.
-    saved: BTreeMap<String, (Table, String)>,
+    /// The prepared tables, by their names in a report.
+    saved: BTreeMap<String, SavedTable>,
+    /// The number of copies so far, which gives each a new name.
     copies: usize,
+    /// The fingerprint of the schema to which the copies belong. It is empty until the first save.
     schema_fingerprint: String,
-    /// The statements that reset the sequences, and those that also skip some IDs.
-    sequence_resets: [Vec<String>; 2],
+    sequence_resets: SequenceResets,
     /// The start of the names of its tables in a report. It is empty for the job's own database.
     prefix: String,
-    /// The other databases of the same server, by name.
+    /// The other databases of the same server, by name. Only PostgreSQL needs a session for each.
     others: BTreeMap<String, Tables>,
+    /// The notifications of the current run. They are kept, because the state can be read several times.
     notifications: Vec<Message>,
 }
 
 impl Tables {
     pub(crate) fn new(dialect: Box<dyn Dialect>, server: Server) -> Tables {
-        let (saved, schema_fingerprint, sequence_resets, prefix, others, notifications) = Default::default();
         Tables {
             dialect,
             server,
-            saved,
+            saved: BTreeMap::new(),
             copies: 0,
-            schema_fingerprint,
-            sequence_resets,
-            prefix,
-            others,
-            notifications,
+            schema_fingerprint: String::new(),
+            sequence_resets: SequenceResets::default(),
+            prefix: String::new(),
+            others: BTreeMap::new(),
+            notifications: Vec::new(),
         }
     }
 
+    /// Replaces all databases by an empty one.
     pub(crate) fn recreate(&mut self) -> QueryResult<()> {
         self.others.clear();
         self.dialect.recreate()
@@ -176,27 +234,31 @@ impl Tables {
 
     /// Returns the other databases, including any that is new.
     fn others(&mut self) -> QueryResult<impl Iterator<Item = &mut Tables>> {
-        for (name, dialect) in self.dialect.other_databases(&Vec::from_iter(self.others.keys()))? {
+        let known: Vec<&String> = self.others.keys().collect();
+        for (name, dialect) in self.dialect.other_databases(&known)? {
             let tables = Tables { prefix: format!("{name}."), ..Tables::new(dialect, self.server) };
             self.others.insert(name, tables);
         }
         Ok(self.others.values_mut())
     }
 
+    /// Calls [`Dialect::listen`] in every database.
     pub(crate) fn listen(&mut self, sql: Option<&str>) -> QueryResult<()> {
         self.others()?.try_for_each(|other| other.listen(sql))?;
         self.dialect.listen(sql)
     }
 
+    /// Returns the [`Dialect::indirections`] of every database, in lower case.
     pub(crate) fn indirections(&mut self) -> QueryResult<BTreeSet<String>> {
-        let mut names =
-            BTreeSet::from_iter(self.dialect.indirections()?.concat().iter().map(|name| name.to_lowercase()));
+        let mut names: BTreeSet<String> =
+            self.dialect.indirections()?.concat().iter().map(|name| name.to_lowercase()).collect();
         for other in self.others()? {
             names.extend(other.indirections()?);
         }
         Ok(names)
     }
 
+    /// Returns the current tables of this database, by their names in a report.
     fn catalogue(&mut self) -> QueryResult<BTreeMap<String, Table>> {
         let mut tables = BTreeMap::new();
         for row in self.dialect.columns()? {
@@ -205,11 +267,12 @@ impl Tables {
             };
             let table =
                 tables.entry(self.prefix.clone() + &name).or_insert(Table { source, columns: Vec::new() });
-            table.columns.push((column, is_key == "1", is_serial == "1"));
+            table.columns.push(Column { name: column, is_key: is_key == "1", is_serial: is_serial == "1" });
         }
         Ok(tables)
     }
 
+    /// Returns the number of prepared tables in this database.
     pub(crate) fn count(&self) -> usize {
         self.saved.len()
     }
@@ -220,61 +283,71 @@ impl Tables {
         for (name, table) in self.catalogue()? {
             self.copies += 1;
             let copy = format!("fencepost_copy_{}", self.copies);
-            let columns = self.list(&table);
+            let columns = self.column_list(&table);
             self.dialect
                 .query(&format!("CREATE TEMPORARY TABLE {copy} AS SELECT {columns} FROM {}", table.source))?;
-            self.saved.insert(name, (table, copy));
+            self.saved.insert(name, SavedTable { table, copy });
         }
-        self.sequence_resets = [self.dialect.sequence_resets(0)?, self.dialect.sequence_resets(SKIPPED_IDS)?];
+        self.sequence_resets = SequenceResets {
+            plain: self.dialect.sequence_resets(0)?,
+            skipping: self.dialect.sequence_resets(SKIPPED_IDS)?,
+        };
         self.accept_definitions()?;
         self.dialect.listen(None)?;
         self.notifications.clear();
         self.others()?.try_for_each(Tables::save)
     }
 
-    /// Keeps the DDL so far from making [`Tables::restore`] fail.
+    /// Takes the current schema as the prepared one, so that [`Tables::restore`] accepts a fix's constraint.
     pub(crate) fn accept_definitions(&mut self) -> QueryResult<()> {
         self.schema_fingerprint = self.dialect.schema_fingerprint()?;
         Ok(())
     }
 
+    /// Learns the secrets in the current rows, so that a report can mask them wherever the job sends them.
     pub(crate) fn learn_secrets(&mut self, secrets: &mut Secrets) -> QueryResult<()> {
         for Table { source, columns } in self.catalogue()?.values() {
+            let names = || columns.iter().map(|column| &column.name);
+            // In a table of settings, one cell names the secret and a later one holds it. Reading only the
+            // start of each cell bounds the cost of large documents.
             if columns.len() <= SETTINGS_COLUMNS_MAX {
-                let texts = Vec::from_iter(
-                    columns.iter().map(|(column, ..)| format!("LEFT({}, 4096)", self.dialect.text(column))),
-                );
+                let texts: Vec<String> =
+                    names().map(|column| format!("LEFT({}, 4096)", self.dialect.text(column))).collect();
                 let rows = self
                     .dialect
                     .query(&format!("SELECT {} FROM {source} LIMIT {SECRETS_MAX}", texts.join(", ")))?;
                 rows.iter().for_each(|row| secrets.learn_row(row));
             }
-            for (column, ..) in columns.iter().filter(|(column, ..)| Secrets::is_secret_field(column)) {
+            // In any table, a column's own name can show that it holds secrets.
+            for column in names().filter(|column| Secrets::is_secret_field(column)) {
                 let (text, name) = (self.dialect.text(column), self.dialect.quote(column));
                 let query =
                     format!("SELECT {text} FROM {source} WHERE {name} IS NOT NULL LIMIT {SECRETS_MAX}");
-                self.dialect
-                    .query(&query)?
-                    .concat()
-                    .iter()
-                    .for_each(|value| secrets.learn_field(column, value));
+                for value in self.dialect.query(&query)?.concat() {
+                    secrets.learn_field(column, &value);
+                }
             }
         }
         self.others()?.try_for_each(|other| other.learn_secrets(secrets))?;
-        // The setup may drop or copy those databases, which an open session would prevent.
+        // Disconnect from the databases that have not been saved. The setup may drop or copy them, which an
+        // open session would prevent.
         self.others.retain(|_, other| !other.schema_fingerprint.is_empty());
         Ok(())
     }
 
+    /// Resets every sequence, so that each run draws the same IDs. With `skips_ids`, it skips
+    /// [`SKIPPED_IDS`].
     pub(crate) fn reset_sequences(&mut self, skips_ids: bool) -> QueryResult<()> {
         self.others.values_mut().try_for_each(|other| other.reset_sequences(skips_ids))?;
-        self.sequence_resets[usize::from(skips_ids)]
-            .iter()
-            .try_for_each(|reset| self.dialect.query(reset).map(drop))
+        let resets = if skips_ids { &self.sequence_resets.skipping } else { &self.sequence_resets.plain };
+        resets.iter().try_for_each(|reset| self.dialect.query(reset).map(drop))
     }
 
-    fn list(&self, table: &Table) -> String {
-        Vec::from_iter(table.columns.iter().map(|it| self.dialect.quote(&it.0))).join(", ")
+    /// Returns the quoted names of a table's columns, separated by commas.
+    fn column_list(&self, table: &Table) -> String {
+        let names: Vec<String> =
+            table.columns.iter().map(|column| self.dialect.quote(&column.name)).collect();
+        names.join(", ")
     }
 
     /// Puts the prepared rows back. Returns `false` if that is not enough, as after DDL.
@@ -289,16 +362,19 @@ impl Tables {
         }
         self.dialect.take_notifications();
         self.notifications.clear();
-        let changed = BTreeSet::from_iter(self.read_own()?.rows.counts.into_keys().map(|row| row.place.name));
-        for (table, copy) in changed.iter().filter_map(|name| self.saved.get(name)) {
-            let (target, columns) = (table.source.trim_start_matches("ONLY "), self.list(table));
+        let changed: BTreeSet<String> =
+            self.read_own()?.rows.counts.into_keys().map(|row| row.place.name).collect();
+        for SavedTable { table, copy } in changed.iter().filter_map(|name| self.saved.get(name)) {
+            // `INSERT` does not accept `ONLY`.
+            let target = table.source.trim_start_matches("ONLY ");
+            let columns = self.column_list(table);
             let insert = format!(
                 "INSERT INTO {target} ({columns}) {} SELECT * FROM {copy}",
                 self.dialect.overriding()
             );
             self.dialect.query(&format!("DELETE FROM {}; {insert}", table.source))?;
         }
-        // MySQL cannot switch triggers off.
+        // MySQL cannot switch triggers off, so these statements may have changed other rows.
         Ok(self.server == Server::Postgres || self.read_own()?.rows.counts.is_empty())
     }
 
@@ -314,45 +390,63 @@ impl Tables {
         self.others()?.try_for_each(|other| other.read(state))
     }
 
+    /// Returns the changed rows of this database alone.
     fn read_own(&mut self) -> QueryResult<State> {
         let mut current = self.catalogue()?;
-        // Each part is a table, with the sources whose rows count for and against it.
-        let mut parts = Vec::new();
-        for (name, (table, copy)) in &self.saved {
-            let mut sources = vec![(-1, copy.clone())];
+        let mut differences = Vec::new();
+        for (name, SavedTable { table, copy }) in &self.saved {
+            let mut operands = vec![Operand { sign: -1, source: copy.clone() }];
+            // A table whose columns have changed cannot be compared with its copy. It counts as dropped here,
+            // and as new below.
             if current.get(name) == Some(table) {
-                sources.extend(current.remove(name).map(|it| (1, it.source)));
+                operands.extend(
+                    current.remove(name).map(|unaltered| Operand { sign: 1, source: unaltered.source }),
+                );
             }
-            parts.push((name.clone(), table.clone(), sources));
+            differences.push((name.clone(), table.clone(), operands));
         }
-        parts.extend(current.into_iter().map(|(name, table)| (name, table.clone(), vec![(1, table.source)])));
+        // Every row of a new table is a change.
+        for (name, table) in current {
+            let operands = vec![Operand { sign: 1, source: table.source.clone() }];
+            differences.push((name, table, operands));
+        }
         let mut state = State::default();
-        for (name, table, sources) in parts {
-            self.read_table(&Place { server: self.server, name }, &table, &sources, &mut state)?;
+        for (name, table, operands) in differences {
+            self.read_table(&Place { server: self.server, name }, &table, &operands, &mut state)?;
         }
         Ok(state)
     }
 
+    /// Adds the rows of one table that do not cancel out between the `operands` to a state, each with its
+    /// count.
     fn read_table(
         &mut self,
         place: &Place,
         table: &Table,
-        sources: &[(i8, String)],
+        operands: &[Operand],
         State { rows, serial_columns, .. }: &mut State,
     ) -> QueryResult<()> {
-        let aliases = Vec::from_iter((0..table.columns.len()).map(|index| format!("c{index}")));
-        let value = |(it, alias): (&(String, _, _), _)| {
-            format!("COALESCE({}, 'NULL') AS {alias}", self.dialect.text(&it.0))
+        let aliases: Vec<String> = (0..table.columns.len()).map(|index| format!("c{index}")).collect();
+        // Values are compared as text, because some types have no equality, and a collation may ignore case.
+        let value = |(column, alias): (&Column, &String)| {
+            format!("COALESCE({}, 'NULL') AS {alias}", self.dialect.text(&column.name))
         };
-        let values = Vec::from_iter(table.columns.iter().zip(&aliases).map(value)).join(", ");
-        let list =
-            |item: &dyn Fn(&str) -> String| Vec::from_iter(aliases.iter().map(|it| item(it))).join(", ");
-        let (texts, groups) = (list(&|it| format!("MIN({it})")), list(&|it| self.dialect.group(it)));
-        let selects =
-            sources.iter().map(|(sign, source)| format!("SELECT {sign} AS n, {values} FROM {source}"));
+        let values = table.columns.iter().zip(&aliases).map(value).collect::<Vec<_>>().join(", ");
+        let for_each_alias = |expression: &dyn Fn(&str) -> String| {
+            aliases.iter().map(|alias| expression(alias)).collect::<Vec<_>>().join(", ")
+        };
+        // The texts in a group are equal. `MIN` only picks one, since MySQL groups by their hashes.
+        let texts = for_each_alias(&|alias| format!("MIN({alias})"));
+        let groups = for_each_alias(&|alias| self.dialect.group(alias));
+        let selects: Vec<String> = operands
+            .iter()
+            .map(|Operand { sign, source }| format!("SELECT {sign} AS n, {values} FROM {source}"))
+            .collect();
+        // Each result has the count, and then the columns. One row more than the limit shows that it is
+        // exceeded.
         let changed = self.dialect.query(&format!(
             "SELECT SUM(n), {texts} FROM ({}) AS t GROUP BY {groups} HAVING SUM(n) <> 0 LIMIT {}",
-            Vec::from_iter(selects).join(" UNION ALL "),
+            selects.join(" UNION ALL "),
             CHANGED_ROWS_MAX + 1
         ))?;
         if rows.counts.len() + changed.len() > CHANGED_ROWS_MAX {
@@ -360,10 +454,11 @@ impl Tables {
                 "a run changes more than {CHANGED_ROWS_MAX} rows\nprepare less work for it"
             )));
         }
-        let has_key = table.columns.iter().any(|it| it.1);
+        // Without a primary key, all columns together identify a row.
+        let has_key = table.columns.iter().any(|column| column.is_key);
         for values in &changed {
             let mut row = Row { place: place.clone(), key: Vec::new(), cells: Vec::new() };
-            for (index, (column, is_key, is_serial)) in (1..).zip(&table.columns) {
+            for (index, Column { name: column, is_key, is_serial }) in (1..).zip(&table.columns) {
                 serial_columns.extend(is_serial.then(|| row.name_of(column)));
                 let cell = Cell::new(column, &values[index]);
                 if *is_key || !has_key { row.key.push(cell) } else { row.cells.push(cell) }
@@ -375,28 +470,28 @@ impl Tables {
 
     /// Moves back the times that the job has written to the tables among `places`.
     pub(crate) fn age(&mut self, by: Duration, places: &BTreeSet<Place>, mask: &Mask) -> QueryResult<()> {
-        if places.iter().all(|it| it.server != self.server) {
+        if places.iter().all(|place| place.server != self.server) {
             return Ok(());
         }
         let (rows, catalogue) = (self.read_own()?.rows, self.catalogue()?);
         for row in rows.added().filter(|row| places.contains(&row.place)) {
             let dialect = &self.dialect;
-            let before = rows.removed().find(|it| (&it.place, &it.key) == (&row.place, &row.key));
+            let before = rows.removed().find(|old| (&old.place, &old.key) == (&row.place, &row.key));
             let written = row
                 .all_cells()
                 .filter(|cell| before.is_none_or(|old| old.value(&cell.column) != Some(&cell.value)));
-            let times = Vec::from_iter(
-                written
-                    .map(|cell| (cell, mask.aged(&cell.value, by)))
-                    .filter(|(cell, aged)| cell.value != *aged),
-            );
+            // A cell holds a time if ageing changes it.
+            let times: Vec<(&Cell, String)> = written
+                .map(|cell| (cell, mask.aged(&cell.value, by)))
+                .filter(|(cell, aged)| cell.value != *aged)
+                .collect();
             let Some(table) = catalogue.get(&row.place.name).filter(|_| !times.is_empty()) else { continue };
-            let (assignments, conditions): (Vec<_>, Vec<_>) = (times.iter())
-                .map(|(Cell { column, value: old }, new)| {
-                    let assignment = format!("{} = {}", dialect.quote(column), dialect.literal(new));
-                    (assignment, format!("{} = {}", dialect.text(column), dialect.literal(old)))
-                })
-                .unzip();
+            // The row is found by its old times, which also works in a table without a key.
+            let (mut assignments, mut conditions) = (Vec::new(), Vec::new());
+            for (Cell { column, value: old }, new) in &times {
+                assignments.push(format!("{} = {}", dialect.quote(column), dialect.literal(new)));
+                conditions.push(format!("{} = {}", dialect.text(column), dialect.literal(old)));
+            }
             let update = format!(
                 "UPDATE {} SET {} WHERE {}",
                 table.source,

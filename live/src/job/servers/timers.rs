@@ -1,4 +1,11 @@
-//! Finds the server-side timers that end a stalled session. Skipping time does not fire them, so they need a real wait.
+//! Finds the timeouts with which the database ends a stalled session of the job.
+//!
+//! After `SET idle_in_transaction_session_timeout = '3s'`, PostgreSQL ends a paused instance's session within
+//! three seconds, which can protect the job once its lease has expired. The audit only simulates the passing
+//! of time, and that fires no timer. The search therefore asks [`Timers::within`] how long it must really
+//! wait before it confirms a failure.
+//!
+//! The settings come from everything that the job sends to the database, and from the stored defaults.
 
 use std::collections::BTreeSet;
 use std::sync::{Arc, LazyLock, Mutex};
@@ -9,7 +16,8 @@ use regex::Regex;
 use crate::process::lock;
 use crate::wire::{Decoder, Request, Response};
 
-/// A setting in a statement, a call of `set_config`, a start-up message or the catalogue, with a literal or a parameter.
+/// A timeout that is set in a statement, a call of `set_config`, a start-up message or the catalogue. The
+/// groups are its name, its number and its unit. The number is missing if the value is a bound parameter.
 static SETTING: LazyLock<Regex> = LazyLock::new(|| {
     let names = "idle_in_transaction_session|idle_session|transaction|wait";
     let pattern =
@@ -17,52 +25,71 @@ static SETTING: LazyLock<Regex> = LazyLock::new(|| {
     Regex::new(&pattern).expect("the pattern is valid")
 });
 
-/// The timers that the job has set, each with its length if that is known, and whether it runs only in a transaction.
+/// One timeout that ends a session.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+struct Timer {
+    /// The length, or `None` if it is unknown.
+    length: Option<Duration>,
+    /// Whether it runs only while a transaction is open.
+    needs_transaction: bool,
+}
+
+/// The timers that the job has set, on any of its connections.
 #[derive(Default)]
-pub(crate) struct Timers(Mutex<BTreeSet<(Option<Duration>, bool)>>);
+pub(crate) struct Timers(Mutex<BTreeSet<Timer>>);
 
 impl Timers {
-    /// Notes the timers that a text sets.
+    /// Records the timers that a text sets.
     pub(crate) fn scan(&self, text: &str) {
         for setting in SETTING.captures_iter(text) {
+            // MySQL's `wait_timeout` is in seconds, and PostgreSQL's settings are in milliseconds.
             let default_unit = if setting[1].eq_ignore_ascii_case("wait") { "s" } else { "ms" };
-            let unit_ms: u64 = match setting.get(3).map_or(default_unit, |it| it.as_str()) {
+            let unit_ms: u64 = match setting.get(3).map_or(default_unit, |unit| unit.as_str()) {
                 "ms" => 1,
                 "s" => 1_000,
                 "min" => 60_000,
                 "h" => 3_600_000,
                 _ => 86_400_000,
             };
-            let number = setting.get(2).and_then(|it| it.as_str().parse::<u64>().ok());
-            let length = number.map(|it| Duration::from_millis(it.saturating_mul(unit_ms)));
+            let number = setting.get(2).and_then(|digits| digits.as_str().parse::<u64>().ok());
+            let length = number.map(|number| Duration::from_millis(number.saturating_mul(unit_ms)));
             let needs_transaction = setting[1].to_lowercase().contains("transaction");
-            lock(&self.0).extend((length != Some(Duration::ZERO)).then_some((length, needs_transaction)));
+            // Zero turns a timeout off.
+            if length != Some(Duration::ZERO) {
+                lock(&self.0).insert(Timer { length, needs_transaction });
+            }
         }
     }
 
-    /// Returns the time by which every timer has fired that fires before a lease ends, or `None` if there is none.
+    /// Returns the length of the longest timer that fires before a lease ends, or `None` if there is none.
+    ///
+    /// A longer timer cannot protect the job. One of unknown length might, so it counts as the whole lease.
     pub(crate) fn within(&self, lease: Duration, has_transaction: bool) -> Option<Duration> {
         let timers = lock(&self.0);
-        let running = timers.iter().filter(|it| has_transaction || !it.1);
-        running.map(|it| it.0.unwrap_or(lease)).filter(|it| *it <= lease).max()
+        let running = timers.iter().filter(|timer| has_transaction || !timer.needs_transaction);
+        running.map(|timer| timer.length.unwrap_or(lease)).filter(|length| *length <= lease).max()
     }
 
     /// Returns a decoder that also scans what a client sends.
     pub(crate) fn watch(self: &Arc<Self>, decoder: Box<dyn Decoder>) -> Box<dyn Decoder> {
-        Box::new(Watched(Arc::clone(self), decoder))
+        Box::new(TimerWatcher { timers: Arc::clone(self), decoder })
     }
 }
 
-struct Watched(Arc<Timers>, Box<dyn Decoder>);
+/// A decoder that scans the client's raw bytes, and so also sees the settings in a start-up message.
+struct TimerWatcher {
+    timers: Arc<Timers>,
+    decoder: Box<dyn Decoder>,
+}
 
-impl Decoder for Watched {
+impl Decoder for TimerWatcher {
     fn requests(&mut self, chunk: &[u8]) -> Vec<Request> {
-        self.0.scan(&String::from_utf8_lossy(chunk));
-        self.1.requests(chunk)
+        self.timers.scan(&String::from_utf8_lossy(chunk));
+        self.decoder.requests(chunk)
     }
 
     fn responses(&mut self, chunk: &[u8]) -> Vec<Response> {
-        self.1.responses(chunk)
+        self.decoder.responses(chunk)
     }
 }
 

@@ -1,13 +1,20 @@
-//! The variables that lead a job to the audit's servers. `docs/jobs.md` lists them.
+//! Sets the environment variables that lead a job to the audit's servers. `docs/jobs.md` lists them.
+//!
+//! The job is unmodified, so each name that common drivers and frameworks read is replaced: it gets both
+//! `DATABASE_URL=postgresql://…@127.0.0.1:41873/fencepost` and `PGPORT=41873`, for example. The testbed calls
+//! [`set_variables`] for each command. The guard calls [`is_replaced`] to learn which inherited values the
+//! job never sees.
 
 use std::process::Command;
 
 use fencepost_scenarios::internal::job::Job;
 use fencepost_scenarios::storage::Storage;
 
+use super::{DATABASE_NODE, REDIS_NODE};
 use crate::process::Result;
 use crate::server::secret;
 
+/// The address of every server and proxy of the audit.
 pub(crate) const HOST: &str = "127.0.0.1";
 
 /// A part of a server's address.
@@ -25,6 +32,7 @@ enum Part {
     SslMode,
 }
 
+/// Each part, with the names of the variables that are set to it.
 const REPLACED: [(Part, &str); 10] = [
     (Part::RedisUrl, "REDIS_URL SPRING_DATA_REDIS_URL"),
     (Part::RedisPort, "REDIS_PORT"),
@@ -38,12 +46,13 @@ const REPLACED: [(Part, &str); 10] = [
     (Part::SslMode, "PGSSLMODE DB_SSLMODE"),
 ];
 
-/// The variables that Prisma's migrations and Rails' databases prefer to `DATABASE_URL`. They are set even if they are
-/// not inherited, because a `.env` file would otherwise supply them.
+/// The variables that Prisma's migrations and Rails' databases prefer to `DATABASE_URL`. They are set even if
+/// they are not inherited, because a `.env` file would otherwise supply them.
 pub(crate) const OUTRANKING: [&str; 5] =
     ["DIRECT_URL", "PRIMARY_DATABASE_URL", "QUEUE_DATABASE_URL", "CACHE_DATABASE_URL", "CABLE_DATABASE_URL"];
 
-/// The variables with which a driver would leave the audit's servers, whatever their URLs say.
+/// The variables that are removed. With these, a driver would go to another server whatever its URL says, or
+/// use options and credentials that are meant for another server.
 const REMOVED: [&str; 9] = [
     "PGHOSTADDR",
     "PGSERVICE",
@@ -56,16 +65,17 @@ const REMOVED: [&str; 9] = [
     "SPRING_DATA_REDIS_PASSWORD",
 ];
 
-/// Returns `true` if the job does not inherit the address of a server in this variable. `outranking` is the list
-/// that [`set_variables`] gets.
+/// Returns `true` if the job does not inherit the address of a server in this variable. `outranking` is the
+/// list that [`set_variables`] gets.
 pub(crate) fn is_replaced(name: &str, outranking: &[&'static str]) -> bool {
     let replaced = REPLACED.iter().flat_map(|(_, names)| names.split(' '));
-    replaced.chain(outranking.iter().copied()).chain(REMOVED).any(|own| own == name)
+    replaced.chain(outranking.iter().copied()).chain(REMOVED).any(|variable| variable == name)
 }
 
-/// Points a command at the `ports` of Redis, the database and each endpoint.
+/// Points a command at the `ports` of Redis, the database and each endpoint, in that order.
 ///
-/// The URL has `sslmode` only on request. Some drivers reject that parameter, and some jobs append to the URL.
+/// The URL has `sslmode=disable` only if `refuses_tls_in_url` is set, because some drivers reject that
+/// parameter, and some jobs append to the URL. `outranking` is the part of [`OUTRANKING`] that is set too.
 pub(crate) fn set_variables(
     command: &mut Command,
     job: &Job,
@@ -74,11 +84,12 @@ pub(crate) fn set_variables(
     refuses_tls_in_url: bool,
     outranking: &[&str],
 ) -> Result<()> {
+    // The secret keeps other local users out. It is the user's name in MySQL, and the password in PostgreSQL.
     let (scheme, user, password) = match job.database {
         Storage::Mysql => ("mysql", secret()?, ""),
         _ => ("postgresql", "postgres", secret()?),
     };
-    let (redis_port, port) = (ports[0], ports[1]);
+    let (redis_port, port) = (ports[REDIS_NODE], ports[DATABASE_NODE]);
     let login = if password.is_empty() { user.to_owned() } else { format!("{user}:{password}") };
     let query = if refuses_tls_in_url { "?sslmode=disable" } else { "" };
     let value = |part| match part {
@@ -100,12 +111,14 @@ pub(crate) fn set_variables(
         command.envs(names.split(' ').map(|name| (name, value(part))));
     }
     command.envs(outranking.iter().map(|name| (name, value(Part::Url))));
-    for (name, port) in job.endpoints.iter().zip(&ports[2..]) {
+    let endpoint_ports = &ports[DATABASE_NODE + 1..];
+    for (name, port) in job.endpoints.iter().zip(endpoint_ports) {
         command.env(name, format!("http://{HOST}:{port}"));
     }
     // A call to the endpoint must not go to the user's HTTP proxy.
     let exempt = ["no_proxy", "NO_PROXY"].into_iter().find_map(|name| std::env::var(name).ok());
     let exempt = exempt.map_or(HOST.to_owned(), |others| format!("{HOST},{others}"));
+    // The database uses UTC too, so a stored time without a zone means the same to the job and to the audit.
     command.envs([("no_proxy", exempt.as_str()), ("NO_PROXY", &exempt), ("TZ", "UTC")]);
     Ok(())
 }

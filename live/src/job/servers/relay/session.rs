@@ -1,4 +1,17 @@
-//! Relays one connection. A method returns `None` once the server has closed it.
+//! Relays one connection of a job, and applies a patch to its requests.
+//!
+//! The job must not notice, so the relay keeps the responses to its own statements from it. For a patch that
+//! adds `FOR UPDATE` to a job without a transaction:
+//!
+//! ```text
+//! The job sends    The server gets
+//! SELECT …         BEGIN, then SELECT … FOR UPDATE
+//! UPDATE …         UPDATE …
+//! (it exits)       COMMIT
+//! ```
+//!
+//! Such a commit, or the release of a Redis lock that the patch delays, is *owed* until it is sent. A
+//! function that returns `Option` returns `None` if the connection has failed or the server has closed it.
 
 use std::collections::{BTreeSet, VecDeque};
 use std::io::{Read, Write};
@@ -19,7 +32,8 @@ use crate::server::secret;
 use crate::wire::sql::{Dialect, rewrite};
 use crate::wire::{Decoder, Editor, Request, mysql, postgres, redis};
 
-/// The interval at which a connection that owes something checks whether its instance has ended.
+/// The interval at which a connection that owes a request checks whether its instance has ended. It is short,
+/// because the run waits for that request.
 const POLL: Duration = Duration::from_millis(5);
 
 /// Bytes from one side. They are empty at the end of its stream.
@@ -28,25 +42,36 @@ enum Input {
     Server(Vec<u8>),
 }
 
+/// One connection from the job, and the matching one to its proxy.
 struct Session<'l> {
     lane: &'l Lane,
     client: TcpStream,
     server: TcpStream,
+    /// The chunks from both sides, in the order of their arrival.
     inputs: Receiver<Input>,
     /// The client's chunks that have arrived while the relay was waiting for the server.
     backlog: VecDeque<Vec<u8>>,
-    /// It sees the traffic as the client does.
+    /// The decoder of the traffic as the client sees it: without the relay's own requests and edits.
     decoder: Box<dyn Decoder>,
-    /// Redis has none.
+    /// The editor of SQL messages. It is `None` exactly if the server is Redis.
     editor: Option<Box<dyn Editor>>,
+    /// The number of the client's requests that still lack a response.
     unanswered: usize,
     is_in_transaction: bool,
-    /// Whether the patch's statements have run in that transaction.
-    is_opened: bool,
-    /// The request that is due when an instance ends: the commit of the relay's own transaction, or a release.
-    owed: Option<(Arc<Turn>, Vec<u8>)>,
+    /// Whether the patch's opening statements have run in the current transaction.
+    has_run_opening: bool,
+    owed: Option<OwedRequest>,
 }
 
+/// A request that is due when an instance ends: the commit of the relay's own transaction, or a release.
+struct OwedRequest {
+    /// The instance's turn, which cannot finish while this reference exists.
+    turn: Arc<Turn>,
+    request: Vec<u8>,
+}
+
+/// Starts a thread that passes each chunk of a stream to `inputs`, so that one thread can wait for both
+/// sides.
 fn read_into(stream: &TcpStream, side: fn(Vec<u8>) -> Input, inputs: Sender<Input>) -> Option<()> {
     let (mut stream, mut chunk) = (stream.try_clone().ok()?, [0; 16 << 10]);
     stream.set_nodelay(true).ok()?;
@@ -59,6 +84,7 @@ fn read_into(stream: &TcpStream, side: fn(Vec<u8>) -> Input, inputs: Sender<Inpu
     background(read).ok()
 }
 
+/// Connects to the lane's proxy, and relays a client's connection until it ends.
 pub(crate) fn relay_session(client: TcpStream, lane: &Lane) -> Option<()> {
     let (server, (sender, inputs)) = (connect(lane.port).ok()?, channel());
     read_into(&client, Input::Client, sender.clone())?;
@@ -70,19 +96,18 @@ pub(crate) fn relay_session(client: TcpStream, lane: &Lane) -> Option<()> {
         Server::Mysql => (Box::<mysql::Connection>::default(), Some(Box::<mysql::Messages>::default())),
         _ => (Box::<redis::Resp>::default(), None),
     };
-    let (backlog, unanswered, is_in_transaction, is_opened, owed) = Default::default();
     Session {
         lane,
         client,
         server,
         inputs,
-        backlog,
+        backlog: VecDeque::new(),
         decoder,
         editor,
-        unanswered,
-        is_in_transaction,
-        is_opened,
-        owed,
+        unanswered: 0,
+        is_in_transaction: false,
+        has_run_opening: false,
+        owed: None,
     }
     .run()
 }
@@ -92,24 +117,27 @@ fn is_begin(signature: &str) -> bool {
 }
 
 impl Session<'_> {
+    /// Forwards both directions until the client has left and nothing is owed.
     fn run(&mut self) -> Option<()> {
         let mut has_left = false;
         while !has_left || self.owed.is_some() {
             let timeout = if self.owed.is_some() { POLL } else { Duration::MAX };
-            match self
+            let input = self
                 .backlog
                 .pop_front()
                 .map(Input::Client)
-                .or_else(|| self.inputs.recv_timeout(timeout).ok())
-            {
+                .or_else(|| self.inputs.recv_timeout(timeout).ok());
+            match input {
                 Some(Input::Client(chunk)) if chunk.is_empty() => has_left = true,
                 Some(Input::Client(chunk)) => self.send(chunk)?,
                 Some(Input::Server(chunk)) if chunk.is_empty() => return None,
                 Some(Input::Server(chunk)) => self.deliver(chunk),
                 None => {}
             }
+            // A transaction ends with its connection, so a commit is due as soon as the client leaves. A
+            // Redis lock outlives the connection, and its release waits for the end of the instance.
             if has_left && self.editor.is_some()
-                || self.owed.as_ref().is_some_and(|(turn, _)| turn.is_over.load(Ordering::Relaxed))
+                || self.owed.as_ref().is_some_and(|owed| owed.turn.is_over.load(Ordering::Relaxed))
             {
                 self.settle()?;
             }
@@ -117,36 +145,50 @@ impl Session<'_> {
         Some(())
     }
 
+    /// Applies the patch to a chunk from the client, and forwards it unless it is a release to delay.
     fn send(&mut self, mut chunk: Vec<u8>) -> Option<()> {
-        let (lane, requests) = (self.lane, self.decoder.requests(&chunk));
-        let signatures = Vec::from_iter(
-            requests.iter().flat_map(|request| request.signature.split("; ")).map(str::to_lowercase),
-        );
+        let lane = self.lane;
+        let requests = self.decoder.requests(&chunk);
+        let signatures: Vec<String> = requests
+            .iter()
+            .flat_map(|request| request.signature.split("; "))
+            .map(str::to_lowercase)
+            .collect();
         let has_any =
             |starts: &BTreeSet<String>| signatures.iter().any(|signature| starts.contains(signature));
+        // Outside a turn, no instance's end would finish a transaction or free a lock, so none is begun.
         let turn = lock(&lane.turn).clone().filter(|turn| !turn.is_over.load(Ordering::Relaxed));
         match (&lane.patch, turn) {
             (Patch::Transaction { starts, opening, .. }, Some(turn)) if has_any(starts) => {
-                self.open(opening, turn)?
+                self.open_transaction(opening, turn)?
             }
             (Patch::SessionLock { starts, sql }, Some(turn)) if has_any(starts) => {
                 self.take_lock(sql, &turn)?
             }
-            (Patch::LateRelease { acquire, .. }, _) if shape_of(&requests) == *acquire => self.settle()?,
-            (Patch::LateRelease { release, response, .. }, Some(turn)) if shape_of(&requests) == *release => {
+            // The job would otherwise wait for the lock that it believes it has released.
+            (Patch::LateRelease { acquire, .. }, _) if redis_fingerprint(&requests) == *acquire => {
+                self.settle()?
+            }
+            (Patch::LateRelease { release, response, .. }, Some(turn))
+                if redis_fingerprint(&requests) == *release =>
+            {
+                // The job gets the integer that Redis has returned in an earlier run, and Redis gets nothing
+                // yet.
                 self.settle()?;
                 self.deliver(format!(":{response}\r\n").into_bytes());
-                self.owed = Some((turn, chunk));
+                self.owed = Some(OwedRequest { turn, request: chunk });
                 return Some(());
             }
             _ => {}
         }
         if let (Patch::Transaction { suffixes, .. }, Some(editor)) = (&lane.patch, &mut self.editor) {
-            // The job's own transaction continues that of the relay. In MySQL, its start would commit that.
+            // If the job begins a transaction within the relay's, it takes that over, and its own commit ends
+            // it. MySQL would commit at a second `BEGIN`, so that becomes `DO 0`, which does nothing.
             let is_continued =
                 signatures.iter().any(|signature| is_begin(signature)) && self.owed.take().is_some();
             let dialect = if lane.server == Server::Mysql { Dialect::Mysql } else { Dialect::Postgres };
             let edit = |statement: &str, signature: &str| match suffixes.get(signature) {
+                // The line break ends any `--` comment at the end of the statement.
                 Some(suffix) => Some(format!("{statement}\n{suffix}")),
                 None => (is_continued && dialect == Dialect::Mysql && is_begin(signature))
                     .then(|| "DO 0".to_owned()),
@@ -157,21 +199,25 @@ impl Session<'_> {
         self.server.write_all(&chunk).ok()
     }
 
+    /// Forwards a chunk of responses to the client, and follows the state of the transaction.
     fn deliver(&mut self, mut chunk: Vec<u8>) {
         for response in self.decoder.responses(&chunk) {
             self.unanswered = self.unanswered.saturating_sub(1);
             self.is_in_transaction = response.summary.is_in_transaction;
             if !self.is_in_transaction && self.editor.is_some() {
-                (self.is_opened, self.owed) = (false, None);
+                // The transaction has ended, so no commit is owed.
+                (self.has_run_opening, self.owed) = (false, None);
             }
         }
+        // Some drivers act on a transaction that they have not begun.
         if let (Some(editor), Some(_)) = (&self.editor, &self.owed) {
             editor.hide_transaction(&mut chunk);
         }
-        // The end of the client's stream shows that it has left.
+        // A failure needs no handling here: `run` learns that the client has left from the end of its stream.
         let _ = self.client.write_all(&chunk);
     }
 
+    /// Waits for the next chunk from the server. The client's chunks go to the backlog meanwhile.
     fn receive(&mut self) -> Option<Vec<u8>> {
         loop {
             match self.inputs.recv().ok()? {
@@ -181,7 +227,7 @@ impl Session<'_> {
         }
     }
 
-    /// Waits for the responses to the client's own requests.
+    /// Waits for the responses to the client's own requests, so that the next response belongs to the relay.
     fn drain(&mut self) -> Option<()> {
         while self.unanswered > 0 {
             let chunk = self.receive()?;
@@ -190,28 +236,32 @@ impl Session<'_> {
         Some(())
     }
 
-    /// Sends a request whose response the client does not see.
+    /// Sends a request whose response the client does not see. The inner error is the database's message.
     fn inject(&mut self, request: &[u8]) -> Option<Result<(), String>> {
         self.server.write_all(request).ok()?;
         let mut received = Vec::new();
         loop {
             received.extend(self.receive()?);
-            if let Some(result) =
-                self.editor.as_mut().map_or(Some(Ok(())), |editor| editor.result(&mut received))
-            {
+            // Redis's response to a release is one integer, so the first chunk is taken for all of it.
+            let result = self.editor.as_mut().map_or(Some(Ok(())), |editor| editor.result(&mut received));
+            if let Some(result) = result {
+                // The editor has removed the response, and whatever remains is meant for the client.
                 self.deliver(if self.editor.is_some() { received } else { Vec::new() });
                 return Some(result);
             }
         }
     }
 
-    fn open(&mut self, opening: &[String], turn: Arc<Turn>) -> Option<()> {
+    /// Runs the `opening` statements, once in each transaction. If the job has no transaction, the relay
+    /// begins one and owes its commit.
+    fn open_transaction(&mut self, opening: &[String], turn: Arc<Turn>) -> Option<()> {
         self.drain()?;
-        if mem::replace(&mut self.is_opened, true) {
+        if mem::replace(&mut self.has_run_opening, true) {
             return Some(());
         }
-        let begin = (!mem::replace(&mut self.is_in_transaction, true)).then_some("BEGIN");
-        self.owed = begin.and(Some((turn, self.editor.as_ref()?.statement("COMMIT"))));
+        let was_in_transaction = mem::replace(&mut self.is_in_transaction, true);
+        let begin = (!was_in_transaction).then_some("BEGIN");
+        self.owed = begin.and(Some(OwedRequest { turn, request: self.editor.as_ref()?.statement("COMMIT") }));
         for sql in begin.into_iter().chain(opening.iter().map(String::as_str)) {
             if let Err(message) = self.inject(&self.editor.as_ref()?.statement(sql))? {
                 *lock(&self.lane.error) = Some(message);
@@ -220,18 +270,25 @@ impl Session<'_> {
         Some(())
     }
 
+    /// Sends the owed request, if there is one.
     fn settle(&mut self) -> Option<()> {
         self.drain()?;
-        if let Some((_turn, request)) = self.owed.take() {
+        // `_turn` keeps the turn from finishing until the server has responded.
+        if let Some(OwedRequest { turn: _turn, request }) = self.owed.take() {
             // A commit may rightly fail, and the gate records that.
             let _ = self.inject(&request)?;
-            (self.is_in_transaction, self.is_opened) = (false, false);
+            (self.is_in_transaction, self.has_run_opening) = (false, false);
         }
         Some(())
     }
 
+    /// Takes a session lock on a connection of its own, unless this turn already has it.
+    ///
+    /// That connection goes through the client's proxy, so the gate holds and records the request. It has no
+    /// read timeout, because the other instance may be paused while it holds the lock.
     fn take_lock(&self, sql: &str, turn: &Turn) -> Option<()> {
-        let (Lane { server, port, database, .. }, mut session) = (self.lane, lock(&turn.lock_session));
+        let Lane { server, port, database, .. } = self.lane;
+        let mut session = lock(&turn.lock_session);
         if session.is_none() && *server == Server::Mysql {
             let mut client = mysql::Client::connect(*port, secret().ok()?)?;
             client.stream.set_read_timeout(None).ok()?;
@@ -245,7 +302,9 @@ impl Session<'_> {
     }
 }
 
-fn shape_of(requests: &[Request]) -> String {
+/// Returns the fingerprint that the gate gives to these Redis requests. It depends on neither the instance
+/// nor the connection.
+fn redis_fingerprint(requests: &[Request]) -> String {
     Exchange::new(A, (Server::Redis, 0, 0), requests).id.fingerprint
 }
 

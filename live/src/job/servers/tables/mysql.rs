@@ -1,4 +1,8 @@
 //! The statements with which the audit manages a job's MySQL database.
+//!
+//! `tables` calls them through [`Dialect`], whose methods say what each returns. They run on a direct
+//! connection that bypasses the gate. One session can read all of MySQL's databases, so catalogue queries
+//! cover every schema that the job may have: `:own` in their text stands for that list.
 
 use fencepost_logs::internal::pattern;
 
@@ -10,14 +14,24 @@ use crate::process::Result;
 use crate::server::Cluster;
 use crate::wire::mysql::{Client, DATABASE, Failure};
 
-/// These override any global value that the job sets.
+/// The settings of the audit's own session, which override any global value that the job sets.
+///
+/// Without foreign key checks, tables can be restored in any order, and `NO_AUTO_VALUE_ON_ZERO` keeps an ID
+/// of 0. Lock waits end after the minimum of one second, because a paused job would never release its lock.
+/// Statistics are not cached, so that `AUTO_INCREMENT` values are current. The global time zone is the job's,
+/// which is UTC.
 const SESSION: &str = "SET GLOBAL time_zone = '+00:00'; SET autocommit = 1, transaction_isolation = 'READ-COMMITTED', \
     foreign_key_checks = 0, innodb_lock_wait_timeout = 1, lock_wait_timeout = 1, wait_timeout = 28800, \
     time_zone = '+00:00', sql_mode = 'NO_AUTO_VALUE_ON_ZERO', max_execution_time = 0, information_schema_stats_expiry = 0";
 
-/// The errors of a dump that concern only its own server: an unknown setting, and an account that exists or does not.
+/// The errors of a dump that concern only its original server: an unknown setting (1193), and an account that
+/// does not exist or already does (1133, 1396 and 1410).
 const TOLERATED: [u64; 4] = [1193, 1133, 1396, 1410];
 
+/// The error for a lock wait that has timed out.
+const LOCK_WAIT_TIMEOUT: u64 = 1205;
+
+/// The query of [`Dialect::columns`]. It leaves out generated columns, which cannot be inserted.
 const COLUMNS: &str = "
     SELECT CONCAT('`', REPLACE(c.table_schema, '`', '``'), '`.`', REPLACE(c.table_name, '`', '``'), '`'),
         CONCAT_WS('.', NULLIF(c.table_schema, DATABASE()), c.table_name), c.column_name, c.column_key = 'PRI',
@@ -26,6 +40,7 @@ const COLUMNS: &str = "
     WHERE c.table_schema IN (:own) AND t.table_type = 'BASE TABLE' AND c.generation_expression = ''
     ORDER BY c.table_name, c.ordinal_position";
 
+/// Lists the columns, indexes, triggers and routines, for [`Dialect::schema_fingerprint`].
 const FINGERPRINT: &str = "
     SELECT CONCAT_WS(' ', table_name, column_name, column_type, is_nullable) FROM information_schema.columns
         WHERE table_schema IN (:own)
@@ -33,16 +48,19 @@ const FINGERPRINT: &str = "
     UNION ALL SELECT trigger_name FROM information_schema.triggers WHERE trigger_schema IN (:own)
     UNION ALL SELECT routine_name FROM information_schema.routines WHERE routine_schema IN (:own) ORDER BY 1";
 
+/// Lists each lock of `GET_LOCK` that is held, with the peer port of its session.
 const SESSION_LOCKS: &str = "
     SELECT CONCAT('named lock ', l.object_name), SUBSTRING_INDEX(p.host, ':', -1)
     FROM performance_schema.metadata_locks l JOIN performance_schema.threads t ON t.thread_id = l.owner_thread_id
     JOIN performance_schema.processlist p ON p.id = t.processlist_id
     WHERE l.lock_status = 'GRANTED' AND l.object_type = 'USER LEVEL LOCK'";
 
+/// The audit's own session on MySQL.
 pub(crate) struct Mysql {
     port: u16,
     user: &'static str,
     client: Client,
+    /// The database that the job's variables select.
     database: String,
 }
 
@@ -55,7 +73,7 @@ fn connect(port: u16, user: &str) -> QueryResult<Client> {
 impl From<Failure> for QueryError {
     fn from(failure: Failure) -> QueryError {
         match failure {
-            Failure::Refused(1205, _) => QueryError::Locked,
+            Failure::Refused(LOCK_WAIT_TIMEOUT, _) => QueryError::Locked,
             Failure::Refused(_, message) => QueryError::Other(message),
             Failure::Broken => QueryError::Other("the connection to MySQL has failed".to_owned()),
         }
@@ -79,17 +97,13 @@ impl Mysql {
     /// Returns the schemas that are not part of the server itself.
     fn schemas(&mut self) -> QueryResult<Vec<String>> {
         let system = ["information_schema", "mysql", "performance_schema", "sys"];
-        Ok(self
-            .query("SHOW DATABASES")?
-            .concat()
-            .into_iter()
-            .filter(|name| !system.contains(&name.as_str()))
-            .collect())
+        let names = self.query("SHOW DATABASES")?.concat();
+        Ok(names.into_iter().filter(|name| !system.contains(&name.as_str())).collect())
     }
 
-    /// Runs a query in which `:own` stands for those schemas.
+    /// Runs a query in which `:own` stands for the list of [`Mysql::schemas`].
     fn query_catalogue(&mut self, sql: &str) -> QueryResult<Vec<Vec<String>>> {
-        let schemas = Vec::from_iter(self.schemas()?.iter().map(|name| self.literal(name)));
+        let schemas: Vec<String> = self.schemas()?.iter().map(|name| self.literal(name)).collect();
         self.query(&sql.replace(":own", &schemas.join(", ")))
     }
 }
@@ -111,13 +125,15 @@ impl Dialect for Mysql {
     fn load(&mut self, _: &Cluster, _: &Guard, schema: &Schema) -> Result<bool> {
         let mut client = self.session()?;
         for (offset, statement) in schema.statements() {
-            let is_of_server = || {
+            let is_setting_or_account = || {
                 pattern!(r"(?i)^(?:/\*![0-9]+ )?(?:set|grant|(?:create|drop)\s+user)\s").is_match(statement)
             };
             match client.send(raw_bytes(statement)).and_then(|()| client.receive()) {
                 Ok(_) => {}
-                Err(Failure::Refused(code, _)) if TOLERATED.contains(&code) && is_of_server() => {}
+                Err(Failure::Refused(code, _)) if TOLERATED.contains(&code) && is_setting_or_account() => {}
                 Err(Failure::Refused(_, message)) => {
+                    // MySQL counts lines from the start of the statement, whereas the user needs the line of
+                    // the file.
                     let (cause, line) = message.rsplit_once(" at line ").unwrap_or((&message, ""));
                     let skipped = line.parse::<usize>().unwrap_or(0).saturating_sub(1);
                     return Err(schema.refusal(schema.lines_after(offset, skipped), cause));
@@ -193,11 +209,12 @@ impl Dialect for Mysql {
             WHERE p.host LIKE '%:{port}' AND (p.state LIKE '% lock' AND p.state <> 'System lock'
                 OR t.thread_id IN (SELECT requesting_thread_id FROM performance_schema.data_lock_waits))"
         ))?;
-        Ok(state.concat().first().map(|it| if it == "User lock" { Wait::Lock } else { Wait::Row }))
+        // "User lock" is the state of a session that waits in `GET_LOCK`.
+        Ok(state.concat().first().map(|state| if state == "User lock" { Wait::Lock } else { Wait::Row }))
     }
 
     fn end_sessions(&mut self, port: Option<u16>) -> QueryResult<bool> {
-        let port = port.map_or("%".to_owned(), |it| it.to_string());
+        let port = port.map_or("%".to_owned(), |port| port.to_string());
         let sessions = format!(
             "FROM performance_schema.processlist WHERE host LIKE '%:{port}' AND id <> CONNECTION_ID()"
         );
@@ -213,11 +230,12 @@ impl Dialect for Mysql {
         format!("`{}`", column.replace('`', "``"))
     }
 
+    /// Casts to bytes, because MySQL's usual collations ignore case.
     fn text(&self, column: &str) -> String {
         format!("CAST({} AS BINARY)", self.quote(column))
     }
 
-    /// MySQL may group by only the first kilobyte of a value.
+    /// Groups by a hash, because MySQL may group by only the first kilobyte of a value.
     fn group(&self, text: &str) -> String {
         format!("SHA2({text}, 256)")
     }

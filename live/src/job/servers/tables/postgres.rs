@@ -1,4 +1,11 @@
 //! The statements with which the audit manages a job's PostgreSQL database.
+//!
+//! `tables` calls them through [`Dialect`], whose methods say what each returns. They run on a direct
+//! connection that bypasses the gate. A session sees only one database, so each further database gets a
+//! [`Postgres`] of its own.
+//!
+//! In the catalogue queries, `oid >= 16384` selects the objects that were created after `initdb`, and
+//! `relpersistence <> 't'` leaves out temporary ones, such as the audit's copies.
 
 use std::collections::BTreeSet;
 use std::io::{Seek, Write};
@@ -15,14 +22,25 @@ use crate::process::{Context, Error, Result, poll};
 use crate::server::{Cluster, psql};
 use crate::wire::postgres::{Client, Failure};
 
+/// The database that the audit creates for the job.
 pub(crate) const DATABASE: &str = "fencepost";
 
-/// The role `replica` fires neither triggers nor foreign keys. The other settings override any that the job stores.
+/// The SQLSTATE of a lock wait that has timed out.
+const LOCK_NOT_AVAILABLE: &str = "55P03";
+
+/// The settings of the audit's own sessions, which override any that the job stores.
+///
+/// The role `replica` fires neither triggers nor foreign keys, so tables can be restored in any order. Lock
+/// waits end after 200 ms, because a paused job would never release its lock. The application name keeps
+/// `end_sessions` from ending these sessions. `idle_session_timeout` is set only if it exists, which it does
+/// from version 14.
 const SESSION: &str = "SET session_replication_role = replica; SET lock_timeout = 200; SET statement_timeout = 0; \
     SET idle_in_transaction_session_timeout = 0; SET DateStyle = ISO; SET client_encoding = UTF8; SET jit = off; \
     SET application_name = fencepost_reader; \
     SELECT set_config(name, '0', false) FROM pg_settings WHERE name = 'idle_session_timeout'";
 
+/// The query of [`Dialect::columns`]. A column is serial if it owns a sequence. Generated columns are left
+/// out, because they cannot be inserted.
 const COLUMNS: &str = "
     SELECT 'ONLY ' || c.oid::regclass, regexp_replace(c.oid::regclass::text, '^public[.]|\"', '', 'g'), a.attname,
         EXISTS (SELECT FROM pg_index WHERE indrelid = c.oid AND indisprimary AND a.attnum = ANY (indkey))::int,
@@ -33,10 +51,13 @@ const COLUMNS: &str = "
         AND a.attnum > 0 AND NOT a.attisdropped AND a.attgenerated = ''
     ORDER BY c.oid, a.attnum";
 
+/// The query of [`Dialect::partitions`]. As in [`COLUMNS`], names lose their quotes and the schema `public`.
 const PARTITIONS: &str = "
     SELECT regexp_replace(c.oid::regclass::text, '^public[.]|\"', '', 'g'), regexp_replace(a.relid::text, '^public[.]|\"', '', 'g')
     FROM pg_class c, pg_partition_ancestors(c.oid) a WHERE c.relispartition AND c.relkind = 'r' AND a.relid <> c.oid";
 
+/// Hashes the relations, columns, constraints, routines, types, triggers and schemas, for
+/// [`Dialect::schema_fingerprint`].
 const FINGERPRINT: &str = "
     WITH own AS (SELECT oid FROM pg_namespace WHERE nspname !~ '^pg_|^information_schema$')
     SELECT md5(string_agg(item, ',' ORDER BY item)) FROM (
@@ -52,7 +73,8 @@ const FINGERPRINT: &str = "
 
 const DATABASES: &str = "SELECT datname FROM pg_database WHERE datallowconn AND NOT datistemplate";
 
-/// Returns each sequence with its step, its bounds, and an expression for the first ID that its column has not used.
+/// Returns each sequence with its step, its bounds, and an expression for the first ID that its column has
+/// not used.
 const SEQUENCES: &str = "
     SELECT c.oid::regclass, s.seqincrement, s.seqmin, s.seqmax, coalesce((
         SELECT format('(SELECT max(%I)::numeric + 1 FROM %s)', a.attname, a.attrelid::regclass)
@@ -66,17 +88,20 @@ const SESSION_LOCKS: &str = "
         ELSE format('(%s, %s)', l.classid::int4, l.objid::int4) END, a.client_port
     FROM pg_locks l JOIN pg_stat_activity a USING (pid) WHERE l.granted AND l.locktype = 'advisory'";
 
+/// The audit's own session in one database.
 pub(crate) struct Postgres {
     port: u16,
     password: &'static str,
     client: Client,
-    /// The roles that were created because an SQL file names them.
+    /// The roles that were created because an SQL file names them. Each is tried only once, so loading cannot
+    /// start again for ever.
     created_roles: BTreeSet<String>,
     database: String,
-    /// Whether that is the database of the job's variables.
+    /// Whether this is the database of the job's variables. Only its session looks for other databases.
     is_main: bool,
 }
 
+/// Connects to a database, and retries for up to a tenth of [`QUERY_TIMEOUT`].
 fn connect(port: u16, password: &str, database: &str) -> QueryResult<Client> {
     let mut client = None;
     poll(QUERY_TIMEOUT / 10, || {
@@ -88,30 +113,37 @@ fn connect(port: u16, password: &str, database: &str) -> QueryResult<Client> {
     Ok(client)
 }
 
-/// Words the last lines of `psql` after it has failed to load a file.
+/// Turns the last lines of a failed `psql` into an error with the file and line of the cause.
+///
+/// ```text
+/// psql:<stdin>:4: ERROR:  syntax error    the statement ends on line 4 of the schema's text
+/// LINE 2: ...frm                          the error is on line 2 of that statement
+///            ^
+/// ```
 fn load_error(lines: &[String], schema: &Schema) -> Error {
     let start = lines.iter().rposition(|line| line.starts_with("psql:<stdin>:")).unwrap_or(0);
     let output = lines[start..].join("\n");
-    // `psql` quotes a statement that was not understood, but cuts off the labels by which secrets are recognised.
-    let (place, excerpt) =
-        (pattern!(r"^psql:<stdin>:([0-9]+): "), pattern!(r"(?m)\nLINE ([0-9]+): .*\n *\^$"));
-    let number = |regex: &regex::Regex| {
+    let place = pattern!(r"^psql:<stdin>:([0-9]+): ");
+    let excerpt = pattern!(r"(?m)\nLINE ([0-9]+): .*\n *\^$");
+    let line_number = |regex: &regex::Regex| {
         regex.captures(&output).and_then(|found| found[1].parse().ok()).unwrap_or(1_usize)
     };
-    // Its own number is that of the statement's last line.
-    let end = schema.lines_after(0, number(place));
-    let statement = schema.statements().map(|(offset, _)| offset).take_while(|offset| *offset < end).last();
-    let offset = schema.lines_after(statement.unwrap_or(0), number(excerpt).saturating_sub(1));
-    schema.refusal(
-        offset.min(schema.lines_after(0, number(place).saturating_sub(1))),
-        &place.replace(&excerpt.replace(&output, ""), ""),
-    )
+    let last_line = line_number(place);
+    let statement_end = schema.lines_after(0, last_line);
+    let statement_start =
+        schema.statements().map(|(offset, _)| offset).take_while(|offset| *offset < statement_end).last();
+    let offset = schema.lines_after(statement_start.unwrap_or(0), line_number(excerpt).saturating_sub(1));
+    let last_line_start = schema.lines_after(0, last_line.saturating_sub(1));
+    // The excerpt is dropped, because it can cut off the label by which a secret would be recognised and
+    // masked.
+    let without_excerpt = excerpt.replace(&output, "");
+    schema.refusal(offset.min(last_line_start), &place.replace(&without_excerpt, ""))
 }
 
 impl From<Failure> for QueryError {
     fn from(failure: Failure) -> QueryError {
         match failure {
-            Failure::Refused(code, _) if code == "55P03" => QueryError::Locked,
+            Failure::Refused(code, _) if code == LOCK_NOT_AVAILABLE => QueryError::Locked,
             Failure::Refused(_, message) => QueryError::Other(message),
             Failure::Broken => QueryError::Other("the connection to PostgreSQL has failed".to_owned()),
         }
@@ -119,9 +151,11 @@ impl From<Failure> for QueryError {
 }
 
 impl Postgres {
+    /// Connects and configures the server. The job's database exists only after [`Dialect::recreate`].
     pub(crate) fn new(port: u16, password: &'static str) -> QueryResult<Postgres> {
         let mut client = connect(port, password, "postgres")?;
-        // No fault loses the page cache, so nothing needs to wait for the disk.
+        // No fault of the audit loses the page cache, so nothing needs to wait for the disk. The job runs in
+        // UTC too.
         for setting in ["fsync = off", "autovacuum = off", "timezone = 'UTC'"] {
             client.query(&format!("ALTER SYSTEM SET {setting}"))?;
         }
@@ -147,26 +181,28 @@ impl Dialect for Postgres {
         for name in self.query(DATABASES)?.concat().iter().filter(|name| *name != "postgres") {
             self.query(&format!("DROP DATABASE {} WITH (FORCE)", self.quote(name)))?;
         }
-        let has_own_tables = !self.columns()?.is_empty();
+        // A session cannot drop its own database. If `postgres` has tables, it is replaced from the new one.
+        let postgres_has_tables = !self.columns()?.is_empty();
         self.query(&format!("CREATE DATABASE {DATABASE}"))?;
         (self.client, self.database) = (connect(self.port, self.password, DATABASE)?, DATABASE.to_owned());
-        if has_own_tables {
+        if postgres_has_tables {
             self.query("DROP DATABASE postgres WITH (FORCE)")?;
             self.query("CREATE DATABASE postgres")?;
         }
         self.query(SESSION).map(drop)
     }
 
-    /// Uses `psql`, because a dump has its commands and the data of `COPY`.
+    /// Loads the file with `psql`, because a dump can have its backslash commands and the data of `COPY`.
     fn load(&mut self, cluster: &Cluster, guard: &Guard, schema: &Schema) -> Result<bool> {
         let mut command = psql(cluster)?;
         command.env("PGDATABASE", &self.database).args(["-v", "ON_ERROR_STOP=1", "-f", "-"]);
-        // The guard has checked this text, and the path may be a pipe that cannot be read again.
+        // `psql` gets the text and not the path: the guard has checked this text, and the path may be a pipe
+        // that cannot be read again.
         let mut file = tempfile::tempfile().context("create a temporary file")?;
         file.write_all(&raw_bytes(&schema.text))
             .and_then(|()| file.rewind())
             .context("write a temporary file")?;
-        // A file can name another server with `\connect`.
+        // A file can name another server with `\connect`, so the guard watches `psql` too.
         guard.admit_port(cluster.port(0));
         let process = guard.spawn("psql", command, Some((file.into(), Stdio::null())))?;
         if !poll(QUERY_TIMEOUT, || process.reap().is_some()) {
@@ -181,6 +217,7 @@ impl Dialect for Postgres {
         process.kill();
         process.tail.wait_for_end();
         let lines = process.tail.last_lines();
+        // A dump names the roles of its original server, as in `OWNER TO app`, but does not create them.
         let role =
             lines.iter().find_map(|line| pattern!(r#"ERROR: +role "(.+)" does not exist$"#).captures(line));
         if let Some(role) = role.filter(|role| self.created_roles.insert(role[1].to_owned())) {
@@ -221,7 +258,8 @@ impl Dialect for Postgres {
         Ok(self.query(FINGERPRINT)?.concat().concat())
     }
 
-    /// Test data often sets its IDs by hand, so a sequence also moves past those.
+    /// Returns one batch of `setval` calls. Test data often sets its IDs by hand, so a sequence also moves
+    /// past those. It stays within its bounds, beyond which `setval` would fail.
     fn sequence_resets(&mut self, skipped: u64) -> QueryResult<Vec<String>> {
         let mut calls = Vec::new();
         for row in self.query(SEQUENCES)? {
@@ -238,6 +276,7 @@ impl Dialect for Postgres {
         Ok(vec![calls.join(";")])
     }
 
+    /// Also lists tables with children or row-level security, through which a query can read other tables.
     fn indirections(&mut self) -> QueryResult<Vec<Vec<String>>> {
         self.query(
             "SELECT relname FROM pg_class WHERE oid >= 16384 AND (relkind NOT IN ('r', 'i') OR relhassubclass OR relrowsecurity)
@@ -299,7 +338,7 @@ impl Dialect for Postgres {
         let event = self.query(&format!(
             "SELECT wait_event FROM pg_stat_activity WHERE client_port = {port} AND pg_blocking_pids(pid) <> '{{}}'"
         ))?;
-        Ok(event.concat().first().map(|it| if it == "advisory" { Wait::Lock } else { Wait::Row }))
+        Ok(event.concat().first().map(|event| if event == "advisory" { Wait::Lock } else { Wait::Row }))
     }
 
     fn end_sessions(&mut self, port: Option<u16>) -> QueryResult<bool> {

@@ -21,8 +21,10 @@ use super::targets::{self, Database, Target};
 use crate::intercept::sockets::{self, is_localhost};
 use crate::intercept::{Address, Attempt, Usage};
 
-/// The ports of DNS and multicast DNS.
-const NAME_PORTS: [u16; 2] = [53, 5353];
+/// The port of DNS, which uses UDP and TCP.
+const DNS_PORT: u16 = 53;
+/// The port of multicast DNS. It uses only UDP, so a TCP connection to this port reaches another server.
+const MDNS_PORT: u16 = 5353;
 /// The ports to which glibc, Go and musl connect a UDP socket in order to sort the addresses of a name. That
 /// only makes the kernel choose a route, and sends nothing.
 const SORTING_PORTS: [u16; 3] = [0, 9, 65535];
@@ -342,7 +344,8 @@ fn port_of(address: &Address) -> Option<u16> {
 fn is_name_lookup(attempt: &Attempt) -> bool {
     match &attempt.address {
         Address::Ip(address) => {
-            NAME_PORTS.contains(&address.port())
+            address.port() == DNS_PORT
+                || attempt.usage != Usage::Connection && address.port() == MDNS_PORT
                 || attempt.usage == Usage::DatagramPeer && SORTING_PORTS.contains(&address.port())
         }
         Address::Unix(path) => NAME_SERVICES.iter().any(|directory| path.starts_with(directory)),

@@ -140,3 +140,16 @@ fn an_address_that_the_verdict_could_not_name_is_refused() {
     assert!(!rules.admits(&attempt(CONTACTS_MAX)) && rules.is_halted());
     assert_eq!(rules.contacts().len(), CONTACTS_MAX);
 }
+
+#[test]
+fn a_server_on_the_port_of_multicast_dns_is_no_name_lookup() {
+    let admits = |port: u16, usage| {
+        let address = Address::Ip(([127, 0, 0, 1], port).into());
+        let mut rules = Rules::new(&Job::default(), Settings::default(), Unlisted::Refuse);
+        rules.admits(&Attempt { caller: 0, address, usage })
+    };
+    assert!(
+        admits(53, Usage::Connection) && admits(5353, Usage::Datagram) && admits(5353, Usage::DatagramPeer)
+    );
+    assert!(!admits(5353, Usage::Connection));
+}

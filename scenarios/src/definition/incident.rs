@@ -78,7 +78,11 @@ impl Incident {
 
     /// Returns `true` if the length of this outage depends on a schedule that the design does not give.
     pub fn assumes_schedule(&self, design: &Design) -> bool {
-        self.symptom.is_outage() && design.row.workload.pace == Pace::AtEachTick && !design.sets("tick_every")
+        // A job that "did not run" was due at some time, unless it is a leader's continuous work.
+        let workload = design.row.workload;
+        let is_scheduled = workload.pace == Pace::AtEachTick
+            || self.symptom == Symptom::NeverRuns && !workload.elects_leader();
+        self.symptom.is_outage() && is_scheduled && !design.sets("tick_every")
     }
 
     /// Returns `true` if a job ran twice under a lock for which a client can wait. A scheduler's lock is only ever tried.

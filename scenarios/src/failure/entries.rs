@@ -11,6 +11,7 @@ pub(super) mod writes;
 
 use super::Failure;
 use super::trace::Trace;
+use super::wording::{Context, Wording};
 use crate::experiment::stage::{Form, Stage};
 use crate::syntax::quantity::Span;
 use crate::verdict::incident::Timing;
@@ -23,17 +24,32 @@ const SAFE_TO_REPEAT: &str =
 pub(super) static AS_GIVEN: Failure = Failure {
     title: "your design as it is",
     evidence: "Check that the running processes have these settings, then repeat it with two of them.",
-    reword: |context, wording| {
-        if context.is_outage() {
-            wording.fix = "Alert on the time since the last finished job.";
-        }
-    },
+    reword: word_as_given,
     traces: &[Trace::LiveOwner, Trace::LostLock, Trace::KeptLock, Trace::InTurn],
     staging: Some(as_given),
     timing: Timing::Inherent,
     is_suggested_by: |_| true,
     ..Failure::new("as-given", "No fault or further mistake is needed.", SAFE_TO_REPEAT)
 };
+
+fn word_as_given(context: &Context<'_>, wording: &mut Wording) {
+    let config = context.design.scenario.run_config(context.design.row(), 0);
+    if context.is_outage() && context.is_scheduled() && config.lock_at_least >= config.tick_every {
+        wording.explanation = "Each run keeps the lock for at least as long as the job's interval, so the runs that are due \
+                               meanwhile are skipped.";
+        wording.evidence =
+            "The time between two runs is the least time for which a run keeps the lock, or a little more.";
+        wording.fix = "Keep the lock for less than the job's interval (lockAtLeastFor in ShedLock).";
+        return;
+    }
+    if context.is_outage() {
+        wording.fix = "Alert on the time since the last finished job.";
+    }
+    if context.run.is_none() {
+        wording.explanation = "Your settings may fail without any fault, although the runs did not show your timing. A review \
+                               without --symptom shows whether they do, and why.";
+    }
+}
 
 fn as_given(stage: &Stage) -> Vec<Option<Form>> {
     let (usual, own) = (stage.usual_load(), stage.with_own_schedule());

@@ -190,6 +190,14 @@ impl Failure {
                 }
             }
         }
+        // A dead holder's lease can end long before the outage: the next run is not yet due, or a lock-delay follows.
+        let profile = design.row().lock.profile();
+        let outlasts_lease =
+            symptom == Symptom::NeverRuns || symptom == Symptom::Stuck && profile.expiry_setting.is_some();
+        let expires = profile.lifetime.has_lease() && !profile.is_timed_by_waiters;
+        if outlasts_lease && expires && self.traces.contains(&Trace::DeadOwner) {
+            signs.extend(Trace::FREE.sign(design));
+        }
         // A holder that notices its loss stops, and the next one starts the job again.
         let has_stopped = symptom == Symptom::RanTwice && run.is_some_and(|run| !run.has_overlap);
         if has_stopped && signs.iter().any(|sign| sign.detail == Some(Detail::FirstLost)) {

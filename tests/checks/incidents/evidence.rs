@@ -19,6 +19,26 @@ fn cause<'d>(document: &'d Value, name: &str) -> &'d Value {
 }
 
 #[test]
+fn a_dead_holder_stays_in_view_if_its_outage_can_outlast_the_lease() {
+    for flags in [
+        "--library redisson --set lockWatchdogTimeout=30000 --symptom never-runs --stuck-for 24h",
+        "--library consul-api --set SessionTTL=15s --set LockDelay=60s --symptom stuck --stuck-for 85s --recovered",
+    ] {
+        let document = diagnosis(flags);
+        for cause in ["deployment", "host-dies"] {
+            assert!(answers(&document, cause).contains(&"free"), "{flags}: {cause}");
+        }
+    }
+}
+
+#[test]
+fn a_lock_that_is_kept_beyond_the_interval_is_named() {
+    let flags = "--library shedlock-jdbc --set fixedRate=10s --set lockAtLeastFor=60s --set lockAtMostFor=2m \
+                 --set work=1s --symptom never-runs --stuck-for 60s --recovered";
+    assert!(cause(&diagnosis(flags), "as-given").to_string().contains("less than the job's interval"));
+}
+
+#[test]
 fn a_limit_of_the_simulated_server_rules_nothing_out() {
     let ruled_out = |timeout_ms: u32| {
         let flags =

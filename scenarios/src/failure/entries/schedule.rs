@@ -13,8 +13,8 @@ pub(in crate::failure) static LATE_NODE: Failure = Failure {
         wording.explanation = "The lock does not record that the job has run. A node whose clock or scheduler is behind \
                                finds it free after the first run, and runs the job again.";
         if context.run.is_some_and(|run| run.meets_first_job()) {
-            wording.explanation = "A node whose clock or scheduler is behind runs the job again. With your timing, it got the lock \
-                 while the first run was going on.";
+            wording.explanation = "A node whose clock or scheduler is behind runs the job again. With your timing, it gets the lock \
+                 while the first run goes on.";
             wording.evidence = "Compare the nodes' clocks, time zones and start times.";
         }
     },

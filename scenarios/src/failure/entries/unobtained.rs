@@ -96,7 +96,8 @@ pub(in crate::failure) static MISSED_WAKEUP: Failure = Failure {
     applies: |stage| !stage.lock().is_scheduler(),
     ..Failure::new(
         "missed-wakeup",
-        "A client waits for a notification that was lost, or for a mutex or a connection in its own process.",
+        "A client waits for a notification that was lost, on a session that has expired, or for a mutex or a connection in \
+         its own process.",
         "Limit each wait for the lock, and then ask again.",
     )
 };

@@ -86,7 +86,8 @@ pub(crate) fn audit_second_runs<'a>(
             return Ok(Vec::new());
         }
     };
-    // Two instances of one program are interchangeable, so the third stage would repeat the first.
+    // If the user gave no rival, `variants` has made one from the job with other values. The two are then
+    // interchangeable, so the third stage would repeat the first.
     let is_mirrored = differs[0] && !audit.job.has_rival();
     // Each stage says whether the job and its rival have run before, and whether the stage is needed.
     let stages = [

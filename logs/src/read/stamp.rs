@@ -20,6 +20,9 @@ use chrono::{DateTime, FixedOffset, NaiveDate, NaiveDateTime, NaiveTime};
 use crate::labels::{DATELESS_YEAR, YEARLESS_YEAR};
 use find::find;
 
+/// The day of the year for a time without a date. A zone's offset cannot move the second into another year.
+const DATELESS_DAY: u32 = 2;
+
 /// A kind of timestamp. Timestamps of different kinds cannot be compared.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Scale {
@@ -103,7 +106,7 @@ pub(super) fn formatted(text: &str, format: &str) -> Option<(i64, Scale, usize)>
         (Ok(day), ..) => (day, Scale::Local),
         (_, Some(month), Some(day)) => (NaiveDate::from_ymd_opt(YEARLESS_YEAR, month, day)?, Scale::Yearless),
         (_, None, None) if parsed.ordinal().is_none() => {
-            (NaiveDate::from_yo_opt(DATELESS_YEAR, 2)?, Scale::Dateless)
+            (NaiveDate::from_yo_opt(DATELESS_YEAR, DATELESS_DAY)?, Scale::Dateless)
         }
         _ => return None,
     };
@@ -124,7 +127,10 @@ fn standard(text: &str) -> Option<(i64, Scale)> {
             return Some((time.timestamp_nanos_opt()?, Scale::Absolute));
         }
         if let Ok(time) = NaiveTime::parse_from_str(&text, "%T%.f") {
-            return Some((ns(NaiveDate::from_yo_opt(DATELESS_YEAR, 2)?.and_time(time))?, Scale::Dateless));
+            return Some((
+                ns(NaiveDate::from_yo_opt(DATELESS_YEAR, DATELESS_DAY)?.and_time(time))?,
+                Scale::Dateless,
+            ));
         }
         let with_year = format!("{YEARLESS_YEAR} {text}");
         let layouts = [

@@ -12,6 +12,7 @@ use fencepost_models::harness::messages::{MarkedMessage, run_listing_messages};
 use fencepost_sim::fault::Trigger;
 
 /// The responses that are tried at the end of an operation. Earlier ones belong to attempts that failed.
+/// Each costs a scenario, and eight cover a transaction or one response from each of Redlock's five servers.
 const RESPONSES_MAX: usize = 8;
 
 /// Returns the messages of each operation in order, each with the trigger that fires at it. A trigger counts

@@ -14,12 +14,14 @@ use crate::job::record::exchange::Exchange;
 use crate::wire::Answer;
 
 /// The time without progress after which the reason is sought, and the interval at which that is repeated.
+/// It must exceed a local request's round trip, and is paid at every stop of every trial.
 pub(crate) const PROBE: Duration = Duration::from_millis(25);
 
 /// The number of times that an attempt must get a response that no serial run has, before it counts as
 /// polling. One refusal is not enough, because the instance may give up after it.
 const UNKNOWN_REPEATS: usize = 2;
 /// The number of repetitions beyond those of a lone instance at which any other attempt counts as polling.
+/// It is a margin: a rival's data can add a pass or two to a loop that is not waiting.
 const EXTRA_REPEATS: usize = 3;
 
 /// The progress of one instance since it was last allowed to run.
@@ -74,6 +76,7 @@ impl Watch {
     pub(crate) fn record_attempt(&mut self, exchange: &Exchange, solo_behaviour: &SoloBehaviour) -> bool {
         let answer = exchange.summary.answer;
         let count = self.attempts.entry((exchange.masked_text.clone(), answer)).or_default();
+        // A request that the server asked to have resent, such as an unknown `EVALSHA`, was no attempt.
         *count += usize::from(!exchange.is_preliminary);
         let solo_count = solo_behaviour.repeats.get(&(exchange.id.fingerprint.clone(), answer));
         *count >= solo_count.map_or(UNKNOWN_REPEATS, |usual| usual + EXTRA_REPEATS)

@@ -153,8 +153,8 @@ impl Mask {
         self.text(text).split(|letter: char| !letter.is_ascii_digit()).any(is_date)
     }
 
-    /// Moves times in a text back, as if the time `by` had passed. Only those that are recent, or that `by`
-    /// would reach, are moved. Others, such as a distant due date, are data.
+    /// Moves times in a text back, as if the time `by` had passed. A time is moved only if it lies between
+    /// the recent past and the end of that skip. Others, such as a birthday or a distant due date, are data.
     pub(crate) fn aged(&self, text: &str, by: Duration) -> String {
         let (seconds, elapsed) = (by.as_secs(), now().as_secs_f64() - self.origin);
         let shift = |time: &Captures<'_>| {
@@ -186,7 +186,7 @@ pub(crate) fn without_times(text: &str) -> String {
 }
 
 /// Returns `true` if a time with this offset from the origin may have been written during the audit. A local
-/// time without its zone can seem to be up to 12 hours old.
+/// time without its zone can seem to be up to 12 hours old, and one more hour is a margin. Future times count too.
 fn is_recent(offset: f64) -> bool {
     offset > -13.0 * HOUR
 }

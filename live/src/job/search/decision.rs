@@ -230,6 +230,7 @@ impl Search<'_> {
         }
         let short_lease = expiry.and_then(|lease| lease.length).filter(|length| *length <= SHORT_LEASE);
         let real_wait = short_lease.or(timer).map_or(Duration::ZERO, |length| length + WAIT_MARGIN);
+        // The test of a fix saves the repetition, unless only a real wait can show that the lease fires.
         if matches!(self.scope, Scope::Decisive(_)) && real_wait.is_zero() {
             return Ok(Outcome::Failed(first));
         }

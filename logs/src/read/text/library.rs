@@ -175,10 +175,14 @@ impl Library {
         library.or_else(|| monitor::is_command(text).then_some(Library::Redis))
     }
 
-    /// Returns how long after a release its message may be written. ShedLock unlocks first, and logs
-    /// afterwards.
+    /// Returns how long after a release its message may be written. A library that unlocks first and logs
+    /// afterwards needs this margin, or a quick handover would look like an overlap.
     pub(crate) fn lag_ns(self) -> i64 {
-        if self == Library::ShedLock { LAG_NS } else { 0 }
+        match self {
+            Library::ShedLock => LAG_NS,
+            // A leader reports its end while it still runs, and the server logs a release as it applies it.
+            Library::ClientGo | Library::Redis => 0,
+        }
     }
 }
 

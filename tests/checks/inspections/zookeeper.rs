@@ -71,9 +71,10 @@ impl Store for ZooKeeper {
         }
     }
 
-    /// `pZxid` is the last transaction that added or removed a child.
+    /// `pZxid` is the last transaction that added or removed a child. The list of children is left out, because the
+    /// client's watcher can print into the middle of it.
     fn contents(&self) -> String {
-        self.run(&format!("ls -s {PATH} | grep -E 'Zxid|^\\[' || true"))
+        self.run(&format!("ls -s {PATH} | grep Zxid || true"))
     }
 }
 

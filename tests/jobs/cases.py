@@ -70,6 +70,11 @@ def debit(old: int | None = None) -> None:
     sql("UPDATE accounts SET balance = %s WHERE id = 1", (old or balance()) - 10)
 
 
+def null_then_word() -> None:
+    old = sql("SELECT devices FROM accounts WHERE id = 1")
+    sql("UPDATE accounts SET devices = %s WHERE id = 1", None if old == "[]" else "NULL")
+
+
 def checked_debit() -> bool:
     old = balance()
     return bool(sql("UPDATE accounts SET balance = %s WHERE id = 1 AND balance = %s", old - 10, old))

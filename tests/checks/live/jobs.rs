@@ -219,6 +219,14 @@ fn real_jobs_on_mysql() {
 }
 
 #[test]
+#[ignore = "needs Redis, PostgreSQL and MySQL: .ci/full runs it"]
+fn real_jobs_that_write_a_null_differ_from_those_that_write_the_word() {
+    for server in ["postgres", "mysql"] {
+        assert_cases(&format!("--server {server}"), &[("null_then_word", "1 order no-lock")]);
+    }
+}
+
+#[test]
 #[ignore = "needs MySQL: .ci/full runs it"]
 fn real_jobs_are_compared_in_a_second_mysql_schema() {
     let sandbox = Sandbox::new("job-schemas");

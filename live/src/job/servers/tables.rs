@@ -428,8 +428,13 @@ impl Tables {
     ) -> QueryResult<()> {
         let aliases: Vec<String> = (0..table.columns.len()).map(|index| format!("c{index}")).collect();
         // Values are compared as text, because some types have no equality, and a collation may ignore case.
+        // A null reads `NULL`, so the same word as a text gets quotes, and one more pair if it has some.
         let value = |(column, alias): (&Column, &String)| {
-            format!("COALESCE({}, 'NULL') AS {alias}", self.dialect.text(&column.name))
+            let text = self.dialect.text(&column.name);
+            format!(
+                "CASE WHEN TRIM(BOTH '''' FROM {text}) = 'NULL' THEN CONCAT('''', {text}, '''') \
+                 ELSE COALESCE({text}, 'NULL') END AS {alias}"
+            )
         };
         let values = table.columns.iter().zip(&aliases).map(value).collect::<Vec<_>>().join(", ");
         let for_each_alias = |expression: &dyn Fn(&str) -> String| {

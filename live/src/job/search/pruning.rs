@@ -40,17 +40,11 @@ impl AdjacentStops<'_> {
     /// again.
     fn may_disconnect(&self) -> bool {
         let (sent, later) = self.trace.exchanges.split_at(self.index + 1);
-        // The last request of each session overwrites the earlier ones.
-        let is_in_transaction: BTreeMap<u16, bool> =
-            sent.iter().map(|exchange| (exchange.session, exchange.summary.is_in_transaction)).collect();
-        let in_transaction =
-            is_in_transaction.into_iter().filter_map(|(session, is_open)| is_open.then_some(session));
         let latest_observation = self.trace.observations.range(..=self.index).next_back();
         let states = latest_observation.into_iter().flat_map(|(_, states)| states);
-        let with_lock = states.flat_map(|state| &state.session_locks).map(|lock| lock.session);
-        in_transaction
-            .chain(with_lock)
-            .any(|session| later.iter().all(|exchange| exchange.session != session))
+        let locking_ports: BTreeSet<u16> =
+            states.flat_map(|state| &state.session_locks).map(|lock| lock.session).collect();
+        abandons_connection(sent, later, &locking_ports)
     }
 
     fn request(&self) -> &Exchange {
@@ -125,5 +119,39 @@ impl AdjacentStops<'_> {
                 !place.server.is_channel()
                     && !self.rival_requests().any(|sent| sent.may_reach(place, self.indirections))
             })
+    }
+}
+
+/// Returns `true` if no `later` request uses a connection that is in a transaction after those that were `sent`, or
+/// one of the database's connections that hold a lock. Connections to different servers can have the same port.
+fn abandons_connection(sent: &[Exchange], later: &[Exchange], locking_ports: &BTreeSet<u16>) -> bool {
+    let connection = |exchange: &Exchange| (exchange.node, exchange.session);
+    // The last request of each connection overwrites the earlier ones.
+    let is_in_transaction: BTreeMap<_, _> =
+        sent.iter().map(|exchange| (connection(exchange), exchange.summary.is_in_transaction)).collect();
+    let abandons_transaction = is_in_transaction
+        .into_iter()
+        .any(|(used, is_open)| is_open && later.iter().all(|exchange| connection(exchange) != used));
+    let is_used_later =
+        |port: &u16| later.iter().any(|exchange| exchange.server.is_database() && exchange.session == *port);
+    abandons_transaction || !locking_ports.iter().all(is_used_later)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::job::record::exchange::Server;
+
+    #[test]
+    fn a_connection_to_another_server_with_the_same_port_keeps_no_lock_alive() {
+        const PORT: u16 = 40_000;
+        let database = [Exchange::new(0, (Server::Postgres, 1, PORT), &[])];
+        let redis = [Exchange::new(0, (Server::Redis, 0, PORT), &[])];
+        let mut begin = database.clone();
+        begin[0].summary.is_in_transaction = true;
+        for (sent, locking_ports) in [(&begin, BTreeSet::new()), (&database, BTreeSet::from([PORT]))] {
+            assert!(abandons_connection(sent, &redis, &locking_ports));
+            assert!(!abandons_connection(sent, &database, &locking_ports));
+        }
     }
 }

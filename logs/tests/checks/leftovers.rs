@@ -392,6 +392,11 @@ fn other_lines_may_show_that_a_hold_spans_the_end_of_daylight_saving_time() {
     let report = application(&log("02:13:00"), |_| {}).unwrap();
     assert!(!passes(&report) && report.blind_spots[0].contains("line 5"), "{:?}", report.blind_spots);
     assert!(passes(&application(&log("02:46:00"), |_| {}).unwrap()));
+    for (second, is_pass) in [("02:13:00", false), ("02:46:00", true)] {
+        let log = log(second).replace("2025-10-26", "26/10/2025");
+        let report = application(&log, |options| options.time_format = Some("%d/%m/%Y %T".to_owned()));
+        assert_eq!(passes(&report.unwrap()), is_pass, "{second}");
+    }
 }
 
 #[test]

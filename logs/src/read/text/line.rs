@@ -351,7 +351,11 @@ impl LocalClock {
             return false;
         }
         let Some(time) = line.time(options) else { return false };
-        let Some((ns, _)) = time.text().and_then(stamp).filter(|(_, scale)| *scale != Scale::Absolute) else {
+        let parsed = match &options.time_format {
+            Some(format) => formatted(&time.plain(), format).map(|(ns, scale, _)| (ns, scale)),
+            None => time.text().and_then(stamp),
+        };
+        let Some((ns, _)) = parsed.filter(|(_, scale)| *scale != Scale::Absolute) else {
             self.has_zone = true;
             return false;
         };

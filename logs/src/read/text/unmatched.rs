@@ -211,7 +211,7 @@ impl Unmatched {
         let (header, sentence) = split_header(&line.message, locks);
         let writer_fields = line.writer(header);
         let nameless = without_names(sentence, is_lock);
-        // `Could not get lock x, running the job` is suspect whoever wrote it. The holder may be in another
+        // `Could not get lock x, running the job` is suspect from any client. The holder may be in another
         // file, and a client that defies it may never have had a grant.
         let defies = mention.is_explicit && defies_refusal(&nameless);
         let rival = if defies { Some(Rival::MayTakeOver) } else { self.of_rival(&writer_fields, sentence) };

@@ -112,10 +112,10 @@ impl IncidentReport<'_> {
     }
 
     /// Returns the causes that neither a bound nor the team's answer excludes.
-    fn possible(&self) -> Vec<&Suspect> {
+    fn possible(&self) -> Vec<Suspect> {
         match self.seen {
             Some(answer) => Observation::of(self.diagnosis).causes_under(answer),
-            None => self.diagnosis.suspects.iter().filter(|suspect| is_possible(suspect)).collect(),
+            None => self.diagnosis.suspects.iter().filter(|suspect| is_possible(suspect)).cloned().collect(),
         }
     }
 
@@ -127,7 +127,7 @@ impl IncidentReport<'_> {
             described.truncate(1);
         }
         let section = |(suspect, number)| CauseText { suspect, diagnosis }.section(number, is_verbose);
-        blocks.extend(described.into_iter().zip(1..).map(section));
+        blocks.extend(described.iter().zip(1..).map(section));
 
         let terms =
             vec![("Ruled out", remarks::ruled_out(diagnosis)), ("Assumed", remarks::assumed(diagnosis))];

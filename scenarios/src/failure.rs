@@ -25,6 +25,7 @@ use std::fmt;
 use crate::definition::incident::Incident;
 use crate::experiment::stage::{Form, Stage};
 use crate::verdict::incident::Timing;
+pub(crate) use entries::held::deployment_during_job;
 use entries::{AS_GIVEN, calls, expiry, held, ownership, schedule, server, unobtained};
 use trace::Trace;
 use wording::{Context, Wording};

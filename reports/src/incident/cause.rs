@@ -76,14 +76,14 @@ impl CauseText<'_> {
         let mut sentences = match removal {
             Removal::Controlled => vec![format!("{own} With that, it did not recur.")],
             Removal::ByChange => vec![own],
-            Removal::None => Vec::new(),
+            Removal::None => self.untested_correction(run).into_iter().collect(),
         };
         let fixes = &run.fixes[..run.fixes.len().min(FIXES_MAX - sentences.len())];
         let by_effect = group(fixes.iter().map(|Fix { change, effect }| (*effect, change)));
         for (index, (effect, changes)) in by_effect.into_iter().enumerate() {
             let actions =
                 changes.into_iter().map(|change| self.action(change)).collect::<Vec<_>>().join(", or ");
-            let is_alternative = index > 0 || removal == Removal::Controlled;
+            let is_alternative = !sentences.is_empty() && (index > 0 || removal != Removal::ByChange);
             let instruction = if is_alternative { format!("Or {actions}") } else { capitalised(&actions) };
             sentences.push(format!("{instruction}. {}", self.effect(effect, run)));
         }
@@ -94,6 +94,14 @@ impl CauseText<'_> {
             sentences.extend(cost.filter(|cost| !sentences.contains(cost)));
         }
         if sentences.is_empty() { self.last_resort(run) } else { sentences.join(" ") }
+    }
+
+    /// Returns the correction of the design's own flaw, if the team can remove that flaw and no tested change does.
+    fn untested_correction(&self, run: &Reproduction) -> Option<String> {
+        let is_removable = self.suspect.mechanism()?.removal == Removal::Controlled;
+        let only_protects = run.fixes.iter().all(|fix| fix.effect == Effect::Protects);
+        let wording = self.mechanism_wording().filter(|_| is_removable && only_protects)?;
+        Some(format!("{} That was not tested.", self.filled(wording.fix)))
     }
 
     fn context(&self) -> Context<'_> {
@@ -245,6 +253,7 @@ impl CauseText<'_> {
                     Misfit::NeverEnds => "The outage did not end by itself.".to_owned(),
                 };
             }
+            Status::OtherAnswer => return "The runs that fit gave another answer than yours.".to_owned(),
             Status::NoEffect => return "The symptom did not occur in these few runs.".to_owned(),
             Status::Masked => return "The symptom also occurred without this cause.".to_owned(),
             Status::Untested => return "The simulation did not get that far.".to_owned(),

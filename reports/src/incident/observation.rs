@@ -67,9 +67,13 @@ impl<'a> Observation<'a> {
     }
 
     /// Returns the possible causes that give an answer, or one that the store does not distinguish from it.
-    pub fn causes_under(&self, answer: Answer) -> Vec<&'a Suspect> {
+    pub fn causes_under(&self, answer: Answer) -> Vec<Suspect> {
         let reading = self.readings().into_iter().find(|reading| reading.answers.contains(&answer));
-        self.causes(&reading.unwrap_or(Reading { answers: vec![answer], meaning: meaning(answer) }))
+        let reading = reading.unwrap_or(Reading { answers: vec![answer], meaning: meaning(answer) });
+        self.causes(&reading)
+            .into_iter()
+            .map(|suspect| self.diagnosis.under(suspect, &reading.answers))
+            .collect()
     }
 
     /// Returns the question and its answers. A team that has answered gets only the commands, which some causes refer to.
@@ -129,7 +133,7 @@ impl<'a> Observation<'a> {
     /// Returns the meaning of a reading, and its causes. The second observation divides those that were reproduced.
     fn lines(&self, reading: &Reading) -> Vec<String> {
         let heading = |suspect: &Suspect| match (&suspect.status, &reading.details(suspect)[..]) {
-            (Status::Reproduced(run), _) if run.has_overlap && reading.answers == [Answer::InTurn] => {
+            (Status::Reproduced(_), _) if !self.diagnosis.has_example(suspect, &reading.answers) => {
                 "Not reproduced"
             }
             (Status::Reproduced(_), [Some(Detail::OwnerGone)]) => "Reproduced, if its owner is gone",

@@ -9,9 +9,8 @@ use fencepost_checker::Finding;
 
 use super::remedy::{self, Cause, resets, untested, worthwhile_ns};
 use super::safeguards::no_mistake;
-use crate::definition::design::Design;
-use crate::definition::incident::Symptom;
 use crate::definition::scenario::{Row, Scenario};
+use crate::experiment::stage::Stage;
 use crate::file::change::Change;
 use crate::syntax::distinct::distinct;
 use crate::syntax::quantity::nanos;
@@ -95,9 +94,10 @@ pub(crate) fn candidates(
     case: &Case<'_>,
     finding: Option<&Finding>,
     timing: Timing,
-    (symptom, sighting): (Symptom, Sighting),
-    design: &Design,
+    sighting: Sighting,
+    stage: &Stage,
 ) -> Proposal {
+    let (design, symptom) = (&stage.design, stage.incident.symptom);
     let is_design = timing == Timing::Inherent;
     // Only a setting that the team gave can be blamed, and only if the design fails without an added fault or mistake.
     let mut attribution = is_design.then(|| Attribution::of(case, finding)).flatten().unwrap_or_default();
@@ -106,9 +106,17 @@ pub(crate) fn candidates(
     let declared_work = longest_job_ns.map(|ns| Duration::from_nanos(ns.unsigned_abs()));
     let case = &Case { attribution: Some(&attribution), declared_work, ..*case };
     // A job can start twice without a finding. The changes that shorten that run's outage would not address this.
-    let diagnosis = untested(case, finding)
+    let mut diagnosis = untested(case, finding)
         .map(|(diagnosis, _)| diagnosis)
         .filter(|_| finding.is_some() || symptom.is_outage());
+    // Where the team's schedule has no common instant, a late node only stands in for one phase. A hold that covers its delay
+    // would fail at the phase that the next restart brings.
+    if let Some(diagnosis) = diagnosis.as_mut().filter(|_| is_design && stage.has_own_phases())
+        && matches!(diagnosis.cause, Cause::RepeatedTick { .. })
+    {
+        diagnosis.cause = Cause::UnalignedSchedule;
+        diagnosis.candidates.clear();
+    }
     let mistake = design.mistake().filter(|_| is_design);
     // The cure for a mistake is its correction, which the control has tested. Anything else would only hide it.
     let added_mistake = case.mistake().filter(|added| !is_design && Some(*added) != design.mistake());

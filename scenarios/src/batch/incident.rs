@@ -4,7 +4,6 @@
 use fencepost_checker::finding::FindingKind;
 use fencepost_models::harness::config::RunConfig;
 use fencepost_models::harness::run::RunOutput;
-use fencepost_sim::fault::FaultKind;
 use rayon::ThreadPool;
 
 use super::hunt::search::in_order;
@@ -15,14 +14,14 @@ use crate::definition::scenario::{Row, Scenario};
 use crate::execution::exit::Exit;
 use crate::execution::row::SeedResult;
 use crate::execution::runner::{Options, RunError};
-use crate::experiment::stage::{Form, RESTART_NS, Stage};
-use crate::failure::Failure;
+use crate::experiment::stage::{Form, Stage};
 use crate::failure::trace::{Answer, Sign};
+use crate::failure::{Failure, deployment_during_job};
 use crate::file::change::Change;
 use crate::syntax::quantity::nanos;
+use crate::verdict::Case;
 use crate::verdict::incident::{Leeway, Misfit, Plausibility, Sighting, Timing, ordinary_wait_ns};
 use crate::verdict::trial::Baseline;
-use crate::verdict::{Case, Cause};
 
 /// The runs of each form of a cause, of its control and of each change.
 const SEEDS: u64 = 6;
@@ -65,6 +64,8 @@ pub enum Status {
     Reproduced(Box<Reproduction>),
     /// It showed the symptom only with another timing.
     OtherTiming(Misfit),
+    /// It showed the symptom only with another answer than the team's. See [`Diagnosis::under`].
+    OtherAnswer,
     /// It did not show the symptom.
     NoEffect,
     /// The incident recurs without it, so its effect is unknown.
@@ -167,6 +168,25 @@ impl Diagnosis {
         self.suspects.iter().filter_map(|suspect| Some((suspect, suspect.run()?)))
     }
 
+    /// Returns `true` if a cause was reproduced, in a run that gives one of these answers.
+    pub fn has_example(&self, suspect: &Suspect, answers: &[Answer]) -> bool {
+        let Some(run) = suspect.run() else { return false };
+        let Suspect { failure, signs, .. } = suspect;
+        let mut own = signs.iter().map(|sign| sign.answer).filter(|answer| answers.contains(answer));
+        own.any(|answer| failure.is_example((run, signs), answer, &self.design, self.incident.symptom))
+    }
+
+    /// Returns a cause as it stands for a team that has seen one of these answers: without a run that gives another. The
+    /// design itself keeps its run, which alone says what is wrong with it.
+    pub fn under(&self, suspect: &Suspect, answers: &[Answer]) -> Suspect {
+        let is_other = suspect.run().is_some() && !suspect.is_design() && !self.has_example(suspect, answers);
+        Suspect {
+            status: if is_other { Status::OtherAnswer } else { suspect.status.clone() },
+            signs: suspect.signs.clone(),
+            ..*suspect
+        }
+    }
+
     /// Returns the exit status. It is never a pass: either a failure was reproduced, or the incident is unexplained.
     pub fn exit(&self) -> Exit {
         match self.incident.symptom {
@@ -189,17 +209,12 @@ impl Investigator {
     /// Places a cause under the answers that it gives. Returns `None` if it cannot lead to this symptom.
     fn suspect(&self, failure: &'static Failure, status: Status) -> Option<Suspect> {
         let Stage { design, incident, .. } = &self.stage;
+        // Every other cause is a way in which a sound design still fails.
+        if failure.is_design() && matches!(status, Status::NoEffect) {
+            return None;
+        }
         let mut suspect = Suspect { failure, status, signs: Vec::new() };
         suspect.signs = failure.signs(design, incident.symptom, suspect.run());
-        match suspect.status {
-            // Every other cause is a way in which a sound design still fails.
-            Status::NoEffect if suspect.is_design() => return None,
-            // Only two holders leave a cause without a sign, and the run shows that they overlapped.
-            Status::Reproduced(_) if suspect.signs.is_empty() => {
-                suspect.signs.push(Sign { answer: Answer::Overlapped, detail: None });
-            }
-            _ => {}
-        }
         (!suspect.signs.is_empty()).then_some(suspect)
     }
 
@@ -214,19 +229,20 @@ impl Investigator {
                 break;
             }
             let mut runs = self.run(&form.scenario, form.row)?;
-            let is_own = |it: &Sighting| {
-                it.to_ns.zip(form.incidental_ns).is_none_or(|(ns, incidental)| ns > incidental)
+            let is_own = |sighting: &Sighting| {
+                sighting.to_ns.zip(form.incidental_ns).is_none_or(|(ns, incidental)| ns > incidental)
             };
-            runs.iter_mut().for_each(|it| it.sightings.retain(is_own));
-            is_tested |= runs.iter().any(|it| it.is_tested);
-            misfits
-                .extend(runs.iter().flat_map(|it| &it.sightings).filter_map(|it| self.misfit(timing, *it)));
+            runs.iter_mut().for_each(|run| run.sightings.retain(is_own));
+            is_tested |= runs.iter().any(|run| run.is_tested);
+            let sightings = runs.iter().flat_map(|run| &run.sightings);
+            misfits.extend(sightings.filter_map(|sighting| self.misfit(timing, *sighting)));
             let Some((sighting, seed)) = self.likest(timing, &runs) else { continue };
-            if best.as_ref().is_some_and(|it| rank(it.2) <= rank(sighting)) {
+            if best.as_ref().is_some_and(|(_, _, worst, _)| rank(*worst) <= rank(sighting)) {
                 continue;
             }
-            let control = form.control.as_ref().map(|it| self.run(it, form.control_row)).transpose()?;
-            match control.and_then(|it| self.likest(timing, &it)) {
+            let control =
+                form.control.as_ref().map(|control| self.run(control, form.control_row)).transpose()?;
+            match control.and_then(|runs| self.likest(timing, &runs)) {
                 // An outage that the cause makes much longer is still its doing.
                 Some((own, _)) if !self.is_much_longer(sighting, own) => is_masked = true,
                 _ => best = Some((form, runs, sighting, seed)),
@@ -259,7 +275,7 @@ impl Investigator {
         runs: &Runs,
         (sighting, seed): (Sighting, u64),
     ) -> Result<Reproduction, ReviewError> {
-        let (design, scenario, timing) = (&self.stage.design, &form.scenario, failure.timing);
+        let (scenario, timing) = (&form.scenario, failure.timing);
         let config = scenario.run_config(form.row, seed);
         let (result, output) = self.stage.probe.run(&config)?;
         let case = Case::simulated(Baseline::new(scenario, &config, &result), &output);
@@ -267,36 +283,33 @@ impl Investigator {
             Symptom::TwoHolders => kind == FindingKind::Overlap,
             symptom => !symptom.is_outage(),
         };
-        let finding = case.finding(None).map(|it| it.1).filter(|it| is_relevant(it.kind));
-        let finding = finding.or(case.analysis.findings.iter().find(|it| is_relevant(it.kind)));
-        let mut proposal =
-            candidates(&case, finding, timing, (self.stage.incident.symptom, sighting), design);
+        let finding =
+            case.finding(None).map(|(_, finding)| finding).filter(|finding| is_relevant(finding.kind));
+        let finding = finding.or(case.analysis.findings.iter().find(|finding| is_relevant(finding.kind)));
+        let mut proposal = candidates(&case, finding, timing, sighting, &self.stage);
         proposal.changes.retain(|change| !failure.has_stand_in || matches!(change, Change::Fence(_)));
-        // A late node only stands in for the phase of a schedule that has no common instant.
-        if self.stage.has_own_phases()
-            && failure.is_design()
-            && matches!(proposal.mechanism, Some(Cause::RepeatedTick { .. }))
-        {
-            proposal.mechanism = Some(Cause::UnalignedSchedule);
-        }
         let mut fixes = Vec::new();
         for change in proposal.changes {
-            let changed = change.apply(scenario, form.row).filter(|(it, row)| it.conflict(*row).is_none());
+            let changed =
+                change.apply(scenario, form.row).filter(|(changed, row)| changed.conflict(*row).is_none());
             let Some((changed, row)) = changed else { continue };
-            let effect = self.effect(runs, &self.run(&changed, row)?, sighting).map(|it| match it {
+            let effect = self.effect(runs, &self.run(&changed, row)?, sighting).map(|effect| match effect {
                 Effect::Prevents if self.stage.hides_brief_outages(&config) => {
                     Effect::Shortens(ordinary_wait_ns(&config))
                 }
                 effect => effect,
             });
             // Only the storage sees the order of writes. A client's check can pass these runs, and still come too early.
-            let effect = effect.filter(|it| *it != Effect::Protects || matches!(change, Change::Fence(_)));
+            let effect =
+                effect.filter(|effect| *effect != Effect::Protects || matches!(change, Change::Fence(_)));
             fixes.extend(effect.map(|effect| Fix { change, effect }));
         }
         let all = fixes.clone();
         fixes.retain(|fix| !all.iter().any(|other| fix.pads(other)));
-        fixes.sort_by_key(|it| (it.effect, it.change.size()));
-        let fits = |it: &&Observation| it.sightings.iter().any(|it| self.misfit(timing, *it).is_none());
+        fixes.sort_by_key(|fix| (fix.effect, fix.change.size()));
+        let fits = |run: &&Observation| {
+            run.sightings.iter().any(|sighting| self.misfit(timing, *sighting).is_none())
+        };
         Ok(Reproduction {
             sighting,
             scenario: scenario.clone(),
@@ -321,10 +334,10 @@ impl Investigator {
         {
             return None;
         }
-        let is_damaged = |runs: &Runs| runs.iter().any(|it| it.is_damaged);
-        match after.iter().flat_map(|it| &it.sightings).copied().min_by_key(|it| rank(*it)) {
+        let is_damaged = |runs: &Runs| runs.iter().any(|run| run.is_damaged);
+        match after.iter().flat_map(|run| &run.sightings).copied().min_by_key(|sighting| rank(*sighting)) {
             _ if is_damaged(after) && !is_damaged(before) => None,
-            None => after.iter().any(|it| it.is_tested).then_some(Effect::Prevents),
+            None => after.iter().any(|run| run.is_tested).then_some(Effect::Prevents),
             Some(worst) if self.is_much_longer(sighting, worst) => worst.to_ns.map(Effect::Shortens),
             Some(_) => (is_damaged(before) && !is_damaged(after)).then_some(Effect::Protects),
         }
@@ -341,9 +354,12 @@ impl Investigator {
 
     /// Returns the sighting that fits the incident best, with its seed.
     fn likest(&self, timing: Timing, runs: &Runs) -> Option<(Sighting, u64)> {
-        let all =
-            runs.iter().zip(0..).flat_map(|(run, seed)| run.sightings.iter().map(move |it| (*it, seed)));
-        all.filter(|it| self.misfit(timing, it.0).is_none()).min_by_key(|it| rank(it.0))
+        let all = runs
+            .iter()
+            .zip(0..)
+            .flat_map(|(run, seed)| run.sightings.iter().map(move |sighting| (*sighting, seed)));
+        all.filter(|(sighting, _)| self.misfit(timing, *sighting).is_none())
+            .min_by_key(|(sighting, _)| rank(*sighting))
     }
 
     fn run(&self, scenario: &Scenario, row: Row) -> Result<Runs, ReviewError> {
@@ -385,7 +401,7 @@ fn rank(sighting: Sighting) -> (u64, u64) {
 
 /// Returns the misfit that comes closest to the incident.
 fn nearest(misfits: &[Misfit]) -> Option<Misfit> {
-    let longest = misfits.iter().filter(|it| matches!(it, Misfit::EndsSooner(_))).max();
+    let longest = misfits.iter().filter(|misfit| matches!(misfit, Misfit::EndsSooner(_))).max();
     longest.or(misfits.iter().min()).copied()
 }
 
@@ -397,7 +413,7 @@ pub(super) fn deployment_outage(
 ) -> Result<Option<Option<Sighting>>, ReviewError> {
     let investigator = Investigator::new(design, Incident::of(Symptom::Stuck), options)?;
     // A deployment nearly always finds the holder in its job, so a review does not try the instants between requests.
-    let form = investigator.stage.stopping_job(&FaultKind::Terminate, Some(RESTART_NS));
+    let form = deployment_during_job(&investigator.stage);
     let form = form.filter(|form| design.has_lock() && form.can_run());
     let runs = form.map(|form| investigator.run(&form.scenario, form.row)).transpose()?;
     let runs = runs.filter(|runs| runs.iter().any(|run| run.is_tested || !run.sightings.is_empty()));

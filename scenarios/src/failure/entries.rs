@@ -12,6 +12,7 @@ pub(super) mod writes;
 use super::Failure;
 use super::trace::Trace;
 use super::wording::{Context, Wording};
+use crate::definition::design::Design;
 use crate::experiment::stage::{Form, Stage};
 use crate::syntax::quantity::Span;
 use crate::verdict::incident::Timing;
@@ -33,8 +34,7 @@ pub(super) static AS_GIVEN: Failure = Failure {
 };
 
 fn word_as_given(context: &Context<'_>, wording: &mut Wording) {
-    let config = context.design.scenario.run_config(context.design.row(), 0);
-    if context.is_outage() && context.is_scheduled() && config.lock_at_least >= config.tick_every {
+    if context.is_outage() && context.is_scheduled() && keeps_lock_for_interval(context.design) {
         wording.explanation = "Each run keeps the lock for at least as long as the job's interval, so the runs that are due \
                                meanwhile are skipped.";
         wording.evidence =
@@ -49,6 +49,12 @@ fn word_as_given(context: &Context<'_>, wording: &mut Wording) {
         wording.explanation = "Your settings may fail without any fault, although the runs did not show your timing. A review \
                                without --symptom shows whether they do, and why.";
     }
+}
+
+/// Returns `true` if the team has given the job's interval, and each run keeps the lock for at least that long.
+fn keeps_lock_for_interval(design: &Design) -> bool {
+    let given = |name: &str| Some(design.parameters().get(name).filter(|_| design.sets(name))?.span);
+    given("lock_at_least").zip(given("tick_every")).is_some_and(|(hold, interval)| hold.low >= interval.high)
 }
 
 fn as_given(stage: &Stage) -> Vec<Option<Form>> {

@@ -146,68 +146,91 @@ impl Trace {
         )
     }
 
-    /// Returns `None` if this lock cannot show the trace.
-    fn sign(self, design: &Design) -> Option<Sign> {
-        let has_lease = design.row().lock.profile().lifetime.has_lease();
+    /// Returns what the team can see of the trace, which is nothing if this lock or this symptom cannot show it.
+    fn signs(self, design: &Design, symptom: Symptom) -> Vec<Sign> {
+        let profile = design.row().lock.profile();
+        let has_lease = profile.lifetime.has_lease();
         let unrenewed = if has_lease { LockState::Expiring } else { LockState::Permanent };
         let in_use = if has_lease && design.renews() { LockState::Renewed } else { unrenewed };
         let (answer, detail) = match self {
             Trace::DeadOwner => (Answer::Lock(unrenewed), Some(Detail::OwnerGone)),
             Trace::LiveOwner => (Answer::Lock(in_use), Some(Detail::OwnerAlive)),
             Trace::Forgotten => (Answer::Lock(unrenewed), Some(Detail::OwnerAlive)),
-            Trace::BlockedRow if !design.has_lease_row() => return None,
+            Trace::BlockedRow if !design.has_lease_row() => return Vec::new(),
             Trace::BlockedRow => (Answer::Lock(LockState::Permanent), None),
             Trace::State(state) => (Answer::Lock(state), None),
-            Trace::StaleLease if !design.can_read_old_clock() => return None,
+            Trace::StaleLease if !design.can_read_old_clock() => return Vec::new(),
             Trace::LostLock | Trace::StaleLease => (Answer::Overlapped, Some(Detail::FirstLost)),
             Trace::KeptLock => (Answer::Overlapped, Some(Detail::FirstKept)),
             Trace::InTurn => (Answer::InTurn, None),
             Trace::NoGrant => (Answer::NoGrant, None),
         };
-        Some(Sign { answer, detail })
+        let mut signs = vec![Sign { answer, detail }];
+        // A dead owner's lease can end long before the outage: the next run is not yet due, or a lock-delay follows.
+        let outlasts_lease = symptom == Symptom::NeverRuns || profile.expiry_setting.is_some();
+        if self == Trace::DeadOwner && has_lease && !profile.is_timed_by_waiters && outlasts_lease {
+            signs.push(Sign { answer: Answer::Lock(LockState::Free), detail: None });
+        }
+        signs.retain(|sign| Answer::all(symptom).contains(&sign.answer));
+        signs
     }
 }
 
 impl Failure {
     /// Returns what a team can see if this failure is the cause. `run` is the one in which it reproduced the incident.
     pub(crate) fn signs(&self, design: &Design, symptom: Symptom, run: Option<&Reproduction>) -> Vec<Sign> {
-        let mechanism = run.and_then(|run| Failure::of(run.mechanism?));
         let declared = |failure: &Failure| -> Vec<Sign> {
-            let signs = failure.traces.iter().filter_map(|trace| trace.sign(design));
-            signs.filter(|sign| Answer::all(symptom).contains(&sign.answer)).collect()
+            failure.traces.iter().flat_map(|trace| trace.signs(design, symptom)).collect()
         };
-        let (mut signs, diagnosed) = (declared(self), mechanism.map(declared).unwrap_or_default());
+        let mut signs = declared(self);
+        let Some(run) = run else { return distinct(signs) };
+        let diagnosed = run.mechanism.and_then(Failure::of).map(declared).unwrap_or_default();
         if self.is_design() && !diagnosed.is_empty() {
             signs = diagnosed;
         } else if symptom.is_outage() {
             // The run knows better what this lock does: a crash can leave a key without the expiry that it should have.
             let detail = signs.first().and_then(|sign| sign.detail);
             // A history does not record the lock on a lease's row, so a run takes a blocked row for a free lock.
-            let is_blocked = design.has_lease_row() && run.is_some_and(|run| run.is_mid_operation);
+            let is_blocked = design.has_lease_row() && run.is_mid_operation;
             for found in diagnosed.into_iter().filter(|found| !(is_blocked && found.is_free())) {
                 if signs.iter().all(|sign| sign.answer != found.answer) {
                     signs.push(Sign { detail: detail.filter(|_| !found.is_free()), ..found });
                 }
             }
         }
-        // A dead holder's lease can end long before the outage: the next run is not yet due, or a lock-delay follows.
-        let profile = design.row().lock.profile();
-        let outlasts_lease =
-            symptom == Symptom::NeverRuns || symptom == Symptom::Stuck && profile.expiry_setting.is_some();
-        let expires = profile.lifetime.has_lease() && !profile.is_timed_by_waiters;
-        if outlasts_lease && expires && self.traces.contains(&Trace::DeadOwner) {
-            signs.extend(Trace::FREE.sign(design));
-        }
-        // A holder that notices its loss stops, and the next one starts the job again.
-        let has_stopped = symptom == Symptom::RanTwice && run.is_some_and(|run| !run.has_overlap);
-        if has_stopped && signs.iter().any(|sign| sign.detail == Some(Detail::FirstLost)) {
-            signs.push(Sign { answer: Answer::InTurn, detail: None });
-        }
-        // A cause that usually lets the runs take turns can also make them overlap, if the lease is shorter than the job.
-        let is_only_in_turn = signs.iter().all(|sign| sign.answer == Answer::InTurn);
-        if !symptom.is_outage() && is_only_in_turn && run.is_some_and(|run| run.has_overlap) {
-            signs.push(Sign { answer: Answer::Overlapped, detail: None });
+        if !symptom.is_outage() {
+            let has_overlap = run.has_overlap || symptom == Symptom::TwoHolders;
+            let loses_lock = signs.iter().any(|sign| sign.detail == Some(Detail::FirstLost));
+            if has_overlap && signs.iter().all(|sign| sign.answer == Answer::InTurn) {
+                // A cause that usually lets the runs take turns can make them overlap, if the lease is shorter than the job.
+                signs.push(Sign { answer: Answer::Overlapped, detail: None });
+            } else if !has_overlap && loses_lock && symptom == Symptom::RanTwice {
+                // A holder that notices its loss stops, and the next one starts the job again.
+                signs.push(Sign { answer: Answer::InTurn, detail: None });
+            }
         }
         distinct(signs)
+    }
+
+    /// Returns `true` if a run of this failure, which has these `signs`, is an example of one of their answers.
+    ///
+    /// A client that stops between `SETNX` and `EXPIRE` leaves a key without an expiry. That run and its fixes say nothing
+    /// to a team that has seen the expiry fall, although a client that stops during its job would explain that.
+    pub(crate) fn is_example(
+        &self,
+        (run, signs): (&Reproduction, &[Sign]),
+        answer: Answer,
+        design: &Design,
+        symptom: Symptom,
+    ) -> bool {
+        if answer == Answer::InTurn {
+            return !run.has_overlap;
+        }
+        let during_job = Trace::DeadOwner.signs(design, symptom);
+        let is_ordinary = |answer: Answer| during_job.iter().any(|sign| sign.answer == answer);
+        let leaves_more = run.is_mid_operation
+            && self.traces.contains(&Trace::DeadOwner)
+            && !signs.iter().all(|sign| is_ordinary(sign.answer));
+        !(leaves_more && is_ordinary(answer))
     }
 }

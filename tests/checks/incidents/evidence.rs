@@ -36,6 +36,21 @@ fn a_lock_that_is_kept_beyond_the_interval_is_named() {
     let flags = "--library shedlock-jdbc --set fixedRate=10s --set lockAtLeastFor=60s --set lockAtMostFor=2m \
                  --set work=1s --symptom never-runs --stuck-for 60s --recovered";
     assert!(cause(&diagnosis(flags), "as-given").to_string().contains("less than the job's interval"));
+    let without_interval = diagnosis(&flags.replace("--set fixedRate=10s ", ""));
+    assert!(!without_interval.to_string().contains("less than the job's interval"));
+}
+
+#[test]
+fn a_run_is_described_only_under_the_answer_that_it_gives() {
+    let text = |seen: &str| {
+        let flags =
+            "--library shedlock-jdbc --set lockAtMostFor=10m --set lockAtLeastFor=5m --symptom never-runs";
+        unwrapped(&review(&format!("{flags} --seen {seen}")).stdout)
+    };
+    let (falls, blocked) = (text("falls"), text("no-expiry"));
+    assert!(blocked.contains("idle_in_transaction_session_timeout"), "{blocked}");
+    assert!(!falls.contains("idle_in_transaction_session_timeout"), "{falls}");
+    assert!(falls.contains("The death of the holder's host (not reproduced)"), "{falls}");
 }
 
 #[test]
@@ -58,6 +73,7 @@ fn an_interval_stays_a_cause_although_the_lock_is_kept_for_most_of_it() {
             text.contains("a schedule that counts from") && !text.contains("starts the job late"),
             "{text}"
         );
+        assert!(text.contains("cron"), "{text}");
     }
 }
 

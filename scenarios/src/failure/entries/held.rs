@@ -76,6 +76,11 @@ pub(in crate::failure) static DEPLOYMENT: Failure = Failure {
     )
 };
 
+/// Stages the outage after a deployment that finds the holder in its job.
+pub(crate) fn deployment_during_job(stage: &Stage) -> Option<Form> {
+    stage.stopping_job(&FaultKind::Terminate, Some(RESTART_NS))
+}
+
 fn deployment(stage: &Stage) -> Vec<Option<Form>> {
     if stage.is_outage() {
         return stage.stopping_holder(&FaultKind::Terminate, Some(RESTART_NS));

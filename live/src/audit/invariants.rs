@@ -214,17 +214,28 @@ impl Judge<'_> {
     /// Returns `true` if a tenure's lease can have ended before its acquire returned, and another client had
     /// the lock.
     fn is_overtaken(&self, tenure: &Tenure) -> bool {
+        self.overtaker(tenure).is_some()
+    }
+
+    /// Returns that other client's tenure, if this one [is overtaken](Self::is_overtaken).
+    fn overtaker(&self, tenure: &Tenure) -> Option<&Tenure> {
         let GrantTimes { earliest, latest } = self.grant_times(tenure);
         let mut others = self.tenures.iter().filter(|other| other.client != tenure.client);
-        !self.profile.is_valid(earliest, tenure.granted)
-            && others.any(|other| (latest..tenure.granted).contains(&other.granted))
+        others
+            .find(|other| (latest..tenure.granted).contains(&other.granted))
+            .filter(|_| !self.profile.is_valid(earliest, tenure.granted))
     }
 
     /// Returns a finding if a client accepted a grant that it heard of only after another had taken over.
     fn late_grant(&self) -> Option<Finding> {
-        let late = self.tenures.iter().find(|tenure| self.is_overtaken(tenure))?;
-        let explanation = "A's acquire succeeds although its lease has ended and B has acquired the lock.";
-        Some(Finding::proven(Check::LateGrant, late.granted, explanation.to_owned()))
+        let (late, successor) =
+            self.tenures.iter().find_map(|tenure| Some((tenure, self.overtaker(tenure)?)))?;
+        let explanation = format!(
+            "{}'s acquire succeeds although its lease has ended and {} has acquired the lock.",
+            name(late.client),
+            name(successor.client)
+        );
+        Some(Finding::proven(Check::LateGrant, late.granted, explanation))
     }
 
     /// Returns the pairs of successive grants, whose tokens must increase. They are in the server's order,

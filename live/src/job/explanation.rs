@@ -18,7 +18,7 @@
 //! 1. `access` parses each request into reads and writes. All four concern `accounts.balance` in row 1.
 //! 2. `cycle` finds that A's read missed B's write, and that A then overwrote it: a lost update. It is told
 //!    as "A read accounts.balance \[1\], B changed it \[2\], and A wrote a value computed from its old read
-//!    [3]."
+//!    \[3\]."
 //! 3. `mistake` names the cause in the code. Here the job takes no lock.
 //! 4. `timeline` lists the steps of the run, with those numbers.
 //!

@@ -99,7 +99,10 @@ pub(crate) fn action(own: &LockInfo, change: &Change) -> String {
         }
         Change::Lock(lock) if Library::of(lock).is_some() => return format!("use {}", lock.summary),
         Change::Lock(lock) if own.profile().corrected == Some(lock.name) => {
-            return format!("correct the flaw in the client ({})", own.summary);
+            return format!(
+                "replace the flawed client ({}) with its correction ({})",
+                own.summary, lock.summary
+            );
         }
         Change::Lock(lock) => return format!("use another kind of lock ({})", lock.summary),
         Change::All(all) => return listed(all.iter().map(|it| action(own, it))),

@@ -78,7 +78,7 @@ pub enum SelectionError {
         why: String,
     },
     /// A named lock, fence or workload is in no row.
-    #[error("{what} {name} is in no row of the selection ({FENCES_NEED})\nomit it, or widen the selection")]
+    #[error("{what} {name} is in no row of the selection\n{FENCES_NEED}\nomit it, or widen the selection")]
     InNoRow {
         /// Lock, fence or workload.
         what: &'static str,
@@ -172,7 +172,7 @@ fn candidates(scenario: &Scenario, wanted: &RowFilter) -> Result<Vec<Row>, Selec
     let rows = scenario.rows_of(&locks, &workloads, fences.as_deref());
     if rows.is_empty() {
         return Err(SelectionError::Nothing(format!(
-            "fence {} does not apply to lock {} with workload {} ({FENCES_NEED})",
+            "fence {} does not apply to lock {} with workload {}\n{FENCES_NEED}",
             names(fences.iter().flatten().map(|fence| fence_label(*fence))),
             names(locks.iter().map(|it| it.name)),
             names(workloads.iter().map(|it| it.name)),

@@ -228,7 +228,9 @@ fn check_endings(serial_runs: &SerialRuns, server_info: &ServerInfo) -> Result<(
         if !server_info.has_connected {
             let problem =
                 format!("The job {} and connects to none of the audit's servers.", ending.describe());
-            return Err(obstacle(&problem, NO_CONNECTION, output));
+            // A job that fails this early may not have started at all, as when its script is missing.
+            let cause = if ending.is_success() { "" } else { "Its output may say why. " };
+            return Err(obstacle(&problem, &format!("{cause}{NO_CONNECTION}"), output));
         }
         if !runs.clone().any(SerialRun::has_succeeded) {
             let advice = advice_after_failure(server_info);

@@ -129,8 +129,15 @@ impl IncidentReport<'_> {
         let section = |(suspect, number)| CauseText { suspect, diagnosis }.section(number, is_verbose);
         blocks.extend(described.iter().zip(1..).map(section));
 
-        let terms =
-            vec![("Ruled out", remarks::ruled_out(diagnosis)), ("Assumed", remarks::assumed(diagnosis))];
+        // A team that has seen a key without an expiry must not be told what its lease excludes.
+        let gives_answer = |suspect: &&Suspect| {
+            self.seen.is_none_or(|answer| suspect.signs.iter().any(|sign| sign.answer == answer))
+        };
+        let relevant: Vec<&Suspect> = diagnosis.suspects.iter().filter(gives_answer).collect();
+        let terms = vec![
+            ("Ruled out", remarks::ruled_out(diagnosis, &relevant)),
+            ("Assumed", remarks::assumed(diagnosis)),
+        ];
         let ending = vec![
             Block::Terms(terms),
             remarks::audits(diagnosis.design.row().lock, self.program, self.adapter),

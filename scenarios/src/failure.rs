@@ -6,7 +6,7 @@
 //! pub(in crate::failure) static HANG: Failure = Failure {
 //!     title: "a job that hangs",
 //!     evidence: "A thread dump of the lock's owner shows the job waiting in one call.",
-//!     traces: &[Trace::LiveOwner],
+//!     traces: &[Trace::HungOwner],
 //!     staging: Some(|stage| vec![stage.mistake(stage.usual_load(), "hang")]),
 //!     ..Failure::new("hang", "A job never returns, ...", "Give every call in the job a timeout, ...")
 //! };

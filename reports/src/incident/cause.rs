@@ -74,6 +74,10 @@ impl CauseText<'_> {
         let Some(run) = self.suspect.run() else { return own };
         let removal = self.suspect.failure.removal;
         let mut sentences = match removal {
+            // The control has this cause's load, which need not provoke the design's own failure.
+            Removal::Controlled if self.diagnosis.reproduced().any(|(other, _)| other.is_design()) => {
+                vec![format!("{own} That removes only this cause, and your design also fails as it is.")]
+            }
             Removal::Controlled => vec![format!("{own} With that, it did not recur.")],
             Removal::ByChange => vec![own],
             Removal::None => self.untested_correction(run).into_iter().collect(),

@@ -3,7 +3,7 @@
 use fencepost_models::catalogue::Library;
 use fencepost_models::client::lock::LockInfo;
 use fencepost_scenarios::command_line::Program;
-use fencepost_scenarios::internal::incident::{Diagnosis, Misfit, Status, Symptom};
+use fencepost_scenarios::internal::incident::{Diagnosis, Misfit, Status, Suspect, Symptom};
 use fencepost_scenarios::internal::{AuditServer, own_name};
 
 use super::cause::CauseText;
@@ -13,10 +13,10 @@ use crate::document::Block;
 use crate::review::{caveats, exact};
 use crate::story::wording::capitalised;
 
-/// States which causes the lease excludes, and by which bound.
-pub(super) fn ruled_out(diagnosis: &Diagnosis) -> Vec<String> {
+/// States which of the `suspects` the lease excludes, and by which bound.
+pub(super) fn ruled_out(diagnosis: &Diagnosis, suspects: &[&Suspect]) -> Vec<String> {
     let (mut titles, mut bounds) = (Vec::new(), Vec::new());
-    for suspect in &diagnosis.suspects {
+    for &suspect in suspects {
         if let Status::RuledOut(bound) = suspect.status {
             titles.push(CauseText { suspect, diagnosis }.title());
             bounds.push(bound);

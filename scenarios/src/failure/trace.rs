@@ -117,6 +117,8 @@ pub(super) enum Trace {
     DeadOwner,
     /// A grant of a running process, which its library treats like any other.
     LiveOwner,
+    /// The grant of a job that never ends, so that its process starts no other.
+    HungOwner,
     /// A grant that a running process no longer renews, or does not know of.
     Forgotten,
     /// A lease whose row an open transaction keeps locked, which only a lease in a table can be.
@@ -142,7 +144,12 @@ impl Trace {
     pub(super) fn is_of_outage(self) -> bool {
         matches!(
             self,
-            Trace::DeadOwner | Trace::LiveOwner | Trace::Forgotten | Trace::BlockedRow | Trace::State(_)
+            Trace::DeadOwner
+                | Trace::LiveOwner
+                | Trace::HungOwner
+                | Trace::Forgotten
+                | Trace::BlockedRow
+                | Trace::State(_)
         )
     }
 
@@ -154,7 +161,7 @@ impl Trace {
         let in_use = if has_lease && design.renews() { LockState::Renewed } else { unrenewed };
         let (answer, detail) = match self {
             Trace::DeadOwner => (Answer::Lock(unrenewed), Some(Detail::OwnerGone)),
-            Trace::LiveOwner => (Answer::Lock(in_use), Some(Detail::OwnerAlive)),
+            Trace::LiveOwner | Trace::HungOwner => (Answer::Lock(in_use), Some(Detail::OwnerAlive)),
             Trace::Forgotten => (Answer::Lock(unrenewed), Some(Detail::OwnerAlive)),
             Trace::BlockedRow if !design.has_lease_row() => return Vec::new(),
             Trace::BlockedRow => (Answer::Lock(LockState::Permanent), None),
@@ -166,9 +173,14 @@ impl Trace {
             Trace::NoGrant => (Answer::NoGrant, None),
         };
         let mut signs = vec![Sign { answer, detail }];
-        // A dead owner's lease can end long before the outage: the next run is not yet due, or a lock-delay follows.
-        let outlasts_lease = symptom == Symptom::NeverRuns || profile.expiry_setting.is_some();
-        if self == Trace::DeadOwner && has_lease && !profile.is_timed_by_waiters && outlasts_lease {
+        let outlasts_lease = match self {
+            // The next run is not yet due, or a lock-delay follows.
+            Trace::DeadOwner => symptom == Symptom::NeverRuns || profile.expiry_setting.is_some(),
+            // No process is left to ask for the lock.
+            Trace::HungOwner => symptom == Symptom::NeverRuns,
+            _ => false,
+        };
+        if outlasts_lease && answer == Answer::Lock(LockState::Expiring) && !profile.is_timed_by_waiters {
             signs.push(Sign { answer: Answer::Lock(LockState::Free), detail: None });
         }
         signs.retain(|sign| Answer::all(symptom).contains(&sign.answer));

@@ -54,6 +54,30 @@ fn a_run_is_described_only_under_the_answer_that_it_gives() {
 }
 
 #[test]
+fn a_hung_job_can_leave_the_lock_free_unless_it_is_renewed() {
+    let hang = |library: &str| {
+        let document = diagnosis(&format!("--library {library} --set work=5s --symptom never-runs"));
+        answers(&document, "hang").join(" ")
+    };
+    assert_eq!([hang("shedlock-redis"), hang("redisson")], ["free falls", "resets"]);
+}
+
+#[test]
+fn a_lease_rules_nothing_out_for_a_team_that_has_seen_no_expiry() {
+    let flags = "--lock redis-naive --set lease=60s --set work=5s --symptom stuck --stuck-for 10min --seen";
+    let rules_out = |seen: &str| review(&format!("{flags} {seen}")).stdout.contains("Ruled out");
+    assert_eq!(["falls", "no-expiry"].map(rules_out), [true, false]);
+}
+
+#[test]
+fn removing_a_further_cause_is_no_cure_for_a_design_that_fails_as_it_is() {
+    let flags = "--library shedlock-redis --set fixedDelay=10min --set lockAtMostFor=PT5M --set work=8min \
+                 --symptom ran-twice --apart 6min --seen overlapped";
+    let text = unwrapped(&review(flags).stdout);
+    assert!(text.contains("your design also fails as it is") && !text.contains("did not recur"), "{text}");
+}
+
+#[test]
 fn a_limit_of_the_simulated_server_rules_nothing_out() {
     let ruled_out = |timeout_ms: u32| {
         let flags =

@@ -47,7 +47,7 @@ pub(in crate::failure) static NO_EXPIRY: Failure = Failure {
 
 pub(in crate::failure) static DEPLOYMENT: Failure = Failure {
     title: "a deployment that stops the holder",
-    evidence: "The lock's owner is a process that no longer exists, and the outage began with the rollout or crash.",
+    evidence: "The lock's last owner is a process that no longer exists, and the outage began with the rollout or crash.",
     reword: |context, wording| {
         if context.is_outage() {
             return;
@@ -101,7 +101,7 @@ fn deployment(stage: &Stage) -> Vec<Option<Form>> {
 
 pub(in crate::failure) static HOST_DIES: Failure = Failure {
     title: "the death of the holder's host",
-    evidence: "The lock's owner is on a host that was shut down, preempted or disconnected then.",
+    evidence: "The lock's last owner is on a host that was shut down, preempted or disconnected then.",
     reword: |context, wording| match context.profile().lifetime {
         Lifetime::Connection | Lifetime::Transaction => {
             wording.fix =
@@ -146,7 +146,15 @@ pub(in crate::failure) static SKIPPED_RELEASE: Failure = Failure {
 pub(in crate::failure) static HANG: Failure = Failure {
     title: "a job that hangs",
     evidence: "A thread dump of the lock's owner shows the job waiting in one call.",
-    traces: &[Trace::LiveOwner],
+    reword: |context, wording| {
+        if context.incident.symptom == Symptom::NeverRuns && context.lease_ns > 0 && !context.design.renews()
+        {
+            wording.explanation = "A job never returns, and keeps the lock until its lease ends. Its process may start no \
+                                   further job, so the lock stays free once every process has hung.";
+            wording.evidence = "A thread dump of the lock's last owner shows the job waiting in one call.";
+        }
+    },
+    traces: &[Trace::HungOwner],
     staging: Some(|stage| vec![stage.mistake(stage.usual_load(), "hang")]),
     removal: Removal::Controlled,
     ..Failure::new(

@@ -116,15 +116,21 @@ fn clock_time_from(text: &str, mut offset: usize) -> Option<TimeInText> {
     }
 }
 
+/// Parses a timestamp that is text, in the layout of `--time-format` if there is one.
+fn parse_time(time: &Datum<'_>, options: &Options) -> Option<(i64, Scale)> {
+    match &options.time_format {
+        Some(format) => formatted(&time.plain(), format).map(|(ns, scale, _)| (ns, scale)),
+        None => time.text().and_then(stamp),
+    }
+}
+
 /// Ranks a timestamp by its position in [`SCALES_BY_COMPLETENESS`], so lower is better. An unreadable one
 /// comes last.
 fn completeness_rank(time: &Datum<'_>, options: &Options) -> usize {
-    let scale = match (&options.time_format, time.text().filter(|text| text.contains(':'))) {
-        (Some(format), _) => formatted(&time.plain(), format).map(|(_, scale, _)| scale),
-        (None, Some(text)) => stamp(text).map(|(_, scale)| scale),
-        // A value without a time of day is taken for a time since 1970.
-        (None, None) => Some(Scale::Absolute),
-    };
+    // A value without a time of day is taken for a time since 1970.
+    let is_epoch = options.time_format.is_none() && !time.text().is_some_and(|text| text.contains(':'));
+    let scale =
+        if is_epoch { Some(Scale::Absolute) } else { parse_time(time, options).map(|(_, scale)| scale) };
     SCALES_BY_COMPLETENESS
         .iter()
         .position(|known| Some(*known) == scale)
@@ -351,11 +357,7 @@ impl LocalClock {
             return false;
         }
         let Some(time) = line.time(options) else { return false };
-        let parsed = match &options.time_format {
-            Some(format) => formatted(&time.plain(), format).map(|(ns, scale, _)| (ns, scale)),
-            None => time.text().and_then(stamp),
-        };
-        let Some((ns, _)) = parsed.filter(|(_, scale)| *scale != Scale::Absolute) else {
+        let Some((ns, _)) = parse_time(&time, options).filter(|(_, scale)| *scale != Scale::Absolute) else {
             self.has_zone = true;
             return false;
         };

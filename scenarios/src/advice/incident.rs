@@ -9,8 +9,9 @@ use fencepost_checker::Finding;
 
 use super::remedy::{self, Cause, resets, untested, worthwhile_ns};
 use super::safeguards::no_mistake;
+use crate::definition::design::Design;
+use crate::definition::incident::Symptom;
 use crate::definition::scenario::{Row, Scenario};
-use crate::experiment::stage::Stage;
 use crate::file::change::Change;
 use crate::syntax::distinct::distinct;
 use crate::syntax::quantity::nanos;
@@ -95,9 +96,9 @@ pub(crate) fn candidates(
     finding: Option<&Finding>,
     timing: Timing,
     sighting: Sighting,
-    stage: &Stage,
+    design: &Design,
+    symptom: Symptom,
 ) -> Proposal {
-    let (design, symptom) = (&stage.design, stage.incident.symptom);
     let is_design = timing == Timing::Inherent;
     // Only a setting that the team gave can be blamed, and only if the design fails without an added fault or mistake.
     let mut attribution = is_design.then(|| Attribution::of(case, finding)).flatten().unwrap_or_default();
@@ -111,7 +112,7 @@ pub(crate) fn candidates(
         .filter(|_| finding.is_some() || symptom.is_outage());
     // Where the team's schedule has no common instant, a late node only stands in for one phase. A hold that covers its delay
     // would fail at the phase that the next restart brings.
-    if let Some(diagnosis) = diagnosis.as_mut().filter(|_| is_design && stage.has_own_phases())
+    if let Some(diagnosis) = diagnosis.as_mut().filter(|_| is_design && design.has_own_phases())
         && matches!(diagnosis.cause, Cause::RepeatedTick { .. })
     {
         diagnosis.cause = Cause::UnalignedSchedule;

@@ -279,14 +279,15 @@ impl Investigator {
         let config = scenario.run_config(form.row, seed);
         let (result, output) = self.stage.probe.run(&config)?;
         let case = Case::simulated(Baseline::new(scenario, &config, &result), &output);
-        let is_relevant = |kind| match self.stage.incident.symptom {
+        let symptom = self.stage.incident.symptom;
+        let is_relevant = |kind| match symptom {
             Symptom::TwoHolders => kind == FindingKind::Overlap,
-            symptom => !symptom.is_outage(),
+            _ => !symptom.is_outage(),
         };
         let finding =
             case.finding(None).map(|(_, finding)| finding).filter(|finding| is_relevant(finding.kind));
         let finding = finding.or(case.analysis.findings.iter().find(|finding| is_relevant(finding.kind)));
-        let mut proposal = candidates(&case, finding, timing, sighting, &self.stage);
+        let mut proposal = candidates(&case, finding, timing, sighting, &self.stage.design, symptom);
         proposal.changes.retain(|change| !failure.has_stand_in || matches!(change, Change::Fence(_)));
         let mut fixes = Vec::new();
         for change in proposal.changes {

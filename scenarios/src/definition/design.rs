@@ -172,6 +172,11 @@ impl Design {
             && !(is_made_up && catalogue::Library::of(lock).is_some())
     }
 
+    /// Returns `true` if each process counts the team's schedule from its own start.
+    pub(crate) fn has_own_phases(&self) -> bool {
+        self.scenario.run_config(self.row, 0).has_own_phases()
+    }
+
     /// Returns `true` if the lock is a lease in a row of a SQL table.
     pub(crate) fn has_lease_row(&self) -> bool {
         let profile = self.row.lock.profile();

@@ -180,11 +180,6 @@ impl Stage {
         self.with_row(if row.workload == invoice() { with_workload(row, &WORKLOADS[0]) } else { row })
     }
 
-    /// Returns `true` if each process counts the team's schedule from its own start.
-    pub fn has_own_phases(&self) -> bool {
-        self.design.scenario.run_config(self.design.row, 0).has_own_phases()
-    }
-
     /// Returns this stage with the team's kind of schedule, instead of cron.
     pub fn with_own_schedule(&self) -> Stage {
         Stage { keeps_phases: true, ..self.clone() }
@@ -282,7 +277,8 @@ impl Stage {
             "idling=skip".to_owned(),
         ];
         flags.extend(self.is_scheduled().then(|| duration("tick_every", tick_ns)));
-        flags.extend((self.has_own_phases() && !self.keeps_phases).then(|| "schedule=cron".to_owned()));
+        flags
+            .extend((self.design.has_own_phases() && !self.keeps_phases).then(|| "schedule=cron".to_owned()));
         // Both clients may have to sit out a lease, and then do all their jobs.
         let spare_ns = if is_outage { 0 } else { limit_ns + 4 * self.expiry_ns + 600 * SECOND };
         flags.push(duration("limit", limit_ns + spare_ns));

@@ -69,5 +69,5 @@ fn as_given(stage: &Stage) -> Vec<Option<Form>> {
     let rare = lengths.filter(|ns| low < *ns && *ns <= high).map(|ns| stage.load(Span::exactly(ns), 3));
     let forms = [usual, stage.handover_load()].into_iter().chain(rare).map(|load| own.plain(load));
     // They can also miss the phase at which one process meets the other's job.
-    forms.chain(stage.has_own_phases().then(|| stage.plain(stage.contended_load()))).collect()
+    forms.chain(stage.design.has_own_phases().then(|| stage.plain(stage.contended_load()))).collect()
 }

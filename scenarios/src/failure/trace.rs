@@ -153,6 +153,11 @@ impl Trace {
         )
     }
 
+    /// Returns `true` if the team can find the lock free, although the trace began with a grant.
+    pub(super) fn can_look_free(self, design: &Design, symptom: Symptom) -> bool {
+        self.signs(design, symptom).iter().any(Sign::is_free)
+    }
+
     /// Returns what the team can see of the trace, which is nothing if this lock or this symptom cannot show it.
     fn signs(self, design: &Design, symptom: Symptom) -> Vec<Sign> {
         let profile = design.row().lock.profile();

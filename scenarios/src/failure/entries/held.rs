@@ -147,8 +147,7 @@ pub(in crate::failure) static HANG: Failure = Failure {
     title: "a job that hangs",
     evidence: "A thread dump of the lock's owner shows the job waiting in one call.",
     reword: |context, wording| {
-        if context.incident.symptom == Symptom::NeverRuns && context.lease_ns > 0 && !context.design.renews()
-        {
+        if Trace::HungOwner.can_look_free(context.design, context.incident.symptom) {
             wording.explanation = "A job never returns, and keeps the lock until its lease ends. Its process may start no \
                                    further job, so the lock stays free once every process has hung.";
             wording.evidence = "A thread dump of the lock's last owner shows the job waiting in one call.";

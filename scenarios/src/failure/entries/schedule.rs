@@ -20,7 +20,7 @@ pub(in crate::failure) static LATE_NODE: Failure = Failure {
     },
     traces: &[Trace::InTurn],
     // Without a common instant, no node is late.
-    applies: |stage| stage.as_schedule().is_some() && !stage.has_own_phases(),
+    applies: |stage| stage.as_schedule().is_some() && !stage.design.has_own_phases(),
     staging: Some(late_node),
     ..Failure::new(
         "late-node",
@@ -48,7 +48,7 @@ pub(in crate::failure) static UNALIGNED: Failure = Failure {
     traces: &[Trace::InTurn],
     // Only cron excludes it. The design's own runs try a few phases, and can miss the one that repeats the job.
     applies: |stage| {
-        stage.as_schedule().is_some() && (!stage.design.sets("schedule") || stage.has_own_phases())
+        stage.as_schedule().is_some() && (!stage.design.sets("schedule") || stage.design.has_own_phases())
     },
     staging: Some(|stage| {
         let Some(stage) = stage.as_schedule() else { return Vec::new() };

@@ -36,19 +36,23 @@ impl IncidentReport<'_> {
     /// Renders the report for a terminal. Unless `is_verbose` or the team has given its answer, only the first cause is
     /// described.
     pub fn text(&self, width: usize, colour: bool, is_verbose: bool) -> String {
-        let head = [Block::Title(self.title()), Block::Note(self.description()), Block::Gap, self.answer()];
-        render::terminal::render(&[&head[..], &self.body(is_verbose)].concat(), width, colour)
+        let possible = self.possible();
+        let head =
+            [Block::Title(self.title()), Block::Note(self.description()), Block::Gap, self.answer(&possible)];
+        render::terminal::render(&[&head[..], &self.body(possible, is_verbose)].concat(), width, colour)
     }
 
     /// Renders the report as GitHub-flavoured Markdown.
     pub fn markdown(&self) -> String {
-        let head = [Block::Title(self.title()), self.answer(), Block::text(self.description())];
-        render::markdown::render(&[&head[..], &self.body(true)].concat(), 2)
+        let possible = self.possible();
+        let head = [Block::Title(self.title()), self.answer(&possible), Block::text(self.description())];
+        render::markdown::render(&[&head[..], &self.body(possible, true)].concat(), 2)
     }
 
     /// Renders the report as a self-contained page.
     pub fn page(&self) -> String {
-        let (lead, reason) = self.conclusion();
+        let possible = self.possible();
+        let (lead, reason) = self.conclusion(&possible);
         let headline = Headline {
             kind: "Diagnosis".to_owned(),
             title: self.diagnosis.design.name().to_owned(),
@@ -58,7 +62,7 @@ impl IncidentReport<'_> {
             reason,
             notes: vec![self.description()],
         };
-        document(self.title(), headline, &self.body(true)).replace('\u{a0}', " ")
+        document(self.title(), headline, &self.body(possible, true)).replace('\u{a0}', " ")
     }
 
     /// Returns the name and the text of a scenario file for each cause that fits, with the seed to replay.
@@ -77,13 +81,12 @@ impl IncidentReport<'_> {
         table::describe(&self.diagnosis.design, self.diagnosis.lease_ns as i64)
     }
 
-    fn answer(&self) -> Block {
-        let (lead, text) = self.conclusion();
+    fn answer(&self, possible: &[Suspect]) -> Block {
+        let (lead, text) = self.conclusion(possible);
         Block::led(lead, text)
     }
 
-    fn conclusion(&self) -> (Label, String) {
-        let possible = self.possible();
+    fn conclusion(&self, possible: &[Suspect]) -> (Label, String) {
         let reproduced = possible.iter().filter(|suspect| suspect.run().is_some()).count() as u64;
         let causes = counted(possible.len() as u64, "cause");
         let lead = match (self.seen, self.diagnosis.incident.symptom.is_outage()) {
@@ -119,9 +122,10 @@ impl IncidentReport<'_> {
         }
     }
 
-    fn body(&self, is_verbose: bool) -> Vec<Block> {
-        let (diagnosis, mut described) = (self.diagnosis, self.possible());
-        let mut blocks = Observation::of(diagnosis).blocks(self.program, self.seen);
+    fn body(&self, possible: Vec<Suspect>, is_verbose: bool) -> Vec<Block> {
+        let (diagnosis, mut described) = (self.diagnosis, possible);
+        let observation = Observation::of(diagnosis);
+        let mut blocks = observation.blocks(self.program, self.seen);
         if self.seen.is_none() && !is_verbose {
             described.retain(|suspect| suspect.run().is_some());
             described.truncate(1);
@@ -130,9 +134,9 @@ impl IncidentReport<'_> {
         blocks.extend(described.iter().zip(1..).map(section));
 
         // A team that has seen a key without an expiry must not be told what its lease excludes.
-        let gives_answer = |suspect: &&Suspect| {
-            self.seen.is_none_or(|answer| suspect.signs.iter().any(|sign| sign.answer == answer))
-        };
+        let reading = self.seen.map(|answer| observation.reading_of(answer));
+        let gives_answer =
+            |suspect: &&Suspect| reading.as_ref().is_none_or(|reading| reading.is_given_by(suspect));
         let relevant: Vec<&Suspect> = diagnosis.suspects.iter().filter(gives_answer).collect();
         let terms = vec![
             ("Ruled out", remarks::ruled_out(diagnosis, &relevant)),

@@ -83,11 +83,13 @@ impl CauseText<'_> {
             Removal::None => self.untested_correction(run).into_iter().collect(),
         };
         let fixes = &run.fixes[..run.fixes.len().min(FIXES_MAX - sentences.len())];
+        // A change implements the sentence of `Removal::ByChange`, but is an alternative to any other.
+        let has_correction = !sentences.is_empty() && removal != Removal::ByChange;
         let by_effect = group(fixes.iter().map(|Fix { change, effect }| (*effect, change)));
         for (index, (effect, changes)) in by_effect.into_iter().enumerate() {
             let actions =
                 changes.into_iter().map(|change| self.action(change)).collect::<Vec<_>>().join(", or ");
-            let is_alternative = !sentences.is_empty() && (index > 0 || removal != Removal::ByChange);
+            let is_alternative = has_correction || index > 0;
             let instruction = if is_alternative { format!("Or {actions}") } else { capitalised(&actions) };
             sentences.push(format!("{instruction}. {}", self.effect(effect, run)));
         }

@@ -32,6 +32,11 @@ impl Reading {
         self.answers[0].name()
     }
 
+    /// Returns `true` if the team can see this when `suspect` is the cause.
+    pub fn is_given_by(&self, suspect: &Suspect) -> bool {
+        suspect.signs.iter().any(|sign| self.answers.contains(&sign.answer))
+    }
+
     /// Returns the results of the second observation with which a cause gives this reading.
     fn details(&self, suspect: &Suspect) -> Vec<Option<Detail>> {
         let signs = suspect.signs.iter().filter(|sign| self.answers.contains(&sign.answer));
@@ -63,13 +68,18 @@ impl<'a> Observation<'a> {
     /// Returns the possible causes that give a reading.
     pub fn causes(&self, reading: &Reading) -> Vec<&'a Suspect> {
         let suspects = self.diagnosis.suspects.iter();
-        suspects.filter(|suspect| is_possible(suspect) && !reading.details(suspect).is_empty()).collect()
+        suspects.filter(|suspect| is_possible(suspect) && reading.is_given_by(suspect)).collect()
     }
 
-    /// Returns the possible causes that give an answer, or one that the store does not distinguish from it.
-    pub fn causes_under(&self, answer: Answer) -> Vec<Suspect> {
+    /// Returns the reading of an answer, which includes those that the store does not distinguish from it.
+    pub fn reading_of(&self, answer: Answer) -> Reading {
         let reading = self.readings().into_iter().find(|reading| reading.answers.contains(&answer));
-        let reading = reading.unwrap_or(Reading { answers: vec![answer], meaning: meaning(answer) });
+        reading.unwrap_or(Reading { answers: vec![answer], meaning: meaning(answer) })
+    }
+
+    /// Returns the possible causes that give the reading of an answer.
+    pub fn causes_under(&self, answer: Answer) -> Vec<Suspect> {
+        let reading = self.reading_of(answer);
         self.causes(&reading)
             .into_iter()
             .map(|suspect| self.diagnosis.under(suspect, &reading.answers))

@@ -37,6 +37,7 @@ fn a_lock_that_is_kept_beyond_the_interval_is_named() {
                  --set work=1s --symptom never-runs --stuck-for 60s --recovered";
     assert!(cause(&diagnosis(flags), "as-given").to_string().contains("less than the job's interval"));
     let without_interval = diagnosis(&flags.replace("--set fixedRate=10s ", ""));
+    assert!(!names(&without_interval, "causes").contains(&"as-given"), "{without_interval}");
     assert!(!without_interval.to_string().contains("less than the job's interval"));
 }
 
@@ -78,6 +79,16 @@ fn removing_a_further_cause_is_no_cure_for_a_design_that_fails_as_it_is() {
 }
 
 #[test]
+fn answers_that_a_store_does_not_distinguish_rule_out_the_same_causes() {
+    let [falls, resets] = ["falls", "resets"].map(|seen| {
+        let flags = "--library curator --set sessionTimeoutMs=10000 --symptom stuck --stuck-for 1h";
+        let text = unwrapped(&review(&format!("{flags} --seen {seen}")).stdout);
+        text.split_once("Ruled out").unwrap_or_else(|| panic!("{seen}: {text}")).1.to_owned()
+    });
+    assert_eq!(falls, resets);
+}
+
+#[test]
 fn a_limit_of_the_simulated_server_rules_nothing_out() {
     let ruled_out = |timeout_ms: u32| {
         let flags =
@@ -97,7 +108,7 @@ fn an_interval_stays_a_cause_although_the_lock_is_kept_for_most_of_it() {
             text.contains("a schedule that counts from") && !text.contains("starts the job late"),
             "{text}"
         );
-        assert!(text.contains("cron"), "{text}");
+        assert!(text.contains("at the same wall-clock time on every node, as cron does"), "{text}");
     }
 }
 

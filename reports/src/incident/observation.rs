@@ -34,7 +34,7 @@ impl Reading {
 
     /// Returns `true` if the team can see this when `suspect` is the cause.
     pub fn is_given_by(&self, suspect: &Suspect) -> bool {
-        suspect.signs.iter().any(|sign| self.answers.contains(&sign.answer))
+        !self.details(suspect).is_empty()
     }
 
     /// Returns the results of the second observation with which a cause gives this reading.

@@ -64,6 +64,19 @@ fn a_hung_job_can_leave_the_lock_free_unless_it_is_renewed() {
 }
 
 #[test]
+fn a_hung_job_is_said_to_lose_its_lease_only_if_the_lock_can_look_free() {
+    for (library, symptom, loses_lease) in [
+        ("shedlock-redis", "never-runs", true),
+        ("shedlock-redis", "stuck", false),
+        ("redisson", "never-runs", false),
+    ] {
+        let document = diagnosis(&format!("--library {library} --set work=5s --symptom {symptom}"));
+        let hang = cause(&document, "hang").to_string();
+        assert_eq!(hang.contains("keeps the lock until its lease ends"), loses_lease, "{library}: {hang}");
+    }
+}
+
+#[test]
 fn a_lease_rules_nothing_out_for_a_team_that_has_seen_no_expiry() {
     let flags = "--lock redis-naive --set lease=60s --set work=5s --symptom stuck --stuck-for 10min --seen";
     let rules_out = |seen: &str| review(&format!("{flags} {seen}")).stdout.contains("Ruled out");

@@ -59,6 +59,12 @@ fn slow_only_a_setting_that_stops_the_failure_is_called_a_remedy() {
             "after redis_persistence=always is a remedy",
         ),
         (pause, "--seeds 6 --set pause=1s", "milder with pause=1s."),
+        // Its only failures are double grants.
+        (
+            "returning-primary --lock redis-sentinel",
+            "--fence version --seeds 12 --set away=100ms",
+            "milder with away=100ms.",
+        ),
         (pause, "--seeds 6 --set lease=60s", "this is no remedy"),
         (pause, "--seeds 6 --set renew=off", "redis needs a fence"),
         (

@@ -12,7 +12,6 @@ use fencepost_models::client::lock::{DataPlacement, LockInfo};
 use fencepost_models::internal::DATA;
 
 use super::undersized::check_fault_sizes;
-use crate::definition::expectation::Count;
 use crate::definition::parameters::Parameter;
 use crate::definition::scenario::{Row, Scenario};
 use crate::definition::selection::{RowFilter, Selection};
@@ -272,10 +271,8 @@ impl Controls<'_> {
 /// added.
 fn failing_runs(rows: &[ControlRow], lock: &LockInfo, goal: Goal) -> u64 {
     let runs = |result: &RowResult| {
-        let of_lock = result.tally(Count::DoubleHolders).seeds.max(result.liveness_failures);
-        let of_data = [Count::LostDebits, Count::DoubleDebits, Count::PhantomDebits]
-            .map(|count| result.tally(count).seeds);
-        of_data.into_iter().fold(if goal == Goal::Data { 0 } else { of_lock }, u64::max)
+        let of_lock = result.runs_with_lock_failure().max(result.liveness_failures);
+        result.runs_with_wrong_data().max(if goal == Goal::Data { 0 } else { of_lock })
     };
     let own = rows.iter().filter(|control| control.row.lock == lock);
     own.map(|control| runs(&control.result)).max().unwrap_or(0)

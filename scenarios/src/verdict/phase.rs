@@ -5,7 +5,6 @@ use fencepost_checker::Analysis;
 use fencepost_checker::finding::FindingKind;
 
 use super::Basis;
-use crate::definition::expectation::Count;
 use crate::execution::row::RowResult;
 
 /// The worst outcome of a row's runs, ordered from best to worst.
@@ -47,13 +46,9 @@ impl Phase {
     /// Returns the phase of a row, and the number of runs with its most frequent anomaly of that phase. That
     /// number is 0 for [`Phase::NoAnomaly`] and [`Phase::Inconclusive`].
     pub fn of(row: &RowResult) -> (Phase, u64) {
-        use Count::*;
-        let most_runs =
-            |counts: &[Count]| counts.iter().map(|count| row.tally(*count).seeds).max().unwrap_or(0);
-        let failures = [DoubleHolders, DoubleGrants, DestroyedConfirmed, StaleRejected];
         match Basis::of(row) {
-            Basis::Corrupted => (Phase::DataLoss, most_runs(&[LostDebits, DoubleDebits, PhantomDebits])),
-            _ if super::has_failed(row) => (Phase::LockFailed, most_runs(&failures)),
+            Basis::Corrupted => (Phase::DataLoss, row.runs_with_wrong_data()),
+            _ if super::has_failed(row) => (Phase::LockFailed, row.runs_with_lock_failure()),
             _ if row.liveness_failures > 0 => (Phase::Stuck, row.liveness_failures),
             Basis::Untested => (Phase::Inconclusive, 0),
             _ => (Phase::NoAnomaly, 0),

@@ -16,8 +16,26 @@ use crate::execution::row::{RowResult, Verdict};
 
 /// The anomalies that corrupt the final ledger.
 const DATA_ANOMALIES: [Count; 3] = [Count::LostDebits, Count::DoubleDebits, Count::PhantomDebits];
+/// The counts that show that a lock failed, even if the final ledger is correct.
+const LOCK_FAILURES: [Count; 4] =
+    [Count::DoubleHolders, Count::DoubleGrants, Count::DestroyedConfirmed, Count::StaleRejected];
 
 impl RowResult {
+    /// Returns the number of runs with the most frequent anomaly of the final ledger.
+    pub(crate) fn runs_with_wrong_data(&self) -> u64 {
+        self.most_runs(&DATA_ANOMALIES)
+    }
+
+    /// Returns the number of runs with the most frequent failure of the lock.
+    pub(crate) fn runs_with_lock_failure(&self) -> u64 {
+        self.most_runs(&LOCK_FAILURES)
+    }
+
+    /// One run can show several counts, so their runs are not added.
+    fn most_runs(&self, counts: &[Count]) -> u64 {
+        counts.iter().map(|count| self.tally(*count).seeds).max().unwrap_or(0)
+    }
+
     /// Returns `true` if a longer lease has made the built-in fault too small to matter, which is
     /// inconclusive.
     pub fn has_outgrown_fault(&self) -> bool {

@@ -48,11 +48,7 @@ fn slow_only_a_setting_that_stops_the_failure_is_called_a_remedy() {
             "--fence off --seeds 24 --set redis_persistence=always --set clients=1",
             "milder with clients=1.",
         ),
-        (
-            power,
-            "--seeds 3 --set redis_persistence=always",
-            "failed without redis_persistence=always, so this may be chance",
-        ),
+        (power, "--seeds 3 --set redis_persistence=always", "but redis_persistence=always removed only"),
         (
             power,
             "--fence off --seeds 24 --set deadline_check=off --set redis_persistence=always",
@@ -66,6 +62,19 @@ fn slow_only_a_setting_that_stops_the_failure_is_called_a_remedy() {
             "milder with away=100ms.",
         ),
         (pause, "--seeds 6 --set lease=60s", "this is no remedy"),
+        (pause, "--fence off --seeds 40 --set renewals=10 --set pause=8s", "this is no remedy"),
+        (pause, "--fence off --seeds 40 --set renewals=10 --set lease=23s", "this is no remedy"),
+        (
+            "gc-pause --lock redis-no-renewal",
+            "--fence off --seeds 40 --set renew=on --set pause=6.5s",
+            "this is no remedy",
+        ),
+        ("replica-clock-ahead", "--fence off --seeds 10 --set renewals=10", "this is no remedy"),
+        (
+            "cluster-migration",
+            "--fence off --seeds 10 --set cluster_migration=none",
+            "milder with cluster_migration=none.",
+        ),
         (pause, "--seeds 6 --set renew=off", "redis needs a fence"),
         (
             "lost-fsync --lock postgres-for-update",

@@ -118,6 +118,12 @@ impl Advice {
         self.safe.iter().find(|it| it.0 == hazard).map(|it| it.1)
     }
 
+    /// Returns `true` if this schedules an event, and the setting `name` decides its time or whether it happens.
+    pub fn controls_event(&self, name: &str) -> bool {
+        let is_switch = self.needs.is_some_and(|(other, _)| other.name == name);
+        self.event.is_some() && (self.setting.name == name || is_switch)
+    }
+
     /// Returns the verb phrase that applies `value` to the real system, with the value spelled as `shown`.
     pub fn instruction(&self, value: &str, shown: &str) -> Option<String> {
         let (_, phrase) = self.instructions.iter().find(|it| it.0 == value || it.0 == ANY)?;

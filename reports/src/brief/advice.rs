@@ -27,8 +27,8 @@ pub(super) fn effects(change: &BeforeAfter) -> Vec<String> {
         let locks = names(&locks);
         match effect {
             SettingsEffect::Remedy(settings) => format!(
-                "{} is a remedy for this fault: {locks} failed without it, and in no run with it. That is not a proof: \
-                 `review` tests other timings and other faults.",
+                "{} is a remedy for this fault: runs failed without it, and {locks} failed in none with it. That is not \
+                 a proof: `review` tests other timings and other faults.",
                 settings.join(" with ")
             ),
             SettingsEffect::RemedyForData(settings) => format!(
@@ -52,9 +52,9 @@ pub(super) fn effects(change: &BeforeAfter) -> Vec<String> {
                 enumeration(settings)
             ),
             SettingsEffect::TooFewFailures(settings, runs) => format!(
-                "The failure is gone for {locks}, but only {} failed without {}, so this may be chance. Run more --seeds.",
-                counted(*runs, "run"),
-                enumeration(settings)
+                "The failure is gone for {locks}, but {} removed only {}, so this may be chance. Run more --seeds.",
+                enumeration(settings),
+                counted(*runs, "failing run")
             ),
         }
     };

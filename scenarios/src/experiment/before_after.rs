@@ -9,7 +9,7 @@ use std::collections::BTreeSet;
 use std::ops::RangeInclusive;
 
 use fencepost_models::client::lock::{DataPlacement, LockInfo};
-use fencepost_models::internal::DATA;
+use fencepost_models::internal::{DATA, advice};
 
 use super::undersized::check_fault_sizes;
 use crate::definition::parameters::Parameter;
@@ -60,7 +60,7 @@ pub enum SettingsEffect {
     FaultTooSmall(String),
     /// These settings of the fault or the load suffice to hide the failure.
     MilderTest(Vec<String>),
-    /// Without these settings only this many runs failed, so the difference may be chance.
+    /// These settings removed only this many failing runs, so the difference may be chance.
     TooFewFailures(Vec<String>, u64),
 }
 
@@ -138,12 +138,14 @@ enum Role {
 }
 
 impl Role {
-    fn of(given: &Parameter) -> Role {
+    fn of(given: &Parameter, lock: &'static LockInfo) -> Role {
         // `idling` only changes how a run is simulated.
         match given.known().filter(|known| known.is_of_design() && known.name != "idling") {
             None => Role::Test,
             // This exposes the data to the fault, so it is never a remedy.
             Some(known) if known.name == DATA.name && given.written == "shared" => Role::Test,
+            // An event that a setting schedules is a fault.
+            Some(known) if advice::of(lock).any(|advice| advice.controls_event(known.name)) => Role::Test,
             Some(known) if known.kind == Kind::Duration => Role::Timer,
             Some(_) => Role::Mechanism,
         }
@@ -162,7 +164,7 @@ impl Controls<'_> {
     /// control did not run.
     fn explain(
         &self,
-        mut after: Results,
+        after: Results,
         goal: Goal,
         mut failures: u64,
     ) -> Result<Option<SettingsEffect>, RunError> {
@@ -170,12 +172,12 @@ impl Controls<'_> {
         let applies = |given: &&Parameter| given.known().is_none_or(|known| known.is_set_by(lock.family));
         let overrides: Vec<_> = self.scenario.overrides.iter().filter(applies).collect();
         let flags = |roles: RangeInclusive<Role>| -> Vec<_> {
-            let chosen = overrides.iter().filter(|given| roles.contains(&Role::of(given)));
+            let chosen = overrides.iter().filter(|given| roles.contains(&Role::of(given, lock)));
             chosen.map(|given| format!("{}={}", given.name, given.written)).collect()
         };
         // The settings are added role by role, until the failure stops. The last role needs no control,
         // because `after` is the run with all of them.
-        let mut roles: BTreeSet<_> = overrides.iter().map(|given| Role::of(given)).collect();
+        let mut roles: BTreeSet<_> = overrides.iter().map(|given| Role::of(given, lock)).collect();
         let Some(mut decisive) = roles.pop_last() else { return Ok(None) };
         for role in roles {
             let control = self.run(&flags(Role::Test..=role), &after, &|| {})?;
@@ -186,6 +188,17 @@ impl Controls<'_> {
                     break;
                 }
                 runs => failures = runs,
+            }
+        }
+        // Any change of the design may only have outgrown the fault, as more frequent renewals do with a short
+        // pause. One row is enough to find that out.
+        if decisive != Role::Test {
+            let mut first = Results { rows: after.rows[..1].to_vec(), ..after };
+            check_fault_sizes(self.scenario, None, &mut first, self.options)?;
+            if first.interrupted {
+                return Ok(None);
+            } else if let Some(note) = first.rows[0].small_fault_note() {
+                return Ok(Some(SettingsEffect::FaultTooSmall(note.to_owned())));
             }
         }
         // A server that still loses grants has only been too slow to admit a second holder.
@@ -216,13 +229,7 @@ impl Controls<'_> {
                 SettingsEffect::TooFewFailures(flags(decisive..=decisive), failures)
             }
             Role::Test => SettingsEffect::MilderTest(flags(Role::Test..=Role::Test)),
-            Role::Timer => {
-                // A longer timer may only have outgrown the fault. One row is enough to find that out.
-                after.rows.truncate(1);
-                check_fault_sizes(self.scenario, None, &mut after, self.options)?;
-                let note = after.rows[0].small_fault_note().map(str::to_owned);
-                note.map_or(SettingsEffect::DependsOnTiming(design), SettingsEffect::FaultTooSmall)
-            }
+            Role::Timer => SettingsEffect::DependsOnTiming(design),
             Role::Mechanism if is_exposed => SettingsEffect::DependsOnTiming(design),
             Role::Mechanism if goal == Goal::Data => SettingsEffect::RemedyForData(design),
             Role::Mechanism => SettingsEffect::Remedy(design),

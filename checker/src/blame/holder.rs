@@ -22,7 +22,13 @@ pub(super) fn client_acted_against_the_rules(case: &Case<'_>) -> Option<RuleMatc
         Anomaly::Overlap { since, .. } => (case.older, bug_in_overlap(case, since)?),
         Anomaly::Data { fence, kind, .. } => bug_in_data(case, kind, fence)?,
     };
-    side.worker().map(|of| RuleMatch::blames(Blame::ClientBug { of, bug }))
+    // Like ordinary latency under rule 8, this can explain a finding, but is not listed next to another cause.
+    let is_latency = || {
+        let overrun = case.older.grant.and_then(|grant| overrun(case, grant));
+        overrun.is_some_and(|overrun| overrun.is_round_trip_of_timer())
+    };
+    let is_listed = bug != ClientBug::Overstayed || !is_latency();
+    side.worker().map(|of| RuleMatch { is_listed, ..RuleMatch::blames(Blame::ClientBug { of, bug }) })
 }
 
 /// Rule 8: blames the holder if *A* passed its last due check in time and then suffered a pause, a clock

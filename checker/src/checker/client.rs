@@ -279,7 +279,9 @@ impl Checker {
             // The heartbeats of a session are not recorded.
             let is_unconfirmed =
                 !operation.was_executed && grant.executed.is_some_and(|it| it.executed.time_ns < sent_ns);
-            if decider == Decider::Client && is_unconfirmed && !config.by_session {
+            // A renewal of a grant that has already ended is a false acknowledgement, not a longer lease.
+            let had_ended = grant.ended.is_some_and(|(ended, _)| ended.time_ns < sent_ns);
+            if decider == Decider::Client && is_unconfirmed && !had_ended && !config.by_session {
                 let until_ns = &mut grant.holding_mut(op.worker).unconfirmed_until_ns;
                 *until_ns = (*until_ns).max(deadline_ns);
             }

@@ -86,6 +86,15 @@ impl Overrun<'_> {
         }
     }
 
+    /// Returns `true` if a deadline timer was late by no more than the round trip of the last acquire or renewal, as
+    /// one that starts with the response always is.
+    pub(crate) fn is_round_trip_of_timer(&self) -> bool {
+        let response = Interval { from_ns: self.since_ns(), to_ns: self.grant.extended_at_ns };
+        self.holder.check == CheckDepth::Timer
+            && self.grant.deadline_ns == Some(self.from_ns)
+            && self.is_accounted_for(&[response])
+    }
+
     /// Excuses a holder whose clock fell behind by at least the overrun, delaying its timers.
     fn by_late_timer(&self) -> Option<Assumption> {
         let Holder { node, faults, .. } = self.holder;

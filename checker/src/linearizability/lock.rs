@@ -89,10 +89,18 @@ fn grants(header: &Header, entries: &[Entry]) -> Vec<Grant> {
                 invoked_ns.insert(*op, entry.time_ns);
             }
             Event::Ok(op @ Op { f: F::Acquire | F::Renew, lock: Some(lock), hold: Some(hold), .. }) => {
-                let sent_ns = op.sent_ns.or(invoked_ns.remove(&op.op));
-                let Some((declared, sent_ns)) = header.locks.get(lock.0 as usize).zip(sent_ns) else {
+                let invoked_ns = invoked_ns.remove(&op.op);
+                let Some((declared, sent_ns)) =
+                    header.locks.get(lock.0 as usize).zip(op.sent_ns.or(invoked_ns))
+                else {
                     continue;
                 };
+                let worker = header.workers.get(op.worker.0 as usize);
+                let ppm = worker.and_then(|worker| slowest_ppm.get(&worker.node)).copied().unwrap_or(0);
+                // A client that waits in the server adds that wait to its invocation, so a slow clock dates the
+                // start of the lease too late.
+                let waited_ns = sent_ns.saturating_sub(invoked_ns.unwrap_or(sent_ns));
+                let sent_ns = sent_ns - stretch_ns(waited_ns, ppm).min(waited_ns);
                 // A library may report less than a full lease, such as the remainder of its session.
                 let deadline_ns =
                     op.deadline_ns.filter(|_| declared.service && !declared.by_session).unwrap_or(u64::MAX);
@@ -101,8 +109,6 @@ fn grants(header: &Header, entries: &[Entry]) -> Vec<Grant> {
                     // A library that renews in the background reports a lease of unknown start. Only its deadline
                     // bounds that lease, and a slow clock puts the deadline too late. The client may also have
                     // counted the time for which the server held its request, which is less than another lease.
-                    let worker = header.workers.get(op.worker.0 as usize);
-                    let ppm = worker.and_then(|it| slowest_ppm.get(&it.node)).copied().unwrap_or(0);
                     let deadline_ns =
                         deadline_ns.saturating_sub(stretch_ns(declared.ttl_ns.saturating_mul(2), ppm));
                     grant.expires_ns = grant.expires_ns.max(expires_ns.min(deadline_ns));

@@ -73,6 +73,24 @@ fn a_forgotten_grant_is_not_the_cause_when_the_next_one_comes_after_the_lease() 
 }
 
 #[test]
+fn a_timer_that_is_late_by_a_round_trip_is_not_listed_next_to_another_cause() {
+    let overstayed = vec![(7, client(A, ClientBug::Overstayed))];
+    for (check, stopped, expected) in [
+        (CheckDepth::Timer, 10_002, vec![]),
+        (CheckDepth::Timer, 10_003, overstayed.clone()),
+        (CheckDepth::None, 10_002, overstayed),
+    ] {
+        let mut story = Story::held_by_a();
+        story.header.workers[A.0 as usize].check = check;
+        story.ends(5_000, 1, EndCause::Forgotten, By::default());
+        story.takes(6_000, B, 2);
+        story.ceases(stopped, A, 1);
+        let finding = first(&story, FindingKind::Overlap);
+        assert_eq!((finding.rule, finding.also), (3, expected), "{check:?} stops at {stopped}");
+    }
+}
+
+#[test]
 fn a_deleted_key_is_not_the_cause_when_the_next_grant_comes_after_the_lease() {
     let mut story = Story::held_by_a();
     story.start_delete(5_000, (C, 3), 1);

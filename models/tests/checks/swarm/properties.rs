@@ -277,6 +277,13 @@ impl Run<'_> {
                 true
             }
             "redis-" if self.case.settings.get("redis_min_replicas") == Some(&2) => true,
+            // The shard to which the lock moves has one replica, so it confirms no grant without both servers.
+            _ if matches!(node, "shard-1" | "shard-replica-1")
+                && choice(self.config, "cluster_migration") == Some("completed")
+                && self.config.lock.profile().waits_for_replica =>
+            {
+                true
+            }
             // A majority can replace a silent server, but not one that still responds to some requests.
             _ => {
                 let peers = || self.output.header.nodes.iter().filter(|it| it.starts_with(series));

@@ -113,6 +113,12 @@ impl<'a> Side<'a> {
         self.grant?.holding(self.worker?)
     }
 
+    /// Returns the moment at which the worker released the grant, gave it up or died.
+    fn left(&self) -> Option<Moment> {
+        let holding = self.holding()?;
+        holding.released.or(holding.ceased).or(self.grant?.orphaned.filter(|_| !holding.believes))
+    }
+
     /// Returns the token of the request or, if there is no request, of the grant.
     fn token(&self) -> Option<u64> {
         self.act.map_or_else(|| self.grant.and_then(|grant| grant.token), |act| act.token)

@@ -11,7 +11,7 @@ mod lock;
 use rustc_hash::FxHashSet;
 
 use crate::analysis::{Analysis, Line};
-use crate::finding::Party;
+use crate::finding::{Assumption, Party};
 use crate::history::{Entry, Event, F, Header, TokenOrigin};
 
 pub use export::lock_events;
@@ -43,6 +43,9 @@ pub struct Linearizability {
     renewal_reacquired: bool,
     /// Whether such a grant kept its old token, and the lock is linearizable apart from its tokens.
     kept_old_token: bool,
+    /// Whether the service granted a shorter lease than the lock declares, as it does if a client whose clock is behind
+    /// sets the expiry time. The verdicts do not depend on this.
+    lease_shortened: bool,
     /// Whether the ledger went back to an older version. A deposed primary does so when it serves a read, which is not
     /// linearizable but loses no data.
     ledger_rolled_back: bool,
@@ -68,6 +71,7 @@ pub fn check(header: &Header, entries: &[Entry]) -> Linearizability {
         kept_old_token: renewal_reacquired
             && lock == Verdict::Illegal
             && lock::check(header, entries, false) == Verdict::Ok,
+        lease_shortened: lock::lease_shortened(header, entries),
         ledger_rolled_back: ledger_rolled_back(entries),
     }
 }
@@ -105,6 +109,9 @@ pub fn disagreement(result: Linearizability, analysis: &Analysis) -> Option<&'st
     let is_blamed = |party| analysis.blame.iter().any(|blamed| blamed == party);
     // A faulty library can report a lease that the service never granted.
     let library_faulty = is_blamed(Party::Client) || result.renewal_reacquired;
+    // So can a correct one whose clock is wrong.
+    let library_misled =
+        result.lease_shortened && analysis.assumptions.contains(Assumption::ClockDoesNotJump);
     let resource_broken = contract.resource == Line::Broken || is_blamed(Party::Resource);
     let wrong_debits = counts.lost_debits + counts.double_debits;
     let anomalies = wrong_debits + counts.destroyed_updates + counts.phantom_debits;
@@ -112,7 +119,7 @@ pub fn disagreement(result: Linearizability, analysis: &Analysis) -> Option<&'st
     if lock_illegal && counts.double_holders == 0 && contract.truth != Line::Broken && !result.kept_old_token
     {
         Some("a non-linearizable lock implies a double holder, a token fault or a false acknowledgement")
-    } else if lock_illegal && service_kept && !library_faulty {
+    } else if lock_illegal && service_kept && !library_faulty && !library_misled {
         Some("a non-linearizable lock implies a broken contract or a faulty client")
     } else if result.ledger == Verdict::Illegal
         && anomalies == 0

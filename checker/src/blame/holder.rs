@@ -240,8 +240,7 @@ fn bug_in_later_act<'a>(
     // Before reading, a worker must wait for requests that it sent under a grant it still holds, or held
     // concurrently with this one. It is not responsible for requests under a grant it has since given up.
     let had = |side: &Side<'_>| {
-        let gone = side.holding().map(|holding| holding.released.or(holding.ceased));
-        gone.is_some_and(|gone| gone.is_none_or(|gone| earlier.took_effect() < gone))
+        side.holding().is_some() && side.left().is_none_or(|left| earlier.took_effect() < left)
     };
     let still_has_it = earlier_side.holding().is_some_and(|holding| holding.believes);
     let had_both = had(&earlier_side) && had(&side) && (still_has_it || !was_there_before_the_lock);
@@ -285,6 +284,19 @@ fn excuse_of_act(case: &Case<'_>, side: &Side<'_>) -> Option<Assumption> {
     let is_past_end = is_over && (then.released || was_held || was_over_by_other_clocks(side, effect));
     // The request was sent in an earlier tenure of the same grant.
     let is_of_another_tenure = then.granted.is_some_and(|granted| act.invoked < granted);
-    let is_late = is_past_deadline || is_past_end || is_of_another_tenure;
+    let is_late = is_past_deadline
+        || is_past_end
+        || is_of_another_tenure
+        || outlived_its_workers_belief(case, side, effect);
     (act.invoked < effect && is_late).then_some(Assumption::BoundedDelay).or(by_clock)
+}
+
+/// Returns `true` if a worker left a grant and acquired the lock again before its request took effect at `effect`.
+/// The first tenure may still be running then, because a worker's two grants do not exclude each other.
+fn outlived_its_workers_belief(case: &Case<'_>, side: &Side<'_>, effect: Moment) -> bool {
+    let is_reentered = case.older.worker() == case.newer.worker()
+        && case
+            .two_grants_of_one_lock()
+            .is_some_and(|(_, newer)| newer.granted.is_some_and(|at| at < effect));
+    is_reentered && side.left().is_some_and(|left| left < effect)
 }

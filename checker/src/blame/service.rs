@@ -5,7 +5,7 @@
 //! `also`.
 
 use super::{Anomaly, Case, RuleMatch, Side};
-use crate::evidence::grants::{EarlyEnd, GrantSnapshot};
+use crate::evidence::grants::{EarlyEnd, Grant, GrantSnapshot};
 use crate::finding::{Assumption, Blame, ClientBug, ServiceFault};
 use crate::history::{Decider, EndCause};
 
@@ -13,7 +13,8 @@ use crate::history::{Decider, EndCause};
 /// extension without an owner check, unlock by name, a reaper, a candidate that applies its own TTL).
 ///
 /// Tampering with *B*'s tenure also matches. If *A* extends it, *A* mistakes it for its own. If a client ends
-/// it while *A* works within its lease, *B* goes on writing without a lock.
+/// it while *A* works within its lease, *B* goes on writing without a lock. If a client removes one of *B*'s votes, *A*
+/// can collect that vote too.
 ///
 /// A candidate that waited out the lease on a monotonic clock is correct even if that clock ran fast. Rule 8
 /// covers it.
@@ -24,7 +25,9 @@ pub(super) fn tenure_was_tampered_with(case: &Case<'_>) -> Option<RuleMatch> {
     let of_newer = culpable(of_newer).filter(|tampering| {
         let is_taken_for_its_own =
             Some(tampering.by) == older.worker && tampering.bug == ClientBug::ExtendedAnothersTenure;
-        is_taken_for_its_own || early_end_during_overlap(case).is_some()
+        is_taken_for_its_own
+            || early_end_during_overlap(case).is_some()
+            || (lost_a_vote_to_tampering(case) && early_end_at_birth(case).is_some())
     });
     let matched = |is_root| {
         move |tampering: crate::evidence::grants::Tampering| {
@@ -50,7 +53,8 @@ pub(super) fn lock_was_granted_twice(case: &Case<'_>) -> Option<RuleMatch> {
             .then_some(RuleMatch::blames(blame));
     }
     let together = older.co_owners.iter().filter(|other| other.hold == newer.hold);
-    let is_released = matches!(newer.ended, Some((_, EndCause::Released | EndCause::Deleted)));
+    let is_released = matches!(newer.ended, Some((_, EndCause::Released | EndCause::Deleted)))
+        && !lost_a_vote_to_tampering(case);
     let outlasts_release = |ns| is_released && older.ended.is_none_or(|(at, _)| at.time_ns > ns);
     let mut together = together
         .filter(|other| {
@@ -64,6 +68,12 @@ pub(super) fn lock_was_granted_twice(case: &Case<'_>) -> Option<RuleMatch> {
     });
     let assumption = older.ended.and_then(|(_, cause)| assumption_of(cause, false));
     Some(RuleMatch { assumption, ..RuleMatch::blames(blame) }.as_root(is_root && case.acted_within_lease()))
+}
+
+/// Returns `true` if the newer grant is a quorum that a client ended without owning it. A server grants its vote to one
+/// client at a time, so the older grant could have that vote only once the client had removed it.
+fn lost_a_vote_to_tampering(case: &Case<'_>) -> bool {
+    case.newer.grant.is_some_and(|newer| newer.servers.len() > 1 && newer.tampering.is_some())
 }
 
 /// Rule 3: blames the service if it ended a tenure early (1b: clock fault, lost state, killed session) or cut
@@ -80,7 +90,12 @@ pub(super) fn tenure_ended_early(case: &Case<'_>) -> Option<RuleMatch> {
     };
     let is_in_time = newer_began_within_lease(case) && case.acted_within_lease();
     let by_service = |side: &Side<'_>, early: &EarlyEnd| {
-        let is_requested = matches!(early.cause, EndCause::Released | EndCause::Deleted | EndCause::Extended);
+        let is_requested = match early.cause {
+            EndCause::Released | EndCause::Deleted | EndCause::Extended => true,
+            // A renewal of another grant can set an earlier expiry time.
+            EndCause::Expired => side.grant.is_some_and(Grant::outlasted_last_lease),
+            EndCause::Evicted | EndCause::Forgotten | EndCause::Clock => false,
+        };
         !is_requested || side.snapshot().is_none_or(|then| then.tampering.is_none())
     };
     let of_older = case.older.snapshot()?.early_end.filter(|early| by_service(&case.older, early));

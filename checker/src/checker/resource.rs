@@ -54,7 +54,9 @@ impl Checker {
         act.token = apply.token;
         act.applied = Some(at);
         act.version = Some(apply.version);
-        act.base_version = apply.version_read.or(act.base_version);
+        // A recovery can reuse version numbers, so one from before it does not show which writes the worker has seen.
+        let is_comparable = !self.data.has_recovered_since(apply.resource, act.read.unwrap_or(act.invoked));
+        act.base_version = apply.version_read.or(act.base_version).filter(|_| is_comparable);
         act.tenure = act.slot.map(|slot| self.grants[slot].snapshot(act.worker));
         act
     }

@@ -21,7 +21,10 @@ impl Data {
             .fates
             .same_invoice(fate)
             .find(|other| other.is_present && other.debit.id != self.fates[fate].debit.id);
-        let Some(earlier) = other.and_then(|other| other.act) else { return };
+        // This write repeats the request that made the debit, not one that merely restored it.
+        let Some(earlier) = other.and_then(|other| other.original.as_deref().copied().or(other.act)) else {
+            return;
+        };
         let resource = self.resource_of(fate);
         let debit = Some(self.fates[fate].debit.id);
         let finding =

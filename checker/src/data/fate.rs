@@ -30,6 +30,8 @@ pub(super) struct Fate {
     pub(super) is_charge: bool,
     /// The request that last added the debit to the ledger.
     pub(super) act: Option<Act>,
+    /// The request that first added the debit, if another one has restored it since.
+    pub(super) original: Option<Box<Act>>,
     /// The provisional finding for the debit's latest removal from the ledger.
     pub(super) wiped: Option<Box<Finding>>,
     /// The version that the write in `wiped` created, if that is known.
@@ -88,6 +90,7 @@ impl Fates {
             is_present: false,
             is_charge: false,
             act: None,
+            original: None,
             wiped: None,
             wiped_in: None,
             doubled: None,

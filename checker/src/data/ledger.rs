@@ -116,6 +116,9 @@ impl Data {
             // A write that restores a removed debit becomes responsible for it.
             let is_back = !fate.is_present && fate.wiped.is_some();
             fate.is_present = true;
+            if is_back && fate.original.is_none() {
+                fate.original = fate.act.map(Box::new);
+            }
             if fate.act.is_none() || is_back {
                 fate.act = by.copied();
             }

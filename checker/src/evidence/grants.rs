@@ -207,6 +207,11 @@ impl Grant {
         self.authorities > 0
     }
 
+    /// Returns `true` if the tenure has ended, but not before the last lease that the service executed.
+    pub(crate) fn outlasted_last_lease(&self) -> bool {
+        self.ended.zip(self.executed).is_some_and(|((ended, _), lease)| lease.until_ns <= ended.time_ns)
+    }
+
     /// Returns `true` if any worker believes it holds the lock under this grant.
     pub(crate) fn is_believed(&self) -> bool {
         self.holdings.iter().any(|holding| holding.believes)

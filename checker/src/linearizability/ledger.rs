@@ -2,7 +2,7 @@
 //!
 //! The lock exists to make each read-modify-write atomic, so a write is specified as a compare-and-set from the debits
 //! that its client read to those debits plus its own. Each invoice is a separate register, which a charge sets from
-//! empty to one debit.
+//! empty to one debit. A request that is sent again may have taken effect at any time since its first attempt.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -13,8 +13,9 @@ use fencepost_linear::models::Register;
 use fencepost_linear::operation::{Moment, Operation, Outcome};
 
 use super::Verdict;
+use crate::data::debit_of;
 use crate::history::debit_lists::{DebitLists, ListId};
-use crate::history::{Entry, Event, F, Header, JobId, Op, OpId, ResourceId, Value};
+use crate::history::{DebitId, Entry, Event, F, Header, JobId, Op, OpId, ResourceId, Value};
 
 /// Memory is the effective limit, so that a verdict does not depend on the speed of the machine.
 const BUDGET: Budget = Budget { time: Duration::from_secs(86_400), memory: 16 << 20 };
@@ -92,11 +93,22 @@ struct Call<'h> {
 
 fn calls(entries: &[Entry]) -> impl Iterator<Item = Call<'_>> {
     let mut calls: BTreeMap<OpId, Call<'_>> = BTreeMap::new();
+    let mut attempts: BTreeMap<DebitId, Vec<OpId>> = BTreeMap::new();
     for entry in entries {
         let at = Moment { index: entry.index, line: 0, time_ns: None };
         match &entry.event {
             Event::Invoke(op @ Op { f: F::Read | F::Write | F::Charge, .. }) => {
-                calls.insert(op.op, Call { op, invoked: at, completed: None });
+                let mut invoked = at;
+                if let Some(debit) = op.value.as_ref().and_then(debit_of) {
+                    let attempts = attempts.entry(debit.id).or_default();
+                    let first_open = attempts
+                        .iter()
+                        .filter_map(|attempt| calls.get(attempt))
+                        .find(|attempt| attempt.completed.is_none() && attempt.op.value == op.value);
+                    invoked = first_open.map_or(at, |attempt| attempt.invoked);
+                    attempts.push(op.op);
+                }
+                calls.insert(op.op, Call { op, invoked, completed: None });
             }
             Event::Ok(op) => {
                 let Some(call) = calls.get_mut(&op.op) else { continue };

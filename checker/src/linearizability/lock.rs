@@ -152,6 +152,15 @@ fn grants(header: &Header, entries: &[Entry]) -> Vec<Grant> {
     ended
 }
 
+/// Returns `true` if the service recorded a lease that is shorter than the one on which [`check`] relies.
+pub(super) fn lease_shortened(header: &Header, entries: &[Entry]) -> bool {
+    entries.iter().any(|entry| {
+        let (Event::Grant(tenure) | Event::Renew(tenure)) = &entry.event else { return false };
+        let declared = header.locks.get(tenure.lock.0 as usize);
+        tenure.ttl_ns.zip(declared).is_some_and(|(ttl_ns, declared)| ttl_ns < guaranteed_lease_ns(declared))
+    })
+}
+
 fn uses_the_locks_store(header: &Header, op: &Op) -> bool {
     let resource = op.resource.and_then(|id| header.resources.get(id.0 as usize));
     op.f == F::Renew || resource.is_some_and(|resource| resource.with_lock)

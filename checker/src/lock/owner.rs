@@ -212,9 +212,11 @@ impl Owners {
     /// Records a renewal. An extension by another client counts as tampering.
     pub(crate) fn renew(&mut self, grants: &mut Grants, slot: Slot, server: NodeId, by: Cause, at: Moment) {
         self.add_authority(grants, slot, server, at);
-        // A late renewal of a worker's earlier grant does no harm to its next one.
-        let owner = grants[slot].worker.or(grants[slot].requester);
-        if let Some(by) = by.worker.filter(|worker| !by.is_own && owner != Some(*worker)) {
+        // A late renewal of a worker's earlier grant does no harm to its next one, unless it sets an earlier expiry time.
+        let Grant { worker, requester, executed, promised, .. } = grants[slot];
+        let shortens = executed.zip(promised).is_some_and(|(new, old)| new.until_ns < old.until_ns);
+        let owner = worker.or(requester);
+        if let Some(by) = by.worker.filter(|worker| !by.is_own && (shortens || owner != Some(*worker))) {
             grants[slot].tampering =
                 Some(Tampering { by, bug: ClientBug::ExtendedAnothersTenure, by_fast_clock: false });
         }

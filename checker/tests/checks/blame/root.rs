@@ -231,3 +231,21 @@ fn an_overstated_lease_explains_only_a_grant_within_the_claimed_period() {
         }
     }
 }
+
+#[test]
+fn the_service_is_not_blamed_for_honouring_an_expiry_time_that_a_client_set() {
+    for (sender, ttl_ms, expected) in [(C, 1, vec![]), (A, 1, vec![]), (C, LEASE_MS, vec![3])] {
+        let mut story = Story::held_by_a();
+        let renewal = story.invoke(1_000, sender, F::Renew, 3);
+        let tenure = Tenure { ttl_ns: Some(ttl_ms * MS), by: by(&renewal), ..story.tenure(1, None) };
+        story.record(1_001, Event::Renew(tenure));
+        story.expires(1_002, 1);
+        story.takes(2_000, B, 2);
+        story.ceases(3_000, A, 1);
+        let finding = first(&story, FindingKind::Overlap);
+        assert_eq!(
+            (finding.blame, also(&finding)),
+            (client(sender, ClientBug::ExtendedAnothersTenure), expected)
+        );
+    }
+}

@@ -155,3 +155,29 @@ fn a_charge_and_the_write_after_it_leave_one_sum() {
         assert_eq!(story.analyse().counts.phantom_debits, phantoms, "{balance}");
     }
 }
+
+#[test]
+fn repeating_a_write_is_a_retry_even_if_another_worker_has_restored_its_debit() {
+    let record = |id, debits: &[u64]| Write {
+        base_version: None,
+        debit: Debit { invoice: JobId(77), ..debit(id) },
+        balance: balance(debits),
+        debits: ids(debits),
+    };
+    let mut story = Story::held_by_a();
+    let write = story.sends_record(10, A, 1, record(1, &[1]));
+    story.applied(11, &write, 1);
+    story.releases(20, A, 1);
+    story.takes(100, B, 2);
+    story.reads(110, B, 2, &[1]);
+    story.writes(120, C, 9, (0, 2), &[2]);
+    story.writes(130, B, 2, (1, 3), &[1, 3]);
+    story.releases(140, B, 2);
+    story.takes(200, A, 3);
+    let read = story.invoke(210, A, F::Read, 3);
+    let seen = Record { version: 3, balance: balance(&[1, 3]), debits: ids(&[1, 3]) };
+    story.record(212, Event::Ok(Op { value: Some(Value::Record(seen.into())), ..read }));
+    let again = story.sends_record(220, A, 3, record(4, &[1, 3, 4]));
+    story.completes(221, &again, 4);
+    assert_eq!(verdict(&story, FindingKind::DoubleDebit), bug(A, ClientBug::RetriedWithoutIdempotence));
+}

@@ -198,3 +198,31 @@ fn a_crash_loses_an_observed_debit_that_replaced_another() {
     story.recovers(60, None, &[]);
     assert_eq!(lost(&story), 2);
 }
+
+#[test]
+fn a_resent_write_may_have_taken_effect_with_its_first_attempt() {
+    use fencepost_checker::linearizability::{Verdict, check};
+    for (is_acknowledged, expected) in [(false, Verdict::Ok), (true, Verdict::Illegal)] {
+        let mut story = Story::held_by_a();
+        let write = story.sends(10, A, 1, 0, &[1]);
+        story.applied(11, &write, 1);
+        story.record(12, if is_acknowledged { Event::Ok(write.op) } else { Event::Info(write.op) });
+        story.reads(20, B, 2, &[1]);
+        story.writes(30, A, 1, (0, 2), &[1]);
+        assert_eq!(check(&story.header, &story.entries()).ledger, expected);
+    }
+}
+
+#[test]
+fn a_version_from_before_a_recovery_does_not_show_that_a_later_write_was_seen() {
+    let mut story = Story::held_by_a();
+    story.writes(10, A, 1, (0, 1), &[1]);
+    story.reads(20, A, 1, &[1]);
+    let late = story.sends(30, A, 1, 1, &[1, 2]);
+    story.recovers(100, None, &[]);
+    story.expires_and_passes_to_b();
+    story.reads(12_000, B, 2, &[]);
+    story.writes(12_100, B, 2, (0, 1), &[3]);
+    story.applied(13_000, &late, 2);
+    assert_eq!(verdict(&story, FindingKind::LostDebit), holder(DELAY));
+}

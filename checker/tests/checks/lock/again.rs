@@ -81,3 +81,32 @@ fn a_reentrant_holder_knows_its_requests_under_a_released_grant() {
         assert_eq!(verdict(&story, FindingKind::DestroyedUpdate), bug(A, ClientBug::OldRead));
     }
 }
+
+#[test]
+fn a_request_that_arrives_after_its_worker_gave_up_and_reentered_was_delayed() {
+    let mut story = Story::held_by_a();
+    let write = story.sends(10, A, 1, 0, &[1]);
+    story.record(1_010, Event::Info(write.op.clone()));
+    story.ceases(1_010, A, 1);
+    story.takes_with_token(2_000, A, 2, 1);
+    story.reads(2_010, A, 2, &[]);
+    story.applied(2_100, &write, 1);
+    story.writes(2_200, A, 2, (0, 2), &[2]);
+    assert_eq!(verdict(&story, FindingKind::DestroyedUpdate), holder(DELAY));
+}
+
+#[test]
+fn a_restarted_worker_is_not_responsible_for_a_request_from_before_its_crash() {
+    let mut story = Story::held_by_a();
+    story.reads(10, A, 1, &[]);
+    let write = story.sends(20, A, 1, 0, &[1]);
+    story.nemesis(30, Nemesis::Kill { node: node_of(A) });
+    story.expires(10_001, 1);
+    story.nemesis(10_500, Nemesis::Restart { node: node_of(A) });
+    story.takes(11_000, A, 2);
+    story.reads(11_010, A, 2, &[]);
+    story.writes(11_020, A, 2, (0, 1), &[2]);
+    story.releases(11_030, A, 2);
+    story.applied(12_000, &write, 2);
+    assert_eq!(verdict(&story, FindingKind::DestroyedUpdate), holder(DELAY));
+}

@@ -1,9 +1,10 @@
 //! Locks of several servers, and lock-delay.
 
-use fencepost_checker::finding::{Blame, ServiceFault};
+use fencepost_checker::finding::{Blame, ClientBug, FindingKind, ServiceFault};
 use fencepost_checker::history::*;
 
 use crate::story::*;
+use crate::verdict::{client, first};
 
 #[test]
 fn a_demoted_primary_that_still_acknowledges_is_a_second_authority() {
@@ -20,6 +21,29 @@ fn a_demoted_primary_that_still_acknowledges_is_a_second_authority() {
     assert_eq!(analysis.times.double_grant_ns, (7_000 - 3_001) * MS);
     assert_eq!(analysis.times.stale_belief_ns, 1_000 * MS);
     assert_eq!(analysis.findings[0].blame, Blame::Service(ServiceFault::DoubleGrant));
+}
+
+#[test]
+fn a_quorum_whose_vote_a_late_release_has_removed_is_no_double_grant() {
+    for (is_quorum, expected) in [
+        (true, client(B, ClientBug::EndedAnothersTenure)),
+        (false, Blame::Service(ServiceFault::DoubleGrant)),
+    ] {
+        let mut story = Story::held_by_a();
+        let op = story.invoke_acquire(3_000, B, 2);
+        story.granted_by(3_001, &op, OTHER_SERVER);
+        if is_quorum {
+            story.authority(3_001, 2, SERVER, true);
+            story.authority(3_001, 2, SERVER, false);
+        }
+        // The clean-up of an earlier attempt of the same acquire.
+        let (cause, by) = (EndCause::Released, By { op: Some(op.op), hold: Some(Hold(9)) });
+        story.record(3_001, Event::End(End { server: OTHER_SERVER, lock: LOCK, hold: Hold(2), cause, by }));
+        story.acknowledge_grant(3_002, &op, 13_000, Some(2));
+        story.releases(4_000, A, 1);
+        let finding = first(&story, FindingKind::Overlap);
+        assert_eq!((finding.blame, finding.also), (expected, vec![]));
+    }
 }
 
 #[test]

@@ -130,11 +130,15 @@ impl<'a> Causes<'a> {
     fn allow_client(&self, bug: ClientBug) -> bool {
         // A lock that is held by a connection has no owner value.
         let by_owner = if self.by_session { &[] } else { flaws_of(self.config.request_policy().owner) };
+        // A delayed renewal carries the expiry time that the client computed for an earlier grant.
+        let can_shorten_its_next_grant =
+            by_owner.contains(&Flaw::ReusedOwner) && self.has_flaw(Flaw::TrustsClientClocks);
         let is_misled = self.has_flaw(Flaw::TrustsClientClocks) && self.has(Client, &[Clock]);
         let by_clock: &[Flaw] = if is_misled { &[Flaw::EarlyTakeover, Flaw::EarlyLeaseStart] } else { &[] };
         flaws(self.config.lock).iter().chain(by_owner).chain(by_clock).any(|flaw| flaw.causes(bug))
             || self.config.misuse().is_some_and(|misuse| bugs_of(misuse).contains(&bug))
             || self.is_configured(bug)
+            || (can_shorten_its_next_grant && bug == ClientBug::ExtendedAnothersTenure)
     }
 
     /// Returns `true` if the client's policies ask for this behaviour.

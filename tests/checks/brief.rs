@@ -96,6 +96,33 @@ fn slow_only_a_setting_that_stops_the_failure_is_called_a_remedy() {
 }
 
 #[test]
+#[ignore = "slow: cargo test-slow runs it"]
+fn slow_a_setting_that_helps_only_at_one_moment_or_up_to_a_count_is_no_remedy() {
+    let fault = |kind, target| {
+        format!("{{ kind = '{kind}', target = '{target}', at = 'first-grant + 2s', duration = '100ms' }}")
+    };
+    let power_loss = ("redis", "", fault("power-off", "redis"));
+    let restarts =
+        ("redlock", ", redlock_servers = 3", fault("kill", "redis-1") + "," + &fault("kill", "redis-2"));
+    let file = scratch("brief-remedy").join("late.toml");
+    for ((lock, parameters, faults), setting, expected) in [
+        (&power_loss, "redis_persistence=always", "redis_persistence=always is a remedy"),
+        (&power_loss, "redis_persistence=everysec", "still fail if the fault strikes at another time"),
+        (&restarts, "redlock_servers=5", "depends on timing"),
+    ] {
+        let source = format!(
+            "format = 1\ntitle = 'Late'\ndescription = 'The fault follows an fsync.'\nlocks = ['{lock}']\n\
+             parameters = {{ lease = '30s', work = '4s..6s'{parameters} }}\nfaults = [{faults}]"
+        );
+        fs::write(&file, source).unwrap();
+        let flags = ["--fence", "off", "--workload", "ledger", "--seeds", "12", "--set", setting];
+        let ran = fencepost(&[&["scenario", file.to_str().unwrap()], &flags[..]].concat());
+        let text = Vec::from_iter(ran.stdout.split_whitespace()).join(" ");
+        assert!(text.contains(expected), "{text}{}", ran.stderr);
+    }
+}
+
+#[test]
 fn the_line_before_a_setting_is_the_result_without_it() {
     let line = |flags: &str| {
         let text = screen(&format!("gc-pause --lock redis --seeds 4{flags}"));

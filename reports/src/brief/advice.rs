@@ -47,6 +47,11 @@ pub(super) fn effects(change: &BeforeAfter) -> Vec<String> {
             SettingsEffect::FaultTooSmall(note) => {
                 format!("The failure is gone for {locks}, but this is no remedy: {note}.")
             }
+            SettingsEffect::FailsAtOtherTimes(settings) => format!(
+                "The failure is gone for {locks}, but this is no remedy: with {}, runs still fail if the fault strikes at \
+                 another time. `review` searches for such runs.",
+                enumeration(settings)
+            ),
             SettingsEffect::MilderTest(settings) => format!(
                 "The failure is gone for {locks}, because the test is milder with {}. That does not make a lock safer.",
                 enumeration(settings)

@@ -1,4 +1,4 @@
-//! The schedules near that of a failure which is marked as fixed.
+//! The schedules near that of a failure which is marked as fixed, or which a setting has removed.
 //!
 //! Two ranges of seeds stand for the varied schedules, so that `replay --seed` and saved runs reproduce them.
 

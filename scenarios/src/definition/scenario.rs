@@ -88,6 +88,8 @@ pub struct Scenario {
     pub(crate) measurement: Option<Arc<Measurement>>,
     /// Whether this is the point of a sweep at which a fault has shrunk to nothing, for comparison with the other points.
     pub(crate) is_baseline: bool,
+    /// Whether the seeds of `neighbourhood` vary the faults even though no failure is marked as fixed.
+    pub(crate) varies_faults: bool,
 }
 
 /// The number of seeds per row. Locks that are slow to simulate can get fewer.
@@ -168,6 +170,7 @@ impl Scenario {
             overrides: Vec::new(),
             measurement: None,
             is_baseline: false,
+            varies_faults: false,
         }
     }
 

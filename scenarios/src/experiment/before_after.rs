@@ -12,6 +12,7 @@ use fencepost_models::client::lock::{DataPlacement, LockInfo};
 use fencepost_models::internal::{DATA, advice};
 
 use super::undersized::check_fault_sizes;
+use crate::definition::neighbourhood::{SEEDS, SHIFTED};
 use crate::definition::parameters::Parameter;
 use crate::definition::scenario::{Row, Scenario};
 use crate::definition::selection::{RowFilter, Selection};
@@ -58,6 +59,8 @@ pub enum SettingsEffect {
     DependsOnTiming(Vec<String>),
     /// The failure returns with a larger fault, as this clause says.
     FaultTooSmall(String),
+    /// With these settings, the failure returns when the fault strikes at another time.
+    FailsAtOtherTimes(Vec<String>),
     /// These settings of the fault or the load suffice to hide the failure.
     MilderTest(Vec<String>),
     /// These settings removed only this many failing runs, so the difference may be chance.
@@ -131,8 +134,8 @@ impl BeforeAfter {
 enum Role {
     /// The fault, the load or the environment.
     Test,
-    /// A duration in the lock or its client, which some job or fault can outlast.
-    Timer,
+    /// A duration or a count in the lock or its client, which some job or fault can exceed.
+    Threshold,
     /// The way in which the lock or its client works.
     Mechanism,
 }
@@ -146,8 +149,8 @@ impl Role {
             Some(known) if known.name == DATA.name && given.written == "shared" => Role::Test,
             // An event that a setting schedules is a fault.
             Some(known) if advice::of(lock).any(|advice| advice.controls_event(known.name)) => Role::Test,
-            Some(known) if known.kind == Kind::Duration => Role::Timer,
-            Some(_) => Role::Mechanism,
+            Some(known) if matches!(known.kind, Kind::Choice(_)) => Role::Mechanism,
+            Some(_) => Role::Threshold,
         }
     }
 }
@@ -204,12 +207,12 @@ impl Controls<'_> {
         // A server that still loses grants has only been too slow to admit a second holder.
         let is_exposed = lock.data != DataPlacement::WithLock
             && after.rows.iter().any(|row| !row.contract.broken().is_empty());
-        let mut design = flags(Role::Timer..=decisive);
+        let mut design = flags(Role::Threshold..=decisive);
         // Of several switches, only those that the failure depends on get the credit.
         for switch in flags(Role::Mechanism..=decisive) {
             let rest: Vec<_> = design.iter().filter(|flag| **flag != switch).cloned().collect();
-            // The last switch stays, because the timers alone did not stop the failure.
-            if rest.len() > flags(Role::Timer..=Role::Timer).len() {
+            // The last switch stays, because the thresholds alone did not stop the failure.
+            if rest.len() > flags(Role::Threshold..=Role::Threshold).len() {
                 let control =
                     self.run(&[flags(Role::Test..=Role::Test), rest.clone()].concat(), &after, &|| {})?;
                 let is_as_good = |(without, with): (&ControlRow, &RowResult)| {
@@ -229,11 +232,28 @@ impl Controls<'_> {
                 SettingsEffect::TooFewFailures(flags(decisive..=decisive), failures)
             }
             Role::Test => SettingsEffect::MilderTest(flags(Role::Test..=Role::Test)),
-            Role::Timer => SettingsEffect::DependsOnTiming(design),
+            Role::Threshold => SettingsEffect::DependsOnTiming(design),
             Role::Mechanism if is_exposed => SettingsEffect::DependsOnTiming(design),
-            Role::Mechanism if goal == Goal::Data => SettingsEffect::RemedyForData(design),
-            Role::Mechanism => SettingsEffect::Remedy(design),
+            Role::Mechanism => match self.fails_at_other_times(after.rows[0].row, goal)? {
+                None => return Ok(None),
+                Some(true) => SettingsEffect::FailsAtOtherTimes(design),
+                Some(false) if goal == Goal::Data => SettingsEffect::RemedyForData(design),
+                Some(false) => SettingsEffect::Remedy(design),
+            },
         }))
+    }
+
+    /// Returns whether a row misses a goal once its faults are shifted, or `None` if the runs are interrupted. A
+    /// switch may help only at the file's own moment, as a periodic fsync does long after a grant.
+    fn fails_at_other_times(&self, row: Row, goal: Goal) -> Result<Option<bool>, RunError> {
+        let shifted = Scenario { varies_faults: true, ..self.scenario.clone() };
+        let selection = Selection { rows: vec![(row, SEEDS)], first_seed: SHIFTED.start };
+        let results = run_scenario(&shifted, &selection, self.options, &|| {})?;
+        // A moved fault can cause an outage with any lock, so only safety counts.
+        let fails = |result: &RowResult| {
+            result.runs_with_wrong_data() > 0 || (goal != Goal::Data && result.runs_with_lock_failure() > 0)
+        };
+        Ok((!results.interrupted).then(|| results.rows.iter().any(fails)))
     }
 
     /// Runs the rows of `after` with only these overrides. It leaves out the rows that need the others.

@@ -48,14 +48,18 @@ pub(super) fn paragraph(
             Vec::from_iter(several.iter().map(group)).join("; ")
         )),
     });
+    // The experiments compare findings by how they come about, but outages only by their length.
+    let recurring = if finding.is_some() { "It" } else { "An outage, though perhaps a different one," };
     match &it.harmless[..] {
         _ if it.causes.is_empty() => {}
         [] => {}
         few if few.len() <= NAMED_MAX => sentences.push(format!(
-            "It recurs without {}.",
+            "{recurring} recurs without {}.",
             Vec::from_iter(few.iter().map(describe)).join(", and without ")
         )),
-        many => sentences.push(format!("It recurs without the other {}.", count(many.len(), "fault"))),
+        many => {
+            sentences.push(format!("{recurring} recurs without the other {}.", count(many.len(), "fault")))
+        }
     }
     if it.is_rare && it.causes.iter().flatten().count() > 1 {
         sentences.push(

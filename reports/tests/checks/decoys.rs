@@ -227,3 +227,14 @@ fn clients_that_share_an_owner_name_are_told_so() {
     let blame = blame("redis-unchecked", "owner_scope = 'shared'", &[FAILURES[0].1.to_owned()], 0);
     assert!(!blame.contains("owner name"), "{blame}");
 }
+
+#[test]
+fn another_outage_of_a_similar_length_is_not_called_the_same_one() {
+    // The kill starts the outage. Without it, the holder gets no response to its write, and lets the lock expire.
+    let faults = [
+        "kind = 'hold-message', target = 'holder', to = 'ledger', at = 'first-write-request', duration = '3s'",
+        "kind = 'kill', target = 'holder', at = 'first-write-request + 100ms'",
+    ];
+    let blame = blame("redis", "jobs = 1, work = '3s..4s'", &faults.map(str::to_owned), 0);
+    assert!(blame.contains("An outage, though perhaps a different one, recurs without the kill"), "{blame}");
+}

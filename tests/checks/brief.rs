@@ -81,6 +81,17 @@ fn slow_only_a_setting_that_stops_the_failure_is_called_a_remedy() {
             "--seeds 12 --set postgres_synchronous_commit=on",
             "is a remedy for the data",
         ),
+        // In these two, holders overlap only if the fault strikes at another time.
+        (
+            "database-failover --lock postgres-patroni-for-update",
+            "--fence version --seeds 12 --set patroni_synchronous_mode=on",
+            "is a remedy for the data",
+        ),
+        (
+            "mysql-semi-sync-timeout --lock mysql-replicated-for-update",
+            "--fence off --seeds 12 --set mysql_semi_sync=strict",
+            "is a remedy for the data",
+        ),
         (
             "hasty-failover --lock redis-sentinel",
             "--fence off --seeds 12 --set sentinel_down_after=10s",

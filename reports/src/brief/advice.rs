@@ -32,8 +32,8 @@ pub(super) fn effects(change: &BeforeAfter) -> Vec<String> {
                 settings.join(" with ")
             ),
             SettingsEffect::RemedyForData(settings) => format!(
-                "{} is a remedy for the data: with {locks}, it was wrong only without that. Holders still overlap, but a \
-                 stale one cannot write to the store that holds the lock.",
+                "{} is a remedy for the data: with {locks}, it was wrong only without that. Holders can still overlap, but \
+                 a stale one cannot write to the store that holds the lock.",
                 settings.join(" with ")
             ),
             SettingsEffect::DependsOnTiming(settings) => format!(

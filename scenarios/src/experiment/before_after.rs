@@ -21,7 +21,7 @@ use crate::execution::runner::{Options, Results, RunError, run_scenario};
 use crate::syntax::distinct::distinct;
 use crate::syntax::quantity::Kind;
 use crate::verdict::trial::Goal;
-use crate::verdict::{Standing, Verdicts, is_stalled};
+use crate::verdict::{Claim, LockVerdict, Standing, Verdicts, is_stalled};
 
 /// The fewest failing runs that a remedy must remove. A setting without any effect removes that many by
 /// chance at most once in 32 attempts.
@@ -50,8 +50,8 @@ struct ControlRow {
 pub enum SettingsEffect {
     /// These settings of the lock or its client stop the failure.
     Remedy(Vec<String>),
-    /// These settings save the data. Holders still overlap, but the store that they share with the lock stops
-    /// a stale one.
+    /// These settings save the data. Holders can still overlap, but the store that they share with the lock
+    /// stops a stale one.
     RemedyForData(Vec<String>),
     /// The failure is gone, but work stalls or is left unfinished, which may be the only reason.
     Stalls,
@@ -102,7 +102,7 @@ impl BeforeAfter {
                 0 => continue,
                 _ if rows.iter().any(|row| row.liveness_failures > 0) => continue,
                 _ if rows.iter().any(is_stalled) => Some(SettingsEffect::Stalls),
-                failures => controls.explain(Results { rows, ..*after }, goal, failures)?,
+                _ => controls.explain(&before, Results { rows, ..*after }, goal)?,
             };
             effects.extend(effect.map(|effect| (lock, effect)));
         }
@@ -155,6 +155,14 @@ impl Role {
     }
 }
 
+/// The result of running a row with its faults at other times.
+enum Shifted {
+    NoFailure,
+    /// The lock failed, but the store that it shares with the data stopped the stale holder.
+    StoreKeepsData,
+    Fails,
+}
+
 /// The runs of a scenario with only some of its overrides.
 struct Controls<'a> {
     scenario: &'a Scenario,
@@ -163,13 +171,12 @@ struct Controls<'a> {
 }
 
 impl Controls<'_> {
-    /// Explains why one lock now meets a goal, which `failures` runs missed before. Returns `None` if a
-    /// control did not run.
+    /// Explains why one lock now meets a goal that it missed before. Returns `None` if a control did not run.
     fn explain(
         &self,
+        before: &[ControlRow],
         after: Results,
         goal: Goal,
-        mut failures: u64,
     ) -> Result<Option<SettingsEffect>, RunError> {
         let lock = after.rows[0].row.lock;
         let applies = |given: &&Parameter| given.known().is_none_or(|known| known.is_set_by(lock.family));
@@ -182,6 +189,7 @@ impl Controls<'_> {
         // because `after` is the run with all of them.
         let mut roles: BTreeSet<_> = overrides.iter().map(|given| Role::of(given, lock)).collect();
         let Some(mut decisive) = roles.pop_last() else { return Ok(None) };
+        let mut last_failing = before.to_vec();
         for role in roles {
             let control = self.run(&flags(Role::Test..=role), &after, &|| {})?;
             match failing_runs(&control, lock, goal) {
@@ -190,7 +198,7 @@ impl Controls<'_> {
                     decisive = role;
                     break;
                 }
-                runs => failures = runs,
+                _ => last_failing = control,
             }
         }
         // Any change of the design may only have outgrown the fault, as more frequent renewals do with a short
@@ -227,6 +235,7 @@ impl Controls<'_> {
                 }
             }
         }
+        let failures = failing_runs(&last_failing, lock, goal);
         Ok(Some(match decisive {
             _ if failures < FAILURES_MIN => {
                 SettingsEffect::TooFewFailures(flags(decisive..=decisive), failures)
@@ -234,26 +243,43 @@ impl Controls<'_> {
             Role::Test => SettingsEffect::MilderTest(flags(Role::Test..=Role::Test)),
             Role::Threshold => SettingsEffect::DependsOnTiming(design),
             Role::Mechanism if is_exposed => SettingsEffect::DependsOnTiming(design),
-            Role::Mechanism => match self.fails_at_other_times(after.rows[0].row, goal)? {
-                None => return Ok(None),
-                Some(true) => SettingsEffect::FailsAtOtherTimes(design),
-                Some(false) if goal == Goal::Data => SettingsEffect::RemedyForData(design),
-                Some(false) => SettingsEffect::Remedy(design),
-            },
+            Role::Mechanism => {
+                let Some(shifted) = self.at_other_times(after.rows[0].row)? else { return Ok(None) };
+                let had_wrong_data = failing_runs(&last_failing, lock, Goal::Data) >= FAILURES_MIN;
+                match shifted {
+                    Shifted::NoFailure if goal != Goal::Data => SettingsEffect::Remedy(design),
+                    Shifted::NoFailure | Shifted::StoreKeepsData if had_wrong_data => {
+                        SettingsEffect::RemedyForData(design)
+                    }
+                    _ => SettingsEffect::FailsAtOtherTimes(design),
+                }
+            }
         }))
     }
 
-    /// Returns whether a row misses a goal once its faults are shifted, or `None` if the runs are interrupted. A
-    /// switch may help only at the file's own moment, as a periodic fsync does long after a grant.
-    fn fails_at_other_times(&self, row: Row, goal: Goal) -> Result<Option<bool>, RunError> {
+    /// Runs a row with its faults shifted, or returns `None` if the runs are interrupted. A switch may help only
+    /// at the file's own moment, as a periodic fsync does long after a grant.
+    fn at_other_times(&self, row: Row) -> Result<Option<Shifted>, RunError> {
         let shifted = Scenario { varies_faults: true, ..self.scenario.clone() };
         let selection = Selection { rows: vec![(row, SEEDS)], first_seed: SHIFTED.start };
         let results = run_scenario(&shifted, &selection, self.options, &|| {})?;
+        if results.interrupted {
+            return Ok(None);
+        }
         // A moved fault can cause an outage with any lock, so only safety counts.
-        let fails = |result: &RowResult| {
-            result.runs_with_wrong_data() > 0 || (goal != Goal::Data && result.runs_with_lock_failure() > 0)
+        let is_safe =
+            |result: &RowResult| result.runs_with_wrong_data() == 0 && result.runs_with_lock_failure() == 0;
+        let keeps_data = |verdict: &LockVerdict<'_>| {
+            verdict.lock.data == DataPlacement::WithLock
+                && verdict.basis(row.fence).claim() == Claim::Withstands
         };
-        Ok((!results.interrupted).then(|| results.rows.iter().any(fails)))
+        Ok(Some(if results.rows.iter().all(is_safe) {
+            Shifted::NoFailure
+        } else if Verdicts::of(&shifted, &results).locks().iter().all(keeps_data) {
+            Shifted::StoreKeepsData
+        } else {
+            Shifted::Fails
+        }))
     }
 
     /// Runs the rows of `after` with only these overrides. It leaves out the rows that need the others.

@@ -43,8 +43,8 @@ pub struct Linearizability {
     renewal_reacquired: bool,
     /// Whether such a grant kept its old token, and the lock is linearizable apart from its tokens.
     kept_old_token: bool,
-    /// Whether the service granted a shorter lease than the lock declares, as it does if a client whose clock is behind
-    /// sets the expiry time. The verdicts do not depend on this.
+    /// Whether the lock is not linearizable, and the service granted a shorter lease than the lock declares, as it does
+    /// if a client whose clock is behind sets the expiry time.
     lease_shortened: bool,
     /// Whether the ledger went back to an older version. A deposed primary does so when it serves a read, which is not
     /// linearizable but loses no data.
@@ -71,7 +71,7 @@ pub fn check(header: &Header, entries: &[Entry]) -> Linearizability {
         kept_old_token: renewal_reacquired
             && lock == Verdict::Illegal
             && lock::check(header, entries, false) == Verdict::Ok,
-        lease_shortened: lock::lease_shortened(header, entries),
+        lease_shortened: lock == Verdict::Illegal && lock::lease_shortened(header, entries),
         ledger_rolled_back: ledger_rolled_back(entries),
     }
 }

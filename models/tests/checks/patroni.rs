@@ -48,3 +48,12 @@ fn the_watchdog_stays_armed_until_the_primary_has_stopped() {
     assert!(is_reset(&faults), "the primary hangs");
     assert!(!is_reset(&faults[..1]), "the primary is demoted in time");
 }
+
+#[test]
+fn the_first_primary_has_its_watchdog_from_the_start() {
+    let output = run_with("patroni_watchdog", 0, &[fault(GC_PAUSE, "patroni-1", 0, 60_000)]);
+    let resets = events(&output).filter(|event| {
+        matches!(event, Event::Nemesis(Nemesis::PowerOff { node }) if output.header.nodes[node.0 as usize] == "postgres-1")
+    });
+    assert_eq!((resets.count(), analysis_of(&output).counts.double_grants), (1, 0));
+}

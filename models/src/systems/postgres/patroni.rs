@@ -77,6 +77,11 @@ impl Config {
         let [ttl, loop_wait, retry_timeout] = [ttl_s, loop_wait_s, retry_timeout_s].map(Duration::from_secs);
         Config { ttl, loop_wait, retry_timeout, synchronous }
     }
+
+    /// Returns the time without a keepalive after which the watchdog resets the host.
+    pub(super) fn watchdog_timeout(&self) -> Duration {
+        self.ttl.saturating_sub(SAFETY)
+    }
 }
 
 /// The nodes that a Patroni process connects to.
@@ -166,7 +171,7 @@ impl Patroni {
     async fn lead(&self, state: &State) {
         self.leads.set(true);
         if let Some(watchdog) = &self.watchdog {
-            let _ = watchdog.call(Keepalive::Within(self.config.ttl.saturating_sub(SAFETY))).await;
+            let _ = watchdog.call(Keepalive::Within(self.config.watchdog_timeout())).await;
         }
         let outcome = self.lead_server(state).await;
         let now_ns = self.node.monotonic_ns();

@@ -3,6 +3,7 @@
 //! `member.rs` wraps the server of `postgres.rs`, and `replication.rs` streams the WAL. Clients know both
 //! servers and connect to one that accepts writes.
 
+use std::cell::Cell;
 use std::rc::Rc;
 use std::time::Duration;
 
@@ -153,8 +154,11 @@ fn add_controllers(world: &mut World, hosts: &[HostId], servers: &[NodeId], conf
     let keys = Rc::new(Keys::led_by(servers[0], patroni_config.ttl));
     let store = world.add_node("store", move |node| patroni::serve_store(node, keys.clone()));
     for ((&host, &server), number) in hosts.iter().zip(servers).zip(1..) {
+        // Patroni arms the watchdog before it promotes, so the first primary starts with it armed. A reboot disarms it.
+        let armed = Cell::new((server == servers[0]).then(|| patroni_config.watchdog_timeout()));
+        let guard = move |node| patroni::guard(node, armed.take());
         let watchdog = (config.settings.choice(&WATCHDOG) == "on")
-            .then(|| world.add_node_on(host, &format!("watchdog-{number}"), patroni::guard));
+            .then(|| world.add_node_on(host, &format!("watchdog-{number}"), guard));
         world.add_node_on(host, &format!("patroni-{number}"), move |node| {
             node.enter_role(EVERYBODY.name);
             let names = (1..=SERVER_COUNT).map(|other| format!("patroni-{other}"));

@@ -34,11 +34,10 @@ impl Message for Keepalive {
 
 impl Message for Ack {}
 
-/// Runs the watchdog, which stands in for a kernel timer.
-pub(in crate::systems::postgres) async fn guard(node: Node) {
+/// Runs the watchdog, which stands in for a kernel timer. `within` is its timeout if it starts armed.
+pub(in crate::systems::postgres) async fn guard(node: Node, mut within: Option<Duration>) {
     node.enter_role(EVERYBODY.name);
     let inbox = node.bind::<Keepalive, Ack>(WATCHDOG).ignoring_endings();
-    let mut within = None;
     loop {
         let received = match within {
             None => inbox.recv().await,

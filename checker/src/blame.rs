@@ -155,7 +155,8 @@ impl<'a> BlameContext<'a> {
 
     /// Returns `true` if the service of `lock` recorded any event.
     fn is_recorded(self, lock: LockId) -> bool {
-        self.locks.get(lock.0 as usize).is_some_and(|views| views.owners.is_recorded)
+        let views = self.locks.get(lock.0 as usize);
+        views.is_some_and(|views| views.owners.is_recorded || views.waiting.reports_blocking)
     }
 
     /// Assigns blame for an overlap. Called once the older belief has ended.

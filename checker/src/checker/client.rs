@@ -383,8 +383,8 @@ impl Checker {
         }
     }
 
-    /// Notes whether a fault has stalled a waiter while a renewal of `lock` was pending. Called whenever an acquire or
-    /// renewal completes, since either can be the first to.
+    /// Notes whether a fault has stalled a waiter, or the owner's server refuses requests, while a renewal of `lock` is
+    /// pending. Called whenever an acquire or renewal completes, since either can be the first to.
     fn note_blocked_renewals(&mut self, lock: Option<LockId>, at: Moment) {
         let Some(views) = lock.and_then(|lock| self.locks.get(lock.0 as usize)) else { return };
         for believer in views.believers.current() {
@@ -392,7 +392,10 @@ impl Checker {
             let Some(pending) = grant.renewals.iter().find(|it| it.given_up_ns.is_none()) else { continue };
             let sent_ns = pending.sent_ns;
             let is_stalled = |it| Holder::of(&self.header, &self.faults, it).was_stalled(sent_ns, at.time_ns);
-            if !self.faults.is_healthy_since(sent_ns) && views.waiting.workers().any(is_stalled) {
+            // A server also refuses during a lock-delay, which begins only after the grant has ended.
+            let is_refused = grant.owns() && views.waiting.is_refused_by(&grant.servers);
+            if is_refused || !self.faults.is_healthy_since(sent_ns) && views.waiting.workers().any(is_stalled)
+            {
                 grant.blocked_ns = Some(at.time_ns);
             }
         }

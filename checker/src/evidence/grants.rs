@@ -97,8 +97,8 @@ pub(crate) struct Grant {
     pub(crate) lease_ns: u64,
     /// Renewals that were sent after the last acknowledged request and were not acknowledged.
     pub(crate) renewals: Vec<Renewal>,
-    /// The last time at which a fault had stalled another worker's acquire while this grant needed renewing. In a
-    /// database, that acquire can hold the row lock that a renewal waits for.
+    /// The last time at which this grant needed renewing while its server refused requests, or while a fault had stalled
+    /// another worker's acquire. In a database, that acquire can hold the row lock that a renewal waits for.
     pub(crate) blocked_ns: Option<u64>,
     /// The first requests that each resource accepted under this grant.
     pub(crate) shown: Vec<FirstAccepted>,

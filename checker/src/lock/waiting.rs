@@ -17,7 +17,7 @@ pub(crate) struct Waiting {
     /// Servers that currently refuse all acquires.
     refusing: Vec<NodeId>,
     /// Whether the service records its own unavailability.
-    reports_blocking: bool,
+    pub(crate) reports_blocking: bool,
     /// The servers seen so far.
     servers: Vec<NodeId>,
     stuck_meter: Meter,
@@ -40,6 +40,11 @@ impl Waiting {
 
     pub(crate) fn workers(&self) -> impl Iterator<Item = WorkerId> {
         self.waiters.iter().map(|&(_, worker)| worker)
+    }
+
+    /// Returns `true` if one of `servers` currently refuses all acquires.
+    pub(crate) fn is_refused_by(&self, servers: &[NodeId]) -> bool {
+        self.refusing.iter().any(|server| servers.contains(server))
     }
 
     pub(crate) fn record_server(&mut self, server: NodeId) {

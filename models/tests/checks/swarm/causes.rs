@@ -216,7 +216,9 @@ impl<'a> Causes<'a> {
             Some(Assumption::ClockDoesNotJump) => anywhere(&[Clock]),
             // Without renewal, ordinary latency can carry a checked write past the deadline.
             Some(Assumption::BoundedDelay) => {
-                anywhere(&[Pause, Crash, Delay]) || (self.config.renew_every().is_none() && !self.by_session)
+                anywhere(&[Pause, Crash, Delay])
+                    || (self.config.renew_every().is_none() && !self.by_session)
+                    || self.can_refuse_renewals()
             }
             Some(
                 Assumption::DurableGrant | Assumption::DeadPeersNoticed | Assumption::ResourceCooperates,
@@ -224,6 +226,13 @@ impl<'a> Causes<'a> {
             // A secondary cause names no assumption.
             None => anywhere(&[Pause, Crash, Delay, Clock]),
         }
+    }
+
+    /// Returns `true` if a clock step can make Redis take its replicas for stale, and answer `NOREPLICAS`.
+    fn can_refuse_renewals(&self) -> bool {
+        let minimum =
+            self.config.lock.family.settings.iter().find(|setting| setting.name == "redis_min_replicas");
+        minimum.is_some_and(|setting| self.config.settings.count(setting) > 0) && self.has(Server, &[Clock])
     }
 
     /// Returns `true` if the service can issue a token that does not exceed an earlier one.

@@ -141,7 +141,7 @@ impl<'a> Brief<'a> {
 
     /// Returns the locks whose clean result the comparison with their earlier one explains.
     fn explained(&self) -> Vec<&'static str> {
-        self.change.effects.iter().map(|(lock, _)| lock.name).collect()
+        self.change.effects.iter().map(|effect| effect.lock.name).collect()
     }
 
     /// Returns the lineup if its conditions describe these runs.

@@ -5,7 +5,7 @@ pub use crate::batch::review::diagnosis::{DataHarm, LockDefect, cause_of, data_h
 pub use crate::batch::review::events::Events;
 pub use crate::definition::design::{Test, behind_pooler, server_of};
 pub use crate::definition::server::AuditServer;
-pub use crate::experiment::before_after::{BeforeAfter, SettingsEffect};
+pub use crate::experiment::before_after::{BeforeAfter, LockEffect, SettingsEffect};
 pub use crate::experiment::builder::Builder;
 pub use crate::experiment::recurrence::{expectations_with_search, nearby_runs};
 pub use crate::failure::views::{JobWording, cure, describe};

@@ -81,6 +81,11 @@ fn slow_only_a_setting_that_stops_the_failure_is_called_a_remedy() {
             "--seeds 12 --set postgres_synchronous_commit=on",
             "is a remedy for the data",
         ),
+        (
+            "lost-fsync --lock postgres-for-update",
+            "--seeds 3 --set postgres_synchronous_commit=on",
+            "the lock still fails. The data is now correct, but",
+        ),
         // In these two, holders overlap only if the fault strikes at another time.
         (
             "database-failover --lock postgres-patroni-for-update",

@@ -4,6 +4,7 @@ use fencepost_checker::analysis::Line;
 use fencepost_checker::history::FenceMode;
 use fencepost_scenarios::RowResult;
 use fencepost_scenarios::internal::{BeforeAfter, SettingsEffect};
+use fencepost_scenarios::trial::Goal;
 use fencepost_scenarios::verdict::{Claim, LockVerdict};
 
 use super::lineup::Lineup;
@@ -23,8 +24,13 @@ fn names(locks: &[&str]) -> String {
 
 /// Explains each lock that failed only before `--set`.
 pub(super) fn effects(change: &BeforeAfter) -> Vec<String> {
-    let describe = |(effect, locks): (&SettingsEffect, Vec<&str>)| {
+    let describe = |((goal, effect), locks): ((Goal, &SettingsEffect), Vec<&str>)| {
         let locks = names(&locks);
+        let (gone, stops) = if goal == Goal::Data {
+            (format!("With {locks}, the lock still fails. The data is now correct"), "keeps the data correct")
+        } else {
+            (format!("The failure is gone for {locks}"), "stops the failure")
+        };
         match effect {
             SettingsEffect::Remedy(settings) => format!(
                 "{} is a remedy for this fault: runs failed without it, and {locks} failed in none with it. That is not \
@@ -37,33 +43,37 @@ pub(super) fn effects(change: &BeforeAfter) -> Vec<String> {
                 settings.join(" with ")
             ),
             SettingsEffect::DependsOnTiming(settings) => format!(
-                "{} stops the failure for {locks}, but that depends on timing: longer jobs or other faults may bring it \
+                "{} {stops} for {locks}, but that depends on timing: longer jobs or other faults may bring it \
                  back. `review` searches for those.",
                 settings.join(" with ")
             ),
-            SettingsEffect::Stalls => format!(
-                "The failure is gone for {locks}, but some work is not done, so these runs do not show a remedy."
-            ),
+            SettingsEffect::Stalls => {
+                format!("{gone}, but some work is not done, so these runs do not show a remedy.")
+            }
             SettingsEffect::FaultTooSmall(note) => {
-                format!("The failure is gone for {locks}, but this is no remedy: {note}.")
+                format!("{gone}, but this is no remedy: {note}.")
             }
             SettingsEffect::FailsAtOtherTimes(settings) => format!(
-                "The failure is gone for {locks}, but this is no remedy: with {}, runs still fail if the fault strikes at \
+                "{gone}, but this is no remedy: with {}, runs still fail if the fault strikes at \
                  another time. `review` searches for such runs.",
                 enumeration(settings)
             ),
+            SettingsEffect::UntestedAtOtherTimes(reason) => format!(
+                "{gone}, but these runs do not show a remedy. With the fault at other times, {reason}."
+            ),
             SettingsEffect::MilderTest(settings) => format!(
-                "The failure is gone for {locks}, because the test is milder with {}. That does not make a lock safer.",
+                "{gone}, because the test is milder with {}. That does not make a lock safer.",
                 enumeration(settings)
             ),
             SettingsEffect::TooFewFailures(settings, runs) => format!(
-                "The failure is gone for {locks}, but {} removed only {}, so this may be chance. Run more --seeds.",
+                "{gone}, but {} removed only {}, so this may be chance. Run more --seeds.",
                 enumeration(settings),
                 counted(*runs, "failing run")
             ),
         }
     };
-    group(change.effects.iter().map(|(lock, effect)| (effect, lock.name))).into_iter().map(describe).collect()
+    let by_effect = group(change.effects.iter().map(|own| ((own.goal, &own.effect), own.lock.name)));
+    by_effect.into_iter().map(describe).collect()
 }
 
 /// States what each failing lock needs. `shown` are the fences of the table.

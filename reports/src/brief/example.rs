@@ -42,7 +42,7 @@ impl Example {
         change: &BeforeAfter,
     ) -> Option<Example> {
         let lock = locks.iter().min_by_key(|verdict| {
-            let is_changed = change.effects.iter().any(|(lock, _)| *lock == verdict.lock);
+            let is_changed = change.effects.iter().any(|effect| effect.lock == verdict.lock);
             (!is_changed, verdict.is_baseline(), !verdict.has_wrong_data(), !verdict.standing.is_failure())
         })?;
         with_and_without_fence(scenario, lock, first_seed).or_else(|| {

@@ -21,7 +21,7 @@ use crate::execution::runner::{Options, Results, RunError, run_scenario};
 use crate::syntax::distinct::distinct;
 use crate::syntax::quantity::Kind;
 use crate::verdict::trial::Goal;
-use crate::verdict::{Claim, LockVerdict, Standing, Verdicts, is_stalled};
+use crate::verdict::{Claim, Standing, Verdicts, is_stalled};
 
 /// The fewest failing runs that a remedy must remove. A setting without any effect removes that many by
 /// chance at most once in 32 attempts.
@@ -33,7 +33,18 @@ pub struct BeforeAfter {
     /// Each row with its result without the overrides.
     before: Vec<ControlRow>,
     /// The locks that failed before the overrides, and no longer do.
-    pub effects: Vec<(&'static LockInfo, SettingsEffect)>,
+    pub effects: Vec<LockEffect>,
+}
+
+/// What the overrides have done to one lock.
+#[derive(Clone, Debug)]
+pub struct LockEffect {
+    /// The lock as it is with all overrides.
+    pub lock: &'static LockInfo,
+    /// The property that now holds. If it is [`Goal::Data`], the lock can still fail.
+    pub goal: Goal,
+    /// The reason why it holds.
+    pub effect: SettingsEffect,
 }
 
 /// The result of a row in a run with fewer overrides.
@@ -61,6 +72,8 @@ pub enum SettingsEffect {
     FaultTooSmall(String),
     /// With these settings, the failure returns when the fault strikes at another time.
     FailsAtOtherTimes(Vec<String>),
+    /// The runs with the fault at other times could not have shown the failure, as this clause says.
+    UntestedAtOtherTimes(String),
     /// These settings of the fault or the load suffice to hide the failure.
     MilderTest(Vec<String>),
     /// These settings removed only this many failing runs, so the difference may be chance.
@@ -104,7 +117,10 @@ impl BeforeAfter {
                 _ if rows.iter().any(is_stalled) => Some(SettingsEffect::Stalls),
                 _ => controls.explain(&before, Results { rows, ..*after }, goal)?,
             };
-            effects.extend(effect.map(|effect| (lock, effect)));
+            // The shifted runs can show an overlap that those at the file's own moment did not.
+            let goal =
+                if matches!(effect, Some(SettingsEffect::RemedyForData(_))) { Goal::Data } else { goal };
+            effects.extend(effect.map(|effect| LockEffect { lock, goal, effect }));
         }
         Ok(BeforeAfter { before, effects })
     }
@@ -115,11 +131,7 @@ impl BeforeAfter {
         let rows: Vec<_> =
             all.rows.iter().map(|result| ControlRow { row: result.row, result: result.clone() }).collect();
         let mut confirmed = self.clone();
-        confirmed.effects.retain(|(lock, effect)| {
-            let goal =
-                if matches!(effect, SettingsEffect::RemedyForData(_)) { Goal::Data } else { Goal::Exclusion };
-            failing_runs(&rows, lock, goal) == 0
-        });
+        confirmed.effects.retain(|effect| failing_runs(&rows, effect.lock, effect.goal) == 0);
         confirmed
     }
 
@@ -155,12 +167,33 @@ impl Role {
     }
 }
 
-/// The result of running a row with its faults at other times.
+/// The result of running a row with its faults at other times, ordered from best to worst.
+#[derive(Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum Shifted {
     NoFailure,
     /// The lock failed, but the store that it shares with the data stopped the stale holder.
     StoreKeepsData,
+    /// The runs could not have shown a failure, for this reason.
+    Inconclusive(String),
     Fails,
+}
+
+impl Shifted {
+    /// Judges the shifted runs of one row. A moved fault can cause an outage with any lock, so only safety
+    /// counts.
+    fn of(scenario: &Scenario, results: &Results) -> Shifted {
+        let result = &results.rows[0];
+        let is_safe = result.runs_with_wrong_data() == 0 && result.runs_with_lock_failure() == 0;
+        let keeps_data = result.row.lock.data == DataPlacement::WithLock
+            && Verdicts::of(scenario, results).basis(result.row).claim() == Claim::Withstands;
+        if is_safe {
+            result.inconclusive_reason(scenario).map_or(Shifted::NoFailure, Shifted::Inconclusive)
+        } else if keeps_data {
+            Shifted::StoreKeepsData
+        } else {
+            Shifted::Fails
+        }
+    }
 }
 
 /// The runs of a scenario with only some of its overrides.
@@ -244,42 +277,37 @@ impl Controls<'_> {
             Role::Threshold => SettingsEffect::DependsOnTiming(design),
             Role::Mechanism if is_exposed => SettingsEffect::DependsOnTiming(design),
             Role::Mechanism => {
-                let Some(shifted) = self.at_other_times(after.rows[0].row)? else { return Ok(None) };
+                let Some(shifted) = self.at_other_times(&after.rows)? else { return Ok(None) };
                 let had_wrong_data = failing_runs(&last_failing, lock, Goal::Data) >= FAILURES_MIN;
                 match shifted {
                     Shifted::NoFailure if goal != Goal::Data => SettingsEffect::Remedy(design),
                     Shifted::NoFailure | Shifted::StoreKeepsData if had_wrong_data => {
                         SettingsEffect::RemedyForData(design)
                     }
+                    Shifted::Inconclusive(reason) => SettingsEffect::UntestedAtOtherTimes(reason),
                     _ => SettingsEffect::FailsAtOtherTimes(design),
                 }
             }
         }))
     }
 
-    /// Runs a row with its faults shifted, or returns `None` if the runs are interrupted. A switch may help only
-    /// at the file's own moment, as a periodic fsync does long after a grant.
-    fn at_other_times(&self, row: Row) -> Result<Option<Shifted>, RunError> {
+    /// Runs a lock with its faults shifted, and returns the worst result, or `None` if the runs are interrupted.
+    /// A switch may help only at the file's own moment, as a periodic fsync does long after a grant.
+    fn at_other_times(&self, rows: &[RowResult]) -> Result<Option<Shifted>, RunError> {
         let shifted = Scenario { varies_faults: true, ..self.scenario.clone() };
-        let selection = Selection { rows: vec![(row, SEEDS)], first_seed: SHIFTED.start };
-        let results = run_scenario(&shifted, &selection, self.options, &|| {})?;
-        if results.interrupted {
-            return Ok(None);
+        let mut worst = Shifted::NoFailure;
+        // A fence only hides failures, so one row stands for all fences. Each workload has its own timing.
+        for workload in distinct(rows.iter().map(|result| result.row.workload)) {
+            let own = rows.iter().map(|result| result.row).filter(|row| row.workload == workload);
+            let least_fenced = own.min_by_key(|row| row.fence).map(|row| (row, SEEDS));
+            let selection = Selection { rows: least_fenced.into_iter().collect(), first_seed: SHIFTED.start };
+            let results = run_scenario(&shifted, &selection, self.options, &|| {})?;
+            if results.interrupted {
+                return Ok(None);
+            }
+            worst = worst.max(Shifted::of(&shifted, &results));
         }
-        // A moved fault can cause an outage with any lock, so only safety counts.
-        let is_safe =
-            |result: &RowResult| result.runs_with_wrong_data() == 0 && result.runs_with_lock_failure() == 0;
-        let keeps_data = |verdict: &LockVerdict<'_>| {
-            verdict.lock.data == DataPlacement::WithLock
-                && verdict.basis(row.fence).claim() == Claim::Withstands
-        };
-        Ok(Some(if results.rows.iter().all(is_safe) {
-            Shifted::NoFailure
-        } else if Verdicts::of(&shifted, &results).locks().iter().all(keeps_data) {
-            Shifted::StoreKeepsData
-        } else {
-            Shifted::Fails
-        }))
+        Ok(Some(worst))
     }
 
     /// Runs the rows of `after` with only these overrides. It leaves out the rows that need the others.
@@ -329,4 +357,30 @@ fn failing_runs(rows: &[ControlRow], lock: &LockInfo, goal: Goal) -> u64 {
     };
     let own = rows.iter().filter(|control| control.row.lock == lock);
     own.map(|control| runs(&control.result)).max().unwrap_or(0)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Returns the result of shifting a power loss that begins `at` this time.
+    fn shifted(at: &str) -> Option<Shifted> {
+        let source = format!(
+            "format = 1\ntitle = 'Power'\ndescription = 'Redis loses power.'\nlocks = ['redis']\n\
+             workloads = ['ledger']\nfences = ['off']\nseeds = 1\nparameters = {{ redis_persistence = 'always' }}\n\
+             faults = [{{ kind = 'power-off', target = 'redis', at = '{at}', duration = '100ms' }}]"
+        );
+        let scenario = &Scenario::parse("power", "power.toml", &source).unwrap();
+        let (wanted, options) = (&RowFilter::default(), &Options::default());
+        let results =
+            run_scenario(scenario, &Selection::of(scenario, wanted).unwrap(), options, &|| {}).unwrap();
+        Controls { scenario, wanted, options }.at_other_times(&results.rows).unwrap()
+    }
+
+    #[test]
+    fn shifted_runs_are_clean_only_if_their_fault_fired() {
+        assert_eq!(shifted("first-grant + 10ms"), Some(Shifted::NoFailure));
+        let late = shifted("first-grant + 30m");
+        assert!(matches!(&late, Some(Shifted::Inconclusive(why)) if why.contains("never fired")), "{late:?}");
+    }
 }

@@ -57,3 +57,9 @@ fn the_first_primary_has_its_watchdog_from_the_start() {
     });
     assert_eq!((resets.count(), analysis_of(&output).counts.double_grants), (1, 0));
 }
+
+#[test]
+fn the_first_primary_commits_synchronously_from_the_start() {
+    let faults = [fault(GC_PAUSE, "patroni-1", 0, 60_000)];
+    assert_eq!(analysis_of(&run_with("patroni_synchronous_mode", 0, &faults)).counts.lost_debits, 0);
+}

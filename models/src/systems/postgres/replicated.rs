@@ -119,7 +119,9 @@ impl Service for PostgresPatroni {
 
     fn start(world: &mut World, recorder: &Rc<Recorder>, config: &RunConfig) -> Self {
         let hosts: Vec<HostId> = (0..SERVER_COUNT).map(|_| world.add_host()).collect();
-        let topology = Topology::Replicated { waits_for_standby: false };
+        // A run begins with a cluster that Patroni has already configured.
+        let topology =
+            Topology::Replicated { waits_for_standby: config.settings.choice(&SYNCHRONOUS) != "off" };
         let group = Group::add(world, recorder, config, ("postgres", &hosts), &plan(config), topology);
         add_controllers(world, &hosts, &group.servers, config);
         PostgresPatroni { group }

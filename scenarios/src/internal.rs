@@ -8,6 +8,7 @@ pub use crate::definition::server::AuditServer;
 pub use crate::experiment::before_after::{BeforeAfter, LockEffect, SettingsEffect};
 pub use crate::experiment::builder::Builder;
 pub use crate::experiment::recurrence::{expectations_with_search, nearby_runs};
+pub use crate::experiment::varied_faults::Variation;
 pub use crate::failure::views::{JobWording, cure, describe};
 pub use crate::failure::{Failure, Removal};
 pub use crate::file::own_names::{as_literal, is_overridden, own_name, settings_for, translate};

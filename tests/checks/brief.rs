@@ -48,6 +48,11 @@ fn slow_only_a_setting_that_stops_the_failure_is_called_a_remedy() {
             "--fence off --seeds 24 --set redis_persistence=always --set clients=1",
             "milder with clients=1.",
         ),
+        (
+            "two-primaries --lock postgres-patroni-for-update",
+            "--seeds 6 --set patroni_synchronous_mode=strict",
+            "is a remedy for the data",
+        ),
         (power, "--seeds 3 --set redis_persistence=always", "but redis_persistence=always removed only"),
         (
             power,
@@ -120,10 +125,17 @@ fn slow_a_setting_that_helps_only_at_one_moment_or_up_to_a_count_is_no_remedy() 
     let power_loss = ("redis", "", fault("power-off", "redis"));
     let restarts =
         ("redlock", ", redlock_servers = 3", fault("kill", "redis-1") + "," + &fault("kill", "redis-2"));
+    // The replica lacks the grant, and a longer outage lets it take over.
+    let unreplicated = (
+        "redis-sentinel",
+        ", jobs = 1, sentinel_down_after = '2s'",
+        "{ kind = 'power-off', target = 'primary', at = { point = 'stream', occurrence = 1 }, duration = '100ms' }".to_owned(),
+    );
     let file = scratch("brief-remedy").join("late.toml");
     for ((lock, parameters, faults), setting, expected) in [
         (&power_loss, "redis_persistence=always", "redis_persistence=always is a remedy"),
         (&power_loss, "redis_persistence=everysec", "still fail if the fault strikes at another time"),
+        (&unreplicated, "redis_persistence=always", "still fail if the fault is longer"),
         (&restarts, "redlock_servers=5", "depends on timing"),
     ] {
         let source = format!(

@@ -3,7 +3,7 @@
 use fencepost_checker::analysis::Line;
 use fencepost_checker::history::FenceMode;
 use fencepost_scenarios::RowResult;
-use fencepost_scenarios::internal::{BeforeAfter, SettingsEffect};
+use fencepost_scenarios::internal::{BeforeAfter, SettingsEffect, Variation};
 use fencepost_scenarios::trial::Goal;
 use fencepost_scenarios::verdict::{Claim, LockVerdict};
 
@@ -38,8 +38,8 @@ pub(super) fn effects(change: &BeforeAfter) -> Vec<String> {
                 settings.join(" with ")
             ),
             SettingsEffect::RemedyForData(settings) => format!(
-                "{} is a remedy for the data: with {locks}, it was wrong only without that. Holders can still overlap, but \
-                 a stale one cannot write to the store that holds the lock.",
+                "{} is a remedy for the data: with {locks}, the data was wrong only without it. Holders can still overlap, \
+                 but a stale one cannot write to the store that holds the lock.",
                 settings.join(" with ")
             ),
             SettingsEffect::DependsOnTiming(settings) => format!(
@@ -53,13 +53,16 @@ pub(super) fn effects(change: &BeforeAfter) -> Vec<String> {
             SettingsEffect::FaultTooSmall(note) => {
                 format!("{gone}, but this is no remedy: {note}.")
             }
-            SettingsEffect::FailsAtOtherTimes(settings) => format!(
-                "{gone}, but this is no remedy: with {}, runs still fail if the fault strikes at \
-                 another time. `review` searches for such runs.",
-                enumeration(settings)
+            SettingsEffect::FailsWhenVaried(settings, variation) => format!(
+                "{gone}, but this is no remedy: with {}, runs still fail if the fault {}. `review` searches for such runs.",
+                enumeration(settings),
+                match variation {
+                    Variation::Larger => "is longer or larger",
+                    Variation::Shifted => "strikes at another time",
+                }
             ),
-            SettingsEffect::UntestedAtOtherTimes(reason) => format!(
-                "{gone}, but these runs do not show a remedy. With the fault at other times, {reason}."
+            SettingsEffect::UntestedWhenVaried(reason) => format!(
+                "{gone}, but these runs do not show a remedy. When the fault was moved or enlarged, {reason}."
             ),
             SettingsEffect::MilderTest(settings) => format!(
                 "{gone}, because the test is milder with {}. That does not make a lock safer.",

@@ -12,7 +12,7 @@ use fencepost_models::client::lock::{DataPlacement, LockInfo};
 use fencepost_models::internal::{DATA, advice};
 
 use super::undersized::check_fault_sizes;
-use crate::definition::neighbourhood::{SEEDS, SHIFTED};
+use super::varied_faults::{Outcome, Variation, vary_faults};
 use crate::definition::parameters::Parameter;
 use crate::definition::scenario::{Row, Scenario};
 use crate::definition::selection::{RowFilter, Selection};
@@ -21,7 +21,7 @@ use crate::execution::runner::{Options, Results, RunError, run_scenario};
 use crate::syntax::distinct::distinct;
 use crate::syntax::quantity::Kind;
 use crate::verdict::trial::Goal;
-use crate::verdict::{Claim, Standing, Verdicts, is_stalled};
+use crate::verdict::{Standing, Verdicts, is_stalled};
 
 /// The fewest failing runs that a remedy must remove. A setting without any effect removes that many by
 /// chance at most once in 32 attempts.
@@ -70,10 +70,10 @@ pub enum SettingsEffect {
     DependsOnTiming(Vec<String>),
     /// The failure returns with a larger fault, as this clause says.
     FaultTooSmall(String),
-    /// With these settings, the failure returns when the fault strikes at another time.
-    FailsAtOtherTimes(Vec<String>),
-    /// The runs with the fault at other times could not have shown the failure, as this clause says.
-    UntestedAtOtherTimes(String),
+    /// With these settings, the failure returns when the fault is varied in this way.
+    FailsWhenVaried(Vec<String>, Variation),
+    /// The runs with a varied fault could not have shown the failure, as this clause says.
+    UntestedWhenVaried(String),
     /// These settings of the fault or the load suffice to hide the failure.
     MilderTest(Vec<String>),
     /// These settings removed only this many failing runs, so the difference may be chance.
@@ -117,7 +117,7 @@ impl BeforeAfter {
                 _ if rows.iter().any(is_stalled) => Some(SettingsEffect::Stalls),
                 _ => controls.explain(&before, Results { rows, ..*after }, goal)?,
             };
-            // The shifted runs can show an overlap that those at the file's own moment did not.
+            // A varied fault can show an overlap that the file's own fault did not.
             let goal =
                 if matches!(effect, Some(SettingsEffect::RemedyForData(_))) { Goal::Data } else { goal };
             effects.extend(effect.map(|effect| LockEffect { lock, goal, effect }));
@@ -163,35 +163,6 @@ impl Role {
             Some(known) if advice::of(lock).any(|advice| advice.controls_event(known.name)) => Role::Test,
             Some(known) if matches!(known.kind, Kind::Choice(_)) => Role::Mechanism,
             Some(_) => Role::Threshold,
-        }
-    }
-}
-
-/// The result of running a row with its faults at other times, ordered from best to worst.
-#[derive(Debug, PartialEq, Eq, PartialOrd, Ord)]
-enum Shifted {
-    NoFailure,
-    /// The lock failed, but the store that it shares with the data stopped the stale holder.
-    StoreKeepsData,
-    /// The runs could not have shown a failure, for this reason.
-    Inconclusive(String),
-    Fails,
-}
-
-impl Shifted {
-    /// Judges the shifted runs of one row. A moved fault can cause an outage with any lock, so only safety
-    /// counts.
-    fn of(scenario: &Scenario, results: &Results) -> Shifted {
-        let result = &results.rows[0];
-        let is_safe = result.runs_with_wrong_data() == 0 && result.runs_with_lock_failure() == 0;
-        let keeps_data = result.row.lock.data == DataPlacement::WithLock
-            && Verdicts::of(scenario, results).basis(result.row).claim() == Claim::Withstands;
-        if is_safe {
-            result.inconclusive_reason(scenario).map_or(Shifted::NoFailure, Shifted::Inconclusive)
-        } else if keeps_data {
-            Shifted::StoreKeepsData
-        } else {
-            Shifted::Fails
         }
     }
 }
@@ -277,37 +248,23 @@ impl Controls<'_> {
             Role::Threshold => SettingsEffect::DependsOnTiming(design),
             Role::Mechanism if is_exposed => SettingsEffect::DependsOnTiming(design),
             Role::Mechanism => {
-                let Some(shifted) = self.at_other_times(&after.rows)? else { return Ok(None) };
+                let failing = last_failing.iter().filter(|control| control.row.lock == lock);
+                let blamed: Vec<_> = failing.flat_map(|control| control.result.blamed()).collect();
+                let Some(outcome) = vary_faults(self.scenario, &after.rows, &blamed, self.options)? else {
+                    return Ok(None);
+                };
                 let had_wrong_data = failing_runs(&last_failing, lock, Goal::Data) >= FAILURES_MIN;
-                match shifted {
-                    Shifted::NoFailure if goal != Goal::Data => SettingsEffect::Remedy(design),
-                    Shifted::NoFailure | Shifted::StoreKeepsData if had_wrong_data => {
-                        SettingsEffect::RemedyForData(design)
+                match outcome {
+                    Outcome::NoFailure if goal != Goal::Data => SettingsEffect::Remedy(design),
+                    Outcome::NoFailure => SettingsEffect::RemedyForData(design),
+                    Outcome::StoreKeepsData(_) if had_wrong_data => SettingsEffect::RemedyForData(design),
+                    Outcome::Inconclusive(reason) => SettingsEffect::UntestedWhenVaried(reason),
+                    Outcome::StoreKeepsData(variation) | Outcome::Fails(variation) => {
+                        SettingsEffect::FailsWhenVaried(design, variation)
                     }
-                    Shifted::Inconclusive(reason) => SettingsEffect::UntestedAtOtherTimes(reason),
-                    _ => SettingsEffect::FailsAtOtherTimes(design),
                 }
             }
         }))
-    }
-
-    /// Runs a lock with its faults shifted, and returns the worst result, or `None` if the runs are interrupted.
-    /// A switch may help only at the file's own moment, as a periodic fsync does long after a grant.
-    fn at_other_times(&self, rows: &[RowResult]) -> Result<Option<Shifted>, RunError> {
-        let shifted = Scenario { varies_faults: true, ..self.scenario.clone() };
-        let mut worst = Shifted::NoFailure;
-        // A fence only hides failures, so one row stands for all fences. Each workload has its own timing.
-        for workload in distinct(rows.iter().map(|result| result.row.workload)) {
-            let own = rows.iter().map(|result| result.row).filter(|row| row.workload == workload);
-            let least_fenced = own.min_by_key(|row| row.fence).map(|row| (row, SEEDS));
-            let selection = Selection { rows: least_fenced.into_iter().collect(), first_seed: SHIFTED.start };
-            let results = run_scenario(&shifted, &selection, self.options, &|| {})?;
-            if results.interrupted {
-                return Ok(None);
-            }
-            worst = worst.max(Shifted::of(&shifted, &results));
-        }
-        Ok(Some(worst))
     }
 
     /// Runs the rows of `after` with only these overrides. It leaves out the rows that need the others.
@@ -357,30 +314,4 @@ fn failing_runs(rows: &[ControlRow], lock: &LockInfo, goal: Goal) -> u64 {
     };
     let own = rows.iter().filter(|control| control.row.lock == lock);
     own.map(|control| runs(&control.result)).max().unwrap_or(0)
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    /// Returns the result of shifting a power loss that begins `at` this time.
-    fn shifted(at: &str) -> Option<Shifted> {
-        let source = format!(
-            "format = 1\ntitle = 'Power'\ndescription = 'Redis loses power.'\nlocks = ['redis']\n\
-             workloads = ['ledger']\nfences = ['off']\nseeds = 1\nparameters = {{ redis_persistence = 'always' }}\n\
-             faults = [{{ kind = 'power-off', target = 'redis', at = '{at}', duration = '100ms' }}]"
-        );
-        let scenario = &Scenario::parse("power", "power.toml", &source).unwrap();
-        let (wanted, options) = (&RowFilter::default(), &Options::default());
-        let results =
-            run_scenario(scenario, &Selection::of(scenario, wanted).unwrap(), options, &|| {}).unwrap();
-        Controls { scenario, wanted, options }.at_other_times(&results.rows).unwrap()
-    }
-
-    #[test]
-    fn shifted_runs_are_clean_only_if_their_fault_fired() {
-        assert_eq!(shifted("first-grant + 10ms"), Some(Shifted::NoFailure));
-        let late = shifted("first-grant + 30m");
-        assert!(matches!(&late, Some(Shifted::Inconclusive(why)) if why.contains("never fired")), "{late:?}");
-    }
 }

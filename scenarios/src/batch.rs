@@ -1,6 +1,5 @@
 //! Runs many scenarios at once.
 
-mod build;
 pub mod hunt;
 pub(crate) mod incident;
 pub mod matrix;

@@ -7,6 +7,7 @@ pub(crate) mod interval;
 pub(crate) mod liveness;
 pub(crate) mod nodes;
 pub mod obstacle;
+pub(crate) mod panic;
 mod recorded;
 pub(crate) mod row;
 pub mod runner;

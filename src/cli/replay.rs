@@ -20,7 +20,7 @@ use fencepost_scenarios::fault::strike::can_strike;
 use fencepost_scenarios::fault::telling::{in_full, schedule_in_words};
 use fencepost_scenarios::internal::label_of_fence;
 use fencepost_scenarios::runner::{self, RunError};
-use fencepost_scenarios::saved::{MODEL_REVISION, SavedRun, StoredHistory, history_of, is_history_of};
+use fencepost_scenarios::saved::{HistoryMismatch, SavedRun, StoredHistory, history_of, is_history_of};
 use fencepost_scenarios::selection::{RowFilter, Selection};
 use fencepost_scenarios::trial::Baseline;
 use fencepost_scenarios::{Example, Exit, Row, Scenario};
@@ -80,12 +80,10 @@ struct Simulation {
     scenario: Scenario,
     row: Row,
     config: RunConfig,
-    /// The digest that its history must have.
+    /// The digest that its history must have. A mismatch is an internal error.
     digest: Option<Digest>,
     /// The path of its saved history.
     history: Option<PathBuf>,
-    /// Whether the current models produced that digest, so that a mismatch is an internal error.
-    is_current: bool,
 }
 
 /// A checked history to narrate.
@@ -133,45 +131,77 @@ fn replay_saved(
     screen: &mut Screen,
 ) -> anyhow::Result<Exit> {
     reject_row_flags(arguments, path)?;
-    let (run, revision) = SavedRun::read_with_revision(path)?;
-    let (is_current, history) = (revision == Some(MODEL_REVISION), history_of(path));
+    let (run, history) = (SavedRun::read(path)?, history_of(path));
     let measured = SavedRun::measurement_notes(path)?;
-    if !measured.is_empty() && (arguments.trace.is_some() || run.digest.is_none() || !history.is_file()) {
-        bail!(
-            "{}: this run was recorded on real servers and cannot be simulated\n\
-             replay it with its history.jsonl and `digest`, and without --trace",
-            path.display()
+    // A trace is not stored, so it takes a simulation.
+    let stored = run.digest.filter(|_| arguments.trace.is_none() && history.is_file());
+    if !measured.is_empty() {
+        let Some(digest) = stored else {
+            bail!(
+                "{}: this run was recorded on real servers and cannot be simulated\n\
+                 replay it with its history.jsonl and `digest`, and without --trace",
+                path.display()
+            );
+        };
+        return replay_stored(
+            &run,
+            &StoredHistory::read(&history, digest)?,
+            &measured,
+            arguments,
+            outputs,
+            screen,
         );
     }
-    // A trace is not stored, so it takes a simulation.
-    if let Some(digest) = run.digest.filter(|_| !is_current && arguments.trace.is_none() && history.is_file())
-    {
-        let StoredHistory { header, entries, analysis, .. } = &StoredHistory::read(&history, digest)?;
-        let workload = catalogue::workload(&run.workload)
-            .with_context(|| format!("{}: there is no workload {:?}", path.display(), run.workload))?;
-        let revision = revision.map_or_else(|| "unknown".to_owned(), |revision| revision.to_string());
-        if measured.is_empty() {
-            screen.note(&format!(
-                "model revision {revision} (current: {MODEL_REVISION}): replaying the stored history"
-            ));
-        }
-        let notes: String = measured.iter().map(|it| wrapped(it, screen.width, "", "  ") + "\n").collect();
-        let heading = notes + &heading(&run, screen.width);
-        let story = &match arguments.finding {
-            None => Story::new(workload, header, entries, analysis),
-            Some(number) => Story::of_finding(workload, header, entries, analysis, number),
-        };
-        let replay = Replay { heading, workload, header, entries, analysis, story };
-        let parts = render(&replay, arguments, outputs, screen)?;
-        if outputs.has_text() && narrate(&parts, arguments, screen)? {
-            screen.print(&format!("\ndigest {} (stored history, verified)\n", digest.short()))?;
-        }
-        return Ok(Exit::AsExpected);
+    // The model revision cannot decide this, because a model can change where no pinned run shows it.
+    let is_outdated = run.digest.is_some() && !SavedRun::is_from_this_build(path)? && !run.is_reproduced();
+    if let Some(digest) = stored.filter(|_| is_outdated) {
+        let stored = StoredHistory::read(&history, digest)?;
+        screen.note(&format!(
+            "another build (version {}) saved this run, and the current models do not\n\
+             reproduce it: replaying the stored history. To simulate it again, or to apply\n\
+             an edit, remove `digest` from a copy of run.json.",
+            fencepost_scenarios::escape::name(&run.version)
+        ));
+        return replay_stored(&run, &stored, &[], arguments, outputs, screen);
     }
     let (scenario, row, config) = run.restore(path)?;
-    let simulation =
-        Simulation { scenario, row, config, digest: run.digest, history: Some(history), is_current };
+    if is_outdated {
+        bail!(
+            "{}: the current models do not reproduce this run, which another build saved\n\
+             replay it with its history.jsonl and without --trace, or remove `digest` to simulate it again",
+            arguments.run
+        );
+    }
+    let simulation = Simulation { scenario, row, config, digest: run.digest, history: Some(history) };
     simulate(&simulation, arguments, outputs, screen)
+}
+
+/// Narrates a history as it was saved. `notes` describe a measurement on real servers.
+fn replay_stored(
+    run: &SavedRun,
+    StoredHistory { header, entries, analysis, .. }: &StoredHistory,
+    notes: &[String],
+    arguments: &Arguments,
+    outputs: &Outputs,
+    screen: &mut Screen,
+) -> anyhow::Result<Exit> {
+    let workload = catalogue::workload(&run.workload)
+        .with_context(|| format!("{}: there is no workload {:?}", arguments.run, run.workload))?;
+    let notes: String = notes.iter().map(|note| wrapped(note, screen.width, "", "  ") + "\n").collect();
+    let heading = notes + &heading(run, screen.width);
+    let story = &match arguments.finding {
+        None => Story::new(workload, header, entries, analysis),
+        Some(number) => Story::of_finding(workload, header, entries, analysis, number),
+    };
+    let replay = Replay { heading, workload, header, entries, analysis, story };
+    let parts = render(&replay, arguments, outputs, screen)?;
+    if outputs.has_text()
+        && narrate(&parts, arguments, screen)?
+        && let Some(digest) = run.digest
+    {
+        screen.print(&format!("\ndigest {} (stored history, verified)\n", digest.short()))?;
+    }
+    Ok(Exit::AsExpected)
 }
 
 fn simulate(
@@ -186,13 +216,6 @@ fn simulate(
     }
     let contradicts = |contradiction| RunError::Contradiction { row: *row, seed: config.seed, contradiction };
     let first = runner::run_seed(config).map_err(contradicts)?.digest;
-    if !simulation.is_current && simulation.digest.is_some_and(|saved| saved != first) {
-        bail!(
-            "{}: the current models do not reproduce this run, which another model revision saved\n\
-             replay it with its history.jsonl and without --trace, or remove `digest` to simulate it again",
-            arguments.run
-        );
-    }
     let output = if arguments.trace.is_some() {
         let (output, steps) = trace::run(config);
         outputs.write(Flag::Trace, screen, || steps);
@@ -214,7 +237,7 @@ fn simulate(
         *advice += &command;
     }
     let check = match simulation.digest {
-        Some(digest) if digest == result.digest => verify_saved(simulation, &output, screen)?,
+        Some(digest) if digest == result.digest => verify_saved(simulation, &output, digest, screen)?,
         Some(_) => "not as saved",
         None => describe_unsaved(simulation, screen),
     };
@@ -283,15 +306,22 @@ fn digest_mismatch(digest: Digest, again: Digest, saved: Option<Digest>) -> Opti
 fn verify_saved(
     simulation: &Simulation,
     output: &RunOutput,
+    digest: Digest,
     screen: &Screen,
 ) -> anyhow::Result<&'static str> {
-    match &simulation.history {
-        Some(path) if !is_history_of(path, output)? => {
-            screen.note(&format!("{} is missing: only the digest was compared", path.display()));
-            Ok("that of run.json, and again on a second run; history.jsonl is missing")
+    if let Some(path) = &simulation.history {
+        match is_history_of(path, output) {
+            Ok(true) => {}
+            Ok(false) => {
+                screen.note(&format!("{} is missing: only the digest was compared", path.display()));
+                return Ok("that of run.json, and again on a second run; history.jsonl is missing");
+            }
+            // Git may have converted the line endings, which the digest forgives.
+            Err(HistoryMismatch::Differs { .. }) if StoredHistory::read(path, digest).is_ok() => {}
+            Err(mismatch) => return Err(mismatch.into()),
         }
-        _ => Ok("as saved, and again on a second run"),
     }
+    Ok("as saved, and again on a second run")
 }
 
 /// Describes what was verified for a run without a saved digest.
@@ -351,7 +381,7 @@ fn select_run(arguments: &Arguments, screen: &Screen) -> anyhow::Result<Simulati
     }
     super::scenario::print_notes(&scenario.client_notes(&[row.lock]), screen);
     let config = scenario.run_config(row, seed);
-    Ok(Simulation { scenario, row, config, digest: None, history: None, is_current: true })
+    Ok(Simulation { scenario, row, config, digest: None, history: None })
 }
 
 /// Maximum number of findings to list, so that the error stays on screen.

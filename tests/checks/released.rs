@@ -8,6 +8,9 @@ use serde_json::Value;
 
 use crate::support::{Ran, fencepost, names_in, program, refused, scratch};
 
+const CASES: &str = include_str!("../released/CASES.tsv");
+const STORED: &str = "replaying the stored history";
+
 fn released() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/released")
 }
@@ -24,23 +27,42 @@ fn edited(name: &str, file: &str, from: &str, to: &str) -> String {
     copy.to_str().unwrap().to_owned()
 }
 
-/// Returns the lines of `CASES.tsv` that review a design, and the others.
-fn cases() -> (Vec<&'static str>, Vec<&'static str>) {
-    include_str!("../released/CASES.tsv").lines().skip(1).partition(|case| case.starts_with("review "))
+/// The work that a line of `CASES.tsv` needs, which decides its tier.
+#[derive(PartialEq)]
+enum Needs {
+    Little,
+    Review,
+    Servers,
+}
+
+fn cases(wanted: Needs) -> Vec<&'static str> {
+    let needs = |case: &str| match case.split(' ').next() {
+        _ if case.contains(" --print\t") => Needs::Little,
+        Some("review") => Needs::Review,
+        Some("audit") => Needs::Servers,
+        _ => Needs::Little,
+    };
+    let cases = Vec::from_iter(CASES.lines().skip(1).filter(|case| needs(case) == wanted));
+    assert!(!cases.is_empty());
+    cases
 }
 
 #[test]
 fn every_released_run_and_the_oldest_design_keep_their_findings() {
-    let (reviews, others) = cases();
-    assert_unchanged(&others);
-    assert_unchanged(&reviews[..1]);
+    assert_unchanged(&cases(Needs::Little));
+    assert_unchanged(&cases(Needs::Review)[..1]);
 }
 
 #[test]
 #[ignore = "slow: cargo test-slow runs it"]
 fn slow_every_later_design_keeps_its_findings() {
-    let (reviews, _) = cases();
-    assert_unchanged(&reviews[1..]);
+    assert_unchanged(&cases(Needs::Review)[1..]);
+}
+
+#[test]
+#[ignore = "needs PostgreSQL and psycopg"]
+fn real_job_files_of_releases_keep_their_verdicts() {
+    assert_unchanged(&cases(Needs::Servers));
 }
 
 fn assert_unchanged(cases: &[&str]) {
@@ -54,26 +76,18 @@ fn assert_unchanged(cases: &[&str]) {
             assert!(output.contains(part), "{}: {part:?} is missing in\n{}", fields[0], ran.stdout);
         }
         if arguments[0] == "replay" && arguments[1].ends_with("/run.json") {
-            let (_, revision) = SavedRun::read_with_revision(&released().join(arguments[1])).unwrap();
-            // A run of the current revision is simulated again.
-            let check = if revision == Some(MODEL_REVISION) {
-                "(as saved, and again on a second run)\n"
-            } else {
-                "(stored history, verified)\n"
-            };
+            // Either ending is right, so that correcting a model never fails this test.
+            let is_measured =
+                !SavedRun::measurement_notes(&released().join(arguments[1])).unwrap().is_empty();
+            let is_stored = ran.stdout.ends_with("(stored history, verified)\n");
+            let is_simulated = ran.stdout.ends_with("(as saved, and again on a second run)\n");
             assert!(
-                ran.stdout.contains("What happened") && ran.stdout.ends_with(check),
+                ran.stdout.contains("What happened") && (is_stored || is_simulated),
                 "{case}: {}",
                 ran.stdout
             );
-            if revision.is_none() && !arguments[1].contains("/live-") {
-                assert_eq!(
-                    ran.stderr,
-                    format!(
-                        "model revision unknown (current: {MODEL_REVISION}): replaying the stored history\n"
-                    )
-                );
-            }
+            assert!(is_stored || !is_measured, "{case}");
+            assert_eq!(ran.stderr.contains(STORED), is_stored && !is_measured, "{case}: {}", ran.stderr);
         }
     }
 }
@@ -82,11 +96,12 @@ fn assert_unchanged(cases: &[&str]) {
 fn every_released_file_has_a_case_and_every_run_a_page() {
     for release in names_in(&released()).iter().filter(|it| *it != "CASES.tsv") {
         for name in names_in(&released().join(release)) {
-            let has_case =
-                |path: &str| include_str!("../released/CASES.tsv").contains(&format!("{release}/{path}"));
+            let has_case = |path: &str| CASES.contains(&format!("{release}/{path}"));
             assert!(has_case(&name), "{name}");
             let run = released().join(release).join(&name);
-            if run.is_dir() && !run.join("history.jsonl").exists() {
+            if run.join("job.toml").exists() {
+                assert!(has_case(&format!("{name}/job.toml")), "{name}");
+            } else if run.is_dir() && !run.join("history.jsonl").exists() {
                 names_in(&run).iter().for_each(|file| assert!(has_case(&format!("{name}/{file}")), "{file}"));
             } else if run.is_dir() {
                 let ran = fencepost(&["report", run.to_str().unwrap(), "--output", "-"]);
@@ -116,15 +131,29 @@ fn make_older(shard: &mut Value) {
     shard["fingerprint"] = "0".repeat(64).into();
 }
 
+/// Shortens the pause of the first finding, which then stands for one that the models no longer reproduce.
+fn outdate_first_finding(number: u8, shard: &mut Value) {
+    if number == 1 {
+        let scenario = &mut shard["findings"][0]["counterexample"]["scenario"];
+        *scenario = scenario.as_str().unwrap().replace("\"45s\"", "\"1ms\"").into();
+    }
+}
+
+#[test]
+fn a_finding_that_is_not_reproduced_has_no_timeline_even_within_a_revision() {
+    let (ran, dir) = merged("released-same-revision", |number, shard| {
+        shard["model_revision"] = MODEL_REVISION.into();
+        outdate_first_finding(number, shard);
+    });
+    let page = fs::read_to_string(dir.join("all.html")).expect(&ran.stderr);
+    assert!(page.contains("do not reproduce this run") && !page.contains("id=\"f1-a"));
+}
+
 #[test]
 fn shards_of_an_earlier_revision_report_their_findings_in_every_format() {
-    // With its pause shortened, the first finding stands for one that the models no longer reproduce.
     let (ran, dir) = merged("released-shards", |number, shard| {
         make_older(shard);
-        if number == 1 {
-            let scenario = &mut shard["findings"][0]["counterexample"]["scenario"];
-            *scenario = scenario.as_str().unwrap().replace("\"45s\"", "\"1ms\"").into();
-        }
+        outdate_first_finding(number, shard);
     });
     assert_eq!(ran.code, 1, "{}", ran.stderr);
     let read = |name: &str| fs::read_to_string(dir.join(name)).unwrap();
@@ -163,6 +192,20 @@ fn other_revisions_versions_and_line_endings_replay() {
     ] {
         let ran = fencepost(&["replay", &edited("released-other", file, from, to)]);
         assert!(ran.code == 0 && ran.stdout.contains("LOST"), "{to}: {}", ran.stderr);
+    }
+}
+
+#[test]
+fn a_run_that_the_current_models_refuse_replays() {
+    for (from, to) in
+        [("format = 1", "format = 1\\nretired_key = 1"), ("\"lock\": \"redis\"", "\"lock\": \"retired\"")]
+    {
+        let ran = fencepost(&["replay", &edited("released-refused", "run.json", from, to)]);
+        assert!(
+            ran.code == 0 && ran.stdout.contains("LOST") && ran.stderr.contains(STORED),
+            "{to}: {}",
+            ran.stderr
+        );
     }
 }
 

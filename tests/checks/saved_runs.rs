@@ -3,6 +3,8 @@
 use std::fs;
 use std::path::{Path, PathBuf};
 
+use serde_json::{Value, json};
+
 use crate::support::{Ran, fencepost, refused, scratch};
 
 /// Saves a run and returns its directory.
@@ -42,7 +44,6 @@ fn a_modified_history_reports_the_first_difference() {
         (lines[..lines.len() - 2].join("\n") + "\n", &[":", "nothing, it ends before this line"]),
         (format!("{good}{{}}\n"), &[&*end, "in the file: {}", "in the run:  nothing"]),
         (String::new(), &["history.jsonl:1:1: ", "the file is empty"]),
-        (good.replace('\n', "\r\n"), &["history.jsonl:1:"]),
         (good.replacen("\"index\":3", "\"index\":1", 1), &["index 1 follows index 2"]),
     ] {
         fs::write(&file, text).unwrap();
@@ -54,8 +55,35 @@ fn a_modified_history_reports_the_first_difference() {
         let by_file = refused(&["replay", run.join("run.json").to_str().unwrap()], expected);
         assert_eq!(by_file, message);
     }
-    fs::write(&file, &good).unwrap();
-    assert_eq!(replayed(&run).code, 0);
+    for text in [good.replace('\n', "\r\n"), good] {
+        fs::write(&file, text).unwrap();
+        assert!(closing(&replayed(&run)).contains("(as saved, and again on a second run)"));
+    }
+}
+
+/// A run with another seed stands for one whose model has changed.
+#[test]
+fn only_a_build_that_disagrees_with_itself_is_an_internal_error() {
+    let run = saved("other-build");
+    let original: Value = serde_json::from_str(&fs::read_to_string(run.join("run.json")).unwrap()).unwrap();
+    let replay = |seed: u64, build: &Value| {
+        let mut edited = original.clone();
+        (edited["seed"], edited["build"]) = (seed.into(), build.clone());
+        fs::write(run.join("run.json"), edited.to_string()).unwrap();
+        replayed(&run)
+    };
+    assert_eq!(replay(4, &original["build"]).code, 70);
+    for build in [json!("0".repeat(64)), json!("unknown"), Value::Null] {
+        let changed = replay(4, &build);
+        assert!(
+            changed.code == 0 && changed.stderr.contains("replaying the stored history"),
+            "{}",
+            changed.stderr
+        );
+        assert!(closing(&changed).ends_with("(stored history, verified)"));
+        let same = replay(3, &build);
+        assert!(closing(&same).ends_with("(as saved, and again on a second run)") && same.stderr.is_empty());
+    }
 }
 
 #[test]
@@ -66,9 +94,9 @@ fn a_history_that_contradicts_itself_is_shown_with_both_lines() {
     let lines: Vec<&str> = good.lines().collect();
     // Repeat the last completion with a conflicting outcome.
     let (index, last) = lines.iter().enumerate().rfind(|(_, line)| line.contains("\"type\":\"ok\"")).unwrap();
-    let mut again: serde_json::Value = serde_json::from_str(last).unwrap();
+    let mut again: Value = serde_json::from_str(last).unwrap();
     again["type"] = "fail".into();
-    let end: serde_json::Value = serde_json::from_str(lines[lines.len() - 1]).unwrap();
+    let end: Value = serde_json::from_str(lines[lines.len() - 1]).unwrap();
     again["index"] = (end["index"].as_u64().unwrap() + 1).into();
     again["time_ns"] = end["time_ns"].clone();
     fs::write(&file, format!("{good}{again}\n")).unwrap();
@@ -99,7 +127,7 @@ fn a_missing_history_is_reported() {
 fn a_run_without_a_digest_says_that_the_history_was_not_compared() {
     let run = saved("no-digest");
     let file = run.join("run.json");
-    let mut edited: serde_json::Value = serde_json::from_str(&fs::read_to_string(&file).unwrap()).unwrap();
+    let mut edited: Value = serde_json::from_str(&fs::read_to_string(&file).unwrap()).unwrap();
     edited.as_object_mut().unwrap().remove("digest");
     fs::write(&file, edited.to_string()).unwrap();
     let ran = replayed(&run);

@@ -21,8 +21,7 @@ pub fn page(report: &Report, saved_in: Option<&Path>, program: &Program) -> Stri
     for (finding, number) in report.findings.iter().zip(1..) {
         let (example, path) = (&finding.counterexample, path(saved_in, &report.file_name(finding)));
         // A timeline is simulated again, and must not contradict the finding above it.
-        let is_outdated =
-            (report.other_revision().is_some() || report.is_from_other_build()) && !example.reproduces();
+        let is_outdated = example.error.is_none() && !example.reproduces();
         let case = case(example, &path).filter(|_| !is_outdated);
         let pair = case.and_then(|case| Pair::new(&case, &[], &format!("f{number}"), program));
         let fix = pair.as_ref().and_then(|it| it.fix.as_ref());

@@ -27,7 +27,6 @@ pub(super) mod messages;
 mod model;
 mod naming;
 pub(super) mod oracle;
-mod panic;
 pub(super) mod paths;
 mod report;
 pub(super) mod search;

@@ -11,8 +11,7 @@ use std::io::{self, BufWriter, Write};
 use std::path::{Path, PathBuf};
 
 use fencepost_checker::{Digest, jsonl};
-use fencepost_models::catalogue::{self, LOCKS};
-use fencepost_models::client::lock::LockInfo;
+use fencepost_models::catalogue;
 use fencepost_models::harness::config::RunConfig;
 use fencepost_models::harness::run::RunOutput;
 use fencepost_sim::fault::Fault;
@@ -23,7 +22,10 @@ use thiserror::Error;
 use crate::definition::fault::scene::Scene;
 use crate::definition::fault::{exactly, valid};
 use crate::definition::scenario::{Row, SEEDS_MAX, Scenario, applies, fence_name};
+use crate::execution::panic;
+use crate::execution::runner::run_seed;
 use crate::file::diagnostic::ScenarioError;
+use crate::output::build::{Build, is_built_in};
 use crate::output::whole_file;
 use crate::syntax::quantity::Span;
 
@@ -38,13 +40,9 @@ pub use crate::compat::in_words;
 pub const SCHEMA: &str = "fencepost.run/1";
 
 /// The revision of the simulator and the built-in models. Within one revision, a scenario text, row and seed always
-/// produce the same history. `tests/checks/revision.rs` fails if a history changes while this number does not.
+/// produce the same history, as far as the pinned runs of `tests/checks/revision.rs` show. Opening a saved run does not
+/// rely on that.
 pub const MODEL_REVISION: u32 = 8;
-
-/// Returns `true` if [`MODEL_REVISION`] describes the code of the lock or library.
-pub(crate) fn is_built_in(lock: &LockInfo) -> bool {
-    LOCKS.contains(catalogue::standard_lock(catalogue::base_lock(lock)))
-}
 
 /// The contents of `run.json`.
 #[expect(missing_docs, reason = "the field names are self-explanatory")]
@@ -67,7 +65,7 @@ pub struct SavedRun {
     pub digest: Option<Digest>,
 }
 
-/// The layout of `run.json`: a [`SavedRun`], whose fields are fixed by the public API, and its model revision.
+/// The layout of `run.json`: a [`SavedRun`], whose fields are fixed by the public API, and the code that saved it.
 #[derive(Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 struct RunFile {
@@ -75,6 +73,9 @@ struct RunFile {
     version: String,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     model_revision: Option<u32>,
+    /// Absent before version 0.1.2, and for a run on real servers.
+    #[serde(default, skip_serializing_if = "Build::is_absent")]
+    build: Build,
     /// The notes of a measurement on real servers. Empty for a simulation.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     live: Vec<String>,
@@ -105,6 +106,7 @@ impl From<SavedRun> for RunFile {
             schema,
             version,
             model_revision,
+            build: Build::running(),
             live,
             scenario,
             lock,
@@ -262,11 +264,8 @@ impl SavedRun {
         output: &RunOutput,
         notes: &[String],
     ) -> Result<PathBuf, SaveError> {
-        self.write_as(
-            &RunFile { model_revision: None, live: notes.to_vec(), ..self.clone().into() },
-            parent,
-            output,
-        )
+        let (model_revision, build, live) = (None, Build::default(), notes.to_vec());
+        self.write_as(&RunFile { model_revision, build, live, ..self.clone().into() }, parent, output)
     }
 
     fn write_as(&self, run: &RunFile, parent: &Path, output: &RunOutput) -> Result<PathBuf, SaveError> {
@@ -318,6 +317,30 @@ impl SavedRun {
     /// # Errors
     /// [`SavedError`].
     pub fn read_with_revision(path: &Path) -> Result<(SavedRun, Option<u32>), SavedError> {
+        let file = Self::read_file(path)?;
+        let revision = file.model_revision;
+        Ok((file.into(), revision))
+    }
+
+    /// Returns `true` if the running executable saved the run at `path`, and must therefore reproduce it.
+    ///
+    /// # Errors
+    /// [`SavedError`].
+    #[doc(hidden)]
+    pub fn is_from_this_build(path: &Path) -> Result<bool, SavedError> {
+        let RunFile { version, build, .. } = Self::read_file(path)?;
+        Ok(version == env!("CARGO_PKG_VERSION") && build.conflict(&Build::running()).is_none())
+    }
+
+    /// Returns `true` if the current models simulate this run with its saved digest. A run that they refuse, or on which
+    /// they fail, is not reproduced.
+    #[doc(hidden)]
+    pub fn is_reproduced(&self) -> bool {
+        let simulate = || Some(run_seed(&self.restore(Path::new("")).ok()?.2).ok()?.digest);
+        panic::caught(simulate).is_ok_and(|digest| digest.is_some() && digest == self.digest)
+    }
+
+    fn read_file(path: &Path) -> Result<RunFile, SavedError> {
         let (path, text) = read_run_file(path)?;
         // Schema and version first: a file of another version may have other fields.
         #[derive(Deserialize)]
@@ -331,12 +354,11 @@ impl SavedRun {
         }
         let ours = env!("CARGO_PKG_VERSION");
         match parsed(&path, &text) {
-            Ok(file @ RunFile { model_revision, .. }) => Ok((file.into(), model_revision)),
             // This version reads every file of its predecessors, so one that it cannot read is damaged.
             Err(_) if patch_number(&header.version).is_none_or(|found| Some(found) > patch_number(ours)) => {
                 Err(SavedError::Version { path, found: header.version, ours })
             }
-            Err(error) => Err(error),
+            file => file,
         }
     }
 

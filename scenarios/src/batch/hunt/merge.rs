@@ -6,8 +6,8 @@ use fencepost_models::catalogue;
 use serde_json::{Value, json};
 
 use super::{Budget, HuntError, Report};
-use crate::batch::build::Build;
 use crate::batch::shard::{Shard, one_of_each};
+use crate::output::build::Build;
 
 /// Merges reports, each with the name of its file, in any order. Of a repeated shard, the furthest is used.
 ///

@@ -14,7 +14,8 @@ use super::violation::{
     Group, INTERNAL_ERROR, Run, Violation, breach, corruptions, liveness, misordered_token, overlaps,
     overtaken_after_ns,
 };
-use super::{Hunt, Nature, panic};
+use super::{Hunt, Nature};
+use crate::execution::panic;
 use crate::execution::row::SeedResult;
 use crate::execution::runner;
 use crate::verdict::nature;

@@ -8,9 +8,9 @@ use fencepost_models::harness::messages::run_listing_messages;
 use fencepost_models::harness::run::run_compact;
 use fencepost_sim::fault::{Fault, Trigger};
 
-use super::panic;
 use super::space::Space;
 use super::trial::{Knob, Trial};
+use crate::execution::panic;
 use crate::experiment::messages::by_operation;
 
 /// The exchanges that count at each end of an operation. Those in between are polls.

@@ -6,9 +6,9 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 
 use super::{Counterexample, HuntError, Nature, Property};
-use crate::batch::build::Build;
 use crate::batch::shard::Shard;
 use crate::execution::exit::Exit;
+use crate::output::build::Build;
 use crate::output::saved::MODEL_REVISION;
 use crate::verdict::Claim;
 use crate::verdict::search::SearchResult;

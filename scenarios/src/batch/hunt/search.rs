@@ -10,10 +10,10 @@ use super::oracle::{Observation, Stop};
 use super::report::{Origin, SCHEMA};
 use super::trial::{Trial, is_at_message};
 use super::{Budget, Coverage, Finding, Hunt, HuntError, Report, TURN};
-use crate::batch::build::Build;
 use crate::batch::shard::Shard;
 use crate::definition::fault::kinds;
 use crate::execution::runner::Options;
+use crate::output::build::Build;
 use crate::output::saved::MODEL_REVISION;
 
 /// The number of trials per thread between two calls of the progress callback.

@@ -10,10 +10,11 @@ use fencepost_models::harness::run::run_compact;
 use fencepost_models::workload::Pace;
 
 use super::trial::{Knob, SECOND, Trial, delay_ns, duration, nanos};
-use super::{HuntError, Property, panic};
+use super::{HuntError, Property};
 use crate::definition::parameters::{Origin, Parameter};
 use crate::definition::scenario::{Row, Scenario};
 use crate::execution::liveness::allowance::{extent_ns, planned_allowance_ns};
+use crate::execution::panic;
 use crate::experiment::builder::Builder;
 use crate::syntax::quantity::{DURATION_MAX, Span, written_duration};
 

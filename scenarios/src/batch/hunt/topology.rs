@@ -4,13 +4,14 @@ use fencepost_models::base::aims::{CLIENTS, EVERYBODY, is_message_event};
 use fencepost_models::harness::run::{RunOutput, run};
 use fencepost_sim::fault::{Fault, FaultKind, Share, Target, Trigger};
 
+use super::effect;
 use super::model::{FaultModel, resource};
 use super::space::Space;
 use super::trial::{Knob, MS, Trial};
-use super::{effect, panic};
 use crate::definition::fault::fit::fits;
 use crate::definition::fault::kinds::{FaultKindInfo, Needs};
 use crate::definition::fault::scene::Scene;
+use crate::execution::panic;
 use crate::syntax::distinct::distinct;
 use crate::syntax::quantity::Span;
 

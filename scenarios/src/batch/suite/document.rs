@@ -7,8 +7,8 @@ use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
 use super::{DesignOutcome, Outcome, Part, Report, Status, Whole};
-use crate::batch::build::Build;
 use crate::batch::shard::Shard;
+use crate::output::build::Build;
 use crate::output::json;
 use crate::output::saved::MODEL_REVISION;
 

@@ -5,9 +5,9 @@ use serde_json::value::RawValue;
 use thiserror::Error;
 
 use super::document::{Fields, SCHEMA, ShardDocument};
-use crate::batch::build::Build;
 use crate::batch::shard::{ShardError, one_of_each};
 use crate::execution::exit::Exit;
+use crate::output::build::Build;
 
 /// The results of a whole suite.
 #[derive(Debug)]

@@ -1,4 +1,4 @@
-//! Turns a panic in a model into a value, so that a hunt can report it with the scenario that causes it.
+//! Turns a panic in a model into a value, so that a command can report it with the scenario that causes it.
 
 use std::cell::{Cell, RefCell};
 use std::panic::{self, AssertUnwindSafe};
@@ -9,14 +9,14 @@ thread_local! {
     static LOCATION: RefCell<String> = const { RefCell::new(String::new()) };
 }
 
-pub(super) struct Panic {
+pub(crate) struct Panic {
     /// The source file and line, or nothing if the application has replaced the panic hook.
     pub location: String,
     pub message: String,
 }
 
 /// Calls `work` and returns its panic instead of printing it. Panics elsewhere still reach the previous hook.
-pub(super) fn caught<T>(work: impl FnOnce() -> T) -> Result<T, Panic> {
+pub(crate) fn caught<T>(work: impl FnOnce() -> T) -> Result<T, Panic> {
     static HOOK: Once = Once::new();
     HOOK.call_once(|| {
         let previous = panic::take_hook();

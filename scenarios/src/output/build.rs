@@ -1,30 +1,39 @@
-//! Identifies the code of custom locks, so that results from before and after a change are never combined.
+//! Identifies the code that produced a result, so that results from before and after a change are never confused.
 
 use std::sync::LazyLock;
 use std::{env, fs, io};
 
 use fencepost_checker::Digest;
+use fencepost_models::catalogue::{self, LOCKS};
 use fencepost_models::client::lock::LockInfo;
 use serde::{Deserialize, Serialize};
-
-use crate::output::saved::is_built_in;
 
 /// The identity of an executable that could not be read. It matches no build, not even itself.
 const UNKNOWN: &str = "unknown";
 
-/// The digest of the executable that ran a custom lock.
+/// Returns `true` if the model revision describes the code of the lock or library.
+pub(super) fn is_built_in(lock: &LockInfo) -> bool {
+    LOCKS.contains(catalogue::standard_lock(catalogue::base_lock(lock)))
+}
+
+/// The digest of the executable that produced a result.
 ///
-/// It is absent for built-in locks. The version and the model revision identify those, so that their shards can run
-/// on machines of different kinds.
+/// It is absent from the shards of built-in locks. The version and the model revision identify those, so that they can
+/// run on machines of different kinds.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(transparent)]
-pub(super) struct Build(Option<String>);
+pub(crate) struct Build(Option<String>);
 
 impl Build {
+    /// Returns the identity of this process's executable.
+    pub fn running() -> Build {
+        static RUNNING: LazyLock<Build> = LazyLock::new(|| Build::of_executable(executable()));
+        RUNNING.clone()
+    }
+
     /// Returns the identity of the code that runs these locks in this process.
     pub fn of<'a>(locks: impl IntoIterator<Item = &'a LockInfo>) -> Build {
-        static RUNNING: LazyLock<Build> = LazyLock::new(|| Build::of_executable(executable()));
-        if locks.into_iter().all(is_built_in) { Build(None) } else { RUNNING.clone() }
+        if locks.into_iter().all(is_built_in) { Build(None) } else { Build::running() }
     }
 
     fn of_executable(bytes: io::Result<Vec<u8>>) -> Build {
@@ -55,8 +64,6 @@ fn executable() -> io::Result<Vec<u8>> {
 
 #[cfg(test)]
 mod tests {
-    use fencepost_models::catalogue::{self, LOCKS};
-
     use super::*;
 
     #[test]

@@ -1,5 +1,15 @@
 //! Command-line output and exit codes.
 
+mod action;
+mod cost;
+mod hints;
+mod interrupted;
+mod json_schema;
+mod output_files;
+mod silent_flags;
+mod suite_command;
+mod user_text;
+
 use std::fs;
 use std::process::{Command, Stdio};
 

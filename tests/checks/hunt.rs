@@ -1,5 +1,9 @@
 //! `fencepost hunt` and `fencepost merge`.
 
+mod defects;
+mod matrix;
+mod saved_findings;
+
 use std::fs;
 use std::path::Path;
 

@@ -1,6 +1,7 @@
 //! `review --symptom` reproduces the causes that fit an incident, and no others.
 
 mod evidence;
+mod inspections;
 mod logs;
 mod own_names;
 
@@ -9,7 +10,7 @@ use std::path::Path;
 
 use serde_json::Value;
 
-use crate::json_schema::{assert_described, published};
+use crate::support::schema::{assert_described, published};
 use crate::support::{Ran, fencepost, program, refused, scratch};
 
 fn review(flags: &str) -> Ran {

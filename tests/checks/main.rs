@@ -1,55 +1,19 @@
 //! End-to-end tests. They share one binary, which builds much faster than one per file.
+//!
+//! Each module is a subject that `.ci/check` can select, so a test belongs to that of the command which it runs. A test
+//! that runs `check`, `audit` or `live` beside other commands belongs to `cli`.
 
 #![allow(clippy::unwrap_used, reason = "tests may panic")]
 
-mod action;
-mod agreement;
-mod bad_histories;
-mod brief;
-mod browser;
-mod canary;
-mod causes;
-mod check_command;
 mod cli;
-mod cluster_view;
-mod conflicts;
-mod cost;
-mod defects;
-mod deployments;
-mod determinism;
-mod fault_sizes;
-mod hints;
+mod html;
 mod hunt;
-mod idle_faults;
 mod incidents;
-mod inspections;
-mod interrupted;
-mod json_schema;
-mod libraries;
 mod live;
-mod matrix;
-mod outages;
-mod output_files;
-mod overview;
-mod pages;
-mod pauses;
-mod readme;
-mod regressions;
+mod logs;
+mod manual;
 mod released;
-mod reports;
-mod request_policies;
+mod replay;
 mod review;
-mod saved_findings;
-mod saved_runs;
 mod scenarios;
-mod settings;
-mod silent_flags;
-mod steps;
-mod suite_command;
 mod support;
-mod teach;
-mod timelines;
-mod trace;
-mod user_text;
-mod vary;
-mod which_lock;

@@ -20,8 +20,8 @@ use fencepost_scenarios::runner::Options;
 use fencepost_scenarios::selection::RowFilter;
 use serde_json::Value;
 
-use crate::json_schema::{assert_described, published};
 use crate::support::review::shared_review;
+use crate::support::schema::{assert_described, published};
 use crate::support::{Ran, fencepost, refused};
 
 fn words(line: &str) -> Vec<&str> {

@@ -1,5 +1,21 @@
 //! Expected results of the built-in scenarios.
 
+mod agreement;
+mod brief;
+mod canary;
+mod conflicts;
+mod deployments;
+mod determinism;
+mod fault_sizes;
+mod idle_faults;
+mod libraries;
+mod overview;
+mod regressions;
+mod request_policies;
+mod settings;
+mod timelines;
+mod vary;
+
 use std::collections::BTreeMap;
 
 use fencepost::checker::history::FenceMode;

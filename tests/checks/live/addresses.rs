@@ -11,7 +11,7 @@ use serde_json::json;
 
 use super::jobs::audit;
 use super::{Sandbox, assert_says, eventually};
-use crate::json_schema::{assert_described, published};
+use crate::support::schema::{assert_described, published};
 
 /// The user and group ID of `nobody`.
 const NOBODY: u32 = 65534;

@@ -7,7 +7,7 @@ use serde_json::Value;
 
 use super::jobs::{ROOT, audit_with_fixes};
 use super::{Sandbox, assert_says};
-use crate::json_schema::{assert_described, published};
+use crate::support::schema::{assert_described, published};
 use crate::support::send;
 
 fn known_job(sandbox: &Sandbox, job: &str, flags: &str) -> Command {

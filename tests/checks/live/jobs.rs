@@ -6,7 +6,7 @@ use std::process::{Command, Stdio};
 use serde_json::Value;
 
 use super::{Sandbox, assert_says, eventually};
-use crate::json_schema::{assert_described, published};
+use crate::support::schema::{assert_described, published};
 use crate::support::{Ran, send};
 
 pub(super) const ROOT: &str = env!("CARGO_MANIFEST_DIR");

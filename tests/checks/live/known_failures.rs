@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use fencepost::scenarios::audit::{Audit, Check, CheckResult, Severity, Status};
 use serde_json::Value;
 
-use crate::json_schema::{assert_described, published};
+use crate::support::schema::{assert_described, published};
 
 const PAGE: &str = include_str!("../../../docs/libraries.md");
 

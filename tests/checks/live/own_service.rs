@@ -5,7 +5,7 @@ use std::process::Command;
 use serde_json::Value;
 
 use super::{Sandbox, assert_says, nonzero};
-use crate::json_schema::{assert_described, scenario_schema};
+use crate::support::schema::{assert_described, scenario_schema};
 use crate::support::{Ran, names_in};
 
 const PAUSE: &str = "gc-pause --workload ledger --set jobs=2 --set work=1s --set pause=20s";

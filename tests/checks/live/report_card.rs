@@ -7,7 +7,7 @@ use fencepost::scenarios::review::Design;
 use serde_json::Value;
 
 use super::{Sandbox, assert_says, eventually};
-use crate::json_schema::{assert_described, published};
+use crate::support::schema::{assert_described, published};
 use crate::support::{Ran, send};
 
 /// Audits the adapter that keeps its lease in files.

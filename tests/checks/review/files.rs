@@ -7,7 +7,7 @@ use fencepost_scenarios::review::Design;
 use serde_json::{Value, json};
 
 use super::{text, words};
-use crate::json_schema::{assert_described, errors, published};
+use crate::support::schema::{assert_described, errors, published};
 use crate::support::{Ran, fencepost, names_in, program, refused, scratch};
 
 const HEAD: &str = "format = \"fencepost.design/1\"\n";

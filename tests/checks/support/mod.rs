@@ -3,6 +3,7 @@
 #![allow(dead_code, reason = "each test file uses its part")]
 pub mod browser;
 pub mod review;
+pub mod schema;
 
 use std::fs;
 use std::path::{Path, PathBuf};

@@ -1,0 +1,5 @@
+//! The HTML pages.
+
+mod browser;
+mod cluster_view;
+mod reports;

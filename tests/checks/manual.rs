@@ -1,0 +1,5 @@
+//! README and the manual.
+
+mod pages;
+mod readme;
+mod which_lock;

@@ -1,5 +1,6 @@
 //! Items for the other crates of Fencepost. They are not offered to users, and change without notice.
 
+pub use crate::batch::review::Stage;
 pub use crate::batch::review::design::default_workload;
 pub use crate::batch::review::diagnosis::{DataHarm, LockDefect, cause_of, data_harm, harm_of, lock_defect};
 pub use crate::batch::review::events::Events;

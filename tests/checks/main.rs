@@ -17,3 +17,8 @@ mod replay;
 mod review;
 mod scenarios;
 mod support;
+
+/// The allocator of the program, because some tests simulate in this process.
+#[cfg(feature = "mimalloc")]
+#[global_allocator]
+static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;

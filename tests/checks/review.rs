@@ -1,10 +1,13 @@
 //! `fencepost review`: verdicts, fixes and the commands that it prints.
 //!
+//! A design whose exit code, wording and JSON say it all is a row of `review/designs.toml`.
+//!
 //! Each test that only `.ci/full` runs has a fast form, beside it or in `scenarios/src/batch/review/tests.rs`.
 
 mod agreement;
 mod causes;
 mod coverage;
+mod designs;
 mod files;
 mod library_settings;
 mod page;
@@ -15,12 +18,12 @@ use fencepost_reports::review::{Summary, advice};
 use fencepost_reports::terminal;
 use fencepost_scenarios::Exit;
 use fencepost_scenarios::command_line::Program;
-use fencepost_scenarios::review::{Design, Outcome, Review};
+use fencepost_scenarios::review::{Assessment, Design, Outcome, Review};
 use fencepost_scenarios::runner::Options;
 use fencepost_scenarios::selection::RowFilter;
 use serde_json::Value;
 
-use crate::support::review::shared_review;
+use crate::support::review::{Stage, shared_review};
 use crate::support::schema::{assert_described, published};
 use crate::support::{Ran, fencepost, refused};
 
@@ -28,17 +31,30 @@ fn words(line: &str) -> Vec<&str> {
     line.split_whitespace().collect()
 }
 
-/// Runs a review, and returns its text and its JSON.
-fn run(flags: &[&str]) -> (Ran, Value) {
-    let (ran, json) = shared_review(flags);
+/// Checks what holds for every review: it fits a screen, avoids jargon and follows its schema.
+fn check_screen(ran: &Ran, json: Value) -> Result<(), String> {
+    assert_described(&published("review.schema.json"), json, "/reviews/0/original/baseline");
     let prose =
         || ran.stdout.lines().filter(|it| !it.starts_with("  cargo run -- ") && !it.contains("fencepost "));
-    assert!(ran.stdout.lines().count() <= 40 && prose().all(|it| it.chars().count() <= 80), "{}", ran.stdout);
-    for jargon in ["Rule ", "judged", "single faults", " cas ", " cas."] {
-        assert!(prose().all(|it| !it.contains(jargon)), "{jargon}: {}", ran.stdout);
+    if ran.stdout.lines().count() > 40 || prose().any(|line| line.chars().count() > 80) {
+        return Err("does not fit a screen".to_owned());
     }
-    assert_described(&published("review.schema.json"), json.clone(), "/reviews/0/original/baseline");
+    let jargon = ["Rule ", "judged", "single faults", " cas ", " cas."];
+    match jargon.iter().find(|jargon| prose().any(|line| line.contains(*jargon))) {
+        Some(jargon) => Err(format!("has the jargon {jargon:?}")),
+        None => Ok(()),
+    }
+}
+
+/// Runs a review up to `stage`, and returns its text and its JSON.
+fn run_to(stage: Stage, flags: &[&str]) -> (Ran, Value) {
+    let (ran, json) = shared_review(stage, flags);
+    assert_eq!(check_screen(&ran, json.clone()), Ok(()), "{}", ran.stdout);
     (ran, json)
+}
+
+fn run(flags: &[&str]) -> (Ran, Value) {
+    run_to(Stage::Whole, flags)
 }
 
 /// Returns the text on one line.
@@ -61,8 +77,18 @@ fn wording(lock: &str, fence: &str, settings: &str) -> String {
     words(&terminal::review::text(&Summary::new(&reviews, None, &program).unwrap(), 80, false)).join(" ")
 }
 
+fn review_to(stage: Stage, design: &Design) -> Review {
+    Review::up_to(stage, design, advice, &Options::default()).unwrap()
+}
+
+/// Reviews a design until it has a fix.
 fn review(lock: &str, fence: &str, settings: &str) -> Review {
-    Review::run(&design(lock, fence, settings), advice, &Options::default(), &|_| {}).unwrap()
+    review_to(Stage::Fix, &design(lock, fence, settings))
+}
+
+/// Reviews a design without looking for a fix.
+fn assessed(lock: &str, fence: &str, settings: &str) -> Assessment {
+    review_to(Stage::Original, &design(lock, fence, settings)).original
 }
 
 #[test]
@@ -108,20 +134,10 @@ fn slow_a_setting_is_preferred_to_another_fence() {
 #[test]
 #[ignore = "exhaustive: .ci/full runs it"]
 fn the_pause_outlasts_a_lock_delay() {
-    let original = review("consul", "read-write", "consul_lock_delay=60s").original;
+    let original = assessed("consul", "read-write", "consul_lock_delay=60s");
     assert_eq!((&original.faults[0].outcome, original.exit()), (&Outcome::Overlapped, Exit::AsExpected));
     // Consul waits for two leases and then the lock-delay.
     assert_eq!(original.outage.unwrap().ns / 1_000_000_000, 80);
-}
-
-#[test]
-fn the_servers_keep_the_configuration_of_the_design() {
-    let (ran, _) = run(&words("--lock postgres-for-update"));
-    assert_eq!(ran.code, 0, "lost-fsync alone would turn synchronous_commit off");
-    let text = text(&ran);
-    for expected in ["postgres_synchronous_commit=on", "no replica is ever promoted", "an outage of 2.2 h"] {
-        assert!(text.contains(expected), "{expected}: {text}");
-    }
 }
 
 #[test]
@@ -135,19 +151,6 @@ fn faults_that_never_fire_are_not_a_pass() {
             .iter()
             .all(|it| it["outcome"] == "not-tested")
     );
-}
-
-#[test]
-#[ignore = "slow: cargo test-slow runs it"]
-fn slow_a_lock_that_is_never_granted_is_not_a_pass() {
-    // WAITAOF fails without an append-only file.
-    let (ran, json) = run(&words("--lock redis-waitaof --pauses tests/pauses/go.log --leases 10s"));
-    assert_eq!(
-        json["reviews"][0]["original"]["faults"][0]["reason"],
-        "no client obtained the lock with these settings"
-    );
-    assert!(ran.code == 3 && ran.stdout.contains("no pause was replayed"), "{}", ran.stdout);
-    assert!(text(&ran).contains("Even with no fault, no client obtains the lock."), "{}", ran.stdout);
 }
 
 #[test]
@@ -186,7 +189,7 @@ fn a_design_that_is_known_to_break_never_passes() {
 #[test]
 #[ignore = "exhaustive: .ci/full runs it"]
 fn a_bad_token_that_only_the_hunt_finds_is_not_a_pass() {
-    let original = review("zookeeper-sequence", "read-write", "work=1s").original;
+    let original = assessed("zookeeper-sequence", "read-write", "work=1s");
     assert_eq!((original.hunt_broke_tokens, original.exit()), (true, Exit::Inconclusive));
 }
 
@@ -204,7 +207,7 @@ fn redoing_a_job_after_a_restart_never_passes() {
 #[ignore = "exhaustive: .ci/full runs it"]
 fn a_missed_weak_spot_is_named_and_does_not_hold() {
     let failover =
-        &review("redis-sentinel-wait", "cas", "lease=5s work=1s sentinel_down_after=2s").original.faults[2];
+        &assessed("redis-sentinel-wait", "cas", "lease=5s work=1s sentinel_down_after=2s").faults[2];
     assert_eq!(
         (&failover.outcome, failover.weak_spot().unwrap().1),
         (&Outcome::NoneSeen, "wait-loses-election")
@@ -242,11 +245,6 @@ fn flags_without_effect_are_refused() {
         ("--lock redis --set lease=1000h", "at most 24h"),
         ("--lock redis --set lease=30ms", "check the unit"),
         ("--lock redis --set clients=1", "never contended"),
-        ("--lock redis --held 5%", "--pauses"),
-        ("--lock redis --pauses tests/pauses/go.log --held 0.5", "such as 25%"),
-        ("--lock redis --pauses tests/pauses/g1-25.log --observed 1ms", "add up to"),
-        ("--lock redis --pauses tests/pauses/zgc-17-undecorated.log", "--observed 24h"),
-        ("--lock none --pauses tests/pauses/go.log --leases 5s", "without a lease"),
     ] {
         refused(&[vec!["review"], words(flags)].concat(), &[expected]);
     }

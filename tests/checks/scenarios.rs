@@ -17,12 +17,16 @@ mod timelines;
 mod vary;
 
 use std::collections::BTreeMap;
+use std::time::Duration;
 
 use fencepost::checker::history::FenceMode;
+use fencepost::scenarios::command_line::Program;
 use fencepost::scenarios::expectation::{Count, Party};
 use fencepost::scenarios::runner::{Options, run_scenario};
 use fencepost::scenarios::selection::Selection;
 use fencepost::scenarios::{Exit, Results, RowResult, builtin, fence_name, judge, suite};
+use fencepost_reports::terminal::published::published;
+use fencepost_reports::terminal::summary::{self, Judgement, View};
 
 struct Ran(Results);
 
@@ -92,12 +96,26 @@ fn slow_the_first_seeds_of_every_scenario_are_deterministic_and_have_no_forbidde
 
 #[test]
 #[ignore = "exhaustive: .ci/full runs it"]
-fn every_scenario_meets_its_expectations_and_is_deterministic() {
+fn every_scenario_meets_its_expectations_on_one_screen_and_is_deterministic() {
     for verdict in suite(None) {
         let failures: Vec<String> =
             verdict.failures.iter().map(|it| format!("{}: {} {}", it.row_name(), it.key, it.found)).collect();
         assert_eq!(failures, [""; 0], "{}", verdict.scenario.name);
-        assert_eq!((verdict.not_judged, verdict.exit), (None, Exit::AsExpected), "{}", verdict.scenario.name);
+        assert_eq!(
+            (&verdict.not_judged, verdict.exit),
+            (&None, Exit::AsExpected),
+            "{}",
+            verdict.scenario.name
+        );
+
+        // This is the screen of `scenario --all`, which would run every seed again.
+        let suite::Verdict { scenario, results, .. } = &verdict;
+        let took = Some((Duration::from_secs(10), 2));
+        let view = View { width: 80, colour: false, took, program: &Program::cargo_run() };
+        let judgement = Judgement { judged: true, required: &[], failures: &[] };
+        let screen =
+            summary::overview(scenario, results, judgement, view) + &published(scenario, results, &[], 80);
+        overview::assert_one_screen(&screen);
     }
 }
 

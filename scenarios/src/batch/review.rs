@@ -97,6 +97,18 @@ impl From<ExperimentError> for ReviewError {
     }
 }
 
+/// The point at which a review stops. The searches for changes take most of its time, and few tests need them all.
+#[doc(hidden)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Stage {
+    /// After the verdict on the design as it was given.
+    Original,
+    /// At the first change that passes.
+    Fix,
+    /// After the other approaches too.
+    Whole,
+}
+
 impl Review {
     /// Reviews a design. `progress` receives each variant of it before that is tested.
     ///
@@ -123,13 +135,26 @@ impl Review {
     ) -> Result<Review, ReviewError> {
         progress(design);
         let mut review = Review::scripted(design, options)?;
-        match review.complete(advisor, options, progress) {
+        match review.complete(Stage::Whole, advisor, options, progress) {
             // Clean results mean little until the searches have tried to refute them.
             Err(ReviewError::Interrupted) if review.original.needs_fix() => {
                 Ok(Review { is_interrupted: true, ..review })
             }
             result => result.map(|()| review),
         }
+    }
+
+    /// Reviews a design like [`Review::run`], but only up to `stage`.
+    #[doc(hidden)]
+    pub fn up_to(
+        stage: Stage,
+        design: &Design,
+        advisor: Advisor,
+        options: &Options,
+    ) -> Result<Review, ReviewError> {
+        let mut review = Review::scripted(design, options)?;
+        review.complete(stage, advisor, options, &|_| {})?;
+        Ok(review)
     }
 
     /// Runs only the first stage of a review: the scripted tests. A clean result is not yet a pass.
@@ -150,6 +175,7 @@ impl Review {
 
     fn complete(
         &mut self,
+        stage: Stage,
         advisor: Advisor,
         options: &Options,
         progress: &dyn Fn(&Design),
@@ -158,8 +184,8 @@ impl Review {
         self.original.run_hunt(options)?;
         self.original.challenge(None, options)?;
         self.decisive_timers = self.original.decisive_timers(options);
-        if self.original.needs_fix() {
-            self.search(advisor, options, progress)?;
+        if self.original.needs_fix() && stage > Stage::Original {
+            self.search(stage, advisor, options, progress)?;
         }
         if !self.best().evidence().is_broken_at_rest() {
             self.events = Events::of(&self.best().design, options)?;

@@ -4,7 +4,7 @@ use std::fs;
 
 use serde_json::{Value, json};
 
-use crate::support::review::shared_review;
+use crate::support::review::{Stage, shared_review};
 use crate::support::{fencepost, scratch};
 
 /// Returns the exit code and the output in one line. `@name` is a file in `tests/outages`.
@@ -12,18 +12,16 @@ fn run(command: &str) -> (i32, String) {
     let word = |it: &str| it.strip_prefix('@').map_or(it.to_owned(), |it| format!("tests/outages/{it}.toml"));
     let words = Vec::from_iter(command.split_whitespace().map(word));
     let words: Vec<&str> = words.iter().map(String::as_str).collect();
-    let ran = match words.strip_prefix(&["review"]) {
-        Some(flags) => shared_review(flags).0,
-        None => fencepost(&words),
-    };
+    let ran = fencepost(&words);
     (ran.code, Vec::from_iter(ran.stdout.split_whitespace()).join(" "))
 }
 
+fn reviewed(stage: Stage, flags: &str) -> (i32, Value) {
+    let (ran, json) = shared_review(stage, &Vec::from_iter(flags.split_whitespace()));
+    (ran.code, json)
+}
+
 fn document(command: &str) -> (i32, Value) {
-    if let Some(flags) = command.strip_prefix("review ") {
-        let (ran, json) = shared_review(&flags.split_whitespace().collect::<Vec<_>>());
-        return (ran.code, json);
-    }
     let (code, text) = run(&format!("{command} --json -"));
     (code, serde_json::from_str(&text).unwrap_or_else(|_| panic!("{command}: {text}")))
 }
@@ -65,7 +63,7 @@ fn the_commands_agree_on_a_killed_holder() {
         let hunt = format!("hunt --lock {lock} --fence cas --property liveness --faults kill --seeds 32");
         // A hunt exits with 1 for a violation of whichever property it was given.
         assert_eq!(run(&hunt).0, i32::from(fails), "{lock}");
-        assert_eq!(run(&format!("review --lock {lock} --fence cas")).0, exit, "{lock}");
+        assert_eq!(reviewed(Stage::Original, &format!("--lock {lock} --fence cas")).0, exit, "{lock}");
     }
 }
 
@@ -174,69 +172,6 @@ fn each_way_to_keep_a_lock_has_its_own_advice() {
 }
 
 #[test]
-#[ignore = "exhaustive: .ci/full runs it"]
-fn a_review_fixes_a_lock_that_can_stay_stuck() {
-    let (code, review) = document("review --lock redis-reentrant --fence cas --set work=100ms..1s");
-    let review = &review["reviews"][0];
-    assert_eq!((code, &review["original"]["defects"]), (3, &json!(["stalls"])));
-    assert_eq!(review["original"]["outage_cause"], "unused-renewal");
-    assert_eq!(
-        (&review["fix"]["changes"], &review["fix"]["passed"]),
-        (&json!(["--lock redis"]), &json!(true))
-    );
-}
-
-#[test]
-#[ignore = "exhaustive: .ci/full runs it"]
-fn a_review_advises_a_short_lease_with_renewal() {
-    let design = "review --library redis-py --fence cas --set lease=6min --set work=40s..1min --set retry=5s";
-    assert_says(design, &["PASSES", "--set lease=30s --set renew=on"], &[]);
-    assert_says(
-        &format!("{design} --max-outage 1min --accept-server-loss"),
-        &["FAILS", "lease of 6 min", "Renew the lease"],
-        &[],
-    );
-}
-
-#[test]
-#[ignore = "exhaustive: .ci/full runs it"]
-fn a_review_advises_renewal_in_place_of_a_lease_of_hours() {
-    let design = "review --library redis-py --fence cas --set lease=2h --set work=1min..10min --set retry=5s";
-    assert_says(design, &["PASSES", "--set lease=30s --set renew=on"], &[]);
-    assert_says(
-        &format!("{design} --max-outage 5min --accept-server-loss"),
-        &["FAILS", "lease of 2 h", "Renew the lease"],
-        &[],
-    );
-}
-
-#[test]
-#[ignore = "exhaustive: .ci/full runs it"]
-fn an_abandoned_transaction_breaks_an_outage_limit_that_the_lease_meets() {
-    assert_says(
-        "review --library shedlock-jdbc-db-time@mysql --fence cas --set lease=30s --max-outage 1min --accept-server-loss",
-        &[
-            "FAILS. If the holder pauses in the middle of a lock operation",
-            "unfinished transaction keeps the lease's row locked",
-            "The holder pauses OUTAGE OVER LIMIT",
-            "Fix: Set wait_timeout to 30 s",
-        ],
-        &[],
-    );
-}
-
-#[test]
-#[ignore = "exhaustive: .ci/full runs it"]
-fn a_lease_row_with_a_replica_is_advised_both_timeouts() {
-    assert_says(
-        "review --library shedlock-jdbc-db-time@mysql-replicated --storage s3 --fence cas --set lease=30s \
-         --set work=1s..5s --max-outage 1min",
-        &["fails over OUTAGE OVER LIMIT", "Fix: Set wait_timeout to 30 s", "give up a request after 5 s"],
-        &["Fix: Remove the lock"],
-    );
-}
-
-#[test]
 fn tokens_that_go_back_are_the_cause_of_the_rejections_that_follow() {
     assert_says(
         "replay gc-pause --seed 11 --lock consul-lock-index --fence read-write --workload ledger",
@@ -246,17 +181,11 @@ fn tokens_that_go_back_are_the_cause_of_the_rejections_that_follow() {
 }
 
 #[test]
-#[ignore = "exhaustive: .ci/full runs it"]
 fn a_client_whose_clock_is_behind_is_told_to_use_that_of_the_server() {
     assert_says(
         "replay clock-step --seed 1 --library shedlock-jdbc --fence cas --workload ledger --set lease=10s",
         &["A client whose clock was set back", "on the server's clock"],
         &["once the service has recovered"],
-    );
-    let (code, json) = document("review --library shedlock-jdbc --fence cas");
-    assert_eq!(
-        (code, &json["reviews"][0]["fix"]["flags"]),
-        (3, &json!("--library shedlock-jdbc-db-time --fence cas"))
     );
 }
 
@@ -348,7 +277,7 @@ fn a_lock_that_is_never_released_fails_although_its_holder_runs_every_tick() {
         assert_eq!(run(&format!("hunt {leaking} --property liveness --seeds 32")).0, 1, "{lock}");
         let wanted = ["the lock was never released", "with --set mistake=none"];
         assert_says(&format!("replay calm --seed 0 {leaking}"), &wanted, &["No blame"]);
-        let (code, json) = document(&format!("review {leaking} --set limit=3h"));
+        let (code, json) = reviewed(Stage::Fix, &format!("{leaking} --set limit=3h"));
         assert_eq!(
             (code, &json["reviews"][0]["fix"]["changes"]),
             (3, &json!(["--set mistake=none"])),
@@ -377,17 +306,6 @@ fn a_server_that_rejects_every_request_is_named_as_the_cause() {
 }
 
 #[test]
-#[ignore = "exhaustive: .ci/full runs it"]
-fn clients_that_give_up_do_not_shorten_an_outage() {
-    let design = "review --library redisson --storage postgres --fence cas --set redis_persistence=always \
-                  --set redis_loading=90s --set give_up_after=5s --max-outage 45s --accept-server-loss";
-    let (code, json) = document(design);
-    assert_eq!((code, &json["reviews"][0]["original"]["defects"][0]), (3, &json!("long-outage")));
-    // A number of jobs that the team has set stays.
-    assert_says(&format!("{design} --set jobs=1"), &["runs ended before the outage did"], &["PASSES"]);
-}
-
-#[test]
 fn a_commit_that_waits_for_its_standby_is_no_idle_session() {
     let replay = "replay failover --seed 0 --lock postgres-patroni-for-update --fence off --set work=500ms..4s \
                   --set jobs=30 --set patroni_synchronous_mode=on --set postgres_idle_timeout=10s --set patroni_ttl=60s";
@@ -400,20 +318,11 @@ fn the_limit_covers_a_failover_whatever_the_workload() {
     for workload in ["invoice", "tick", "leader"] {
         let design =
             format!("--library consul-api --storage postgres --fence idempotency --workload {workload}");
-        let (code, json) = document(&format!("review {design} --max-outage 35s"));
+        let (code, json) = reviewed(Stage::Original, &format!("{design} --max-outage 35s"));
         let outage_s =
             json["reviews"][0]["original"]["faults"][2]["outage"]["ns"].as_u64().map(|ns| ns / 1_000_000_000);
         assert!(code == 3 && matches!(outage_s, Some(45..60)), "{workload}: exit {code}, {outage_s:?}");
     }
-}
-
-#[test]
-#[ignore = "exhaustive: .ci/full runs it"]
-fn a_review_neither_stretches_jobs_beyond_an_idle_timeout_nor_drops_the_lock_to_hide_its_servers() {
-    let design = "review --lock postgres-patroni-for-update --storage postgres --set patroni_synchronous_mode=strict \
-                  --set postgres_idle_timeout=10s";
-    assert_says(design, &["PASSES"], &[]);
-    assert_says(&format!("{design} --max-outage 1min"), &["FAILS"], &["emove the lock"]);
 }
 
 #[test]
@@ -443,18 +352,6 @@ fn only_tcp_keepalive_ends_a_wait_for_a_server_that_lost_power_during_the_reques
 }
 
 #[test]
-#[ignore = "exhaustive: .ci/full runs it"]
-fn a_review_names_the_hangs_that_its_search_would_miss() {
-    let [power, driver, transaction] =
-        ["server power loss mid-request", "without TCP keepalive after 30", "cut off inside its transaction"];
-    let jdbc = "review --library shedlock-jdbc-db-time --fence cas";
-    assert_says(jdbc, &["PASSES", power, transaction], &[driver]);
-    let timeouts = "--set request_timeout=30s --set postgres_idle_timeout=1min";
-    assert_says(&format!("{jdbc} {timeouts}"), &["PASSES", "block the lock for 1 min"], &[power, driver]);
-    assert_says("review --library node-redlock --fence cas", &["PASSES", driver], &[power, transaction]);
-}
-
-#[test]
 fn a_client_that_gives_up_at_once_can_still_take_a_free_database_lock() {
     let row = "--lock postgres-advisory --fence off --workload leader --seeds 2 --set give_up_after=0s";
     assert_eq!(run(&format!("scenario calm {row} --require jobs_unfinished=0")).0, 0);
@@ -467,31 +364,10 @@ fn a_shorter_lease_is_shorter_than_the_one_that_was_granted() {
 }
 
 #[test]
-#[ignore = "slow: cargo test-slow runs it"]
-fn slow_the_outage_after_a_restart_counts_against_the_limit() {
-    let flags = "--lock postgres-advisory-pool --fence cas --set postgres_idle_timeout=10s --max-outage 45s \
-                 --accept-server-loss";
-    let (code, json) = document(&format!("review {flags}"));
-    let (original, fix) = (&json["reviews"][0]["original"], &json["reviews"][0]["fix"]);
-    assert_eq!((code, &original["defects"]), (3, &json!(["long-outage"])));
-    assert_eq!(original["outage_cause"], "blocked-waiters");
-    assert_eq!(fix["changes"], json!(["--set give_up_after=15s"]));
-    assert_says(&format!("review {flags}"), &["that much silence also abandons a job"], &[]);
-}
-
-#[test]
 fn the_advice_for_blocked_waiters_states_its_cost() {
     let fault = "kind = 'power-off', target = 'postgres', at = 'first-grant + 1s', duration = '100ms'";
     let path = file("blocked", "postgres-advisory", "clients = 2, jobs = 1, work = '2s'", fault);
     assert_says(&format!("replay {path} --seed 0"), &["also abandons a job", "--set give_up_after=15s"], &[]);
-}
-
-#[test]
-#[ignore = "slow: cargo test-slow runs it"]
-fn slow_a_mistake_that_a_fence_hides_is_still_the_first_thing_to_fix() {
-    let flags = "--lock redis --fence cas --set mistake=release-before-commit";
-    let (code, json) = document(&format!("review {flags}"));
-    assert_eq!((code, &json["reviews"][0]["fix"]["changes"]), (1, &json!(["--set mistake=none"])));
 }
 
 #[test]

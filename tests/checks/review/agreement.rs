@@ -5,6 +5,7 @@ use std::fs;
 use serde_json::Value;
 
 use super::words;
+use crate::support::review::{Stage, shared_review};
 use crate::support::{fencepost, scratch};
 
 fn json(command: &str) -> Value {
@@ -42,7 +43,7 @@ fn agreed(lock: &str, fence: &str) -> String {
     let defect = original["defects"][0].as_str().unwrap_or_default();
     assert_eq!(*at_rest, defect.ends_with("-without-fault"), "{flags}");
     if let Some(fix) = review["fix"]["flags"].as_str() {
-        assert_eq!(fencepost(&words(&format!("review {fix}"))).code, 0, "{fix}");
+        assert_eq!(shared_review(Stage::Whole, &words(fix)).0.code, 0, "{fix}");
     }
     claim.to_owned()
 }

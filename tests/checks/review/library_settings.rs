@@ -2,32 +2,8 @@
 
 use std::fs;
 
-use serde_json::json;
-
-use super::{text, words};
-use crate::support::review::shared_review;
+use super::words;
 use crate::support::{fencepost, refused, scratch};
-
-const HOURLY: &str =
-    "--library shedlock-jdbc-db-time --set lockAtMostFor=10m --set lockAtLeastFor=5m --set work=1s..5s";
-const UNALIGNED: &str = "Each process counts the period from its own start";
-
-#[test]
-#[ignore = "slow: cargo test-slow runs it"]
-fn slow_a_fixed_rate_repeats_a_job_without_a_fault_and_cron_is_the_fix() {
-    let (ran, json) = shared_review(&words(&format!("{HOURLY} --set fixedRate=3600000")));
-    assert_eq!((ran.code, &json["reviews"][0]["original"]["defects"][0]), (1, &json!("fails-without-fault")));
-    assert_eq!(json["reviews"][0]["fix"]["changes"], json!(["--fence idempotency", "--set schedule=cron"]));
-    assert!(text(&ran).contains(UNALIGNED), "{}", ran.stdout);
-}
-
-#[test]
-#[ignore = "slow: cargo test-slow runs it"]
-fn slow_a_period_that_cron_cannot_express_needs_a_hold_for_nearly_all_of_it() {
-    let (ran, _) = shared_review(&words(&format!("{HOURLY} --set fixedDelay=100m")));
-    let advice = "Set lockAtMostFor to \"95m\". Set lockAtLeastFor to \"95m\".";
-    assert!(text(&ran).contains(advice), "{}", ran.stdout);
-}
 
 #[test]
 fn a_library_s_default_yields_to_the_specific_setting_in_either_order() {

@@ -9,7 +9,8 @@ use fencepost_scenarios::storage::Storage;
 use fencepost_scenarios::verdict::Claim;
 use serde_json::json;
 
-use super::{design, review, run, text, words};
+use super::{assessed, design, review, review_to, run, run_to, text, words};
+use crate::support::review::Stage;
 
 fn changes(review: &Review) -> String {
     Vec::from_iter(review.fix.as_ref().unwrap().changes.iter().map(ToString::to_string)).join(" ")
@@ -33,7 +34,7 @@ fn slow_a_lock_that_excludes_no_one_fails_behind_a_fence_and_ranks_last() {
 fn a_job_that_outlasts_its_lease_is_fixed_by_renewal() {
     let flags = "--library shedlock-jdbc --workload tick --set lease=1min --set lock_at_least=45s \
                  --set tick_every=1min --set work=5min..10min";
-    let (ran, json) = run(&words(flags));
+    let (ran, json) = run_to(Stage::Fix, &words(flags));
     assert_eq!(json["reviews"][0]["fix"]["changes"], json!(["--fence idempotency", "--set renew=on"]));
     assert_eq!((ran.code, &json["recommended"]), (1, &json["reviews"][0]["fix"]["flags"]));
     assert!(text(&ran).contains("Fix: Renew the lease"), "{}", ran.stdout);
@@ -80,18 +81,6 @@ fn a_standby_that_does_not_sync_a_commit_fails_for_data_beside_the_lock() {
 
 #[test]
 #[ignore = "slow: cargo test-slow runs it"]
-fn slow_a_pass_states_what_it_assumes_of_the_storage() {
-    for (flags, expected) in [
-        ("--lock redis --fence cas", "the data is not on the lock's servers"),
-        ("--lock none --fence cas --storage redis", "the Redis that holds the data never loses a write"),
-    ] {
-        let (ran, _) = run(&words(flags));
-        assert!(ran.code == 0 && text(&ran).contains(expected), "{}", ran.stdout);
-    }
-}
-
-#[test]
-#[ignore = "slow: cargo test-slow runs it"]
 fn slow_blocked_writes_are_an_outage_and_not_a_gap_in_the_tests() {
     let design = design(
         "postgres-patroni-for-update",
@@ -99,7 +88,7 @@ fn slow_blocked_writes_are_an_outage_and_not_a_gap_in_the_tests() {
         "patroni_synchronous_mode=strict postgres_idle_timeout=90s",
     );
     let [free, limited] = [design.clone(), design.with_max_outage(3_600_000_000_000)]
-        .map(|it| Review::run(&it, Failure::fixes, &Options::default(), &|_| {}).unwrap().original);
+        .map(|design| review_to(Stage::Original, &design).original);
     assert_eq!((free.exit(), free.faults[2].blocks_writes), (Exit::AsExpected, true));
     assert!(free.faults[2].result.writes_applied > 0, "the data is tested after the outage");
     assert_eq!((limited.exit(), limited.defects()), (Exit::Liveness, vec![Defect::LongOutage]));
@@ -108,7 +97,8 @@ fn slow_blocked_writes_are_an_outage_and_not_a_gap_in_the_tests() {
 #[test]
 #[ignore = "slow: cargo test-slow runs it"]
 fn slow_an_outage_above_the_limit_fails_and_a_shorter_lease_fixes_it() {
-    let (ran, json) = run(&words("--library redisson --fence cas --max-outage 20s --accept-server-loss"));
+    let (ran, json) =
+        run_to(Stage::Fix, &words("--library redisson --fence cas --max-outage 20s --accept-server-loss"));
     let fix = &json["reviews"][0]["fix"];
     assert_eq!((ran.code, &json["reviews"][0]["original"]["defects"]), (3, &json!(["long-outage"])));
     assert!(fix["changes"][0].as_str().unwrap().starts_with("--set lease="), "{fix}");
@@ -120,7 +110,7 @@ fn slow_an_outage_above_the_limit_fails_and_a_shorter_lease_fixes_it() {
 fn slow_a_lock_that_a_paused_holder_keeps_exceeds_every_limit() {
     let flags = "--lock postgres-for-update --max-outage 2min --set postgres_keepalives_idle=10s \
                  --set postgres_user_timeout=20s --accept-server-loss";
-    let (ran, json) = run(&words(flags));
+    let (ran, json) = run_to(Stage::Fix, &words(flags));
     let review = &json["reviews"][0];
     assert!(
         review["original"]["outage"]["ns"].as_u64() < Some(120_000_000_000),
@@ -157,34 +147,12 @@ fn slow_data_that_may_share_the_servers_of_the_lock_needs_them_to_be_durable() {
 }
 
 #[test]
-#[ignore = "slow: cargo test-slow runs it"]
-fn slow_clock_skew_is_named_as_the_cause_and_its_whole_range_is_covered() {
-    let flags = |lock| format!("--lock {lock} --workload tick --set clock_offset=-3s..3s --set work=1s");
-    let (ran, json) = run(&words(&flags("postgres-advisory-xact")));
-    assert!(text(&ran).contains("A client whose clock is behind"), "{}", ran.stdout);
-    assert_eq!(json["reviews"][0]["fix"]["changes"], json!(["--fence idempotency"]));
-    let (_, json) = run(&words(&flags("redis")));
-    assert_eq!(json["reviews"][0]["fix"]["changes"][1], "--set lock_at_least=6700ms");
-}
-
-#[test]
-#[ignore = "slow: cargo test-slow runs it"]
-fn slow_a_repeated_job_is_not_blamed_on_clocks_that_agree() {
-    let flags = "--library dynamodb-lock-client --workload tick --set dynamodb_skip_blocking_wait=off \
-                 --set clock_offset=0s --set tick_every=1min --set work=1s..3s";
-    let (ran, json) = run(&words(flags));
-    assert_eq!((ran.code, &json["reviews"][0]["original"]["defects"][0]), (1, &json!("fails-without-fault")));
-    assert!(text(&ran).contains("Even with no fault"), "{}", ran.stdout);
-    assert!(!text(&ran).contains("clock is behind"), "{}", ran.stdout);
-}
-
-#[test]
 #[ignore = "exhaustive: .ci/full runs it"]
 fn a_failover_close_to_the_limit_is_not_a_pass() {
     // Seed 173 of this failover takes 61.3 s, and none of the first 20 takes 60 s.
     let design = design("redisson-sentinel", "cas", "sentinel_down_after=55s lease=50s")
         .with_max_outage(60_000_000_000);
-    let review = Review::run(&design, Failure::fixes, &Options::default(), &|_| {}).unwrap();
+    let review = review_to(Stage::Fix, &design);
     assert_eq!(review.original.defects(), [Defect::MarginalOutage]);
     assert!(changes(&review).starts_with("--set sentinel_down_after="));
 }
@@ -225,7 +193,7 @@ fn a_design_that_passes_unchanged_ranks_above_one_that_needs_a_fix() {
 #[test]
 #[ignore = "exhaustive: .ci/full runs it"]
 fn a_claim_to_withstand_a_fault_must_survive_a_search_with_this_client() {
-    let [go, java] = ["etcd-concurrency", "jetcd"].map(|it| review(it, "off", "lease=10s").original);
+    let [go, java] = ["etcd-concurrency", "jetcd"].map(|it| assessed(it, "off", "lease=10s"));
     assert_eq!((&go.faults[1].outcome, go.faults[1].claim()), (&Outcome::Held, Claim::Withstands));
     // jetcd times its keepalives by the wall clock, which the scripted step does not expose.
     assert_eq!((java.faults[1].corrupted_runs(), java.faults[1].claim()), (0, Claim::Fails));
@@ -236,7 +204,7 @@ fn a_claim_to_withstand_a_fault_must_survive_a_search_with_this_client() {
 #[ignore = "exhaustive: .ci/full runs it"]
 fn a_library_does_not_inherit_the_explanation_of_another_client() {
     // No job lasts until a keepalive is due, so the search finds nothing.
-    let java = review("jetcd", "off", "lease=30s work=10ms").original;
+    let java = assessed("jetcd", "off", "lease=30s work=10ms");
     assert_eq!((&java.faults[1].outcome, java.faults[1].claim()), (&Outcome::NoneSeen, Claim::NoneSeen));
 }
 
@@ -246,7 +214,7 @@ fn a_scenario_that_breaks_the_family_is_tried_on_the_design() {
     // The lease outlasts any failover and survives a restart, so only the promotion of a replica without the grant can
     // break it.
     let settings = "lease=10min sentinel_down_after=2s redis_persistence=always";
-    let original = review("redisson-sentinel", "off", settings).original;
+    let original = assessed("redisson-sentinel", "off", settings);
     let witness = original.witnesses.iter().find(|it| it.test == Some("failover")).unwrap();
     assert_eq!((original.faults[2].claim(), witness.known_from), (Claim::Fails, Some("wait-loses-election")));
     let scenario = witness.counterexample.parse("known.toml").unwrap();

@@ -3,8 +3,8 @@
 use fencepost_scenarios::review::Exposure;
 use fencepost_scenarios::runner::Options;
 
-use super::{design, run, words};
-use crate::support::{fencepost, scratch};
+use super::{design, run, text, words};
+use crate::support::{fencepost, refused, scratch};
 
 const MS: i64 = 1_000_000;
 
@@ -81,5 +81,31 @@ fn a_watchdog_starts_at_the_grant_as_in_the_scenario() {
              --set lease=60s --set work=2s..8s --set pause={pause_s}s --require double_holders=0"
         );
         assert_eq!(fencepost(&words(&line)).code, i32::from(overlaps), "{pause_s}");
+    }
+}
+
+#[test]
+#[ignore = "slow: cargo test-slow runs it"]
+fn slow_a_lock_that_is_never_granted_is_not_a_pass() {
+    // WAITAOF fails without an append-only file.
+    let (ran, json) = run(&words("--lock redis-waitaof --pauses tests/pauses/go.log --leases 10s"));
+    assert_eq!(
+        json["reviews"][0]["original"]["faults"][0]["reason"],
+        "no client obtained the lock with these settings"
+    );
+    assert!(ran.code == 3 && ran.stdout.contains("no pause was replayed"), "{}", ran.stdout);
+    assert!(text(&ran).contains("Even with no fault, no client obtains the lock."), "{}", ran.stdout);
+}
+
+#[test]
+fn flags_for_pauses_without_effect_are_refused() {
+    for (flags, expected) in [
+        ("--lock redis --held 5%", "--pauses"),
+        ("--lock redis --pauses tests/pauses/go.log --held 0.5", "such as 25%"),
+        ("--lock redis --pauses tests/pauses/g1-25.log --observed 1ms", "add up to"),
+        ("--lock redis --pauses tests/pauses/zgc-17-undecorated.log", "--observed 24h"),
+        ("--lock none --pauses tests/pauses/go.log --leases 5s", "without a lease"),
+    ] {
+        refused(&[vec!["review"], words(flags)].concat(), &[expected]);
     }
 }

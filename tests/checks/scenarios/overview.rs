@@ -25,7 +25,7 @@ fn rows(command: &str) -> Vec<Value> {
 }
 
 #[track_caller]
-fn assert_one_screen(text: &str) {
+pub(super) fn assert_one_screen(text: &str) {
     assert!(text.lines().count() <= 40, "{} lines:\n{text}", text.lines().count());
     assert!(text.lines().all(|line| line.chars().count() <= 80), "{text}");
     assert!(!one_line(text).contains(": no anomaly"), "a clean row has no explanation:\n{text}");
@@ -67,14 +67,6 @@ fn locks_with_different_numbers_of_runs_are_compared_per_run() {
         assert!(text.contains(&format!(" {runs} {holders:.2} {lost:.2} ")), "{text}");
     }
     assert!(text.contains("means per run"), "{text}");
-}
-
-#[test]
-#[ignore = "exhaustive: .ci/full runs it"]
-fn every_scenario_fits_one_screen_and_explains_its_clean_rows() {
-    for builtin in builtin::all() {
-        assert_one_screen(&run(&format!("scenario {} --all", builtin.name)).stdout);
-    }
 }
 
 #[test]

@@ -3,7 +3,7 @@
 //! A change that rescues one seed is only a candidate. The faults are scaled to the changed design and run again,
 //! followed by new searches. The failures of a rejected candidate suggest what to add to it.
 
-use super::{Assessment, Design, Failure, Review, ReviewError};
+use super::{Assessment, Design, Failure, Review, ReviewError, Stage};
 use crate::definition::expectation::Count;
 use crate::execution::exit::Exit;
 use crate::execution::runner::Options;
@@ -36,6 +36,7 @@ impl Candidate {
 impl Review {
     pub(super) fn search(
         &mut self,
+        stage: Stage,
         advisor: Advisor,
         options: &Options,
         progress: &dyn Fn(&Design),
@@ -60,6 +61,9 @@ impl Review {
             self.rejected.push(candidate);
         }
         for changes in self.original.evidence().other_approaches() {
+            if self.fix.is_some() && stage == Stage::Fix {
+                break;
+            }
             let Some(design) = self.original.design.replaced(&changes) else { continue };
             progress(&design);
             match self.test(changes, &design, options)? {

@@ -1,9 +1,7 @@
 //! Command-line output and exit codes.
 
 mod action;
-mod cost;
 mod hints;
-mod interrupted;
 mod json_schema;
 mod output_files;
 mod silent_flags;

@@ -1,0 +1,334 @@
+"""Maps the paths of a change to the checks that they can affect. `.ci/check` runs those.
+
+A test is selected by a regular expression for `PACKAGE TEST`, such as `^fencepost live::`.
+"""
+
+from __future__ import annotations
+
+import argparse
+import re
+import shlex
+import subprocess
+import sys
+import textwrap
+from dataclasses import dataclass
+from fnmatch import fnmatchcase
+from functools import cache
+from pathlib import Path
+
+ROOT = Path(__file__).resolve().parent.parent
+
+
+@dataclass(frozen=True)
+class Needs:
+    """What a change needs: patterns of tests, other steps of `.ci/run`, and steps of `.ci/full`."""
+
+    tests: frozenset[str] = frozenset()
+    steps: frozenset[str] = frozenset()
+    full: frozenset[str] = frozenset()
+
+    def __or__(self, other: Needs) -> Needs:
+        return Needs(self.tests | other.tests, self.steps | other.steps, self.full | other.full)
+
+
+def crates(names: str) -> Needs:
+    """Selects every test of these crates. `models` includes `models-unit`."""
+    return Needs(tests=frozenset(f"^fencepost-{name}" for name in names.split()))
+
+
+def subjects(modules: str) -> Needs:
+    """Selects these modules of `tests/checks`."""
+    return Needs(tests=frozenset(f"^fencepost {module}::" for module in modules.split()))
+
+
+def steps(names: str) -> Needs:
+    return Needs(steps=frozenset(names.split()))
+
+
+def full(names: str) -> Needs:
+    return Needs(full=frozenset(names.split()))
+
+
+ROOT_TESTS = Needs(tests=frozenset(["^fencepost "]))
+REAL_SERVERS = steps("hidden live audit") | full("live job_audits")
+LIBRARY = steps("docs public_api") | full("api")
+# These subjects run commands of every kind.
+ANY_COMMAND = subjects("cli manual released")
+
+# Each of these includes the crates that depend on it.
+COMMAND_LINE = ROOT_TESTS | REAL_SERVERS | LIBRARY | steps("tools browser") | full("all_seeds")
+REPORTS = COMMAND_LINE | crates("reports web") | full("fresh_seeds web")
+LIVE = crates("live") | subjects("live") | ANY_COMMAND | REAL_SERVERS | LIBRARY | steps("tools") | full("libraries")
+LOGS = crates("logs live reports") | subjects("logs live html incidents::logs review::sizing") | ANY_COMMAND | LIBRARY
+LOGS |= REAL_SERVERS | steps("browser") | full("fresh_seeds benches")
+SCENARIOS = REPORTS | LIVE | crates("scenarios") | full("benches madsim")
+MODELS = SCENARIOS | crates("models")
+CHECKER = MODELS | crates("checker")
+
+
+def output_of(modules: str, needs: Needs) -> tuple[str, Needs]:
+    """Returns the rule for modules of `reports` that only some commands print."""
+    patterns = " ".join(f"reports/src/{module}.rs reports/src/{module}/*" for module in modules.split())
+    return patterns, needs | crates("reports") | ANY_COMMAND | LIBRARY
+
+
+# The first pattern that matches a path applies, and `*` also matches a slash.
+# `None` selects everything, as does a path that matches no pattern.
+RULES = [
+    ("*Cargo.toml *Cargo.lock", None),
+    ("sim/src/*", MODELS | crates("sim") | full("kernel")),
+    ("linear/src/*", CHECKER | LOGS | crates("linear")),
+    ("checker/src/*", CHECKER),
+    ("models/src/*", MODELS),
+    ("scenarios/src/* scenarios/files/* scenarios/matrix/*", SCENARIOS),
+    ("logs/src/*", LOGS),
+    ("live/adapters/go/* live/adapters/java/*", LIVE | full("modules")),
+    # A diagnosis offers an audit if the library has an adapter.
+    ("live/src/adapter.rs live/src/adapter/*", LIVE | subjects("incidents")),
+    ("live/src/* live/adapters/*", LIVE),
+    output_of("audit job junit/audit junit/live terminal/audit", subjects("live") | REAL_SERVERS | full("libraries")),
+    output_of("incident", subjects("incidents") | full("all_seeds live")),
+    output_of("lesson terminal/lesson page/lessons", subjects("replay html") | steps("browser") | full("web")),
+    output_of("fitness terminal/matrix page/matrix", subjects("hunt html") | steps("browser") | full("all_seeds")),
+    output_of("terminal/check", subjects("logs live html incidents::logs") | full("live")),
+    output_of("terminal/vary terminal/settings page/sweep", subjects("scenarios html") | steps("browser")),
+    ("reports/recipes/*", REPORTS | crates("live")),
+    ("reports/src/* reports/templates/*", REPORTS),
+    ("src/*", COMMAND_LINE),
+    ("web/tests/* web/benches/*", full("web")),
+    ("web/book web/repository_links.py", full("book")),
+    ("web/*", crates("web") | steps("docs") | full("web")),
+    # Tests, and the files that they read. A step that a test's prefix selects is added by `of_tests_in`.
+    ("sim/tests/*", crates("sim")),
+    ("linear/tests/*", crates("linear")),
+    ("logs/tests/*", crates("logs")),
+    ("checker/tests/*", crates("checker")),
+    ("models/tests/*", crates("models")),
+    ("scenarios/tests/*", crates("scenarios")),
+    ("reports/tests/*", crates("reports")),
+    ("tests/checks/main.rs tests/checks/support/*", ROOT_TESTS | REAL_SERVERS | steps("tools browser")),
+    ("tests/checks/snapshots/* tests/custom_lock/*", ROOT_TESTS),
+    ("tests/checks/live.rs tests/checks/live/*", subjects("live") | REAL_SERVERS),
+    *(
+        (f"tests/checks/{subject}.rs tests/checks/{subject}/*", subjects(subject))
+        for subject in [
+            "cli",
+            "html",
+            "hunt",
+            "incidents",
+            "logs",
+            "manual",
+            "released",
+            "replay",
+            "review",
+            "scenarios",
+        ]
+    ),
+    ("tests/checks/*", None),
+    ("tests/audit/* tests/jobs/* tests/live/* tests/recipes/*", crates("live") | subjects("live") | REAL_SERVERS),
+    ("tests/released/*", subjects("released hunt::saved_findings") | full("job_audits")),
+    ("tests/*", ROOT_TESTS | crates("reports") | steps("browser") | full("all_seeds")),
+    ("examples/*", ROOT_TESTS | REAL_SERVERS | steps("tools")),
+    # The manual. The tests that quote a page are added by `of_readers`.
+    ("docs/*.schema.json", ROOT_TESTS | crates("scenarios") | steps("audit") | full("book")),
+    (
+        "docs/github-workflow.yml deploy/github-hunt.yml .github/workflows/*",
+        subjects("manual::pages") | full("workflow"),
+    ),
+    ("docs/reproductions/*", subjects("manual::pages live::known_failures") | full("libraries")),
+    ("README.md docs/*", subjects("manual") | full("book")),
+    ("*.md LICENSE-*", subjects("manual::pages")),
+    ("action.yml dist/action", subjects("cli::action") | steps("shellcheck tools") | full("dist")),
+    ("dist/* pyproject.toml", steps("shellcheck") | full("dist")),
+    ("deploy/slurm/*", steps("shellcheck") | full("slurm")),
+    ("deploy/kubernetes/*", full("kubernetes")),
+    ("benches/*", steps("bench_format") | full("benches")),
+    (".ci/public-api.txt .ci/api.py", LIBRARY),
+    (".ci/full", steps("shellcheck check_map")),
+    (".ci/affected.py .ci/affected_test.py", steps("check_map")),
+]
+
+# These apply in addition.
+LINTERS = [
+    ("*.rs", steps("format clippy")),
+    ("*.py", steps("python")),
+    ("*.js *.cjs *.mjs", steps("javascript")),
+    ("*.php", steps("php")),
+    ("*.java", steps("java")),
+    ("*.go *go.mod", steps("go")),
+    ("web/book web/build", steps("shellcheck")),
+    # The rules name modules of tests, which can be renamed.
+    ("tests/checks/*.rs", steps("check_map")),
+]
+
+# What a Rust file needs if it has such text.
+MARKS = [
+    ("fn tools_", steps("tools")),
+    ("fn browser_", steps("browser")),
+    ("fn real_", REAL_SERVERS),
+    ("kernel_", full("kernel")),
+    ('ignore = "exhaustive', full("all_seeds")),
+    ("proptest", full("fresh_seeds")),
+]
+
+
+def git(*arguments: str) -> list[str]:
+    """Runs a Git command that has `-z`, and returns the paths that it prints."""
+    done = subprocess.run(["git", *arguments], cwd=ROOT, capture_output=True, text=True, check=False)
+    if done.returncode:
+        sys.stderr.write(done.stderr)
+        sys.exit(2)
+    return done.stdout.split("\0")[:-1]
+
+
+@cache
+def sources() -> dict[str, str]:
+    """Returns the text of each Rust file that can hold a test of the workspace."""
+    crates = [ROOT, *(manifest.parent for manifest in ROOT.glob("*/Cargo.toml") if manifest.parent.name != "benches")]
+    files = (file for crate in crates for part in ["src", "tests", "examples"] for file in (crate / part).rglob("*.rs"))
+    return {str(file.relative_to(ROOT)): file.read_text(encoding="utf-8") for file in files}
+
+
+def sources_with(text: str) -> list[str]:
+    return [path for path, source in sources().items() if text in source]
+
+
+def matches(path: str, patterns: str) -> bool:
+    return any(fnmatchcase(path, pattern) for pattern in patterns.split())
+
+
+def tests_in(source: str) -> Needs:
+    """Selects the tests of a Rust file's module. A helper of integration tests stands for the module that holds it."""
+    found = re.fullmatch(r"(?:(\w+)/)?(src|tests/checks|tests|examples)/(.+)\.rs", source)
+    if not found:
+        raise ValueError(f"{source} is in no crate")
+    crate, directory, path = found.groups()
+    package = f"^fencepost-{crate}[-a-z]* " if crate else "^fencepost "
+    is_crate_root = directory in ("tests", "examples") or path in ("lib", "main") or path.startswith("support/")
+    modules = path.split("/")
+    if directory == "tests/checks" and "#[test]" not in sources()[source]:
+        modules = modules[:1]
+    return Needs(tests=frozenset([package if is_crate_root else package + "::".join(modules) + "::"]))
+
+
+def of_tests_in(path: str) -> Needs:
+    """Returns the steps that run the ignored tests of a file."""
+    needs = Needs()
+    for mark, marked in MARKS:
+        if mark in sources().get(path, ""):
+            needs |= marked
+    return needs
+
+
+def of_readers(path: str) -> Needs:
+    """Selects the tests that name a file, since they can be in any crate."""
+    needs = Needs()
+    if matches(path, "README.md docs/* examples/* reports/tests/*.rs tests/checks/support/*"):
+        for source in sources_with(Path(path).name + '"'):
+            needs |= tests_in(source)
+    return needs
+
+
+def needs_of(path: str) -> Needs | None:
+    """Returns what a change to this path needs, or `None` for everything."""
+    needs = next((needs for patterns, needs in RULES if matches(path, patterns)), None)
+    if needs is None:
+        return None
+    for patterns, linters in LINTERS:
+        if matches(path, patterns):
+            needs |= linters
+    return needs | of_tests_in(path) | of_readers(path)
+
+
+def seeded() -> Needs:
+    """Selects the tests that `PROPTEST_RNG_SEED` can affect."""
+    needs = Needs()
+    # A file that uses a strategy or a configuration from `support` has to name proptest too.
+    for source in sources_with("proptest") + sources_with("PROPTEST_RNG_SEED"):
+        if "/support/" not in source:
+            needs |= tests_in(source)
+    return needs
+
+
+def gate_steps() -> list[str]:
+    return re.findall(r"^  step (\w+)", (ROOT / ".ci/gate").read_text(encoding="utf-8"), re.MULTILINE)
+
+
+def full_steps() -> list[str]:
+    return subprocess.check_output([ROOT / ".ci/full", "--list"], text=True).split()
+
+
+def skipped_steps(needs: Needs) -> list[str]:
+    """Returns the steps of the gate to leave out. One that no rule knows always runs."""
+    known = {step for _, rule in RULES + LINTERS if rule for step in rule.steps}
+    # `tests` runs the selection from both tiers, and only a run of all tests can tell that a snapshot is unused.
+    replaced = ["build", "slow_tests", "snapshots"] + ([] if needs.tests else ["tests"])
+    return sorted(known - needs.steps) + replaced
+
+
+def closing(needs: Needs | None) -> str:
+    if needs is None:
+        return "The change can also affect every slow check. Run:\n  .ci/full"
+    if not needs.full:
+        return "The change needs no step of .ci/full."
+    return "The change also needs these slow checks:\n  .ci/full " + " ".join(
+        step for step in full_steps() if step in needs.full
+    )
+
+
+def describe_tests(patterns: frozenset[str]) -> str:
+    """Lists the patterns that no other one includes, as `live` for a crate and `fencepost live::` for a subject."""
+    names = {pattern[1:].replace("[-a-z]*", "") for pattern in patterns}
+    widest = [name for name in names if not any(name != other and name.startswith(other) for other in names)]
+    return ", ".join(sorted(name.strip().removesuffix("::").replace(" ", "::") for name in widest)) or "none"
+
+
+def print_plan(paths: list[str], unknown: list[str], needs: Needs, base: str) -> None:
+    lines = [f"{len(paths)} {'path differs' if len(paths) == 1 else 'paths differ'} from {base}."]
+    if unknown:
+        lines.append(f"All of .ci/run is needed, because no narrower rule covers {unknown[0]}.")
+    else:
+        skipped = skipped_steps(needs)
+        lines.append("Steps: " + (", ".join(step for step in gate_steps() if step not in skipped) or "none"))
+        lines.append("Tests: " + describe_tests(needs.tests))
+    for line in lines:
+        print(textwrap.fill(line, 80, subsequent_indent="  ", break_on_hyphens=False))
+
+
+def main() -> None:
+    parser = argparse.ArgumentParser(prog=".ci/check", description=__doc__)
+    parser.add_argument("base", nargs="?", default="HEAD", help="the commit to compare with")
+    output = parser.add_mutually_exclusive_group()
+    output.add_argument("--plan", action="store_true", help="print what would run")
+    output.add_argument("--shell", action="store_true", help="print that as variables for .ci/check")
+    output.add_argument("--seeded", action="store_true", help="print the patterns of the property tests")
+    arguments = parser.parse_args()
+    if arguments.seeded:
+        print("\n".join(sorted(seeded().tests)))
+        return
+
+    # Without `--no-renames`, the old path of a moved file would be missing.
+    paths = git("diff", "-z", "--name-only", "--no-renames", arguments.base, "--")
+    paths += git("ls-files", "-z", "--others", "--exclude-standard")
+    if not paths:
+        parser.exit(2, f"Nothing differs from {arguments.base}. Name an earlier commit, as in `.ci/check HEAD~1`.\n")
+    of_path = {path: needs_of(path) for path in paths}
+    unknown = [path for path, needs in of_path.items() if needs is None]
+    total = Needs()
+    for needs in of_path.values():
+        total |= needs or Needs()
+
+    ending = closing(None if unknown else total)
+    if arguments.shell:
+        if not unknown:
+            print("skipped=" + shlex.quote(f" {' '.join(skipped_steps(total))} "))
+            print("test_patterns=" + shlex.quote("\n".join(sorted(total.tests))))
+        print("closing=" + shlex.quote(ending))
+    else:
+        print_plan(paths, unknown, total, arguments.base)
+        if arguments.plan:
+            print(ending)
+
+
+if __name__ == "__main__":
+    main()

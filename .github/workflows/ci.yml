@@ -26,6 +26,17 @@ jobs:
         with: { persist-credentials: false }
       - uses: actions/setup-node@v6
         with: { node-version: 20 }
+      # The gate installs Go from conda-forge.
+      - uses: mamba-org/setup-micromamba@v2
+        with: { micromamba-binary-path: /usr/local/bin/micromamba, init-shell: none }
+      # The compiled dependencies, and the tools that the gate installs under `target`.
+      - uses: actions/cache@v5
+        with:
+          path: |
+            /usr/local/cargo/registry
+            target
+          key: gate-${{ hashFiles('Cargo.lock', 'Cargo.toml', '.ci/requirements.txt', '.ci/package.json', '.github/workflows/ci.yml') }}
+      - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
       - run: .ci/run
 
   action:

@@ -262,7 +262,7 @@ def skipped_steps(needs: Needs) -> list[str]:
     """Returns the steps of the gate to leave out. One that no rule knows always runs."""
     known = {step for _, rule in RULES + LINTERS if rule for step in rule.steps}
     # `tests` runs the selection from both tiers, and only a run of all tests can tell that a snapshot is unused.
-    replaced = ["build", "slow_tests", "snapshots"] + ([] if needs.tests else ["tests"])
+    replaced = ["slow_tests", "snapshots"] + ([] if needs.tests else ["build", "tests"])
     return sorted(known - needs.steps) + replaced
 
 

@@ -124,6 +124,12 @@ pub(super) fn run(arguments: &Arguments, screen: &mut Screen) -> anyhow::Result<
     }
 }
 
+/// Precedes the stored history of a run that is not reproduced. The digest covers only the history, so an edit of
+/// `run.json` looks like a change of the models.
+const OUTDATED: &str = "Simulating this run now gives another history: either a model has changed, or run.json was \
+                        edited. The story below is the stored one. Its title and its list of faults are quoted \
+                        from run.json, and are not verified. To simulate run.json, remove `digest` from a copy of it.";
+
 fn replay_saved(
     path: &Path,
     arguments: &Arguments,
@@ -156,19 +162,20 @@ fn replay_saved(
     let is_outdated = run.digest.is_some() && !SavedRun::is_from_this_build(path)? && !run.is_reproduced();
     if let Some(digest) = stored.filter(|_| is_outdated) {
         let stored = StoredHistory::read(&history, digest)?;
-        screen.note(&format!(
-            "another build (version {}) saved this run, and the current models do not\n\
-             reproduce it: replaying the stored history. To simulate it again, or to apply\n\
-             an edit, remove `digest` from a copy of run.json.",
-            fencepost_scenarios::escape::name(&run.version)
-        ));
-        return replay_stored(&run, &stored, &[], arguments, outputs, screen);
+        let version = fencepost_scenarios::escape::name(&run.version);
+        screen.note(&format!("saved by another build (version {version}): replaying the stored history"));
+        return replay_stored(&run, &stored, &[OUTDATED.to_owned()], arguments, outputs, screen);
     }
     let (scenario, row, config) = run.restore(path)?;
     if is_outdated {
+        let remedy = if history.is_file() {
+            "omit --trace to replay its stored history".to_owned()
+        } else {
+            format!("{} is missing: restore it to replay the stored history", history.display())
+        };
         bail!(
             "{}: the current models do not reproduce this run, which another build saved\n\
-             replay it with its history.jsonl and without --trace, or remove `digest` to simulate it again",
+             {remedy}, or remove `digest` from a copy of run.json to simulate it again",
             arguments.run
         );
     }
@@ -176,7 +183,7 @@ fn replay_saved(
     simulate(&simulation, arguments, outputs, screen)
 }
 
-/// Narrates a history as it was saved. `notes` describe a measurement on real servers.
+/// Narrates a history as it was saved. `notes` precede the heading.
 fn replay_stored(
     run: &SavedRun,
     StoredHistory { header, entries, analysis, .. }: &StoredHistory,

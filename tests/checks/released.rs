@@ -219,9 +219,9 @@ fn a_damaged_run_of_a_release_is_not_blamed_on_its_version() {
 fn a_changed_or_missing_history_is_bad_input() {
     let run = edited("released-changed", "history.jsonl", "client-1", "client-9");
     refused(&["replay", &run], &["history.jsonl: the history changed after it was saved"]);
-    refused(&["replay", &run, "--trace", "-"], &["without --trace"]);
+    refused(&["replay", &run, "--trace", "-"], &["omit --trace"]);
     fs::remove_file(Path::new(&run).join("history.jsonl")).unwrap();
-    refused(&["replay", &run], &["the current models do not reproduce this run"]);
+    refused(&["replay", &run], &["the current models do not reproduce this run", "history.jsonl is missing"]);
 }
 
 #[test]

@@ -80,6 +80,12 @@ fn only_a_build_that_disagrees_with_itself_is_an_internal_error() {
             "{}",
             changed.stderr
         );
+        // The heading names the edited seed, and the story is that of the saved one.
+        let (caveat, _) = changed.stdout.split_once("gc-pause, seed 4").unwrap();
+        assert!(
+            caveat.replace("\n  ", " ").contains("quoted from run.json, and are not verified"),
+            "{caveat}"
+        );
         assert!(closing(&changed).ends_with("(stored history, verified)"));
         let same = replay(3, &build);
         assert!(closing(&same).ends_with("(as saved, and again on a second run)") && same.stderr.is_empty());

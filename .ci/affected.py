@@ -97,7 +97,7 @@ RULES = [
     ("src/*", COMMAND_LINE),
     ("web/tests/* web/benches/*", full("web")),
     ("web/book web/repository_links.py", full("book")),
-    ("web/*", crates("web") | steps("docs") | full("web")),
+    ("web/*", crates("web") | steps("clippy docs") | full("web")),
     # Tests, and the files that they read. A step that a test's prefix selects is added by `of_tests_in`.
     ("sim/tests/*", crates("sim")),
     ("linear/tests/*", crates("linear")),
@@ -126,7 +126,7 @@ RULES = [
     ),
     ("tests/checks/*", None),
     ("tests/audit/* tests/jobs/* tests/live/* tests/recipes/*", crates("live") | subjects("live") | REAL_SERVERS),
-    ("tests/released/*", subjects("released hunt::saved_findings") | full("job_audits")),
+    ("tests/released/*", subjects("released live hunt::saved_findings") | full("job_audits")),
     ("tests/*", ROOT_TESTS | crates("reports") | steps("browser") | full("all_seeds")),
     ("examples/*", ROOT_TESTS | REAL_SERVERS | steps("tools")),
     # The manual. The tests that quote a page are added by `of_readers`.
@@ -237,6 +237,9 @@ def needs_of(path: str) -> Needs | None:
     for patterns, linters in LINTERS:
         if matches(path, patterns):
             needs |= linters
+    if not (ROOT / path).exists():
+        # The manual may link to it.
+        needs |= subjects("manual::pages")
     return needs | of_tests_in(path) | of_readers(path)
 
 
@@ -261,9 +264,22 @@ def full_steps() -> list[str]:
 def skipped_steps(needs: Needs) -> list[str]:
     """Returns the steps of the gate to leave out. One that no rule knows always runs."""
     known = {step for _, rule in RULES + LINTERS if rule for step in rule.steps}
-    # `tests` runs the selection from both tiers, and only a run of all tests can tell that a snapshot is unused.
-    replaced = ["slow_tests", "snapshots"] + ([] if needs.tests else ["build", "tests"])
+    # `tests` runs the selection from both tiers.
+    replaced = ["slow_tests"] + ([] if needs.tests else ["build", "tests", "snapshots"])
     return sorted(known - needs.steps) + replaced
+
+
+def snapshot_prefixes(needs: Needs) -> list[str]:
+    """Returns the beginnings of the paths of those snapshots whose tests are all selected."""
+    prefixes = []
+    for pattern in sorted(needs.tests):
+        if pattern in ROOT_TESTS.tests:
+            prefixes.append("tests/")
+        elif crate := re.fullmatch(r"\^fencepost-(\w+)", pattern):
+            prefixes.append(f"{crate[1]}/")
+        elif subject := re.fullmatch(r"\^fencepost (\w+)::", pattern):
+            prefixes += [f"tests/checks/{subject[1]}/", f"tests/checks/snapshots/checks__{subject[1]}__"]
+    return prefixes
 
 
 def closing(needs: Needs | None) -> str:
@@ -322,6 +338,7 @@ def main() -> None:
     if arguments.shell:
         if not unknown:
             print("skipped=" + shlex.quote(f" {' '.join(skipped_steps(total))} "))
+            print(f"snapshot_prefixes=({shlex.join(snapshot_prefixes(total))})")
             print("test_patterns=" + shlex.quote("\n".join(sorted(total.tests))))
         print("closing=" + shlex.quote(ending))
     else:

@@ -3,7 +3,19 @@
 import re
 import unittest
 
-from affected import LINTERS, MARKS, ROOT, RULES, Needs, full_steps, gate_steps, needs_of, seeded, skipped_steps
+from affected import (
+    LINTERS,
+    MARKS,
+    ROOT,
+    RULES,
+    Needs,
+    full_steps,
+    gate_steps,
+    needs_of,
+    seeded,
+    skipped_steps,
+    snapshot_prefixes,
+)
 
 CRATES = ["sim", "linear", "logs", "checker", "models", "scenarios", "reports", "live", "web"]
 ALL_RULES = [needs for _, needs in RULES + LINTERS + MARKS if needs]
@@ -49,6 +61,16 @@ class MapTest(unittest.TestCase):
         self.assertTrue(selects(known("docs/contract.md"), "fencepost-checker blame::total::test"))
         self.assertTrue(selects(known("docs/storage.md"), "fencepost-reports recipe::tests::test"))
         self.assertFalse(selects(known("docs/storage.md"), "fencepost-checker blame::total::test"))
+
+    def test_a_removed_file_selects_the_links_of_the_manual(self) -> None:
+        self.assertTrue(selects(known("logs/tests/checks/removed.rs"), "fencepost manual::pages::test"))
+        self.assertFalse(selects(known("logs/tests/checks/main.rs"), "fencepost manual::pages::test"))
+
+    def test_a_snapshot_is_among_those_that_its_change_checks(self) -> None:
+        snapshots = [*ROOT.glob("tests/**/*.snap"), *ROOT.glob("*/tests/**/*.snap")]
+        self.assertTrue(snapshots)
+        for path in (str(snapshot.relative_to(ROOT)) for snapshot in snapshots):
+            self.assertTrue(path.startswith(tuple(snapshot_prefixes(known(path)))), path)
 
     def test_a_seed_selects_the_property_tests(self) -> None:
         self.assertTrue(selects(seeded(), "fencepost-models swarm::test"))

@@ -126,9 +126,9 @@ pub(super) fn run(arguments: &Arguments, screen: &mut Screen) -> anyhow::Result<
 
 /// Precedes the stored history of a run that is not reproduced. The digest covers only the history, so an edit of
 /// `run.json` looks like a change of the models.
-const OUTDATED: &str = "Simulating this run now gives another history: either a model has changed, or run.json was \
-                        edited. The story below is the stored one. Its title and its list of faults are quoted \
-                        from run.json, and are not verified. To simulate run.json, remove `digest` from a copy of it.";
+const OUTDATED: &str = "This build does not reproduce the run: a model has changed, its lock is a custom one, or \
+                        run.json was edited. The story below is the stored one. Its title and its list of faults are \
+                        quoted from run.json, and are not verified. To simulate run.json, remove `digest` from a copy.";
 
 fn replay_saved(
     path: &Path,

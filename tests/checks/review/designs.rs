@@ -24,6 +24,8 @@ struct Row {
     tier: Tier,
     flags: String,
     stage: Option<String>,
+    #[serde(default)]
+    is_long: bool,
     exit: i32,
     #[serde(default)]
     says: Vec<String>,
@@ -66,7 +68,7 @@ impl Row {
                 problems.push(format!("{pointer} is {:?}, not {expected}", review.pointer(pointer)));
             }
         }
-        if !flags.contains(&"--verbose") {
+        if !self.is_long && !flags.contains(&"--verbose") {
             problems.extend(check_screen(&ran, json).err());
         }
         let heading = format!("{}\nreview {}", self.why, flags.join(" "));

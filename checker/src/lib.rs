@@ -59,8 +59,11 @@ mod evidence;
 pub mod finding;
 mod formats;
 pub mod history;
+#[doc(hidden)]
+pub mod internal;
 pub mod linearizability;
 mod lock;
+mod proof;
 
 pub use analysis::Analysis;
 pub use checker::{Checker, analyse};

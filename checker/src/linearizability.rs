@@ -41,8 +41,8 @@ pub struct Linearizability {
     all_writes_determinate: bool,
     /// Whether a renewal re-created a grant that had ended. The verdicts do not depend on this.
     renewal_reacquired: bool,
-    /// Whether such a grant kept its old token, and the lock is linearizable apart from its tokens.
-    kept_old_token: bool,
+    /// Whether the lock is not linearizable, but would be apart from its tokens.
+    is_only_token_order: bool,
     /// Whether the lock is not linearizable, and the service granted a shorter lease than the lock declares, as it does
     /// if a client whose clock is behind sets the expiry time.
     lease_shortened: bool,
@@ -68,9 +68,7 @@ pub fn check(header: &Header, entries: &[Entry]) -> Linearizability {
         ledger: registers.check(),
         all_writes_determinate: registers.all_writes_determinate(),
         renewal_reacquired,
-        kept_old_token: renewal_reacquired
-            && lock == Verdict::Illegal
-            && lock::check(header, entries, false) == Verdict::Ok,
+        is_only_token_order: lock == Verdict::Illegal && lock::check(header, entries, false) == Verdict::Ok,
         lease_shortened: lock == Verdict::Illegal && lock::lease_shortened(header, entries),
         ledger_rolled_back: ledger_rolled_back(entries),
     }
@@ -116,8 +114,11 @@ pub fn disagreement(result: Linearizability, analysis: &Analysis) -> Option<&'st
     let wrong_debits = counts.lost_debits + counts.double_debits;
     let anomalies = wrong_debits + counts.destroyed_updates + counts.phantom_debits;
     let lock_illegal = result.lock == Verdict::Illegal && !bad_tokens;
-    if lock_illegal && counts.double_holders == 0 && contract.truth != Line::Broken && !result.kept_old_token
-    {
+    // A client can hold an old token after a newer holder has come and gone: a renewal has re-created its grant, or the
+    // grant ended early and its response was slow.
+    let has_old_token =
+        result.is_only_token_order && (result.renewal_reacquired || contract.tenure == Line::Broken);
+    if lock_illegal && counts.double_holders == 0 && contract.truth != Line::Broken && !has_old_token {
         Some("a non-linearizable lock implies a double holder, a token fault or a false acknowledgement")
     } else if lock_illegal && service_kept && !library_faulty && !library_misled {
         Some("a non-linearizable lock implies a broken contract or a faulty client")

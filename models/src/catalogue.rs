@@ -5,6 +5,7 @@ pub mod behaviour;
 mod custom;
 mod defaults;
 mod deployment;
+pub(crate) mod facts;
 pub(crate) mod library;
 mod profiles;
 mod released;

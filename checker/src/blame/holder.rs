@@ -36,6 +36,9 @@ pub(super) fn client_acted_against_the_rules(case: &Case<'_>) -> Option<RuleMatc
 ///
 /// Ordinary latency can explain a finding that has no other cause. Next to another cause, the rule is listed
 /// only if a fault violated the assumption.
+///
+/// A holder also loses its lease if an unavailable server refuses its renewals. No message is late then, and the
+/// closed [`Assumption`] has no other name for it, so the match names none.
 pub(super) fn holder_was_delayed(case: &Case<'_>) -> Option<RuleMatch> {
     let (side, assumption) = match case.anomaly {
         Anomaly::Overlap { since, .. } => (case.older, excuse_in_overlap(case, since)?),
@@ -46,6 +49,9 @@ pub(super) fn holder_was_delayed(case: &Case<'_>) -> Option<RuleMatch> {
             [case.older, case.newer].into_iter().find_map(|side| Some((side, excuse_of_act(case, &side)?)))?
         }
     };
+    if assumption == Assumption::BoundedDelay && were_renewals_refused(&side) {
+        return Some(RuleMatch::blames(Blame::Holder));
+    }
     let is_listed = match assumption {
         Assumption::ClockDoesNotJump => case.context.faults.was_any_clock_changed(),
         Assumption::BoundedDelay => was_delayed_by_a_fault(case, &side),
@@ -53,6 +59,12 @@ pub(super) fn holder_was_delayed(case: &Case<'_>) -> Option<RuleMatch> {
         _ => true,
     };
     Some(RuleMatch { assumption: Some(assumption), is_listed, ..RuleMatch::blames(Blame::Holder) })
+}
+
+/// Returns `true` if a server has refused a renewal since the last one that it acknowledged.
+fn were_renewals_refused(side: &Side<'_>) -> bool {
+    let refused_ns = side.grant.and_then(|grant| grant.refused_ns);
+    refused_ns.is_some() && side.snapshot().is_some_and(|then| then.sent_ns <= refused_ns)
 }
 
 /// Returns `true` if a fault could have delayed a request of this side, between its acquire and the finding.
@@ -102,10 +114,13 @@ fn bug_in_overlap(case: &Case<'_>, since: Moment) -> Option<ClientBug> {
 /// than the lease, so an unconfirmed one counts only if the grant then expired by true clocks. In a service without expiry,
 /// a takeover after the lease stands for that.
 fn overstated_until_ns(case: &Case<'_>, grant: &Grant, holding: &Holding) -> Option<u64> {
-    let is_expiry =
-        |cause| cause == EndCause::Expired || cause == EndCause::Extended && grant.tampering.is_none();
-    let has_expired = grant.ended.is_some_and(|(_, cause)| is_expiry(cause));
-    let is_at_fault = has_expired && !case.context.faults.was_any_clock_changed();
+    let faults = case.context.faults;
+    let is_at_fault = match grant.ended {
+        Some((_, EndCause::Expired)) => !faults.was_any_clock_changed(),
+        // The rival has waited out the lease on its monotonic clock.
+        Some((_, EndCause::Extended)) => grant.tampering.is_none() && !faults.was_any_clock_rate_changed(),
+        _ => false,
+    };
     holding.overstated_until_ns.max(holding.unconfirmed_until_ns.filter(|_| is_at_fault))
 }
 
@@ -211,7 +226,11 @@ fn bug_in_act(case: &Case<'_>, act: &Act, grant: &Grant) -> Option<ClientBug> {
         return Some(ClientBug::OverstatedLease);
     }
     // A store that holds both can apply the write and the release together, as a COMMIT does.
-    let released = holding.released.filter(|_| !act.is_guarded_by_lock)?;
+    // A write that only a recovery reveals does not say where it was applied.
+    let resources = &case.context.header.resources;
+    let is_guarded =
+        act.is_guarded_by_lock || !resources.is_empty() && resources.iter().all(|it| it.with_lock);
+    let released = holding.released.filter(|_| !is_guarded)?;
     let was_in_flight = act.applied.is_some_and(|applied| released < applied);
     (was_in_flight && !act.was_completed).then_some(ClientBug::ReleasedWithOpenWrite)
 }
@@ -235,7 +254,9 @@ fn bug_in_later_act<'a>(
     let first_owned = side.grant.and_then(|grant| grant.first_owned);
     let is_from_predecessor = earlier_side.snapshot().and_then(|then| then.granted).zip(first_owned);
     let is_from_predecessor = is_from_predecessor.is_some_and(|(granted, first)| granted < first);
-    let began = if is_from_predecessor { began.min(first_owned) } else { began };
+    // So is a late write, if a late copy of its acquire has revived its grant while it was in flight.
+    let is_of_earlier_tenure = began.is_some_and(|began| later.invoked < began) && first_owned.is_some();
+    let began = if is_from_predecessor || is_of_earlier_tenure { began.min(first_owned) } else { began };
     let was_there_before_the_lock = began.is_some_and(|began| earlier.took_effect() < began);
     // Before reading, a worker must wait for requests that it sent under a grant it still holds, or held
     // concurrently with this one. It is not responsible for requests under a grant it has since given up.
@@ -271,7 +292,11 @@ fn excuse_of_act(case: &Case<'_>, side: &Side<'_>) -> Option<Assumption> {
         Entitlement::Bug(_) => return None,
         Entitlement::InTime => {}
     }
-    let by_clock = was_over_by_other_clocks(side, act.invoked).then_some(Assumption::ClockDoesNotJump);
+    // A false acknowledgement also makes a worker outlast its lease, and says nothing about any clock.
+    let was_misled = side.holding().is_some_and(|holding| holding.false_ok.is_some());
+    let may_be_clock = !was_misled || case.context.faults.was_any_clock_changed();
+    let by_clock =
+        (may_be_clock && was_over_by_other_clocks(side, act.invoked)).then_some(Assumption::ClockDoesNotJump);
     // Background keepalives extend a tenure beyond its last guaranteed lease, without any clock being wrong.
     let had_ended = then.ended.is_some_and(|ended| ended <= act.invoked);
     if by_clock.is_some() && (had_ended || case.context.faults.was_any_clock_changed()) {

@@ -45,7 +45,6 @@ impl Checker {
             debit: self.data.invoke(op),
             lease: None,
             extended_anothers: false,
-            was_executed: false,
             ttl_ns: op.ttl_ns,
             version: op.resource.and_then(|resource| self.data.version(resource)),
             is_from_snapshot: false,
@@ -277,11 +276,11 @@ impl Checker {
                 views.owners.violations.check_late_ok(grant);
             }
             // The heartbeats of a session are not recorded.
-            let is_unconfirmed =
-                !operation.was_executed && grant.executed.is_some_and(|it| it.executed.time_ns < sent_ns);
-            // A renewal of a grant that has already ended is a false acknowledgement, not a longer lease.
-            let had_ended = grant.ended.is_some_and(|(ended, _)| ended.time_ns < sent_ns);
-            if decider == Decider::Client && is_unconfirmed && !had_ended && !config.by_session {
+            let is_unconfirmed = grant.executed.is_some_and(|it| it.executed.time_ns < sent_ns);
+            // A renewal of a grant that has already ended, or of another's, is a false acknowledgement, not a longer
+            // lease.
+            let is_false = is_concluded || grant.ended.is_some_and(|(ended, _)| ended.time_ns < sent_ns);
+            if decider == Decider::Client && is_unconfirmed && !is_false && !config.by_session {
                 let until_ns = &mut grant.holding_mut(op.worker).unconfirmed_until_ns;
                 *until_ns = (*until_ns).max(deadline_ns);
             }
@@ -366,6 +365,9 @@ impl Checker {
         }
         let Some(operation) = self.operations.get(op.op).cloned() else { return };
         self.note_blocked_renewals(operation.lock, at);
+        if op.f == F::Renew {
+            self.note_refusal(op.worker, &operation, at);
+        }
         self.end_flight(op, operation.slot, at);
         if op.f == F::Acquire {
             self.stop_waiting(op, &operation, None);
@@ -393,11 +395,28 @@ impl Checker {
             let sent_ns = pending.sent_ns;
             let is_stalled = |it| Holder::of(&self.header, &self.faults, it).was_stalled(sent_ns, at.time_ns);
             // A server also refuses during a lock-delay, which begins only after the grant has ended.
-            let is_refused = grant.owns() && views.waiting.is_refused_by(&grant.servers);
+            let is_refused = grant.owns() && views.waiting.is_refusing();
             if is_refused || !self.faults.is_healthy_since(sent_ns) && views.waiting.workers().any(is_stalled)
             {
                 grant.blocked_ns = Some(at.time_ns);
             }
+        }
+    }
+
+    /// Notes whether a renewal that has just ended without a result was refused, as opposed to lost or delayed.
+    fn note_refusal(&mut self, worker: WorkerId, renewal: &Operation, at: Moment) {
+        let views = renewal.lock.and_then(|lock| self.locks.get(lock.0 as usize));
+        let (Some(views), Some(slot)) = (views, renewal.slot) else { return };
+        let (grant, holder, sent_ns) = (&self.grants[slot], self.holder(worker), renewal.invoked.time_ns);
+        let is_unreachable = |&server| self.faults.was_unreachable(holder.node, server, sent_ns, at.time_ns);
+        // The longest round trip so far is only a sample, which another can exceed.
+        let is_prompt = at.time_ns.saturating_sub(sent_ns) <= self.round_trip_ns.saturating_mul(2);
+        let was_answered = is_prompt && !grant.servers.iter().any(is_unreachable)
+            || !holder.was_service_disrupted(&grant.servers, sent_ns, at.time_ns);
+        // After the lease has ended, the fate of a renewal no longer explains anything.
+        if grant.owns() {
+            self.grants[slot].refused_ns =
+                (was_answered && views.waiting.is_refusing()).then_some(at.time_ns);
         }
     }
 

@@ -78,11 +78,8 @@ impl Checker {
         let lease = Some(Lease { executed: at, until_ns });
         self.grants[slot].executed = lease;
         let by = tenure.by.op.and_then(|op| self.operations.get_mut(op));
-        if let Some(operation) = by {
-            operation.was_executed = true;
-            if operation.slot == Some(slot) {
-                operation.lease = lease;
-            }
+        if let Some(operation) = by.filter(|operation| operation.slot == Some(slot)) {
+            operation.lease = lease;
         }
     }
 

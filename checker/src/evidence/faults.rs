@@ -396,6 +396,11 @@ impl Faults {
         self.nodes.iter().any(|node| !node.clock.is_empty())
     }
 
+    /// Returns `true` if a fault has changed the rate of any node's clocks. Nothing else affects a monotonic clock.
+    pub(crate) fn was_any_clock_rate_changed(&self) -> bool {
+        self.nodes.iter().flat_map(|node| &node.clock).any(|change| change.rate.is_some())
+    }
+
     /// Returns `true` if the system has been free of faults since `since_ns`.
     pub(crate) fn is_healthy_since(&self, since_ns: u64) -> bool {
         self.open.is_empty() && self.last.is_none_or(|last| last.time_ns < since_ns)

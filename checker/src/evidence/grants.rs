@@ -100,6 +100,8 @@ pub(crate) struct Grant {
     /// The last time at which this grant needed renewing while its server refused requests, or while a fault had stalled
     /// another worker's acquire. In a database, that acquire can hold the row lock that a renewal waits for.
     pub(crate) blocked_ns: Option<u64>,
+    /// The time of its latest failed renewal, if a server that was unavailable but could be reached refused that.
+    pub(crate) refused_ns: Option<u64>,
     /// The first requests that each resource accepted under this grant.
     pub(crate) shown: Vec<FirstAccepted>,
 

@@ -21,8 +21,6 @@ pub(crate) struct Operation {
     pub(crate) lease: Option<Lease>,
     /// Whether the operation extended another client's tenure.
     pub(crate) extended_anothers: bool,
-    /// Whether the operation started or extended any lease at the service.
-    pub(crate) was_executed: bool,
     /// The requested lease duration, in nanoseconds.
     pub(crate) ttl_ns: Option<u64>,
     /// The resource's version at invocation.

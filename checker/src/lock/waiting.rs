@@ -42,9 +42,9 @@ impl Waiting {
         self.waiters.iter().map(|&(_, worker)| worker)
     }
 
-    /// Returns `true` if one of `servers` currently refuses all acquires.
-    pub(crate) fn is_refused_by(&self, servers: &[NodeId]) -> bool {
-        self.refusing.iter().any(|server| servers.contains(server))
+    /// Returns `true` if the service currently refuses all acquires. A replicated one names any of its servers for that.
+    pub(crate) fn is_refusing(&self) -> bool {
+        !self.refusing.is_empty()
     }
 
     pub(crate) fn record_server(&mut self, server: NodeId) {
@@ -76,7 +76,7 @@ impl Waiting {
         let believing =
             || owners.iter().flat_map(|&owner| &grants[owner].holdings).filter(|holding| holding.believes);
         let is_unavailable = if owners.is_empty() {
-            !self.refusing.is_empty() || self.is_quorum_unreachable(is_unreachable)
+            self.is_refusing() || self.is_quorum_unreachable(is_unreachable)
         } else {
             believing().next().is_none()
         };

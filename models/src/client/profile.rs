@@ -106,6 +106,12 @@ pub struct Profile {
     pub waits_for_replica: bool,
     /// Whether a grant counts only once the server has confirmed that it is on disk.
     pub waits_for_fsync: bool,
+    /// Whether the servers keep every change that they have acknowledged through any crash, provided that their disks are
+    /// sound. [`has_async_replicas`](Self::has_async_replicas) and the settings of a built-in lock can withdraw that. A proof
+    /// relies on it for the tokens, and for data on these servers.
+    pub keeps_acknowledged_writes: bool,
+    /// Whether no two grants have the same token, as long as the servers keep their state.
+    pub has_unique_tokens: bool,
     /// The name of the lock that differs from this one only in lacking its defect.
     pub corrected: Option<&'static str>,
     /// The explanation of a defect that the checker's blame does not make plain.
@@ -185,6 +191,8 @@ impl Profile {
             has_async_replicas: false,
             waits_for_replica: false,
             waits_for_fsync: false,
+            keeps_acknowledged_writes: false,
+            has_unique_tokens: false,
             corrected: None,
             replicated: None,
             storage: None,
@@ -221,9 +229,14 @@ impl Profile {
         requested.clamp(self.lease_limits.0, self.lease_limits.1)
     }
 
-    /// Creates the profile of a lock that is held by a session.
+    /// Creates the profile of a lock whose servers can store each grant durably, with a counter for its token.
+    pub(crate) const fn durable(lifetime: Lifetime) -> Profile {
+        Profile { keeps_acknowledged_writes: true, has_unique_tokens: true, ..Profile::new(lifetime) }
+    }
+
+    /// Creates the profile of a lock that is held by a session of a consensus cluster.
     pub(crate) const fn session(lifetime: Lifetime) -> Profile {
-        Profile { renews_session: true, ..Profile::new(lifetime) }
+        Profile { renews_session: true, ..Profile::durable(lifetime) }
     }
 
     /// Returns the profile of a lock that declares none. One that does not renew need not implement renewal.
@@ -249,6 +262,7 @@ impl Profile {
             waits_for_replica: self.waits_for_replica
                 || self.requests.awaits_replica && servers.shows_replicas(),
             waits_for_fsync: self.waits_for_fsync,
+            has_unique_tokens: self.has_unique_tokens,
             corrected: self.corrected,
             defect: self.defect,
             expiry_setting: servers.expiry_setting.filter(|_| self.expiry_setting.is_some()),

@@ -305,6 +305,12 @@ impl<M: Machine> Member<M> {
         }
     }
 
+    /// Returns `true` if the log has a command that satisfies `predicate`, and that this member has not applied yet.
+    pub(crate) fn has_pending(&self, predicate: impl Fn(&M::Command) -> bool) -> bool {
+        let raft = self.raft.borrow();
+        raft.log().after(self.applied.get()).iter().filter_map(|entry| entry.command.as_ref()).any(predicate)
+    }
+
     /// Returns the index of the last applied entry.
     pub fn applied(&self) -> u64 {
         self.applied.get()

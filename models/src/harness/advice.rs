@@ -6,7 +6,7 @@
 use super::behaviour::{DEADLINE_CHECK, ON_SIGTERM, RENEW, RENEW_EVERY};
 use super::mistake::MISTAKE;
 use super::requests::{OWNER_SCOPE, REQUEST_TIMEOUT, USER_TIMEOUT};
-use crate::base::setting::{Setting, SettingKind};
+use crate::base::setting::{Setting, SettingKind, Settings};
 use crate::client::lock::LockInfo;
 use crate::client::profile::{HasProfile, Lifetime};
 use crate::harness::config::RunConfig;
@@ -18,6 +18,8 @@ use crate::recording::notes::Note;
 pub enum Hazard {
     /// A crash loses an acknowledged write.
     Crash,
+    /// A bug acknowledges a write before its fsync. It needs several settings together, so any safe one prevents it.
+    EarlyAcknowledgement,
     /// A failover loses an acknowledged write, because commits do not wait for a replica.
     AsyncReplication,
     /// Commits wait for a replica, but not for its disk.
@@ -118,6 +120,11 @@ impl Advice {
         self.safe.iter().find(|it| it.0 == hazard).map(|it| it.1)
     }
 
+    /// Returns whether the value of a choice or a count prevents a hazard, or `None` if it has no bearing on it.
+    pub(crate) fn prevents(&self, hazard: Hazard, settings: &Settings) -> Option<bool> {
+        Some(self.safe_values(hazard)?.contains(&&*written(self.setting, settings)))
+    }
+
     /// Returns `true` if this schedules an event, and the setting `name` decides its time or whether it happens.
     pub fn controls_event(&self, name: &str) -> bool {
         let is_switch = self.needs.is_some_and(|(other, _)| other.name == name);
@@ -140,11 +147,8 @@ impl Advice {
         let is_used_anyway =
             self.users.as_ref().is_some_and(includes_lock) || self.faults.iter().any(|it| it.is_in(faults));
         let (other, values) = self.needs.filter(|_| !is_used_anyway)?;
-        let value = match other.kind {
-            SettingKind::Choice(_) => settings.choice(other).to_owned(),
-            SettingKind::Count | SettingKind::Duration => settings.count(other).to_string(),
-        };
-        (!values.contains(&&*value)).then(|| format!("it needs {}={}", other.name, either(values)))
+        (!values.contains(&&*written(other, settings)))
+            .then(|| format!("it needs {}={}", other.name, either(values)))
     }
 
     /// Returns the sentences that the reference adds to the setting's own description.
@@ -170,6 +174,14 @@ impl Advice {
             survives(Hazard::AsyncReplication, "a failover"),
         ];
         all.into_iter().flatten().collect()
+    }
+}
+
+/// Returns the value of a setting as the tables write it.
+fn written(setting: &Setting, settings: &Settings) -> String {
+    match setting.kind {
+        SettingKind::Choice(_) => settings.choice(setting).to_owned(),
+        SettingKind::Count | SettingKind::Duration => settings.count(setting).to_string(),
     }
 }
 

@@ -77,12 +77,12 @@ impl Mistake {
     ];
 
     /// Returns `true` if the data is read before the lock is acquired.
-    pub(super) fn reads_first(self) -> bool {
+    pub(crate) fn reads_first(self) -> bool {
         matches!(self, Mistake::ReadBeforeLock | Mistake::LockInTransaction)
     }
 
     /// Returns `true` if a write takes effect after the release.
-    pub(super) fn commits_late(self) -> bool {
+    pub(crate) fn commits_late(self) -> bool {
         matches!(self, Mistake::ReleaseBeforeCommit | Mistake::LockInTransaction)
     }
 }

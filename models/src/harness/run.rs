@@ -321,7 +321,7 @@ pub(crate) fn locks(config: &RunConfig) -> u32 {
     config.workload.locks(config.jobs) + u32::from(has_misnamed_lock(config))
 }
 
-fn has_misnamed_lock(config: &RunConfig) -> bool {
+pub(crate) fn has_misnamed_lock(config: &RunConfig) -> bool {
     config.lock.slip == Some(ClientMisuse::AnotherName)
         || config.chosen_mistake() == Some(Mistake::DifferentNames)
 }

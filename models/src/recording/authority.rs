@@ -26,6 +26,11 @@ pub(crate) trait Grants: fmt::Debug {
     /// Records what the server loses besides its grants when it becomes a replica.
     fn on_demoted(&self) {}
 
+    /// Returns `true` if its grants are stored outside the server, where its successor will find them.
+    fn outlast_server(&self) -> bool {
+        false
+    }
+
     /// Records the effect of a fault on the server while it is a primary.
     fn on_fault(&self, notice: &FaultEvent);
 }
@@ -114,6 +119,9 @@ impl Authority {
         });
         let grants = self.servers.borrow()[&id].grants.clone();
         grants.count();
+        for (replica, _) in self.servers.borrow().iter().filter(|(_, server)| !server.is_primary) {
+            self.tenures.forget(history::NodeId(replica.0));
+        }
         self.forget_superseded();
         self.record_availability(promotion > 1);
     }
@@ -121,8 +129,11 @@ impl Authority {
     /// Records that a server has become a replica. It will lose any state that its new primary lacks.
     pub(crate) fn ends(&self, id: NodeId) {
         self.change(id, |server| server.is_primary = false);
-        self.tenures.forget(history::NodeId(id.0));
-        self.servers.borrow()[&id].grants.on_demoted();
+        let grants = self.servers.borrow()[&id].grants.clone();
+        if !grants.outlast_server() {
+            self.tenures.forget(history::NodeId(id.0));
+        }
+        grants.on_demoted();
         self.record_availability(false);
     }
 
@@ -133,7 +144,7 @@ impl Authority {
         self.record_availability(false);
     }
 
-    /// Records whether a server is importing the lock's slot. This changes only the notes.
+    /// Records whether a server is importing the lock's slot.
     pub(crate) fn set_importing(&self, id: NodeId, is_importing: bool) {
         self.servers.borrow_mut().entry(id).and_modify(|server| server.is_importing = is_importing);
     }
@@ -171,9 +182,12 @@ impl Authority {
     /// Ends the tenures at each server that no longer acknowledges renewals and has a successor that does.
     fn forget_superseded(&self) {
         let servers = self.servers.borrow();
-        let latest = servers.values().filter(|it| it.acknowledges()).map(|it| it.promotion).max();
+        // An importer gets its clients from a primary that is alive, so it does not replace one that only refuses writes.
+        let succeeds = |next: &Server, old: &Server| {
+            next.acknowledges() && next.promotion > old.promotion && (old.is_dead || !next.is_importing)
+        };
         let is_replaced =
-            |it: &Server| !it.acknowledges() && latest.is_some_and(|latest| latest > it.promotion);
+            |old: &Server| !old.acknowledges() && servers.values().any(|next| succeeds(next, old));
         for (id, _) in servers.iter().filter(|(_, server)| is_replaced(server)) {
             self.tenures.forget(history::NodeId(id.0));
         }

@@ -34,7 +34,7 @@ use server::Server;
 
 const SERVICE: &str = "chubby";
 
-/// In the paper, the master lease lasts "a few seconds" and a typical failover takes 4 to 6 s.
+/// In the paper, a typical failover takes 4 to 6 s.
 const RULES: Config = Config {
     tick: Duration::from_millis(500),
     heartbeat: 1,
@@ -55,8 +55,12 @@ const LOCK_DELAY: Setting = Setting::duration(
     "how long a lock is withheld after its holder's session expires, up to a minute",
 );
 
+const FSYNC: Setting =
+    Setting::duration("chubby_fsync", Duration::from_millis(1), "fsync latency of a Chubby replica")
+        .varying_up_to(Duration::from_millis(10));
+
 const FAMILY: Family =
-    Family { name: "chubby", aims: &FAULT_TARGETS, settings: &[LOCK_DELAY], run: run_with::<Chubby> };
+    Family { name: "chubby", aims: &FAULT_TARGETS, settings: &[LOCK_DELAY, FSYNC], run: run_with::<Chubby> };
 
 pub(crate) const ADVICE: &[Advice] =
     &[Advice::on(&LOCK_DELAY).except(NO_DELAY, |lock| lock.name == NO_DELAY)];
@@ -104,7 +108,7 @@ impl Service for Chubby {
     type Client = ChubbyLock;
 
     fn start(world: &mut World, recorder: &Rc<Recorder>, config: &RunConfig) -> Self {
-        let fsync = Duration::from_millis(1)..=Duration::from_millis(10);
+        let fsync = config.settings.durations(&FSYNC);
         let plan = ClusterConfig {
             restart: Duration::from_secs(5),
             ..ClusterConfig::new(SERVICE, &FAULT_TARGETS, RULES, 5, fsync)

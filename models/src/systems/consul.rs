@@ -116,6 +116,8 @@ pub(crate) fn profile(lock: &LockInfo) -> Profile {
         // `session_ttl.go` renews a session whose invalidation is being committed.
         acknowledges_late_renewals: true,
         has_own_retry_delay: true,
+        // A late read can return the next holder's index.
+        has_unique_tokens: !matches!(lock.name, LOCK_INDEX | LATE_INDEX),
         expiry_setting: Some(LOCK_DELAY.name),
         decisive_settings: &[LOCK_DELAY.name, CHECK_FAILS_AFTER.name],
         ..Profile::session(Lifetime::Renewable).corrected_by("consul", lock)

@@ -132,7 +132,7 @@ pub(crate) fn profile(lock: &LockInfo) -> Profile {
         omits: Some(
             "throttling, and any loss of data inside DynamoDB, whose failures are taken to be outages",
         ),
-        ..Profile::new(Lifetime::Renewable)
+        ..Profile::durable(Lifetime::Renewable)
     };
     profile.requests.reconnect = Reconnect::BeforeRequest;
     profile.requests.unanswered_acquire = UnansweredAcquire::Left;

@@ -77,9 +77,12 @@ const RELEASE: Setting = Setting::choice(
              last 3.5 release with the first of these bugs, has only that one.",
 );
 
-pub(crate) const ADVICE: &[Advice] = &[Advice::on(&RELEASE)
-    .safe(&[(Hazard::ServerBug, &["current"])])
-    .except("locks that model one version, such as etcd-3.4.3", |lock| client::version(lock).is_some())];
+pub(crate) const ADVICE: &[Advice] = &[
+    Advice::on(&RELEASE)
+        .safe(&[(Hazard::ServerBug, &["current"]), (Hazard::EarlyAcknowledgement, &["current", "3.5.12"])])
+        .except("locks that model one version, such as etcd-3.4.3", |lock| client::version(lock).is_some()),
+    Advice::on(&COUNT).safe(&[(Hazard::EarlyAcknowledgement, &["3", "2", "4", "5"])]),
+];
 
 const FAMILY: Family = Family {
     name: "etcd",
@@ -106,7 +109,14 @@ pub(crate) fn profile(lock: &LockInfo) -> Profile {
     let lease_limits = (granted_ttl(Duration::ZERO), Duration::MAX);
     let omits =
         Some("the renewal of a revoked lease, which can succeed before etcd 3.4.38, 3.5.23 and 3.6.5");
-    Profile { corrected, lease_limits, omits, ..Profile::session(Lifetime::Renewable) }
+    let keeps_acknowledged_writes = client::version(lock) != Some(Version::CountsOldTerms);
+    Profile {
+        corrected,
+        lease_limits,
+        omits,
+        keeps_acknowledged_writes,
+        ..Profile::session(Lifetime::Renewable)
+    }
 }
 
 /// Fault targets.

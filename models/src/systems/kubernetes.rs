@@ -69,7 +69,7 @@ pub(crate) fn profile(lock: &LockInfo) -> Profile {
         is_timed_by_waiters: true,
         has_own_retry_delay: true,
         releases_before_stopping: true,
-        ..Profile::new(Lifetime::Election).corrected_by("kubernetes", lock)
+        ..Profile::durable(Lifetime::Election).corrected_by("kubernetes", lock)
     }
 }
 

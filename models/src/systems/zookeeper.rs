@@ -74,6 +74,7 @@ pub(crate) fn profile(lock: &LockInfo) -> Profile {
         // A follower responds first, and reports to the leader up to half a tick later.
         acknowledges_late_renewals: true,
         reports_suspension: true,
+        has_unique_tokens: variants::behaviour(lock).1 != Some(variants::Deviation::SequenceToken),
         ..Profile::session(Lifetime::Heartbeats)
     };
     match variants::behaviour(lock).0 {

@@ -21,6 +21,7 @@ mod mysql;
 mod patroni;
 mod postgres;
 mod profiles;
+mod proof;
 mod raft;
 mod redis;
 mod redis_clients;

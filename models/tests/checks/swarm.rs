@@ -8,6 +8,7 @@ mod causes;
 mod flaws;
 mod generate;
 mod properties;
+mod reasons;
 
 use std::panic::catch_unwind;
 
@@ -56,9 +57,14 @@ fn every_family_has_the_general_properties() {
     assert!(failures.is_empty(), "{}", failures.join("\n"));
 }
 
+/// Returns the cases that once failed, with their names.
+fn regressions() -> impl Iterator<Item = (&'static str, Case)> {
+    let lines = include_str!("../swarm/regressions.txt").lines().map(|line| line.split_once(' ').unwrap());
+    lines.map(|(name, case)| (name, serde_json::from_str(case).unwrap()))
+}
+
 #[test]
 fn past_failures_stay_fixed() {
-    let cases = include_str!("../swarm/regressions.txt").lines().map(|line| line.split_once(' ').unwrap());
-    let failure = |(name, case)| Some((name, violation(&serde_json::from_str(case).unwrap())?));
-    assert_eq!(Vec::from_iter(cases.filter_map(failure)), []);
+    let failure = |(name, case)| Some((name, violation(&case)?));
+    assert_eq!(Vec::from_iter(regressions().filter_map(failure)), []);
 }

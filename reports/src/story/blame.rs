@@ -236,9 +236,15 @@ fn holder(plot: &Plot<'_>, finding: &Finding) -> String {
         Some(Assumption::DeadPeersNoticed) => {
             (format!("the failure of {who} went undetected"), "failures are detected")
         }
-        Some(Assumption::ResourceCooperates) | None => {
+        Some(Assumption::ResourceCooperates) => {
             (format!("{who} was delayed by an external cause"), "no holder is late")
         }
+        None => (
+            format!(
+                "the lock service was unavailable, and refused to renew the {term} of {who} before that ended"
+            ),
+            "its server stays available",
+        ),
     };
     let name = finding.assumption.map(|it| format!(" ({})", it.phrase())).unwrap_or_default();
     format!("No code is at fault: {what}. A {term} assumes, but cannot enforce, that {assumption}{name}.")

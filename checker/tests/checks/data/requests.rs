@@ -205,8 +205,11 @@ fn a_write_of_an_earlier_tenure_is_late_in_the_next_one() {
     story.acknowledge_grant(12_002, &op, 22_000, None);
     story.completes(12_500, &write, 2);
     let found = first(&story, FindingKind::DestroyedUpdate);
-    let before = client(A, ClientBug::ReadBeforeLock);
-    assert_eq!((found.blame, also(&found)), (before, vec![8]));
+    assert_eq!(
+        (found.blame, also(&found)),
+        (Blame::Holder, vec![]),
+        "A read and wrote under its first tenure"
+    );
 }
 
 #[test]

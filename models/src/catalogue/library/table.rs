@@ -199,6 +199,11 @@ impl Library {
         self
     }
 
+    fn can_repeat_tokens(mut self) -> Self {
+        self.profile.has_unique_tokens = false;
+        self
+    }
+
     fn has_tokens(mut self) -> Self {
         self.lock.tokens = true;
         self

@@ -2,7 +2,11 @@
 //!
 //! The master holds each *KeepAlive* until the lease is close to expiry and then renews it, so one is almost
 //! always pending. A new master restarts all leases, so time without a master does not count against them.
+//!
+//! A master renews sessions only during its *master lease*, for which a majority has promised to elect no other (§2.2).
+//! The paper's master extends that lease all the time. This one does so when it needs it.
 
+use std::cell;
 use std::pin::pin;
 use std::rc::Rc;
 use std::time::Duration;
@@ -23,6 +27,9 @@ use crate::systems::cluster::registry::Registry;
 /// Maximum wait for a proposal to be applied.
 const WRITE_TIMEOUT: Duration = Duration::from_secs(10);
 
+/// "A few seconds". A replica ignores candidates for at least 3.5 s after a heartbeat, and the rest allows for clock drift.
+const MASTER_LEASE: Duration = Duration::from_secs(3);
+
 /// The in-memory state of a replica process.
 #[derive(Debug)]
 pub(super) struct Server {
@@ -32,6 +39,8 @@ pub(super) struct Server {
     lock_delay: LockDelay,
     ids: Ids,
     registry: Rc<Registry>,
+    /// The end of the master lease, on the monotonic clock.
+    master_until_ns: cell::Cell<u64>,
 }
 
 impl Server {
@@ -50,6 +59,7 @@ impl Server {
             lock_delay: LockDelay::new(node, member.applied()),
             ids: Ids::of(node),
             registry: registry.clone(),
+            master_until_ns: cell::Cell::new(0),
         })
     }
 }
@@ -107,6 +117,9 @@ impl Server {
         let Some(lease) = self.member.state().ttl(id) else { return Response::Expired };
         let held = self.lessor.left(id).unwrap_or(lease).saturating_sub(lease / 3);
         self.node.idle(held).await;
+        if !self.has_master_lease().await {
+            return Response::NotMaster;
+        }
         match self.lessor.renew(id).await {
             Ok(Some(lease)) => {
                 self.registry.renewed(id, lease, header);
@@ -117,15 +130,34 @@ impl Server {
         }
     }
 
+    /// Returns `true` during the master lease. If that has run out, asks a majority for another.
+    async fn has_master_lease(&self) -> bool {
+        let asked_ns = self.node.monotonic_ns();
+        if self.master_until_ns.get() <= asked_ns && self.lessor.decides() {
+            let term = self.member.standing().term;
+            let is_confirmed = self.node.timeout(MASTER_LEASE, self.member.catch_up()).await.is_ok();
+            // A replica that has been deposed meanwhile gets its confirmation from the new master.
+            if is_confirmed && self.member.standing().term == term {
+                self.master_until_ns.set(asked_ns + MASTER_LEASE.as_nanos() as u64);
+            }
+        }
+        self.node.monotonic_ns() < self.master_until_ns.get()
+    }
+
     fn check_available(&self, file: &Text, id: SessionId) -> bool {
         self.lock_delay.sync(&*self.member.state());
         let is_delayed = lock_of(file).is_some_and(|lock| self.lock_delay.is_delayed(lock));
-        !is_delayed && self.member.state().is_free_for(file, id)
+        // A session that is about to end may take the lock with it, and so start a lock-delay before this acquire.
+        let may_be_delayed = self.member.has_pending(|command| matches!(command, Command::EndSession(_)));
+        !is_delayed && !may_be_delayed && self.member.state().is_free_for(file, id)
     }
 
     async fn acquire(&self, header: &Traced<()>, file: &Text, id: SessionId, delay: Duration) -> Response {
         loop {
             let change = self.member.change();
+            if !self.member.standing().leads {
+                return Response::NotMaster;
+            }
             if self.member.state().ttl(id).is_none() {
                 return Response::Expired;
             }
@@ -134,7 +166,8 @@ impl Server {
             }
             if self.check_available(file, id) {
                 let acquire = Command::Acquire(file.clone(), id, delay, header.by());
-                let generation = self.member.propose(acquire).await;
+                let generation = self.member.propose_as_leader(acquire).await;
+                let Some(generation) = generation else { return Response::NotMaster };
                 if generation.is_some() {
                     return sequencer(generation);
                 }

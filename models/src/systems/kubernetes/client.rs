@@ -186,7 +186,9 @@ impl Lock for LeaseLock {
     ) -> Result<Option<Grant<OwnConnection>>, NotGranted> {
         let written = self.try_lead(context).await?;
         Ok(written.map(|(lease, sent_ns)| {
-            let (token, decided_by, way) = (Some(lease.since_version), Decider::Server, OwnConnection);
+            // With a shared identity, the API server cannot tell whose lease it is, so that is the client's conclusion.
+            let decided_by = if self.shares_identity { Decider::Client } else { Decider::Server };
+            let (token, way) = (Some(lease.since_version), OwnConnection);
             Grant { token, sent_ns, attempts: 1, decided_by, way }
         }))
     }

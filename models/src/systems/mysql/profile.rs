@@ -66,7 +66,7 @@ pub(crate) fn profile(lock: &LockInfo) -> Profile {
             FAILOVER_AFTER.name,
         ],
         waiter_timeout: SILENCE_MAX,
-        ..Profile::new(lifetime)
+        ..Profile::durable(lifetime)
     };
     if *lock.family == FAMILY {
         Profile {

@@ -41,6 +41,13 @@ pub(crate) struct ServerStatus {
     pub(crate) is_in_sync: bool,
 }
 
+impl ServerStatus {
+    /// Returns `false` if the database has not been started. Timelines count from 1.
+    pub(super) fn is_running(&self) -> bool {
+        self.position.0 > 0
+    }
+}
+
 impl Message for ControlRequest {
     fn label(&self) -> Option<Label> {
         Some(Label::Heartbeat(match self {

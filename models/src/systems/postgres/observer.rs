@@ -56,6 +56,9 @@ pub(super) trait Observer {
     /// Called before `freed` for each lock of a session whose peer disconnects after the request `last`.
     fn disconnected(&self, _: Lockable, _last: &Traced<()>) {}
 
+    /// Called when a row change enters the log. After a crash, it can be recovered although it was never `written`.
+    fn logged(&self, _: RowId, _new: Option<&Row>, _by: Option<&Traced<()>>) {}
+
     /// Called when a row change commits. `new` is `None` for a deletion.
     fn written(&self, at: RowId, new: Option<&Row>, commit: Commit<'_>);
 

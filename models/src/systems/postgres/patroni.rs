@@ -240,7 +240,12 @@ impl Patroni {
         if !state.complete.is_empty() && !state.complete.contains(&self.own) {
             return false;
         }
-        let Ok(own) = self.server.call(ControlRequest::Status).await else { return false };
+        let Ok(mut own) = self.server.call(ControlRequest::Status).await else { return false };
+        // A server that is not running starts as a standby (`recover`), so that it is promoted onto a new timeline.
+        if !own.reply.is_running() {
+            let Ok(started) = self.server.call(ControlRequest::Follow(None)).await else { return false };
+            own = started;
+        }
         for other in &self.others {
             let is_ahead = |it: ServerStatus| it.leads || it.position > own.reply.position;
             if other.call(ControlRequest::Status).await.is_ok_and(|other| is_ahead(other.reply))

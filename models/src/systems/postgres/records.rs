@@ -41,6 +41,8 @@ pub(super) struct Records {
     /// The minimum session lifetime of a silent client.
     ttl_ns: u64,
     leases: RefCell<BTreeMap<LockId, Lease>>,
+    /// The releases that are in the log but have not committed, each with what it leaves in the row.
+    releases: RefCell<BTreeMap<LockId, (Option<Lease>, By)>>,
     /// The row and advisory locks that were granted since the pooler last died, or at any time if it has not.
     connected: RefCell<BTreeSet<LockId>>,
     /// The latest client to take each row lock or advisory lock.
@@ -79,6 +81,7 @@ impl Records {
             server,
             ttl_ns,
             leases: RefCell::default(),
+            releases: RefCell::default(),
             connected: RefCell::default(),
             lockers: RefCell::default(),
         }
@@ -282,8 +285,17 @@ impl Observer for Records {
         }
     }
 
+    fn logged(&self, at: RowId, new: Option<&Row>, by: Option<&Traced<()>>) {
+        let (LEASE, Ok(lock), Some(request)) = (at.table, u32::try_from(at.row - 1), by) else { return };
+        let (new, now_ms) = (new.and_then(Lease::of), self.tenures.wall_ms(self.server()));
+        if new.is_none_or(|lease| lease.until_ms().is_some_and(|until_ms| until_ms <= now_ms)) {
+            self.releases.borrow_mut().insert(LockId(lock), (new, request.by()));
+        }
+    }
+
     fn written(&self, at: RowId, new: Option<&Row>, commit: Commit<'_>) {
         if let (LEASE, Ok(lock)) = (at.table, u32::try_from(at.row - 1)) {
+            self.releases.borrow_mut().remove(&LockId(lock));
             self.lease_changes(LockId(lock), new.and_then(Lease::of), commit);
         }
     }
@@ -296,6 +308,11 @@ impl Observer for Records {
         let leases = rows.iter().filter(|(at, _)| at.table == LEASE);
         let lease = |(at, row): (&RowId, &Row)| Some((LockId(at.row as u32 - 1), Lease::of(row)?));
         let found: BTreeMap<LockId, Lease> = leases.filter_map(lease).collect();
+        for (lock, (left, by)) in self.releases.take() {
+            if let Some(hold) = by.hold.filter(|_| found.get(&lock) == left.as_ref()) {
+                self.tenures.end(self.server(), lock, hold, EndCause::Released, by);
+            }
+        }
         if self.leases.replace(found.clone()) != found {
             self.has_only_leases();
         }

@@ -168,7 +168,7 @@ struct Platform {
     dns: Rc<Cell<NodeId>>,
     /// Whether every node but `primary` is kept from accepting writes.
     fences: bool,
-    /// Whether the primary is in a reboot that the customer requested, which causes no failover.
+    /// Whether the primary is in a reboot that the customer requested, which causes no failover if it ends in time.
     is_rebooting: Cell<bool>,
     log: Option<Rc<Log>>,
 }
@@ -181,6 +181,7 @@ impl Platform {
     /// Chooses the next primary, and takes the current one offline.
     fn designate(&self, next: NodeId) {
         let old = self.primary.replace(next);
+        self.is_rebooting.set(false);
         self.authority.set_announced(next, self.dns.get() == next);
         self.log.iter().for_each(|log| log.revoke(old));
         if self.fences {

@@ -69,7 +69,9 @@ pub(super) const ADVICE: &[Advice] = &[
     Advice::on(&PERSISTENCE)
         .safe(&[(Hazard::Crash, &["always"]), (Hazard::MissingLog, &["always", "everysec"])])
         .apply(&[("always", "have Redis sync each write to disk (appendonly yes, appendfsync always)")]),
-    Advice::on(&VERSION).needs(&PERSISTENCE, &["everysec"]),
+    Advice::on(&VERSION)
+        .safe(&[(Hazard::EarlyAcknowledgement, &["current"])])
+        .needs(&PERSISTENCE, &["everysec"]),
     // A server also syncs its configuration file when its role changes.
     Advice::on(&FSYNC)
         .needs(&PERSISTENCE, PERSISTENT)

@@ -22,7 +22,7 @@ pub(super) const LEASE: Profile = Profile {
     storage: Some("redis"),
     can_hold_data: true,
     startup_setting: Some(LOADING.name),
-    ..Profile::new(Lifetime::Renewable)
+    ..Profile::durable(Lifetime::Renewable)
 };
 
 pub(crate) fn single(lock: &LockInfo) -> Profile {
@@ -44,6 +44,7 @@ pub(crate) fn single(lock: &LockInfo) -> Profile {
         replicated: Some("redis-sentinel"),
         deployment: Some(&SINGLE),
         requests: super::variants::requests(lock),
+        has_unique_tokens: super::variants::has_unique_tokens(lock),
         omits_owner: super::variants::omits_owner(lock),
         ..LEASE
     }

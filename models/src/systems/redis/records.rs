@@ -217,6 +217,10 @@ impl Grants for Records {
         }
     }
 
+    fn outlast_server(&self) -> bool {
+        matches!(**self.persistence.borrow(), Persistence::Log(_))
+    }
+
     fn on_fault(&self, notice: &FaultEvent) {
         Records::on_fault(self, notice);
     }

@@ -56,6 +56,8 @@ pub struct Causes<'a> {
     /// Whether a grant lasts as long as a connection.
     pub by_session: bool,
     pub fired: Vec<(Place, Effect)>,
+    /// Whether a renewal extended another grant than its own, as one does if both have the same owner value.
+    pub has_crossed_renewal: bool,
 }
 
 pub fn choice(config: &RunConfig, name: &str) -> Option<&'static str> {
@@ -108,7 +110,16 @@ impl<'a> Causes<'a> {
             .flat_map(|fault| effects(fault, place))
             .filter(|(node, effect)| (name(*node), *effect) != (latecomer, Crash))
             .map(|(node, effect)| (place(node), effect));
-        Causes { config, by_session: output.header.locks[0].by_session, fired: fired.collect() }
+        let has_crossed_renewal = output.entries.iter().any(|entry| match &entry.event {
+            Event::Renew(tenure) => tenure.by.hold.is_some_and(|hold| hold != tenure.hold),
+            _ => false,
+        });
+        Causes {
+            config,
+            by_session: output.header.locks[0].by_session,
+            fired: fired.collect(),
+            has_crossed_renewal,
+        }
     }
 
     /// Returns `true` if a declared flaw, a setting or a fault that fired can cause this blame.
@@ -133,11 +144,14 @@ impl<'a> Causes<'a> {
         // A delayed renewal carries the expiry time that the client computed for an earlier grant.
         let can_shorten_its_next_grant =
             by_owner.contains(&Flaw::ReusedOwner) && self.has_flaw(Flaw::TrustsClientClocks);
+        // A late acquire can make a grant whose key passes the owner check of the same client's current one.
+        let renews_another_attempt = by_owner.contains(&Flaw::ReusedOwner) && self.has_crossed_renewal;
         let is_misled = self.has_flaw(Flaw::TrustsClientClocks) && self.has(Client, &[Clock]);
         let by_clock: &[Flaw] = if is_misled { &[Flaw::EarlyTakeover, Flaw::EarlyLeaseStart] } else { &[] };
         flaws(self.config.lock).iter().chain(by_owner).chain(by_clock).any(|flaw| flaw.causes(bug))
             || self.config.misuse().is_some_and(|misuse| bugs_of(misuse).contains(&bug))
             || self.is_configured(bug)
+            || (renews_another_attempt && bug == ClientBug::WrongConclusion)
             || (can_shorten_its_next_grant && bug == ClientBug::ExtendedAnothersTenure)
     }
 
@@ -216,9 +230,7 @@ impl<'a> Causes<'a> {
             Some(Assumption::ClockDoesNotJump) => anywhere(&[Clock]),
             // Without renewal, ordinary latency can carry a checked write past the deadline.
             Some(Assumption::BoundedDelay) => {
-                anywhere(&[Pause, Crash, Delay])
-                    || (self.config.renew_every().is_none() && !self.by_session)
-                    || self.can_refuse_renewals()
+                anywhere(&[Pause, Crash, Delay]) || (self.config.renew_every().is_none() && !self.by_session)
             }
             Some(
                 Assumption::DurableGrant | Assumption::DeadPeersNoticed | Assumption::ResourceCooperates,
@@ -228,11 +240,33 @@ impl<'a> Causes<'a> {
         }
     }
 
-    /// Returns `true` if a clock step can make Redis take its replicas for stale, and answer `NOREPLICAS`.
-    fn can_refuse_renewals(&self) -> bool {
-        let minimum =
-            self.config.lock.family.settings.iter().find(|setting| setting.name == "redis_min_replicas");
-        minimum.is_some_and(|setting| self.config.settings.count(setting) > 0) && self.has(Server, &[Clock])
+    /// Returns `true` if a grant can end before its lease does.
+    pub fn can_end_early(&self) -> bool {
+        let by_service = [EndCause::Forgotten, EndCause::Clock, EndCause::Expired, EndCause::Evicted];
+        let by_client = [ClientBug::EndedAnothersTenure, ClientBug::ExtendedAnothersTenure];
+        // A waiter that times the lease itself takes over early if its clock runs fast.
+        let by_fast_waiter = self.config.lock.profile().is_timed_by_waiters && self.has(Client, &[Clock]);
+        // A delayed renewal sets the expiry time that the client computed when it sent that.
+        let by_late_renewal = self.has_flaw(Flaw::TrustsClientClocks) && self.has_any_delay();
+        by_fast_waiter
+            || by_late_renewal
+            || by_service.into_iter().any(|cause| self.allow_service(ServiceFault::EarlyEnd(cause)))
+            || by_client.into_iter().any(|bug| self.allow_client(bug))
+    }
+
+    /// Returns `true` if an acquire or a renewal can succeed without ownership.
+    pub fn can_report_falsely(&self) -> bool {
+        self.allow_service(ServiceFault::FalseOk) || self.allow_client(ClientBug::WrongConclusion)
+    }
+
+    /// Returns `true` if a lock-delay can be cut short.
+    pub fn can_cut_delay(&self) -> bool {
+        self.allow_service(ServiceFault::BrokenDelay)
+    }
+
+    /// Returns `true` if the disk of an external ledger was faulty, which no proof covers.
+    pub fn has_faulty_ledger(&self) -> bool {
+        self.has(Resource, &[DiskLoss])
     }
 
     /// Returns `true` if the service can issue a token that does not exceed an earlier one.
@@ -346,6 +380,10 @@ impl<'a> Causes<'a> {
         }
     }
 
+    fn has_any_delay(&self) -> bool {
+        self.has(Client, &[Delay]) || self.has(Server, &[Pause, Delay])
+    }
+
     fn has_flaw(&self, flaw: Flaw) -> bool {
         flaws(self.config.lock).contains(&flaw)
     }
@@ -363,7 +401,8 @@ mod tests {
     fn allows(lock: &str, fired: &[(Place, Effect)], blame: Blame) -> bool {
         let (lock, workload) = (catalogue::lock(lock).unwrap(), catalogue::workload("ledger").unwrap());
         let config = RunConfig::new(0, lock, workload, FenceMode::Off);
-        Causes { config: &config, by_session: false, fired: fired.to_vec() }.allow(blame, None)
+        Causes { config: &config, by_session: false, fired: fired.to_vec(), has_crossed_renewal: false }
+            .allow(blame, None)
     }
 
     #[test]

@@ -65,7 +65,7 @@ const FLAWS: &[(&str, &[Flaw])] = &[
     ("redis-token-expires", &[TokensRestart]),
     ("redis-orphan-renewal", &[Blocks]),
     ("redis-first-try", &[EarlyDeadline]),
-    ("redis-provisional", &[UncheckedRenewal, UnverifiedGrant]),
+    ("redis-provisional", &[UncheckedRenewal, UnverifiedGrant, EarlyLeaseStart]),
     ("redis-no-ttl", &[Blocks]),
     ("redis-setnx", &[UncheckedRenewal, Blocks]),
     ("redis-setnx-repair", &[UncheckedRenewal, EarlyTakeover]),

@@ -4,19 +4,22 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use fencepost_checker::analysis::Line;
-use fencepost_checker::finding::Finding;
-use fencepost_checker::history::{Event, F, Nemesis, RestartPolicy, RetryPolicy, WorkerId};
+use fencepost_checker::finding::{Blame, Finding};
+use fencepost_checker::history::{Entry, Event, F, Nemesis, Op, RestartPolicy, RetryPolicy, WorkerId};
 use fencepost_checker::{Analysis, analyse, linearizability};
-use fencepost_models::base::policy::Resends;
+use fencepost_models::base::policy::{Reconnect, Resends};
+use fencepost_models::base::rpc::NoReply;
 use fencepost_models::client::lock::DataPlacement;
 use fencepost_models::harness::config::RunConfig;
 use fencepost_models::harness::run::{RunOutput, run};
+use fencepost_models::internal::{ServerFaults, facts};
 use fencepost_sim::RunEnd;
 use fencepost_sim::fault::{FaultKind, Target};
 
 use super::case::{Case, RECOVERED};
-use super::causes::{Causes, choice};
+use super::causes::{Causes, Place, choice};
 use super::flaws::{Flaw, flaws};
+use crate::proof::agrees_with;
 use crate::support::Witness;
 
 type PropertyResult = Result<(), String>;
@@ -78,6 +81,9 @@ pub fn check(case: &Case) -> PropertyResult {
     run.is_consistent()?;
     run.blames_only_the_guilty()?;
     run.guarantees_hold()?;
+    if !run.causes.has_faulty_ledger() {
+        agrees_with(facts(&config, ServerFaults::of(&config)), &run.output, &run.analysis)?;
+    }
     run.work_resumes()
 }
 
@@ -115,8 +121,10 @@ impl Run<'_> {
     fn blames_only_the_guilty(&self) -> PropertyResult {
         ensure!(!self.analysis.blame.unexplained, "a finding is unexplained");
         for Finding { blame, assumption, also, index, .. } in &self.analysis.findings {
+            // A holder without a violated assumption is one whose renewals were refused.
+            let is_refused = (*blame, *assumption) == (Blame::Holder, None);
             ensure!(
-                self.causes.allow(*blame, *assumption),
+                if is_refused { self.has_refused_renewal() } else { self.causes.allow(*blame, *assumption) },
                 "wrong blame {blame:?} ({assumption:?}) at entry {index}"
             );
             for (_, blame) in also {
@@ -124,6 +132,15 @@ impl Run<'_> {
             }
         }
         Ok(())
+    }
+
+    /// Returns `true` if a server responded to a renewal with an error.
+    fn has_refused_renewal(&self) -> bool {
+        let silences = [NoReply::TimedOut, NoReply::Disconnected, NoReply::NotSent].map(NoReply::message);
+        self.events().any(|event| match event {
+            Event::Info(Op { f: F::Renew, error: Some(error), .. }) => !silences.contains(&error.as_str()),
+            _ => false,
+        })
     }
 
     fn resends(&self) -> bool {
@@ -135,12 +152,31 @@ impl Run<'_> {
         let contract = &self.analysis.contract;
         let makes_tokens = flaws(self.config.lock).iter().any(|flaw| matches!(flaw, Flaw::ClientTokens(_)));
         ensure!(contract.exclusion != Line::Broken || self.causes.can_diverge(), "two owners");
+        ensure!(contract.tenure != Line::Broken || self.causes.can_end_early(), "a grant ends early");
+        ensure!(contract.truth != Line::Broken || self.causes.can_report_falsely(), "a success is false");
+        ensure!(contract.delay != Line::Broken || self.causes.can_cut_delay(), "a lock-delay is cut short");
         ensure!(
             contract.tokens != Line::Broken || makes_tokens || self.causes.can_reuse_tokens(),
             "tokens do not increase"
         );
-        ensure!(contract.resource != Line::Broken || self.causes.can_lose_data(), "the resource is faulty");
+        ensure!(
+            contract.resource != Line::Broken
+                || self.causes.can_lose_data()
+                || self.has_read_of_deposed_primary()
+                // A deposed primary can grant the lock again, which its successor cannot know.
+                || self.config.data() == DataPlacement::WithLock && contract.exclusion == Line::Broken,
+            "the resource is faulty"
+        );
         Ok(())
+    }
+
+    /// Returns `true` if a replaced primary served a read from its old data. Synchronous replication stops only its writes.
+    fn has_read_of_deposed_primary(&self) -> bool {
+        let is_detour = |entries: &[Entry]| match [&entries[0].event, &entries[1].event, &entries[2].event] {
+            [Event::Recover(old), Event::Apply(read), Event::Recover(new)] => read.f == F::Read && old != new,
+            _ => false,
+        };
+        self.causes.can_diverge() && self.output.entries.windows(3).any(is_detour)
     }
 
     fn events(&self) -> impl DoubleEndedIterator<Item = &Event> {
@@ -157,6 +193,7 @@ impl Run<'_> {
         let is_fenced_out = self.analysis.counts.token_faults > 0 && self.case.fence.promise().has_bar();
         if !can_recover(self.case, self.config)
             || is_fenced_out
+            || self.has_reopened_slot()
             || impaired.keys().any(|node| self.needs(node, &impaired))
         {
             return Ok(());
@@ -177,7 +214,7 @@ impl Run<'_> {
                 }
             }
             ensure!(
-                open.is_empty() || impaired.contains_key(&*worker.name),
+                open.is_empty() || impaired.contains_key(&*worker.name) || self.is_stranded(id, &impaired),
                 "{} waits: {open:?}",
                 worker.name
             );
@@ -193,6 +230,31 @@ impl Run<'_> {
         });
         ensure!(matches!(last, Some(Event::Ok(_))), "work does not resume: {last:?}");
         Ok(())
+    }
+
+    /// Returns `true` if the slot is still being migrated at the end, although the operator has abandoned that. A delayed
+    /// `SETSLOT MIGRATING` opens it again after the operator has left.
+    fn has_reopened_slot(&self) -> bool {
+        let last_error = self.events().rev().find_map(|event| match event {
+            Event::Fail(op) | Event::Info(op) if op.f == F::Acquire => op.error.as_ref(),
+            _ => None,
+        });
+        choice(self.config, "cluster_migration") == Some("abandoned")
+            && self.causes.fired.iter().any(|(place, _)| *place == Place::Server)
+            && last_error.is_some_and(|error| error.starts_with("TRYAGAIN"))
+    }
+
+    /// Returns `true` if a client cannot leave a server that has failed for good, although another has replaced it.
+    fn is_stranded(&self, worker: u32, impaired: &BTreeMap<&str, bool>) -> bool {
+        let has_fixed_address = worker == 0 && self.config.lock.has_stale_address();
+        // These drivers keep their one connection after a timeout. The latecomer connects after the failover.
+        let keeps_connection = worker < self.case.clients
+            && matches!(self.config.request_policy().reconnect, Reconnect::Queues(_) | Reconnect::Replays(_));
+        has_fixed_address && impaired.contains_key("redis-1")
+            || keeps_connection
+                && ["redis-", "shard-"]
+                    .iter()
+                    .any(|series| impaired.keys().any(|node| node.starts_with(series)))
     }
 
     /// Returns `true` if the latecomer is Jepsen's client, which is pinned to one server and does not retry, and that
@@ -258,6 +320,19 @@ impl Run<'_> {
         impaired
     }
 
+    /// Returns `true` if the other server of a node's shard has restarted.
+    fn has_restarted_replica_of(&self, node: &str) -> bool {
+        let partner = match node {
+            "redis-1" => "redis-2".to_owned(),
+            "redis-2" => "redis-1".to_owned(),
+            _ => node.replace("shard-", "shard-replica-"),
+        };
+        let nodes = &self.output.header.nodes;
+        self.events().any(
+            |event| matches!(event, Event::Nemesis(Nemesis::Restart { node }) if nodes[node.0 as usize] == partner),
+        )
+    }
+
     /// Returns `true` if the other clients cannot work without an impaired node.
     fn needs(&self, node: &str, impaired: &BTreeMap<&str, bool>) -> bool {
         let series = node.trim_end_matches(char::is_numeric);
@@ -280,7 +355,14 @@ impl Run<'_> {
             // The shard to which the lock moves has one replica, so it confirms no grant without both servers.
             _ if matches!(node, "shard-1" | "shard-replica-1")
                 && choice(self.config, "cluster_migration") == Some("completed")
-                && self.config.lock.profile().waits_for_replica =>
+                && (self.config.lock.profile().waits_for_replica
+                    || self.case.settings.get("redis_min_replicas") > Some(&0)) =>
+            {
+                true
+            }
+            // A replica that has not synchronised since it restarted never stands for election.
+            "shard-" | "redis-"
+                if self.config.lock.family.name == "redis-cluster" && self.has_restarted_replica_of(node) =>
             {
                 true
             }

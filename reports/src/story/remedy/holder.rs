@@ -1,7 +1,7 @@
 //! Advice for a holder that was late although its code is correct.
 
 use fencepost_checker::Finding;
-use fencepost_checker::finding::{Assumption, FindingKind};
+use fencepost_checker::finding::{Assumption, Blame, FindingKind};
 use fencepost_checker::history::{CeaseReason, Compared, Event, FencePromise, Refuse};
 use fencepost_models::workload::Words;
 
@@ -88,6 +88,7 @@ fn check_at_resource(plot: &Plot<'_>, finding: &Finding) -> String {
     let late = match finding.assumption {
         Some(Assumption::BoundedDelay) => "longer delays",
         Some(Assumption::ClockDoesNotJump) => "larger clock errors",
+        None if finding.blame == Blame::Holder => "longer outages of the lock service",
         _ => "longer pauses",
     };
     let lease = if plot.cast.is_lease(finding.lock) { "lease" } else { "timeout" };

@@ -24,6 +24,7 @@ pub(super) fn all() -> Vec<Library> {
         redisson("redis-token-apart")
             .named("redisson-get-token", "Redisson RFencedLock.lock(), then getToken(), which is a separate GET (Java)")
             .has_tokens()
+            .can_repeat_tokens()
             .varies(Variation::ReadsToken)
             .corrected_by("redisson-fenced"),
         redisson("redis-sentinel-wait-connected")

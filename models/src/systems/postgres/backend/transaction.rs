@@ -146,6 +146,10 @@ impl Backend {
             };
             self.exit_on_error(self.database.wal.insert(&Record::Commit(rows.iter().map(plain).collect())))
                 .await;
+            for (table, row, new) in &rows {
+                let at = RowId { table: *table, row: *row };
+                self.database.observer.logged(at, new.as_ref(), self.header.borrow().as_ref());
+            }
         }
         let pending_update = self.with(|it| it.pending_update.take());
         if let Some(pending_update) = &pending_update {

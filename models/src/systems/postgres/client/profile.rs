@@ -49,7 +49,7 @@ pub(crate) fn profile(lock: &LockInfo) -> Profile {
         idle_setting: Some(&IDLE),
         keepalive_setting: Some(if has_pooler(lock) { POOLER_KEEPALIVE.name } else { KEEPALIVE.name }),
         waiter_timeout: SILENCE_MAX,
-        ..Profile::new(lifetime)
+        ..Profile::durable(lifetime)
     }
 }
 

@@ -189,6 +189,11 @@ pub(in crate::systems::redis) fn omits_owner(lock: &LockInfo) -> bool {
     matches!(algorithm(lock), Getset { .. } | Reentrant)
 }
 
+/// A separate `INCR` can put tokens out of order, but never returns one twice.
+pub(in crate::systems::redis) fn has_unique_tokens(lock: &LockInfo) -> bool {
+    !matches!(algorithm(lock), Departs(TokenClock | TokenExpires))
+}
+
 pub(in crate::systems::redis) fn token_origin(lock: &LockInfo) -> TokenOrigin {
     match algorithm(lock) {
         _ if !lock.tokens => TokenOrigin::None,

@@ -43,6 +43,9 @@ pub(in crate::systems::redis) const DNS_DELAY: Setting = Setting::duration(
 /// The interval and the timeout of health checks, which is also an assumption.
 const CHECK: Duration = Duration::from_secs(1);
 
+/// The time after which a reboot counts as a failure. It is an assumption, but no service waits for ever.
+const REBOOT_MAX: Duration = Duration::from_secs(120);
+
 pub(super) fn add(world: &mut World, platform: &Rc<Platform>, servers: Vec<NodeId>, settings: &Settings) {
     let (platform, timers) =
         (platform.clone(), [DETECTION, PROMOTION, DNS_DELAY].map(|it| settings.duration(&it)));
@@ -65,13 +68,19 @@ async fn supervise(
         Vec::from_iter(servers.iter().map(|it| (*it, Rpc::new(&node, *it, ADMINISTRATION, CHECK).idly())));
     let lull = Lull::of(&node);
     let (mut seen_ns, mut published) = (lull.monotonic_ns(&node), platform.dns.get());
+    let mut responded_ns = node.monotonic_ns();
     loop {
         let primary = platform.primary.get();
         let infos =
             join_all(links.iter().map(|(id, link)| check(link, Some(primary).filter(|it| it != id)))).await;
         let responses = || servers.iter().zip(&infos).filter_map(|(id, info)| Some((*id, (*info)?)));
         let is_up = responses().any(|(id, _)| id == primary);
-        if is_up || platform.is_rebooting.get() {
+        if is_up {
+            responded_ns = node.monotonic_ns();
+        }
+        let is_rebooting = platform.is_rebooting.get()
+            && Duration::from_nanos(node.monotonic_ns() - responded_ns) < REBOOT_MAX;
+        if is_up || is_rebooting {
             seen_ns = lull.monotonic_ns(&node);
         }
         if is_up && std::mem::replace(&mut published, primary) != primary {
@@ -83,11 +92,7 @@ async fn supervise(
         }
         let is_overdue = !is_up && Duration::from_nanos(lull.monotonic_ns(&node) - seen_ns) >= detection;
         let replicas = responses().filter(|(_, info)| info.follows.is_some());
-        match replicas
-            .rev()
-            .max_by_key(|(_, info)| info.offset)
-            .filter(|_| is_overdue && !platform.is_rebooting.get())
-        {
+        match replicas.rev().max_by_key(|(_, info)| info.offset).filter(|_| is_overdue && !is_rebooting) {
             Some((best, _)) => {
                 platform.designate(best);
                 node.idle(promotion).await;

@@ -1,0 +1,147 @@
+//! Collects what a lock and its settings declare into the [`Facts`] from which a design is proved.
+//!
+//! A fact that nothing declares takes its worst value. The swarm holds each fact to the runs of every built-in lock.
+
+use fencepost_checker::history::RetryPolicy;
+use fencepost_checker::internal::proof::{Facts, Job};
+use fencepost_sim::fault::FaultKind;
+
+use super::advice;
+use crate::base::policy::OwnerScope;
+use crate::client::advice::KnownDefect;
+use crate::client::lock::{ClientMisuse, DataPlacement};
+use crate::client::profile::Lifetime;
+use crate::harness::advice::Hazard;
+use crate::harness::config::RunConfig;
+use crate::harness::mistake::Mistake;
+use crate::harness::run::has_misnamed_lock;
+use crate::systems::redis::flush::FLUSH;
+use crate::workload::Harm;
+
+/// What can happen to the lock's servers. Their replicas can always take over, because any fault can cause that.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct ServerFaults {
+    /// Whether a server can crash or lose power.
+    pub can_crash: bool,
+    /// Whether it can lose what it has synced, through a faulty disk, an old backup or a flush.
+    pub can_be_wiped: bool,
+}
+
+impl ServerFaults {
+    /// The faults of a review.
+    pub const CRASHES: ServerFaults = ServerFaults { can_crash: true, can_be_wiped: false };
+
+    /// Returns what the faults of a run could do, whatever their targets.
+    pub fn of(config: &RunConfig) -> ServerFaults {
+        use FaultKind::{FullDisk, Kill, PowerOff, Terminate};
+        // A server may exit if its disk is full.
+        let can_crash =
+            config.faults.iter().any(|fault| matches!(fault.what, Terminate | Kill | PowerOff | FullDisk));
+        ServerFaults { can_crash, can_be_wiped: !config.trusts_disks() || FLUSH.is_in(&config.faults) }
+    }
+}
+
+/// Returns what can happen in a design. A ledger on a server of its own is taken to lose nothing.
+pub fn facts(config: &RunConfig, faults: ServerFaults) -> Facts {
+    let (profile, mistake) = (config.profile(), config.mistake());
+    let servers = Servers { config, faults };
+    let is_session = matches!(profile.lifetime, Lifetime::Connection | Lifetime::Transaction);
+    // A late release or write of another grant can pass the check of a shared owner value.
+    let shares_owner =
+        !is_session && !matches!(config.request_policy().owner, OwnerScope::Grant | OwnerScope::Session);
+    let has_other_name = has_misnamed_lock(config) && !profile.is_row_lock;
+    let bypasses_lock = config.lock.family.aims.nodes.is_empty()
+        || has_other_name
+        || mistake.is_some_and(|mistake| mistake == Mistake::IgnoreFailedTry || mistake.commits_late());
+    let is_with_lock = config.data() == DataPlacement::WithLock;
+    Facts {
+        job: job(config),
+        fence: config.fence,
+        // A timeout closes the session, so a write that travels on it cannot be sent again.
+        retry_writes: if is_with_lock && is_session { RetryPolicy::Never } else { config.retry_writes },
+        restart: config.restart,
+        reads_before_lock: reads_before_lock(config),
+        waits_for_lock: !bypasses_lock,
+        lease_can_end: profile.lifetime != Lifetime::Unlimited
+            && !profile.defect.is_some_and(KnownDefect::prevents_takeover),
+        grant_can_be_lost: shares_owner || servers.can_lose_lock_state(Hazard::FullMemory),
+        token_can_repeat: !profile.has_unique_tokens
+            || has_other_name
+            // The client keeps its grant for the next job, although a write may be in flight.
+            || mistake == Some(Mistake::UnbalancedReentry)
+            || servers.can_lose_lock_state(Hazard::EvictedCounter),
+        data_can_roll_back: config.data() != DataPlacement::Elsewhere && servers.can_lose_data(),
+        shares_transaction: is_with_lock && !bypasses_lock && !shares_owner,
+    }
+}
+
+fn job(config: &RunConfig) -> Job {
+    match config.workload.harm {
+        Harm::LostDebits => Job::Update,
+        Harm::DoubleDebits if config.workload.steps.query(false).is_none() => Job::BlindCharge,
+        Harm::DoubleDebits if config.mistake() == Some(Mistake::NoDoneCheck) => Job::UncheckedCharge,
+        Harm::DoubleDebits => Job::CheckedCharge,
+    }
+}
+
+fn reads_before_lock(config: &RunConfig) -> bool {
+    let is_chosen = |(name, value): (&str, &str)| {
+        let setting = config.lock.family.settings.iter().find(|setting| setting.name == name);
+        setting.is_some_and(|setting| config.settings.choice(setting) == value)
+    };
+    let defect = config.profile().defect;
+    defect.is_some_and(|defect| defect.needs_read() && !defect.setting.is_some_and(is_chosen))
+        || config.misuse() == Some(ClientMisuse::ReadsFirst)
+        || config.mistake().is_some_and(Mistake::reads_first)
+}
+
+/// The lock's servers, as they are configured.
+struct Servers<'a> {
+    config: &'a RunConfig,
+    faults: ServerFaults,
+}
+
+impl Servers<'_> {
+    fn can_lose_data(&self) -> bool {
+        self.forgets_anyway()
+            || self.forgets_in_crash(false)
+            || self.forgets_in_failover()
+            || self.is_exposed_to(Hazard::EvictedData)
+    }
+
+    /// Returns `true` if they can forget a grant or its token, which this hazard evicts.
+    fn can_lose_lock_state(&self, eviction: Hazard) -> bool {
+        self.forgets_anyway()
+            || self.forgets_in_crash(self.config.profile().waits_for_fsync)
+            || self.forgets_in_failover()
+            || self.is_exposed_to(eviction)
+    }
+
+    fn forgets_anyway(&self) -> bool {
+        self.faults.can_be_wiped || !self.config.profile().keeps_acknowledged_writes
+    }
+
+    fn forgets_in_crash(&self, waits_for_fsync: bool) -> bool {
+        let bug_guards = self.guards(Hazard::EarlyAcknowledgement);
+        let acknowledges_early = !bug_guards.is_empty() && !bug_guards.contains(&true);
+        self.faults.can_crash && (acknowledges_early || !waits_for_fsync && self.is_exposed_to(Hazard::Crash))
+    }
+
+    fn forgets_in_failover(&self) -> bool {
+        let waits_for_replica = !self.guards(Hazard::AsyncReplication).is_empty()
+            && !self.is_exposed_to(Hazard::AsyncReplication)
+            && !self.is_exposed_to(Hazard::UnsyncedReplica);
+        self.config.profile().has_async_replicas && !waits_for_replica
+    }
+
+    fn is_exposed_to(&self, hazard: Hazard) -> bool {
+        self.guards(hazard).contains(&false)
+    }
+
+    /// Returns whether each setting that bears on a hazard has a safe value.
+    fn guards(&self, hazard: Hazard) -> Vec<bool> {
+        let in_effect =
+            advice::of(self.config.lock).filter(|advice| advice.why_ignored(self.config).is_none());
+        in_effect.filter_map(|advice| advice.prevents(hazard, &self.config.settings)).collect()
+    }
+}

@@ -14,13 +14,14 @@ use crate::signal::{Label, Signal};
 use crate::story::wording::enumeration;
 
 /// The legend of the fault table.
-pub(crate) const CELL_LEGEND: &str = "A * means that the service itself failed too: it let a second holder in early, \
-    or its tokens did not increase. A ? was not tested, and a - does not apply. A longer `hunt` can find more.";
+pub(crate) const CELL_LEGEND: &str = "A ? means that a loss with less than that is possible, but no run reproduced it. A * \
+    means that in a run the service itself failed too: it let a second holder in early, or its tokens did not increase. \
+    A - does not apply.";
 
 /// The legend of the ratings and costs.
 const COLUMN_LEGEND: &str = "An efficiency lock only saves work, so one fault may cause up to {max} duplicates in \
     10,000 jobs. A correctness lock protects data, so it is unsuitable after {lost}. After a *, the fence alone kept \
-    the data correct. Disk faults are not rated, and neither rating is a proof: `review` also searches for a stuck lock. \
+    the data correct. Disk faults are not rated, and neither is a stuck lock, for which `review` searches. \
     One acquire waits for its round trips and fsyncs \
     in sequence. The dead-holder wait is the longest wait for the lock after the holder's host died.";
 
@@ -33,6 +34,17 @@ pub(crate) const FITNESS: [&str; 7] = [
     "round trips",
     "fsyncs",
     "dead-holder wait",
+];
+
+/// The start of the sentence that replaces each of those columns if all locks have the same value.
+const IN_COMMON: [&str; 7] = [
+    "",
+    "As an efficiency lock, each lock has the same rating:",
+    "As a correctness lock, each lock has the same rating:",
+    "The median acquire of each lock takes",
+    "The number of round trips of each lock is",
+    "The number of fsyncs of each lock is",
+    "The dead-holder wait of each lock is",
 ];
 
 /// Returns the legend of the ratings and costs for a budget of duplicate jobs. `lost` is the text of a cell without a remedy.
@@ -111,8 +123,7 @@ pub(crate) fn fault_lines(matrix: &Matrix) -> Vec<FaultLine<'_>> {
         for (heading, is_unchecked) in [(fit.lock.name, false), ("\u{a0}\u{a0}no deadline check", true)] {
             let searches = FAMILIES.iter().map(|family| matrix.search(fit.lock, family, is_unchecked));
             if !is_unchecked || searches.clone().any(|it| it.is_some()) {
-                let unsearched = if matrix.interrupted { Cell::Unknown } else { Cell::NotThere };
-                let cells = searches.map(|it| (cell_label(it.map_or(unsearched, |it| it.cell)), it));
+                let cells = searches.map(|search| (cell_label(search, matrix), search));
                 lines.push((heading, cells.collect()));
             }
         }
@@ -121,14 +132,21 @@ pub(crate) fn fault_lines(matrix: &Matrix) -> Vec<FaultLine<'_>> {
 }
 
 /// Returns the label of a cell in the fault table.
-fn cell_label(cell: Cell) -> Label {
-    match cell {
+fn cell_label(search: Option<&Search>, matrix: &Matrix) -> Label {
+    let unsearched = if matrix.interrupted { Cell::Unknown } else { Cell::NotThere };
+    let is_only_possible = search.is_some_and(Search::is_only_possible);
+    match search.map_or(unsearched, |search| search.cell) {
         Cell::NotThere => Label::new("-", None),
-        Cell::Held => Label::new("no-loss", None),
+        Cell::Held => Label::new("no-loss", Signal::Pass),
+        // A column has room for one mark.
+        Cell::Fenced(fence) | Cell::Saved(fence) if is_only_possible => {
+            Label::new(format!("{}?", fence_label(fence)), Signal::Warn)
+        }
         Cell::Fenced(fence) => Label::new(fence_label(fence), Signal::Warn),
         Cell::Saved(fence) => Label::new(format!("{}*", fence_label(fence)), Signal::Warn),
         Cell::Failed => Label::new("LOST", Signal::Fail),
-        Cell::Unknown => Label::new("?", Signal::Unknown),
+        Cell::Unknown if is_only_possible => Label::new("LOST?", Signal::Warn),
+        Cell::Unknown => Label::new("not run", Signal::Unknown),
     }
 }
 
@@ -138,12 +156,12 @@ pub(crate) fn fitness(fit: &Fit, cost: &Cost, duplicates_max: u64) -> [Label; 7]
     let number = |number: Option<u64>| plain(number.map_or_else(|| "-".to_owned(), |it| it.to_string()));
     let data = match (fit.is_for_correctness(), fit.fence()) {
         _ if fit.fails_without_fault() => Label::new("fails with no fault", Signal::Fail),
-        (true, Some(fence)) => Label::new(format!("no loss seen with {}", fence_label(fence)), Signal::Pass),
-        (true, None) => Label::new("no loss seen", None),
+        (true, Some(fence)) => Label::new(format!("proved with {}", fence_label(fence)), Signal::Pass),
+        (true, None) => Label::new("proved", Signal::Pass),
         (false, Some(fence)) if fit.keeps_data() => {
-            Label::new(format!("no loss seen with {}*", fence_label(fence)), Signal::Warn)
+            Label::new(format!("proved with {}*", fence_label(fence)), Signal::Warn)
         }
-        (false, _) if !fit.loses_data() => Label::new("inconclusive", Signal::Unknown),
+        (false, _) if !fit.loses_data() => Label::new("not proved", Signal::Unknown),
         (false, _) => Label::new("unsuitable", Signal::Fail),
     };
     let efficiency = match fit.efficiency(duplicates_max) {
@@ -191,14 +209,33 @@ fn evidence(advice: &Advice, fits: &[Fit], duplicates_max: u64) -> Label {
     }
 }
 
-/// Returns the table with these of the [`FITNESS`] columns.
-pub(crate) fn ratings(matrix: &Matrix, duplicates_max: u64, columns: &[usize]) -> Block {
-    let row = |(fit, cost)| {
-        let cells = fitness(&fit, cost, duplicates_max);
-        Row::from_iter(columns.iter().map(|&index| cells[index].clone()))
-    };
-    let header = Vec::from_iter(columns.iter().map(|&index| FITNESS[index]));
-    Block::table("Ratings and costs", &header, matrix.fits().into_iter().zip(&matrix.costs).map(row)).tinted()
+/// Returns the table with the locks and these of the other [`FITNESS`] columns. A column that cannot tell the locks
+/// apart becomes a sentence.
+pub(crate) fn ratings(matrix: &Matrix, duplicates_max: u64, columns: &[usize]) -> Vec<Block> {
+    let fits = matrix.fits();
+    let rows =
+        Vec::from_iter(fits.iter().zip(&matrix.costs).map(|(fit, cost)| fitness(fit, cost, duplicates_max)));
+    let real_locks = Vec::from_iter(rows.iter().zip(&fits).filter(|(_, fit)| !fit.lock.is_unlocked()));
+    let (mut shown, mut sentences) = (vec![0], Vec::new());
+    for &column in columns {
+        match &real_locks[..] {
+            [(first, _), others @ ..]
+                if !others.is_empty() && others.iter().all(|(cells, _)| cells[column] == first[column]) =>
+            {
+                sentences.push(format!("{} {}.", IN_COMMON[column], first[column].text));
+                // Working without a lock has no costs, but it does have ratings.
+                let unlocked = rows.iter().map(|cells| &cells[column]).find(|cell| **cell != first[column]);
+                let rating = unlocked.filter(|cell| cell.signal.is_some());
+                sentences.extend(rating.map(|cell| format!("Without a lock, it is: {}.", cell.text)));
+            }
+            _ => shown.push(column),
+        }
+    }
+    let header = Vec::from_iter(shown.iter().map(|&column| FITNESS[column]));
+    let row = |cells: &[Label; 7]| Row::from_iter(shown.iter().map(|&column| cells[column].clone()));
+    let table =
+        (shown.len() > 1).then(|| Block::table("Ratings and costs", &header, rows.iter().map(row)).tinted());
+    table.into_iter().chain((!sentences.is_empty()).then(|| Block::text(sentences.join(" ")))).collect()
 }
 
 /// Lists the assumption that each family of faults violates.

@@ -8,7 +8,11 @@ mod quiz;
 
 use fencepost_checker::Analysis;
 use fencepost_checker::history::Entry;
+use fencepost_checker::internal::proof::Facts;
 use fencepost_models::harness::run::RunOutput;
+use fencepost_models::internal::{ServerFaults, facts};
+use fencepost_scenarios::internal::fence_label;
+use fencepost_scenarios::internal::proof::{Narration, Theorem};
 use fencepost_scenarios::selection::{RowFilter, Selection};
 use fencepost_scenarios::verdict::Case;
 use fencepost_scenarios::{Row, Scenario, builtin, runner};
@@ -17,6 +21,7 @@ pub use course::COURSE;
 use quiz::Cue;
 
 use crate::cluster::{self, Cluster};
+use crate::review::proof::statement;
 use crate::scene::Scene;
 use crate::story::{Emphasis, Step, Story};
 
@@ -149,10 +154,38 @@ impl Take {
         self.steps().position(|step| cue.selects(step, &self.story, &self.output.entries))
     }
 
+    /// Returns what can happen to this run's design under such faults as it has.
+    fn facts(&self) -> Facts {
+        let config = self.scenario.run_config(self.row, 0);
+        facts(&config, ServerFaults::of(&config))
+    }
+
     /// Builds the timeline of ownership and belief.
     pub(crate) fn scene(&self) -> Scene {
         let RunOutput { header, entries, .. } = &self.output;
         Scene::within(header, entries, &self.analysis, self.from_ns, self.to_ns)
+    }
+}
+
+/// The results of the exhaustive search for a lesson in which one fence fails and another does not.
+pub(crate) struct Exhaustion {
+    /// The flag of the fence that fails, and the shortest way in which it does.
+    pub(crate) failure: (String, Narration),
+    /// The flag of the other fence, and the statement of its proof.
+    pub(crate) proof: (String, String),
+}
+
+impl Exhaustion {
+    pub(crate) const INTRO: &str = "One run cannot show that a fence is safe. A small model without clocks can: three \
+        clients take their steps in every possible order, and a lease can end at any step.";
+
+    /// Returns `None` unless the model breaks the fence of `before` and proves that of `after`.
+    pub(crate) fn of(before: &Take, after: &Take) -> Option<Exhaustion> {
+        let flag = |take: &Take| format!("--fence {}", fence_label(take.row.fence));
+        let narration = Narration::of(before.facts(), before.row.lock)?;
+        narration.gap.filter(|_| before.row.fence != after.row.fence)?;
+        let statement = statement(&Theorem::of(after.facts())?, None);
+        Some(Exhaustion { failure: (flag(before), narration), proof: (flag(after), statement) })
     }
 }
 

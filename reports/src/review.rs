@@ -8,6 +8,7 @@ mod faults;
 pub(crate) mod findings;
 mod json;
 mod outage;
+pub(crate) mod proof;
 pub(crate) mod sizing;
 pub(crate) mod table;
 

@@ -36,6 +36,11 @@ pub mod job {
     };
 }
 
+/// The results of the exhaustive search of a small model.
+pub mod proof {
+    pub use crate::verdict::proof::{Gap, Narration, Premise, Proof, Theorem};
+}
+
 /// The diagnosis of an incident from its symptom.
 pub mod incident {
     pub use crate::advice::incident::{Effect, Fix, Reproduction};

@@ -36,6 +36,7 @@ pub(crate) mod judge;
 pub(crate) mod nature;
 mod phase;
 mod progress;
+pub(crate) mod proof;
 pub(crate) mod requirement;
 mod row;
 pub(crate) mod run;

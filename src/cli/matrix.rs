@@ -4,7 +4,7 @@ use std::path::PathBuf;
 
 use clap::Args;
 use fencepost_reports::page::matrix::page;
-use fencepost_reports::terminal::matrix::{View, cells, text};
+use fencepost_reports::terminal::matrix::{View, text};
 use fencepost_reports::terminal::pace::Work;
 use fencepost_scenarios::Exit;
 use fencepost_scenarios::matrix::{self, DUPLICATES, Document, Matrix, Part, SEEDS};
@@ -16,16 +16,13 @@ use super::program;
 use super::screen::Screen;
 use super::{scenario, values};
 
-/// The seeds of the table that precedes the default search.
-const FIRST_SEEDS: u64 = 8;
-
-const PROVISIONAL: &str = "This is a first table, from a short search. A longer one follows, and can find that a cell needs \
-    a stronger check. Press Ctrl-C to stop with the results so far.";
+/// The seeds to suggest to a user who does not want to wait.
+const QUICK_SEEDS: u64 = 8;
 
 #[derive(Debug, Args)]
 pub(super) struct Arguments {
-    /// Run each scripted scenario with the seeds 0 to N-1, and search 4N runs per cell and fence [default: 100,
-    /// after a first table with 8]
+    /// Run each scripted scenario with the seeds 0 to N-1, and search 4N runs per cell and fence [default: 100].
+    /// Fewer seeds prove the same fences, but reproduce fewer failures
     #[arg(long, value_name = "N", value_parser = values::seeds, allow_negative_numbers = true)]
     seeds: Option<u64>,
     /// Select any lock, or the typical locks of a family (`redis*`); repeatable
@@ -61,20 +58,8 @@ pub(super) fn run(arguments: &Arguments, threads: usize, screen: &mut Screen) ->
     interrupt::listen()?;
     let (program, duplicates_max) = (screen.program.clone(), arguments.duplicates);
     let view = View { width: screen.width, colour: screen.colour, duplicates_max, program: &program };
-    let mut first = None;
-    if arguments.seeds.is_none() && outputs.has_text() && !screen.is_quiet() {
-        let short = first.insert(search(matrix::parts(&names, FIRST_SEEDS)?, FIRST_SEEDS, threads, screen)?);
-        if !short.interrupted {
-            screen.print(&(cells(short, PROVISIONAL, view) + "\n"))?;
-        }
-    }
-    let mut matrix = search(parts, seeds, threads, screen)?;
+    let matrix = search(parts, seeds, threads, screen)?;
     let exit = if matrix.interrupted { Exit::Interrupted } else { Exit::AsExpected };
-    if let Some(mut first) = first.filter(|_| matrix.interrupted) {
-        screen.print("Interrupted: some cells below rest on the short search alone.\n\n")?;
-        first.deepen(&matrix);
-        matrix = first;
-    }
     outputs.write(Flag::Json, screen, || Document::of(&matrix, duplicates_max, &program).text());
     outputs.write(Flag::Report, screen, || page(&matrix, duplicates_max, &program::shared()));
     let evidence = || matrix.searches().flat_map(|search| &search.evidence);
@@ -88,7 +73,7 @@ pub(super) fn run(arguments: &Arguments, threads: usize, screen: &mut Screen) ->
 }
 
 fn search(parts: Vec<Part>, seeds: u64, threads: usize, screen: &Screen) -> anyhow::Result<Matrix> {
-    let smaller = Vec::from_iter((seeds > FIRST_SEEDS).then(|| format!("--seeds {FIRST_SEEDS}")));
+    let smaller = Vec::from_iter((seeds > QUICK_SEEDS).then(|| format!("--seeds {QUICK_SEEDS}")));
     let progress = screen.progress(Work {
         name: "matrix".to_owned(),
         runs: parts.iter().map(Part::runs).sum(),

@@ -11,6 +11,7 @@ mod designs;
 mod files;
 mod library_settings;
 mod page;
+mod proof;
 mod reasoning;
 mod sizing;
 

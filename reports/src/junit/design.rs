@@ -52,6 +52,7 @@ fn status(cell: &table::Cell) -> TestStatus {
             None,
         )),
         Some(Signal::Warn | Signal::Unknown) => TestStatus::skipped(cell.meaning),
+        _ if cell.is_only_proved => TestStatus::skipped(cell.meaning),
         Some(Signal::Pass) | None => TestStatus::PASSED,
     }
 }

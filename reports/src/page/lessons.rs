@@ -5,7 +5,7 @@ use fencepost_scenarios::verdict::Phase;
 
 use super::Frame;
 use super::stage::{History, Stage};
-use crate::lesson::{Change, Lesson, Take};
+use crate::lesson::{Change, Exhaustion, Lesson, Take};
 use crate::scene::Span;
 use crate::signal::Signal;
 
@@ -28,6 +28,7 @@ struct Part {
     knob: String,
     /// The value and the run of each slider position.
     stages: Vec<(String, Stage)>,
+    exhaustion: Option<Exhaustion>,
 }
 
 /// Renders the lessons, each given with its index in the course.
@@ -47,7 +48,9 @@ pub fn lessons(
             stage.opening = quiz.and_then(|quiz| take.position_of(quiz.asked_at));
             (name_and_value(*change).1, stage)
         });
+        let changed = lesson.knob.iter().position(|change| *change == lesson.change);
         parts.push(Part {
+            exhaustion: changed.and_then(|changed| Exhaustion::of(&takes[lesson.begins], &takes[changed])),
             number: index + 1,
             lesson,
             knob: name_and_value(lesson.knob[0]).0,

@@ -56,11 +56,11 @@ pub fn page<'a>(matrix: &'a Matrix, duplicates_max: u64, program: &Program) -> S
 fn appendix(matrix: &Matrix, duplicates_max: u64) -> Block {
     let advice =
         fitness::advice(matrix, duplicates_max).into_iter().map(|(line, evidence)| line + &evidence.text);
-    let ratings = fitness::ratings(matrix, duplicates_max, &Vec::from_iter(0..FITNESS.len()));
-    let legend = Block::Note(columns(duplicates_max, "“loses data”"));
+    let mut ratings = fitness::ratings(matrix, duplicates_max, &Vec::from_iter(1..FITNESS.len()));
+    ratings.push(Block::Note(columns(duplicates_max, "“loses data”")));
     Section::appendix(vec![
         Block::details("Recommendations by use case", "", vec![Block::bullets(advice)]),
-        Block::details("Ratings and costs", "", vec![ratings, legend]),
+        Block::details("Ratings and costs", "", ratings),
         Block::details("The assumption that each fault violates", "", vec![fitness::assumptions()]),
     ])
 }
@@ -70,15 +70,18 @@ impl<'a> Tile<'a> {
         let unsearched = if matrix.interrupted { Cell::Unknown } else { Cell::NotThere };
         let cell = search.map_or(unsearched, |it| it.cell);
         let is_severe = cell.fence() == Some(FenceMode::Cas);
-        let needs = if is_severe { "needs version" } else { "needs token" };
+        let is_only_possible = search.is_some_and(Search::is_only_possible);
+        let fence = if is_severe { "version" } else { "token" };
+        let needs = format!("{} {fence}", if is_only_possible { "may need" } else { "needs" });
         let starred = format!("{needs}*");
         let (signal, text) = match cell {
             Cell::NotThere => (None, "n/a"),
-            Cell::Held => (None, "no loss seen"),
-            Cell::Fenced(_) => (Some(Signal::Warn), needs),
+            Cell::Held => (Some(Signal::Pass), "proved safe"),
+            Cell::Fenced(_) => (Some(Signal::Warn), needs.as_str()),
             Cell::Saved(_) => (Some(Signal::Warn), starred.as_str()),
             Cell::Failed => (Some(Signal::Fail), "loses data"),
-            Cell::Unknown => (Some(Signal::Unknown), "inconclusive"),
+            Cell::Unknown if is_only_possible => (Some(Signal::Warn), "may lose data"),
+            Cell::Unknown => (Some(Signal::Unknown), "not run"),
         };
         let field = Label::new(text, signal);
         let Some(search) = search else { return Tile { field, ..Tile::default() } };
@@ -105,12 +108,12 @@ fn example(evidence: &Evidence, program: &Program) -> Option<Pair> {
 fn headline(matrix: &Matrix, fits: &[Fit]) -> Headline {
     let answer = fitness::answer(matrix);
     let failed = fits.iter().filter(|fit| fit.needs_fence()).count();
-    let mut reason = format!("Without a fence, {failed} of {} locks failed under some fault", fits.len());
+    let mut reason = format!("Without a fence, {failed} of {} locks can fail under some fault", fits.len());
     reason.extend(
         fitness::locks_that(fits, Fit::loses_data).map(|it| format!("; {it} lost data with every fence")),
     );
     let notes =
-        vec!["Faults were searched one class at a time, and a clean search is not a proof.".to_owned()];
+        vec!["Each cell covers one class of faults. Its proof is for a model of three clients.".to_owned()];
     Headline {
         kind: format!("Matrix · {}", fitness::about(matrix)),
         title: "Lock comparison".to_owned(),

@@ -62,7 +62,12 @@ fn headline(summary: &Summary<'_>, chosen: &Review) -> Headline {
     };
     let pause = table::tested_pause(&chosen.original)
         .map(|it| format!("The test of {} paused the holder for {it}.", chosen.original.design.name()));
-    let limit = "The runs are simulated and aimed at each fault. Clean runs are evidence, not proof.";
+    let limit = match chosen.best().proof().theorem() {
+        Some(_) => {
+            "The proof concerns the design and its data. Availability comes from simulated runs, and your code was not tested."
+        }
+        None => "The runs are simulated and aimed at each fault. Clean runs are evidence, not proof.",
+    };
     Headline {
         kind: "Design review".to_owned(),
         title: summary.title(),

@@ -1,10 +1,12 @@
 //! The first lines of a review: what goes wrong, what to change, and which design to choose.
 
 use fencepost_checker::finding::{Blame, ClientBug, ResourceFault};
+use fencepost_checker::history::FenceMode;
 use fencepost_models::workload::Pace;
 use fencepost_scenarios::Exit;
 use fencepost_scenarios::audit::Check;
 use fencepost_scenarios::expectation::Count;
+use fencepost_scenarios::internal::proof::Proof;
 use fencepost_scenarios::internal::{self, DataHarm, LockDefect, ServerLoss, Test};
 use fencepost_scenarios::quantity::Kind;
 use fencepost_scenarios::review::{
@@ -13,7 +15,7 @@ use fencepost_scenarios::review::{
 use fencepost_scenarios::storage::Storage;
 use fencepost_scenarios::verdict::{Cause, stuck_runs};
 
-use super::{Summary, changes, exact, listed, names, table};
+use super::{Summary, changes, exact, listed, names, proof, table};
 use crate::conclusion::either;
 use crate::grouping::group;
 use crate::numbers::counted;
@@ -31,6 +33,11 @@ pub(crate) fn status(it: &Assessment) -> Label {
 
 /// States what goes wrong with a design, or that nothing did.
 pub(crate) fn problem(review: &Review) -> String {
+    problem_with(review, true)
+}
+
+/// States the [`problem`]. Unless `has_room`, a design that fails leaves its proof to the table.
+pub(super) fn problem_with(review: &Review, has_room: bool) -> String {
     let it = &review.original;
     let defects = it.defects();
     let Some(&worst) = defects.first() else {
@@ -38,13 +45,15 @@ pub(crate) fn problem(review: &Review) -> String {
             Some(true) => "unless Redis was flushed",
             _ => "in every test",
         };
-        return format!("The data stayed correct {extent}, which is not a proof.{}", conditions(it));
+        return format!("The data stayed correct {extent}.{}{}", proof::summary(it), conditions(it, true));
     };
     // A stall, or else an outage above the team's limit, is reported even beside a worse defect.
     let outage = defects.iter().copied().find(|it| matches!(it, Defect::Stalls | Defect::LongOutage));
     let outage = outage.filter(|it| *it != worst);
     let described = [worst].into_iter().chain(outage).map(|defect| describe(it, defect));
-    Vec::from_iter(lock_defect(it).into_iter().chain(described)).join(" ")
+    // With a fix, the table is enough for the design as it was given.
+    let proof = if has_room && review.fix.is_none() { proof::summary(it) } else { String::new() };
+    Vec::from_iter(lock_defect(it).into_iter().chain(described)).join(" ") + &proof
 }
 
 fn lock_defect(it: &Assessment) -> Option<String> {
@@ -244,7 +253,7 @@ fn corruption(it: &Assessment) -> String {
             }
             Some(cause @ Cause::UnalignedSchedule) => &format!(" {}", at_rest(cause).unwrap_or_default()),
             Some(Cause::DeletedData) => " Redis evicts the data once it has been idle for long enough.",
-            _ => "",
+            _ => &gap(it).map(|clause| format!(" The fence fails because {clause}.")).unwrap_or_default(),
         };
         let harm = found
             .and_then(|example| internal::harm_of(it, example))
@@ -260,6 +269,10 @@ fn corruption(it: &Assessment) -> String {
         _ if is_evicted => ", because Redis evicts the data once it has been idle for long enough",
         // A crash can also make holders overlap, but that is not what loses the update.
         Some(Blame::Resource(ResourceFault::LostWrite)) => ", because the storage forgets a commit",
+        // A second holder is what a fence is for, so it does not explain why one fails.
+        _ if it.design.row().fence != FenceMode::Off => {
+            &gap(it).map(|clause| format!(", because {clause}")).unwrap_or_default()
+        }
         _ if first.result.tally(Count::DoubleHolders).total > 0 => ", because a second client takes the lock",
         _ => "",
     };
@@ -279,6 +292,11 @@ fn corruption(it: &Assessment) -> String {
         None => " for longer than its lease, as in a long garbage collection".to_owned(),
     };
     format!("If {}{example}, {}{cause}.{others}{}", table::event(first), harm(it, Some(first)), late_tick(it))
+}
+
+/// Says why the fence failed in the first run that corrupted the data, if the model shows that.
+fn gap(assessment: &Assessment) -> Option<&'static str> {
+    Some(assessment.explanation()?.gap?.clause())
 }
 
 /// Returns a sentence with a leading space if a test repeated a scheduled job although the lock held, or else nothing.
@@ -319,8 +337,13 @@ fn gaps(it: &Assessment) -> Vec<String> {
         .collect()
 }
 
-/// Returns a sentence with a leading space that states what a design's results depend on, or nothing.
-fn conditions(it: &Assessment) -> String {
+/// Returns a sentence with a leading space that states what a design's results depend on, or nothing. A proof
+/// names the storage's durability itself.
+fn conditions(it: &Assessment, follows_proof: bool) -> String {
+    let mut conditions = it.conditions();
+    if follows_proof && it.proof().theorem().is_some() {
+        conditions.retain(|condition| *condition != Condition::DurableStorage);
+    }
     let storage = it.design.storage().map_or("storage", Storage::title);
     let clause = |condition| match condition {
         Condition::DataWithLock => "the data is in the same store as the lock".to_owned(),
@@ -333,16 +356,24 @@ fn conditions(it: &Assessment) -> String {
         Condition::NoServerLoss => "no lock server dies for good".to_owned(),
         _ => format!("you accept an outage of {} after a holder dies", table::outage(it.outage)),
     };
-    let clauses = listed(it.conditions().into_iter().map(clause));
-    if clauses.is_empty() { clauses } else { format!(" This assumes that {clauses}.") }
+    let clauses = listed(conditions.into_iter().map(clause));
+    let subject = if follows_proof { "The pass" } else { "This" };
+    if clauses.is_empty() { clauses } else { format!(" {subject} assumes that {clauses}.") }
 }
 
 /// States a tested change, and how far the tests support it.
-pub(crate) fn change(review: &Review, candidate: &Candidate) -> String {
+pub(crate) fn change(review: &Review, candidate: &Candidate, states_proof: bool) -> String {
     let it = &candidate.assessment;
+    let proof =
+        if states_proof || it.proof() == Proof::Possible { proof::summary(it) } else { String::new() };
     let evidence = match it.exit() {
-        Exit::AsExpected => format!("With that, {}{}", passed(review, it), conditions(it)),
-        _ => format!("With that, no test failed, but the result is inconclusive. {}", gaps(it).join(" ")),
+        Exit::AsExpected => {
+            format!("With that, {}{proof}{}", passed(review, it), conditions(it, states_proof))
+        }
+        _ => format!(
+            "With that, no test failed, but the result is inconclusive. {}{proof}",
+            gaps(it).join(" ")
+        ),
     };
     format!("{} {evidence}", changes::instructions(&review.original, candidate))
 }
@@ -365,9 +396,14 @@ fn passed(review: &Review, changed: &Assessment) -> String {
 
 /// States what to change, or `None` if the design needs no change.
 pub(crate) fn fix(review: &Review) -> Option<String> {
+    fix_with(review, true)
+}
+
+/// States the [`fix`]. Unless `has_room`, it leaves the proof to the table.
+pub(super) fn fix_with(review: &Review, has_room: bool) -> Option<String> {
     let (design, tried) = (&review.original.design, review.rejected.len() as u64);
     match (&review.fix, design.storage()) {
-        (Some(fix), _) => Some(change(review, fix)),
+        (Some(fix), _) => Some(change(review, fix, has_room)),
         _ if !review.original.needs_fix() => None,
         _ if review.is_interrupted() => {
             Some("The review was interrupted before it had found one.".to_owned())
@@ -439,6 +475,6 @@ impl Summary<'_> {
         reasons.extend(
             (!failing.is_empty()).then(|| format!("No variant of {} passed every test.", names(failing))),
         );
-        (choice, reasons.join(" ") + &conditions(best.best()))
+        (choice, reasons.join(" ") + &conditions(best.best(), false))
     }
 }

@@ -3,7 +3,7 @@
 use fencepost_scenarios::internal::labelled;
 use fencepost_scenarios::review::{self, Design, LeaseRisk, Review};
 
-use super::{Sizing, Summary, answer, caveats, changes, findings, gate_note, sizing, table, title};
+use super::{Sizing, Summary, answer, caveats, changes, findings, gate_note, proof, sizing, table, title};
 use crate::document::{Block, Row, Section};
 use crate::render;
 use crate::signal::Label;
@@ -78,6 +78,7 @@ impl Summary<'_> {
         let design = ("Design", vec![table::description(&review.original)]);
         let advice = vec![design, findings::insufficient(review), findings::alternatives(review)];
         let mut blocks = vec![Block::Terms([advice, caveats::all(review)].concat())];
+        blocks.extend(proof::counterexamples(review));
         blocks.extend(changes::recipes(review).iter().map(|it| Block::section(&it.title, it.document())));
         blocks.extend(changes::storage_note(review).map(|it| Block::Note(it.to_string())));
         let others = changes::other_recipes(review);
@@ -108,9 +109,18 @@ fn anchor(number: usize) -> String {
 
 /// Returns the verdict on a design, and its fix if it needs one.
 pub(crate) fn answer(review: &Review) -> Vec<Block> {
+    answer_with(review, true)
+}
+
+/// Returns the [`answer`], with the statement of a proof only if there is room or the design passes.
+pub(crate) fn answer_with(review: &Review, has_room: bool) -> Vec<Block> {
     let status = answer::status(&review.original);
-    let verdict = Block::led(Label { text: status.text + ".", ..status }, answer::problem(review));
-    [verdict].into_iter().chain(answer::fix(review).map(|fix| Block::led("Fix:", fix))).collect()
+    let verdict =
+        Block::led(Label { text: status.text + ".", ..status }, answer::problem_with(review, has_room));
+    [verdict]
+        .into_iter()
+        .chain(answer::fix_with(review, has_room).map(|fix| Block::led("Fix:", fix)))
+        .collect()
 }
 
 impl Sizing {

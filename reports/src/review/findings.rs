@@ -24,7 +24,7 @@ pub(crate) fn alternatives(review: &Review) -> Term {
             "Keep the version check and remove the lock. That passed the tests without a lock server, but conflicts need a retry."
                 .to_owned()
         } else {
-            answer::change(review, it)
+            answer::change(review, it, false)
         }
     };
     ("Or instead", review.alternatives.iter().map(describe).collect())

@@ -2,6 +2,7 @@
 
 use fencepost_checker::history::FenceMode;
 use fencepost_models::resources::fence;
+use fencepost_scenarios::internal::proof::Proof;
 use fencepost_scenarios::internal::{Fate, ServerLoss, Test, Victim};
 use fencepost_scenarios::quantity::Kind;
 use fencepost_scenarios::review::{
@@ -14,26 +15,28 @@ use crate::numbers::{long_time, with_units};
 use crate::signal::{Label, Signal};
 
 /// The columns of a table with one design in each row.
-const HEADER: [&str; 9] = [
+const HEADER: [&str; 10] = [
     "no fault",
     "pause",
     "clock jump",
     "failover",
     "power loss",
     "other faults",
+    "proof",
     "outage",
     "server dies",
     "server restarts",
 ];
 
 /// The rows of a table with one design in each column.
-const TESTS: [&str; 9] = [
+const TESTS: [&str; 10] = [
     "No fault",
     "The holder pauses",
     "A clock jumps",
     "A lock server fails over",
     "A lock server loses power",
     "A search of other faults",
+    "Every state of a model",
     "Outage if a holder dies",
     "Outage if a server dies",
     "Outage if a server restarts",
@@ -51,6 +54,23 @@ pub(crate) struct Cell {
     pub meaning: &'static str,
     /// Whether the test failed because work stopped, rather than because the data or the lock did.
     pub is_outage: bool,
+    /// Whether a proof stands in for runs that the lock's model does not allow.
+    pub is_only_proved: bool,
+}
+
+impl Cell {
+    fn new(
+        short: &str,
+        signal: impl Into<Option<Signal>>,
+        long: &'static str,
+        meaning: &'static str,
+    ) -> Cell {
+        Cell { short: Label::new(short, signal), long, meaning, is_outage: false, is_only_proved: false }
+    }
+
+    fn is_untested(&self) -> bool {
+        self.short.signal == Some(Signal::Unknown) || self.is_only_proved
+    }
 }
 
 /// Returns the fault of a test as a clause that can follow "if".
@@ -81,11 +101,11 @@ pub(super) fn event(test: &FaultTest) -> &'static str {
 fn shows_restart(it: &Assessment) -> bool {
     it.faults.iter().any(FaultTest::lacks_replica)
         && it.design.has_lock()
-        && cells(it)[FAILOVER].short.signal != Some(Signal::Unknown)
+        && !cells(it)[FAILOVER].is_untested()
 }
 
 /// Returns the labels of the rows for these designs. A restart is not called a failover.
-pub(crate) fn tests(designs: &[&Assessment]) -> [&'static str; 9] {
+pub(crate) fn tests(designs: &[&Assessment]) -> [&'static str; 10] {
     let mut tests = TESTS;
     if designs.iter().any(|it| shows_restart(it)) {
         let has_failover = designs.iter().any(|it| !it.faults.iter().any(FaultTest::lacks_replica));
@@ -149,38 +169,82 @@ fn cell(outcome: &Outcome, claim: Option<Claim>) -> Cell {
         ),
         _ => ("not tested", Some(Signal::Unknown), "not tested", "the runs could not have shown a failure"),
     };
-    Cell { short: Label::new(short, signal), long, meaning, is_outage: *outcome == Outcome::Stalled }
+    Cell { is_outage: *outcome == Outcome::Stalled, ..Cell::new(short, signal, long, meaning) }
+}
+
+/// Returns the cell of a clean test that a proof covers, or `None` if it adds nothing to the runs.
+fn proved_cell(outcome: &Outcome, proof: &Proof, design: &Design) -> Option<Cell> {
+    let theorem = proof.theorem()?;
+    match outcome {
+        Outcome::NoneSeen => {
+            Some(Cell::new("safe", Signal::Pass, "data safe", "no run failed, and the proof covers the data"))
+        }
+        // The proof assumes a storage that loses nothing, which the lock's servers may not be.
+        Outcome::Inapplicable(_)
+            if theorem.holds_for_any_lock() && !design.holds_data() && design.has_lock() =>
+        {
+            let meaning = "the fault was not simulated, but the proof covers the data";
+            Some(Cell {
+                is_only_proved: true,
+                ..Cell::new("safe, not run", Signal::Pass, "not run, data safe", meaning)
+            })
+        }
+        _ => None,
+    }
+}
+
+fn proof_cell(proof: &Proof) -> Cell {
+    match proof {
+        Proof::Proved(_) => Cell::new(
+            "proved",
+            Signal::Pass,
+            "proved safe",
+            "no state of a model with three clients has wrong data",
+        ),
+        Proof::Fails => cell(&Outcome::Corrupted, None),
+        Proof::Possible => Cell::new(
+            "possible",
+            Signal::Warn,
+            "a failure is possible",
+            "the model corrupts the data, but no run reproduced that",
+        ),
+        Proof::Withdrawn(_) | Proof::NotApplicable(_) => Cell::new(
+            "no proof",
+            Signal::Unknown,
+            "nothing proved",
+            "the model does not apply to this design",
+        ),
+    }
 }
 
 /// Returns the cells of all tests, without the outage.
 pub(crate) fn cells(it: &Assessment) -> Vec<Cell> {
+    let proof = it.proof();
+    let judged = |outcome: &Outcome, claim| {
+        proved_cell(outcome, &proof, &it.design).unwrap_or_else(|| cell(outcome, claim))
+    };
     let baseline = if it.hides_failure() {
         let meaning = "the lock did not keep clients apart, although there was no fault";
-        Cell { short: Label::new("LOCK FAILS", Signal::Fail), long: "LOCK FAILS", meaning, is_outage: false }
+        Cell::new("LOCK FAILS", Signal::Fail, "LOCK FAILS", meaning)
     } else {
-        cell(&it.baseline.outcome, Some(it.baseline.claim()))
+        judged(&it.baseline.outcome, Some(it.claim_of(&it.baseline)))
     };
     let unless_stalled =
         |outcome: &Outcome, claim, is_stalled: bool| match is_stalled && *outcome != Outcome::Corrupted {
             true => cell(&Outcome::Stalled, None),
-            false => cell(outcome, claim),
+            false => judged(outcome, claim),
         };
     let stalls = |test: &FaultTest| {
         test.result.liveness_failures > 0
             || matches!(it.stall(), Some(StallSource::Test(form)) if form.test() == test.test())
     };
     let faults = it.faults.iter().map(|test| {
-        let cell = unless_stalled(&test.outcome, Some(test.claim()), stalls(test));
+        let cell = unless_stalled(&test.outcome, Some(it.claim_of(test)), stalls(test));
         if matches!(cell.short.signal, Some(Signal::Fail | Signal::Warn)) || !is_too_slow(it, test) {
             return cell;
         }
         let meaning = "the outage exceeded your limit";
-        Cell {
-            short: Label::new("TOO SLOW", Signal::Fail),
-            long: "OUTAGE OVER LIMIT",
-            meaning,
-            is_outage: true,
-        }
+        Cell { is_outage: true, ..Cell::new("TOO SLOW", Signal::Fail, "OUTAGE OVER LIMIT", meaning) }
     });
     let search = unless_stalled(&it.other_faults(), None, matches!(it.stall(), Some(StallSource::Search(_))));
     let cells = [baseline].into_iter().chain(faults).chain([search]);
@@ -188,6 +252,7 @@ pub(crate) fn cells(it: &Assessment) -> Vec<Cell> {
     cells
         .zip(outcomes)
         .map(|(cell, outcome)| if it.design.has_lock() { cell } else { without_lock(cell, outcome) })
+        .chain([proof_cell(&proof)])
         .collect()
 }
 
@@ -287,7 +352,7 @@ pub(crate) fn describe(design: &Design, granted_ns: i64) -> String {
 
 impl Summary<'_> {
     /// Returns the columns of the table. A restart is not called a failover.
-    pub(crate) fn header(&self) -> [&'static str; 9] {
+    pub(crate) fn header(&self) -> [&'static str; 10] {
         let mut header = HEADER;
         if self.reviews.iter().flat_map(rows).any(|(_, it)| shows_restart(it)) {
             header[FAILOVER] = "failover (restart if no replica)";

@@ -7,8 +7,9 @@ use fencepost_scenarios::internal::fence_label;
 use super::lanes::{LEGEND, picture};
 use super::paint::Paint;
 use crate::document::{Block, Row};
-use crate::lesson::{COURSE, Lesson, Take};
+use crate::lesson::{COURSE, Exhaustion, Lesson, Take};
 use crate::render::terminal::render;
+use crate::review::proof::steps;
 use crate::story::blame;
 
 /// The height of a screen that can still be read when projected.
@@ -76,9 +77,24 @@ pub fn screens(index: usize, lesson: &Lesson, before: &Take, after: &Take, view:
         ],
         timeline(after, view),
         vec![outcome(&[("before", before), ("after", after)]), Block::Gap, Block::led(lesson.takeaway, "")],
-        vec![next_steps(index, lesson, before, view.program)],
     ]);
+    screens.extend(Exhaustion::of(before, after).into_iter().flat_map(exhaustion));
+    screens.push(vec![next_steps(index, lesson, before, view.program)]);
     screens.iter().map(|screen| view.render(screen)).collect()
+}
+
+/// Returns a screen with the proof of the second fence, and one with the counterexample to the first.
+fn exhaustion(
+    Exhaustion { failure: (weak, narration), proof: (sound, statement) }: Exhaustion,
+) -> [Vec<Block>; 2] {
+    let proof = vec![
+        Block::Title("Every possible run".to_owned()),
+        Block::text(Exhaustion::INTRO),
+        Block::Gap,
+        Block::led(format!("With {sound}:"), statement),
+    ];
+    let title = Block::Title(format!("With {weak}, the same search finds this counterexample"));
+    [proof, [title].into_iter().chain(steps(&narration)).collect()]
 }
 
 /// Renders a lesson's runs with the user's overrides. Omits the question, whose answer may no longer hold.

@@ -9,7 +9,7 @@ use crate::render::terminal::render;
 use crate::signal::Label;
 
 /// The introduction to the fault table.
-const CELLS: &str = "Each cell shows what the storage had to check so that no data was lost: nothing (no-loss), a \
+const CELLS: &str = "Each cell shows the weakest check with which the data is proved safe: none (no-loss), a \
     fencing token, or the record's version. LOST means that no check helped. Most \
     applications have no deadline check, so a lock's second line, if any, applies to them.";
 
@@ -24,12 +24,6 @@ pub struct View<'a> {
     pub duplicates_max: u64,
     /// The invocation that prefixes suggested commands.
     pub program: &'a Program,
-}
-
-/// Renders only the cells, beneath a remark on how far they can be trusted.
-#[doc(hidden)]
-pub fn cells(matrix: &Matrix, remark: &str, view: View<'_>) -> String {
-    render(&opening(matrix, remark), view.width, view.colour)
 }
 
 fn opening(matrix: &Matrix, answer: &str) -> Vec<Block> {
@@ -49,19 +43,16 @@ pub fn text(matrix: &Matrix, view: View<'_>) -> String {
     let (fits, program) = (matrix.fits(), view.program);
     let answer = Vec::from_iter(fitness::broken(&fits).into_iter().chain([fitness::answer(matrix).text]));
     if matrix.interrupted {
-        return cells(matrix, &answer.join(" "), view);
+        return render(&opening(matrix, &answer.join(" ")), view.width, view.colour);
     }
-    let ratings = |indices: &[usize]| fitness::ratings(matrix, view.duplicates_max, indices);
     let advice = fitness::advice(matrix, view.duplicates_max).into_iter();
     let mut blocks = opening(matrix, &answer.join(" "));
+    // The ratings and the costs are separate tables, so that their headers fit 80 columns.
+    for (title, columns) in [("Ratings:", &[1, 2][..]), ("Costs:", &[3, 4, 5, 6])] {
+        blocks.extend([Block::Gap, Block::text(title)]);
+        blocks.extend(fitness::ratings(matrix, view.duplicates_max, columns));
+    }
     blocks.extend([
-        Block::Gap,
-        // The ratings and the costs are separate tables, so that their headers fit 80 columns.
-        Block::text("Ratings, for these searches only:"),
-        ratings(&[0, 1, 2]),
-        Block::Gap,
-        Block::text("Costs:"),
-        ratings(&[0, 3, 4, 5, 6]),
         Block::Gap,
         Block::Note(columns(view.duplicates_max, "LOST")),
         Block::section("Assumption that each fault violates", vec![fitness::assumptions()]),
@@ -71,7 +62,7 @@ pub fn text(matrix: &Matrix, view: View<'_>) -> String {
         ),
     ]);
     if let Some(evidence) = matrix.searches().flat_map(|search| &search.evidence).next() {
-        let hint = "Each cell that needs a fence has a shrunk counterexample. Add `--save cells` to write them all, then:";
+        let hint = "Each failure that a run reproduced has a shrunk counterexample. Add `--save cells` to write them all, then:";
         let replay = evidence.counterexample.replay(program, &format!("cells/{}", evidence.file));
         blocks.extend([Block::Gap, Block::text(hint), Block::code("sh", format!("  {replay}"))]);
     }

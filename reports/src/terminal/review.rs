@@ -4,7 +4,7 @@ use fencepost_scenarios::review::{self, Review};
 
 use crate::document::{Block, Row, Section};
 use crate::render::terminal::render;
-use crate::review::{Sizing, Summary, caveats, document, findings, table, title};
+use crate::review::{Sizing, Summary, caveats, document, findings, proof, table, title};
 use crate::signal::{Label, Signal};
 
 /// The height of a screen, in lines.
@@ -15,7 +15,7 @@ const BAR: f64 = 16.0;
 /// Renders the conclusions of a review.
 pub fn text(summary: &Summary<'_>, width: usize, colour: bool) -> String {
     let mut blocks = match summary.reviews {
-        [review] if summary.sizing.is_some() => answer(review),
+        [review] if summary.sizing.is_some() => answer(review, true),
         [review] => screen(summary, review, width),
         _ => ranking(summary),
     };
@@ -30,19 +30,26 @@ pub fn verbose(summary: &Summary<'_>, width: usize, colour: bool) -> String {
         let terms = [vec![findings::alternatives(review)], caveats::all(review), findings::evidence(review)];
         let details =
             vec![Block::Terms(terms.concat()), Block::Commands(findings::commands(review, summary.program))];
-        parts.extend([answer(review), vec![results(review)], details]);
+        parts.extend([
+            answer(review, true),
+            [vec![results(review)], proof::counterexamples(review)].concat(),
+            details,
+        ]);
     }
     let mut blocks = parts.join(&Block::Gap);
     blocks.extend(summary.sizing.map(leases));
     render(&blocks, width, colour)
 }
 
-fn answer(review: &Review) -> Vec<Block> {
+fn answer(review: &Review, has_room: bool) -> Vec<Block> {
     let heading = [
         Block::Title(format!("Review of {}", title(review))),
         Block::Note(table::description(&review.original)),
     ];
-    heading.into_iter().chain(document::answer(review).into_iter().flat_map(|it| [Block::Gap, it])).collect()
+    heading
+        .into_iter()
+        .chain(document::answer_with(review, has_room).into_iter().flat_map(|it| [Block::Gap, it]))
+        .collect()
 }
 
 /// Returns the table with a column for the design and one for its fix.
@@ -60,21 +67,31 @@ fn results(review: &Review) -> Block {
     Block::table("Results", &[vec![""], labels].concat(), tests.into_iter().enumerate().map(row))
 }
 
-/// Lays out one design. The optional paragraphs give way, from the last, until it fits, and then the blank lines around
-/// the table.
+/// Lays out one design. The optional paragraphs give way, from the last, until it fits, then the blank lines around
+/// the table, and last the statement of the proof.
 fn screen(summary: &Summary<'_>, review: &Review, width: usize) -> Vec<Block> {
     let [events, mistakes] = caveats::everyday(review);
-    let optional = [findings::insufficient(review), findings::alternatives(review), mistakes, events];
+    let optional = [
+        proof::in_brief(review),
+        findings::insufficient(review),
+        findings::alternatives(review),
+        mistakes,
+        events,
+    ];
     let command = Block::Commands(findings::commands(review, summary.program).into_iter().take(1).collect());
-    let parts = |count: usize| {
+    let parts = |count: usize, has_room| {
         let terms = Block::Terms([&optional[..count], &caveats::essential(review)].concat());
-        [answer(review), vec![results(review)], vec![terms, command.clone()]]
+        [answer(review, has_room), vec![results(review)], vec![terms, command.clone()]]
     };
-    // One line is left for a hint or the prompt.
-    let fits = |blocks: &Vec<Block>| render(blocks, width, false).lines().count() < SCREEN;
-    let spaced = (0..=optional.len()).rev().map(|count| parts(count).join(&Block::Gap));
-    let dense = std::iter::once_with(|| parts(0).concat());
-    spaced.chain(dense).find(fits).unwrap_or_else(|| parts(0).join(&Block::Gap))
+    let height = |blocks: &Vec<Block>| render(blocks, width, false).lines().count();
+    let spaced = (0..=optional.len()).rev().map(|count| parts(count, true).join(&Block::Gap));
+    let dense = std::iter::once_with(|| parts(0, true).concat());
+    // One line is left for a hint or the prompt, if possible.
+    spaced
+        .chain(dense)
+        .find(|blocks| height(blocks) < SCREEN)
+        .or_else(|| Some(parts(0, false).concat()).filter(|blocks| height(blocks) <= SCREEN))
+        .unwrap_or_else(|| parts(0, true).join(&Block::Gap))
 }
 
 fn ranking(summary: &Summary<'_>) -> Vec<Block> {

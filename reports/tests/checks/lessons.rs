@@ -12,7 +12,9 @@ fn each_lesson_fits_on_a_few_small_screens() {
         let (before, after) = lesson.run(&[]).unwrap();
         let screens =
             screens(index, lesson, &before, &after, View { width: 80, colour: false, program: &program });
-        assert!(screens.len() <= 8, "{}", lesson.name);
+        // A proof and its counterexample take one screen each.
+        let has_proof = screens.iter().any(|screen| screen.contains("Proved for"));
+        assert!(screens.len() <= if has_proof { 10 } else { 8 }, "{}", lesson.name);
         for screen in screens {
             assert!(screen.lines().count() <= 12, "{}:\n{screen}", lesson.name);
             let is_wide = |line: &&str| line.chars().count() > 80 && !line.starts_with("  fencepost ");

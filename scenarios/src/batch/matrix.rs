@@ -1,7 +1,7 @@
 //! The decision matrix: typical locks under every fault family, and the resulting recommendations.
 //!
-//! A family is an assumption together with the kinds of fault that violate it. Each cell comes from a seeded hunt within
-//! its family. The family's scripted scenarios are the starting point of that hunt, and measure duplicate work.
+//! A family is an assumption together with the kinds of fault that violate it. Each cell comes from a proof and a seeded hunt
+//! within its family. The family's scripted scenarios are the starting point of that hunt, and measure duplicate work.
 
 pub mod advice;
 mod cost;
@@ -239,16 +239,6 @@ impl Matrix {
         part.results.rows.iter().find(|row| row.row.lock == lock)
     }
 
-    /// Takes over the searches that a longer run of the same locks completed before it was interrupted.
-    #[doc(hidden)]
-    pub fn deepen(&mut self, partial: &Matrix) {
-        for search in self.parts.iter_mut().flat_map(|finished| &mut finished.part.searches) {
-            if let Some(deeper) = partial.search(search.lock, search.family, search.is_unchecked) {
-                search.clone_from(deeper);
-            }
-        }
-    }
-
     /// Runs and searches one part after another, until that is interrupted.
     fn add(
         &mut self,
@@ -319,13 +309,6 @@ mod tests {
         let fit = partial.fits().remove(0);
         assert_eq!(fit.cells[..2], [Cell::Fenced(FenceMode::ReadWrite), Cell::Unknown]);
         assert!(partial.interrupted && !fit.is_recommended() && !fit.is_for_efficiency(DUPLICATES));
-
-        let mut first = run(plan(1), 1, &Options::default(), &|| {}).unwrap();
-        let runs = |matrix: &Matrix| Vec::from_iter(matrix.searches().map(|search| search.runs));
-        let expected = [&runs(&partial), &runs(&first)[1..]].concat();
-        assert_ne!(runs(&first), expected);
-        first.deepen(&partial);
-        assert_eq!(runs(&first), expected);
     }
 
     #[test]

@@ -4,6 +4,7 @@
 
 mod aimed;
 mod assessment;
+mod counterexample;
 mod defaults;
 pub(crate) mod design;
 pub(crate) mod diagnosis;
@@ -17,6 +18,7 @@ mod runs;
 mod search;
 mod sizing;
 mod standstill;
+mod steering;
 mod stopped_holder;
 #[cfg(test)]
 mod tests;

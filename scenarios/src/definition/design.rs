@@ -107,7 +107,8 @@ impl Design {
     }
 
     /// Returns `true` if the lock's servers hold the data, or may do so.
-    pub(crate) fn holds_data(&self) -> bool {
+    #[doc(hidden)]
+    pub fn holds_data(&self) -> bool {
         self.may_share_servers() || self.row.lock.data != DataPlacement::Elsewhere
     }
 

@@ -381,6 +381,7 @@ fn reason(finding: &Finding) -> &'static str {
         (Blame::Holder, Some(Assumption::BoundedPause)) => "it lost the lock while it was paused",
         (Blame::Holder, Some(Assumption::BoundedDelay)) => "it lost the lock while a message was delayed",
         (Blame::Holder, Some(Assumption::ClockDoesNotJump)) => "its clock was wrong",
+        (Blame::Holder, None) => "it lost the lock while the service refused its renewals",
         (blame, _) => blame.phrase(),
     }
 }

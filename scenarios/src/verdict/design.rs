@@ -18,6 +18,7 @@ pub(crate) mod server_loss;
 use fencepost_models::client::lock::DataPlacement;
 
 use super::progress::LONG_OUTAGE_NS;
+use super::proof::Proof;
 use super::safeguards::WriteLoss;
 use super::{Claim, has_failed, sound_fences, stuck_runs};
 use crate::definition::design::Test;
@@ -214,6 +215,8 @@ impl<'a> Evidence<'a> {
             || self.has_unmeasured_outage() && !has_long_outage
             || matches!(searched.hunt, None | Some(Exit::Inconclusive | Exit::Interrupted))
             || design.max_outage_ns().is_some() && design.has_lock() && self.lacks_outage();
+        // A proof settles a mere doubt about the data.
+        let is_unproved = || self.proof().theorem().is_none();
         let all = [
             (Defect::FailsWithoutFault, self.fails_without_fault()),
             (Defect::CorruptsData, self.corrupts_data()),
@@ -221,8 +224,8 @@ impl<'a> Evidence<'a> {
             (Defect::Stalls, searched.has_stall && !self.is_broken_at_rest()),
             (Defect::LongOutage, has_long_outage),
             (Defect::BadTokens, self.has_bad_tokens()),
-            (Defect::BlindRetries, searched.has_untried_retry),
-            (Defect::Unfenced, self.has_overlaps() && !is_fenced(design.row())),
+            (Defect::BlindRetries, searched.has_untried_retry && is_unproved()),
+            (Defect::Unfenced, self.has_overlaps() && !is_fenced(design.row()) && is_unproved()),
             (Defect::LossyStorage, write_loss.is_some_and(|loss| loss != WriteLoss::Unavoidable)),
             (Defect::MarginalOutage, self.outages().any(is_marginal)),
             (Defect::Untested, is_untested),
@@ -231,13 +234,18 @@ impl<'a> Evidence<'a> {
         all.into_iter().filter_map(|(defect, applies)| applies.then_some(defect)).collect()
     }
 
+    /// Returns what the exhaustive search of the model shows, given the runs.
+    pub fn proof(&self) -> Proof {
+        Proof::of(self.design, self.corrupts_data(), self.has_bad_tokens())
+    }
+
     /// Returns the most severe exit status among the defects.
     pub fn exit(&self) -> Exit {
         self.defects().into_iter().map(Defect::exit).fold(Exit::AsExpected, Exit::and)
     }
 
-    /// Returns the weakest claim of the tests that apply, unless a defect decides it. The conditions cover
-    /// the tests that do not apply.
+    /// Returns the weakest claim of the tests that apply, unless a defect or the model decides it. The conditions
+    /// cover the tests that do not apply.
     pub fn claim(&self) -> Claim {
         let defects = self.defects();
         let applicable = self.faults.iter().filter(|test| !matches!(test.outcome, Outcome::Inapplicable(_)));
@@ -245,7 +253,21 @@ impl<'a> Evidence<'a> {
             _ if defects.iter().any(|defect| defect.exit() == Exit::Safety) => Claim::Fails,
             _ if defects.iter().any(|defect| !defect.needs_fix()) => Claim::NotTested,
             _ if defects.iter().any(|defect| defect.is_unguarded()) => Claim::NoneSeen,
-            weakest => weakest.unwrap_or(Claim::NotTested),
+            weakest => match self.proof() {
+                Proof::Proved(_) => Claim::Withstands,
+                Proof::Possible => weakest.map_or(Claim::NotTested, |claim| claim.min(Claim::NoneSeen)),
+                _ => weakest.unwrap_or(Claim::NotTested),
+            },
+        }
+    }
+
+    /// Returns the claim of one test. A proof explains why its runs were clean, and a counterexample denies that anything
+    /// does.
+    pub fn claim_of(&self, test: &FaultTest) -> Claim {
+        match (test.claim(), self.proof()) {
+            (Claim::NoneSeen, Proof::Proved(_)) if test.outcome != Outcome::BadToken => Claim::Withstands,
+            (Claim::Withstands, Proof::Possible) if test.outcome == Outcome::Overlapped => Claim::NoneSeen,
+            (claim, _) => claim,
         }
     }
 

@@ -8,7 +8,7 @@
 use fencepost_checker::history::FenceMode;
 use fencepost_models::client::lock::{DataPlacement, LockInfo};
 
-use super::{Basis, is_broken};
+use super::is_broken;
 use crate::definition::fault::families::FAMILIES;
 use crate::execution::row::{RowResult, Verdict};
 
@@ -18,33 +18,20 @@ pub enum Cell {
     /// The fault does not apply to the lock.
     #[doc(alias = "NotApplicable")]
     NotThere,
-    /// The search found no anomaly, even without a fence.
+    /// The data is proved safe, even without a fence.
     Held,
-    /// The data was correct with this fence: tokens or, if those were not enough, versions. Without it the
-    /// data was wrong, or correct only by chance.
+    /// The data is proved safe with this fence: tokens or, if those are not enough, versions.
     Fenced(FenceMode),
-    /// This fence kept the data correct although the service, its tokens or the resource violated a
+    /// The data is proved safe with this fence, and in a run the service, its tokens or the resource violated a
     /// guarantee.
     Saved(FenceMode),
     /// The data was wrong with every fence.
     Failed,
-    /// Inconclusive: no fault fired, nothing was written, the model failed, or the data survived only by
-    /// chance.
+    /// Inconclusive: no fence is proved safe although the runs did not break them all, or the search did not finish.
     Unknown,
 }
 
 impl Cell {
-    /// Derives the cell from the last fence that its search tried.
-    pub(crate) fn of(basis: Basis, fence: FenceMode, has_service_failed: bool) -> Cell {
-        match basis {
-            Basis::Corrupted => Cell::Failed,
-            Basis::NoAnomaly | Basis::SharedStore => Cell::Held,
-            Basis::Fenced if has_service_failed => Cell::Saved(fence),
-            Basis::Fenced => Cell::Fenced(fence),
-            _ => Cell::Unknown,
-        }
-    }
-
     /// Returns the fence that was needed and sufficient, if any.
     pub fn fence(self) -> Option<FenceMode> {
         match self {

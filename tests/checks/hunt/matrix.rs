@@ -244,10 +244,19 @@ fn even_the_shortest_search_finds_what_the_headline_scenarios_do() {
 }
 
 #[test]
-#[ignore = "exhaustive: .ci/full runs it"]
-fn the_default_prints_a_first_table_and_recommends_only_after_the_second() {
-    let text = fencepost(&["matrix", "--lock", "redis-unchecked"]).stdout;
-    let (first, second) = text.split_once("use redis-unchecked with a version check").expect(&text);
-    assert!(first.contains("This is a first table"), "{text}");
-    assert!(first.contains("version*") && second.contains("no loss seen with version*"), "{text}");
+#[ignore = "slow: cargo test-slow runs it"]
+fn slow_the_number_of_seeds_changes_no_fence() {
+    let locks = ["redis", "postgres-lease"];
+    let fences = |seeds| {
+        let document = json(&["--seeds", seeds, "--lock", locks[0], "--lock", locks[1]]);
+        locks.map(|name| {
+            FAMILIES
+                .iter()
+                .map(|class| cell(&document, name, class.name).1.map(str::to_owned))
+                .collect::<Vec<_>>()
+        })
+    };
+    let few = fences("1");
+    assert_eq!(few, fences("10"));
+    assert!(few.iter().flatten().all(Option::is_some), "a lease needs a fence in every class: {few:?}");
 }

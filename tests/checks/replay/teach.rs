@@ -10,6 +10,17 @@ fn a_lesson_asks_shows_and_changes_one_thing() {
 }
 
 #[test]
+fn a_lesson_shows_a_proof_and_a_counterexample() {
+    let text = fencepost(&["teach", "late-write"]).stdout;
+    let (_, search) = text.split_once("Every possible run").expect(&text);
+    assert!(search.contains("With --fence token: Proved for 3 clients"), "{search}");
+    assert!(
+        search.contains("B reads the data.\nA writes back its copy with its update.\nB writes"),
+        "{search}"
+    );
+}
+
+#[test]
 fn all_lessons_are_listed() {
     let ran = fencepost(&["teach"]);
     assert_eq!(ran.code, 0, "{}", ran.stderr);

@@ -61,7 +61,10 @@ fn a_leader_works_until_it_needs_its_server_again() {
 #[ignore = "slow: cargo test-slow runs it"]
 fn slow_a_fault_that_cannot_touch_the_design_is_not_passed() {
     let (code, text, review) = reviewed(Stage::Whole, "--library dynamodb-lock-client --fence cas");
-    assert_has(&text, &["fails over not tested", "loses power not tested", "a server dies not tested"]);
+    assert_has(
+        &text,
+        &["fails over not run, data safe", "loses power not run, data safe", "a server dies not tested"],
+    );
     assert_eq!((code, &review["original"]["server_dies_outage"]), (0, &Value::Null));
 }
 

@@ -50,6 +50,10 @@ struct CellDocument {
     result: &'static str,
     /// The sufficient fence, or `None` if no fence was needed or none helped.
     fence: Option<&'static str>,
+    /// Whether the model has no anomaly with `fence`.
+    proved: bool,
+    /// Whether only the model shows that a weaker check fails or, if nothing is proved, that every check does.
+    possible: bool,
     claim: Claim,
     basis: Basis,
     runs_searched: u64,
@@ -71,6 +75,8 @@ impl CellDocument {
             fault: family.name,
             result,
             fence: cell.fence().map(fence_name),
+            proved: matches!(cell, Cell::Held | Cell::Fenced(_) | Cell::Saved(_)),
+            possible: search.is_some_and(Search::is_only_possible),
             claim: basis.claim(),
             basis,
             runs_searched: search.map_or(0, |it| it.runs),

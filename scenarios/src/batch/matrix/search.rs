@@ -1,9 +1,12 @@
-//! Decides one cell: hunts within a fault class under ever stronger fences, until one loses no data.
+//! Decides one cell. The model gives the weakest fence that is safe within a fault class. Hunts under ever stronger fences
+//! then try to reproduce the failure of each weaker one, and to refute the proof.
 
 use fencepost_checker::analysis::Promise;
 use fencepost_checker::finding::Party;
 use fencepost_checker::history::FenceMode;
 use fencepost_models::client::lock::{DataPlacement, LockInfo};
+use fencepost_models::internal::{ServerFaults, facts};
+use fencepost_sim::fault::FaultKind;
 
 use super::plan::unfenced;
 use super::{Cell, Family, best_fence};
@@ -11,6 +14,7 @@ use crate::batch::hunt::oracle::{Observation, Stop};
 use crate::batch::hunt::trial::Trial;
 use crate::batch::hunt::violation::{Violation, breach};
 use crate::batch::hunt::{Counterexample, Hunt, Property, Request};
+use crate::definition::fault::kinds;
 use crate::definition::scenario::{Row, Scenario, fence_name};
 use crate::execution::row::{SeedResult, Verdict};
 use crate::syntax::distinct::distinct;
@@ -37,6 +41,15 @@ pub struct Search {
     pub runs: u64,
     /// A loss under the strongest fence that failed, or else a double holder; then the service's own failure, if any.
     pub evidence: Vec<Evidence>,
+    is_only_possible: bool,
+}
+
+impl Search {
+    /// Returns `true` if only the model shows that the cell's fence is needed, or that no fence is enough.
+    #[doc(hidden)]
+    pub fn is_only_possible(&self) -> bool {
+        self.is_only_possible
+    }
 }
 
 /// A reason why a cell is not clean.
@@ -83,6 +96,8 @@ struct Seen<'a> {
     /// Whether a token failed to increase while a fence relied on it.
     has_bad_tokens: bool,
     has_lossy_store: bool,
+    /// The strongest fence under which a run lost data.
+    broken_fence: Option<FenceMode>,
     loss: Option<Witness<'a>>,
     overlap: Option<Witness<'a>>,
     breach: Option<Witness<'a>>,
@@ -92,21 +107,60 @@ impl Task {
     /// Returns `None` if the search was cancelled.
     pub fn run(&self, stop: Stop) -> Option<Search> {
         let mut seen = Seen::default();
-        let (fence, basis) = self.weakest_fence(&mut seen, stop)?;
-        let cell = Cell::of(basis, fence, seen.breach.is_some());
+        let basis = self.try_fences(&mut seen, stop)?;
+        let (cell, is_only_possible) = self.cell(&seen);
         let witnesses = [seen.loss.or(seen.overlap).zip(Some("")), seen.breach.zip(Some(".service"))]
             .into_iter()
             .flatten();
         let evidence =
             witnesses.map(|(witness, suffix)| self.shrunk(witness, suffix, stop)).collect::<Option<_>>()?;
         let Task { lock, family, is_unchecked, .. } = *self;
-        Some(Search { lock, family, is_unchecked, cell, basis, runs: seen.runs, evidence })
+        Some(Search { lock, family, is_unchecked, cell, basis, runs: seen.runs, evidence, is_only_possible })
     }
 
-    /// Tries ever stronger fences until one settles the cell, and returns the last one tried.
-    fn weakest_fence<'a>(&'a self, seen: &mut Seen<'a>, stop: Stop) -> Option<(FenceMode, Basis)> {
+    /// Returns the fences to try, weakest first.
+    fn fences(&self) -> Vec<FenceMode> {
+        distinct([FenceMode::Off, best_fence(self.lock), FenceMode::Cas])
+    }
+
+    /// Returns the cell, and whether only the model shows that the next weaker fence fails. A run outweighs a proof.
+    fn cell(&self, seen: &Seen<'_>) -> (Cell, bool) {
+        if seen.loss.as_ref().is_some_and(|loss| loss.violation.detail.is_some()) {
+            return (Cell::Unknown, false);
+        }
+        let unbroken =
+            Vec::from_iter(self.fences().into_iter().filter(|fence| Some(*fence) > seen.broken_fence));
+        let has_doubtful_tokens = |fence: FenceMode| fence.promise().has_bar() && seen.has_bad_tokens;
+        let proved =
+            unbroken.iter().copied().find(|&fence| !has_doubtful_tokens(fence) && self.is_proved(fence));
+        let cell = match proved {
+            Some(FenceMode::Off) => Cell::Held,
+            Some(fence) if seen.breach.is_some() => Cell::Saved(fence),
+            Some(fence) => Cell::Fenced(fence),
+            None if unbroken.is_empty() => Cell::Failed,
+            None => Cell::Unknown,
+        };
+        (cell, proved != unbroken.first().copied())
+    }
+
+    /// Returns `true` if the model is safe under the class's faults, and under the settings and faults of each scenario.
+    fn is_proved(&self, fence: FenceMode) -> bool {
+        let has = |kind: FaultKind| self.family.kinds.contains(&kinds::of(&kind).name);
+        self.known.iter().all(|(scenario, _)| {
+            let config = scenario.run_config(Row { fence, ..unfenced(self.lock) }, 0);
+            let scripted = ServerFaults::of(&config);
+            let faults = ServerFaults {
+                can_crash: scripted.can_crash || has(FaultKind::PowerOff),
+                can_be_wiped: scripted.can_be_wiped || has(FaultKind::LyingFsync),
+            };
+            facts(&config, faults).is_safe()
+        })
+    }
+
+    /// Tries ever stronger fences until the runs give no reason for another, and returns the basis of the last one.
+    fn try_fences<'a>(&'a self, seen: &mut Seen<'a>, stop: Stop) -> Option<Basis> {
         let mut last = None;
-        for fence in distinct([FenceMode::Off, best_fence(self.lock), FenceMode::Cas]) {
+        for fence in self.fences() {
             let is_lost = self.loses_data(fence, seen, stop)?;
             let is_error = seen.loss.as_ref().is_some_and(|it| it.violation.detail.is_some());
             let facts = Facts {
@@ -124,7 +178,7 @@ impl Task {
                 is_guarded: self.lock.data == DataPlacement::WithLock && seen.loss.is_none(),
             };
             let basis = facts.basis();
-            last = Some((fence, basis));
+            last = Some(basis);
             if basis.claim() == Claim::Withstands || matches!(basis, Basis::NoAnomaly | Basis::Untested) {
                 break;
             }
@@ -219,6 +273,7 @@ impl<'a> Seen<'a> {
         }
         let Some(violation) = observation.violations.pop() else { return false };
         self.loss = Some(witness(Property::Data, violation));
+        self.broken_fence = Some(fence);
         true
     }
 }

@@ -113,14 +113,14 @@ fn writes(hunt: &Hunt, trial: &Trial) -> Option<(i64, Target)> {
     Some((count as i64, Target::Node(output.header.nodes[server.0 as usize].clone())))
 }
 
-fn write_of(entry: &Entry) -> Option<&Op> {
+pub(super) fn write_of(entry: &Entry) -> Option<&Op> {
     match &entry.event {
         Event::Invoke(op) if matches!(op.f, F::Write | F::Charge) => Some(op),
         _ => None,
     }
 }
 
-fn before_write(passing: i64) -> Trigger {
+pub(super) fn before_write(passing: i64) -> Trigger {
     Trigger::Point { name: "before-write".to_owned(), passing }
 }
 

@@ -82,6 +82,8 @@ pub struct Assessment {
     pub(super) slowest_end: Option<Design>,
     /// The forms of the failover test, which measure the outage after the loss of a server.
     pub(super) failovers: Vec<FaultTest>,
+    /// The runs behind `hunt_broke_tokens`.
+    pub(super) token_breaks: Vec<Counterexample>,
     pub(super) search_overlapped: bool,
     pub(super) has_untried_retry: bool,
     pub(super) prepared: Hunt,
@@ -213,6 +215,7 @@ impl Assessment {
             is_outlasted: probe.is_outlasted(),
             witnesses: Vec::new(),
             searched_runs: 0,
+            token_breaks: Vec::new(),
             search_overlapped: false,
             has_untried_retry: false,
             hunt: None,
@@ -298,7 +301,9 @@ impl Assessment {
         if self.design.relies_on_tokens() && !self.needs_fix() {
             let hunt = self.design.hunt(Property::Contract)?;
             let report = finished(&hunt, start(&hunt), options)?;
-            self.hunt_broke_tokens = report.findings.iter().any(|it| it.breaks(Promise::Tokens));
+            let breaks = report.findings.into_iter().filter(|finding| finding.breaks(Promise::Tokens));
+            self.token_breaks = breaks.map(|finding| finding.counterexample).collect();
+            self.hunt_broke_tokens = !self.token_breaks.is_empty();
         }
         Ok(())
     }
@@ -343,6 +348,12 @@ impl Assessment {
     /// Returns the weakest claim of the tests that apply.
     pub fn claim(&self) -> Claim {
         self.evidence().claim()
+    }
+
+    /// Returns the claim of one of the tests, in the light of the model.
+    #[doc(hidden)]
+    pub fn claim_of(&self, test: &FaultTest) -> Claim {
+        self.evidence().claim_of(test)
     }
 
     /// Returns the premises on which the results rest.

@@ -1,5 +1,6 @@
 //! A review as JSON. `docs/schemas/review.schema.json` describes the fields, which are added, never renamed or reused.
 
+use fencepost_checker::internal::proof::{CLIENTS, RETRIES};
 use fencepost_models::catalogue::behaviour::Mistake;
 use serde::{Serialize, Serializer};
 use serde_json::{Value, json};
@@ -11,6 +12,7 @@ use crate::definition::scenario::fence_name;
 use crate::execution::exit::Exit;
 use crate::syntax::fence_names::fence_label;
 use crate::verdict::design::server_loss::Fate;
+use crate::verdict::proof::Proof;
 use crate::verdict::{Cause, Remedy};
 
 impl Serialize for Review {
@@ -60,6 +62,7 @@ fn assessment(it: &Assessment) -> Value {
         "design_file": design.text().replace(&key(fence_label(row.fence)), &key(fence_name(row.fence))),
         "passed": it.exit() == Exit::AsExpected,
         "claim": it.claim(),
+        "proof": proof(it),
         "defects": it.defects(),
         "conditions": it.conditions(),
         "lease_ns": it.lease_ns,
@@ -76,6 +79,30 @@ fn assessment(it: &Assessment) -> Value {
         "liveness_hunt": it.liveness_hunt.as_ref().map(Report::document),
         "outage_cause": it.outage_remedy.as_ref().map(|it| outage_cause(it.cause)),
         "outage_fixes": Value::from_iter(it.outage_remedy.iter().flat_map(outage_fixes)),
+    })
+}
+
+fn proof(assessment: &Assessment) -> Value {
+    let proof = assessment.proof();
+    let (result, reason) = match proof {
+        Proof::Proved(_) => ("proved", None),
+        Proof::Fails => ("fails", None),
+        Proof::Possible => ("possible", None),
+        Proof::Withdrawn(reason) => ("withdrawn", Some(reason)),
+        Proof::NotApplicable(reason) => ("not-applicable", Some(reason)),
+    };
+    let counterexample = assessment
+        .shortest_failure()
+        .map(|narration| json!({ "steps": narration.steps, "outcome": narration.outcome }));
+    json!({
+        "result": result,
+        "reason": reason,
+        "clients": CLIENTS,
+        "retries": RETRIES,
+        "facts": assessment.design.facts().ok(),
+        "states": proof.theorem().map(|theorem| theorem.states),
+        "premises": proof.theorem().map(|theorem| &theorem.premises),
+        "counterexample": counterexample,
     })
 }
 
@@ -131,7 +158,7 @@ fn fault(of: &Assessment, test: &FaultTest) -> Value {
     let mut value = json!({
         "name": name,
         "outcome": outcome,
-        "claim": test.claim(),
+        "claim": of.claim_of(test),
         "reason": reason,
         "runs": test.result.seeds,
         "outage": outage.and_then(|(form, it)| Some(as_reported(form?, it))),

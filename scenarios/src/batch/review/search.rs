@@ -9,7 +9,7 @@ use fencepost_checker::history::FenceMode;
 use fencepost_models::base::setting::SettingKind;
 use fencepost_sim::fault::{Fault, FaultKind, Share, Target};
 
-use super::{Assessment, Design, HEADLINES, Outcome, ReviewError, aimed};
+use super::{Assessment, Design, HEADLINES, Outcome, ReviewError, aimed, steering};
 use crate::batch::hunt::messages::is_blackout;
 use crate::batch::hunt::oracle::Observation;
 use crate::batch::hunt::search::in_order;
@@ -23,6 +23,7 @@ use crate::execution::runner::{Options, RunError};
 use crate::file::builtin;
 use crate::syntax::distinct::distinct;
 use crate::syntax::quantity::SECOND;
+use crate::verdict::proof::{Gap, Proof};
 
 /// The number of seeds of each built-in scenario.
 const KNOWN_SEEDS: u64 = 3;
@@ -92,7 +93,26 @@ impl Assessment {
                 it.record_clean_search(&self.design);
             }
         }
-        Ok(())
+        self.reproduce_counterexample(shrinks, options)
+    }
+
+    /// Aims runs at a failure that only the model has found.
+    fn reproduce_counterexample(&mut self, shrinks: bool, options: &Options) -> Result<(), ReviewError> {
+        let Some(narration) = self.shortest_failure().filter(|_| self.proof() == Proof::Possible) else {
+            return Ok(());
+        };
+        let (hunt, row) = (&self.prepared, self.design.row());
+        // A token repeats only after some fault, which the runs that broke the tokens have found.
+        let found = self.witnesses.iter().map(|witness| &witness.counterexample).chain(&self.token_breaks);
+        let found = found
+            .filter_map(|run| Some(Trial::of(&run.parse("counterexample").ok()?.run_config(row, run.seed))));
+        let restarts_ledger = narration.gap == Some(Gap::ForgottenToken);
+        let scripted = self.faults.iter().filter(|test| test.outcome == Outcome::BadToken);
+        let scripted = scripted.map(|test| Trial::of(&test.scenario.run_config(row, 0)));
+        let bases = found.chain(scripted).chain([hunt.calm(0)]);
+        let trials = bases.flat_map(|base| steering::overlaps(hunt, &base, restarts_ledger));
+        let leads = Vec::from_iter(trials.chain(steering::late_commits(hunt)).map(|trial| (trial, None)));
+        self.follow(&leads, None, shrinks, options).map(drop)
     }
 
     /// Gets the client to repeat a write in each way that its settings allow, so that the runs decide whether that is safe.

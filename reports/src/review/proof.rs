@@ -1,0 +1,59 @@
+//! The part of a review that comes from the exhaustive search of a small model.
+
+use fencepost_scenarios::internal::proof::{Narration, Proof, Theorem};
+use fencepost_scenarios::review::{Assessment, Review};
+use fencepost_scenarios::storage::Storage;
+
+use super::table;
+use crate::document::{Block, Term};
+use crate::numbers::grouped;
+
+/// States a theorem and its premises.
+pub(crate) fn statement(theorem: &Theorem, storage: Option<Storage>) -> String {
+    theorem.statement(&grouped(theorem.states as u64), storage)
+}
+
+/// Returns the steps of a counterexample as a list, and then its outcome.
+pub(crate) fn steps(narration: &Narration) -> [Block; 2] {
+    let items = narration.steps.iter().map(|step| vec![Block::text(step)]).collect();
+    [Block::List { is_numbered: true, items }, Block::text(&narration.outcome)]
+}
+
+/// States what the model shows about a design, with a leading space. Returns nothing if the runs have shown it too.
+pub(super) fn summary(assessment: &Assessment) -> String {
+    match assessment.proof() {
+        Proof::Proved(theorem) => format!(" {}", statement(&theorem, assessment.design.storage())),
+        Proof::Possible => {
+            let steps = assessment.shortest_failure().map_or(0, |narration| narration.steps.len());
+            format!(
+                " A failure is possible, but was not reproduced: the model corrupts the data in {steps} steps."
+            )
+        }
+        Proof::Withdrawn(reason) | Proof::NotApplicable(reason) => format!(" Nothing is proved. {reason}"),
+        Proof::Fails => String::new(),
+    }
+}
+
+/// Returns a counterexample as one paragraph, if the verdict alone does not explain the failure: the runs have missed
+/// it, or it gets past a fence.
+pub(crate) fn in_brief(review: &Review) -> Term {
+    let narration = match review.best().proof() {
+        Proof::Possible => review.best().shortest_failure(),
+        _ => review.original.explanation().filter(|narration| narration.gap.is_some()),
+    };
+    let paragraph = narration.map(|narration| format!("{} {}", narration.steps.join(" "), narration.outcome));
+    ("Steps", Vec::from_iter(paragraph))
+}
+
+/// Returns a section for each counterexample: that of the design as given, and that of its fix.
+pub(crate) fn counterexamples(review: &Review) -> Vec<Block> {
+    let section = |(label, assessment): (&str, &Assessment)| {
+        let title = match assessment.proof() {
+            Proof::Fails => format!("The shortest way to fail, {label}"),
+            Proof::Possible => format!("A way to fail that no run reproduced, {label}"),
+            _ => return None,
+        };
+        Some(Block::section(title, steps(&assessment.shortest_failure()?).into()))
+    };
+    table::rows(review).into_iter().filter_map(section).collect()
+}

@@ -1,0 +1,87 @@
+//! Steers runs along the model's counterexample, if the other searches have not reproduced it.
+//!
+//! Its steps must interleave within milliseconds, which random faults rarely achieve. But a run is deterministic, so one
+//! run can measure when the next holder is about to write, and a second can resume the first holder at just that time.
+
+use fencepost_checker::history::RetryPolicy;
+use fencepost_models::harness::messages::run_listing_messages;
+use fencepost_models::harness::run::run_compact;
+use fencepost_models::internal::targets::LEDGER;
+use fencepost_sim::fault::{Fault, FaultKind, Target, Trigger};
+
+use super::aimed::{before_write, write_of};
+use crate::batch::hunt::Hunt;
+use crate::batch::hunt::trial::{Knob, Trial};
+use crate::definition::fault::PAUSE;
+use crate::syntax::quantity::{MS, SECOND};
+
+/// The number of writes at the start of a run whose sender is tried as the stale holder.
+const STALE_WRITES: i64 = 3;
+/// The time between two steps whose order matters. A ledger can restart, and a client reconnect, within it.
+const STEP_NS: i64 = 300 * MS;
+/// The time beyond a few leases in which a failover or a lock-delay ends.
+const TAKEOVER_NS: i64 = 120 * SECOND;
+
+/// Returns variants of a trial in which a stale write lands between the next holder's read and its write.
+pub(super) fn overlaps(hunt: &Hunt, base: &Trial, restarts_ledger: bool) -> Vec<Trial> {
+    // A fault may have been aimed at the release, which a paused holder does not reach.
+    let first_write_ns = write_sent_ns(hunt, &Trial { faults: Vec::new(), ..base.clone() }, 1);
+    let earlier = first_write_ns.map(|ns| {
+        let faults = base.faults.iter().map(|fault| Fault { when: Trigger::Time { ns }, ..fault.clone() });
+        Trial { faults: faults.collect(), ..base.clone() }
+    });
+    let starts = (1..=STALE_WRITES).map(|write| (base, write)).chain(earlier.iter().map(|trial| (trial, 1)));
+    starts.filter_map(|(trial, write)| overlap(hunt, trial, write, restarts_ledger)).collect()
+}
+
+/// Pauses the sender of the `write`-th write until the next holder is about to write, and that one for a step longer.
+fn overlap(hunt: &Hunt, base: &Trial, write: i64, restarts_ledger: bool) -> Option<Trial> {
+    let pause =
+        |write, ns| Fault { what: PAUSE, target: holder(), when: before_write(write), lasts_ns: Some(ns) };
+    let with =
+        |faults: &[Fault]| hunt.if_valid(Trial { faults: [&base.faults, faults].concat(), ..base.clone() });
+    let sent_ns = |trial: &Trial| write_sent_ns(hunt, trial, write);
+    // While the first holder is paused, the next one's write takes its place in the count.
+    let endless = pause(write, 4 * base[Knob::Lease].high + TAKEOVER_NS);
+    let next_write_ns = sent_ns(&with(&[endless])?)?;
+    let wait_ns = next_write_ns - sent_ns(&with(&[])?)?;
+    let mut faults = vec![pause(write, wait_ns.max(0) + STEP_NS), pause(write + 1, 2 * STEP_NS)];
+    if restarts_ledger {
+        let (target, when) = (Target::Node(LEDGER.to_owned()), Trigger::Time { ns: next_write_ns });
+        faults.push(Fault { what: FaultKind::Kill, target, when, lasts_ns: Some(STEP_NS / 3) });
+    }
+    with(&faults)
+}
+
+/// Runs a trial, and returns the time at which its `write`-th write is sent.
+fn write_sent_ns(hunt: &Hunt, trial: &Trial, write: i64) -> Option<i64> {
+    let entries = run_compact(&hunt.config(trial)).entries;
+    let mut writes = entries.iter().filter(|entry| write_of(entry).is_some());
+    writes.nth(write as usize - 1).map(|entry| entry.time_ns as i64)
+}
+
+/// Returns a trial in which the request that commits a write outlasts its timeout, and so does that of the retry.
+pub(super) fn late_commits(hunt: &Hunt) -> Option<Trial> {
+    let calm = hunt.lone_client(0);
+    let config = Some(hunt.config(&calm)).filter(|config| config.retry_writes != RetryPolicy::Never)?;
+    let (output, messages) = run_listing_messages(&config);
+    let write = output.entries.iter().find_map(write_of)?;
+    let requests =
+        Vec::from_iter(messages.iter().filter(|message| message.op == write.op && message.is_request));
+    let server = Target::Node(output.header.nodes[requests.last()?.server.0 as usize].clone());
+    let hold = |attempt: i64| Fault {
+        what: FaultKind::HoldMessage { to: server.clone() },
+        target: holder(),
+        when: Trigger::Event {
+            name: "write-request".to_owned(),
+            occurrence: attempt * requests.len() as i64,
+            after_ns: 0,
+        },
+        lasts_ns: Some(calm[Knob::Timeout].high * 3 / 2),
+    };
+    hunt.if_valid(Trial { faults: vec![hold(1), hold(2)], ..calm.clone() })
+}
+
+fn holder() -> Target {
+    Target::Role("holder".to_owned())
+}

@@ -34,8 +34,8 @@ pub(super) enum Route {
     /// Another session, in a transaction that first checks the owner and locks the lease row `FOR SHARE`.
     OwnerChecked {
         link: Rc<Link>,
-        /// The row ID and the expected owner.
-        mine: [Value; 2],
+        /// The row ID, and the lowest and highest value of the expected owner.
+        mine: [Value; 3],
     },
 }
 
@@ -71,7 +71,7 @@ impl ResourceAccess for PostgresWay {
 async fn call_if_owner(link: &Link, mine: &[Value], request: Traced<Request>) -> Result<Response, NoReply> {
     let header = request.header();
     link.execute(&header, "BEGIN", &[]).await?;
-    let check = "SELECT id FROM lease WHERE id = $1 AND owner = $2 FOR SHARE";
+    let check = "SELECT id FROM lease WHERE id = $1 AND owner >= $2 AND owner <= $3 FOR SHARE";
     if link.execute(&header, check, mine).await?.count == 0 {
         return Err(NoReply::Error(NOT_OWNER));
     }

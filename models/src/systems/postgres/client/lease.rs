@@ -223,11 +223,16 @@ impl LeaseLock {
         Value::Int(owner_value(self.owner, context.hold))
     }
 
+    /// Returns the lowest and highest value that an owner check accepts. It cannot tell the grants of one owner apart.
+    fn owner_range(&self, context: &RequestContext) -> [Value; 2] {
+        let holds = if self.owner.is_some() { [Hold(0), LAST_HOLD] } else { [context.hold; 2] };
+        holds.map(|hold| Value::Int(owner_value(self.owner, hold)))
+    }
+
     fn parameters(&self, context: &RequestContext) -> Vec<Value> {
         let (lease_ns, wall_ns) = (context.lease.as_nanos() as i64, self.node.wall_ns());
         let (lease, now, then) = (Value::Interval(lease_ns), Value::Time(wall_ns), wall_ns + lease_ns);
-        let holds = if self.owner.is_some() { [Hold(0), LAST_HOLD] } else { [context.hold; 2] };
-        let [lowest, highest] = holds.map(|hold| Value::Int(owner_value(self.owner, hold)));
+        let [lowest, highest] = self.owner_range(context);
         vec![self.key.clone(), self.owner(context), lease, now, Value::Time(then), lowest, highest]
     }
 
@@ -307,7 +312,8 @@ impl Lock for LeaseLock {
         Ok(taken.map(|(token, sent_ns)| {
             let route = match &self.data {
                 Some(link) => {
-                    Route::OwnerChecked { link: link.clone(), mine: [self.key.clone(), self.owner(context)] }
+                    let [lowest, highest] = self.owner_range(context);
+                    Route::OwnerChecked { link: link.clone(), mine: [self.key.clone(), lowest, highest] }
                 }
                 None => Route::Own,
             };

@@ -175,7 +175,7 @@ fn remaining(review: &Review) -> Vec<String> {
     let is_flushable = review.events().is_damaged_by_flush == Some(true) && !best.needs_fix();
     let flush = is_flushable.then(|| match best.design.shares_servers() {
         true => "A flush of Redis deletes the data along with the lock.".to_owned(),
-        false => "The data is corrupted if Redis is flushed, or evicts the lock.".to_owned(),
+        false => "The data is corrupted if Redis is flushed.".to_owned(),
     });
     repeats(best)
         .into_iter()

@@ -5,6 +5,7 @@ use fencepost_scenarios::command_line::{self, Program};
 use fencepost_scenarios::fault::telling::in_full;
 use fencepost_scenarios::hunt::{Finding, Nature};
 use fencepost_scenarios::internal::labelled;
+use fencepost_scenarios::internal::proof::Proof;
 use fencepost_scenarios::review::{Assessment, Candidate, Defect, FaultTest, Outcome, Review};
 
 use super::{answer, changes, listed, table};
@@ -119,6 +120,7 @@ fn shortfall(Candidate { assessment, .. }: &Candidate) -> String {
         Some(Defect::BlindRetries) => "it repeats writes that may have been applied",
         Some(Defect::Unfenced) => "nothing rules out harm from two holders",
         Some(Defect::InternalError) => "the search hit an internal error",
+        None if assessment.proof() == Proof::Possible => "the model still corrupts the data",
         _ => "it could not be fully tested",
     }
     .to_owned()

@@ -212,7 +212,7 @@ fn proof_cell(proof: &Proof) -> Cell {
             "no proof",
             Signal::Unknown,
             "nothing proved",
-            "the model does not apply to this design",
+            "the model does not apply, or a run contradicts it",
         ),
     }
 }

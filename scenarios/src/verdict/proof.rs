@@ -10,6 +10,7 @@
 
 mod narration;
 
+use fencepost_checker::history::{FenceMode, RestartPolicy, RetryPolicy};
 use fencepost_checker::internal::proof::{CLIENTS, Facts, Job, Verdict};
 use fencepost_models::internal::{DATA, ServerFaults, facts};
 use serde::Serialize;
@@ -42,13 +43,24 @@ pub enum Premise {
     SharedTransaction,
     /// A holder charges only if it finds no charge in the storage.
     DoneCheck,
+    /// A client that retries first looks for its own write in the data.
+    RetryCheck,
+    /// The storage also orders the attempts that one holder makes under the same token.
+    NumberedAttempts,
 }
 
 impl Premise {
-    const ALL: [Premise; 4] =
-        [Premise::GrantKept, Premise::UniqueTokens, Premise::SharedTransaction, Premise::DoneCheck];
+    const ALL: [Premise; 6] = [
+        Premise::GrantKept,
+        Premise::UniqueTokens,
+        Premise::SharedTransaction,
+        Premise::DoneCheck,
+        Premise::RetryCheck,
+        Premise::NumberedAttempts,
+    ];
 
     fn withdrawn_from(self, facts: Facts) -> Facts {
+        let retries = facts.retry_writes != RetryPolicy::Never || facts.restart == RestartPolicy::Ask;
         match self {
             Premise::GrantKept => Facts { lease_can_end: true, ..facts },
             Premise::UniqueTokens => Facts { token_can_repeat: true, ..facts },
@@ -56,7 +68,13 @@ impl Premise {
             Premise::DoneCheck if facts.job == Job::CheckedCharge => {
                 Facts { job: Job::UncheckedCharge, ..facts }
             }
-            Premise::DoneCheck => facts,
+            Premise::RetryCheck if facts.job == Job::Update && retries => {
+                Facts { restart: RestartPolicy::Redo, ..facts }
+            }
+            Premise::NumberedAttempts if facts.fence == FenceMode::ReadWrite => {
+                Facts { fence: FenceMode::ReadWriteUnnumbered, ..facts }
+            }
+            Premise::DoneCheck | Premise::RetryCheck | Premise::NumberedAttempts => facts,
         }
     }
 
@@ -67,6 +85,8 @@ impl Premise {
             Premise::UniqueTokens => "the lock never to issue a token twice",
             Premise::SharedTransaction => "each read and write to fail once its client has lost the lock",
             Premise::DoneCheck => "each holder to look for the charge there before it makes one",
+            Premise::RetryCheck => "each retry to look for its write's ID first",
+            Premise::NumberedAttempts => "the attempts under one token to be numbered and checked too",
         }
     }
 }
@@ -96,7 +116,7 @@ impl Theorem {
 
     /// Returns `true` if the design is safe whatever its lock does.
     pub fn holds_for_any_lock(&self) -> bool {
-        self.premises.iter().all(|premise| *premise == Premise::DoneCheck)
+        self.premises.iter().all(|premise| matches!(premise, Premise::DoneCheck | Premise::RetryCheck))
     }
 
     /// States the theorem and its premises. `states` is the number of states as the reader should see it.
@@ -109,8 +129,11 @@ impl Theorem {
         let extent = if self.holds_for_any_lock() { ", whatever the lock does" } else { "" };
         let storage =
             storage.filter(|storage| *storage != Storage::Http).map_or("the storage", Storage::title);
-        let others =
-            String::from_iter(self.premises.iter().map(|premise| format!(", and {}", premise.need())));
+        let mut others = String::new();
+        for (index, premise) in self.premises.iter().enumerate() {
+            let conjunction = if index + 1 == self.premises.len() { "and " } else { "" };
+            others += &format!(", {conjunction}{}", premise.need());
+        }
         format!(
             "Proved for {CLIENTS} clients, in all {states} states: {property}{extent}. This needs {storage} to keep \
              every acknowledged {kept}{others}."
@@ -206,6 +229,21 @@ mod tests {
         let design = design("etcd", "version");
         assert!(matches!(Proof::of(&design, false, false), Proof::Proved(_)));
         assert!(matches!(Proof::of(&design, true, false), Proof::Withdrawn(_)));
+    }
+
+    #[test]
+    fn a_proof_names_what_a_retry_must_do() {
+        let premises = |fence, retry_writes| {
+            let facts = Facts { retry_writes, ..design("etcd", fence).facts().unwrap() };
+            Theorem::of(facts).unwrap().premises
+        };
+        assert_eq!(premises("version", RetryPolicy::Never), []);
+        assert_eq!(premises("version", RetryPolicy::Identical), [Premise::RetryCheck]);
+        assert_eq!(premises("token", RetryPolicy::Never), [Premise::UniqueTokens]);
+        assert_eq!(
+            premises("token", RetryPolicy::Recompute),
+            [Premise::UniqueTokens, Premise::RetryCheck, Premise::NumberedAttempts]
+        );
     }
 
     #[test]

@@ -61,7 +61,7 @@ fn sound_and_flawed_designs_get_one_verdict() {
         ("redis", "off", "fails"),
         ("redis", "cas", "withstands"),
         ("postgres-lease", "write", "fails"),
-        ("postgres-lease", "read-write-lazy", "none-seen"),
+        ("postgres-lease", "read-write-lazy", "fails"),
         ("postgres-lease-reads-first", "cas", "fails"),
         ("postgres-for-update", "off", "withstands"),
         ("postgres-advisory-pgbouncer", "cas", "fails"),

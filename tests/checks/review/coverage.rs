@@ -43,7 +43,7 @@ fn a_long_job_does_not_hide_the_outage_of_a_restart() {
     let flags = "--library redisson --fence cas --set redis_persistence=always --set redis_loading=1min \
                  --set work=2min --set retry=5s --max-outage 45s --accept-server-loss";
     let (code, text, review) = reviewed(Stage::Fix, flags);
-    assert_has(&text, &["With that, the design passed", "fails over not tested not tested"]);
+    assert_has(&text, &["With that, the design passed", "fails over not run, data safe not run, data safe"]);
     let outage_ns = review["original"]["server_restarts_outage"]["ns"].as_u64().unwrap();
     assert!(code == 3 && outage_ns > 55_000_000_000, "exit {code}, {outage_ns} ns");
 }

@@ -9,6 +9,7 @@ use crate::execution::exit::Exit;
 use crate::execution::runner::Options;
 use crate::file::change::Change;
 use crate::verdict::Remedy;
+use crate::verdict::proof::Proof;
 
 const CANDIDATES_MAX: usize = 12;
 const HUNTS_MAX: usize = 5;
@@ -27,9 +28,13 @@ pub struct Candidate {
 }
 
 impl Candidate {
-    fn is_accepted(&self) -> bool {
-        let it = &self.assessment;
-        !it.needs_fix() && it.evidence().searched.hunt == Some(Exit::AsExpected)
+    fn is_accepted(&self, original: &Assessment) -> bool {
+        let changed = &self.assessment;
+        // A change that only makes a failure too rare for the runs is no fix for it.
+        let only_hides_failure = changed.proof() == Proof::Possible && original.proof() != Proof::Possible;
+        !changed.needs_fix()
+            && changed.evidence().searched.hunt == Some(Exit::AsExpected)
+            && !only_hides_failure
     }
 }
 
@@ -51,7 +56,7 @@ impl Review {
                 queue.retain(|it| *it != candidate.changes);
                 continue;
             }
-            if candidate.is_accepted() {
+            if candidate.is_accepted(&self.original) {
                 self.fix = Some(candidate);
                 break;
             }
@@ -67,7 +72,7 @@ impl Review {
             let Some(design) = self.original.design.replaced(&changes) else { continue };
             progress(&design);
             match self.test(changes, &design, options)? {
-                candidate if !candidate.is_accepted() => self.rejected.push(candidate),
+                candidate if !candidate.is_accepted(&self.original) => self.rejected.push(candidate),
                 candidate if self.fix.is_none() => self.fix = Some(candidate),
                 candidate => self.alternatives.push(candidate),
             }

@@ -116,6 +116,8 @@ fn bug_in_overlap(case: &Case<'_>, since: Moment) -> Option<ClientBug> {
 fn overstated_until_ns(case: &Case<'_>, grant: &Grant, holding: &Holding) -> Option<u64> {
     let faults = case.context.faults;
     let is_at_fault = match grant.ended {
+        // The service did not even keep the lease that it had confirmed.
+        _ if grant.early_end.is_some() => false,
         Some((_, EndCause::Expired)) => !faults.was_any_clock_changed(),
         // The rival has waited out the lease on its monotonic clock.
         Some((_, EndCause::Extended)) => grant.tampering.is_none() && !faults.was_any_clock_rate_changed(),
@@ -252,8 +254,11 @@ fn bug_in_later_act<'a>(
     let began = side.snapshot().and_then(|snapshot| snapshot.granted).filter(|_| !was_misled).or(believed);
     // A late request of a predecessor is the cause, even if a renewal has revived this grant since.
     let first_owned = side.grant.and_then(|grant| grant.first_owned);
-    let is_from_predecessor = earlier_side.snapshot().and_then(|then| then.granted).zip(first_owned);
-    let is_from_predecessor = is_from_predecessor.is_some_and(|(granted, first)| granted < first);
+    // A predecessor may only have believed that it had the lock.
+    let predecessor_began = earlier_side.snapshot().and_then(|then| then.granted);
+    let predecessor_began =
+        predecessor_began.or(earlier_side.holding().and_then(|holding| holding.believed_from));
+    let is_from_predecessor = predecessor_began.zip(first_owned).is_some_and(|(began, first)| began < first);
     // So is a late write, if a late copy of its acquire has revived its grant while it was in flight.
     let is_of_earlier_tenure = began.is_some_and(|began| later.invoked < began) && first_owned.is_some();
     let began = if is_from_predecessor || is_of_earlier_tenure { began.min(first_owned) } else { began };

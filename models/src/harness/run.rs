@@ -12,8 +12,10 @@ use fencepost_sim::internal::acting_fault;
 use fencepost_sim::{Latency, Probe, RngDomain, RngStream, RunEnd, Trace, World};
 
 use crate::base::aims::{CLIENTS, EVERYBODY, FaultTargets};
+use crate::base::policy::OwnerScope;
 use crate::client::journal::{Journal, Predecessors};
 use crate::client::lock::{ClientMisuse, DataPlacement, LockInfo, Service};
+use crate::client::profile::Lifetime;
 use crate::client::session::Session;
 use crate::harness::config::{Reseed, RunConfig};
 use crate::harness::erased::DynService;
@@ -218,7 +220,7 @@ fn run_erased(config: &RunConfig, watcher: Option<Watcher>, start: StartService)
         resources: vec![Resource {
             name: "ledger".to_owned(),
             fence: config.fence,
-            with_lock: config.lock.data == DataPlacement::WithLock,
+            with_lock: config.lock.data == DataPlacement::WithLock && !accepts_any_owner(&config),
             balance: config.balance,
         }],
     };
@@ -319,6 +321,12 @@ pub fn misses_ledger<N>(fault: &Fault<N>, lock: &LockInfo) -> bool {
 /// Returns the number of locks. If the first client misnames its lock, that is the last one.
 pub(crate) fn locks(config: &RunConfig) -> u32 {
     config.workload.locks(config.jobs) + u32::from(has_misnamed_lock(config))
+}
+
+/// Returns `true` if a check of the lock's owner value accepts any client. A session identifies its client without one.
+fn accepts_any_owner(config: &RunConfig) -> bool {
+    !matches!(config.profile().lifetime, Lifetime::Connection | Lifetime::Transaction)
+        && config.request_policy().owner == OwnerScope::Shared
 }
 
 pub(crate) fn has_misnamed_lock(config: &RunConfig) -> bool {

@@ -212,7 +212,14 @@ impl<'a> Causes<'a> {
             ServiceFault::EarlyEnd(EndCause::Expired) => {
                 // A deposed leader of these releases revokes leases (etcd-io/etcd#15247).
                 let revokes = matches!(self.etcd_version(), Some("3.4.3" | "3.5.12"));
-                has_clock_fault || (revokes && self.has_server_fault()) || self.can_miss_heartbeats()
+                // A promoted replica lacks the renewals that its predecessor has acknowledged since.
+                let misses_renewals = self.design() == Design::Failover && self.can_diverge();
+                // A slow disk can delay the end of a session until after its next renewal.
+                let renews_late = self.config.lock.profile().acknowledges_late_renewals;
+                has_clock_fault
+                    || ((revokes || renews_late) && self.has_server_fault())
+                    || self.can_miss_heartbeats()
+                    || misses_renewals
             }
             ServiceFault::EarlyEnd(EndCause::Evicted) => {
                 let can_miss_a_check = self.has(Client, &[Pause, Crash, Delay]) || self.has_server_fault();

@@ -4,8 +4,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use fencepost_checker::analysis::Line;
-use fencepost_checker::finding::{Blame, Finding};
+use fencepost_checker::finding::{Blame, Finding, ResourceFault};
 use fencepost_checker::history::{Entry, Event, F, Nemesis, Op, RestartPolicy, RetryPolicy, WorkerId};
+use fencepost_checker::internal::proof::Facts;
 use fencepost_checker::{Analysis, analyse, linearizability};
 use fencepost_models::base::policy::{Reconnect, Resends};
 use fencepost_models::base::rpc::NoReply;
@@ -82,7 +83,11 @@ pub fn check(case: &Case) -> PropertyResult {
     run.blames_only_the_guilty()?;
     run.guarantees_hold()?;
     if !run.causes.has_faulty_ledger() {
-        agrees_with(facts(&config, ServerFaults::of(&config)), &run.output, &run.analysis)?;
+        let facts = facts(&config, ServerFaults::of(&config));
+        // To a client that nothing else protects, a stale read looks like a rollback. A proof must withstand it.
+        let data_can_roll_back =
+            facts.data_can_roll_back || !facts.is_safe() && run.has_read_of_deposed_primary();
+        agrees_with(Facts { data_can_roll_back, ..facts }, &run.output, &run.analysis)?;
     }
     run.work_resumes()
 }
@@ -123,8 +128,14 @@ impl Run<'_> {
         for Finding { blame, assumption, also, index, .. } in &self.analysis.findings {
             // A holder without a violated assumption is one whose renewals were refused.
             let is_refused = (*blame, *assumption) == (Blame::Holder, None);
+            let is_stale_read =
+                *blame == Blame::Resource(ResourceFault::LostWrite) && self.has_read_of_deposed_primary();
             ensure!(
-                if is_refused { self.has_refused_renewal() } else { self.causes.allow(*blame, *assumption) },
+                if is_refused {
+                    self.has_refused_renewal()
+                } else {
+                    is_stale_read || self.causes.allow(*blame, *assumption)
+                },
                 "wrong blame {blame:?} ({assumption:?}) at entry {index}"
             );
             for (_, blame) in also {
@@ -241,7 +252,8 @@ impl Run<'_> {
         });
         choice(self.config, "cluster_migration") == Some("abandoned")
             && self.causes.fired.iter().any(|(place, _)| *place == Place::Server)
-            && last_error.is_some_and(|error| error.starts_with("TRYAGAIN"))
+            && last_error
+                .is_some_and(|error| error.starts_with("TRYAGAIN") || error.ends_with("cluster redirections"))
     }
 
     /// Returns `true` if a client cannot leave a server that has failed for good, although another has replaced it.

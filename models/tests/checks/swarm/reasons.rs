@@ -1,8 +1,8 @@
 //! Shows the physical reason for the exceptions that the properties make. Each test removes that reason from a stored case.
 
 use fencepost_checker::analysis::Line;
-use fencepost_checker::finding::Blame;
-use fencepost_checker::history::{Event, F};
+use fencepost_checker::finding::{Blame, ServiceFault};
+use fencepost_checker::history::{EndCause, Event, F, FenceMode};
 use fencepost_checker::{Analysis, analyse};
 use fencepost_models::harness::run::run;
 use fencepost_sim::RunEnd;
@@ -129,4 +129,31 @@ fn a_dead_primary_stops_a_cluster_only_if_its_replica_restarts() {
     assert!(quitters(&case).contains(&case.clients));
     case.faults.retain(|fault| fault.what != FaultKind::PowerOff);
     assert!(!quitters(&case).contains(&case.clients));
+}
+
+#[test]
+fn a_lease_expires_early_after_a_failover_only_if_the_old_primary_still_renews_it() {
+    let case = stored("a-promoted-replica-misses-renewals");
+    let expires_early = |case: &Case| {
+        let early = Blame::Service(ServiceFault::EarlyEnd(EndCause::Expired));
+        analysis(case).findings.iter().any(|finding| finding.also.iter().any(|(_, blame)| *blame == early))
+    };
+    assert!(expires_early(&case) && !expires_early(&without_setting(&case, "managed_old_primary")));
+}
+
+#[test]
+fn a_stale_read_from_a_deposed_primary_loses_debits_only_without_a_proved_fence() {
+    let case = stored("a-write-follows-a-read-from-a-deposed-primary");
+    assert!(analysis(&case).counts.lost_debits > 0);
+    for fence in [FenceMode::ReadWrite, FenceMode::Cas] {
+        assert_eq!(analysis(&Case { fence, ..case.clone() }).counts.lost_debits, 0, "{fence:?}");
+    }
+}
+
+#[test]
+fn a_renewal_succeeds_during_the_end_of_its_session_only_if_that_commits_slowly() {
+    let mut case = stored("a-renewal-succeeds-while-its-session-ends");
+    assert_eq!(analysis(&case).contract.tenure, Line::Broken);
+    case.faults.retain(|fault| !matches!(fault.what, FaultKind::SlowDisk { .. }));
+    assert_eq!(analysis(&case).contract.tenure, Line::Kept);
 }

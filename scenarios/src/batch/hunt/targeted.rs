@@ -67,6 +67,11 @@ impl Hunt {
         trial
     }
 
+    pub(crate) fn with_jobs(&self, mut trial: Trial, jobs: i64) -> Trial {
+        self.space.set(&mut trial, Knob::Jobs, Span::exactly(jobs));
+        trial
+    }
+
     pub(crate) fn config(&self, trial: &Trial) -> RunConfig {
         self.space.config(trial)
     }

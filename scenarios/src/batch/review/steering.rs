@@ -15,8 +15,9 @@ use crate::batch::hunt::trial::{Knob, Trial};
 use crate::definition::fault::PAUSE;
 use crate::syntax::quantity::{MS, SECOND};
 
-/// The number of writes at the start of a run whose sender is tried as the stale holder.
-const STALE_WRITES: i64 = 3;
+/// The writes whose sender is tried as the stale holder. A counter that restarts can skip the first tokens, because failed
+/// attempts use them up, so only that of a later write then repeats.
+const STALE_WRITES: [i64; 4] = [1, 2, 3, 16];
 /// The time between two steps whose order matters. A ledger can restart, and a client reconnect, within it.
 const STEP_NS: i64 = 300 * MS;
 /// The time beyond a few leases in which a failover or a lock-delay ends.
@@ -24,14 +25,19 @@ const TAKEOVER_NS: i64 = 120 * SECOND;
 
 /// Returns variants of a trial in which a stale write lands between the next holder's read and its write.
 pub(super) fn overlaps(hunt: &Hunt, base: &Trial, restarts_ledger: bool) -> Vec<Trial> {
-    // A fault may have been aimed at the release, which a paused holder does not reach.
-    let first_write_ns = write_sent_ns(hunt, &Trial { faults: Vec::new(), ..base.clone() }, 1);
-    let earlier = first_write_ns.map(|ns| {
-        let faults = base.faults.iter().map(|fault| Fault { when: Trigger::Time { ns }, ..fault.clone() });
-        Trial { faults: faults.collect(), ..base.clone() }
-    });
-    let starts = (1..=STALE_WRITES).map(|write| (base, write)).chain(earlier.iter().map(|trial| (trial, 1)));
-    starts.filter_map(|(trial, write)| overlap(hunt, trial, write, restarts_ledger)).collect()
+    let mut trials = Vec::new();
+    for write in STALE_WRITES {
+        let base = hunt.with_jobs(base.clone(), base[Knob::Jobs].high.max(write / 2 + 1));
+        trials.extend(overlap(hunt, &base, write, restarts_ledger));
+        // A fault may have been aimed at the release, which a paused holder does not reach.
+        let calm = Trial { faults: Vec::new(), ..base.clone() };
+        if let Some(ns) = write_sent_ns(hunt, &calm, write).filter(|_| !base.faults.is_empty()) {
+            let faults =
+                base.faults.iter().map(|fault| Fault { when: Trigger::Time { ns }, ..fault.clone() });
+            trials.extend(overlap(hunt, &Trial { faults: faults.collect(), ..calm }, write, restarts_ledger));
+        }
+    }
+    trials
 }
 
 /// Pauses the sender of the `write`-th write until the next holder is about to write, and that one for a step longer.

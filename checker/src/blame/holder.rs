@@ -270,7 +270,9 @@ fn bug_in_later_act<'a>(
     };
     let still_has_it = earlier_side.holding().is_some_and(|holding| holding.believes);
     let had_both = had(&earlier_side) && had(&side) && (still_has_it || !was_there_before_the_lock);
-    let raced_own_request = earlier_side.worker() == side.worker() && had_both;
+    // Two requests under one grant race each other even if their sender dies before either arrives.
+    let is_one_grant = earlier_side.grant.zip(side.grant).is_some_and(|(one, other)| one.hold == other.hold);
+    let raced_own_request = earlier_side.worker() == side.worker() && (had_both || is_one_grant);
     let bug = match later.basis {
         Basis::ReadBeforeLock => ClientBug::ReadBeforeLock,
         _ if is_charge && fence.promise().keys => ClientBug::WrongKey,

@@ -65,7 +65,8 @@ fn sound_and_flawed_designs_get_one_verdict() {
         ("postgres-lease-reads-first", "cas", "fails"),
         ("postgres-for-update", "off", "withstands"),
         ("postgres-advisory-pgbouncer", "cas", "fails"),
-        ("redis-py-no-timeout", "cas", "none-seen"),
+        ("redis-py-no-timeout", "cas", "withstands"),
+        ("redis-token-clock", "token", "none-seen"),
         ("redlock", "off", "fails"),
     ] {
         assert_eq!(agreed(lock, fence), claim, "{lock} with {fence}");

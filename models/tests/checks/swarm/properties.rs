@@ -86,7 +86,7 @@ pub fn check(case: &Case) -> PropertyResult {
         let facts = facts(&config, ServerFaults::of(&config));
         // To a client that nothing else protects, a stale read looks like a rollback. A proof must withstand it.
         let data_can_roll_back =
-            facts.data_can_roll_back || !facts.is_safe() && run.has_read_of_deposed_primary();
+            facts.data_can_roll_back || run.has_read_of_deposed_primary() && !facts.is_safe();
         agrees_with(Facts { data_can_roll_back, ..facts }, &run.output, &run.analysis)?;
     }
     run.work_resumes()

@@ -34,6 +34,8 @@ pub mod targets {
     pub const GRANT: &str = aims::GRANT;
     /// The event of a client releasing the lock.
     pub const RELEASE: &str = aims::RELEASE;
+    /// The point at which the server has granted the lock, and the client has yet to take its next step.
+    pub const AFTER_ACQUIRE: &str = aims::AFTER_ACQUIRE.name;
     /// The point at which a job's work begins.
     pub const WORK: &str = aims::WORK.name;
 }

@@ -234,8 +234,7 @@ fn at_rest(cause: Cause) -> Option<String> {
 fn corruption(it: &Assessment) -> String {
     let mut failed = it.faults_with(Outcome::Corrupted);
     let Some(first) = failed.next() else {
-        let found = it.counterexamples().find(|(_, example)| example.error.is_none());
-        let found = found.map(|(_, example)| example);
+        let found = it.searched_corruption(None);
         let what = match found {
             Some(example) if example.faults.is_empty() => {
                 let work =

@@ -14,6 +14,7 @@ mod failover;
 mod file;
 mod fix;
 mod liveness;
+mod repeated_token;
 mod runs;
 mod search;
 mod sizing;

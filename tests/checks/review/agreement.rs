@@ -66,7 +66,7 @@ fn sound_and_flawed_designs_get_one_verdict() {
         ("postgres-for-update", "off", "withstands"),
         ("postgres-advisory-pgbouncer", "cas", "fails"),
         ("redis-py-no-timeout", "cas", "withstands"),
-        ("redis-token-clock", "token", "none-seen"),
+        ("redis-token-clock", "token", "fails"),
         ("redlock", "off", "fails"),
     ] {
         assert_eq!(agreed(lock, fence), claim, "{lock} with {fence}");

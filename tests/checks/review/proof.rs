@@ -40,18 +40,8 @@ fn a_review_reproduces_the_counterexample_of_every_lock_and_library() {
         let settings = if lock.profile().waits_for_fsync { "redis_persistence=always" } else { "" };
         ["off", "token", "version"].map(|fence| select(lock.name, fence, "ledger", settings))
     });
-    let too_rare = [
-        // Two clients must read the same millisecond from their clocks.
-        "--lock redis-token-clock --fence read-write",
-        // Sentinel must promote the one replica that has not confirmed the grant, as in `wait-loses-election`.
-        "--lock redis-sentinel-waitaof --fence read-write --set redis_persistence=always",
-        // The bug needs more old entries than one message holds. `raft-figure-8` sends one at a time.
-        "--lock etcd-counts-old-terms --fence read-write",
-        // A client must read its successor's index, and then still pass the check of its own deadline.
-        "--lock consul-late-index --fence read-write",
-        // Two servers must each be promoted onto the same timeline, without having seen each other in between.
-        "--lock postgres-patroni-lease-timeline --fence read-write",
-    ];
+    // The planted bug needs more uncommitted entries than one message holds, which a few clients do not produce.
+    let too_rare = ["--lock etcd-counts-old-terms --fence read-write"];
     assert_eq!(unreproduced(designs.flatten()), too_rare);
 }
 

@@ -67,6 +67,13 @@ impl Hunt {
         trial
     }
 
+    /// Returns a trial without faults in which two clients do one job each, unless the hunt fixes another load.
+    pub(crate) fn two_clients(&self) -> Trial {
+        let mut trial = self.with_jobs(self.calm(0), 1);
+        self.space.set(&mut trial, Knob::Clients, Span::exactly(2));
+        trial
+    }
+
     pub(crate) fn with_jobs(&self, mut trial: Trial, jobs: i64) -> Trial {
         self.space.set(&mut trial, Knob::Jobs, Span::exactly(jobs));
         trial

@@ -128,6 +128,6 @@ fn first(event: &str, after_ns: i64) -> Trigger {
     Trigger::Event { name: event.to_owned(), occurrence: 1, after_ns }
 }
 
-fn all_servers() -> Target {
+pub(super) fn all_servers() -> Target {
     Target::Some { role: SERVERS.name.to_owned(), share: Share::All }
 }

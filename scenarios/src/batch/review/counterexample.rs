@@ -5,6 +5,7 @@ use fencepost_checker::history::{Event, RestartPolicy, RetryPolicy};
 use fencepost_checker::internal::proof::Facts;
 
 use super::{Assessment, Failure, Outcome};
+use crate::batch::hunt::Counterexample;
 use crate::execution::row::Example;
 use crate::verdict::proof::{Narration, Proof};
 
@@ -52,14 +53,19 @@ impl Assessment {
         if let Some((test, seed)) = test.and_then(|test| Some((test, test.result.first_harmed_seed()?))) {
             return Some(Failure { scenario: test.scenario.clone(), row, example: Example::of(seed) });
         }
-        let name = test.map(|test| test.test.name());
-        let witnessed = self.witnesses.iter().filter(|witness| witness.is_loss && witness.test == name);
-        let hunted = self.hunt.iter().flat_map(|report| &report.findings);
-        let found = witnessed
-            .map(|witness| &witness.counterexample)
-            .chain(hunted.map(|finding| &finding.counterexample))
-            .find(|found| found.error.is_none())?;
+        let found = self.searched_corruption(test.map(|test| test.test.name()))?;
         let example = Example { seed: found.seed, finding: found.finding };
         Some(Failure { scenario: found.parse("counterexample").ok()?, row, example })
+    }
+
+    /// Returns the first run that corrupted the data in the search of the named test or of other faults, or else in the hunt.
+    #[doc(hidden)]
+    pub fn searched_corruption(&self, test: Option<&str>) -> Option<&Counterexample> {
+        let witnessed = self.witnesses.iter().filter(|witness| witness.is_loss && witness.test == test);
+        let hunted = self.hunt.iter().flat_map(|report| &report.findings);
+        witnessed
+            .map(|witness| &witness.counterexample)
+            .chain(hunted.map(|finding| &finding.counterexample))
+            .find(|found| found.error.is_none())
     }
 }

@@ -9,7 +9,7 @@ use fencepost_checker::history::FenceMode;
 use fencepost_models::base::setting::SettingKind;
 use fencepost_sim::fault::{Fault, FaultKind, Share, Target};
 
-use super::{Assessment, Design, HEADLINES, Outcome, ReviewError, aimed, steering};
+use super::{Assessment, Design, HEADLINES, Outcome, ReviewError, aimed, repeated_token, steering};
 use crate::batch::hunt::messages::is_blackout;
 use crate::batch::hunt::oracle::Observation;
 use crate::batch::hunt::search::in_order;
@@ -112,7 +112,13 @@ impl Assessment {
         let bases = found.chain(scripted).chain([hunt.calm(0)]);
         let trials = bases.flat_map(|base| steering::overlaps(hunt, &base, restarts_ledger));
         let leads = Vec::from_iter(trials.chain(steering::late_commits(hunt)).map(|trial| (trial, None)));
-        self.follow(&leads, None, shrinks, options).map(drop)
+        self.follow(&leads, None, shrinks, options)?;
+        if narration.gap == Some(Gap::SameToken) && self.proof() == Proof::Possible {
+            let leads =
+                Vec::from_iter(repeated_token::trials(&self.prepared).into_iter().map(|trial| (trial, None)));
+            self.follow(&leads, None, shrinks, options)?;
+        }
+        Ok(())
     }
 
     /// Gets the client to repeat a write in each way that its settings allow, so that the runs decide whether that is safe.

@@ -21,7 +21,7 @@ const STALE_WRITES: [i64; 4] = [1, 2, 3, 16];
 /// The time between two steps whose order matters. A ledger can restart, and a client reconnect, within it.
 const STEP_NS: i64 = 300 * MS;
 /// The time beyond a few leases in which a failover or a lock-delay ends.
-const TAKEOVER_NS: i64 = 120 * SECOND;
+pub(super) const TAKEOVER_NS: i64 = 120 * SECOND;
 
 /// Returns variants of a trial in which a stale write lands between the next holder's read and its write.
 pub(super) fn overlaps(hunt: &Hunt, base: &Trial, restarts_ledger: bool) -> Vec<Trial> {
@@ -29,9 +29,12 @@ pub(super) fn overlaps(hunt: &Hunt, base: &Trial, restarts_ledger: bool) -> Vec<
     for write in STALE_WRITES {
         let base = hunt.with_jobs(base.clone(), base[Knob::Jobs].high.max(write / 2 + 1));
         trials.extend(overlap(hunt, &base, write, restarts_ledger));
+        if base.faults.is_empty() {
+            continue;
+        }
         // A fault may have been aimed at the release, which a paused holder does not reach.
         let calm = Trial { faults: Vec::new(), ..base.clone() };
-        if let Some(ns) = write_sent_ns(hunt, &calm, write).filter(|_| !base.faults.is_empty()) {
+        if let Some(ns) = write_sent_ns(hunt, &calm, write) {
             let faults =
                 base.faults.iter().map(|fault| Fault { when: Trigger::Time { ns }, ..fault.clone() });
             trials.extend(overlap(hunt, &Trial { faults: faults.collect(), ..calm }, write, restarts_ledger));
@@ -41,14 +44,15 @@ pub(super) fn overlaps(hunt: &Hunt, base: &Trial, restarts_ledger: bool) -> Vec<
 }
 
 /// Pauses the sender of the `write`-th write until the next holder is about to write, and that one for a step longer.
-fn overlap(hunt: &Hunt, base: &Trial, write: i64, restarts_ledger: bool) -> Option<Trial> {
+pub(super) fn overlap(hunt: &Hunt, base: &Trial, write: i64, restarts_ledger: bool) -> Option<Trial> {
     let pause =
         |write, ns| Fault { what: PAUSE, target: holder(), when: before_write(write), lasts_ns: Some(ns) };
     let with =
         |faults: &[Fault]| hunt.if_valid(Trial { faults: [&base.faults, faults].concat(), ..base.clone() });
     let sent_ns = |trial: &Trial| write_sent_ns(hunt, trial, write);
     // While the first holder is paused, the next one's write takes its place in the count.
-    let endless = pause(write, 4 * base[Knob::Lease].high + TAKEOVER_NS);
+    let longest_fault_ns = base.faults.iter().filter_map(|fault| fault.lasts_ns).max().unwrap_or(0);
+    let endless = pause(write, longest_fault_ns + 4 * base[Knob::Lease].high + TAKEOVER_NS);
     let next_write_ns = sent_ns(&with(&[endless])?)?;
     let wait_ns = next_write_ns - sent_ns(&with(&[])?)?;
     let mut faults = vec![pause(write, wait_ns.max(0) + STEP_NS), pause(write + 1, 2 * STEP_NS)];
@@ -60,7 +64,7 @@ fn overlap(hunt: &Hunt, base: &Trial, write: i64, restarts_ledger: bool) -> Opti
 }
 
 /// Runs a trial, and returns the time at which its `write`-th write is sent.
-fn write_sent_ns(hunt: &Hunt, trial: &Trial, write: i64) -> Option<i64> {
+pub(super) fn write_sent_ns(hunt: &Hunt, trial: &Trial, write: i64) -> Option<i64> {
     let entries = run_compact(&hunt.config(trial)).entries;
     let mut writes = entries.iter().filter(|entry| write_of(entry).is_some());
     writes.nth(write as usize - 1).map(|entry| entry.time_ns as i64)

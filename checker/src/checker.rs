@@ -62,6 +62,8 @@ pub struct Checker {
     acquire_ns: Vec<u64>,
     overhead: LockOverhead,
     round_trip_ns: u64,
+    /// The same for reads and renewals alone. The send time of an acquire can be that of an earlier keepalive.
+    request_ns: u64,
     last_ns: u64,
     reads: Reads,
     guards: Guards,
@@ -84,6 +86,7 @@ impl Checker {
             acquire_ns: Vec::new(),
             overhead: LockOverhead::default(),
             round_trip_ns: 0,
+            request_ns: 0,
             last_ns: 0,
             reads: Reads::default(),
             guards: Guards::default(),

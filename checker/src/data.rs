@@ -342,8 +342,8 @@ impl Data {
         ledger.versions.insert(apply.version, Box::new(Commit { debit, act }));
     }
 
-    /// Reports the versions after a write's base version as destroyed. A resent write does not destroy its
-    /// own earlier copy.
+    /// Reports the versions after a write's base version as destroyed. A copy of a resent write is not, if this
+    /// write contains its debit.
     fn find_destroyed(
         &mut self,
         apply: &Apply,
@@ -356,9 +356,13 @@ impl Data {
         let ledger = &self.ledgers[apply.resource.0 as usize];
         let Some(base) = base.filter(|&base| base < ledger.version) else { return };
         let own = apply.value.as_ref().and_then(debit_of).map(|debit| debit.id);
+        let is_kept = |debit: DebitId| {
+            Some(debit) == own
+                || matches!(&apply.value, Some(Value::Write(write)) if write.debits.contains(&debit))
+        };
         let resource = (apply.resource, ledger.fence.mode);
         for (_, version) in ledger.versions.range(base + 1..=ledger.version) {
-            if Some(version.debit) != own {
+            if !is_kept(version.debit) {
                 self.anomalies.destroyed += 1;
                 self.destroyed.push(version.debit);
                 let acts = (Some(act), Some(&version.act));

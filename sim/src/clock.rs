@@ -3,7 +3,7 @@
 //! The wall clock has an offset, drifts, and can be stepped in either direction. The monotonic clock drifts
 //! but is never stepped. All arithmetic uses integers.
 
-use std::cell::Cell;
+use std::cell::{Cell, RefCell};
 use std::time::Duration;
 
 /// The reading of an accurate wall clock at true time 0: 2026-01-01T00:00:00Z, in nanoseconds since the Unix
@@ -17,6 +17,20 @@ const BILLION: i128 = 1_000_000_000;
 pub(crate) struct Clocks {
     pub(crate) wall: Cell<Clock>,
     pub(crate) monotonic: Cell<Clock>,
+    /// The earlier segments of the monotonic clock since the host was powered on, oldest first.
+    pub(crate) past_monotonic: RefCell<Vec<Clock>>,
+}
+
+impl Clocks {
+    /// Returns the true time of a reading of the monotonic clock. A future one assumes the current rate.
+    pub(crate) fn time_of_monotonic(&self, local_ns: i64) -> u64 {
+        let current = self.monotonic.get();
+        if current.local_ns <= local_ns {
+            return current.time_of(local_ns);
+        }
+        let past = self.past_monotonic.borrow();
+        past.iter().rfind(|segment| segment.local_ns <= local_ns).unwrap_or(&current).time_of(local_ns)
+    }
 }
 
 /// The current linear segment of a clock.
@@ -122,6 +136,16 @@ mod tests {
         clock.step(100, -1_000);
         assert_eq!(clock.read(100), 150);
         assert_eq!(clock.read(200), 300);
+    }
+
+    #[test]
+    fn a_past_reading_is_converted_at_the_rate_of_its_time() {
+        let before = Clock::starting_at(0, 0);
+        let mut fast = before;
+        fast.set_rate(1_000, 1_000_000);
+        let clocks =
+            Clocks { wall: before.into(), monotonic: fast.into(), past_monotonic: vec![before].into() };
+        assert_eq!([400, 1_000, 1_400].map(|reading| clocks.time_of_monotonic(reading)), [400, 1_000, 1_200]);
     }
 
     proptest! {

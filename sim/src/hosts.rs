@@ -4,7 +4,7 @@
 //! battery-backed and keeps running without power; the monotonic clock restarts from 0 at power-on. Start-up
 //! time is not modelled.
 
-use std::cell::Cell;
+use std::cell::{Cell, RefCell};
 use std::rc::Rc;
 
 use crate::clock::{Clock, Clocks, EPOCH_NS};
@@ -113,6 +113,7 @@ impl Hosts {
             clocks: Rc::new(Clocks {
                 wall: Cell::new(Clock::starting_at(0, EPOCH_NS)),
                 monotonic: Cell::new(Clock::starting_at(0, 0)),
+                past_monotonic: RefCell::default(),
             }),
             drift: Gain::default(),
             gains: Vec::new(),
@@ -253,6 +254,7 @@ impl Hosts {
             return false;
         }
         state.clocks.monotonic.set(Clock::starting_at(now_ns, 0));
+        state.clocks.past_monotonic.take();
         self.set_rates(now_ns, host);
         true
     }
@@ -368,6 +370,7 @@ impl Hosts {
         });
         let gain = Gain { wall_ppm: clamp_gain(sum.wall_ppm), monotonic_ppm: clamp_gain(sum.monotonic_ppm) };
         adjust(&state.clocks.wall, |clock| clock.set_rate(now_ns, gain.wall_ppm));
+        state.clocks.past_monotonic.borrow_mut().push(state.clocks.monotonic.get());
         adjust(&state.clocks.monotonic, |clock| clock.set_rate(now_ns, gain.monotonic_ppm));
         gain
     }

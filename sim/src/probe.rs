@@ -39,11 +39,11 @@ impl Probe {
         hosts.clocks(node).wall.get().read(self.now_ns())
     }
 
-    /// Converts a past or future reading of a node's monotonic clock to true time, assuming the clock's
-    /// current rate.
+    /// Converts a past or future reading of a node's monotonic clock to true time. A future one assumes the
+    /// clock's current rate.
     pub fn true_ns_of_monotonic(&self, node: NodeId, monotonic_ns: u64) -> u64 {
         let hosts = self.core.hosts.borrow();
-        hosts.clocks(node).monotonic.get().time_of(signed(monotonic_ns))
+        hosts.clocks(node).time_of_monotonic(signed(monotonic_ns))
     }
 
     /// Converts a reading of a node's wall clock to true time, assuming the clock's current rate and no further step.

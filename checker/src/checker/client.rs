@@ -128,9 +128,11 @@ impl Checker {
         self.counts.operations += 1;
         let Some(operation) = self.operations.remove(op.op) else { return };
         self.note_blocked_renewals(operation.lock, at);
-        if let Some(round_trip_ns) = round_trip::of(op, operation.invoked, at, &self.faults)
-            && self.round_trip_ns < round_trip_ns
-        {
+        let round_trip_ns = round_trip::of(op, operation.invoked, at, &self.faults).unwrap_or(0);
+        if matches!(op.f, F::Read | F::Renew) {
+            self.request_ns = self.request_ns.max(round_trip_ns);
+        }
+        if self.round_trip_ns < round_trip_ns {
             self.round_trip_ns = round_trip_ns;
             for (views, lock) in self.locks.iter_mut().zip(&self.header.locks) {
                 views.raise_tolerance(round_trip_ns.saturating_add(lock.granularity_ns));
@@ -288,7 +290,11 @@ impl Checker {
             if is_known_expired || (is_concluded && !grant.owns()) {
                 views.owners.violations.record_false_ok(grant, op.worker, decider);
             }
-            if views.owners.is_recorded {
+            // A library that renews in the background can respond at once. It then only estimates what is left of the
+            // lease, and a drift of either its own clock or the server's spoils that.
+            let is_misled =
+                at.time_ns == operation.invoked.time_ns && self.faults.was_any_clock_rate_changed();
+            if views.owners.is_recorded && !is_misled {
                 // A library that counts the lease from a later request claims that it was still the owner then.
                 let since = match decider {
                     Decider::Server => operation.invoked,
@@ -385,7 +391,7 @@ impl Checker {
         }
     }
 
-    /// Notes whether a fault has stalled a waiter, or the owner's server refuses requests, while a renewal of `lock` is
+    /// Notes whether a fault has stalled another client, or the owner's server refuses requests, while a renewal of `lock` is
     /// pending. Called whenever an acquire or renewal completes, since either can be the first to.
     fn note_blocked_renewals(&mut self, lock: Option<LockId>, at: Moment) {
         let Some(views) = lock.and_then(|lock| self.locks.get(lock.0 as usize)) else { return };
@@ -396,8 +402,11 @@ impl Checker {
             let is_stalled = |it| Holder::of(&self.header, &self.faults, it).was_stalled(sent_ns, at.time_ns);
             // A server also refuses during a lock-delay, which begins only after the grant has ended.
             let is_refused = grant.owns() && views.waiting.is_refusing();
-            if is_refused || !self.faults.is_healthy_since(sent_ns) && views.waiting.workers().any(is_stalled)
-            {
+            // Any other client can hold the row that a renewal waits for, even while it releases the lock.
+            let mut others = (0..self.header.workers.len() as u32)
+                .map(WorkerId)
+                .filter(|&worker| worker != believer.worker);
+            if is_refused || !self.faults.is_healthy_since(sent_ns) && others.any(is_stalled) {
                 grant.blocked_ns = Some(at.time_ns);
             }
         }
@@ -410,7 +419,7 @@ impl Checker {
         let (grant, holder, sent_ns) = (&self.grants[slot], self.holder(worker), renewal.invoked.time_ns);
         let is_unreachable = |&server| self.faults.was_unreachable(holder.node, server, sent_ns, at.time_ns);
         // The longest round trip so far is only a sample, which another can exceed.
-        let is_prompt = at.time_ns.saturating_sub(sent_ns) <= self.round_trip_ns.saturating_mul(2);
+        let is_prompt = at.time_ns.saturating_sub(sent_ns) <= self.request_ns.saturating_mul(2);
         let was_answered = is_prompt && !grant.servers.iter().any(is_unreachable)
             || !holder.was_service_disrupted(&grant.servers, sent_ns, at.time_ns);
         // After the lease has ended, the fate of a renewal no longer explains anything.

@@ -87,12 +87,15 @@ impl Overrun<'_> {
     }
 
     /// Returns `true` if a deadline timer was late by no more than the round trip of the last acquire or renewal, as
-    /// one that starts with the response always is.
+    /// one that starts with the response always is, and by what its clock has lost.
     pub(crate) fn is_round_trip_of_timer(&self) -> bool {
         let response = Interval { from_ns: self.since_ns(), to_ns: self.grant.extended_at_ns };
-        self.holder.check == CheckDepth::Timer
+        let Holder { node, faults, check, .. } = self.holder;
+        let stalled_ns = faults.stalled_ns(node, self.since_ns(), self.to_ns, &[response]);
+        let rest_ns = self.length_ns().saturating_sub(stalled_ns);
+        check == CheckDepth::Timer
             && self.grant.deadline_ns == Some(self.from_ns)
-            && self.is_accounted_for(&[response])
+            && (rest_ns <= ROUNDING_NS || faults.fell_behind(node, rest_ns, self.since_ns(), self.to_ns))
     }
 
     /// Excuses a holder whose clock fell behind by at least the overrun, delaying its timers.
@@ -237,7 +240,7 @@ impl Overrun<'_> {
                 let Interval { from_ns, to_ns } = flight.interval;
                 !flight.needs_fault
                     || faults.was_held(flight.op)
-                    || faults.was_any_link_down(node, from_ns, to_ns.min(self.to_ns))
+                    || faults.had_faulty_link(node, from_ns, to_ns.min(self.to_ns))
             })
             .map(|flight| flight.interval)
             .filter(|interval| interval.to_ns == OPEN || interval.from_ns < interval.to_ns)
@@ -314,3 +317,6 @@ const MAX_SCHEDULED_RENEWALS: u64 = 1_000;
 
 /// The tolerated lateness of a renewal timer, as a divisor of its period.
 const TIMER_SLACK_DIVISOR: u64 = 100;
+
+/// The error of converting a few readings of a drifting clock to true time.
+const ROUNDING_NS: u64 = 10;

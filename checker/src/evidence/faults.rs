@@ -294,9 +294,12 @@ impl Faults {
             || (0..).zip(&self.nodes).any(|(id, node)| has_fault(node) && is_server(NodeId(id)))
     }
 
-    /// Returns `true` if any link of `node` was down at any point in the interval.
-    pub(crate) fn was_any_link_down(&self, node: NodeId, from_ns: u64, to_ns: u64) -> bool {
-        self.node(node).is_some_and(|node| node.links.iter().any(|(_, down)| down.touches(from_ns, to_ns)))
+    /// Returns `true` if any link of `node` was down, slow or lossy at any point in the interval.
+    pub(crate) fn had_faulty_link(&self, node: NodeId, from_ns: u64, to_ns: u64) -> bool {
+        self.node(node).is_some_and(|node| {
+            let cuts = node.links.iter().map(|(_, down)| down);
+            cuts.chain(&node.degraded_links).any(|fault| fault.touches(from_ns, to_ns))
+        })
     }
 
     /// Returns `true` if the nemesis held a message of `op`.
@@ -493,7 +496,7 @@ mod tests {
         assert!(faults.was_unreachable(from, to, 0, 10) && faults.was_unreachable(to, from, 19, 30));
         assert!(!faults.was_unreachable(from, to, 20, 30));
         assert!(!faults.was_unreachable(from, NodeId(2), 0, 30), "another peer");
-        assert!(faults.was_any_link_down(from, 19, 30) && !faults.was_any_link_down(NodeId(2), 0, 30));
+        assert!(faults.had_faulty_link(from, 19, 30) && !faults.had_faulty_link(NodeId(2), 0, 30));
     }
 
     #[test]

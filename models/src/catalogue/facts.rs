@@ -45,7 +45,7 @@ impl ServerFaults {
 pub fn facts(config: &RunConfig, faults: ServerFaults) -> Facts {
     let (profile, mistake) = (config.profile(), config.mistake());
     let servers = Servers { config, faults };
-    let is_session = matches!(profile.lifetime, Lifetime::Connection | Lifetime::Transaction);
+    let is_session = profile.lifetime.is_database_session();
     // A late release or write of another grant can pass the check of a shared owner value.
     let shares_owner =
         !is_session && !matches!(config.request_policy().owner, OwnerScope::Grant | OwnerScope::Session);

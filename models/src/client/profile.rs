@@ -35,6 +35,12 @@ impl Lifetime {
     pub const fn has_lease(self) -> bool {
         !matches!(self, Lifetime::Connection | Lifetime::Transaction | Lifetime::Unlimited)
     }
+
+    /// Returns `true` if a grant ends with its database session or transaction.
+    #[doc(hidden)]
+    pub const fn is_database_session(self) -> bool {
+        matches!(self, Lifetime::Connection | Lifetime::Transaction)
+    }
 }
 
 /// The character between the names of a client and its deployment.

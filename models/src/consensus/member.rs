@@ -316,6 +316,11 @@ impl<M: Machine> Member<M> {
         self.applied.get()
     }
 
+    /// Returns `true` if the group has no other member.
+    pub(crate) fn is_alone(&self) -> bool {
+        self.nodes.len() == 1
+    }
+
     /// Returns the leader status that the driver last observed.
     #[doc(alias = "leader_status")]
     pub fn standing(&self) -> LeaderStatus {

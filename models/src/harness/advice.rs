@@ -8,7 +8,7 @@ use super::mistake::MISTAKE;
 use super::requests::{OWNER_SCOPE, REQUEST_TIMEOUT, USER_TIMEOUT};
 use crate::base::setting::{Setting, SettingKind, Settings};
 use crate::client::lock::LockInfo;
-use crate::client::profile::{HasProfile, Lifetime};
+use crate::client::profile::HasProfile;
 use crate::harness::config::RunConfig;
 use crate::harness::system_fault::SystemFault;
 use crate::recording::notes::Note;
@@ -199,7 +199,7 @@ fn either(values: &[&str]) -> String {
 
 /// Returns `true` for a lock that waits in its server, and has neither an owner value nor requests that can be repeated.
 fn is_held_by_session(lock: &LockInfo) -> bool {
-    matches!(lock.declared_profile().lifetime, Lifetime::Connection | Lifetime::Transaction)
+    lock.declared_profile().lifetime.is_database_session()
 }
 
 /// The settings of clients and their drivers.

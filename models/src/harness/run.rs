@@ -15,7 +15,6 @@ use crate::base::aims::{CLIENTS, EVERYBODY, FaultTargets};
 use crate::base::policy::OwnerScope;
 use crate::client::journal::{Journal, Predecessors};
 use crate::client::lock::{ClientMisuse, DataPlacement, LockInfo, Service};
-use crate::client::profile::Lifetime;
 use crate::client::session::Session;
 use crate::harness::config::{Reseed, RunConfig};
 use crate::harness::erased::DynService;
@@ -325,8 +324,7 @@ pub(crate) fn locks(config: &RunConfig) -> u32 {
 
 /// Returns `true` if a check of the lock's owner value accepts any client. A session identifies its client without one.
 fn accepts_any_owner(config: &RunConfig) -> bool {
-    !matches!(config.profile().lifetime, Lifetime::Connection | Lifetime::Transaction)
-        && config.request_policy().owner == OwnerScope::Shared
+    !config.profile().lifetime.is_database_session() && config.request_policy().owner == OwnerScope::Shared
 }
 
 pub(crate) fn has_misnamed_lock(config: &RunConfig) -> bool {

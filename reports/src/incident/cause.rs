@@ -1,6 +1,5 @@
 //! One cause of an incident: the words of its entry in the catalogue, and what its runs add to them.
 
-use fencepost_models::client::profile::Lifetime;
 use fencepost_models::workload::Pace;
 use fencepost_scenarios::internal::incident::{
     Context, Diagnosis, Effect, Fix, Misfit, Reproduction, Status, Suspect, Wording,
@@ -183,8 +182,7 @@ impl CauseText<'_> {
 
     /// States the length of a reproduced outage.
     fn outage(&self, run: &Reproduction) -> String {
-        let is_session =
-            matches!(run.row.lock.profile().lifetime, Lifetime::Connection | Lifetime::Transaction);
+        let is_session = run.row.lock.profile().lifetime.is_database_session();
         let is_held = self.suspect.signs.iter().all(|sign| !sign.is_free());
         match run.sighting.to_ns {
             None if is_session && is_held => "The outage lasts until the owner's session ends.".to_owned(),

@@ -13,7 +13,7 @@ use fencepost_checker::history::FenceMode;
 use fencepost_models::base::policy::OwnerScope;
 use fencepost_models::catalogue;
 use fencepost_models::client::lock::{DataPlacement, LockInfo};
-use fencepost_models::client::profile::{Lifetime, Profile};
+use fencepost_models::client::profile::Profile;
 use fencepost_models::harness::config::RunConfig;
 use fencepost_models::workload::{Harm, Pace, WORKLOADS, WorkloadInfo};
 use fencepost_sim::fault::{Fault, FaultKind, Trigger};
@@ -140,7 +140,7 @@ impl Stage {
 
     /// Returns `true` if the lock belongs to a database's session or transaction, rather than being data in it.
     pub fn is_held_by_database(&self) -> bool {
-        matches!(self.profile().lifetime, Lifetime::Connection | Lifetime::Transaction)
+        self.profile().lifetime.is_database_session()
     }
 
     /// Returns `true` if a job can outlast a lease that is not renewed, or the idle timeout of a lock without a lease.

@@ -9,7 +9,6 @@ use fencepost_checker::history::JobId;
 
 use super::Worker;
 use crate::client::lock::NotGranted;
-use crate::client::profile::Lifetime;
 use crate::client::session::Held;
 use crate::harness::erased::AnyLock;
 use crate::harness::mistake::Mistake;
@@ -71,7 +70,7 @@ impl Worker {
         held.release_in_vain("an error path skipped the release");
         // Boxed, because its state would enlarge the future of every worker.
         Box::pin(held.renew_unused_while(|| true)).await;
-        if matches!(self.config.profile().lifetime, Lifetime::Connection | Lifetime::Transaction) {
+        if self.config.profile().lifetime.is_database_session() {
             pending().await
         }
     }

@@ -25,8 +25,8 @@ pub(super) struct TenureRecorder {
     owners: RefCell<BTreeMap<LockId, (Hold, u64)>>,
     /// Whether the leader is enforcing a lock-delay.
     is_delayed: Cell<bool>,
-    /// Whether the history currently shows acquisition as blocked.
-    is_blocked: Cell<bool>,
+    /// The server that the current block names, if the lock is blocked.
+    blocked_by: Cell<Option<history::NodeId>>,
 }
 
 /// The owner of a lock.
@@ -53,7 +53,7 @@ impl TenureRecorder {
             is_vacant: Cell::new(false),
             owners: RefCell::default(),
             is_delayed: Cell::new(false),
-            is_blocked: Cell::new(false),
+            blocked_by: Cell::new(None),
         }
     }
 
@@ -146,9 +146,11 @@ impl TenureRecorder {
         let leader = self.leader.get();
         let has_leader = !self.is_vacant.get() && reach.can_lead(leader);
         let blocked = self.is_delayed.get() || !has_leader || !reach.is_reachable_by_client(leader);
-        if self.is_blocked.replace(blocked) != blocked || force {
-            let (server, lock) = (self.server(), LockId(0));
-            self.recorder.push(Event::Block(Block { server, lock, blocked }));
+        if self.blocked_by.get().is_some() != blocked || force {
+            // Only the server that a block names can lift it, even if another is the leader by then.
+            let server = self.blocked_by.get().unwrap_or(self.server());
+            self.blocked_by.set(blocked.then_some(server));
+            self.recorder.push(Event::Block(Block { server, lock: LockId(0), blocked }));
         }
     }
 }

@@ -4,7 +4,7 @@ use std::cell::{Cell, RefCell};
 use std::rc::{Rc, Weak};
 
 use fencepost_checker::history::{By, EndCause, Hold, LockId, NodeId, Tenure};
-use fencepost_sim::FaultEvent;
+use fencepost_sim::{EPOCH_NS, FaultEvent};
 
 use super::command::{Command, Reply, Script};
 use super::flush::Flushes;
@@ -133,8 +133,8 @@ impl Records {
                 if is_resumed { (EndCause::Released, By::default()) } else { (EndCause::Extended, by) };
             self.tenures.end(server, lock, owner, cause, by);
         }
-        // A deadline that has already passed grants nothing.
-        let now_s = self.tenures.wall_ms(server).div_euclid(1000);
+        // A deadline that has already passed grants nothing. Only clients read it, so the server's clock is irrelevant.
+        let now_s = EPOCH_NS.saturating_add_unsigned(self.tenures.recorder.probe().now_ns()) / 1_000_000_000;
         if deadline_of(value).is_none_or(|deadline_s| now_s <= deadline_s) {
             self.tenures.grant(tenure, deadline_ms);
         }

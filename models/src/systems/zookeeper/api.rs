@@ -30,6 +30,8 @@ pub(super) struct Packet {
     pub(super) connection: u32,
     /// The ID that the reply repeats.
     pub(super) xid: u64,
+    /// `lastZxidSeen`: the highest `applied` of the replies that the session has received.
+    pub(super) last_seen: u64,
     pub(super) request: Request,
 }
 
@@ -37,6 +39,8 @@ pub(super) struct Packet {
 #[derive(Clone, Debug)]
 pub(super) struct Reply {
     pub(super) xid: u64,
+    /// The number of log entries that the server has applied.
+    pub(super) applied: u64,
     pub(super) response: Response,
 }
 

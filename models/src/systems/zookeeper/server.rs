@@ -87,11 +87,12 @@ impl RequestHandler for Server {
     type Response = Reply;
 
     async fn handle(self: Rc<Self>, header: Traced<()>, packet: Packet) -> Reply {
-        let Packet { connection, xid, request } = packet;
+        let Packet { connection, xid, last_seen, request } = packet;
+        let reply = |response| Reply { xid, applied: self.member.applied(), response };
         // A server without a leader rejects all clients. The short wait covers the election at the start of a run,
         // which models an ensemble that is already up.
         if self.leadership().is_none() && self.node.timeout(RULES.tick, self.has_leader()).await.is_err() {
-            return Reply { xid, response: Response::ConnectionLoss };
+            return reply(Response::ConnectionLoss);
         }
         let response = async {
             match request {
@@ -100,6 +101,11 @@ impl RequestHandler for Server {
                     self.member.propose(Command::CreateSession { id, timeout, server: connection }).await;
                     self.establish(id, connection);
                     Response::Session(id, timeout)
+                }
+                // `processConnectRequest` refuses a client that has seen more than the server. In an ensemble, the server
+                // catches up, or a new epoch exceeds all that the client has seen.
+                Request::Connect { .. } if self.member.is_alone() && self.member.applied() < last_seen => {
+                    Response::ConnectionLoss
                 }
                 Request::Connect { session: Some(id), .. } => self.reconnect(&header, id, connection).await,
                 Request::Revalidate(id) => self.revalidate(&header, id).await,
@@ -112,8 +118,7 @@ impl RequestHandler for Server {
                 Request::In(..) => Response::Expired,
             }
         };
-        let response = self.node.timeout(SYNC_LIMIT, response).await.unwrap_or(Response::ConnectionLoss);
-        Reply { xid, response }
+        reply(self.node.timeout(SYNC_LIMIT, response).await.unwrap_or(Response::ConnectionLoss))
     }
 
     async fn drops_clients(&self) {
@@ -160,7 +165,12 @@ impl Server {
     async fn reconnect(&self, header: &Traced<()>, id: SessionId, connection: u32) -> Response {
         let response = match self.revalidate(header, id).await {
             Response::ConnectionLoss => {
-                let request = header.before(Packet { connection, xid: 0, request: Request::Revalidate(id) });
+                let request = header.before(Packet {
+                    connection,
+                    xid: 0,
+                    last_seen: 0,
+                    request: Request::Revalidate(id),
+                });
                 let reply =
                     forward_to_leader::<Server>(&self.node, &self.member, SERVICE, SYNC_LIMIT, request);
                 reply.await.map(|reply| reply.response)

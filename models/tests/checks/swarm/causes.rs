@@ -1,7 +1,9 @@
 //! Decides whether a blame is possible, given a run's configuration and the faults that fired in it.
 
 use fencepost_checker::finding::{Assumption, Blame, ClientBug, ResourceFault, ServiceFault, TokenFault};
-use fencepost_checker::history::{CheckDepth, EndCause, Event, Nemesis, NodeId, RestartPolicy, RetryPolicy};
+use fencepost_checker::history::{
+    CheckDepth, End, EndCause, Event, F, Nemesis, NodeId, RestartPolicy, RetryPolicy,
+};
 use fencepost_models::catalogue;
 use fencepost_models::client::lock::DataPlacement;
 use fencepost_models::harness::config::RunConfig;
@@ -58,6 +60,8 @@ pub struct Causes<'a> {
     pub fired: Vec<(Place, Effect)>,
     /// Whether a renewal extended another grant than its own, as one does if both have the same owner value.
     pub has_crossed_renewal: bool,
+    /// Whether a grant expired on one server, and was renewed on another.
+    pub has_missed_renewal: bool,
 }
 
 pub fn choice(config: &RunConfig, name: &str) -> Option<&'static str> {
@@ -110,12 +114,25 @@ impl<'a> Causes<'a> {
             .flat_map(|fault| effects(fault, place))
             .filter(|(node, effect)| (name(*node), *effect) != (latecomer, Crash))
             .map(|(node, effect)| (place(node), effect));
+        let events = || output.entries.iter().map(|entry| &entry.event);
+        let is_renewal =
+            |id| events().any(|event| matches!(event, Event::Invoke(op) if op.op == id && op.f == F::Renew));
         let has_crossed_renewal = output.entries.iter().any(|entry| match &entry.event {
-            Event::Renew(tenure) => tenure.by.hold.is_some_and(|hold| hold != tenure.hold),
+            // A renewal that revives an expired grant is recorded as a grant.
+            Event::Renew(tenure) | Event::Grant(tenure)
+                if tenure.by.hold.is_some_and(|hold| hold != tenure.hold) =>
+            {
+                matches!(entry.event, Event::Renew(_)) || tenure.by.op.is_some_and(is_renewal)
+            }
             _ => false,
+        });
+        let has_missed_renewal = events().any(|event| {
+            let Event::End(end @ End { cause: EndCause::Expired, .. }) = event else { return false };
+            events().any(|other| matches!(other, Event::Renew(renewal) if renewal.hold == end.hold && renewal.server != end.server))
         });
         Causes {
             config,
+            has_missed_renewal,
             by_session: output.header.locks[0].by_session,
             fired: fired.collect(),
             has_crossed_renewal,
@@ -213,7 +230,7 @@ impl<'a> Causes<'a> {
                 // A deposed leader of these releases revokes leases (etcd-io/etcd#15247).
                 let revokes = matches!(self.etcd_version(), Some("3.4.3" | "3.5.12"));
                 // A promoted replica lacks the renewals that its predecessor has acknowledged since.
-                let misses_renewals = self.design() == Design::Failover && self.can_diverge();
+                let misses_renewals = self.design() == Design::Failover && self.has_missed_renewal;
                 // A slow disk can delay the end of a session until after its next renewal.
                 let renews_late = self.config.lock.profile().acknowledges_late_renewals;
                 has_clock_fault
@@ -408,8 +425,14 @@ mod tests {
     fn allows(lock: &str, fired: &[(Place, Effect)], blame: Blame) -> bool {
         let (lock, workload) = (catalogue::lock(lock).unwrap(), catalogue::workload("ledger").unwrap());
         let config = RunConfig::new(0, lock, workload, FenceMode::Off);
-        Causes { config: &config, by_session: false, fired: fired.to_vec(), has_crossed_renewal: false }
-            .allow(blame, None)
+        Causes {
+            config: &config,
+            by_session: false,
+            fired: fired.to_vec(),
+            has_crossed_renewal: false,
+            has_missed_renewal: false,
+        }
+        .allow(blame, None)
     }
 
     #[test]

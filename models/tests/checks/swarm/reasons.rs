@@ -94,9 +94,13 @@ fn a_deposed_synchronous_primary_grants_the_lock_but_loses_no_debit() {
 
 #[test]
 fn a_renewal_reaches_another_attempt_only_if_both_have_one_owner_value() {
-    let case = stored("a-renewal-extends-the-clients-earlier-attempt");
-    assert_eq!(analysis(&case).contract.truth, Line::Broken);
-    assert_eq!(analysis(&without_setting(&case, "owner_scope")).contract.truth, Line::Kept);
+    for name in
+        ["a-renewal-extends-the-clients-earlier-attempt", "a-renewal-revives-the-clients-later-attempt"]
+    {
+        let case = stored(name);
+        assert_eq!(analysis(&case).contract.truth, Line::Broken, "{name}");
+        assert_eq!(analysis(&without_setting(&case, "owner_scope")).contract.truth, Line::Kept, "{name}");
+    }
 }
 
 #[test]

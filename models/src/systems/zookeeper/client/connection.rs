@@ -83,6 +83,8 @@ pub(super) struct ClientCnxn {
     /// The sequence number of the latest connection.
     connection: Cell<u32>,
     xid: Cell<u64>,
+    /// `lastZxid`.
+    last_seen: Cell<u64>,
     pending: RefCell<BTreeMap<u64, oneshot::Sender<Response>>>,
     /// Monotonic time of the last request.
     last_sent_ns: Cell<u64>,
@@ -105,6 +107,7 @@ impl ClientCnxn {
             socket: RefCell::new(None),
             connection: Cell::new(0),
             xid: Cell::new(0),
+            last_seen: Cell::new(0),
             pending: RefCell::default(),
             last_sent_ns: Cell::new(now_ns),
             last_heard_ns: Cell::new(now_ns),
@@ -162,7 +165,8 @@ impl ClientCnxn {
         let xid = self.xid.get() + 1;
         self.xid.set(xid);
         self.last_sent_ns.set(self.config.node.monotonic_ns());
-        socket.send(header.before(Packet { connection: self.connection.get(), xid, request }));
+        let (connection, last_seen) = (self.connection.get(), self.last_seen.get());
+        socket.send(header.before(Packet { connection, xid, last_seen, request }));
         xid
     }
 
@@ -235,7 +239,9 @@ impl ClientCnxn {
         self.socket.replace(Some(socket.clone()));
         self.set_state(State::Connected);
         let read_timeout = self.config.timeout * 2 / 3;
-        while let Some(Ok(Reply { xid, response })) = self.within(read_timeout, socket.recv()).await {
+        while let Some(Ok(Reply { xid, applied, response })) = self.within(read_timeout, socket.recv()).await
+        {
+            self.last_seen.set(self.last_seen.get().max(applied));
             self.last_heard_ns.set(self.config.node.monotonic_ns());
             match response {
                 // This stands for a server that closes the connection.

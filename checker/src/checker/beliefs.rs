@@ -44,6 +44,7 @@ impl Checker {
     /// Ends a belief and assigns blame for the overlaps in which it was the older one.
     pub(super) fn end_belief(&mut self, who: Believer, at: Moment) {
         let Some(lock) = self.grants[who.slot].lock else { return };
+        self.note_blocked_renewals(Some(lock), at);
         let Checker { locks, grants, .. } = self;
         let views = &mut locks[lock.0 as usize];
         if !views.believers.end(grants, who) {

@@ -392,8 +392,8 @@ impl Checker {
     }
 
     /// Notes whether a fault has stalled another client, or the owner's server refuses requests, while a renewal of `lock` is
-    /// pending. Called whenever an acquire or renewal completes, since either can be the first to.
-    fn note_blocked_renewals(&mut self, lock: Option<LockId>, at: Moment) {
+    /// pending. Called whenever a request completes or a belief ends, since either can come first.
+    pub(super) fn note_blocked_renewals(&mut self, lock: Option<LockId>, at: Moment) {
         let Some(views) = lock.and_then(|lock| self.locks.get(lock.0 as usize)) else { return };
         for believer in views.believers.current() {
             let grant = &mut self.grants[believer.slot];

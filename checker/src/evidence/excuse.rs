@@ -197,6 +197,7 @@ impl Overrun<'_> {
         is_paused
             .then_some(Assumption::BoundedPause)
             .or_else(|| until_sent?.by_late_timer())
+            .or_else(|| until_sent?.by_pause())
             .or(is_disrupted.then_some(Assumption::BoundedDelay))
     }
 

@@ -402,10 +402,10 @@ impl Checker {
             let is_stalled = |it| Holder::of(&self.header, &self.faults, it).was_stalled(sent_ns, at.time_ns);
             // A server also refuses during a lock-delay, which begins only after the grant has ended.
             let is_refused = grant.owns() && views.waiting.is_refusing();
-            // Any other client can hold the row that a renewal waits for, even while it releases the lock.
-            let mut others = (0..self.header.workers.len() as u32)
-                .map(WorkerId)
-                .filter(|&worker| worker != believer.worker);
+            // The row that a renewal waits for can be locked by a waiter, by another holder, or by a release.
+            let holders = views.believers.current().iter().map(|other| other.worker);
+            let rivals = views.waiting.workers().chain(holders).chain(self.operations.requesters(lock));
+            let mut others = rivals.filter(|&worker| worker != believer.worker);
             if is_refused || !self.faults.is_healthy_since(sent_ns) && others.any(is_stalled) {
                 grant.blocked_ns = Some(at.time_ns);
             }

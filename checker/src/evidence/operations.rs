@@ -85,6 +85,11 @@ impl Operations {
         requests.filter_map(|operation| operation.act).min_by_key(|act| act.invoked)
     }
 
+    /// Returns the workers with a pending or indeterminate request for `lock`, in no particular order.
+    pub(crate) fn requesters(&self, lock: Option<LockId>) -> impl Iterator<Item = WorkerId> {
+        self.open.values().filter(move |operation| operation.lock == lock).map(|operation| operation.worker)
+    }
+
     pub(crate) fn get(&self, op: OpId) -> Option<&Operation> {
         self.open.get(&op)
     }

@@ -10,3 +10,21 @@ pub(crate) mod lull;
 pub(crate) mod notes;
 pub mod recorder;
 pub mod tenures;
+
+use std::cell::RefCell;
+use std::rc::Rc;
+
+use fencepost_sim::Probe;
+
+/// The state that a node can reach without a recorder.
+#[derive(Default)]
+struct Shared {
+    lull: Rc<lull::State>,
+    notes: Rc<RefCell<Option<notes::Notes>>>,
+}
+
+impl Shared {
+    fn of(probe: &Probe) -> Rc<Shared> {
+        fencepost_sim::internal::shared(probe)
+    }
+}

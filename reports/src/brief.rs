@@ -1,6 +1,7 @@
 //! The default output of `scenario`: the story of one run, a small table and the conclusion.
 
 mod advice;
+mod comparison;
 mod example;
 mod lineup;
 mod table;
@@ -8,10 +9,10 @@ mod table;
 use fencepost_checker::history::FenceMode;
 use fencepost_models::catalogue;
 use fencepost_scenarios::command_line::{self, Program};
-use fencepost_scenarios::internal::BeforeAfter;
+use fencepost_scenarios::internal::comparison::Comparison;
 use fencepost_scenarios::selection::{RowFilter, Selection};
 use fencepost_scenarios::verdict::{LockVerdict, Verdicts};
-use fencepost_scenarios::{Results, Scenario, Verdict};
+use fencepost_scenarios::{Results, Scenario};
 
 use crate::conclusion::{CleanNote, clean_notes, warnings, workload_in_brief};
 use crate::document::Block;
@@ -23,12 +24,16 @@ use crate::terminal::summary::{self, Judgement, View};
 use example::Example;
 use lineup::Lineup;
 
+/// The height of a screen.
+const SCREEN_LINES: usize = 40;
+
 /// One screen on the runs of a scenario.
 #[derive(Debug)]
 pub struct Brief<'a> {
     scenario: &'a Scenario,
     results: &'a Results,
-    change: &'a BeforeAfter,
+    /// The same runs without `--set`, if there is one.
+    change: Option<&'a Comparison>,
     verdicts: Verdicts<'a>,
     /// The locks of the workload that has the table.
     locks: Vec<LockVerdict<'a>>,
@@ -65,16 +70,18 @@ impl<'a> Brief<'a> {
         scenario: &'a Scenario,
         wanted: &RowFilter,
         results: &'a Results,
-        change: &'a BeforeAfter,
+        change: Option<&'a Comparison>,
     ) -> Self {
         let verdicts = Verdicts::of(scenario, results);
-        let has_or_had_wrong_data = |lock: &LockVerdict<'_>| {
-            let mut before = lock.rows.iter().filter_map(|result| change.before(result.row));
-            lock.has_wrong_data() || before.any(|row| row.data() == Verdict::Fail)
-        };
+        let own = change.map(comparison::own);
         let by_workload = workloads(results).into_iter().map(|workload| verdicts.of_workload(workload));
-        let locks =
-            by_workload.min_by_key(|locks| !locks.iter().any(has_or_had_wrong_data)).unwrap_or_default();
+        let mut locks = match own {
+            Some(own) => verdicts.of_workload(own.row.workload),
+            None => by_workload
+                .min_by_key(|locks| !locks.iter().any(LockVerdict::has_wrong_data))
+                .unwrap_or_default(),
+        };
+        locks.retain(|lock| own.is_none_or(|own| own.row.lock == lock.lock));
         // A token check on writes alone is never advised, so it needs a column only if it was asked for or fails alone.
         let shows_write = !wanted.fences.is_empty()
             || scenario.fences.is_some()
@@ -83,7 +90,12 @@ impl<'a> Brief<'a> {
             locks.iter().any(|lock| lock.row(*fence).is_some()) && (shows_write || *fence != FenceMode::Write)
         };
         let fences = FenceMode::ALL.into_iter().filter(is_shown).collect();
-        let example = Example::of(scenario, &locks, results.first_seed, change);
+        let example = Example::of(
+            scenario,
+            &locks,
+            results.first_seed,
+            change.and_then(|change| change.lines[0].before.as_ref()),
+        );
         Brief { scenario, results, change, verdicts, locks, fences, example }
     }
 
@@ -92,56 +104,73 @@ impl<'a> Brief<'a> {
         let Brief { scenario, results, .. } = *self;
         let lineup = self.unchanged_lineup();
         let mut head = vec![Block::Title(with_units(&format!("{}: {}", scenario.name, scenario.title())))];
-        let mut table = vec![table::grid(&self.locks, &self.fences, self.change)];
-        match lineup {
-            Some(lineup) => {
-                table.push(Block::Note(format!("Every run has the fault. {}", lineup.conditions)))
-            }
-            None => head.extend(summary::lines(injected(scenario, results))),
-        }
-        let defines_fences = self.example.as_ref().is_some_and(|example| example.defines_fences);
-        table.extend(table::definitions(&self.fences, defines_fences).map(Block::Note));
+        head.extend(summary::lines(injected(scenario, results)).into_iter().filter(|_| lineup.is_none()));
+        let table = match self.change {
+            Some(change) => comparison::blocks(scenario, change),
+            None => self.table(lineup),
+        };
 
         // A built-in scenario's expectations are not the user's concern, unless they fail.
         let is_quiet = Lineup::of(scenario).is_some() || scenario.is_builtin() && !judgement.judged;
         let outcome = if is_quiet { summary::alarms } else { summary::judged };
-        let mut closing = outcome(scenario, all, judgement, view.program);
-        if let Some(example) = &self.example {
-            closing.extend([
-                Block::text(format!(
-                    "--all shows the full table. Next, step through the run above{}:",
-                    summary::note(scenario)
-                )),
-                Block::Command(command_line::short_replay(view.program, scenario, example.row, example.seed)),
-            ]);
-        }
-        let mut sections = vec![head, self.story(), table, self.conclusion(lineup, view.program), closing];
-        sections.retain(|blocks| !blocks.is_empty());
-        render(&sections.join(&Block::Gap), view.width, view.colour)
+        let closing = outcome(scenario, all, judgement, view.program);
+        let conclusion = self.conclusion(lineup, view.program);
+        let screen = |story: Vec<Block>| {
+            let next = self.next_step(view.program, !story.is_empty());
+            let mut sections =
+                vec![head.clone(), story, table.clone(), conclusion.clone(), [&closing[..], &next].concat()];
+            sections.retain(|blocks| !blocks.is_empty());
+            render(&sections.join(&Block::Gap), view.width, view.colour)
+        };
+        // The answer to `--set` is its table, so the story gives way.
+        let shorter = self.example.iter().map(|example| example.versions[1].clone()).chain([Vec::new()]);
+        let mut screens = [self.story()].into_iter().chain(shorter).map(screen);
+        let fitting = screens.find(|text| self.change.is_none() || text.lines().count() <= SCREEN_LINES);
+        fitting.unwrap_or_else(|| screen(Vec::new()))
     }
 
-    /// Renders the HTML report on `all` rows, which opens with the same story.
-    pub fn page(&self, all: &Results, program: &Program) -> String {
-        let opening = [
-            self.story(),
-            advice::effects(&self.change.confirmed_by(all)).into_iter().map(Block::text).collect(),
+    fn table(&self, lineup: Option<&Lineup>) -> Vec<Block> {
+        let conditions = lineup.map(|lineup| format!("Every run has the fault. {}", lineup.conditions));
+        let defines_fences = self.example.as_ref().is_some_and(|example| example.defines_fences);
+        let notes = conditions.into_iter().chain(table::definitions(&self.fences, defines_fences));
+        [table::grid(&self.locks, &self.fences, self.scenario.focus())]
+            .into_iter()
+            .chain(notes.map(Block::Note))
+            .collect()
+    }
+
+    fn next_step(&self, program: &Program, has_story: bool) -> Vec<Block> {
+        let Some(Example { row, seed, finding, .. }) = self.example else { return Vec::new() };
+        let run = if has_story { "the run above" } else { "one run" };
+        let finding = finding.map(|number| format!(" --finding {number}")).unwrap_or_default();
+        vec![
+            Block::text(format!(
+                "--all shows the full table. Next, step through {run}{}:",
+                summary::note(self.scenario)
+            )),
+            Block::Command(command_line::short_replay(program, self.scenario, row, seed) + &finding),
         ]
-        .concat();
-        crate::page::page_with(self.scenario, all, program, opening, &self.explained())
+    }
+
+    /// Renders the HTML report on `all` rows, which opens with the same story beside its timeline.
+    pub fn page(&self, all: &Results, program: &Program) -> String {
+        let timeline = self.example.as_ref().and_then(|example| {
+            let run = fencepost_scenarios::Example { seed: example.seed, finding: example.finding };
+            crate::page::preview(self.scenario, example.row, run)
+        });
+        let story = [Block::section("", self.story())].into_iter().chain(timeline.map(Block::Figure));
+        let change = self.change.map(|change| comparison::blocks(self.scenario, change));
+        let opening = [Block::Columns(story.collect())].into_iter().chain(change.into_iter().flatten());
+        crate::page::page_with(self.scenario, all, program, opening.collect())
     }
 
     fn story(&self) -> Vec<Block> {
         match &self.example {
-            Some(example) => example.blocks.clone(),
+            Some(example) => example.versions[0].clone(),
             None => vec![Block::text(
                 "There is no story, because no client obtained the lock and no fault fired.",
             )],
         }
-    }
-
-    /// Returns the locks whose clean result the comparison with their earlier one explains.
-    fn explained(&self) -> Vec<&'static str> {
-        self.change.effects.iter().map(|effect| effect.lock.name).collect()
     }
 
     /// Returns the lineup if its conditions describe these runs.
@@ -158,6 +187,15 @@ impl<'a> Brief<'a> {
 
     fn conclusion(&self, lineup: Option<&Lineup>, program: &Program) -> Vec<Block> {
         let Brief { scenario, results, ref verdicts, ref locks, .. } = *self;
+        if self.change.is_some() {
+            // The table of changes says all that is known of a lock that keeps its data.
+            let failing = Vec::from_iter(locks.iter().filter(|lock| lock.has_wrong_data()).cloned());
+            return [
+                advice::on_failures(&failing, &self.fences, None),
+                summary::lines(warnings(results, verdicts)),
+            ]
+            .concat();
+        }
         let others = workloads(results)
             .into_iter()
             .filter(|workload| locks.iter().all(|lock| lock.rows[0].row.workload != *workload));
@@ -167,12 +205,15 @@ impl<'a> Brief<'a> {
         match lineup.and_then(|_| advice::linearizability(locks)) {
             Some(sentences) if locks.iter().all(|lock| !lock.stalls) => facts.push(sentences),
             _ => {
-                facts.extend(warnings(results, verdicts).into_iter().chain(summary::costs(scenario, results)))
+                // The table has a column for the cost that the scenario is about.
+                let costs = summary::costs(scenario, results)
+                    .into_iter()
+                    .filter(|_| scenario.focus().count.is_none());
+                facts.extend(warnings(results, verdicts).into_iter().chain(costs))
             }
         }
-        let clean = clean_notes(scenario, results, verdicts, program, &self.explained());
+        let clean = clean_notes(scenario, results, verdicts, program);
         [
-            advice::effects(self.change).into_iter().map(Block::Title).collect(),
             advice::on_failures(locks, &self.fences, lineup),
             clean.into_iter().flat_map(CleanNote::blocks).collect(),
             summary::lines(facts),

@@ -117,7 +117,7 @@ pub(crate) fn warnings(results: &Results, verdicts: &Verdicts<'_>) -> Vec<String
         } else {
             let is_broken = rows.iter().any(|row| !row.contract.broken().is_empty());
             (is_broken && clean(verdicts, rows).is_some())
-                .then_some("The contract was broken, though it caused no anomaly here")
+                .then_some("The lock service broke a guarantee, which did no harm in these runs")
         }
     };
     let mut lines: Vec<String> = locks_by(results, contract)
@@ -161,18 +161,14 @@ impl CleanNote {
     }
 }
 
-/// Explains every clean lock, except those that are `explained` elsewhere.
+/// Explains every clean lock.
 pub(crate) fn clean_notes(
     scenario: &Scenario,
     results: &Results,
     verdicts: &Verdicts<'_>,
     program: &Program,
-    explained: &[&str],
 ) -> Vec<CleanNote> {
     let key = |rows: &[&RowResult]| {
-        if explained.contains(&rows[0].row.lock.name) {
-            return None;
-        }
         let (standing, explanation) = (clean(verdicts, rows)?, scenario.explanation_of(rows[0].row.lock));
         let lost_lock = |row: &&RowResult| row.measure(Measure::LocksLost).is_some_and(|it| it.value > 0);
         // The note attributes the claim of a file that is not built in.
@@ -183,7 +179,7 @@ pub(crate) fn clean_notes(
             (Some(it), Standing::Unexplained) if !it.withstands => {
                 "no anomaly with these settings, which either prevent the failure or miss it. To see the failure:".to_owned()
             }
-            (Some(it), _) if !it.withstands => format!("weak spot not reached: {}. To reach it:", it.reason),
+            (Some(it), _) if !it.withstands => format!("no failure here: {}. To see one:", it.reason),
             (Some(it), _) => {
                 let elsewhere = if it.counterexample.is_some() { " Fails elsewhere:" } else { "" };
                 format!("withstands this fault: {}.{elsewhere}", it.reason)
@@ -203,7 +199,7 @@ pub(crate) fn clean_notes(
             }
             (_, Standing::NoFault) => "no anomaly, but no fault was injected.".to_owned(),
             _ => "no anomaly in these runs. The scenario does not say whether the design withstands the fault or \
-                  these parameters miss its weak spot."
+                  these parameters miss a failure."
                 .to_owned(),
         };
         Some((explanation, text))

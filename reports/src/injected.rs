@@ -28,7 +28,8 @@ pub(crate) fn injected(scenario: &Scenario, results: &Results) -> Vec<String> {
     if !overridden.is_empty() {
         let scaled =
             if scenario.measurement().is_some_and(|it| it.time_scale != 1.0) { ", then scaled" } else { "" };
-        lines.push(format!("Overridden{scaled}: {}.", overridden.join(", ")));
+        let same = if scenario.is_modified() { "" } else { ", which the scenario has already" };
+        lines.push(format!("Overridden{scaled}: {}{same}.", overridden.join(", ")));
     }
     lines.extend(scenario.client_notes(&results.rows.iter().map(|it| it.row.lock).collect::<Vec<_>>()));
     lines.extend(scenario.unused_in(results.rows.iter().map(|it| it.row)));

@@ -37,7 +37,7 @@ use crate::story::Story;
 use parts::Frame;
 
 pub use scenario::page;
-pub(crate) use scenario::page_with;
+pub(crate) use scenario::{page_with, preview};
 
 /// The palette and timeline styles.
 const PICTURE: &str = include_str!("../templates/picture.css");

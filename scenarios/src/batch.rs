@@ -1,5 +1,6 @@
 //! Runs many scenarios at once.
 
+pub(crate) mod comparison;
 pub mod hunt;
 pub(crate) mod incident;
 pub mod matrix;

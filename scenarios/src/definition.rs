@@ -9,6 +9,7 @@ mod draw;
 pub mod expectation;
 pub(crate) mod explanation;
 pub mod fault;
+pub(crate) mod focus;
 pub(crate) mod incident;
 pub(crate) mod job;
 pub mod keys;

@@ -9,6 +9,7 @@ pub(crate) mod nodes;
 pub mod obstacle;
 pub(crate) mod panic;
 mod recorded;
+pub(crate) mod rerun;
 pub(crate) mod row;
 pub mod runner;
 pub mod second;

@@ -14,20 +14,18 @@
 //! - [`server_loss`] and [`ends`] add other forms of those tests, and [`stage`] stages the causes of an
 //!   incident.
 //! - [`builder`] and [`messages`] provide the parts for a scenario that is not built in.
-//! - [`undersized`], [`before_after`], [`varied_faults`] and [`recurrence`] make control runs for a scenario's
-//!   clean results.
+//! - [`undersized`], [`neighbours`] and [`recurrence`] make control runs for a scenario's clean results.
 
-pub(crate) mod before_after;
 pub(crate) mod builder;
 pub(crate) mod ends;
 pub(crate) mod fitting;
 pub(crate) mod messages;
+pub(crate) mod neighbours;
 pub(crate) mod probe;
 pub(crate) mod recurrence;
 pub(crate) mod server_loss;
 pub(crate) mod stage;
 pub(crate) mod undersized;
-pub(crate) mod varied_faults;
 
 use fencepost_models::catalogue::behaviour::has_lease;
 

@@ -5,11 +5,11 @@ pub use crate::batch::review::design::default_workload;
 pub use crate::batch::review::diagnosis::{DataHarm, LockDefect, cause_of, data_harm, harm_of, lock_defect};
 pub use crate::batch::review::events::Events;
 pub use crate::definition::design::{Test, behind_pooler, server_of};
+pub use crate::definition::focus::Focus;
 pub use crate::definition::server::AuditServer;
-pub use crate::experiment::before_after::{BeforeAfter, LockEffect, SettingsEffect};
+pub use crate::execution::rerun::Rerun;
 pub use crate::experiment::builder::Builder;
 pub use crate::experiment::recurrence::{expectations_with_search, nearby_runs};
-pub use crate::experiment::varied_faults::Variation;
 pub use crate::failure::views::{JobWording, cure, describe};
 pub use crate::failure::{Failure, Removal};
 pub use crate::file::own_names::{as_literal, is_overridden, own_name, settings_for, translate};
@@ -21,6 +21,12 @@ pub use crate::verdict::audit::checks::is_election_check;
 pub use crate::verdict::design::server_loss::{Fate, ServerLoss, Victim, replicated};
 pub use crate::verdict::run::{RunVerdict, exit_of_history, has_data};
 pub use crate::verdict::stall::disabled_node;
+pub use crate::verdict::symptom::Symptom;
+
+/// The results of a scenario with and without its `--set` values.
+pub mod comparison {
+    pub use crate::verdict::comparison::{Anomaly, Comparison, Condition, Effect, Line};
+}
 
 /// The settings and results of `audit --job`.
 pub mod job {

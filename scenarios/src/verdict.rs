@@ -26,6 +26,7 @@ pub mod audit;
 mod case;
 mod choice;
 mod claim;
+pub(crate) mod comparison;
 pub(crate) mod contact;
 pub(crate) mod design;
 pub(crate) mod fit;
@@ -44,6 +45,7 @@ pub(crate) mod safeguards;
 pub(crate) mod search;
 pub(crate) mod stall;
 mod standing;
+pub(crate) mod symptom;
 pub(crate) mod trial;
 
 pub(crate) use application::application_cause;

@@ -18,7 +18,8 @@ use fencepost_reports::terminal::published::published;
 use fencepost_reports::terminal::settings;
 use fencepost_reports::terminal::summary::{self, Judgement, View};
 use fencepost_scenarios::builtin::{self, LoadError};
-use fencepost_scenarios::internal::{BeforeAfter, expectations_with_search, nearby_runs};
+use fencepost_scenarios::internal::comparison::Comparison;
+use fencepost_scenarios::internal::{expectations_with_search, nearby_runs};
 use fencepost_scenarios::judge::{self, Requirement};
 use fencepost_scenarios::runner::{Options, run_scenario};
 use fencepost_scenarios::saved::SavedRun;
@@ -185,8 +186,9 @@ pub(super) fn run(arguments: &Arguments, threads: usize, screen: &mut Screen) ->
         .then(|| run_shown(&scenario, &wanted(arguments), &shown, known, &options, screen))
         .transpose()?
         .flatten();
-    let brief =
-        sample.as_ref().map(|(results, change)| Brief::new(&scenario, &wanted(arguments), results, change));
+    let brief = sample
+        .as_ref()
+        .map(|(results, change)| Brief::new(&scenario, &wanted(arguments), results, change.as_ref()));
     let exit = if is_complete && brief.is_some() == has_story { exit } else { exit.and(Exit::Interrupted) };
     outputs.write(Flag::Json, screen, || {
         json::document(&scenario, &results, judged, &failures, exit, &program).text()
@@ -233,19 +235,20 @@ fn run_shown(
     known: Option<&Results>,
     options: &Options,
     screen: &Screen,
-) -> anyhow::Result<Option<(Results, BeforeAfter)>> {
+) -> anyhow::Result<Option<(Results, Option<Comparison>)>> {
     let results = known.cloned().map_or_else(|| run_with_progress(scenario, shown, options, screen), Ok)?;
     if results.interrupted {
         return Ok(None);
     }
     let work = Work {
         name: format!("{} without --set", scenario.name),
-        runs: shown.runs(),
+        // The other faults are not known yet, and take about as long again.
+        runs: 2 * shown.runs(),
         smaller: vec!["--quiet".to_owned()],
     };
     let progress = scenario.is_modified().then(|| screen.progress(work));
     let change =
-        BeforeAfter::of(scenario, wanted, &results, options, &|| progress.iter().for_each(Progress::tick))?;
+        Comparison::of(scenario, wanted, &results, options, &|| progress.iter().for_each(Progress::tick))?;
     Ok((!interrupt::INTERRUPTED.load(Ordering::Relaxed)).then_some((results, change)))
 }
 

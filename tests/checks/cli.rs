@@ -329,11 +329,11 @@ fn replay_narrates_the_selected_finding() {
 #[test]
 fn replay_defaults_to_a_failing_run() {
     let backup = fencepost(&["replay", "restored-backup"]).stdout;
-    for expected in ["IS RESTORED from a backup taken", "The contract was violated"] {
+    for expected in ["IS RESTORED from a backup taken", "no debit is wrong, but"] {
         assert!(backup.contains(expected), "{expected}: {backup}");
     }
     let failover = fencepost(&["replay", "slow-failover"]).stdout;
-    assert!(failover.contains("The contract was violated"), "{failover}");
+    assert!(failover.contains("no debit is wrong, but a token did not exceed"), "{failover}");
     assert!(fencepost(&["replay", "gc-pause"]).stdout.contains("is LOST"));
 }
 

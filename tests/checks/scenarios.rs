@@ -3,6 +3,7 @@
 mod agreement;
 mod brief;
 mod canary;
+mod comparison;
 mod conflicts;
 mod cost;
 mod deployments;

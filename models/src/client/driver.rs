@@ -10,6 +10,7 @@ use futures_channel::oneshot;
 use crate::base::policy::{Backoff, Reconnect, RequestPolicy, Resends};
 use crate::base::rpc::NoReply;
 use crate::harness::config::RunConfig;
+use crate::recording::notes::{Note, note};
 
 /// The requests that a connection carries.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -115,6 +116,9 @@ impl Driver {
                     self.node.sleep(delay).await;
                 }
                 _ => return Err(indeterminate.get().unwrap_or(no_reply)),
+            }
+            if no_reply.is_silence() {
+                note(&self.node, Note::Resend);
             }
             resent += 1;
         }

@@ -15,7 +15,7 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use fencepost_checker::history::{self, Nemesis};
-use fencepost_sim::internal::{probe_of, shared};
+use fencepost_sim::internal::probe_of;
 use fencepost_sim::{Node, NodeId, Probe};
 use futures_util::future::select;
 
@@ -46,7 +46,7 @@ pub(crate) struct Lull {
 
 /// All times are true times, in nanoseconds.
 #[derive(Debug, Default)]
-struct State {
+pub(super) struct State {
     is_enabled: Cell<bool>,
     next_event: Signal,
     /// The time that failure detectors need to deal with a fault, or `None` if heartbeats never stop.
@@ -77,7 +77,7 @@ impl Lull {
     }
 
     pub(crate) fn of_world(probe: &Probe) -> Lull {
-        Lull { probe: probe.clone(), state: shared(probe) }
+        Lull { probe: probe.clone(), state: super::Shared::of(probe).lull.clone() }
     }
 
     pub(crate) fn enable(&self) {

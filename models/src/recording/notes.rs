@@ -6,8 +6,12 @@
 use std::ops::RangeBounds;
 
 use fencepost_checker::history::NodeId;
+use fencepost_sim::Node;
+use fencepost_sim::internal::probe_of;
 
-/// Something that a server did, and that can explain a failure.
+use super::Shared;
+
+/// Something that a node did, and that can explain a failure.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Note {
     /// A replica became the primary.
@@ -28,6 +32,20 @@ pub enum Note {
     FailedHealthCheck,
     /// The server deleted all of its keys on command.
     Flush,
+    /// The server rolled back a transaction on command.
+    Rollback,
+    /// A client sent a request again, because it had no response.
+    Resend,
+    /// A client sent a release, because its acquire had no response.
+    CleanUp,
+}
+
+/// Notes what a node has just done, if its run collects notes.
+pub(crate) fn note(node: &Node, note: Note) {
+    let probe = probe_of(node);
+    if let Some(notes) = Shared::of(&probe).notes.borrow_mut().as_mut() {
+        notes.push(probe.now_ns(), NodeId(node.id().0), note);
+    }
 }
 
 /// The notes of one run, in order of time.
@@ -51,6 +69,11 @@ impl Notes {
     /// Returns the node that made the latest such note up to this instant.
     pub fn latest(&self, note: Note, time_ns: u64) -> Option<NodeId> {
         self.all.iter().rfind(|it| it.2 == note && it.0 <= time_ns).map(|it| it.1)
+    }
+
+    /// Returns the time at which a node first made this note.
+    pub fn first(&self, note: Note, node: NodeId) -> Option<u64> {
+        self.all.iter().find(|(_, by, made)| (*by, *made) == (node, note)).map(|(time_ns, ..)| *time_ns)
     }
 
     /// Returns the first note that a node made at this instant.

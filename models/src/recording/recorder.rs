@@ -28,7 +28,7 @@ pub struct Recorder {
     /// The polls and heartbeats that have stopped until the next entry.
     pub(crate) lull: Lull,
     /// The notes so far, or `None` if this run does not collect them.
-    pub(crate) notes: RefCell<Option<Notes>>,
+    pub(crate) notes: Rc<RefCell<Option<Notes>>>,
 }
 
 impl Recorder {
@@ -36,13 +36,13 @@ impl Recorder {
     pub fn new(probe: Probe) -> Rc<Self> {
         Rc::new(Recorder {
             lull: Lull::of_world(&probe),
+            notes: super::Shared::of(&probe).notes.clone(),
             probe,
             entries: RefCell::new(Vec::with_capacity(512)),
             ops: Cell::new(0),
             holds: Cell::new(0),
             debits: Cell::new(0),
             discards_tokens: Cell::new(false),
-            notes: RefCell::new(None),
         })
     }
 

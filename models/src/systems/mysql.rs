@@ -110,7 +110,7 @@ const FSYNC: Setting =
 
 pub(crate) const ADVICE: &[Advice] = &[
     Advice::on(&WAIT_TIMEOUT)
-        .apply(&[(ANY, "set wait_timeout to {} on the MySQL sessions that hold the lock")]),
+        .apply(&[(ANY, "set wait_timeout to {} on MySQL connections that only the lock uses")]),
     Advice::on(&KEEPALIVE).apply(&[(ANY, "set net.ipv4.tcp_keepalive_time to {} on the MySQL host")]),
     Advice::on(&ISOLATION).apply(&[("read-committed", "run the transaction at READ COMMITTED")]),
     Advice::on(&FLUSH)

@@ -146,7 +146,7 @@ fn is_direct(lock: &LockInfo) -> bool {
 pub(crate) const ADVICE: &[Advice] = &[
     Advice::on(&IDLE).apply(&[
         ("0s", "turn off idle_session_timeout and idle_in_transaction_session_timeout in PostgreSQL"),
-        (ANY, "set idle_session_timeout and idle_in_transaction_session_timeout to {} in PostgreSQL"),
+        (ANY, "set idle_session_timeout and idle_in_transaction_session_timeout to {} on PostgreSQL connections that only the lock uses"),
     ]),
     Advice::on(&KEEPALIVE).apply(&[(ANY, "set tcp_keepalives_idle to {} in PostgreSQL")]),
     Advice::on(&USER_TIMEOUT)
@@ -160,7 +160,7 @@ pub(crate) const ADVICE: &[Advice] = &[
         .apply(&[(ANY, "set synchronous_commit to {} in PostgreSQL")]),
     Advice::on(&POOL_MODE)
         .safe(&[(Hazard::SharedSession, &["session"])])
-        .apply(&[(ANY, "set pool_mode to {} in PgBouncer")])
+        .apply(&[(ANY, "set pool_mode to {} on a PgBouncer database entry that only the lock uses")])
         .except(DIRECT_LOCKS, is_direct),
     Advice::on(&POOL_LOAD).except(DIRECT_LOCKS, is_direct),
     Advice::on(&POOLER_KEEPALIVE)

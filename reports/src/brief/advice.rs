@@ -1,82 +1,21 @@
-//! The conclusion of the screen: what `--set` has changed, and what each failing lock needs.
+//! The conclusion of the screen: what each failing lock needs.
 
 use fencepost_checker::analysis::Line;
 use fencepost_checker::history::FenceMode;
 use fencepost_scenarios::RowResult;
-use fencepost_scenarios::internal::{BeforeAfter, SettingsEffect, Variation};
-use fencepost_scenarios::trial::Goal;
 use fencepost_scenarios::verdict::{Claim, LockVerdict};
 
 use super::lineup::Lineup;
 use crate::conclusion::standing::alternatives;
 use crate::conclusion::{listed, takeaways};
 use crate::document::Block;
-use crate::grouping::group;
-use crate::numbers::counted;
 use crate::story::wording::{capitalised, enumeration};
 
 const TOKEN: FenceMode = FenceMode::ReadWrite;
 const VERSION: FenceMode = FenceMode::Cas;
 
-fn names(locks: &[&str]) -> String {
+pub(super) fn names(locks: &[&str]) -> String {
     enumeration(&Vec::from_iter(locks.iter().map(|name| listed(&[name]))))
-}
-
-/// Explains each lock that failed only before `--set`.
-pub(super) fn effects(change: &BeforeAfter) -> Vec<String> {
-    let describe = |((goal, effect), locks): ((Goal, &SettingsEffect), Vec<&str>)| {
-        let locks = names(&locks);
-        let (gone, stops) = if goal == Goal::Data {
-            (format!("With {locks}, the lock still fails. The data is now correct"), "keeps the data correct")
-        } else {
-            (format!("The failure is gone for {locks}"), "stops the failure")
-        };
-        match effect {
-            SettingsEffect::Remedy(settings) => format!(
-                "{} is a remedy for this fault: runs failed without it, and {locks} failed in none with it. That is not \
-                 a proof: `review` tests other timings and other faults.",
-                settings.join(" with ")
-            ),
-            SettingsEffect::RemedyForData(settings) => format!(
-                "{} is a remedy for the data: with {locks}, the data was wrong only without it. Holders can still overlap, \
-                 but a stale one cannot write to the store that holds the lock.",
-                settings.join(" with ")
-            ),
-            SettingsEffect::DependsOnTiming(settings) => format!(
-                "{} {stops} for {locks}, but that depends on timing: longer jobs or other faults may bring it \
-                 back. `review` searches for those.",
-                settings.join(" with ")
-            ),
-            SettingsEffect::Stalls => {
-                format!("{gone}, but some work is not done, so these runs do not show a remedy.")
-            }
-            SettingsEffect::FaultTooSmall(note) => {
-                format!("{gone}, but this is no remedy: {note}.")
-            }
-            SettingsEffect::FailsWhenVaried(settings, variation) => format!(
-                "{gone}, but this is no remedy: with {}, runs still fail if the fault {}. `review` searches for such runs.",
-                enumeration(settings),
-                match variation {
-                    Variation::Larger => "is longer or larger",
-                    Variation::Shifted => "strikes at another time",
-                }
-            ),
-            SettingsEffect::UntestedWhenVaried(reason) => format!(
-                "{gone}, but these runs do not show a remedy. When the fault was moved or enlarged, {reason}."
-            ),
-            SettingsEffect::MilderTest(settings) => format!(
-                "{gone}, because the test is milder with {}. That does not make a lock safer.",
-                enumeration(settings)
-            ),
-            SettingsEffect::TooFewFailures(settings, runs) => format!(
-                "{gone}, but {} removed only {}, so this may be chance. Run more --seeds.",
-                enumeration(settings),
-                counted(*runs, "failing run")
-            ),
-        }
-    };
-    let by_effect = group(change.effects.iter().map(|own| ((own.goal, &own.effect), own.lock.name)));
-    by_effect.into_iter().map(describe).collect()
 }
 
 /// States what each failing lock needs. `shown` are the fences of the table.
@@ -103,7 +42,10 @@ pub(super) fn on_failures(
     let lucky =
         Vec::from_iter(shown.iter().copied().filter(|fence| *fence != FenceMode::Off && is_chance(fence)));
     if !lucky.is_empty() {
-        blocks.push(Block::line(format!("A zero under {} is no guarantee here.", alternatives(&lucky))));
+        blocks.push(Block::line(format!(
+            "No run failed with {}, but that may be chance.",
+            alternatives(&lucky)
+        )));
     }
     blocks
 }

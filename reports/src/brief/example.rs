@@ -1,12 +1,10 @@
 //! Chooses the run whose story the screen tells.
 
-use fencepost_checker::analyse;
+use fencepost_checker::finding::FindingKind;
 use fencepost_checker::history::FenceMode;
-use fencepost_models::harness::run::run_compact;
 use fencepost_models::workload::Harm;
 use fencepost_scenarios::expectation::{Count, Measure};
-use fencepost_scenarios::internal::{BeforeAfter, fence_label};
-use fencepost_scenarios::runner::judge;
+use fencepost_scenarios::internal::{Focus, Rerun, fence_label};
 use fencepost_scenarios::trial::Baseline;
 use fencepost_scenarios::verdict::{Case, LockVerdict, sound_fences};
 use fencepost_scenarios::{Row, RowResult, Scenario};
@@ -14,11 +12,13 @@ use fencepost_scenarios::{Row, RowResult, Scenario};
 use super::lineup::Lineup;
 use crate::cluster;
 use crate::document::Block;
-use crate::story::outline::outline;
+use crate::story::outline::{Outline, outlines};
 use crate::story::synopsis::Synopsis;
 
-/// The number of seeds among which the shortest story is sought.
+/// The number of seeds among which the simplest story is sought.
 const CANDIDATES: u64 = 10;
+/// A run with more history entries than this is too slow to have rivals.
+const COMPARED_MAX: usize = 5_000;
 
 const FENCES_DEFINED: &str = "A fence is a check by which the storage rejects a stale write. It compares the data's \
     version, or a token: a number that the lock server raises for each holder.";
@@ -28,36 +28,76 @@ const FENCES_DEFINED: &str = "A fence is a check by which the storage rejects a 
 pub(super) struct Example {
     pub(super) row: Row,
     pub(super) seed: u64,
-    pub(super) blocks: Vec<Block>,
-    /// Whether the story says what a token and a version check are.
+    /// The number of the finding that the story follows, unless that is the worst one.
+    pub(super) finding: Option<usize>,
+    /// The whole story, and a shorter one.
+    pub(super) versions: [Vec<Block>; 2],
+    /// Whether the whole story says what a token and a version check are.
     pub(super) defines_fences: bool,
 }
 
 impl Example {
-    /// Tells what `--set` has prevented, or else the worst failure, or else how a lock met the fault.
+    /// Tells what the scenario is about, or else its worst failure, or else how a lock met the fault. `before` is the result
+    /// of the first lock without `--set`, whose failing seed then shows what that has prevented.
     pub(super) fn of(
         scenario: &Scenario,
         locks: &[LockVerdict<'_>],
         first_seed: u64,
-        change: &BeforeAfter,
+        before: Option<&RowResult>,
     ) -> Option<Example> {
+        let focus = scenario.focus();
         let lock = locks.iter().min_by_key(|verdict| {
-            let is_changed = change.effects.iter().any(|effect| effect.lock == verdict.lock);
-            (!is_changed, verdict.is_baseline(), !verdict.has_wrong_data(), !verdict.standing.is_failure())
+            let is_other = focus.lock.map(|lock| scenario.placed(lock)) != Some(verdict.lock);
+            (is_other, verdict.is_baseline(), !verdict.has_wrong_data(), !verdict.standing.is_failure())
         })?;
         with_and_without_fence(scenario, lock, first_seed).or_else(|| {
+            let rows =
+                focus.fence.and_then(|fence| lock.row(fence)).map_or(lock.rows.clone(), |row| vec![row]);
             let first = |seed: &dyn Fn(&RowResult) -> Option<u64>| {
-                lock.rows.iter().find_map(|result| Some((result.row, seed(result)?)))
+                rows.iter().find_map(|result| Some((*result, seed(result)?)))
             };
-            let (row, seed) = first(&RowResult::first_harmed_seed)
+            let (result, seed) = first(&|result| Some(result.tally(focus.count?).first?.seed))
+                .or_else(|| first(&RowResult::first_harmed_seed))
                 .or_else(|| first(&|result| Some(result.tally(Count::StaleRejected).first?.seed)))
                 .or_else(|| first(&RowResult::first_example_seed))
-                .or_else(|| first(&|result| change.before(result.row)?.first_example_seed()))
+                .or_else(|| first(&|_| before?.first_example_seed()))
                 .or_else(|| first(&|result| Some(result.measure(Measure::OutageMaxMs)?.example?.seed)))
-                .unwrap_or((lock.rows[0].row, first_seed));
-            single(scenario, row, seed)
+                .unwrap_or((rows[0], first_seed));
+            single(scenario, simplest(scenario, result, seed, first_seed)?)
         })
     }
+}
+
+/// Returns the first run with the fewest findings among those that show the scenario's focus and the failure of `seed`.
+fn simplest(scenario: &Scenario, result: &RowResult, seed: u64, first_seed: u64) -> Option<Rerun> {
+    let run = |seed| Rerun::of(scenario.run_config(result.row, seed));
+    let (known, focus) = (run(seed)?, scenario.focus());
+    let worst = |run: &Rerun| Some(case(scenario, run).finding(None)?.1.kind);
+    if worst(&known).is_none() || known.output.entries.len() > COMPARED_MAX {
+        return Some(known);
+    }
+    let (kind, others) = (worst(&known), (seed + 1..first_seed + result.seeds).take(CANDIDATES as usize));
+    let rank = |run: &Rerun| {
+        let analysis = &run.result.analysis;
+        let lacks_count = focus.count.is_some_and(|count| count.of(analysis) == 0);
+        let lacks_blame = focus.blame.is_some() && focused(run, focus).is_none();
+        (lacks_count, lacks_blame, worst(run) != kind, analysis.findings_total)
+    };
+    [known].into_iter().chain(others.filter_map(run)).min_by_key(rank)
+}
+
+fn case<'a>(scenario: &'a Scenario, run: &'a Rerun) -> Case<'a> {
+    Case::simulated(Baseline::new(scenario, &run.config, &run.result), &run.output)
+}
+
+/// Returns the number of the finding that the focus asks for: the first double holder, or the worst that blames its party.
+fn focused(run: &Rerun, focus: Focus) -> Option<usize> {
+    let mut findings = (1..).zip(&run.result.analysis.findings);
+    if focus.count == Some(Count::DoubleHolders) && focus.blame.is_none() {
+        return findings.find(|(_, finding)| finding.kind == FindingKind::Overlap).map(|(number, _)| number);
+    }
+    let findings = findings.filter(|(_, finding)| focus.is_blamed_for(finding));
+    findings.min_by_key(|(_, finding)| finding.debit.is_none()).map(|(number, _)| number)
 }
 
 fn introduction(Row { lock, fence, workload }: Row) -> Block {
@@ -79,18 +119,23 @@ fn introduction(Row { lock, fence, workload }: Row) -> Block {
     })
 }
 
-fn single(scenario: &Scenario, row: Row, seed: u64) -> Option<Example> {
-    let config = scenario.run_config(row, seed);
-    let output = run_compact(&config);
-    let result = judge(&config, &output).ok()?;
+fn single(scenario: &Scenario, run: Rerun) -> Option<Example> {
+    let (Rerun { config, output, .. }, focus) = (&run, scenario.focus());
+    let row = Row { lock: config.lock, fence: config.fence, workload: config.workload };
     let servers =
-        cluster::has_several_servers(&output.header).then(|| cluster::observe(&config, &output)).flatten();
-    let (steps, ending) =
-        outline(Case::simulated(Baseline::new(scenario, &config, &result), &output), servers.as_ref());
-    (!steps.is_empty()).then(|| {
-        let blocks =
-            [introduction(row), Block::Narrative(steps)].into_iter().chain(ending.map(Block::text)).collect();
-        Example { row, seed, blocks, defines_fences: false }
+        cluster::has_several_servers(&output.header).then(|| cluster::observe(config, output)).flatten();
+    let finding = focused(&run, focus);
+    let outlines = outlines(case(scenario, &run), servers.as_ref(), finding, focus.count);
+    let blocks = |Outline { steps, ending }| {
+        let ending = Some(ending).filter(|text| !text.is_empty()).map(Block::text);
+        [introduction(row), Block::Narrative(steps)].into_iter().chain(ending).collect()
+    };
+    (!outlines[0].steps.is_empty()).then(|| Example {
+        row,
+        seed: config.seed,
+        finding,
+        versions: outlines.map(blocks),
+        defines_fences: false,
     })
 }
 
@@ -105,9 +150,8 @@ fn with_and_without_fence(scenario: &Scenario, lock: &LockVerdict<'_>, first_see
     let seeds = first_seed..first_seed + lock.rows[0].seeds.min(CANDIDATES);
     let stories = seeds.filter_map(|seed| Some((seed, synopsis(scenario, row, fence, seed)?)));
     let (seed, story) = stories.min_by_key(|(_, story)| story.unfenced.len())?;
-    let blocks = vec![
-        introduction(row),
-        Block::Narrative(story.unfenced),
+    let unfenced = vec![introduction(row), Block::Narrative(story.unfenced)];
+    let fenced = [
         Block::Gap,
         Block::text(format!(
             "{FENCES_DEFINED} With a {} check, the same run ends like this:",
@@ -115,17 +159,20 @@ fn with_and_without_fence(scenario: &Scenario, lock: &LockVerdict<'_>, first_see
         )),
         Block::Narrative(story.fenced),
     ];
-    Some(Example { row, seed, blocks, defines_fences: true })
+    Some(Example {
+        row,
+        seed,
+        finding: None,
+        versions: [[&unfenced[..], &fenced].concat(), unfenced],
+        defines_fences: true,
+    })
 }
 
 fn synopsis(scenario: &Scenario, row: Row, fence: FenceMode, seed: u64) -> Option<Synopsis> {
-    let [first, second] = [row, Row { fence, ..row }].map(|row| {
-        let output = run_compact(&scenario.run_config(row, seed));
-        Some((analyse(&output.header, &output.entries).ok()?, output))
-    });
+    let [first, second] = [row, Row { fence, ..row }].map(|row| Rerun::of(scenario.run_config(row, seed)));
     let runs = [first?, second?];
-    let [unfenced, fenced] = runs
-        .each_ref()
-        .map(|(analysis, output)| Case::recorded(row.workload, &output.header, &output.entries, analysis));
+    let [unfenced, fenced] = runs.each_ref().map(|Rerun { output, result, .. }| {
+        Case::recorded(row.workload, &output.header, &output.entries, &result.analysis)
+    });
     Synopsis::of(unfenced, fenced)
 }

@@ -2,10 +2,11 @@
 
 use fencepost_checker::history::FenceMode;
 use fencepost_scenarios::expectation::Count;
-use fencepost_scenarios::internal::{BeforeAfter, fence_label};
+use fencepost_scenarios::internal::{Focus, fence_label};
 use fencepost_scenarios::verdict::LockVerdict;
 use fencepost_scenarios::{RowResult, Verdict};
 
+use crate::conclusion::availability::longest;
 use crate::conclusion::{anomaly_name, wrong_debits};
 use crate::document::{Block, Column, Grid};
 use crate::numbers::{counted, grouped};
@@ -23,33 +24,12 @@ fn debits(row: &RowResult) -> Option<u64> {
     (row.data() != Verdict::Unknown).then(|| wrong_debits(row))
 }
 
-/// A line of the table.
-struct Line<'a> {
-    name: &'static str,
-    remark: &'static str,
-    rows: Vec<&'a RowResult>,
-}
-
-/// Returns the table. A lock whose counts `--set` has changed gets a line from before it as well.
-pub(super) fn grid(locks: &[LockVerdict<'_>], fences: &[FenceMode], change: &BeforeAfter) -> Block {
-    let counts = |rows: &[&RowResult]| Vec::from_iter(rows.iter().map(|row| (holders(row), debits(row))));
-    let mut lines = Vec::new();
-    for LockVerdict { lock, rows, .. } in locks {
-        let before = Vec::from_iter(rows.iter().filter_map(|result| change.before(result.row)));
-        let (name, remark) = match before.first().map(|result| result.row.lock) {
-            None => (lock.name, ""),
-            Some(earlier) if earlier == *lock && counts(&before) == counts(rows) => (lock.name, "same"),
-            Some(earlier) => {
-                lines.push(Line { name: earlier.name, remark: "before", rows: before });
-                (if earlier == *lock { "" } else { lock.name }, "after")
-            }
-        };
-        lines.push(Line { name, remark, rows: rows.clone() });
-    }
+/// Returns the table, with a column for what the scenario is about.
+pub(super) fn grid(lines: &[LockVerdict<'_>], fences: &[FenceMode], focus: Focus) -> Block {
     let rows = Vec::from_iter(lines.iter().flat_map(|line| line.rows.iter().copied()));
     let unit = Unit::of(rows.iter().copied());
     let column = |title, fences: &[FenceMode], read: Reader, signal| {
-        let cell = |line: &Line<'_>| {
+        let cell = |line: &LockVerdict<'_>| {
             // Fences share their seeds, so a column for several has the highest count, and not the sum.
             let rows = line.rows.iter().filter(|result| fences.contains(&result.row.fence));
             match rows.map(|row| read(row)).max_by_key(|total| (total.unwrap_or(0), total.is_none())) {
@@ -79,15 +59,42 @@ pub(super) fn grid(locks: &[LockVerdict<'_>], fences: &[FenceMode], change: &Bef
             fences.iter().map(|fence| column(title(*fence), &[*fence], debits, Signal::Fail)).collect(),
         ),
     ];
-    let is_compared = lines.iter().any(|line| !line.remark.is_empty());
+    // Fences hardly affect these, so the first stands for all.
+    let further = |title, read: &dyn Fn(&RowResult) -> u64| {
+        Column::new(title, lines.iter().map(|line| unit.format(read(line.rows[0]), line.rows[0].seeds)))
+    };
+    let count = focus.count.and_then(|count| match count {
+        // A total of waits depends on the length of the run, if the lock never comes free.
+        Count::StuckMs => {
+            let longest =
+                |line: &LockVerdict<'_>| longest(&line.rows).map(|(_, time)| time).unwrap_or_default();
+            Some(("longest", vec![Column::new("outage", lines.iter().map(longest))]))
+        }
+        _ => {
+            heading(count).map(|(group, title)| (group, vec![further(title, &|row| row.tally(count).total)]))
+        }
+    });
+    let blame = focus
+        .blame
+        .map(|party| ("runs that blame", vec![further(party.name(), &|row| row.blamed_seeds(party))]));
     Block::Grid(Grid {
         title: match unit {
             Unit::Total => format!("Totals of {} each", counted(rows[0].seeds, "run")),
             Unit::PerRun => "Means per run".to_owned(),
         },
-        names: Column::new("lock", lines.iter().map(|line| line.name)),
-        groups: runs.into_iter().chain(anomalies).collect(),
-        remarks: Column::new(if is_compared { "--set" } else { "" }, lines.iter().map(|line| line.remark)),
+        names: Column::new("lock", lines.iter().map(|line| line.lock.name)),
+        groups: runs.into_iter().chain(anomalies).chain(count).chain(blame).collect(),
+        remarks: Column::new("", lines.iter().map(|_| "")),
+    })
+}
+
+/// Returns the two lines of a count's heading, or `None` if the table always has it.
+fn heading(count: Count) -> Option<(&'static str, &'static str)> {
+    Some(match count {
+        Count::DoubleHolders | Count::LostDebits | Count::DoubleDebits => return None,
+        Count::TokenFaults => ("repeated or", "lower tokens"),
+        Count::StaleRejected => ("stale writes", "rejected"),
+        _ => count.name().split_once('_').unwrap_or(("", count.name())),
     })
 }
 

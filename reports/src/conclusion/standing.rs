@@ -33,7 +33,7 @@ pub(crate) fn label(lock: &LockVerdict<'_>) -> String {
         Standing::Guarded => "fenced by its own store",
         Standing::Exposed => "lock failed; no loss seen",
         Standing::Stalled => return "stalls".to_owned(),
-        Standing::NotReached => "weak spot not reached",
+        Standing::NotReached => "fails elsewhere, not here",
         Standing::Unexplained => "no anomaly in these runs",
         Standing::NoFault => "no fault injected",
         Standing::Withstands => "withstands this fault",

@@ -5,9 +5,8 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use fencepost_checker::finding::FindingKind;
 use fencepost_models::harness::config::{Reseed, RunConfig};
-use fencepost_scenarios::runner;
+use fencepost_scenarios::internal::{Rerun, Symptom};
 
 use crate::story::wording::instant;
 use crate::story::{Emphasis, Story};
@@ -23,7 +22,7 @@ pub(super) struct Moment {
     pub(super) time: String,
     /// The narrative text of the step.
     pub(super) after: String,
-    /// Number of continuations with the same kind of finding.
+    /// Number of continuations with the same failure.
     pub(super) failures: u64,
     pub(super) is_cause: bool,
 }
@@ -41,11 +40,7 @@ impl Moment {
 }
 
 /// Runs continuations from the narrated steps that lead up to a finding.
-pub(super) fn moments(
-    config: &RunConfig,
-    story: &Story,
-    (kind, found_ns): (FindingKind, u64),
-) -> Vec<Moment> {
+pub(super) fn moments(config: &RunConfig, story: &Story, symptom: Symptom, found_ns: u64) -> Vec<Moment> {
     let steps =
         story.steps().iter().filter(|step| step.time_ns <= found_ns && step.emphasis != Emphasis::Summary);
     // Sample only the last step in each millisecond: the random choices of the others are already made.
@@ -63,8 +58,9 @@ pub(super) fn moments(
         .filter_map(|ms| {
             let last = steps.clone().rfind(|step| step.time_ns / 1_000_000 == ms)?;
             let at = Duration::from_nanos(last.time_ns + 1);
-            let failures =
-                (1..=TRIES).filter(|luck| reproduces(config, Reseed { at, luck: *luck }, kind)).count();
+            let continuation =
+                |luck| Rerun::of(RunConfig { turn: Some(Reseed { at, luck }), ..config.clone() });
+            let failures = (1..=TRIES).filter_map(continuation).filter(|run| symptom.shows_in(run)).count();
             let after = format!("{} {}", last.actor, last.text).replace('\u{a0}', " ");
             Some(Moment {
                 time: instant(last.time_ns).replace('\u{a0}', " "),
@@ -81,9 +77,4 @@ pub(super) fn moments(
         moments[index].is_cause = true;
     }
     moments
-}
-
-fn reproduces(config: &RunConfig, turn: Reseed, kind: FindingKind) -> bool {
-    let config = RunConfig { turn: Some(turn), ..config.clone() };
-    runner::run_seed(&config).is_ok_and(|judged| judged.analysis.findings.iter().any(|it| it.kind == kind))
 }

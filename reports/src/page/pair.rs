@@ -5,7 +5,7 @@ use fencepost_checker::history::Event;
 use fencepost_models::harness::config::RunConfig;
 use fencepost_models::harness::run::{self, RunOutput};
 use fencepost_scenarios::command_line::{self, Program};
-use fencepost_scenarios::internal::labelled;
+use fencepost_scenarios::internal::{Symptom, labelled};
 use fencepost_scenarios::trial::{Baseline, Change, Goal, Outcome};
 use fencepost_scenarios::{Example, Liveness, SeedResult, Verdict, runner, verdict};
 
@@ -120,12 +120,10 @@ impl<'a> Simulation<'a> {
     }
 
     /// Draws a small figure for the top of a page.
-    pub(super) fn preview(&self) -> String {
-        let (lock, outcome) = (escaped(self.case.row.lock.name), self.outcome());
+    pub(super) fn preview(&self, title: &str) -> String {
+        let (title, outcome) = (escaped(title), self.outcome());
         let timeline = self.run().history().sketch(&self.story, "preview");
-        format!(
-            "<figure><figcaption><b>One run of {lock}, as given</b> {outcome}</figcaption>{timeline}</figure>"
-        )
+        format!("<figure><figcaption><b>{title}</b> {outcome}</figcaption>{timeline}</figure>")
     }
 
     fn outcome(&self) -> Badge {
@@ -200,6 +198,9 @@ impl<'a> Simulation<'a> {
         let steps = self.story.steps().iter().filter(|step| step.emphasis != Emphasis::Summary);
         let step_times: Vec<u64> = steps.map(|step| step.time_ns).collect();
         exhibit.messages = messages::draw(messages, &self.output.header, finding.time_ns, &step_times);
-        exhibit.moments = decided::moments(&self.config, &self.story, (finding.kind, finding.time_ns));
+        let baseline = Baseline::new(&self.case.scenario, &self.config, &self.result);
+        if let Some(symptom) = Symptom::of(&verdict::Case::simulated(baseline, &self.output), Some(finding)) {
+            exhibit.moments = decided::moments(&self.config, &self.story, symptom, finding.time_ns);
+        }
     }
 }

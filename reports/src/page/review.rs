@@ -96,5 +96,10 @@ fn failing_run(review: &Review, number: usize, program: &Program) -> Option<(Blo
     let remedy = review.fix.iter().map(|fix| changes::instructions(&review.original, fix)).collect();
     let figure = pair.map(|pair| Block::Figure(Pair { remedy, ..pair }.to_string()));
     let blocks = Vec::from_iter(figure.into_iter().chain(file));
-    (!blocks.is_empty()).then(|| (Block::section("A failing run", blocks), simulation.map(|it| it.preview())))
+    (!blocks.is_empty()).then(|| {
+        (
+            Block::section("A failing run", blocks),
+            simulation.map(|it| it.preview(&format!("One run of {}, as given", case.row.lock.name))),
+        )
+    })
 }

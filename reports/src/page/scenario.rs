@@ -3,12 +3,14 @@
 use fencepost_scenarios::command_line::{self, Program};
 use fencepost_scenarios::internal::labelled;
 use fencepost_scenarios::verdict::{LockVerdict, Verdicts};
-use fencepost_scenarios::{Results, Scenario};
+use fencepost_scenarios::{Example, Results, Row, Scenario};
 
 use super::comparison::Comparison;
 use super::examples::{Illustration, illustrate};
+use super::pair::Simulation;
 use super::parts::{Headline, Page};
 use super::rows;
+use super::shrink::Case;
 use crate::conclusion::decision::Decision;
 use crate::conclusion::standing;
 use crate::conclusion::{CleanNote, clean_notes, inconclusive, warnings};
@@ -49,16 +51,15 @@ const TERMS: [(&str, &str); 7] = [
 
 /// Renders the report for a scenario's results. Nothing is simulated if they were measured on real servers.
 pub fn page(scenario: &Scenario, results: &Results, program: &Program) -> String {
-    page_with(scenario, results, program, Vec::new(), &[])
+    page_with(scenario, results, program, Vec::new())
 }
 
-/// Renders the report with an `opening` beneath its headline, which says why the `explained` locks are clean.
+/// Renders the report with an `opening` beneath its headline.
 pub(crate) fn page_with(
     scenario: &Scenario,
     results: &Results,
     program: &Program,
     opening: Vec<Block>,
-    explained: &[&str],
 ) -> String {
     let (verdicts, measurement) = (Verdicts::of(scenario, results), scenario.measurement());
     let all = failures_first(results, &verdicts);
@@ -76,7 +77,7 @@ pub(crate) fn page_with(
     let limits = match measurement {
         // The headline has the first note.
         Some(measurement) => measurement.notes.iter().skip(1).map(Block::text).collect(),
-        None => clean_notes(scenario, results, &verdicts, program, explained)
+        None => clean_notes(scenario, results, &verdicts, program)
             .into_iter()
             .flat_map(CleanNote::blocks)
             .collect(),
@@ -220,4 +221,10 @@ fn headline(
         reason: decision.reason(),
         notes,
     }
+}
+
+/// Draws a small timeline of one run, or returns `None` if its history contradicts itself.
+pub(crate) fn preview(scenario: &Scenario, row: Row, example: Example) -> Option<String> {
+    let case = Case { scenario: scenario.clone(), row, example };
+    Some(Simulation::of(&case)?.preview("The same run"))
 }

@@ -6,11 +6,10 @@
 use fencepost_checker::Finding;
 use fencepost_checker::finding::{Blame, FindingKind};
 use fencepost_models::harness::config::RunConfig;
+use fencepost_scenarios::internal::Rerun;
 use fencepost_scenarios::trial::Change;
-use fencepost_scenarios::{Example, Row, Scenario, SeedResult, runner};
+use fencepost_scenarios::{Example, Row, Scenario, SeedResult};
 
-/// The number of seeds tried at each size.
-const SEEDS: u64 = 12;
 /// The search stops after this much simulated time, in nanoseconds. A limit in wall time would not be reproducible.
 const BUDGET_NS: u64 = 3_600_000_000_000;
 
@@ -39,13 +38,12 @@ impl Case {
 
     /// Runs the first few seeds.
     pub(super) fn samples(&self) -> impl Iterator<Item = SeedResult> {
-        (0..SEEDS).filter_map(|seed| runner::run_seed(&self.scenario.run_config(self.row, seed)).ok())
+        Rerun::of_row(&self.scenario, self.row).map(|run| run.result)
     }
 
     /// Returns the smallest run found in which a fault still fires, with the same anomaly for the same reason.
     pub(super) fn shrunk(self) -> Case {
-        let config = self.config();
-        let Ok(original) = runner::run_seed(&config) else { return self };
+        let Some(Rerun { config, result: original, .. }) = Rerun::of(self.config()) else { return self };
         let Some(failure) = signature(&original) else { return self };
         let mut spent_ns = 0;
         for (clients, jobs) in sizes(config.clients, config.jobs) {

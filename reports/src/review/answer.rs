@@ -69,7 +69,10 @@ fn lock_defect(it: &Assessment) -> Option<String> {
             let usual = (check != Check::Exclusion).then(|| check.repair().to_owned());
             let repair =
                 cause.and_then(|cause| internal::cure(cause, "grant")).or(usual).map(|it| format!(" {it}"));
-            format!("The lock has a defect ({}).{}", finding.cause, repair.unwrap_or_default())
+            // The checker's blame would suggest that the lock lacks an owner check.
+            let reuse = cause.filter(|cause| *cause == Cause::ReusedOwner).and_then(internal::describe);
+            let defect = reuse.map_or_else(|| format!(" ({}).", finding.cause), |reuse| format!(". {reuse}"));
+            format!("The lock has a defect{defect}{}", repair.unwrap_or_default())
         }
     })
 }

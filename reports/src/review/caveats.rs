@@ -7,7 +7,6 @@ use fencepost_scenarios::review::{Assessment, Condition, Defect, Design, FaultTe
 use fencepost_scenarios::verdict::{Cause, Claim};
 
 use super::{answer, exact, listed, table, unbroken};
-use crate::conclusion::either;
 use crate::document::Term;
 use crate::grouping::group;
 use crate::numbers::long_time;
@@ -22,7 +21,7 @@ pub(crate) fn essential(review: &Review) -> Vec<Term> {
 
 /// Returns the [`essential`] caveats, and the parts of a library that its model lacks.
 pub(crate) fn all(review: &Review) -> Vec<Term> {
-    [&everyday(review)[..], &caveats(review, true)].concat()
+    [&[everyday(review)][..], &caveats(review, true)].concat()
 }
 
 fn caveats(review: &Review, is_complete: bool) -> Vec<Term> {
@@ -30,14 +29,17 @@ fn caveats(review: &Review, is_complete: bool) -> Vec<Term> {
         ("Outage", Vec::from_iter(super::outage::advice(review.best()))),
         ("Remains", remaining(review)),
         ("Assumed", Vec::from_iter(assumed(review))),
-        ("Not tested", [untested(review), vec![NEVER_TESTED.to_owned()]].concat()),
+        (
+            "Not tested",
+            [ignored(&review.original.design), untested(review), vec![NEVER_TESTED.to_owned()]].concat(),
+        ),
         ("Model omits", omissions(review, is_complete)),
     ]
 }
 
-/// States the effects of everyday events, and the mistakes in calling code that no review can see.
-pub(crate) fn everyday(review: &Review) -> [Term; 2] {
-    let (design, events) = (&review.best().design, review.events());
+/// States the effects of everyday events.
+pub(crate) fn everyday(review: &Review) -> Term {
+    let events = review.events();
     let deployment = events.deployment.map(|wait| match wait.map(|it| it.to_ns) {
         None => "If a deployment stops the holder, no job is held up.".to_owned(),
         Some(None) => "If a deployment stops the holder, the lock stays stuck.".to_owned(),
@@ -49,15 +51,13 @@ pub(crate) fn everyday(review: &Review) -> [Term; 2] {
     let flush = (events.is_damaged_by_flush == Some(false))
         .then_some("A flushed or evicted lock left the data correct.");
     let events = Vec::from_iter(deployment.as_deref().into_iter().chain(flush)).join(" ");
-    let mut mistakes =
-        vec!["a read before the lock", "a lock inside an open transaction", "different lock names"];
-    mistakes.extend(design.can_share_identity().then_some("a shared identity"));
-    mistakes.extend(["a skipped release", "a job without a timeout", "a client that stops competing"]);
-    let mistakes = format!("In your code: {}.", either(&mistakes));
-    [
-        ("Events", Vec::from_iter(Some(events).filter(|it| !it.is_empty()))),
-        ("Look for", Vec::from_iter(design.has_lock().then_some(mistakes))),
-    ]
+    ("Events", Vec::from_iter(Some(events).filter(|it| !it.is_empty())))
+}
+
+/// Names each of the team's settings that no run used.
+fn ignored(design: &Design) -> Vec<String> {
+    let by_reason = group(design.ignored_settings().into_iter().map(|(flag, reason)| (reason, flag)));
+    by_reason.into_iter().map(|(reason, flags)| format!("{} (no effect: {reason}).", listed(flags))).collect()
 }
 
 /// Returns what the model lacks of the servers and, if asked, of the library.

@@ -117,10 +117,9 @@ pub(crate) fn setting(lock: Option<&LockInfo>, name: &str, value: &str) -> Strin
     let span = quantity::parse(Kind::Duration, value).ok().filter(|_| is_duration);
     let time = span.map_or(value.to_owned(), |it| exact(it.high));
     let timed_lock = lock.filter(|it| is_idle_setting(it, name) && span.is_some_and(|it| it.high > 0));
-    let instruction = match timed_lock.filter(|it| server_of(it) == Some(Storage::Postgres)) {
-        Some(lock) => idle_timeouts(lock).map(|names| format!("set {names} to {time} in PostgreSQL")),
-        None => advice::named(name).and_then(|it| it.instruction(value, &time)),
-    };
+    let instruction = timed_lock
+        .and_then(|lock| Some(format!("set {} to {time} {}", idle_timeouts(lock)?, timeout_scope(lock))))
+        .or_else(|| advice::named(name)?.instruction(value, &time));
     let own_names = lock.map_or(&[][..], LockInfo::own_names);
     // A setting such as Redisson's `leaseTime` overrides the usual one, and turns renewal off as well.
     let overriding =
@@ -174,6 +173,15 @@ pub(crate) fn idle_timeouts(lock: &LockInfo) -> Option<&'static str> {
         (Storage::Postgres, _) => Some("idle_in_transaction_session_timeout"),
         (Storage::Mysql, _) => Some("wait_timeout"),
         _ => None,
+    }
+}
+
+/// Says where to set an idle timeout. On the whole server, it would also end the idle connections of every pool.
+pub(crate) fn timeout_scope(lock: &LockInfo) -> &'static str {
+    match (server_of(lock), lock.profile().lifetime) {
+        (Some(Storage::Postgres), Lifetime::Transaction) => "with SET LOCAL in the lock's transaction",
+        (_, lifetime) if lifetime.is_database_session() => "in the lock's session (and reset that on unlock)",
+        _ => "on connections that only the lock uses",
     }
 }
 
@@ -274,9 +282,19 @@ mod tests {
             (
                 "spring-jdbc",
                 "postgres_idle_timeout=1min",
-                "set idle_in_transaction_session_timeout to 1 min in",
+                "set idle_in_transaction_session_timeout to 1 min on connections that only the lock uses",
             ),
             ("postgres-advisory", "postgres_idle_timeout=1min", "set idle_session_timeout and"),
+            (
+                "postgres-for-update",
+                "postgres_idle_timeout=1min",
+                "set idle_in_transaction_session_timeout to 1 min with SET LOCAL",
+            ),
+            (
+                "mysql-get-lock",
+                "mysql_wait_timeout=1min",
+                "set wait_timeout to 1 min in the lock's session (and reset",
+            ),
             ("shedlock-jdbc@mysql", "mysql_wait_timeout=1min", "set wait_timeout to"),
         ] {
             let (name, value) = flag.split_once('=').unwrap();

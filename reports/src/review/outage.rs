@@ -5,7 +5,7 @@ use fencepost_scenarios::review::{Assessment, Condition, FaultTest, StallSource}
 use fencepost_scenarios::trial::Change;
 use fencepost_scenarios::verdict::{Cause, Keeper, Lapse, stuck_runs};
 
-use super::{changes, exact, table};
+use super::{changes, exact, listed, table};
 use crate::story::cause::needs;
 use crate::story::stall::wait;
 
@@ -45,7 +45,9 @@ pub(super) fn cause(it: &Assessment) -> String {
     let own = Vec::from_iter(
         needed.filter(|own| it.design.sets(&own.given.name) && own.given.name != "lease").cloned(),
     );
-    mechanism(it) + &needs(" That", &own).unwrap_or_default()
+    let timers = Some(it.outage_timers()).filter(|timers| own.is_empty() && !timers.is_empty());
+    let timers = timers.map(|timers| format!(" Its length depends on {}.", listed(timers.iter().cloned())));
+    mechanism(it) + &timers.or_else(|| needs(" That", &own)).unwrap_or_default()
 }
 
 fn mechanism(it: &Assessment) -> String {

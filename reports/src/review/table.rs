@@ -337,11 +337,10 @@ pub(crate) fn describe(design: &Design, granted_ns: i64) -> String {
         _ => format!("Lease of {requested} (granted as {}), {renewal}", exact(granted_ns)),
     };
     let check = if design.lacks_check() { "no check that the lock is still held".to_owned() } else { check };
-    let settings = design.settings().into_iter().filter_map(|flag| match flag.split_once('=') {
-        Some(("lease", _)) => None,
-        Some((name, _)) if design.ignores(name) => Some(format!("{flag} (no effect)")),
-        _ => Some(flag),
-    });
+    let ignored = design.ignored_settings();
+    let is_shown =
+        |flag: &String| !flag.starts_with("lease=") && ignored.iter().all(|(other, _)| other != flag);
+    let settings = design.settings().into_iter().filter(is_shown);
     let traits = if design.has_lock() { vec![lease, check, token] } else { vec!["No lock".to_owned()] };
     let client = Vec::from_iter(traits.into_iter().chain(settings)).join("; ");
     match design.row().fence {

@@ -96,8 +96,7 @@ pub(super) fn breaches(analysis: &Analysis) -> Option<String> {
     let broken = analysis.contract.broken();
     let breaches: Vec<String> = broken.into_iter().map(|promise| promise.breach().to_owned()).collect();
     let what = enumeration(&breaches);
-    (!breaches.is_empty())
-        .then(|| format!("The contract was violated, although no anomaly resulted: {what}."))
+    (!breaches.is_empty()).then(|| format!("No two clients overlapped and no debit is wrong, but {what}."))
 }
 
 fn misordered_token(analysis: &Analysis) -> Option<String> {

@@ -52,6 +52,8 @@ pub(super) struct Line {
     pub(super) is_overlap: bool,
     /// Whether it reports an election or a promotion.
     pub(super) is_takeover: bool,
+    /// The part of the note without which even an outline would not explain the run.
+    pub(super) key_note: Option<String>,
     /// Whether another line makes this one redundant.
     pub(super) is_merged: bool,
 }
@@ -126,6 +128,12 @@ impl Line {
             Some(before) => format!("{before}; {note}"),
         });
         self.emphasis(emphasis)
+    }
+
+    /// Like [`turn`](Self::turn), for a note that an outline keeps.
+    pub(super) fn key_turn(&mut self, note: Option<impl Into<String>>) {
+        self.key_note = note.map(Into::into);
+        self.turn(self.key_note.clone());
     }
 
     /// Appends a note, if there is one, that makes the line a turning point.
@@ -210,6 +218,7 @@ impl<'a> Narrator<'a> {
             repeat: None,
             is_overlap: false,
             is_takeover: false,
+            key_note: None,
             is_merged: false,
         });
         let last = self.lines.len() - 1;

@@ -2,19 +2,25 @@
 
 use std::collections::BTreeSet;
 
+use fencepost_checker::Finding;
 use fencepost_checker::finding::FindingKind;
 use fencepost_checker::history::{EndCause, Event, F, Hold};
+use fencepost_models::internal::{NodeRole, Note};
 use fencepost_models::workload::Harm;
+use fencepost_scenarios::expectation::Count;
 use fencepost_scenarios::verdict::Case;
 
 use super::focus::Focus;
 use super::narrator::{Action, Line, Narrator};
 use super::plot::Plot;
-use super::wording::{debits, harm, instant};
+use super::summary;
+use super::wording::{debits, enumeration, harm, instant, span};
 use super::{Emphasis, Step, blame, stall};
 use crate::cluster::Cluster;
+use crate::numbers::counted;
 
-const STEPS_MAX: usize = 10;
+/// The most steps of a story, and of the version for a screen with little room.
+const LENGTHS: [usize; 2] = [11, 6];
 
 /// How much a step adds to the story, from most to least.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -26,76 +32,313 @@ enum Weight {
     Context,
 }
 
-/// Returns the steps of a run's worst finding, or else those around its fault, and a sentence on what they show.
-pub(crate) fn outline(case: Case<'_>, cluster: Option<&Cluster>) -> (Vec<Step>, Option<String>) {
-    let plot = &Plot::new(case, &case, cluster);
-    let narrator = Narrator::of(plot);
-    let focus = Focus::of(plot, &narrator, None);
-    let holds = subjects(plot, &narrator, &focus);
-    let is_subject = |line: &Line| line.hold.is_some_and(|hold| holds.contains(&hold));
-    let lines = &narrator.lines;
-    let harm = focus.finding.filter(|finding| finding.kind != FindingKind::Overlap);
-    let event_of = |line: &Line| {
-        let position = plot.entries.partition_point(|entry| entry.index < line.step.index);
-        &plot.entries[position.min(plot.entries.len() - 1)].event
-    };
-    let is_outcome = |line: &Line| {
-        let has_no_success = matches!(event_of(line), Event::Info(op) | Event::Fail(op) if matches!(op.f, F::Write | F::Charge));
-        has_no_success || line.action.is_some() || line.step.emphasis == Emphasis::Averted
-    };
-    let last = match harm {
-        Some(finding) => lines.iter().rposition(|line| line.step.index <= finding.index),
-        None if holds.len() < 2 => None,
-        None => lines.iter().rposition(|line| is_subject(line) && is_outcome(line)),
-    };
-    let first = lines.iter().position(is_subject).unwrap_or(0);
-
-    let mut steps = Vec::new();
-    let mut told = BTreeSet::new();
-    for (position, line) in lines.iter().enumerate().take(last.map_or(usize::MAX, |last| last + 1)) {
-        let event = event_of(line);
-        let is_finding = focus.finding.is_some_and(|finding| finding.index == line.step.index);
-        let weight = match (line.step.emphasis, event) {
-            _ if line.is_takeover => Some(Weight::Turn),
-            _ if is_finding => Some(Weight::Finding),
-            (Emphasis::Fault, _) => Some(if position < first { Weight::Turn } else { Weight::Fault }),
-            (_, Event::Block(block))
-                if position > first && plot.begins_delay_at(block.lock, line.step.time_ns) =>
-            {
-                Some(Weight::Context)
-            }
-            _ if !is_subject(line) => None,
-            _ if is_outcome(line) => Some(Weight::Decisive),
-            (_, Event::End(end)) if end.cause != EndCause::Released => Some(Weight::Decisive),
-            (Emphasis::Turn, _) if !matches!(event, Event::Invoke(_)) => Some(Weight::Context),
-            (_, Event::Ok(op)) if op.f == F::Read && harm.is_some() => Some(Weight::Context),
-            (_, Event::Invoke(op) | Event::Ok(op) | Event::Info(op)) if op.f == F::Release => {
-                Some(Weight::Context)
-            }
-            (_, Event::End(_)) => Some(Weight::Context),
-            _ => None,
-        };
-        let Some(weight) = weight else { continue };
-        let step = shortened(plot, line, event);
-        if step.emphasis == Emphasis::Fault || told.insert((line.hold, step.text.clone())) {
-            steps.push((weight, position, step));
-        }
-    }
-    steps.sort_by_key(|(weight, ..)| *weight);
-    let omitted = steps.split_off(STEPS_MAX.min(steps.len()));
-    steps.sort_by_key(|(_, position, _)| *position);
-    let steps = Vec::from_iter(steps.into_iter().map(|(.., step)| step));
-    let mut sentences = ending(plot, &focus, &steps);
-    if omitted.iter().any(|(.., step)| step.emphasis == Emphasis::Fault) {
-        sentences.push("Some faults are left out above.".to_owned());
-    }
-    (steps, Some(sentences.join(" ")).filter(|text| !text.is_empty()))
+/// A step that may be told.
+#[derive(Clone)]
+struct Candidate {
+    weight: Weight,
+    /// Its position among the lines of the full narrative.
+    position: usize,
+    step: Step,
 }
 
-/// Returns the grants that the story follows: those of the finding, or else those before and after the outage or the fault.
-fn subjects(plot: &Plot<'_>, narrator: &Narrator<'_>, focus: &Focus<'_>) -> Vec<Hold> {
-    if let Some(finding) = focus.finding {
-        return finding.older.into_iter().chain(finding.newer).collect();
+/// The steps of a story, and the sentences on what they show.
+pub(crate) struct Outline {
+    pub(crate) steps: Vec<Step>,
+    pub(crate) ending: String,
+}
+
+/// Outlines a run at each of the [`LENGTHS`]. It follows the numbered `finding`, or the worst one, or else the fault. `count`
+/// is what the scenario is about, if it says so.
+pub(crate) fn outlines(
+    case: Case<'_>,
+    cluster: Option<&Cluster>,
+    finding: Option<usize>,
+    count: Option<Count>,
+) -> [Outline; 2] {
+    let plot = &Plot::new(case, &case, cluster);
+    let narrator = Narrator::of(plot);
+    let finding = Focus::of(plot, &narrator, finding).finding;
+    let story = Selection {
+        plot,
+        lines: &narrator.lines,
+        finding,
+        count,
+        holds: subjects(plot, &narrator, finding, count),
+    };
+    let candidates = story.candidates();
+    LENGTHS.map(|length| story.outline(candidates.clone(), length))
+}
+
+/// The part of a run that a story follows.
+struct Selection<'a> {
+    plot: &'a Plot<'a>,
+    lines: &'a [Line],
+    finding: Option<&'a Finding>,
+    count: Option<Count>,
+    holds: Vec<Hold>,
+}
+
+impl Selection<'_> {
+    fn is_subject(&self, line: &Line) -> bool {
+        line.hold.is_some_and(|hold| self.holds.contains(&hold))
+    }
+
+    fn event_of(&self, line: &Line) -> &Event {
+        let entries = self.plot.entries;
+        let position = entries.partition_point(|entry| entry.index < line.step.index);
+        &entries[position.min(entries.len() - 1)].event
+    }
+
+    fn is_outcome(&self, line: &Line) -> bool {
+        let has_no_success = matches!(self.event_of(line), Event::Info(op) | Event::Fail(op) if matches!(op.f, F::Write | F::Charge));
+        has_no_success || line.action.is_some() || line.step.emphasis == Emphasis::Averted
+    }
+
+    fn has_harm(&self) -> bool {
+        self.finding.is_some_and(|finding| finding.kind != FindingKind::Overlap)
+    }
+
+    /// Returns the steps that bear on the story, in order.
+    fn candidates(&self) -> Vec<Candidate> {
+        let lines = self.lines;
+        let last = match self.finding.filter(|_| self.has_harm()) {
+            Some(finding) => lines.iter().rposition(|line| line.step.index <= finding.index),
+            None if self.holds.len() < 2 => None,
+            None => lines.iter().rposition(|line| self.is_subject(line) && self.is_outcome(line)),
+        };
+        let first = lines.iter().position(|line| self.is_subject(line)).unwrap_or(0);
+        let (mut candidates, mut told): (Vec<Candidate>, _) = (Vec::new(), BTreeSet::new());
+        for (position, line) in lines.iter().enumerate().take(last.map_or(usize::MAX, |last| last + 1)) {
+            let Some(weight) = self.weight(line, position >= first) else { continue };
+            let step = self.shortened(line);
+            // A leader writes many times under one grant, and only its first write and a harmful one matter.
+            let is_routine_write = matches!(line.action, Some(Action::Booked { .. })) && step.note.is_none();
+            let key =
+                if is_routine_write && weight != Weight::Finding { String::new() } else { step.text.clone() };
+            if step.emphasis == Emphasis::Fault || told.insert((line.hold, key)) {
+                candidates.push(Candidate { weight, position, step });
+            }
+        }
+        candidates.extend(self.unrecorded_requests());
+        candidates.sort_by_key(|candidate| (candidate.position, candidate.step.time_ns));
+        merged(candidates)
+    }
+
+    /// `has_begun` says whether the first grant of the story has been mentioned.
+    fn weight(&self, line: &Line, has_begun: bool) -> Option<Weight> {
+        let event = self.event_of(line);
+        Some(match (line.step.emphasis, event) {
+            _ if line.is_takeover => Weight::Fault,
+            _ if self.finding.is_some_and(|finding| finding.index == line.step.index) => Weight::Finding,
+            (Emphasis::Fault, _) if has_begun => Weight::Fault,
+            (Emphasis::Fault, _) => Weight::Turn,
+            (_, Event::Block(block))
+                if has_begun && self.plot.begins_delay_at(block.lock, line.step.time_ns) =>
+            {
+                Weight::Turn
+            }
+            (_, Event::Block(_)) if self.finding.is_none() && self.explains_outage(line) => Weight::Turn,
+            _ if !self.is_subject(line) => return None,
+            _ if self.is_outcome(line) || line.key_note.is_some() => Weight::Decisive,
+            (_, Event::End(end)) if end.cause != EndCause::Released || self.plot.is_acquire(end.by.op) => {
+                Weight::Decisive
+            }
+            (Emphasis::Turn, _) if !matches!(event, Event::Invoke(_)) => Weight::Context,
+            (_, Event::Ok(op)) if op.f == F::Read && self.has_harm() => Weight::Context,
+            (_, Event::Invoke(op) | Event::Ok(op) | Event::Info(op)) if op.f == F::Release => Weight::Context,
+            (_, Event::End(_)) => Weight::Context,
+            _ => return None,
+        })
+    }
+
+    /// Returns `true` if a line lies within an outage that neither a grant nor a fault explains.
+    fn explains_outage(&self, line: &Line) -> bool {
+        let stall =
+            self.plot.stall.as_ref().filter(|stall| stall.blocker.is_none() && stall.disruption.is_none());
+        stall.is_some_and(|stall| (stall.outage.from_ns..=stall.outage.to_ns).contains(&line.step.time_ns))
+    }
+
+    /// Returns the steps within an acquire, which the history does not record, if they left a grant without a holder.
+    fn unrecorded_requests(&self) -> Vec<Candidate> {
+        let Plot { stall, cast, .. } = self.plot;
+        let blocker = stall
+            .as_ref()
+            .filter(|_| self.finding.is_none())
+            .and_then(|stall| Some((stall.blocker?.worker?, stall)));
+        let Some((worker, stall)) = blocker else { return Vec::new() };
+        let Some(node) = cast.policy(worker).map(|worker| worker.node) else { return Vec::new() };
+        let steps = [
+            (Note::Resend, "gets no response, and sends the same request again"),
+            (Note::CleanUp, "gets no response, and sends a release in case it has the lock"),
+        ];
+        let candidate = |(note, text): (Note, &str)| {
+            let time_ns = self.plot.notes().first(note, node).filter(|ns| *ns <= stall.outage.to_ns)?;
+            let position = self.lines.partition_point(|line| line.step.time_ns <= time_ns).saturating_sub(1);
+            let (actor, text) = (cast.worker(worker), text.to_owned());
+            let step = Step { time_ns, index: 0, actor, text, note: None, emphasis: Emphasis::Plain };
+            Some(Candidate { weight: Weight::Decisive, position, step })
+        };
+        steps.into_iter().filter_map(candidate).collect()
+    }
+
+    /// Keeps the `length` weightiest steps, and marks the other holders that came between them.
+    fn outline(&self, mut kept: Vec<Candidate>, length: usize) -> Outline {
+        kept.sort_by_key(|candidate| candidate.weight);
+        let omitted = kept.split_off(length.min(kept.len()));
+        kept.sort_by_key(|candidate| (candidate.position, candidate.step.time_ns));
+        let mut steps = Vec::new();
+        for (index, candidate) in kept.iter().enumerate() {
+            let from =
+                index.checked_sub(1).map_or(candidate.position, |previous| kept[previous].position + 1);
+            let between = self.lines.get(from..candidate.position).unwrap_or_default();
+            let others =
+                Vec::from_iter(between.iter().filter(|line| line.hold.is_some() && !self.is_subject(line)));
+            let has_begun = kept[..index].iter().any(|told| self.is_subject(&self.lines[told.position]));
+            // With several locks, the others need not concern this one.
+            if has_begun && self.plot.cast.header().locks.len() == 1 {
+                steps.extend(summary::holders(self.plot, &others));
+            }
+            steps.push(candidate.step.clone());
+        }
+        let mut sentences = self.ending(&steps);
+        if omitted.iter().any(|candidate| candidate.step.emphasis == Emphasis::Fault) {
+            sentences.push("Some faults are left out above.".to_owned());
+        }
+        Outline { steps, ending: sentences.join(" ") }
+    }
+
+    /// Rewords a line without its balances and deadlines.
+    fn shortened(&self, line: &Line) -> Step {
+        let (cast, mut step) = (&self.plot.cast, line.step.clone());
+        let outcome =
+            step.note.take().filter(|_| matches!(step.emphasis, Emphasis::Harm | Emphasis::Averted));
+        let mut note = outcome.or_else(|| line.key_note.clone());
+        match (line.action, self.event_of(line)) {
+            (Some(Action::Acquired { token, .. }), event)
+                if cast.has_service(None) && cast.header().locks.len() == 1 =>
+            {
+                let has_tokens = cast.promise().has_bar() || self.count == Some(Count::TokenFaults);
+                let token = token
+                    .filter(|_| has_tokens)
+                    .map(|token| format!(", with {}", super::wording::token(token)));
+                let attempts = match event {
+                    Event::Ok(op) if self.count == Some(Count::AcquireAttempts) => op.attempt,
+                    _ => None,
+                };
+                let attempts =
+                    attempts.map(|attempts| format!(", after {}", counted(attempts.into(), "attempt")));
+                let double = if line.is_overlap { " too (a double holder)" } else { "" };
+                step.text = format!("takes the lock{double}{}", token.or(attempts).unwrap_or_default());
+                note = note.filter(|_| has_tokens).or_else(|| self.missing_grant(line));
+            }
+            (Some(Action::Booked { worker, debit }), _) => {
+                step.actor = cast.worker(worker);
+                step.text = match self.plot.workload.harm {
+                    Harm::LostDebits => format!("has its write of {} accepted", debits(&[debit])),
+                    Harm::DoubleDebits => format!("has its charge accepted as {}", debits(&[debit])),
+                };
+            }
+            (None, Event::Ok(op)) if op.f == F::Read && self.plot.workload.harm == Harm::LostDebits => {
+                step.text = "reads the ledger".to_owned();
+            }
+            _ => {}
+        }
+        Step { note, ..step }
+    }
+
+    /// Returns a note if the service never made the grant that a client has just taken.
+    fn missing_grant(&self, line: &Line) -> Option<String> {
+        let Plot { chronicle, cast, .. } = self.plot;
+        let is_recorded = chronicle.grants.iter().any(|grant| !grant.owned.is_empty());
+        let is_missing = is_recorded && chronicle.grant(line.hold?)?.owned.is_empty();
+        let Event::Ok(op) = self.event_of(line) else { return None };
+        let waited_ns = line.step.time_ns.saturating_sub(self.plot.lifecycle(op.op).invoked_ns?);
+        is_missing.then(|| match NodeRole::all(cast.header()).any(|role| role == NodeRole::Pooler) {
+            true if line.is_overlap => "the pooler gave it the server session that has the lock".to_owned(),
+            _ if op.ttl_ns.is_some_and(|ttl_ns| ttl_ns < waited_ns) => {
+                format!("it waited {}, longer than its lease, and never became the owner", span(waited_ns))
+            }
+            _ => "the lock service never made it the owner".to_owned(),
+        })
+    }
+
+    /// States what the steps leave open.
+    fn ending(&self, steps: &[Step]) -> Vec<String> {
+        let Plot { case, stall, cast, chronicle, .. } = self.plot;
+        let is_harmless = case.finding(None).is_some_and(|(_, worst)| worst.kind == FindingKind::Overlap);
+        match self.finding.map(|finding| finding.kind) {
+            Some(FindingKind::Overlap) if is_harmless => {
+                vec!["This run had a double holder, but no wrong debit.".to_owned()]
+            }
+            Some(FindingKind::Overlap) => Vec::new(),
+            Some(FindingKind::DestroyedUpdate) => {
+                vec![
+                    "An update was overwritten, but no acknowledged debit was missing in the end.".to_owned(),
+                ]
+            }
+            Some(_) if steps.iter().any(|step| step.emphasis == Emphasis::Harm) => Vec::new(),
+            Some(kind) => vec![format!("The result is {}.", harm(kind))],
+            None => {
+                let outage = stall.as_ref().map(|stall| {
+                    let bound = if stall.is_open { "at least " } else { "" };
+                    let (from, wait) =
+                        (instant(stall.outage.from_ns), stall::wait(stall.outage.duration_ns()));
+                    let is_unknown = |hold| {
+                        let mut beliefs = chronicle.grant(hold).into_iter().flat_map(|grant| &grant.believed);
+                        beliefs.all(|belief| belief.from.time_ns >= stall.outage.to_ns)
+                    };
+                    let owner = stall
+                        .blocker
+                        .filter(|blocker| is_unknown(blocker.hold))
+                        .and_then(|blocker| blocker.worker);
+                    let why = owner.map(|owner| format!(": {} owned it without knowing", cast.worker(owner)));
+                    format!(
+                        "From {from}, no client could get the lock for {bound}{wait}{}.",
+                        why.unwrap_or_default()
+                    )
+                });
+                let safe = "This run had no double holder and no wrong debit.".to_owned();
+                [blame::breaches(case.analysis).unwrap_or(safe)].into_iter().chain(outage).collect()
+            }
+        }
+    }
+}
+
+/// Tells the same fault of several nodes once, if nothing else that is told comes between.
+fn merged(candidates: Vec<Candidate>) -> Vec<Candidate> {
+    let is_fault = |candidate: &Candidate| candidate.step.emphasis == Emphasis::Fault;
+    let is_same = |one: &Candidate, next: &Candidate| {
+        is_fault(one) && one.step.text == next.step.text && one.step.actor != next.step.actor
+    };
+    let merge = |same: &[Candidate]| {
+        let (mut first, others) =
+            (same[0].clone(), Vec::from_iter(same[1..].iter().map(|other| other.step.actor.clone())));
+        if !others.is_empty() {
+            first.step.text += &format!("; likewise {}", enumeration(&others));
+        }
+        first
+    };
+    candidates.chunk_by(is_same).map(merge).collect()
+}
+
+/// Returns the grants that the story follows: those behind the finding, or else the two around a bad token, the outage or the fault.
+fn subjects(
+    plot: &Plot<'_>,
+    narrator: &Narrator<'_>,
+    finding: Option<&Finding>,
+    count: Option<Count>,
+) -> Vec<Hold> {
+    if let Some(finding) = finding {
+        let mut holds = Vec::from_iter(finding.older.into_iter().chain(finding.newer));
+        // The request of a third grant may have ended one of the two.
+        let culprit = plot.entries.iter().take_while(|entry| entry.index <= finding.index).find_map(
+            |entry| match &entry.event {
+                Event::End(end) if holds.contains(&end.hold) => end.by.hold.filter(|by| !holds.contains(by)),
+                _ => None,
+            },
+        );
+        holds.extend(culprit);
+        return holds;
     }
     let lines = &narrator.lines;
     let is_acquire = |line: &&Line| matches!(line.action, Some(Action::Acquired { .. }));
@@ -105,66 +348,29 @@ fn subjects(plot: &Plot<'_>, narrator: &Narrator<'_>, focus: &Focus<'_>) -> Vec<
         .stall
         .as_ref()
         .filter(|stall| fault.is_none_or(|fault| lines[fault].step.time_ns <= stall.outage.to_ns));
-    let turn =
-        stall.map_or(fault, |stall| lines.iter().rposition(|line| line.step.time_ns <= stall.outage.from_ns));
+    let bad_token = || {
+        let mut highest = None;
+        lines.iter().position(|line| match line.action {
+            Some(Action::Acquired { token: Some(token), .. }) => {
+                highest.replace(token).is_some_and(|earlier| token <= earlier)
+            }
+            _ => false,
+        })
+    };
+    let (turn, blocker) = match (count == Some(Count::TokenFaults)).then(bad_token).flatten() {
+        Some(position) => (position.checked_sub(1), None),
+        None => (
+            stall.map_or(fault, |stall| {
+                lines.iter().rposition(|line| line.step.time_ns <= stall.outage.from_ns)
+            }),
+            stall.and_then(|stall| Some(stall.blocker?.hold)),
+        ),
+    };
+    // The queue is longest for those in its middle.
+    let turn = turn.or((count == Some(Count::AcquireAttempts)).then_some(lines.len() / 2));
     let (before, after) = lines.split_at(turn.map_or(0, |turn| turn + 1));
-    let blocker = stall.and_then(|stall| Some(stall.blocker?.hold));
     let holder = blocker.or_else(|| before.iter().rfind(is_acquire)?.hold);
     let successors =
         after.iter().filter(is_acquire).filter_map(|line| line.hold).filter(|hold| Some(*hold) != holder);
     holder.into_iter().chain(successors).take(2).collect()
-}
-
-/// Rewords a line without its balances and deadlines.
-fn shortened(plot: &Plot<'_>, line: &Line, event: &Event) -> Step {
-    let mut step = line.step.clone();
-    let note = step.note.take().filter(|_| matches!(step.emphasis, Emphasis::Harm | Emphasis::Averted));
-    match (line.action, event) {
-        (Some(Action::Acquired { token, .. }), _)
-            if plot.cast.has_service(None) && plot.cast.header().locks.len() == 1 =>
-        {
-            let token = token
-                .filter(|_| plot.cast.promise().has_bar())
-                .map(|token| format!(", with {}", super::wording::token(token)));
-            let double = if line.is_overlap { " too (a double holder)" } else { "" };
-            step.text = format!("takes the lock{double}{}", token.unwrap_or_default());
-        }
-        (Some(Action::Booked { worker, debit }), _) => {
-            step.actor = plot.cast.worker(worker);
-            step.text = match plot.workload.harm {
-                Harm::LostDebits => format!("has its write of {} accepted", debits(&[debit])),
-                Harm::DoubleDebits => format!("has its charge accepted as {}", debits(&[debit])),
-            };
-        }
-        (None, Event::Ok(op))
-            if op.f == F::Read
-                && plot.workload.harm == Harm::LostDebits
-                && step.emphasis == Emphasis::Plain =>
-        {
-            step.text = "reads the ledger".to_owned();
-        }
-        _ => {}
-    }
-    Step { note, ..step }
-}
-
-/// States what the steps leave open.
-fn ending(plot: &Plot<'_>, focus: &Focus<'_>, steps: &[Step]) -> Vec<String> {
-    match focus.finding.map(|finding| finding.kind) {
-        Some(FindingKind::Overlap) => vec!["This run had a double holder, but no wrong debit.".to_owned()],
-        Some(FindingKind::DestroyedUpdate) => {
-            vec!["An update was overwritten, but no acknowledged debit was missing in the end.".to_owned()]
-        }
-        Some(_) if steps.iter().any(|step| step.emphasis == Emphasis::Harm) => Vec::new(),
-        Some(kind) => vec![format!("The result is {}.", harm(kind))],
-        None => {
-            let outage = plot.stall.as_ref().map(|stall| {
-                let bound = if stall.is_open { "at least " } else { "" };
-                let (from, wait) = (instant(stall.outage.from_ns), stall::wait(stall.outage.duration_ns()));
-                format!("From {from}, no client could get the lock for {bound}{wait}.")
-            });
-            let safe = "This run had no double holder and no wrong debit.".to_owned();
-            [blame::breaches(plot.case.analysis).unwrap_or(safe)].into_iter().chain(outage).collect()
-        }
-    }
 }

@@ -135,6 +135,13 @@ impl<'a> Plot<'a> {
         }
     }
 
+    /// Returns `true` if a fault began or ended at the instant of an entry.
+    pub(super) fn follows_fault(&self, entry: &Entry) -> bool {
+        let earlier = &self.entries[..self.entries.partition_point(|other| other.index < entry.index)];
+        let mut simultaneous = earlier.iter().rev().take_while(|other| other.time_ns == entry.time_ns);
+        simultaneous.any(|other| matches!(other.event, Event::Nemesis(_)))
+    }
+
     /// Returns the notes of the run's models. Collecting them costs a simulation, which most stories do not need.
     pub(super) fn notes(&self) -> &Notes {
         self.notes.get_or_init(|| self.case.notes())

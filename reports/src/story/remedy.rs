@@ -83,7 +83,9 @@ fn shorten(plot: &Plot<'_>, remedy: &Remedy) -> String {
         .filter(|(is_fix, _)| *is_fix)
         .map(|(_, it)| it.to_owned()),
     );
-    let timeouts = lock.and_then(changes::idle_timeouts).map(|names| format!("Use {names} for that."));
+    let timeouts = lock.and_then(|lock| {
+        Some(format!("Set {} {}.", changes::idle_timeouts(lock)?, changes::timeout_scope(lock)))
+    });
     for (name, advice) in [
         (Some("on_sigterm"), "Release the lock on SIGTERM, before the process exits."),
         (Some("lease"), lease),

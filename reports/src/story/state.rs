@@ -54,6 +54,11 @@ impl GrantState {
         self.ended.map(|(ended_ns, _)| now_ns.saturating_sub(ended_ns))
     }
 
+    /// Names what has ended. A release ends only the grant, and not the `term` that would have limited it.
+    pub(super) fn ended_term(&self, term: &'static str) -> &'static str {
+        if matches!(self.ended, Some((_, EndCause::Released))) { "grant" } else { term }
+    }
+
     /// Returns `true` if the worker and the service agree that it holds the lock.
     pub(super) fn is_held(&self) -> bool {
         self.believes && self.ended.is_none()

@@ -71,6 +71,17 @@ pub(super) fn of(plot: &Plot<'_>, left_out: &[&Line], gap: Gap) -> Option<Step> 
     })
 }
 
+/// Summarises only who else held the lock in `left_out`, and what they wrote.
+pub(super) fn holders(plot: &Plot<'_>, left_out: &[&Line]) -> Option<Step> {
+    let all = Tally::of(left_out);
+    let is_holder =
+        |line: &&&Line| matches!(line.action, Some(Action::Acquired { .. } | Action::Booked { .. }));
+    let Step { time_ns, index, .. } = left_out.iter().find(is_holder)?.step;
+    let told = if all.booked.is_empty() { new_holders(plot, &all)? } else { bookings(plot, &all) };
+    let text = format!("… meanwhile, {told}");
+    Some(Step { time_ns, index, actor: String::new(), text, note: None, emphasis: Emphasis::Summary })
+}
+
 /// Returns one clause for each kind of action.
 fn parts(plot: &Plot<'_>, all: &Tally) -> Vec<String> {
     let Words { job, done, .. } = plot.words();

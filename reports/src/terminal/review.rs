@@ -70,13 +70,11 @@ fn results(review: &Review) -> Block {
 /// Lays out one design. The optional paragraphs give way, from the last, until it fits, then the blank lines around
 /// the table, and last the statement of the proof.
 fn screen(summary: &Summary<'_>, review: &Review, width: usize) -> Vec<Block> {
-    let [events, mistakes] = caveats::everyday(review);
     let optional = [
         proof::in_brief(review),
         findings::insufficient(review),
         findings::alternatives(review),
-        mistakes,
-        events,
+        caveats::everyday(review),
     ];
     let command = Block::Commands(findings::commands(review, summary.program).into_iter().take(1).collect());
     let parts = |count: usize, has_room| {

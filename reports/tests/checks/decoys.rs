@@ -225,7 +225,10 @@ fn clients_that_share_an_owner_name_are_told_so() {
         assert!(blame.contains("share one owner name") && blame.contains("unique owner name"), "{blame}");
     }
     let blame = blame("redis-unchecked", "owner_scope = 'shared'", &[FAILURES[0].1.to_owned()], 0);
-    assert!(!blame.contains("owner name"), "{blame}");
+    assert!(
+        !blame.contains("share one owner name") && blame.contains("a new owner name for each grant"),
+        "{blame}"
+    );
 }
 
 #[test]

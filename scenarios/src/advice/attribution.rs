@@ -1,8 +1,7 @@
 //! Finds the causes of a failure by experiment. A cause is something whose removal stops the failure.
 //!
 //! Faults are removed from the drawn schedule, because removing one from the scenario would redraw the
-//! others. Any removal shifts the timing of a run, which alone can hide a failure, so each experiment has
-//! several seeds.
+//! others.
 //!
 //! A run can have several independent failures. An experiment therefore has only the faults that began before
 //! the finding, and counts only the findings that come about in the same way.
@@ -18,31 +17,23 @@
 //! Each setting that is not at its default is then reset, and is named if the failure stops. `remedy` and the
 //! reports use the resulting [`Attribution`].
 
-mod mechanism;
-
-use std::cell::LazyCell;
 use std::collections::BTreeMap;
 use std::time::Duration;
 
 use fencepost_checker::Finding;
-use fencepost_checker::finding::{Blame, FindingKind, Party};
+use fencepost_checker::finding::{Blame, Party};
 use fencepost_checker::history::{Event, Nemesis};
 use fencepost_models::harness::config::{Reseed, RunConfig};
-use fencepost_models::harness::run::RunOutput;
 
 use crate::definition::parameters::{DEPLOYMENT, Origin, Parameter};
 use crate::definition::scenario::{Row, Scenario};
-use crate::execution::row::{Liveness, Recovery, SeedResult, Verdict};
-use crate::execution::runner::observe;
+use crate::execution::rerun::{Rerun, SEEDS, reseeded};
 use crate::syntax::quantity::SECOND;
 use crate::verdict::Case;
 use crate::verdict::attribution::{Attribution, NeededSetting};
+use crate::verdict::symptom::Symptom;
 use crate::verdict::trial::Baseline;
-use mechanism::{Grants, Mechanism};
 
-/// The seeds of one experiment. With four, a harmless fault beside a marginal one is blamed in one run of
-/// ten.
-pub(crate) const SEEDS: u64 = 8;
 /// The number of failing seeds from which a failure counts as common: half of an experiment.
 const COMMON: u64 = SEEDS / 2;
 /// The failing seeds that a fault must add, if some fail without any fault. It is a margin against the chance
@@ -61,84 +52,6 @@ const HEARTBEATS: u64 = 10;
 /// The parameters that only size a run, or choose its servers. They are never named as a cause, because less
 /// work makes any failure rarer.
 const LOAD: [&str; 7] = ["clients", "jobs", "limit", "amount", "balance", "idling", DEPLOYMENT];
-
-/// The property by which another run has the same failure.
-#[derive(Clone, Copy)]
-enum Symptom {
-    /// A finding of one of these kinds, which comes about by this mechanism.
-    Finding(&'static [FindingKind], Mechanism),
-    /// An outage of at least `least_ns`, or a stuck lock if the original was one.
-    Outage { least_ns: u64, was_stuck: bool },
-    /// A liveness failure without an outage.
-    NoProgress,
-}
-
-impl Symptom {
-    /// Returns the symptom of `finding`, or of the lack of progress if there is none. Returns `None` if
-    /// nothing went wrong.
-    fn of(case: &Case<'_>, finding: Option<&Finding>) -> Option<Symptom> {
-        let recovery = case.liveness?.recovery;
-        Some(match finding {
-            Some(finding) => Symptom::of_finding(case, finding)?,
-            None if matches!(recovery, Recovery::Livelock | Recovery::Leaked) => Symptom::NoProgress,
-            None => match case.long_outage() {
-                // Outages vary with the seed, so half of the original length counts as the same failure.
-                Some(outage) => Symptom::Outage {
-                    least_ns: outage.duration_ns() / 2,
-                    was_stuck: recovery == Recovery::Stuck,
-                },
-                None => case.fails_liveness().then_some(Symptom::NoProgress)?,
-            },
-        })
-    }
-
-    fn of_finding(case: &Case<'_>, finding: &Finding) -> Option<Symptom> {
-        use FindingKind::{DestroyedUpdate, DoubleDebit, LostDebit, Overlap, PhantomDebit, SumMismatch};
-        // Kinds that describe the same damage count alike. An overwritten update, for example, becomes a lost
-        // debit unless a later write happens to restore it.
-        let kinds: &[FindingKind] = match finding.kind {
-            Overlap => &[Overlap],
-            LostDebit | DestroyedUpdate => &[LostDebit, DestroyedUpdate],
-            DoubleDebit => &[DoubleDebit],
-            PhantomDebit | SumMismatch => &[PhantomDebit, SumMismatch],
-        };
-        let grants = Grants::of(case.header, case.entries);
-        let (mut mechanism, pauses) = (grants.mechanism(finding), grants.pauses(finding));
-        if !pauses.is_empty() {
-            // The same seed is unchanged until the pause, so it shows whether that very grant would have
-            // failed anyway.
-            let (config, effects) = (case.run?.config, case.notes().effects);
-            let is_pause = |position| pauses.iter().any(|entry| effects.contains(&(*entry, position)));
-            let others = (0..config.faults.len()).filter(|position| !is_pause(*position));
-            let faults = others.map(|position| config.faults[position].clone()).collect();
-            let (result, _) = observe(&RunConfig { faults, ..config.clone() }, None).ok()??;
-            let is_same = |other: &Finding| kinds.contains(&other.kind) && other.older == finding.older;
-            if result.analysis.findings.iter().any(is_same) {
-                mechanism.is_paused = None;
-            }
-        }
-        Some(Symptom::Finding(kinds, mechanism))
-    }
-
-    /// Returns `true` if a run has this symptom.
-    fn shows_in(self, config: &RunConfig, output: &RunOutput, result: &SeedResult) -> bool {
-        let liveness = || Liveness::of(config, output, &result.analysis);
-        match self {
-            Symptom::Finding(kinds, mechanism) => {
-                let grants = LazyCell::new(|| Grants::of(&output.header, &output.entries));
-                let is_alike = |other: &Finding| {
-                    kinds.contains(&other.kind) && mechanism.covers(grants.mechanism(other))
-                };
-                result.analysis.findings.iter().any(is_alike)
-            }
-            Symptom::Outage { least_ns, was_stuck } => {
-                let liveness = liveness();
-                liveness.longest_outage_ns() >= least_ns || was_stuck && liveness.recovery == Recovery::Stuck
-            }
-            Symptom::NoProgress => liveness().verdict() == Verdict::Fail,
-        }
-    }
-}
 
 /// Some of a schedule's faults, by their ascending positions.
 type Subset = Vec<usize>;
@@ -170,17 +83,15 @@ impl Experiments<'_> {
     fn tally(&mut self, base: &RunConfig, subset: &[usize], enough: u64) -> Option<Tally> {
         let faults: Vec<_> = subset.iter().map(|index| self.run.config.faults[*index].clone()).collect();
         let mut tally = Tally { failures: 0, parties: Vec::new(), has_fired: false };
-        for step in 0..SEEDS {
+        for config in reseeded(&RunConfig { faults, ..base.clone() }).take(SEEDS as usize) {
             if tally.failures == enough {
                 break;
             }
             self.runs_left = self.runs_left.checked_sub(1)?;
-            let config =
-                RunConfig { seed: base.seed.wrapping_add(step), faults: faults.clone(), ..base.clone() };
-            let (result, output) = observe(&config, None).ok()??;
-            tally.failures += u64::from(self.symptom.shows_in(&config, &output, &result));
-            tally.parties.extend(result.analysis.findings.iter().map(|finding| finding.blame.party()));
-            tally.has_fired |= !result.struck.contains(&false);
+            let run = Rerun::of(config)?;
+            tally.failures += u64::from(self.symptom.shows_in(&run));
+            tally.parties.extend(run.result.analysis.findings.iter().map(|finding| finding.blame.party()));
+            tally.has_fired |= !run.result.struck.contains(&false);
         }
         Some(tally)
     }
@@ -340,7 +251,7 @@ impl Attribution {
 fn faults_before(run: Baseline<'_>, finding: &Finding) -> Option<Subset> {
     let at = Duration::from_nanos(finding.time_ns + 1);
     let turn = run.config.turn.filter(|turn| turn.at < at).or(Some(Reseed { at, luck: 1 }));
-    let (result, _) = observe(&RunConfig { turn, ..run.config.clone() }, None).ok()??;
+    let result = Rerun::of(RunConfig { turn, ..run.config.clone() })?.result;
     Some((0..run.config.faults.len()).filter(|position| result.struck[*position]).collect())
 }
 

@@ -1,22 +1,18 @@
 //! Tests a proposed fix by running a failing seed again with one change. `verdict::trial` judges the result.
 
 use fencepost_models::harness::config::RunConfig;
-use fencepost_models::harness::run::run_compact;
 
 use crate::definition::scenario::Row;
-use crate::execution::obstacle::holds_back_client;
+use crate::execution::rerun::Rerun;
 use crate::execution::row::Liveness;
-use crate::execution::runner::{judge, run_with_liveness};
 use crate::file::change::Change;
-use crate::verdict::trial::{Baseline, ChangedRun, Goal, Outcome};
+use crate::verdict::trial::{Baseline, Goal, Outcome};
 
 impl Baseline<'_> {
     /// Runs the same seed and faults with `change`, and returns whether that meets `goal`.
     pub fn test(&self, change: &Change, goal: Goal) -> Outcome {
-        let before = (goal == Goal::Progress).then(|| run_with_liveness(self.config).ok()).flatten();
-        self.trial(change, goal, before.map(|(_, liveness)| liveness).as_ref())
-            .err()
-            .unwrap_or(Outcome::Fixed)
+        let before = (goal == Goal::Progress).then(|| Rerun::of(self.config.clone())).flatten();
+        self.trial(change, goal, before.map(|run| run.liveness()).as_ref()).err().unwrap_or(Outcome::Fixed)
     }
 
     /// Returns the liveness with `change` if that is a fix, and otherwise the reason why it is none.
@@ -38,11 +34,9 @@ impl Baseline<'_> {
         };
         let config = config.filter(is_comparable).ok_or(Outcome::NotApplicable)?;
 
-        let output = run_compact(&config);
-        let result = judge(&config, &output).map_err(|_| Outcome::Persists)?;
-        let liveness = Liveness::of(&config, &output, &result.analysis);
-        let run = ChangedRun { result, liveness, holds_back_client: holds_back_client(&config, &output) };
-        match self.judge(&run, goal, before) {
+        let run = Rerun::of(config).ok_or(Outcome::Persists)?;
+        let liveness = run.liveness();
+        match self.judge(&run, &liveness, goal, before) {
             Outcome::Fixed => Ok(liveness),
             failure => Err(failure),
         }
@@ -54,6 +48,7 @@ mod tests {
     use super::*;
     use crate::definition::scenario::Scenario;
     use crate::execution::row::Verdict;
+    use crate::execution::runner::run_with_liveness;
 
     #[test]
     fn trading_an_outage_for_a_double_holder_is_no_fix() {

@@ -12,6 +12,7 @@ use fencepost_models::workload::Pace;
 use crate::definition::parameters::{Origin, Parameter, Parameters};
 use crate::definition::scenario::{Row, Scenario};
 use crate::definition::storage::Storage;
+use crate::definition::unused::why_unused;
 
 /// The longest lease for which waiters send every poll.
 const POLLED_LEASE_MAX_NS: i64 = 60_000_000_000;
@@ -220,10 +221,14 @@ impl Design {
             && self.row.workload.pace != Pace::AtEachTick
     }
 
-    /// Returns `true` if the design's lock ignores this setting.
+    /// Returns each of the team's settings that has no effect on the runs, as `key=value` with the reason.
     #[doc(hidden)]
-    pub fn ignores(&self, name: &str) -> bool {
-        self.scenario.why_ignored(self.row.lock, name).is_some()
+    pub fn ignored_settings(&self) -> Vec<(String, String)> {
+        let reason = |name: &str| {
+            self.scenario.why_ignored(self.row.lock, name).or_else(|| why_unused(name, self.row))
+        };
+        let ignored = |given: &Parameter| Some((self.parameters().flag(&given.name), reason(&given.name)?));
+        overrides(&self.scenario).filter_map(ignored).collect()
     }
 
     /// Returns `true` if the design's client works on, whatever happens to its lease.

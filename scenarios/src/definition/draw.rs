@@ -64,7 +64,7 @@ impl Scenario {
             config.scale_give_up_after();
         }
         config.faults = schedule(self.faults_of(row.lock), seed, drawn);
-        if self.varies_faults || self.fixed_failures(row).next().is_some() {
+        if self.fixed_failures(row).next().is_some() {
             neighbourhood::vary(&mut config);
         }
         config

@@ -15,6 +15,7 @@ pub use head::{
     ALSO_WITH, EXPECT, FAULTS, FENCES, FORMAT_KEY, HEAD, LOCKS, PARAMETERS, PUBLISHED, SEEDS,
     SEEDS_OF_OTHERS, STORY, TITLE, WORKLOADS,
 };
+pub(crate) use head::{FOCUS_BLAME, FOCUS_COUNT, FOCUS_FENCE, FOCUS_LOCK};
 
 /// Keys that also accept an older spelling.
 const ALIASES: &[(Key, &str)] = &[

@@ -1,7 +1,6 @@
-//! The schedules near that of a failure which is marked as fixed, or which a setting has removed.
+//! The schedules near that of a failure which is marked as fixed.
 //!
-//! Two ranges of seeds stand for the varied schedules, so that `replay --seed` and saved runs reproduce those of a
-//! fixed failure. The runs that test a setting cannot be replayed, because nothing in the file asks for them.
+//! Two ranges of seeds stand for the varied schedules, so that `replay --seed` and saved runs reproduce them.
 
 use std::ops::Range;
 use std::time::Duration;

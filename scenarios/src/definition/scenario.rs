@@ -12,6 +12,7 @@ use fencepost_models::workload::WorkloadInfo;
 use crate::definition::expectation::{Bounds, Check, Comparison, Count, Expectation, Measure};
 use crate::definition::explanation::{Counterexample, Explanation};
 use crate::definition::fault::Template;
+use crate::definition::focus::Focus;
 use crate::definition::measurement::Measurement;
 use crate::definition::parameters::{DEPLOYMENT, Parameter, Parameters};
 use crate::definition::reproduction::Fixed;
@@ -88,8 +89,8 @@ pub struct Scenario {
     pub(crate) measurement: Option<Arc<Measurement>>,
     /// Whether this is the point of a sweep at which a fault has shrunk to nothing, for comparison with the other points.
     pub(crate) is_baseline: bool,
-    /// Whether the seeds of `neighbourhood` vary the faults even though no failure is marked as fixed.
-    pub(crate) varies_faults: bool,
+    /// What the story and the table are about.
+    pub(crate) focus: Focus,
 }
 
 /// The number of seeds per row. Locks that are slow to simulate can get fewer.
@@ -170,7 +171,7 @@ impl Scenario {
             overrides: Vec::new(),
             measurement: None,
             is_baseline: false,
-            varies_faults: false,
+            focus: Focus::default(),
         }
     }
 
@@ -183,6 +184,12 @@ impl Scenario {
     #[doc(alias = "description")]
     pub fn story(&self) -> String {
         template::filled(&self.description, &self.parameters)
+    }
+
+    /// Returns what the story and the table are about.
+    #[doc(hidden)]
+    pub fn focus(&self) -> Focus {
+        self.focus
     }
 
     pub(crate) fn setup_of(&self, lock: &LockInfo) -> Option<&Setup> {
@@ -395,6 +402,7 @@ impl Scenario {
             && self.setups == other.setups
             && self.explanations == other.explanations
             && self.controls == other.controls
+            && self.focus == other.focus
             && self.bounds == other.bounds
             && self.fixed == other.fixed
             && expectations(self) == expectations(other)

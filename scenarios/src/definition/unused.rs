@@ -23,6 +23,13 @@ const PARTIAL_USES: [PartialUse; 4] = [
     ("fsync", "the data is not in a separate ledger", |row| row.lock.data == DataPlacement::Elsewhere),
 ];
 
+/// Returns why a row does not use a general parameter, or `None` if it does.
+pub(crate) fn why_unused(name: &str, row: Row) -> Option<String> {
+    let (_, reason, _) =
+        PARTIAL_USES.iter().find(|(unused, _, is_used)| *unused == name && !is_used(&row))?;
+    Some((*reason).to_owned())
+}
+
 impl Scenario {
     /// Returns the parameters that the user has set.
     fn given(&self) -> Vec<&String> {

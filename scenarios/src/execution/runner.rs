@@ -236,15 +236,6 @@ pub(crate) fn run_and_cross_check(
     }))
 }
 
-/// Runs once and checks the history, without the cost of its digest. Returns `None` if `stop` is set.
-pub(crate) fn observe(
-    config: &RunConfig,
-    stop: Option<&'static AtomicBool>,
-) -> Result<Option<(SeedResult, RunOutput)>, Contradiction> {
-    let output = simulate(config, stop);
-    Ok(judge_until(config, &output, Digest::of(&[]), stop)?.map(|result| (result, output)))
-}
-
 pub(crate) fn simulate(config: &RunConfig, stop: Option<&'static AtomicBool>) -> RunOutput {
     run::run_compact_supervised(config, supervisor(stop))
 }

@@ -24,8 +24,8 @@ use crate::definition::design::{Design, Test};
 use crate::definition::fault::PAUSE;
 use crate::definition::fault::scene::Scene;
 use crate::definition::scenario::{Row, Scenario};
+use crate::execution::rerun::Rerun;
 use crate::execution::row::{Liveness, SeedResult};
-use crate::execution::runner::{self, RunError};
 use crate::syntax::quantity::{Span, nanos};
 use crate::verdict::design::Outage;
 
@@ -237,11 +237,8 @@ impl Probe {
 
     /// Runs and checks one simulation.
     pub fn run(&self, config: &RunConfig) -> Result<(SeedResult, RunOutput)> {
-        let contradicts = |contradiction| {
-            let row = Row { lock: config.lock, fence: config.fence, workload: config.workload };
-            ExperimentError::Run(RunError::Contradiction { row, seed: config.seed, contradiction })
-        };
-        runner::observe(config, self.stop).map_err(contradicts)?.ok_or(ExperimentError::Interrupted)
+        let run = Rerun::until(config.clone(), self.stop).map_err(ExperimentError::Run)?;
+        run.map(|run| (run.result, run.output)).ok_or(ExperimentError::Interrupted)
     }
 }
 

@@ -111,7 +111,7 @@ pub(crate) fn forms(design: &Design, probe: &Probe) -> Result<Vec<Form>> {
 
 /// Returns an experiment in which each server is killed instead of losing power, or `None` if none loses
 /// power.
-fn with_kills(fitted: &Experiment, design: &Design) -> Result<Option<Experiment>> {
+pub(crate) fn with_kills(fitted: &Experiment, design: &Design) -> Result<Option<Experiment>> {
     let (scenario, row) = (&fitted.scenario, design.row());
     let mut faults = scenario.faults_of(row.lock).to_vec();
     faults.retain(|fault| can_strike(fault, row).is_ok());

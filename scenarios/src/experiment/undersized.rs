@@ -11,6 +11,7 @@
 use fencepost_checker::history::FenceMode;
 use fencepost_models::catalogue::behaviour::has_lease;
 use fencepost_models::client::lock::LockInfo;
+use fencepost_models::harness::config::RunConfig;
 use fencepost_sim::fault::FaultKind;
 use fencepost_sim::internal::Action;
 
@@ -19,16 +20,15 @@ use crate::definition::fault::strike::can_strike;
 use crate::definition::fault::{Number, Template, kinds};
 use crate::definition::parameters::{Origin, Parameters};
 use crate::definition::scenario::{Row, Scenario};
-use crate::definition::selection::Selection;
+use crate::execution::rerun::{Rerun, SEEDS};
 use crate::execution::row::{RowResult, Undersized};
-use crate::execution::runner::{Options, Results, RunError, run_scenario};
+use crate::execution::runner::{Options, Results, RunError, is_set};
 use crate::file::builtin;
 use crate::syntax::distinct::distinct;
 use crate::syntax::quantity::{Kind, Span};
+use crate::verdict::symptom::Symptom;
 
 const SECOND_NS: i64 = 1_000_000_000;
-/// The number of runs for each size that is tried. One anomaly is enough, so they are few.
-const SEEDS: u64 = 10;
 /// The parameters that can end a job or a run before a longer fault has its effect.
 const BOUNDS: [&str; 4] = ["work", "timeout", "give_up_after", "limit"];
 
@@ -71,9 +71,9 @@ pub fn check_fault_sizes(
             row.fence = FenceMode::Off;
         }
         let had_late_request = shows(result, &LATE_REQUESTS);
-        let mut search = SizeSearch { scenario, row, had_late_request, options, interrupted: false };
+        let search = SizeSearch { scenario, row, had_late_request, options };
         result.undersized = search.undersized()?;
-        results.interrupted = search.interrupted;
+        results.interrupted = is_set(options.stop);
     }
     Ok(())
 }
@@ -84,7 +84,7 @@ fn shows(result: &RowResult, counts: &[Count]) -> bool {
 }
 
 /// Returns the parameters whose sum is the time until a silent holder's lock passes to another client.
-fn timers(lock: &LockInfo, parameters: &Parameters) -> Vec<&'static str> {
+pub(super) fn timers(lock: &LockInfo, parameters: &Parameters) -> Vec<&'static str> {
     let expiry = lock.profile().expiry_setting.filter(|_| !parameters.has_default_idle_timeout(lock));
     has_lease(lock).then_some("lease").into_iter().chain(expiry).collect()
 }
@@ -100,13 +100,13 @@ fn sizes(expiry_ns: i64) -> [Span; 3] {
 }
 
 /// Returns the highest value of a duration, or 0 if the lock has no such parameter.
-fn longest_ns(parameters: &Parameters, name: &str) -> i64 {
+pub(super) fn longest_ns(parameters: &Parameters, name: &str) -> i64 {
     parameters.get(name).map_or(0, |parameter| parameter.span.high)
 }
 
 /// Returns the key and the value that decide whether a fault outlasts a lease. A fault that destroys state,
 /// such as a crash or a failover, has none: a longer lease does not make it harmless.
-fn size(fault: &mut Template) -> Option<(&'static str, &mut Number)> {
+pub(super) fn size(fault: &mut Template) -> Option<(&'static str, &mut Number)> {
     use Action::{Busy, Cut, HoldMessage, Isolate, Pause};
     use FaultKind::{ClockStep, SlowDisk, SlowLink};
     if let Pause { .. } | Busy | HoldMessage { .. } | Cut { .. } | Isolate = fault.what.to_action() {
@@ -144,13 +144,12 @@ struct SizeSearch<'a> {
     /// Whether the row had late requests before any change, so that more of them show nothing new.
     had_late_request: bool,
     options: &'a Options,
-    interrupted: bool,
 }
 
 impl SizeSearch<'_> {
     /// Returns the advice for the row if a larger fault, or a return to the file's own timers, makes it show
     /// an anomaly. Returns `None` if neither does.
-    fn undersized(&mut self) -> Result<Option<Undersized>, RunError> {
+    fn undersized(&self) -> Result<Option<Undersized>, RunError> {
         let (scenario, lock) = (self.scenario, self.row.lock);
         let (now, original) = (scenario.parameters_of(lock), scenario.original_parameters_of(lock));
         let expiry_ns = |parameters| {
@@ -219,7 +218,7 @@ impl SizeSearch<'_> {
     /// Returns the first change found that makes the candidates cause an anomaly. Each size is tried alone,
     /// and then with larger [`BOUNDS`]. `lease_ns` is the lease for which the file was written.
     fn resize(
-        &mut self,
+        &self,
         candidates: &[Candidate],
         sizes: [Span; 3],
         lease_ns: i64,
@@ -261,7 +260,7 @@ impl SizeSearch<'_> {
     }
 
     /// Returns `true` if the row shows an anomaly after a change.
-    fn matters(&mut self, candidates: &[Candidate], resize: &Resize) -> Result<bool, RunError> {
+    fn matters(&self, candidates: &[Candidate], resize: &Resize) -> Result<bool, RunError> {
         let mut faults = self.scenario.faults_of(self.row.lock).to_vec();
         let mut values: Vec<(&str, Span)> = resize.bounds.clone();
         for candidate in candidates {
@@ -274,14 +273,18 @@ impl SizeSearch<'_> {
     }
 
     /// Returns `true` if the row shows an anomaly with other parameters and faults.
-    fn has_anomaly(&mut self, values: &[(&str, Span)], faults: &[Template]) -> Result<bool, RunError> {
+    fn has_anomaly(&self, values: &[(&str, Span)], faults: &[Template]) -> Result<bool, RunError> {
         let changed = self.scenario.rescaled(self.row.lock, values, faults, |span| span);
-        let selection = Selection { rows: vec![(self.row, SEEDS)], first_seed: 0 };
-        let results = run_scenario(&changed, &selection, self.options, &|| {})?;
-        self.interrupted |= results.interrupted;
-        let has_new_anomaly =
-            |row: &RowResult| shows(row, &ANOMALIES) || !self.had_late_request && shows(row, &LATE_REQUESTS);
-        Ok(results.rows.iter().any(has_new_anomaly))
+        let Options { make_fence, engine, stop, .. } = *self.options;
+        for seed in 0..SEEDS {
+            let config = RunConfig { make_fence, engine, ..changed.run_config(self.row, seed) };
+            let Some(run) = Rerun::until(config, stop)? else { break };
+            let shows = |counts| Symptom::Any(counts).shows_in(&run);
+            if shows(&ANOMALIES) || !self.had_late_request && shows(&LATE_REQUESTS) {
+                return Ok(true);
+            }
+        }
+        Ok(false)
     }
 }
 

@@ -43,6 +43,7 @@ impl Failure {
             Cause::PooledSession => &ownership::POOLER,
             Cause::Takeover => &ownership::TAKEOVER,
             Cause::SharedOwner => &ownership::SHARED_IDENTITY,
+            Cause::ReusedOwner => &ownership::REUSED_OWNER,
             Cause::ClockBehind => &ownership::CLIENT_CLOCK,
             Cause::RepeatedTick { .. } => &schedule::LATE_NODE,
             Cause::UnalignedSchedule => &schedule::UNALIGNED,

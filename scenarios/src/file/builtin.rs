@@ -57,6 +57,8 @@ const ALL: &[Builtin] = builtin![
     "redlock-pause-literal",
     "redlock-pause-after-check",
     "redlock-contention",
+    "redlock-minority",
+    "redlock-drift",
     "slow-failover",
     "leader-crash",
     "hasty-failover",
@@ -86,6 +88,7 @@ const ALL: &[Builtin] = builtin![
     "lease-table",
     "silent-client",
     "pooled-sessions",
+    "advisory-rollback",
     "mysql-early-snapshot",
     "mysql-lock-wait-timeout",
     "watchdog-starved",
@@ -103,6 +106,7 @@ const ALL: &[Builtin] = builtin![
     "release-overtakes-acquire",
     "lease-kept-on-error",
     "etcd-jepsen-343",
+    "etcd-jepsen-healthy",
     "calm",
 ];
 

@@ -132,6 +132,7 @@ fn document<'t>(
         workloads: head.workloads,
         fences: head.fences,
         seeds: head.seeds,
+        focus: head.focus,
         faults: faults.into_iter().map(|fault| fault.template).collect(),
         injects,
         original_setups: setups.clone(),

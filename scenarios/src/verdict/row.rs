@@ -5,14 +5,17 @@
 //! a run finished in time, and clients contended for the lock. Otherwise the verdict is unknown, and
 //! [`RowResult::inconclusive_reason`] says why.
 
+use fencepost_checker::Finding;
+
 use crate::definition::expectation::Count;
 use crate::definition::fault::kinds::precondition;
 use crate::definition::fault::strike::{Strikes, can_strike};
 use crate::definition::fault::telling::in_words;
+use crate::definition::focus::Focus;
 use crate::definition::parameters::Origin;
 use crate::definition::scenario::Scenario;
 use crate::execution::accepted::Accepted;
-use crate::execution::row::{RowResult, Verdict};
+use crate::execution::row::{RowResult, Verdict, party_of};
 
 /// The anomalies that corrupt the final ledger.
 const DATA_ANOMALIES: [Count; 3] = [Count::LostDebits, Count::DoubleDebits, Count::PhantomDebits];
@@ -230,5 +233,12 @@ impl RowResult {
     pub fn first_example_seed(&self) -> Option<u64> {
         let stalled = self.first_liveness_failure().filter(|_| self.exclusion() != Verdict::Fail);
         self.first_harmed_seed().or(stalled.map(|example| example.seed)).or(self.first_violating_seed)
+    }
+}
+
+impl Focus {
+    /// Returns `true` if a finding blames the party of the focus.
+    pub fn is_blamed_for(self, finding: &Finding) -> bool {
+        self.blame.map(party_of) == Some(finding.blame.party())
     }
 }

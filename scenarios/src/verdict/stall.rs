@@ -174,8 +174,17 @@ impl Stall {
             let midway_ns = outage.from_ns.midpoint(outage.to_ns);
             blocker.end.is_some_and(|(end_ns, _)| end_ns.saturating_add(delay_ns) < midway_ns)
         };
-        let blocker =
-            blocker.filter(|blocker| disruption.is_none() || !is_held_up(blocker) && !is_over_early(blocker));
+        // No session stays open on a dead server. The history ends it only when another server takes over.
+        let is_on_dead_server = |blocker: &Blocker| {
+            let midway_ns = outage.from_ns.midpoint(outage.to_ns);
+            let is_crash = |fault: &&Nemesis| matches!(**fault, Nemesis::Kill { node } | Nemesis::PowerOff { node } if case.is_server(node));
+            blocker.keeper == Keeper::Session
+                && blocker.end.is_some_and(|(_, cause)| cause == EndCause::Forgotten)
+                && active_faults(case, midway_ns, midway_ns).iter().any(is_crash)
+        };
+        let is_beside_the_point =
+            |blocker: &Blocker| is_held_up(blocker) || is_over_early(blocker) || is_on_dead_server(blocker);
+        let blocker = blocker.filter(|blocker| disruption.is_none() || !is_beside_the_point(blocker));
         Some(Stall { outage, is_open, blocker, disruption: disruption.cloned(), successor })
     }
 

@@ -13,6 +13,8 @@ use fencepost_sim::fault::Fault;
 
 use super::nature::is_in_service;
 use crate::definition::scenario::Scenario;
+use crate::execution::obstacle::holds_back_client;
+use crate::execution::rerun::Rerun;
 use crate::execution::row::{Liveness, Recovery, SeedResult, Verdict};
 use crate::file::change::parameter;
 
@@ -74,14 +76,6 @@ pub struct Baseline<'a> {
     pub result: &'a SeedResult,
 }
 
-/// The run of a [`Baseline`]'s seed and faults with one change.
-pub(crate) struct ChangedRun {
-    pub result: SeedResult,
-    pub liveness: Liveness,
-    /// Whether a fault kept a client from its work until the run ended.
-    pub holds_back_client: bool,
-}
-
 impl<'a> Baseline<'a> {
     /// Creates a baseline from a run of `scenario`.
     pub fn new(scenario: &'a Scenario, config: &'a RunConfig, result: &'a SeedResult) -> Self {
@@ -100,8 +94,14 @@ impl<'a> Baseline<'a> {
     }
 
     /// Judges the run with a change. [`Goal::Progress`] is judged against `before`, the liveness without it.
-    pub(crate) fn judge(&self, changed: &ChangedRun, goal: Goal, before: Option<&Liveness>) -> Outcome {
-        let ChangedRun { result, liveness: after, holds_back_client } = changed;
+    pub(crate) fn judge(
+        &self,
+        changed: &Rerun,
+        after: &Liveness,
+        goal: Goal,
+        before: Option<&Liveness>,
+    ) -> Outcome {
+        let Rerun { config, output, result } = changed;
         let (new, old) = (&result.analysis.counts, &self.result.analysis.counts);
         let is_met = match goal {
             Goal::Data => data_anomalies(new) == [0; 4],
@@ -128,7 +128,7 @@ impl<'a> Baseline<'a> {
         } else if is_stuck
             || after.is_unfinished && !is_excused
             || new.jobs_finished == 0
-            || *holds_back_client
+            || holds_back_client(config, output)
         {
             Outcome::Unfinished
         } else {

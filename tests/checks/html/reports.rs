@@ -52,8 +52,8 @@ fn the_headline_states_the_conditions_of_a_pass_and_of_a_failure() {
 fn a_zero_without_evidence_is_neither_green_nor_recommended() {
     let nothing = "no recommendation";
     for (flags, expected, verdict) in [
-        ("gc-pause --lock=consul", nothing, "? weak spot not reached"),
-        ("gc-pause --lock=redis --set=pause=1s", nothing, "? weak spot not reached"),
+        ("gc-pause --lock=consul", nothing, "? fails elsewhere, not here"),
+        ("gc-pause --lock=redis --set=pause=1s", nothing, "? fails elsewhere, not here"),
         ("gc-pause --lock=postgres-for-update --set=clients=1", nothing, "? no anomaly in these runs"),
         ("gc-pause --lock=redis --set=limit=100ms", nothing, "? inconclusive"),
         ("calm --lock=redis", nothing, "? no fault injected"),

@@ -309,7 +309,11 @@ fn a_server_that_rejects_every_request_is_named_as_the_cause() {
 fn a_commit_that_waits_for_its_standby_is_no_idle_session() {
     let replay = "replay failover --seed 0 --lock postgres-patroni-for-update --fence off --set work=500ms..4s \
                   --set jobs=30 --set patroni_synchronous_mode=on --set postgres_idle_timeout=10s --set patroni_ttl=60s";
-    assert_says(replay, &["which stayed open."], &["and idle", "ends idle or dead sessions"]);
+    assert_says(
+        replay,
+        &["because the network was partitioned"],
+        &["and idle", "ends idle or dead sessions"],
+    );
 }
 
 #[test]

@@ -122,7 +122,7 @@ fn a_fence_is_recommended_only_where_the_data_was_wrong_without_it() {
     let text = one_line(&run("scenario slow-downstream --seeds 3").stdout);
     assert!(text.contains("prevented by idempotency: redis-naive."), "{text}");
     let text = one_line(&run("scenario gc-pause --lock redis --set pause=1s --seeds 3 --all").stdout);
-    assert!(text.contains("redis: weak spot not reached") && !text.contains("prevented by"), "{text}");
+    assert!(text.contains("redis: no failure here") && !text.contains("prevented by"), "{text}");
     let text = run("scenario gc-pause --lock redis --vary pause=1s,2s --seeds 3").stdout;
     assert!(text.contains("no loss here") && !text.contains("no fence"), "{text}");
 }
@@ -178,7 +178,7 @@ fn an_edited_copy_shows_its_real_faults_and_attributes_its_claims() {
 fn a_lease_that_expires_without_a_contender_does_not_read_as_clean() {
     let daily = "--workload tick --set work=8h --set lease=4h --set tick_every=24h";
     let text = one_line(&run(&format!("scenario calm --library shedlock-jdbc --seeds 1 {daily}")).stdout);
-    assert!(text.contains("but a live holder lost the lock") && !text.contains("no anomaly"), "{text}");
+    assert!(text.contains("A live holder lost the lock") && !text.contains("no anomaly"), "{text}");
 }
 
 #[test]

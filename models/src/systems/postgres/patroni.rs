@@ -39,9 +39,6 @@ use watchdog::{Ack, Keepalive, WATCHDOG};
 /// The service name on which Patroni reports its server's status to peers.
 const REST: &str = "patroni";
 
-/// `primary_start_timeout`: the time that a leader waits for its own server before resigning.
-const START: Duration = Duration::from_secs(300);
-
 /// The timeout of a request for a peer's status.
 const REST_TIMEOUT: Duration = Duration::from_secs(2);
 
@@ -65,17 +62,18 @@ pub(super) struct Config {
     pub(super) ttl: Duration,
     loop_wait: Duration,
     retry_timeout: Duration,
+    primary_start_timeout: Duration,
     synchronous: Synchronous,
 }
 
 impl Config {
     /// Adjusts the timeouts as Patroni does. The TTL is at least 20 s. First `loop_wait` and then `retry_timeout`
     /// are reduced from 10 s until `loop_wait + 2 * retry_timeout <= ttl`.
-    pub(super) fn new(ttl: Duration, synchronous: Synchronous) -> Self {
+    pub(super) fn new(ttl: Duration, primary_start_timeout: Duration, synchronous: Synchronous) -> Self {
         let ttl_s = ttl.as_secs().max(20);
         let (loop_wait_s, retry_timeout_s) = ((ttl_s - 20).clamp(1, 10), ((ttl_s - 1) / 2).min(10));
         let [ttl, loop_wait, retry_timeout] = [ttl_s, loop_wait_s, retry_timeout_s].map(Duration::from_secs);
-        Config { ttl, loop_wait, retry_timeout, synchronous }
+        Config { ttl, loop_wait, retry_timeout, primary_start_timeout, synchronous }
     }
 
     /// Returns the time without a keepalive after which the watchdog resets the host.
@@ -177,7 +175,9 @@ impl Patroni {
         let now_ns = self.node.monotonic_ns();
         let since_ns = self.down_since_ns.get().filter(|_| outcome.is_err());
         self.down_since_ns.set(outcome.is_err().then_some(since_ns.unwrap_or(now_ns)));
-        if since_ns.is_some_and(|since_ns| now_ns - since_ns >= START.as_nanos() as u64) {
+        if since_ns
+            .is_some_and(|since_ns| now_ns - since_ns >= self.config.primary_start_timeout.as_nanos() as u64)
+        {
             self.follow(None).await;
             let _ = self.call_store(Request::Resign(self.own)).await;
         }
@@ -302,7 +302,7 @@ mod tests {
         for (ttl_s, expected_s) in
             [(10, [20, 1, 9]), (21, [21, 1, 10]), (25, [25, 5, 10]), (90, [90, 10, 10])]
         {
-            let config = Config::new(Duration::from_secs(ttl_s), Synchronous::Off);
+            let config = Config::new(Duration::from_secs(ttl_s), Duration::ZERO, Synchronous::Off);
             assert_eq!(
                 [config.ttl, config.loop_wait, config.retry_timeout],
                 expected_s.map(Duration::from_secs)

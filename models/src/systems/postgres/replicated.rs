@@ -19,7 +19,7 @@ use super::{COMMIT, FSYNC, IDLE, KEEPALIVE, ROW_LOCKED, USER_TIMEOUT, plan};
 use crate::base::aims::{EVERYBODY, FaultTargets, NodeCount, NodeInfo, PRIMARY, SERVERS};
 use crate::base::setting::Setting;
 use crate::client::lock::{Family, Service};
-use crate::harness::advice::{Advice, Hazard};
+use crate::harness::advice::{ANY, Advice, Hazard};
 use crate::harness::config::RunConfig;
 use crate::harness::requests::{OWNER_SCOPE, REQUEST_TIMEOUT};
 use crate::harness::run::run_with;
@@ -34,6 +34,12 @@ const TTL: Setting = Setting::duration(
     "TTL of Patroni's leader key; a standby can be promoted once it expires",
 )
 .with_detail("`ttl`. Patroni raises it to at least 20 s, and shortens `loop_wait` (10 s) below 30 s.");
+pub(super) const START_TIMEOUT: Setting = Setting::duration(
+    "patroni_primary_start_timeout",
+    Duration::from_secs(300),
+    "time that Patroni waits for a crashed primary to start again before it fails over",
+)
+.with_detail("`primary_start_timeout`. It does not apply if the whole host fails.");
 pub(super) const SYNCHRONOUS: Setting = Setting::choice(
     "patroni_synchronous_mode",
     &["off", "on", "strict"],
@@ -53,6 +59,7 @@ pub(crate) const ADVICE: &[Advice] = &[
             ("on", "turn on synchronous_mode in Patroni"),
             ("strict", "turn on synchronous_mode_strict in Patroni"),
         ]),
+    Advice::on(&START_TIMEOUT).apply(&[(ANY, "set primary_start_timeout to {} in Patroni")]),
     Advice::on(&WATCHDOG).safe(&[(Hazard::SplitBrain, &["on"])]),
 ];
 
@@ -70,6 +77,7 @@ pub(super) const FAMILY: Family = Family {
         WATCHDOG,
         REQUEST_TIMEOUT,
         OWNER_SCOPE,
+        START_TIMEOUT,
     ],
     run: run_with::<PostgresPatroni>,
 };
@@ -152,7 +160,8 @@ fn add_controllers(world: &mut World, hosts: &[HostId], servers: &[NodeId], conf
         "strict" => Synchronous::Strict,
         _ => Synchronous::Off,
     };
-    let patroni_config = Config::new(config.settings.duration(&TTL), synchronous);
+    let patroni_config =
+        Config::new(config.settings.duration(&TTL), config.settings.duration(&START_TIMEOUT), synchronous);
     let keys = Rc::new(Keys::led_by(servers[0], patroni_config.ttl));
     let store = world.add_node("store", move |node| patroni::serve_store(node, keys.clone()));
     for ((&host, &server), number) in hosts.iter().zip(servers).zip(1..) {

@@ -43,6 +43,7 @@ use crate::client::lock::{Grant, Lock, NotGranted, Renewed, RequestContext};
 use crate::client::owner::OwnerId;
 use crate::client::retry::Attempts;
 use crate::harness::config::RunConfig;
+use crate::recording::notes::{Note, note};
 use crate::resources::access::OwnConnection;
 
 /// The lock client described in the Redis documentation.
@@ -178,6 +179,7 @@ impl Lock for RedisLock {
             Ok(_) => Ok(None),
             Err(no_reply) => {
                 if self.cleans_up_after(no_reply) {
+                    note(&self.node, Note::CleanUp);
                     let _ = self.release(context).await;
                 }
                 Err(NotGranted::NoReply(no_reply))

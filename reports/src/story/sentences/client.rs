@@ -42,7 +42,7 @@ impl Narrator<'_> {
             let time_ns = self.lines.last().map_or(0, |line| line.step.time_ns).max(deadline_ns);
             let line =
                 self.push_line(entry, self.plot.cast.worker(worker), text.to_owned()).about(Some(hold));
-            line.note(Emphasis::Turn, "it should stop here, but keeps working");
+            line.key_turn(Some("it should stop here, but keeps working"));
             (line.step.time_ns, line.step.index) = (time_ns, entry.index.saturating_sub(1));
         }
     }
@@ -72,7 +72,7 @@ impl Narrator<'_> {
             }
             (false, _) => "checks the lock: no longer held".to_owned(),
         };
-        let term = self.plot.cast.term(Some(check.lock));
+        let term = status.ended_term(self.plot.cast.term(Some(check.lock)));
         let over = status.over_for_ns(entry.time_ns).filter(|_| check.passed);
         let line = self.push_line(entry, self.plot.cast.worker(check.worker), text).about(Some(check.hold));
         if let Some(over_ns) = over {

@@ -58,12 +58,16 @@ impl Narrator<'_> {
         let outdated = self.plot.lifecycle(op.op).is_from_snapshot.then(|| {
             "this is outdated: its transaction took a snapshot before it had the lock, and sees no later commit".to_owned()
         });
-        let late = self.loss_at_read(op).or(outdated);
+        let late = self.loss_at_read(op);
         let line = self.push_line(entry, self.plot.cast.worker(op.worker), text).about(op.hold);
         if let Some(action) = action {
             line.action(action);
         }
-        line.turn(late);
+        if late.is_some() {
+            line.turn(late)
+        } else {
+            line.key_turn(outdated)
+        }
         line.turn(raised.map(|number| format!("the {ledger} now rejects tokens below {number}")));
     }
 

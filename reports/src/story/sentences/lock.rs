@@ -83,7 +83,7 @@ impl Narrator<'_> {
         let overlap = self.note_overlap(entry, op.worker, lock);
         let token_disorder = self.token_disorder(op.hold);
         let over = status.over_for_ns(entry.time_ns);
-        let term = self.plot.cast.term(op.lock);
+        let term = status.ended_term(self.plot.cast.term(op.lock));
         let action = Action::Acquired { worker: op.worker, token: number };
         let line =
             self.push_line(entry, self.plot.cast.worker(op.worker), text).about(op.hold).action(action);
@@ -96,7 +96,7 @@ impl Narrator<'_> {
         if let Some(overlap) = overlap {
             line.note(Emphasis::Turn, overlap).is_overlap = true;
         }
-        line.turn(token_disorder);
+        line.key_turn(token_disorder);
     }
 
     /// Returns `true` if `op` belongs to a hold that the application assumed after a failed `tryLock`.

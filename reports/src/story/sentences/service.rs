@@ -51,7 +51,7 @@ impl Narrator<'_> {
         if !acknowledged {
             line.action(Action::Granted);
         }
-        line.turn(owner.map(|owner| format!("{owner} also owns it: a double grant (split brain)")));
+        line.key_turn(owner.map(|owner| format!("{owner} also owns it: a double grant (split brain)")));
         if !acknowledged && is_endless {
             line.note(Emphasis::Turn, "the lock has no expiry until a client sets one");
         }
@@ -96,7 +96,11 @@ impl Narrator<'_> {
         let status = self.state.of(Some(end.hold));
         let lifecycle = end.by.op.map(|op| self.plot.lifecycle(op)).unwrap_or_default();
         let is_own = end.by.hold == Some(end.hold);
-        if end.cause == EndCause::Released && is_own && lifecycle.was_prompt() {
+        let is_noted = |note| self.plot.notes().at(entry.time_ns, end.server) == Some(note);
+        // A rollback is routine as a release, but not before the job has begun.
+        let is_rolled_back =
+            end.cause == EndCause::Released && self.plot.is_acquire(end.by.op) && is_noted(Note::Rollback);
+        if end.cause == EndCause::Released && is_own && lifecycle.was_prompt() && !is_rolled_back {
             return;
         }
         if end.cause == EndCause::Released && end.by.op.is_none() && self.is_reentered(entry, &status) {
@@ -117,7 +121,6 @@ impl Narrator<'_> {
             1 => format!("; {queue} is waiting"),
             _ => format!("; {queue} are waiting"),
         };
-        let is_noted = |note| self.plot.notes().at(entry.time_ns, end.server) == Some(note);
         let text = match end.cause {
             EndCause::Expired if status.lock.is_some() && status.ended.is_none() => {
                 format!("expires its copy of {whose}'s grant, but another server still has it")
@@ -133,6 +136,9 @@ impl Narrator<'_> {
             }
             EndCause::Expired => {
                 format!("{whose}'s lease expires{early}: the lock is free{waiting}")
+            }
+            EndCause::Released if is_rolled_back => {
+                format!("rolls back the transaction in which {whose} got the lock, which frees it")
             }
             EndCause::Released => format!("releases {whose}'s lock{requested_by}: it is free{waiting}"),
             EndCause::Deleted if self.plot.cast.is_measured() => {
@@ -177,11 +183,20 @@ impl Narrator<'_> {
         };
         let note = self.unnoticed(&status, &whose, entry.time_ns).filter(|_| status.ended.is_some());
         let is_odd = !matches!(end.cause, EndCause::Expired | EndCause::Released);
+        // A lease that ends on time, and yet before its holder expects, began earlier than the holder assumes.
+        let is_shorter_than_believed = end.cause == EndCause::Expired
+            && early.is_empty()
+            && self.plot.cast.is_lease(status.lock)
+            && status.believes
+            && status
+                .work
+                .deadline_ns
+                .is_some_and(|until_ns| until_ns > entry.time_ns.saturating_add(AT_ONCE_NS));
         let line = self.push_line(entry, self.plot.cast.machine(end.server), text).about(Some(end.hold));
         if is_odd {
             line.emphasis(Emphasis::Turn);
         }
-        line.turn(note);
+        if is_shorter_than_believed { line.key_turn(note) } else { line.turn(note) }
     }
 
     /// Describes a grant that was lost in a crash or failover.
@@ -274,6 +289,11 @@ impl Narrator<'_> {
             _ if is_loading => "can grant the lock once it has loaded its data",
             (true, true) => "starts the lock-delay: the lock has no holder, but cannot be acquired yet",
             (false, true) => "ends the lock-delay: the lock is available again",
+            (true, false)
+                if self.plot.design() == Some(Design::Independent) && !self.plot.follows_fault(entry) =>
+            {
+                "is split: several clients each have some of its servers, and none has a majority"
+            }
             (true, false) if self.plot.design() == Some(Design::Independent) => {
                 "becomes unavailable: no client can reach a majority of its servers"
             }

@@ -41,7 +41,7 @@ pub(super) fn sections(scenario: &Scenario, results: &Results, view: View<'_>) -
     let measurement = scenario.measurement();
     let title = Block::Title(with_units(&format!("{}: {}", scenario.name, scenario.title())));
     let setup = measurement.iter().flat_map(|it| it.notes.clone()).chain(injected(scenario, results));
-    let clean_notes = conclusion::clean_notes(scenario, results, &verdicts, view.program, &[]);
+    let clean_notes = conclusion::clean_notes(scenario, results, &verdicts, view.program);
     vec![
         [vec![title], lines(setup)].concat(),
         [tables, vec![legend]].concat(),

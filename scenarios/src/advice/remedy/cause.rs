@@ -110,6 +110,8 @@ pub enum Cause {
     Unavailable,
     /// All clients have one owner name, so each takes another's lock for its own.
     SharedOwner,
+    /// A client uses one owner name for all its grants, so a late request of an earlier one passes the owner check.
+    ReusedOwner,
     /// Redis deleted the data, in a flush or to free memory.
     DeletedData,
     /// Each process counts the period of a scheduled job from its own start, so several run it in one period.

@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 
 use fencepost_checker::finding::{ClientBug, FindingKind};
 use fencepost_checker::history::{
-    CheckDepth, Event, F, FenceMode, RestartPolicy, RetryPolicy, Worker, WorkerId,
+    CheckDepth, EndCause, Event, F, FenceMode, Hold, RestartPolicy, RetryPolicy, Worker, WorkerId,
 };
 use fencepost_checker::{Chronicle, Finding};
 use fencepost_models::base::policy::OwnerScope;
@@ -73,6 +73,11 @@ pub(super) fn bug(case: &Case<'_>, finding: &Finding, culprit: WorkerId, bug: Cl
         ClientBug::ExtendedAnothersTenure if case.is_takeover(finding) => {
             Diagnosis::new(Cause::Takeover).with(corrected(case))
         }
+        ClientBug::EndedAnothersTenure | ClientBug::ExtendedAnothersTenure
+            if hit_own_grant(case, finding, culprit) =>
+        {
+            Diagnosis::new(Cause::ReusedOwner).with(corrected(case)).with(fences(case, finding, &SOUND))
+        }
         // An error of milliseconds in the lease is not the cause if the work takes longer than the whole
         // lease.
         ClientBug::OverstatedLease if needs_renewal(case, finding) => {
@@ -84,6 +89,21 @@ pub(super) fn bug(case: &Case<'_>, finding: &Finding, culprit: WorkerId, bug: Cl
         }
         _ => blamed.with(corrected(case)),
     }
+}
+
+/// Returns `true` if a request of one of the culprit's grants passed the owner check of another of its grants.
+fn hit_own_grant(case: &Case<'_>, finding: &Finding, culprit: WorkerId) -> bool {
+    let chronicle = Chronicle::of(case.header, case.entries);
+    let is_own = |hold| chronicle.grant(hold).is_some_and(|grant| grant.worker == Some(culprit));
+    let is_victim = |hold| [finding.older, finding.newer].contains(&Some(hold)) && is_own(hold);
+    let is_by_another = |hold, by: Option<Hold>| is_victim(hold) && by.is_some_and(|by| by != hold);
+    case.run.is_some_and(|run| run.config.request_policy().owner != OwnerScope::Grant)
+        && case.has(|event| match event {
+            // A release that does not check the owner is recorded as a deletion.
+            Event::End(end) => end.cause == EndCause::Released && is_by_another(end.hold, end.by.hold),
+            Event::Renew(tenure) => is_by_another(tenure.hold, tenure.by.hold),
+            _ => false,
+        })
 }
 
 /// Proposes an owner name for each process, if all clients have the same one.

@@ -12,17 +12,17 @@ use super::trial::{Knob, Trial, is_at_message, nanos};
 use super::violation::Violation;
 use super::{Hunt, Nature, effect};
 use crate::execution::liveness::allowance::is_silencing;
+use crate::execution::rerun::{SEEDS, reseeded};
 use crate::syntax::quantity::Span;
 use crate::verdict::nature::is_in_service;
 
-/// A failure of the service becomes a defect if it recurs in `RECURRENCES` of the next `OWN_SEEDS` seeds, and in none of
+/// A failure of the service becomes a defect if it recurs in `RECURRENCES` of the other seeds of an experiment, and in none of
 /// `CONTROL_SEEDS` seeds of the control. If both locks fail equally often, that happens in at most one run in a thousand.
 const RECURRENCES: usize = 3;
-const OWN_SEEDS: u64 = 7;
-const CONTROL_SEEDS: u64 = 32;
+const CONTROL_SEEDS: usize = 32;
 
 /// The number of seeds that a flawed control must survive for a run to show the lock's own defect.
-const SHARING_SEEDS: u64 = 4;
+const SHARING_SEEDS: usize = 4;
 
 /// Returns the run with the lock's declared correction, or else with the deadline check that its client lacks.
 fn corrected(config: &RunConfig) -> Option<RunConfig> {
@@ -87,11 +87,11 @@ impl Hunt {
     fn control_client(&self, control: &RunConfig, violations: &mut Vec<Violation>, stop: Stop) -> Option<()> {
         // A corrected version can have a defect of its own, such as a missing deadline check.
         let seeds = if corrected(control).is_some() { SHARING_SEEDS } else { 1 };
-        for step in 0..seeds {
+        for (step, control) in reseeded(control).take(seeds).enumerate() {
             if violations.iter().all(|it| it.is_shared || !is_accusation(it)) {
                 break;
             }
-            let observed = self.observe_alone(&reseeded(control, step), stop)?;
+            let observed = self.observe_alone(&control, stop)?;
             for violation in violations.iter_mut().filter(|it| is_accusation(it)) {
                 // Only the same seed can clear the client in this run. The others show whether the control
                 // has the same defect.
@@ -132,11 +132,11 @@ impl Hunt {
         let controls = [control.clone()].into_iter().chain(self.harsher(control));
         self.eliminate(&mut suspects, controls, stop)?;
         let mut counts = vec![0; suspects.len()];
-        for step in 1..=OWN_SEEDS {
+        for config in reseeded(config).take(SEEDS as usize).skip(1) {
             if counts.iter().all(|count| *count >= RECURRENCES) {
                 break;
             }
-            let run = self.observe_alone(&reseeded(config, step), stop)?;
+            let run = self.observe_alone(&config, stop)?;
             suspects
                 .iter()
                 .zip(&mut counts)
@@ -144,7 +144,7 @@ impl Hunt {
         }
         let mut counts = counts.into_iter();
         suspects.retain(|_| counts.next() >= Some(RECURRENCES));
-        self.eliminate(&mut suspects, (1..CONTROL_SEEDS).map(|step| reseeded(control, step)), stop)?;
+        self.eliminate(&mut suspects, reseeded(control).take(CONTROL_SEEDS).skip(1), stop)?;
         suspects.into_iter().for_each(|suspect| suspect.nature = Some(Nature::Defect));
         Some(())
     }
@@ -183,10 +183,6 @@ impl Hunt {
             RunConfig { limit, ..trial.applied_to(control) }
         })
     }
-}
-
-fn reseeded(config: &RunConfig, step: u64) -> RunConfig {
-    RunConfig { seed: config.seed.wrapping_add(step), ..config.clone() }
 }
 
 fn is_accusation(violation: &Violation) -> bool {

@@ -9,8 +9,8 @@ use super::oracle::Stop;
 use super::space::SEEDS;
 use super::trial::{Knob, MS, SECOND, Trial};
 use super::violation::Group;
-use crate::advice::attribution;
 use crate::definition::fault::kinds;
+use crate::execution::rerun;
 use crate::syntax::quantity::Span;
 
 /// The limit on the runs of one reduction.
@@ -62,7 +62,7 @@ impl Shrinker<'_> {
         let Hunt { space, model, .. } = self.hunt;
         let with = |trial: &Trial, knob, value| edited(trial, |trial| space.set(trial, knob, value));
         // A fault that stays is reported as a cause, so it gets the same test as in a replay.
-        self.reduce(attribution::SEEDS, |best| {
+        self.reduce(rerun::SEEDS, |best| {
             (0..best.faults.len())
                 .rev()
                 .map(|index| edited(best, |trial| drop(trial.faults.remove(index))))

@@ -21,6 +21,7 @@ use crate::experiment::SEEDS;
 use crate::experiment::ends::{self, ends, with_skewed_clocks};
 use crate::experiment::fitting::{outlasting, scaled};
 use crate::experiment::probe::Probe;
+use crate::experiment::server_loss::with_kills;
 use crate::file::change::Change;
 use crate::verdict::attribution::NeededSetting;
 use crate::verdict::design::server_loss::Fate;
@@ -84,6 +85,8 @@ pub struct Assessment {
     pub(super) failovers: Vec<FaultTest>,
     /// The runs behind `hunt_broke_tokens`.
     pub(super) token_breaks: Vec<Counterexample>,
+    /// The timers that end the outage of `outage_remedy`, as `key=value`.
+    pub(super) outage_timers: Vec<String>,
     pub(super) search_overlapped: bool,
     pub(super) has_untried_retry: bool,
     pub(super) prepared: Hunt,
@@ -199,7 +202,12 @@ impl Assessment {
         let baseline = run(scaled(Test::Calm, design, probe, takeover)?)?;
         let mut faults = Vec::new();
         for name in Test::FAULTS {
-            let mut test = run(scaled(name, design, probe, takeover)?)?;
+            let mut experiment = scaled(name, design, probe, takeover)?;
+            // A restart stands in for the failover. A power loss has a test of its own.
+            if experiment.lacks_replica {
+                experiment = with_kills(&experiment, design)?.unwrap_or(experiment);
+            }
+            let mut test = run(experiment)?;
             // Blocked writes are an outage. The data is tested by work that outlasts it.
             if test.result.writes_applied == 0 && test.result.jobs > 0 && baseline.result.writes_applied > 0 {
                 test = FaultTest { blocks_writes: true, ..run(outlasting(test, design)?)? };
@@ -222,6 +230,7 @@ impl Assessment {
             hunt_broke_tokens: false,
             liveness_hunt: None,
             outage_remedy: None,
+            outage_timers: Vec::new(),
             outage: None,
             skips_tick: false,
             prepared,

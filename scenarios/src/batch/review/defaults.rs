@@ -8,9 +8,11 @@ use fencepost_models::harness::config::RunConfig;
 
 use super::{Assessment, Outage};
 use crate::definition::expectation::Measure;
-use crate::execution::runner::{Options, run_with_liveness};
+use crate::execution::rerun::Rerun;
+use crate::execution::runner::Options;
 use crate::syntax::quantity::{nanos, written_duration};
 use crate::verdict::design::server_loss::Fate;
+use crate::verdict::symptom::Symptom;
 
 /// A timer matters if halving it shortens an outage by one part in this many.
 const PARTS: u64 = 5;
@@ -35,32 +37,40 @@ impl Assessment {
             .chain(of_servers)
             .flatten()
             .take_while(|_| options.stop.is_none_or(|stop| !stop.load(Ordering::Relaxed)))
-            .flat_map(|run| self.timers_behind(&run))
+            .flat_map(|run| timers_behind(&run, |name| !self.design.sets(name)))
             .collect()
     }
 
-    fn timers_behind(&self, run: &RunConfig) -> Vec<String> {
-        let outage_ns = |run: &RunConfig| Some(run_with_liveness(run).ok()?.1.longest_outage_ns());
-        let Some(before_ns) = outage_ns(run) else { return Vec::new() };
-        let timers = run
-            .lock
-            .family
-            .settings
-            .iter()
-            .filter(|setting| setting.kind == SettingKind::Duration && !setting.varies);
-        let mut halved = Vec::from_iter(timers.map(|setting| {
-            let (ns, mut other) = (nanos(run.settings.duration(setting)), run.clone());
-            other.settings.set(setting, ns / 2, ns / 2);
-            (setting.name, ns, other)
-        }));
-        let impatient = RunConfig { give_up_after: run.give_up_after / 2, ..run.clone() };
-        halved.push(("give_up_after", nanos(run.give_up_after), impatient));
-        halved.retain(|(name, ns, other)| {
-            // A timer that is much longer than the outage did not end it, although a shorter one would.
-            (before_ns / PARTS..2 * before_ns).contains(&ns.unsigned_abs())
-                && !self.design.sets(name)
-                && outage_ns(other).is_some_and(|after_ns| after_ns < before_ns - before_ns / PARTS)
-        });
-        halved.into_iter().map(|(name, ns, _)| format!("{name}={}", written_duration(ns))).collect()
+    /// Returns the timers behind the outage that [`outage_remedy`](Self::outage_remedy) explains, as `key=value`.
+    #[doc(hidden)]
+    pub fn outage_timers(&self) -> &[String] {
+        &self.outage_timers
     }
+}
+
+/// Returns those of the `wanted` timers that end a run's longest outage, as `key=value`.
+pub(super) fn timers_behind(run: &RunConfig, wanted: impl Fn(&str) -> bool) -> Vec<String> {
+    let Some(before) = Rerun::of(run.clone()) else { return Vec::new() };
+    let before_ns = before.liveness().longest_outage_ns();
+    let outage = Symptom::Outage { least_ns: before_ns - before_ns / PARTS, was_stuck: false };
+    let timers = run
+        .lock
+        .family
+        .settings
+        .iter()
+        .filter(|setting| setting.kind == SettingKind::Duration && !setting.varies);
+    let mut halved = Vec::from_iter(timers.map(|setting| {
+        let (ns, mut other) = (nanos(run.settings.duration(setting)), run.clone());
+        other.settings.set(setting, ns / 2, ns / 2);
+        (setting.name, ns, other)
+    }));
+    let impatient = RunConfig { give_up_after: run.give_up_after / 2, ..run.clone() };
+    halved.push(("give_up_after", nanos(run.give_up_after), impatient));
+    halved.retain(|(name, ns, other)| {
+        // A timer that is much longer than the outage did not end it, although a shorter one would.
+        (before_ns / PARTS..2 * before_ns).contains(&ns.unsigned_abs())
+            && wanted(name)
+            && Rerun::of(other.clone()).is_some_and(|after| !outage.shows_in(&after))
+    });
+    halved.into_iter().map(|(name, ns, _)| format!("{name}={}", written_duration(ns))).collect()
 }

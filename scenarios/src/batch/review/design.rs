@@ -61,7 +61,7 @@ impl Design {
     }
 
     /// Creates a design with those overrides of `given` that apply to the row's lock.
-    pub(super) fn new(given: &Scenario, row: Row) -> Result<Design, ReviewError> {
+    pub(crate) fn new(given: &Scenario, row: Row) -> Result<Design, ReviewError> {
         let mut scenario = Design::defaults();
         // The name of the row's lock includes its deployment.
         for setting in

@@ -59,6 +59,7 @@ fn assessment(it: &Assessment) -> Value {
         "workload": row.workload.name,
         "storage": design.storage().map(|it| it.name()),
         "flags": design.flags(),
+        "ignored_settings": Value::from_iter(design.ignored_settings().into_iter().map(|(flag, _)| flag)),
         "design_file": design.text().replace(&key(fence_label(row.fence)), &key(fence_name(row.fence))),
         "passed": it.exit() == Exit::AsExpected,
         "claim": it.claim(),

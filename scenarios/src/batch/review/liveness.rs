@@ -108,7 +108,11 @@ impl Assessment {
 
     /// Finds the cause of the outage that [`outage_run`](Self::outage_run) shows, and tests the changes for it.
     pub(super) fn diagnose_outage(&mut self) {
-        self.outage_remedy = self.outage_run().and_then(|it| it.stall_remedy());
+        let run = self.outage_run();
+        self.outage_remedy = run.as_ref().and_then(Failure::stall_remedy);
+        let config = run.map(|run| run.scenario.run_config(run.row, run.example.seed));
+        self.outage_timers =
+            config.map_or_else(Vec::new, |config| super::defaults::timers_behind(&config, |_| true));
     }
 
     /// Returns a run with a liveness failure, or else with the outage that exceeds the limit or has to be accepted.

@@ -81,8 +81,55 @@ pub const EXPECT: Key = key(
     "[{ lock = \"redis\", double_grants = 0 }]",
 );
 
+pub(crate) const FOCUS_LOCK: Key = key(
+    "focus_lock",
+    Value::Name(Names::Locks),
+    Means("the lock with the worst result"),
+    "the lock whose run the story tells",
+    "\"redis\"",
+);
+pub(crate) const FOCUS_FENCE: Key = key(
+    "focus_fence",
+    Value::Name(Names::Fences),
+    Means("the weakest fence that fails"),
+    "the fence of the run that the story tells",
+    "\"token\"",
+);
+pub(crate) const FOCUS_COUNT: Key = key(
+    "focus_count",
+    Value::Line,
+    Means("double holders and wrong debits"),
+    "a count of `[[expect]]` that the story's run has, and for which the table gets a column",
+    "\"stuck_ms\"",
+);
+pub(crate) const FOCUS_BLAME: Key = key(
+    "focus_blame",
+    Value::Line,
+    Means("the story follows the worst finding"),
+    "a party of `blame` whose finding the story follows, and whose runs the table counts",
+    "\"client\"",
+);
+
 /// The keys of a scenario file.
 pub const HEAD: &[Key] = &[
-    FORMAT_KEY, TITLE, STORY, INJECTS, PUBLISHED, ALSO_WITH, LOCKS, CONTROLS, WORKLOADS, FENCES, SEEDS,
-    PARAMETERS, FAULTS, SETUPS, EXPLAIN, EXPECT,
+    FORMAT_KEY,
+    TITLE,
+    STORY,
+    INJECTS,
+    PUBLISHED,
+    ALSO_WITH,
+    LOCKS,
+    CONTROLS,
+    WORKLOADS,
+    FENCES,
+    SEEDS,
+    FOCUS_LOCK,
+    FOCUS_FENCE,
+    FOCUS_COUNT,
+    FOCUS_BLAME,
+    PARAMETERS,
+    FAULTS,
+    SETUPS,
+    EXPLAIN,
+    EXPECT,
 ];

@@ -29,6 +29,12 @@ pub(in crate::failure) static SHARED_IDENTITY: Failure = Failure {
     )
 };
 
+pub(in crate::failure) static REUSED_OWNER: Failure = Failure::new(
+    "reused-owner",
+    "A client's grants all have one owner name, so its late release or renewal hits its own next grant.",
+    "Use a new owner name for each grant if your library allows that, and protect the data with a fence.",
+);
+
 pub(in crate::failure) static REENTRY: Failure = Failure {
     title: "two tasks that share one owner",
     evidence: "Both runs were in one process, and used the same thread or connection for their acquires.",

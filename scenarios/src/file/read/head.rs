@@ -10,8 +10,10 @@ use toml::de::DeValue;
 
 use super::numbers::whole;
 use super::section::{Entry, Piece, Reader, Section, entries};
+use crate::definition::expectation::{Count, Party};
 use crate::definition::fault::Template;
 use crate::definition::fault::strike::why_none_fires;
+use crate::definition::focus::Focus;
 use crate::definition::keys;
 use crate::definition::scenario::{FORMAT, SEEDS_DEFAULT, SEEDS_MAX, Seeds, applies, rows};
 use crate::file::diagnostic::{Problem, range_of_line};
@@ -29,6 +31,7 @@ pub(super) struct Head {
     pub workloads: Vec<&'static WorkloadInfo>,
     pub fences: Option<Vec<FenceMode>>,
     pub seeds: Seeds,
+    pub focus: Focus,
     /// The spans of the title and the description.
     pub texts: Vec<Range<usize>>,
 }
@@ -92,6 +95,23 @@ pub(super) fn read<'t>(reader: &mut Reader<'t>, file: &mut Section<'t>) -> Optio
         None => Some(Seeds::all(SEEDS_DEFAULT)),
     };
 
+    let counts = Vec::from_iter(Count::ALL.iter().map(|count| count.name()));
+    let parties = Vec::from_iter(Party::ALL.iter().map(|party| party.name()));
+    // A story can only tell a run that the file has.
+    let own_locks = Vec::from_iter(locks.iter().flatten().map(|lock| lock.value.name));
+    let own_lock =
+        |name: &str| catalogue::lock(name).filter(|lock| locks.is_none() || own_locks.contains(&lock.name));
+    let has_fence =
+        |fence: &FenceMode| fences.iter().flatten().all(|own| own.iter().any(|own| own.value == *fence));
+    let own_fence = |name: &str| catalogue::fence(name).filter(has_fence);
+    let own_fences = Vec::from_iter(fence_names.iter().copied().filter(|name| own_fence(name).is_some()));
+    let focus = Focus {
+        lock: one(reader, file.take(&keys::FOCUS_LOCK), "lock of this scenario", &own_locks, own_lock),
+        fence: one(reader, file.take(&keys::FOCUS_FENCE), "fence of this scenario", &own_fences, own_fence),
+        count: one(reader, file.take(&keys::FOCUS_COUNT), "count", &counts, Count::named),
+        blame: one(reader, file.take(&keys::FOCUS_BLAME), "party", &parties, Party::named),
+    };
+
     let (locks, workloads, fences) = (locks?, workloads?, fences?);
     let seeds = seeds.filter(|seeds| check_seed_locks(reader, seeds, &locks));
     each_has_a_row(reader, &locks, &workloads, fences.as_deref())?;
@@ -104,6 +124,7 @@ pub(super) fn read<'t>(reader: &mut Reader<'t>, file: &mut Section<'t>) -> Optio
         workloads: values(&workloads),
         fences: fences.map(|fences| values(&fences)),
         seeds: seeds?,
+        focus,
         texts,
     })
 }
@@ -317,4 +338,20 @@ pub(super) fn each_row_has_a_fault(reader: &mut Reader<'_>, head: &Head, faults:
         reader.report(Problem::new(at, message).label(why.clone()).help(help));
         reported.push(why);
     }
+}
+
+/// Reads an optional key whose value is one of `names`.
+fn one<'t, T>(
+    reader: &mut Reader<'t>,
+    entry: Option<Entry<'t>>,
+    what: &str,
+    names: &[&str],
+    find: impl Fn(&str) -> Option<T>,
+) -> Option<T> {
+    let piece = reader.string(&entry?, &format!("the name of a {what}"))?;
+    let found = find(piece.text);
+    if found.is_none() {
+        reader.unknown(&piece, what, names);
+    }
+    found
 }

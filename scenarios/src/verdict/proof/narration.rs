@@ -33,7 +33,9 @@ impl Gap {
         match self {
             Gap::SameToken => "two holders have the same token",
             Gap::ForgottenToken => "the storage forgets the highest token when it restarts",
-            Gap::BetweenReadAndWrite => "the stale write lands between the next holder's read and its write",
+            Gap::BetweenReadAndWrite => {
+                "the stale write lands between the next holder's read and its write, before the storage has seen the new token"
+            }
         }
     }
 

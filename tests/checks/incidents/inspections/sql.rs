@@ -254,6 +254,65 @@ fn real_mysql_session_and_transaction_locks_show_each_cause() {
     stage_row_lock(&mysql, "--lock mysql-for-update");
 }
 
+/// Follows a review's `advice` with the statements `lock` and `unlock`, beside the idle connections of a pool. `everywhere`
+/// sets the same timeout for the whole server, which must end such a connection.
+fn stage_idle_timeout(
+    database: &Database,
+    design: &str,
+    advice: &str,
+    [lock, unlock, everywhere]: [&str; 3],
+) {
+    let review = crate::support::fencepost(&["review", "--lock", design]).stdout;
+    assert!(Vec::from_iter(review.split_whitespace()).join(" ").contains(advice), "{review}");
+    let sessions = || database.run(database.other_sessions).lines().skip(1).count();
+    let pool = [database.session("SELECT 1"), database.session(&format!("{lock}; {unlock}"))];
+    let holder = database.session(lock);
+    // The pool has been idle for longer than the holder when that one's session ends, and its lock with it.
+    database.run(&format!("{lock}; {unlock};"));
+    assert!(wait_until(|| sessions() < 3));
+    std::thread::sleep(std::time::Duration::from_secs(1));
+    assert_eq!(sessions(), 2);
+    drop((pool, holder));
+    database.wait_until_sessions_end();
+
+    database.run(everywhere);
+    let _pooled = database.session("SELECT 1");
+    database.wait_until_sessions_end();
+}
+
+#[test]
+#[ignore = "needs PostgreSQL: .ci/full runs it"]
+fn real_postgres_idle_timeouts_as_advised_spare_a_connection_pool() {
+    let everywhere = "ALTER DATABASE postgres SET idle_session_timeout = '2s';";
+    let database = Database::postgres("idle-session");
+    // These are advised for the whole server.
+    database.run(
+        "ALTER SYSTEM SET tcp_keepalives_idle = '1s'; ALTER SYSTEM SET tcp_user_timeout = '1s'; \
+         ALTER SYSTEM SET synchronous_commit = on; SELECT pg_reload_conf();",
+    );
+    let lock = "SET idle_session_timeout = '2s'; SET idle_in_transaction_session_timeout = '2s'; SELECT pg_advisory_lock(1)";
+    let unlock =
+        "SELECT pg_advisory_unlock(1); RESET idle_session_timeout; RESET idle_in_transaction_session_timeout";
+    let advice = "in the lock's session (and reset that on unlock)";
+    stage_idle_timeout(&database, "postgres-advisory", advice, [lock, unlock, everywhere]);
+
+    let lock = "BEGIN; SET LOCAL idle_in_transaction_session_timeout = '2s'; SELECT pg_advisory_xact_lock(1)";
+    let (database, advice) =
+        (Database::postgres("idle-transaction"), "with SET LOCAL in the lock's transaction");
+    stage_idle_timeout(&database, "postgres-advisory-xact", advice, [lock, "COMMIT", everywhere]);
+}
+
+#[test]
+#[ignore = "needs MySQL: .ci/full runs it"]
+fn real_mysql_idle_timeout_as_advised_spares_a_connection_pool() {
+    let database = Database::mysql("idle-session");
+    database.run("SET GLOBAL innodb_flush_log_at_trx_commit = 1;");
+    let lock = "SET SESSION wait_timeout = 2; SELECT GET_LOCK('job', -1)";
+    let unlock = "SELECT RELEASE_LOCK('job'); SET SESSION wait_timeout = DEFAULT";
+    let advice = "in the lock's session (and reset that on unlock)";
+    stage_idle_timeout(&database, "mysql-get-lock", advice, [lock, unlock, "SET GLOBAL wait_timeout = 2;"]);
+}
+
 #[test]
 #[ignore = "needs PostgreSQL: .ci/full runs it"]
 fn real_postgres_lease_rows_show_each_cause() {

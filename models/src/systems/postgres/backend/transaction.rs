@@ -10,6 +10,7 @@ use fencepost_sim::DiskError;
 use futures_util::future::{Either, select};
 
 use super::Backend;
+use crate::recording::notes::{Note, note};
 use crate::systems::postgres::RESTART;
 use crate::systems::postgres::alarms::Alarm;
 use crate::systems::postgres::database::ReadWriteSet;
@@ -255,6 +256,7 @@ impl Backend {
     }
 
     pub(in crate::systems::postgres) fn roll_back(&self) {
+        note(&self.node, Note::Rollback);
         self.abort(EndCause::Released);
     }
 

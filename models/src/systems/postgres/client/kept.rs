@@ -38,12 +38,16 @@ pub(super) enum LockKind {
     Session,
     /// `pg_advisory_lock` around a transaction that commits after the unlock (Xof/django-pglocks#15).
     SessionAroundTransaction,
+    /// `pg_advisory_lock` in a transaction that is rolled back, which does not release it.
+    SessionRolledBack,
+    /// `pg_advisory_xact_lock` in a transaction that is rolled back, after which the job begins another.
+    TransactionRolledBack,
 }
 
 impl LockKind {
     /// Returns whether the lock is scoped to a transaction.
     pub(super) fn is_transaction(self) -> bool {
-        matches!(self, LockKind::Row | LockKind::Transaction)
+        matches!(self, LockKind::Row | LockKind::Transaction | LockKind::TransactionRolledBack)
     }
 
     pub(super) fn steps(self) -> &'static KeptSteps {
@@ -72,6 +76,8 @@ impl LockKind {
             },
             LockKind::Transaction => &TRANSACTION,
             LockKind::Session => &SESSION,
+            LockKind::SessionRolledBack => &KeptSteps { before: &["BEGIN"], after: &["ROLLBACK"], ..SESSION },
+            LockKind::TransactionRolledBack => &KeptSteps { after: &["ROLLBACK", "BEGIN"], ..TRANSACTION },
             LockKind::SessionAroundTransaction => {
                 &KeptSteps { after: &["BEGIN"], release: &[UNLOCK, Step::Commit], ..SESSION }
             }

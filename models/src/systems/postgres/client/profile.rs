@@ -42,6 +42,7 @@ pub(crate) fn profile(lock: &LockInfo) -> Profile {
         storage: Some("postgres"),
         can_hold_data: true,
         failover_setting: has_async_replicas.then_some(("patroni_ttl", Duration::from_secs(20))),
+        failover_remedies: if has_async_replicas { &[(replicated::START_TIMEOUT.name, "30s")] } else { &[] },
         decisive_settings: &["postgres_synchronous_commit", "patroni_synchronous_mode"],
         deployment: (!has_async_replicas).then_some(&DEPLOYMENT),
         has_pooler: has_pooler(lock),
@@ -56,7 +57,7 @@ pub(crate) fn profile(lock: &LockInfo) -> Profile {
 fn corrected(lock: &LockInfo) -> Option<&'static str> {
     Some(match lock.name {
         "postgres-for-update-pool" => "postgres-for-update",
-        "postgres-advisory-xact-pool" => "postgres-advisory-xact",
+        "postgres-advisory-xact-pool" | "postgres-advisory-xact-rollback" => "postgres-advisory-xact",
         "postgres-advisory-pool" | "postgres-advisory-early-unlock" => "postgres-advisory",
         "postgres-lease-now"
         | "postgres-lease-client-clock"

@@ -17,7 +17,9 @@ pub(super) enum Algorithm {
 
 use Algorithm::{Kept, Lease, Pooled};
 use DataPlacement::{Beside, Elsewhere, WithLock};
-use LockKind::{Row, Session, SessionAroundTransaction, Transaction};
+use LockKind::{
+    Row, Session, SessionAroundTransaction, SessionRolledBack, Transaction, TransactionRolledBack,
+};
 
 const VARIANTS: &[(LockInfo, Algorithm)] = &[
     kept("postgres-for-update", "SELECT … FOR UPDATE; writes in the same transaction", Row, WithLock),
@@ -140,6 +142,18 @@ const VARIANTS: &[(LockInfo, Algorithm)] = &[
         Elsewhere,
     ),
     reads_first("postgres-lease-reads-first", "lease row; reads the data only before acquiring"),
+    kept(
+        "postgres-advisory-rollback",
+        "session advisory lock; the job rolls back its first transaction, and goes on",
+        SessionRolledBack,
+        WithLock,
+    ),
+    kept(
+        "postgres-advisory-xact-rollback",
+        "transaction advisory lock; the job rolls back that transaction, and goes on",
+        TransactionRolledBack,
+        Beside,
+    ),
     never_ends("postgres-flag", "lock row with an owner but no expiry; only a release frees it"),
 ];
 

@@ -6,6 +6,7 @@ use fencepost_sim::Node;
 use super::RedisLock;
 use crate::base::rpc::{NoReply, Replied};
 use crate::client::lock::{Grant, Lock, NotGranted, Renewed, RequestContext};
+use crate::recording::notes::{Note, note};
 use crate::resources::access::OwnConnection;
 use crate::systems::redis::{Command, Reply};
 
@@ -55,6 +56,7 @@ impl<Client: PollingLock> Lock for Client {
     ) -> Result<Option<Grant<OwnConnection>>, NotGranted> {
         let outcome = self.attempt(context).await;
         if outcome.as_ref().is_err_and(|no_reply| self.documented().cleans_up_after(*no_reply)) {
+            note(&self.documented().node, Note::CleanUp);
             self.undo(context).await;
         }
         match outcome.map_err(NotGranted::NoReply)? {

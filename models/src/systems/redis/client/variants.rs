@@ -56,7 +56,7 @@ const VARIANTS: &[Variant] = &[
         .checks(CheckDepth::Timer),
     documented("redis-no-renewal", "SET NX PX, no renewal; checks its deadline before each write")
         .never_renews(),
-    documented("redis-naive", "SET NX PX, no renewal; never checks its deadline")
+    documented("redis-naive", "SET NX PX and INCR for a token; no renewal, no deadline check")
         .never_renews()
         .checks(CheckDepth::None),
     documented("redis-renews-until-error", "stops renewing a grant after one failed renewal")

@@ -1,15 +1,15 @@
 //! Distinguishes the findings of one kind that come about in different ways.
 //!
 //! A run can lose one debit because a paused holder's lease expired, and another because the server forgot a
-//! grant. Without the pause, a debit is then still lost. `attribution` compares mechanisms, so that it does
-//! not take the second loss for the first and call the pause harmless.
+//! grant. Without the pause, a debit is then still lost. A symptom includes the mechanism, so that an
+//! experiment does not take the second loss for the first and call the pause harmless.
 
 use fencepost_checker::history::{EndCause, Entry, Event, Header, Nemesis};
 use fencepost_checker::{Chronicle, Finding};
 
 /// The way in which the older of a finding's two holders came to be stale.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Mechanism {
+pub struct Mechanism {
     /// Whether its lease expired, as opposed to being released, lost or still in force.
     has_expired: bool,
     /// Whether it was paused while it held the lock, or `None` if that makes no difference.

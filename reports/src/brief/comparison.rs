@@ -1,0 +1,202 @@
+//! The table of what `--set` has changed, and the sentences that restate it.
+
+use fencepost_checker::history::FenceMode;
+use fencepost_scenarios::internal::comparison::{Anomaly, Comparison, Condition, Effect, Line};
+use fencepost_scenarios::internal::{Test, fence_label};
+use fencepost_scenarios::parameters::Origin;
+use fencepost_scenarios::{Row, RowResult, Scenario};
+
+use super::advice::names;
+use crate::conclusion::availability::{has_notable_outage, longest};
+use crate::conclusion::{anomaly_name, either, listed};
+use crate::document::{Block, Column, Grid};
+use crate::numbers::{grouped, with_units};
+use crate::review::exact;
+use crate::signal::{Label, Signal};
+use crate::story::wording::enumeration;
+
+/// Returns the table and the sentences on it.
+pub(super) fn blocks(scenario: &Scenario, comparison: &Comparison) -> Vec<Block> {
+    let anomalies = comparison.anomalies();
+    // An experiment in which nothing fails on either side says nothing about the setting.
+    let is_telling = |line: &&Line| match line.condition {
+        Condition::Own | Condition::Earlier(_) | Condition::Lock(_) => true,
+        Condition::Fenced(_) => line.shows(Anomaly::WrongData),
+        _ => anomalies.iter().any(|anomaly| line.shows(*anomaly)),
+    };
+    let lines = Vec::from_iter(comparison.lines.iter().filter(is_telling));
+    let mut sentences =
+        Vec::from_iter(anomalies.iter().flat_map(|anomaly| restate(&lines, *anomaly, anomalies[0])));
+    let proof = comparison.proof.as_ref().map(|(fence, theorem)| {
+        let statement = theorem.statement(&grouped(theorem.states as u64), None);
+        match *fence {
+            FenceMode::Off => statement,
+            fence => format!("With {}: {statement}", check(fence)),
+        }
+    });
+    let is_proved = comparison.proof.as_ref().is_some_and(|(fence, _)| *fence == own(comparison).row.fence);
+    if !is_proved && lines.iter().all(|line| line.runs(anomalies[0])[1] <= Some(0)) {
+        sentences.push("That is no proof: `review` searches for other failures.".to_owned());
+    }
+    sentences.extend(outage(&comparison.lines[0]));
+    let notes = proof.into_iter().chain(caveats(comparison, &lines)).map(Block::text);
+    let table = [grid(own(comparison), &lines, &anomalies), Block::Title(sentences.join(" "))];
+    let Row { lock, fence, .. } = own(comparison).row;
+    let fence = if fence == FenceMode::Off { "no fence".to_owned() } else { check(fence) };
+    let subject = format!("Before and after --set, with {} and {fence}:", listed(&[lock.name]));
+    meanings(scenario).chain([subject]).map(Block::line).chain(table).chain(notes).collect()
+}
+
+/// Compares the longest waits for the lock, if one is long and at least twice the other. A wait need not fail a run.
+fn outage(line: &Line) -> Option<String> {
+    let sides = [line.before.as_ref()?, line.after.as_ref()?];
+    let [(old_ms, old), (new_ms, new)] = [longest(&[sides[0]])?, longest(&[sides[1]])?];
+    let is_changed = old_ms.max(new_ms) >= 2 * old_ms.min(new_ms);
+    (is_changed && sides.into_iter().any(has_notable_outage))
+        .then(|| format!("The longest outage in this scenario goes from {old} to {new}."))
+}
+
+/// Returns the result of the table's lock under the scenario's own fault.
+pub(super) fn own(comparison: &Comparison) -> &RowResult {
+    comparison.lines[0].after.as_ref().expect("the scenario has been run")
+}
+
+/// Says what each overridden parameter is, unless there are many.
+fn meanings(scenario: &Scenario) -> impl Iterator<Item = String> {
+    const EXPLAINED_MAX: usize = 2;
+    let given = Vec::from_iter(scenario.parameters.iter().filter(|given| given.origin == Origin::Override));
+    let known = given.iter().filter_map(|given| Some(format!("{}: {}.", given.name, given.known()?.meaning)));
+    Vec::from_iter(known.filter(|_| given.len() <= EXPLAINED_MAX)).into_iter()
+}
+
+fn grid(own: &RowResult, lines: &[&Line], anomalies: &[Anomaly]) -> Block {
+    let is_uniform = lines.iter().all(|line| [0, own.seeds].contains(&line.seeds()));
+    let column = |anomaly: Anomaly, side: usize| {
+        let cell = |line: &&Line| match line.runs(anomaly)[side] {
+            None if side == 0 && line.before.is_none() => Label::from("-"),
+            None => Label::new("untested", Signal::Unknown),
+            Some(0) => Label::from("0"),
+            Some(runs) => Label::new(
+                grouped(runs),
+                if anomaly == Anomaly::WrongData { Signal::Fail } else { Signal::Warn },
+            ),
+        };
+        Column::new(["before", "after"][side], lines.iter().map(cell))
+    };
+    let title = |anomaly| match anomaly {
+        Anomaly::WrongData => anomaly_name(&[own]),
+        Anomaly::DoubleHolder => "double holders",
+        Anomaly::Stall => "stalled work",
+    };
+    let groups =
+        anomalies.iter().map(|&anomaly| (title(anomaly), vec![column(anomaly, 0), column(anomaly, 1)]));
+    let runs = (!is_uniform)
+        .then(|| ("", vec![Column::new("runs", lines.iter().map(|line| grouped(line.seeds())))]));
+    let of = if is_uniform { format!(" of {}", grouped(own.seeds)) } else { String::new() };
+    Block::Grid(Grid {
+        title: format!("Failing runs{of}"),
+        names: Column::new("fault", lines.iter().map(|line| label(&line.condition))),
+        groups: runs.into_iter().chain(groups).collect(),
+        remarks: Column::new("", lines.iter().map(|_| "")),
+    })
+}
+
+fn check(fence: FenceMode) -> String {
+    match fence {
+        FenceMode::Idempotency => "an idempotency key".to_owned(),
+        FenceMode::Write => "a token on writes".to_owned(),
+        _ => format!("a {} check", fence_label(fence)),
+    }
+}
+
+/// Names the experiment of a line, in words that can follow "under".
+fn fault(condition: &Condition) -> String {
+    match condition {
+        Condition::Own => "this scenario",
+        Condition::Earlier(_) => "the earlier fault",
+        Condition::Fenced(fence) => return format!("this scenario with {}", check(*fence)),
+        Condition::Lock(lock) => return format!("this scenario with {}", lock.name),
+        Condition::Larger { noun, ns } => return format!("{noun} of {}", exact(*ns)),
+        Condition::PowerLoss => "a power loss in place of the kill",
+        Condition::EarlierPowerLoss => "an earlier power loss",
+        Condition::Kill => "a kill in place of the power loss",
+        Condition::PauseAfterCheck => "a pause after the last check",
+        Condition::PauseBeforeCheck => "a pause before the last check",
+        Condition::Restart => "a restart of the server",
+        Condition::Headline(Test::Calm) => "no fault",
+        Condition::Headline(Test::Pause) => "a long pause",
+        Condition::Headline(Test::ClockStep) => "a clock step",
+        Condition::Headline(Test::Failover) => "a failover",
+        Condition::Headline(Test::PowerLoss) => "a power loss",
+    }
+    .to_owned()
+}
+
+fn label(condition: &Condition) -> String {
+    match condition {
+        Condition::Headline(test) => format!("{} ({})", fault(condition), test.name()),
+        _ => fault(condition),
+    }
+}
+
+/// Restates the columns of one anomaly. For any but the `worst`, that is only the scenario's own fault and what got worse.
+fn restate(lines: &[&Line], anomaly: Anomaly, worst: Anomaly) -> Vec<String> {
+    let harm = match anomaly {
+        Anomaly::WrongData => "corrupt the data",
+        Anomaly::DoubleHolder => "have two holders",
+        Anomaly::Stall => "stall",
+    };
+    let clause = |line: &Line| {
+        let [before, after] = line.runs(anomaly);
+        Some(match line.effect(anomaly) {
+            Effect::Worse => format!("More runs {harm}"),
+            _ if matches!(line.condition, Condition::Lock(_)) => return None,
+            _ if anomaly != worst && line.condition != Condition::Own => return None,
+            Effect::Stopped => format!("Runs no longer {harm}"),
+            Effect::Rarer => format!("Fewer runs {harm}, but some still do,"),
+            Effect::Unclear if after == Some(0) => format!("No runs {harm} now, which may be chance,"),
+            Effect::Unclear if before == Some(0) => format!("Some runs {harm} now, which may be chance,"),
+            Effect::Unclear => format!("Runs still {harm}, with no clear change,"),
+            Effect::Unknown if after > Some(0) => format!("Runs {harm}"),
+            Effect::Unknown if after.is_none() => format!("Nothing shows whether runs {harm}"),
+            Effect::NeverFails | Effect::Unknown if line.condition == Condition::Own => {
+                format!("No runs {harm}")
+            }
+            Effect::NeverFails | Effect::Unknown => return None,
+        })
+    };
+    let by_clause =
+        crate::grouping::group(lines.iter().filter_map(|line| Some((clause(line)?, fault(&line.condition)))));
+    let sentence = |(clause, faults): (String, Vec<String>)| {
+        format!("{clause} under {}.", either(&Vec::from_iter(faults.iter().map(String::as_str))))
+    };
+    by_clause.into_iter().map(sentence).collect()
+}
+
+/// States what the table does not compare.
+fn caveats(comparison: &Comparison, shown: &[&Line]) -> Vec<String> {
+    let earlier = comparison.lines.iter().find_map(|line| match &line.condition {
+        Condition::Earlier(description) => Some(description),
+        _ => None,
+    });
+    let swap = earlier.map(|description| {
+        let earlier = description.as_ref().map(|text| format!(" The earlier one: {}.", with_units(text)));
+        format!("The new deployment also selects another fault.{}", earlier.unwrap_or_default())
+    });
+    let changed = Some(&comparison.fault_settings).filter(|settings| !settings.is_empty()).map(|settings| {
+        let verb = if settings.len() == 1 { "changes" } else { "change" };
+        format!(
+            "{} {verb} the fault itself, so before and after are different faults.",
+            enumeration(settings)
+        )
+    });
+    let locks = Vec::from_iter(comparison.unconcerned.iter().map(|lock| lock.name));
+    let unconcerned = (!locks.is_empty()).then(|| format!("--set changes nothing for {}.", names(&locks)));
+    let is_fitted =
+        |line: &&Line| matches!(line.condition, Condition::Headline(Test::Pause | Test::ClockStep));
+    let fitted = shown
+        .iter()
+        .any(is_fitted)
+        .then(|| "Long pauses and clock steps are scaled to the lock's timers on each side.".to_owned());
+    [fitted, swap, changed, unconcerned].into_iter().flatten().collect()
+}

@@ -90,12 +90,8 @@ impl<'a> Brief<'a> {
             locks.iter().any(|lock| lock.row(*fence).is_some()) && (shows_write || *fence != FenceMode::Write)
         };
         let fences = FenceMode::ALL.into_iter().filter(is_shown).collect();
-        let example = Example::of(
-            scenario,
-            &locks,
-            results.first_seed,
-            change.and_then(|change| change.lines[0].before.as_ref()),
-        );
+        let example =
+            Example::of(scenario, &locks, results.first_seed, change.map(|change| &change.lines[0]));
         Brief { scenario, results, change, verdicts, locks, fences, example }
     }
 
@@ -103,7 +99,8 @@ impl<'a> Brief<'a> {
     pub fn text(&self, all: &Results, judgement: Judgement<'_>, view: View<'_>) -> String {
         let Brief { scenario, results, .. } = *self;
         let lineup = self.unchanged_lineup();
-        let mut head = vec![Block::Title(with_units(&format!("{}: {}", scenario.name, scenario.title())))];
+        let title = self.change.map_or_else(|| scenario.title().to_string(), |change| change.title.clone());
+        let mut head = vec![Block::Title(with_units(&format!("{}: {title}", scenario.name)))];
         head.extend(summary::lines(injected(scenario, results)).into_iter().filter(|_| lineup.is_none()));
         let table = match self.change {
             Some(change) => comparison::blocks(scenario, change),

@@ -28,7 +28,7 @@ pub(crate) fn injected(scenario: &Scenario, results: &Results) -> Vec<String> {
     if !overridden.is_empty() {
         let scaled =
             if scenario.measurement().is_some_and(|it| it.time_scale != 1.0) { ", then scaled" } else { "" };
-        let same = if scenario.is_modified() { "" } else { ", which the scenario has already" };
+        let same = if scenario.is_modified() { "" } else { ", which changes nothing" };
         lines.push(format!("Overridden{scaled}: {}{same}.", overridden.join(", ")));
     }
     lines.extend(scenario.client_notes(&results.rows.iter().map(|it| it.row.lock).collect::<Vec<_>>()));

@@ -286,8 +286,12 @@ impl Checker {
                 let until_ns = &mut grant.holding_mut(op.worker).unconfirmed_until_ns;
                 *until_ns = (*until_ns).max(deadline_ns);
             }
+            // A session orders its requests, so no delay keeps a client from knowing of its own release.
+            let is_known_released =
+                decider == Decider::Client && config.by_session && grant.released && !grant.owns();
             // A renewal that extended another grant is false even if its own ended only while it was in flight.
-            if is_known_expired || (is_concluded && !grant.owns()) {
+            if is_known_expired || is_known_released && op.f == F::Acquire || (is_concluded && !grant.owns())
+            {
                 views.owners.violations.record_false_ok(grant, op.worker, decider);
             }
             // A library that renews in the background can respond at once. It then only estimates what is left of the

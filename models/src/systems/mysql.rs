@@ -27,7 +27,9 @@ use super::postgres::engine::{
     CONNECTION_LOST, DEADLOCK, Dialect, Endpoint, IDLE_IN_TRANSACTION, IDLE_SESSION, Isolation, LOCK_TIMEOUT,
     LeaseVariant, Plan, READ_ONLY, Settings, SynchronousCommit,
 };
-use super::postgres::{KeptLock, LeaseLock, Postgres, PostgresLock, RETRANSMISSION_TIMEOUT, ROW_LOCKED};
+use super::postgres::{
+    KeptLock, LeaseLock, PROBING, Postgres, PostgresLock, RETRANSMISSION_TIMEOUT, ROW_LOCKED,
+};
 use crate::base::aims::{FaultTargets, NodeCount, NodeInfo, SERVERS};
 use crate::base::setting::Setting;
 use crate::client::lock::{Family, Service};
@@ -68,9 +70,6 @@ const MYSQL: Dialect = Dialect {
     flush_delay: Duration::from_secs(1),
     retries_errors: true,
 };
-
-/// The time for which the kernel probes a silent peer: 9 times, 75 s apart.
-const PROBING: Duration = Duration::from_secs(675);
 
 /// Creates a timeout that MySQL sets in seconds and cannot turn off.
 const fn timeout(name: &'static str, default_s: u64, meaning: &'static str) -> Setting {

@@ -81,6 +81,9 @@ const RESTART: Duration = Duration::from_secs(1);
 /// longer to fail.
 pub(crate) const RETRANSMISSION_TIMEOUT: Duration = Duration::from_secs(900);
 
+/// The time for which the kernel probes a silent peer: 9 times, 75 s apart.
+pub(crate) const PROBING: Duration = Duration::from_secs(675);
+
 /// The name of the pooler's node.
 pub(crate) const POOLER: &str = "pgbouncer";
 
@@ -364,7 +367,8 @@ async fn accept_clients(node: Node, database: Rc<Database>, settings: Settings) 
 /// Returns the minimum time for which the server keeps the session of a silent client.
 fn min_session_lifetime(config: &RunConfig) -> Duration {
     let limits = [&IDLE, &USER_TIMEOUT].map(|setting| config.settings.duration(setting));
-    limits.into_iter().filter(|limit| !limit.is_zero()).fold(RETRANSMISSION_TIMEOUT, Duration::min)
+    let by_tcp = RETRANSMISSION_TIMEOUT.min(config.settings.duration(&KEEPALIVE) + PROBING);
+    limits.into_iter().filter(|limit| !limit.is_zero()).fold(by_tcp, Duration::min)
 }
 
 /// Returns the configuration of a run's servers.

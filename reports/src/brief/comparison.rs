@@ -1,6 +1,7 @@
 //! The table of what `--set` has changed, and the sentences that restate it.
 
 use fencepost_checker::history::FenceMode;
+use fencepost_scenarios::expectation::Count;
 use fencepost_scenarios::internal::comparison::{Anomaly, Comparison, Condition, Effect, Line};
 use fencepost_scenarios::internal::{Test, fence_label};
 use fencepost_scenarios::parameters::Origin;
@@ -13,7 +14,9 @@ use crate::document::{Block, Column, Grid};
 use crate::numbers::{grouped, with_units};
 use crate::review::exact;
 use crate::signal::{Label, Signal};
-use crate::story::wording::enumeration;
+use crate::story::wording::{capitalised, enumeration};
+
+const UNDONE: [Count; 3] = [Count::JobsMissed, Count::JobsGivenUp, Count::JobsUnfinished];
 
 /// Returns the table and the sentences on it.
 pub(super) fn blocks(scenario: &Scenario, comparison: &Comparison) -> Vec<Block> {
@@ -35,10 +38,17 @@ pub(super) fn blocks(scenario: &Scenario, comparison: &Comparison) -> Vec<Block>
         }
     });
     let is_proved = comparison.proof.as_ref().is_some_and(|(fence, _)| *fence == own(comparison).row.fence);
-    if !is_proved && lines.iter().all(|line| line.runs(anomalies[0])[1] <= Some(0)) {
-        sentences.push("That is no proof: `review` searches for other failures.".to_owned());
+    let is_stopped = |line: &&Line| line.runs(anomalies[0])[1] == Some(0) && line.shows(anomalies[0]);
+    if !is_proved
+        && (lines.iter().any(is_stopped) || lines.iter().all(|line| line.runs(anomalies[0])[1] <= Some(0)))
+    {
+        sentences.push("A zero is no proof: `review` searches for other failures.".to_owned());
     }
-    sentences.extend(outage(&comparison.lines[0]));
+    // If the scenario itself has no anomaly, its costs are the answer.
+    let own_line = &comparison.lines[0];
+    let costs = [outage(own_line), undone(own_line), focus(scenario, own_line)].into_iter().flatten();
+    let position = if own_line.shows(anomalies[0]) { sentences.len() } else { 0 };
+    sentences.splice(position..position, costs);
     let notes = proof.into_iter().chain(caveats(comparison, &lines)).map(Block::text);
     let table = [grid(own(comparison), &lines, &anomalies), Block::Title(sentences.join(" "))];
     let Row { lock, fence, .. } = own(comparison).row;
@@ -54,6 +64,32 @@ fn outage(line: &Line) -> Option<String> {
     let is_changed = old_ms.max(new_ms) >= 2 * old_ms.min(new_ms);
     (is_changed && sides.into_iter().any(has_notable_outage))
         .then(|| format!("The longest outage in this scenario goes from {old} to {new}."))
+}
+
+/// Compares the jobs that were not done, since doing less can also hide a failure.
+fn undone(line: &Line) -> Option<String> {
+    let total = |result: &RowResult| UNDONE.map(|count| result.tally(count).total).iter().sum();
+    change("Jobs that are missed or left undone", [total(line.before.as_ref()?), total(line.after.as_ref()?)])
+}
+
+/// Compares the count that the scenario is about, unless the table or another sentence has it.
+fn focus(scenario: &Scenario, line: &Line) -> Option<String> {
+    let is_told = |count: &Count| {
+        UNDONE.contains(count)
+            || matches!(
+                count,
+                Count::DoubleHolders | Count::LostDebits | Count::StuckMs | Count::JobsFinished
+            )
+    };
+    let count = scenario.focus().count.filter(|count| !is_told(count))?;
+    let totals = [line.before.as_ref()?, line.after.as_ref()?].map(|result| result.tally(count).total);
+    change(&capitalised(&count.name().replace('_', " ")), totals)
+}
+
+/// States two totals of the scenario's own runs, if one is at least twice the other.
+fn change(subject: &str, [old, new]: [u64; 2]) -> Option<String> {
+    (old != new && old.max(new) >= 2 * old.min(new))
+        .then(|| format!("{subject} in this scenario go from {} to {}.", grouped(old), grouped(new)))
 }
 
 /// Returns the result of the table's lock under the scenario's own fault.
@@ -117,6 +153,7 @@ fn fault(condition: &Condition) -> String {
         Condition::Fenced(fence) => return format!("this scenario with {}", check(*fence)),
         Condition::Lock(lock) => return format!("this scenario with {}", lock.name),
         Condition::Larger { noun, ns } => return format!("{noun} of {}", exact(*ns)),
+        Condition::ShorterJobs(ns) => return format!("this scenario with jobs of up to {}", exact(*ns)),
         Condition::PowerLoss => "a power loss in place of the kill",
         Condition::EarlierPowerLoss => "an earlier power loss",
         Condition::Kill => "a kill in place of the power loss",

@@ -4,6 +4,7 @@ use fencepost_checker::finding::FindingKind;
 use fencepost_checker::history::FenceMode;
 use fencepost_models::workload::Harm;
 use fencepost_scenarios::expectation::{Count, Measure};
+use fencepost_scenarios::internal::comparison::Line;
 use fencepost_scenarios::internal::{Focus, Rerun, fence_label};
 use fencepost_scenarios::trial::Baseline;
 use fencepost_scenarios::verdict::{Case, LockVerdict, sound_fences};
@@ -37,20 +38,23 @@ pub(super) struct Example {
 }
 
 impl Example {
-    /// Tells what the scenario is about, or else its worst failure, or else how a lock met the fault. `before` is the result
-    /// of the first lock without `--set`, whose failing seed then shows what that has prevented.
+    /// Tells what the scenario is about, or else its worst failure, or else how a lock met the fault. With `--set`, the story is
+    /// a run of the `compared` line, and a seed that failed before then shows what has been prevented.
     pub(super) fn of(
         scenario: &Scenario,
         locks: &[LockVerdict<'_>],
         first_seed: u64,
-        before: Option<&RowResult>,
+        compared: Option<&Line>,
     ) -> Option<Example> {
-        let focus = scenario.focus();
+        let before = compared.and_then(|line| line.before.as_ref());
+        let fence = compared.and_then(|line| Some(line.after.as_ref()?.row.fence));
+        let focus = Focus { fence: fence.or(scenario.focus().fence), ..scenario.focus() };
+        let is_unfenced = fence.is_none_or(|fence| fence == FenceMode::Off);
         let lock = locks.iter().min_by_key(|verdict| {
             let is_other = focus.lock.map(|lock| scenario.placed(lock)) != Some(verdict.lock);
             (is_other, verdict.is_baseline(), !verdict.has_wrong_data(), !verdict.standing.is_failure())
         })?;
-        with_and_without_fence(scenario, lock, first_seed).or_else(|| {
+        is_unfenced.then(|| with_and_without_fence(scenario, lock, first_seed)).flatten().or_else(|| {
             let rows =
                 focus.fence.and_then(|fence| lock.row(fence)).map_or(lock.rows.clone(), |row| vec![row]);
             let first = |seed: &dyn Fn(&RowResult) -> Option<u64>| {

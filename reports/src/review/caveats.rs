@@ -84,7 +84,7 @@ fn assumed(review: &Review) -> Option<String> {
     let work_ns = |test: &FaultTest| test.scenario.parameters_of(lock).work().high;
     let is_stretched = review.original.faults.iter().any(|it| work_ns(it) > design.parameters().work().high);
     let own = unset.filter_map(|name| {
-        let longer = if name == "work" && is_stretched { " or longer" } else { "" };
+        let longer = if name == "work" && is_stretched { " (longer in some tests)" } else { "" };
         Some(format!("{name}={}{longer}", design.parameters().get(name)?.written))
     });
     let mut defaults = Vec::from_iter(own.chain(server_defaults(design, has_lease)));

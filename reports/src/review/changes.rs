@@ -143,7 +143,7 @@ pub(crate) fn setting(lock: Option<&LockInfo>, name: &str, value: &str) -> Strin
         None => instruction,
     };
     match timed_lock.is_some_and(|it| !it.profile().lifetime.has_lease()) {
-        true => format!("{instruction}, or longer if a job can be idle for that long"),
+        true => format!("{instruction}, or more if a job can idle that long"),
         false => instruction,
     }
 }
@@ -180,7 +180,7 @@ pub(crate) fn idle_timeouts(lock: &LockInfo) -> Option<&'static str> {
 pub(crate) fn timeout_scope(lock: &LockInfo) -> &'static str {
     match (server_of(lock), lock.profile().lifetime) {
         (Some(Storage::Postgres), Lifetime::Transaction) => "with SET LOCAL in the lock's transaction",
-        (_, lifetime) if lifetime.is_database_session() => "in the lock's session (and reset that on unlock)",
+        (_, lifetime) if lifetime.is_database_session() => "in the lock's session (reset on unlock)",
         _ => "on connections that only the lock uses",
     }
 }
@@ -293,7 +293,7 @@ mod tests {
             (
                 "mysql-get-lock",
                 "mysql_wait_timeout=1min",
-                "set wait_timeout to 1 min in the lock's session (and reset",
+                "set wait_timeout to 1 min in the lock's session (reset",
             ),
             ("shedlock-jdbc@mysql", "mysql_wait_timeout=1min", "set wait_timeout to"),
         ] {

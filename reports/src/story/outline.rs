@@ -201,8 +201,15 @@ impl Selection<'_> {
             steps.push(candidate.step.clone());
         }
         let mut sentences = self.ending(&steps);
+        // No step can show a job that never began.
+        let missed = self
+            .count
+            .filter(|count| *count == Count::JobsMissed)
+            .map(|count| count.of(self.plot.case.analysis));
+        let noun = self.plot.workload.words.job;
+        sentences.extend(missed.map(|missed| format!("The clients missed {}.", counted(missed, noun))));
         if omitted.iter().any(|candidate| candidate.step.emphasis == Emphasis::Fault) {
-            sentences.push("Some faults are left out above.".to_owned());
+            sentences.push("Some steps are left out above.".to_owned());
         }
         Outline { steps, ending: sentences.join(" ") }
     }

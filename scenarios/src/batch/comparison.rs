@@ -71,8 +71,13 @@ impl Comparer<'_> {
         weakest.dedup_by_key(|result| (result.row.lock, result.row.workload));
         let lines = weakest.iter().map(|result| self.line_of(result, Condition::Lock(result.row.lock)));
         let mut others = lines.collect::<Result<Vec<_>, _>>()?;
-        let position =
-            (0..others.len()).min_by_key(|index| others[*index].interest()).expect("a selection has a row");
+        let rank = |index: &usize| {
+            let lock = weakest[*index].row.lock;
+            let is_focus =
+                self.scenario.focus().lock.is_some_and(|focus| self.scenario.placed(focus) == lock);
+            (lock.is_unlocked(), !others[*index].has_changed(), !is_focus, others[*index].interest())
+        };
+        let position = (0..others.len()).min_by_key(rank).expect("a selection has a row");
         let (row, own) =
             (weakest[position].row, Line { condition: Condition::Own, ..others.remove(position) });
         others.retain(|line| line.after.as_ref().is_some_and(|result| result.row.workload == row.workload));
@@ -95,7 +100,8 @@ impl Comparer<'_> {
             proof = fenced.iter().find_map(|result| self.proof(&designs, result, &lines));
         }
         lines.extend(others);
-        Ok(Comparison { lines, fault_settings: self.fault_settings(row.lock), unconcerned, proof })
+        let title = self.original.title().to_string();
+        Ok(Comparison { title, lines, fault_settings: self.fault_settings(row.lock), unconcerned, proof })
     }
 
     /// Returns `true` if an override applies to a lock.
@@ -184,11 +190,28 @@ impl Comparer<'_> {
             let description = self.original.injects(before.row.lock);
             lines.push(self.line(Condition::Earlier(description), sides.map(Some), seeds)?);
         }
+        let run = |condition: Condition| match sides.map(|side| side.under(&condition)) {
+            [Some(before), Some(after)] => {
+                self.line(condition, [Some(&before), Some(&after)], seeds).map(Some)
+            }
+            _ => Ok(None),
+        };
         for condition in neighbours::conditions(sides) {
-            if let [Some(before), Some(after)] = sides.map(|side| side.under(&condition)) {
-                lines.push(self.line(condition, [Some(&before), Some(&after)], seeds)?);
+            lines.extend(run(condition)?);
+        }
+        // A fault can also be too large, as if a client's timeout then ends the job. So the first size that fails is kept.
+        let mut larger = None;
+        for condition in neighbours::larger(sides) {
+            let Some(line) = run(condition)? else { continue };
+            let has_failed = line.runs(Anomaly::WrongData)[1] > Some(0);
+            if has_failed || larger.is_none() {
+                larger = Some(line);
+            }
+            if has_failed {
+                break;
             }
         }
+        lines.extend(larger);
         Ok(lines)
     }
 

@@ -4,21 +4,27 @@
 //! appendfsync everysec    stops a kill, because the page cache survives    -> cut the power instead
 //! a deadline check        stops a pause before the check                   -> pause after it
 //! a longer lease          outlasts the pause                               -> pause for longer
+//! a shorter lease         renews mid-job, which reveals a lost lock        -> shorten the jobs
 //! ```
 
 use fencepost_checker::history::CheckDepth;
+use fencepost_models::catalogue::behaviour::has_lease;
 use fencepost_sim::fault::{FaultKind, Target, Trigger};
 
 use super::undersized::{longest_ns, size, timers};
 use crate::definition::fault::scene::is_client;
 use crate::definition::fault::{Number, Template};
+use crate::definition::parameters::{Origin, Parameter};
 use crate::definition::scenario::{Row, Scenario};
 use crate::syntax::distinct::distinct;
-use crate::syntax::quantity::{DURATION_MAX, SECOND, Span, nanos};
+use crate::syntax::quantity::{DURATION_MAX, Kind, SECOND, Span, nanos};
 use crate::verdict::comparison::Condition;
 
 /// A crash that follows its event within this time has no earlier neighbour.
 const PROMPT_NS: i64 = SECOND / 10;
+const OFFSET: &str = "clock_offset";
+const PATIENCE: &str = "give_up_after";
+const WORK: &str = "work";
 const BEFORE_CHECK: &str = "before-check";
 const BEFORE_WRITE: &str = "before-write";
 
@@ -43,40 +49,79 @@ impl Side {
     pub fn under(&self, condition: &Condition) -> Option<Side> {
         let mut faults = self.faults().to_vec();
         faults.iter_mut().filter(|fault| !is_setup(fault)).for_each(|fault| vary(fault, condition));
-        // The work needs its usual time after a long fault.
-        let limit = match *condition {
-            Condition::Larger { ns, .. } => {
-                let limit_ns = nanos(self.scenario.run_config(self.row, 0).limit).saturating_add(ns);
-                vec![("limit", Span::exactly(limit_ns.min(DURATION_MAX)))]
-            }
-            _ => Vec::new(),
-        };
-        let scenario = self.scenario.rescaled(self.row.lock, &limit, &faults, |span| span);
-        (faults != self.faults()).then_some(Side { scenario, row: self.row })
+        let values = self.values_under(condition);
+        let is_varied =
+            faults != self.faults() || values.iter().any(|(name, _)| [OFFSET, WORK].contains(name));
+        let scenario = self.scenario.rescaled(self.row.lock, &values, &faults, |span| span);
+        is_varied.then_some(Side { scenario, row: self.row })
     }
 
-    /// Returns the time after which every timer of the lock and its servers has fired.
+    /// Returns the parameters that a neighbour changes.
+    fn values_under(&self, condition: &Condition) -> Vec<(&'static str, Span)> {
+        match *condition {
+            Condition::ShorterJobs(ns) => vec![(WORK, Span { low: ns / 2, high: ns })],
+            Condition::Larger { ns, .. } => {
+                // The clients must outlast the fault, and then have their usual time.
+                let longer = |usual_ns: i64| Span::exactly(usual_ns.saturating_add(ns).min(DURATION_MAX));
+                let limit = longer(nanos(self.scenario.run_config(self.row, 0).limit));
+                let patience = longer(self.longest_ns(PATIENCE));
+                let offset = self.has_offset().then_some((OFFSET, Span { low: -ns, high: ns }));
+                [("limit", limit), (PATIENCE, patience)].into_iter().chain(offset).collect()
+            }
+            _ => Vec::new(),
+        }
+    }
+
+    fn longest_ns(&self, name: &str) -> i64 {
+        longest_ns(self.scenario.parameters_of(self.row.lock), name)
+    }
+
+    /// Returns `true` if the clients' clocks disagree, and that is the scenario's only fault.
+    fn has_offset(&self) -> bool {
+        self.faults().is_empty() && self.longest_ns(OFFSET) > 0
+    }
+
+    /// Returns the time after which every timer of the lock and its servers has fired, or a longer one that `--set` gives.
     fn horizon_ns(&self) -> i64 {
         let (lock, parameters) = (self.row.lock, self.scenario.parameters_of(self.row.lock));
         let failover = lock.profile().failover_setting.map(|(name, _)| name);
-        timers(lock, parameters).into_iter().chain(failover).map(|name| longest_ns(parameters, name)).sum()
+        let own =
+            timers(lock, parameters).into_iter().chain(failover).map(|name| self.longest_ns(name)).sum();
+        let is_timer = |given: &&Parameter| {
+            given.origin == Origin::Override
+                && given.kind == Kind::Duration
+                && given.known().is_some_and(|known| known.is_of_design())
+        };
+        parameters.iter().filter(is_timer).map(|given| given.span.high).fold(own, i64::max)
     }
 }
 
-/// Returns the conditions that may be neighbours of a fault. Both sides get the same size, which exceeds the timers of each.
+/// Returns the conditions that may be neighbours of a fault, besides the [`larger`] ones.
 pub(crate) fn conditions(sides: [&Side; 2]) -> Vec<Condition> {
-    const ROUND_NS: i64 = 10 * SECOND;
-    // Some services wait for two leases.
-    let horizon_ns = 2 * sides.map(Side::horizon_ns).into_iter().max().unwrap_or(0);
-    let size_ns = ((horizon_ns / ROUND_NS + 1) * ROUND_NS).min(DURATION_MAX);
-    let nouns = distinct(sides[1].faults().iter().filter(|fault| !is_setup(fault)).filter_map(noun));
-    let larger =
-        Condition::Larger { noun: if let [only] = nouns[..] { only } else { "faults" }, ns: size_ns };
-    let mut conditions = vec![Condition::PowerLoss, Condition::EarlierPowerLoss, Condition::Kill, larger];
+    let mut conditions = vec![Condition::PowerLoss, Condition::EarlierPowerLoss, Condition::Kill];
+    let [_, after] = sides;
     if sides.iter().any(|side| side.scenario.run_config(side.row, 0).check() != CheckDepth::None) {
         conditions.extend([Condition::PauseAfterCheck, Condition::PauseBeforeCheck]);
     }
+    let lease_ns = after.longest_ns("lease");
+    if has_lease(after.row.lock)
+        && lease_ns < after.longest_ns(WORK)
+        && lease_ns < sides[0].longest_ns("lease")
+    {
+        conditions.push(Condition::ShorterJobs(lease_ns));
+    }
     conditions
+}
+
+/// Returns the same fault in two sizes that exceed the timers of both sides. Some services wait for two leases.
+pub(crate) fn larger(sides: [&Side; 2]) -> [Condition; 2] {
+    const ROUND_NS: i64 = 10 * SECOND;
+    let horizon_ns = sides.map(Side::horizon_ns).into_iter().max().unwrap_or(0);
+    let faults = sides[1].faults().iter().filter(|fault| !is_setup(fault));
+    let nouns = distinct(faults.filter_map(noun).chain(sides[1].has_offset().then_some("a clock offset")));
+    let noun = if let [only] = nouns[..] { only } else { "faults" };
+    [2 * horizon_ns, horizon_ns]
+        .map(|ns| Condition::Larger { noun, ns: ((ns / ROUND_NS + 1) * ROUND_NS).min(DURATION_MAX) })
 }
 
 /// A fault at the very start only sets the stage, as a partition that decides a quorum does.

@@ -44,6 +44,7 @@ impl Failure {
             Cause::Takeover => &ownership::TAKEOVER,
             Cause::SharedOwner => &ownership::SHARED_IDENTITY,
             Cause::ReusedOwner => &ownership::REUSED_OWNER,
+            Cause::RolledBack => &ownership::ROLLED_BACK,
             Cause::ClockBehind => &ownership::CLIENT_CLOCK,
             Cause::RepeatedTick { .. } => &schedule::LATE_NODE,
             Cause::UnalignedSchedule => &schedule::UNALIGNED,

@@ -87,6 +87,13 @@ fn set_rows(scenario: &Scenario, file: &mut DocumentMut, wanted: &RowFilter, row
     if !is_listed && (scenario.fences.is_some() || !wanted.fences.is_empty()) {
         set_names(file, "fences", fences.iter().map(|fence| fence_name(*fence)));
     }
+    let focus = scenario.focus();
+    if focus.lock.is_some_and(|lock| !locks.contains(&lock)) {
+        file.remove("focus_lock");
+    }
+    if focus.fence.is_some_and(|fence| !fences.contains(&fence)) {
+        file.remove("focus_fence");
+    }
 }
 
 fn set_names<'a>(file: &mut DocumentMut, key: &str, names: impl Iterator<Item = &'a str>) {

@@ -14,6 +14,8 @@ use crate::execution::row::{RowResult, Verdict};
 /// The results of one lock with and without the overrides of a scenario.
 #[derive(Clone, Debug)]
 pub struct Comparison {
+    /// The scenario's title without the overrides, which could make it false.
+    pub title: String,
     /// The scenario's own fault comes first.
     pub lines: Vec<Line>,
     /// The overrides that change the fault itself, as `key=value`.
@@ -61,6 +63,8 @@ pub enum Condition {
         /// In nanoseconds.
         ns: i64,
     },
+    /// No job takes longer than this many nanoseconds, so that it can end before a renewal reveals the loss of its lock.
+    ShorterJobs(i64),
     /// A headline fault, fitted to the lock as in a review.
     Headline(Test),
     /// The lock's only server is killed and restarts, which stands in for a failover.
@@ -76,7 +80,7 @@ pub enum Anomaly {
     WrongData,
     /// Two clients hold the lock.
     DoubleHolder,
-    /// Work stalls, or is left undone.
+    /// The lock stays stuck, or work makes no progress.
     Stall,
 }
 
@@ -97,6 +101,12 @@ pub enum Effect {
     Unknown,
 }
 
+impl Effect {
+    fn is_clear(self) -> bool {
+        matches!(self, Effect::Stopped | Effect::Rarer | Effect::Worse)
+    }
+}
+
 impl Anomaly {
     const ALL: [Anomaly; 3] = [Anomaly::WrongData, Anomaly::DoubleHolder, Anomaly::Stall];
 
@@ -109,7 +119,7 @@ impl Anomaly {
                     result.tally(Count::DoubleHolders).seeds.max(result.tally(Count::DoubleGrants).seeds);
                 (runs, result.exclusion() != Verdict::Unknown)
             }
-            Anomaly::Stall => (result.liveness_failures + result.unfinished_runs, !result.lacks_fault()),
+            Anomaly::Stall => (result.liveness_failures, !result.lacks_fault()),
         };
         (runs > 0 || is_known).then_some(runs)
     }
@@ -144,11 +154,19 @@ impl Line {
         }
     }
 
+    /// Returns `true` if any anomaly has clearly become more or less frequent, or if only one side got any work done.
+    pub(crate) fn has_changed(&self) -> bool {
+        let [before, after] = self.runs(Anomaly::WrongData);
+        before.is_some() != after.is_some()
+            || Anomaly::ALL.into_iter().any(|anomaly| self.effect(anomaly).is_clear())
+    }
+
     /// Returns a key by which the line that says most about the overrides sorts first.
     pub(crate) fn interest(&self) -> impl Ord + use<> {
-        let is_changed =
-            |anomaly| matches!(self.effect(anomaly), Effect::Stopped | Effect::Rarer | Effect::Worse);
-        (Anomaly::ALL.map(|anomaly| !is_changed(anomaly)), Anomaly::ALL.map(|anomaly| !self.shows(anomaly)))
+        (
+            Anomaly::ALL.map(|anomaly| !self.effect(anomaly).is_clear()),
+            Anomaly::ALL.map(|anomaly| !self.shows(anomaly)),
+        )
     }
 }
 

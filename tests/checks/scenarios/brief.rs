@@ -59,6 +59,8 @@ fn the_table_has_the_count_in_which_the_locks_differ() {
     };
     assert_eq!(last_cell("plain-del", "redis"), "0");
     assert_ne!(last_cell("plain-del", "redis-plain-del"), "0");
+    // In each of 40 grants, a client checks the queue when it joins and when its predecessor leaves.
+    assert!(last_cell("zookeeper-herd", "zookeeper").parse::<u64>().unwrap() <= 12 * 40 * 2);
     assert!(last_cell("setnx-expire-crash", "redis-setnx").starts_with("at least"));
 }
 

@@ -98,7 +98,7 @@ fn a_setting_of_the_fault_is_named_as_one() {
     Screen::of("redlock-restart --fence off --seeds 12 --set down=11s")
         .stops(OWN)
         .says("down=11s changes the fault itself")
-        .says("That is no proof");
+        .says("A zero is no proof");
 }
 
 #[test]
@@ -146,4 +146,34 @@ fn a_users_own_fault_has_neighbours_too() {
     let ran =
         fencepost(&Vec::from_iter(["scenario", file.to_str().unwrap()].into_iter().chain(flags.split(' '))));
     Screen(ran.stdout).stops(OWN).still_fails("an earlier power loss");
+}
+
+#[test]
+fn a_setting_that_skips_work_is_not_shown_as_a_clean_fix() {
+    Screen::of("tick-skew --lock redis --fence off --seeds 10 --set lock_at_least=25s")
+        .stops(OWN)
+        .says("Jobs that are missed or left undone in this scenario go from 0 to");
+}
+
+#[test]
+fn a_timer_that_only_outlasts_the_fault_meets_a_larger_one() {
+    for (flags, larger) in [
+        ("tick-skew --set lock_at_least=500ms", "a clock offset of 70 s"),
+        ("mysql-lock-wait-timeout --set mysql_lock_wait_timeout=2min", "a pause of 250 s"),
+    ] {
+        Screen::of(&format!("{flags} --fence off --seeds 10")).stops(OWN).still_fails(larger);
+    }
+}
+
+#[test]
+fn a_shorter_lease_meets_jobs_that_end_before_their_renewal() {
+    Screen::of("lost-fsync --lock redis --fence off --seeds 30 --set lease=1s")
+        .stops(OWN)
+        .still_fails("this scenario with jobs of up to 1 s");
+}
+
+#[test]
+fn a_job_that_died_with_its_holder_is_no_stall() {
+    let screen = Screen::of("tick-crash --fence off --seeds 10 --set lease=5s");
+    assert!(!screen.says("Jobs that are missed or left undone in this scenario go from").0.contains("stall"));
 }

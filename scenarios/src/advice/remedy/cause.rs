@@ -112,6 +112,8 @@ pub enum Cause {
     SharedOwner,
     /// A client uses one owner name for all its grants, so a late request of an earlier one passes the owner check.
     ReusedOwner,
+    /// A rollback frees a lock that belongs to its transaction, and the job goes on.
+    RolledBack,
     /// Redis deleted the data, in a flush or to free memory.
     DeletedData,
     /// Each process counts the period of a scheduled job from its own start, so several run it in one period.

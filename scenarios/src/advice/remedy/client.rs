@@ -15,6 +15,7 @@ use fencepost_models::base::policy::OwnerScope;
 use fencepost_models::catalogue;
 use fencepost_models::client::lock::ClientMisuse;
 use fencepost_models::internal::NodeRole;
+use fencepost_models::internal::Note;
 use fencepost_models::internal::advice::Hazard;
 use fencepost_models::prelude::{Lifetime, Profile};
 use fencepost_models::workload::Pace;
@@ -47,6 +48,9 @@ pub(super) fn bug(case: &Case<'_>, finding: &Finding, culprit: WorkerId, bug: Cl
     // A pooler that shares the holder's session makes a correct client look faulty.
     if let Some(diagnosis) = pooled_session(case) {
         return diagnosis;
+    }
+    if began_after_rollback(case, finding) {
+        return Diagnosis::new(Cause::RolledBack).with(corrected(case)).with(fences(case, finding, &SOUND));
     }
     let worker = case.header.workers.get(culprit.0 as usize);
     let retries = worker.is_some_and(|worker| worker.retry != RetryPolicy::Never);
@@ -89,6 +93,22 @@ pub(super) fn bug(case: &Case<'_>, finding: &Finding, culprit: WorkerId, bug: Cl
         }
         _ => blamed.with(corrected(case)),
     }
+}
+
+/// Returns `true` if a rollback freed one of a finding's grants before its client began to work.
+fn began_after_rollback(case: &Case<'_>, finding: &Finding) -> bool {
+    let chronicle = Chronicle::of(case.header, case.entries);
+    let begins_after = |hold, time_ns| {
+        let belief = chronicle.grant(hold).and_then(|grant| grant.believed.first());
+        [finding.older, finding.newer].contains(&Some(hold))
+            && belief.is_some_and(|belief| time_ns <= belief.from.time_ns)
+    };
+    case.entries.iter().any(|entry| match &entry.event {
+        Event::End(end) if end.cause == EndCause::Released && begins_after(end.hold, entry.time_ns) => {
+            case.notes().at(entry.time_ns, end.server) == Some(Note::Rollback)
+        }
+        _ => false,
+    })
 }
 
 /// Returns `true` if a request of one of the culprit's grants passed the owner check of another of its grants.

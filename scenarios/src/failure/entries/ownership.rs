@@ -29,6 +29,12 @@ pub(in crate::failure) static SHARED_IDENTITY: Failure = Failure {
     )
 };
 
+pub(in crate::failure) static ROLLED_BACK: Failure = Failure::new(
+    "rolled-back",
+    "A rollback frees the transaction's lock, but the job goes on without it.",
+    "After a rollback, start the job again, from taking the lock.",
+);
+
 pub(in crate::failure) static REUSED_OWNER: Failure = Failure::new(
     "reused-owner",
     "A client's grants all have one owner name, so its late release or renewal hits its own next grant.",

@@ -293,7 +293,7 @@ fn real_postgres_idle_timeouts_as_advised_spare_a_connection_pool() {
     let lock = "SET idle_session_timeout = '2s'; SET idle_in_transaction_session_timeout = '2s'; SELECT pg_advisory_lock(1)";
     let unlock =
         "SELECT pg_advisory_unlock(1); RESET idle_session_timeout; RESET idle_in_transaction_session_timeout";
-    let advice = "in the lock's session (and reset that on unlock)";
+    let advice = "in the lock's session (reset on unlock)";
     stage_idle_timeout(&database, "postgres-advisory", advice, [lock, unlock, everywhere]);
 
     let lock = "BEGIN; SET LOCAL idle_in_transaction_session_timeout = '2s'; SELECT pg_advisory_xact_lock(1)";
@@ -309,7 +309,7 @@ fn real_mysql_idle_timeout_as_advised_spares_a_connection_pool() {
     database.run("SET GLOBAL innodb_flush_log_at_trx_commit = 1;");
     let lock = "SET SESSION wait_timeout = 2; SELECT GET_LOCK('job', -1)";
     let unlock = "SELECT RELEASE_LOCK('job'); SET SESSION wait_timeout = DEFAULT";
-    let advice = "in the lock's session (and reset that on unlock)";
+    let advice = "in the lock's session (reset on unlock)";
     stage_idle_timeout(&database, "mysql-get-lock", advice, [lock, unlock, "SET GLOBAL wait_timeout = 2;"]);
 }
 

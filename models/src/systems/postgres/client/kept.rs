@@ -111,6 +111,11 @@ impl KeptSteps {
     fn commits(&self) -> bool {
         self.release.contains(&Step::Commit)
     }
+
+    /// Returns `true` if the client ends the transaction that has the lock, and then only assumes that it has it.
+    fn frees_own_lock(&self) -> bool {
+        self.commits() && self.after.contains(&"ROLLBACK")
+    }
 }
 
 /// A client of a row lock or advisory lock.
@@ -157,7 +162,7 @@ impl KeptLock {
             steps,
             timeout_message: endpoint.dialect.word(LOCK_TIMEOUT).message,
             access: PostgresWay(route),
-            decided_by: Decider::Server,
+            decided_by: if steps.frees_own_lock() { Decider::Client } else { Decider::Server },
             retry_delay: config.retry.clone(),
             give_up_after: config.give_up_after,
             session_lifetime,

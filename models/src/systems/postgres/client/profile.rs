@@ -57,7 +57,8 @@ pub(crate) fn profile(lock: &LockInfo) -> Profile {
 fn corrected(lock: &LockInfo) -> Option<&'static str> {
     Some(match lock.name {
         "postgres-for-update-pool" => "postgres-for-update",
-        "postgres-advisory-xact-pool" | "postgres-advisory-xact-rollback" => "postgres-advisory-xact",
+        "postgres-advisory-xact-pool" => "postgres-advisory-xact",
+        "postgres-advisory-xact-rollback" => "postgres-advisory-xact-elsewhere",
         "postgres-advisory-pool" | "postgres-advisory-early-unlock" => "postgres-advisory",
         "postgres-lease-now"
         | "postgres-lease-client-clock"

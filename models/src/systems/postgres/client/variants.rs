@@ -152,7 +152,7 @@ const VARIANTS: &[(LockInfo, Algorithm)] = &[
         "postgres-advisory-xact-rollback",
         "transaction advisory lock; the job rolls back that transaction, and goes on",
         TransactionRolledBack,
-        Beside,
+        Elsewhere,
     ),
     never_ends("postgres-flag", "lock row with an owner but no expiry; only a release frees it"),
 ];

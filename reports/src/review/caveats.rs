@@ -16,22 +16,27 @@ const NEVER_TESTED: &str = "Your real code (use audit --job); storage, disk or b
 /// Returns the caveats that no reader may miss.
 pub(crate) fn essential(review: &Review) -> Vec<Term> {
     // A model that accuses a library of failing with no fault must show what it lacks.
-    caveats(review, review.original.defects().contains(&Defect::FailsWithoutFault))
+    caveats(review, review.original.defects().contains(&Defect::FailsWithoutFault), None)
 }
 
-/// Returns the [`essential`] caveats, and the parts of a library that its model lacks.
+/// Returns the [`essential`] caveats, the parts of a library that its model lacks, and what no review tests.
 pub(crate) fn all(review: &Review) -> Vec<Term> {
-    [&[everyday(review)][..], &caveats(review, true)].concat()
+    [&[everyday(review)][..], &caveats(review, true, Some(NEVER_TESTED))].concat()
 }
 
-fn caveats(review: &Review, is_complete: bool) -> Vec<Term> {
+fn caveats(review: &Review, is_complete: bool, never_tested: Option<&str>) -> Vec<Term> {
     vec![
         ("Outage", Vec::from_iter(super::outage::advice(review.best()))),
         ("Remains", remaining(review)),
         ("Assumed", Vec::from_iter(assumed(review))),
         (
             "Not tested",
-            [ignored(&review.original.design), untested(review), vec![NEVER_TESTED.to_owned()]].concat(),
+            [
+                ignored(&review.original.design),
+                untested(review),
+                Vec::from_iter(never_tested.map(str::to_owned)),
+            ]
+            .concat(),
         ),
         ("Model omits", omissions(review, is_complete)),
     ]
@@ -81,12 +86,7 @@ fn assumed(review: &Review) -> Option<String> {
     let has_own_lease = Library::of(lock).is_some_and(|it| it.defaults.iter().any(|it| it.0 == "lease"));
     let lease = (has_lease && !has_own_lease).then_some("lease");
     let unset = lease.into_iter().chain(["work"]).filter(|it| !design.sets(it));
-    let work_ns = |test: &FaultTest| test.scenario.parameters_of(lock).work().high;
-    let is_stretched = review.original.faults.iter().any(|it| work_ns(it) > design.parameters().work().high);
-    let own = unset.filter_map(|name| {
-        let longer = if name == "work" && is_stretched { " (longer in some tests)" } else { "" };
-        Some(format!("{name}={}{longer}", design.parameters().get(name)?.written))
-    });
+    let own = unset.filter_map(|name| Some(format!("{name}={}", design.parameters().get(name)?.written)));
     let mut defaults = Vec::from_iter(own.chain(server_defaults(design, has_lease)));
     for timer in review.decisive_timers() {
         if defaults.iter().all(|named| named.split('=').next() != timer.split('=').next()) {

@@ -102,7 +102,7 @@ pub(super) fn advice(it: &Assessment) -> Option<String> {
     let remedy = is_accepted.then_some(it.outage_remedy.as_ref())?;
     let fix = remedy.and_then(|it| it.fixes.first().zip(it.outages_ns.first())).map(|(fix, ns)| {
         format!(
-            " To shorten that, {} ({}). In one simulated crash, the outage then lasted {}. Review that change before you adopt it.",
+            " To shorten that, {} ({}). One simulated crash then cost {}. Review that change first.",
             changes::action(it.design.row().lock, fix),
             changes::flags(fix.parts()),
             wait(*ns)

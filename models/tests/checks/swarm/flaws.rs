@@ -36,6 +36,8 @@ pub enum Flaw {
     OutlivesDeadline,
     /// The client releases before its write has committed.
     ReleaseBeforeCommit,
+    /// The client goes on with its job after a statement of its own has released the lock.
+    WorksAfterRelease,
     /// The client reads from a snapshot that it took before it had the lock.
     EarlySnapshot,
     /// The client makes its own tokens.
@@ -89,7 +91,7 @@ const FLAWS: &[(&str, &[Flaw])] = &[
     ("consul-late-index", &[ClientTokens(TokenOrigin::Apart)]),
     ("kubernetes-2017", &[Blocks]),
     ("postgres-advisory-early-unlock", &[ReleaseBeforeCommit]),
-    ("postgres-advisory-xact-rollback", &[UnverifiedGrant]),
+    ("postgres-advisory-xact-rollback", &[UnverifiedGrant, WorksAfterRelease]),
     ("postgres-advisory-pgbouncer", &[UnverifiedGrant, UncheckedRelease, Blocks]),
     ("postgres-lease-no-renewal", &[UnverifiedGrant]),
     ("postgres-lease-now", &[EarlyLeaseStart]),
@@ -148,6 +150,7 @@ impl Flaw {
             EarlyLeaseStart => matches!(bug, OverstatedLease | WrongConclusion),
             EarlyDeadline | StopsRenewing => bug == Overstayed,
             OutlivesDeadline => matches!(bug, NoCheck | Overstayed),
+            WorksAfterRelease => bug == ClientBug::ActedAfterRelease,
             ReleaseBeforeCommit => bug == ReleasedWithOpenWrite,
             ClientTokens(origin) => bug == Token(origin),
             TrustsClientClocks | TokensRestart | UnsafeCommit | AnyServer | Blocks => false,

@@ -34,7 +34,7 @@ impl Gap {
             Gap::SameToken => "two holders have the same token",
             Gap::ForgottenToken => "the storage forgets the highest token when it restarts",
             Gap::BetweenReadAndWrite => {
-                "the stale write lands between the next holder's read and its write, before the storage has seen the new token"
+                "the fence misses a stale write between the next holder's read and its write"
             }
         }
     }

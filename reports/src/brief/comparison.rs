@@ -40,7 +40,7 @@ pub(super) fn blocks(scenario: &Scenario, comparison: &Comparison) -> Vec<Block>
     let is_proved = comparison.proof.as_ref().is_some_and(|(fence, _)| *fence == own(comparison).row.fence);
     let is_stopped = |line: &&Line| line.runs(anomalies[0])[1] == Some(0) && line.shows(anomalies[0]);
     if !is_proved
-        && (lines.iter().any(is_stopped) || lines.iter().all(|line| line.runs(anomalies[0])[1] <= Some(0)))
+        && (lines.iter().any(is_stopped) || lines.iter().all(|line| line.runs(anomalies[0])[1] == Some(0)))
     {
         sentences.push("A zero is no proof: `review` searches for other failures.".to_owned());
     }

@@ -14,9 +14,8 @@ use fencepost_checker::{Chronicle, Finding};
 use fencepost_models::base::policy::OwnerScope;
 use fencepost_models::catalogue;
 use fencepost_models::client::lock::ClientMisuse;
-use fencepost_models::internal::NodeRole;
-use fencepost_models::internal::Note;
 use fencepost_models::internal::advice::Hazard;
+use fencepost_models::internal::{NodeRole, Note};
 use fencepost_models::prelude::{Lifetime, Profile};
 use fencepost_models::workload::Pace;
 

@@ -24,8 +24,8 @@ pub(super) fn test_suite(outcome: &DesignOutcome, program: &Program) -> TestSuit
             }
             for (flag, reason) in review.original.design.ignored_settings() {
                 suite.add(
-                    &format!("The setting {flag}"),
-                    TestStatus::skipped(&format!("not simulated: {reason}")),
+                    format!("The setting {flag}"),
+                    TestStatus::skipped(format!("not simulated: {reason}")),
                 );
             }
         }

@@ -69,10 +69,10 @@ fn browser_keys_navigate_the_steps_and_the_url_restores_the_view() {
     assert!(browser.run("return document.activeElement.innerText").as_str().unwrap().contains("IS PAUSED"));
     browser.press("j");
     let text = browser.run("return document.querySelector('.here').innerText");
-    let cursor = "return +document.querySelector('.picture.wide .cursor').getAttribute('x1')";
+    let cursor = "return +document.querySelector('.exhibit .picture.wide .cursor').getAttribute('x1')";
     let at = browser.run(cursor).as_f64().unwrap();
     assert!(at > 96.0, "the timeline cursor follows the step: {at}");
-    let width = "const at = [...document.querySelectorAll('.picture.wide .time')].map(it => +it.getAttribute('x')); return at[1] - at[0]";
+    let width = "const at = [...document.querySelectorAll('.exhibit .picture.wide .time')].map(it => +it.getAttribute('x')); return at[1] - at[0]";
     let before = browser.run(width).as_f64().unwrap();
     browser.press("+");
     assert!(browser.run(width).as_f64().unwrap() > before * 1.2);
@@ -83,7 +83,7 @@ fn browser_keys_navigate_the_steps_and_the_url_restores_the_view() {
     browser.press("0");
     assert_eq!(browser.run(width).as_f64().unwrap().round(), before.round());
     // `f` collapses idle time, and a second `f` restores it.
-    let longest = "return Math.max(...[...document.querySelectorAll('.wide rect.trouble')].map(it => it.width.baseVal.value))";
+    let longest = "return Math.max(...[...document.querySelectorAll('.exhibit .wide rect.trouble')].map(it => it.width.baseVal.value))";
     let paused = browser.run(longest).as_f64().unwrap();
     browser.press("f");
     assert!(browser.run(longest).as_f64().unwrap() < paused * 0.95);

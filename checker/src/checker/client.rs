@@ -11,7 +11,7 @@ use crate::evidence::moment::Moment;
 use crate::evidence::operations::Operation;
 use crate::evidence::reads::{Read, version_of};
 use crate::evidence::round_trip;
-use crate::history::{Decider, F, LockId, Op, ResourceId, WorkerId};
+use crate::history::{CheckDepth, Decider, F, LockId, Op, ResourceId, WorkerId};
 use crate::lock::belief::Believer;
 use crate::lock::guarantees::guaranteed_until;
 
@@ -217,6 +217,9 @@ impl Checker {
             && !self.grants[slot].owns()
             && self.is_over_by_its_own_clock(op.worker, sent_ns, deadline_ns, at);
         let lapse_excuse = self.lapse(slot, op.worker, at).map(|overrun| overrun.of_belief(at));
+        // A deadline timer starts with the response, so its client relies on the lease for one more round trip.
+        let has_timer = self.holder(op.worker).check == CheckDepth::Timer;
+        let timer_lag_ns = if has_timer { at.time_ns.saturating_sub(sent_ns) } else { 0 };
         let views = &mut self.locks[lock.0 as usize];
         let grant = &mut self.grants[slot];
         if let Some(excuse) = lapse_excuse {
@@ -245,7 +248,8 @@ impl Checker {
                 let Some(ttl_ns) = ttl_ns else { return lease };
                 let until_ns = guaranteed_until(config, lease.executed.time_ns, Some(ttl_ns));
                 // A TTL that counts from the response, or from a later request, reaches as far as the deadline.
-                Lease { until_ns: until_ns.max(lease.until_ns.min(deadline_ns.unwrap_or(0))), ..lease }
+                let stop_ns = deadline_ns.map_or(0, |deadline_ns| deadline_ns.saturating_add(timer_lag_ns));
+                Lease { until_ns: until_ns.max(lease.until_ns.min(stop_ns)), ..lease }
             };
             let lease = lease.map(|lease| {
                 let (executed_ns, told) = (lease.executed.time_ns, told(lease));

@@ -46,6 +46,10 @@ impl Checker {
             let has_diverged = self.grants[slot].requester == Some(operation.worker)
                 && operation.slot.is_some_and(|own| !self.grants[own].servers.contains(&tenure.server));
             operation.extended_anothers |= !cause.is_own && !has_diverged;
+            if has_diverged {
+                // The server's response promises this lease to the grant that the worker uses.
+                operation.lease = self.grants[slot].executed;
+            }
         }
         // A holder that sends its own expiry time shortens its lease if its clock was set back.
         let Grant { promised, executed, first_seen, .. } = self.grants[slot];
@@ -133,6 +137,12 @@ impl Checker {
         if acknowledges {
             owners.add_authority(&mut self.grants, slot, server, at);
         } else {
+            // A release takes a quorum's votes one by one, and the remaining ones need not last.
+            let grant = &mut self.grants[slot];
+            let is_releasing = grant.holdings.iter().any(|holding| holding.released.is_some());
+            if is_releasing && grant.authorities > 1 && !grant.is_believed() {
+                grant.promised = None;
+            }
             // A server that stops acknowledging without recording an end has lost the grant.
             let cause = Cause { worker: None, is_own: false, by_clock: false, by_fast_clock: false };
             owners.end(&mut self.grants, slot, server, (EndCause::Forgotten, cause), at);

@@ -135,7 +135,12 @@ fn entitlement(f: F, worker: WorkerId, at: Moment, grant: &Grant, holder: Holder
     let checked = holding.last_check.filter(|check| holding.last_read.is_none_or(|read| check.at > read));
     let Some(check) = checked else {
         let excuse = (holder.check == CheckDepth::Timer).then(|| overrun.of_timer()).flatten();
-        return excuse.map_or(Entitlement::Bug(ClientBug::NoCheck), Entitlement::Excused);
+        // The margin between a timer's deadline and the end of the lease is there to absorb this.
+        let is_within_margin = overrun.is_round_trip_of_timer()
+            && grant.promised.is_some_and(|lease| at.time_ns < lease.until_ns);
+        let unexcused =
+            if is_within_margin { Entitlement::InTime } else { Entitlement::Bug(ClientBug::NoCheck) };
+        return excuse.map_or(unexcused, Entitlement::Excused);
     };
     match check.late_pass {
         Some(LatePass::Clock) => Entitlement::Excused(Assumption::ClockDoesNotJump),

@@ -11,7 +11,7 @@ use crate::evidence::holder::Holder;
 use crate::evidence::holding::{Holding, LatePass};
 use crate::evidence::moment::Moment;
 use crate::finding::Assumption;
-use crate::history::CheckDepth;
+use crate::history::{CheckDepth, EndCause};
 
 /// The period by which a holder outlived its lease.
 #[derive(Clone, Copy, Debug)]
@@ -171,6 +171,8 @@ impl Overrun<'_> {
         let from_ns = if is_still_slow { 0 } else { self.since_ns() };
         self.holder.was_service_disrupted(&self.grant.servers, from_ns, until_ns)
             || self.grant.blocked_ns >= Some(self.since_ns())
+            // A primary that is demoted long after a fault drops its grants and its connections together.
+            || matches!(self.grant.ended, Some((at, EndCause::Forgotten)) if at.time_ns <= until_ns)
     }
 
     fn cannot_reach_the_server(&self, at_ns: u64) -> bool {

@@ -128,7 +128,13 @@ impl<'a> Causes<'a> {
         });
         let has_missed_renewal = events().any(|event| {
             let Event::End(end @ End { cause: EndCause::Expired, .. }) = event else { return false };
-            events().any(|other| matches!(other, Event::Renew(renewal) if renewal.hold == end.hold && renewal.server != end.server))
+            // The other server may know the key as an earlier attempt of the same client.
+            events().any(|other| match other {
+                Event::Renew(renewal) if renewal.server != end.server => {
+                    [Some(renewal.hold), renewal.by.hold].contains(&Some(end.hold))
+                }
+                _ => false,
+            })
         });
         Causes {
             config,

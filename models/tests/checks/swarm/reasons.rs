@@ -161,3 +161,11 @@ fn a_renewal_succeeds_during_the_end_of_its_session_only_if_that_commits_slowly(
     case.faults.retain(|fault| !matches!(fault.what, FaultKind::SlowDisk { .. }));
     assert_eq!(analysis(&case).contract.tenure, Line::Kept);
 }
+
+#[test]
+fn a_renewal_extends_an_abandoned_attempt_only_if_the_primary_is_replaced() {
+    let mut case = stored("a-deposed-primary-renews-an-abandoned-attempt");
+    assert_eq!(analysis(&case).findings[0].blame, Blame::Service(ServiceFault::EarlyEnd(EndCause::Expired)));
+    case.settings.insert("sentinel_down_after".to_owned(), 60_000_000_000);
+    assert_eq!(analysis(&case).contract.tenure, Line::Kept);
+}

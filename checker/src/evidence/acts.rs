@@ -117,7 +117,12 @@ fn entitlement(f: F, worker: WorkerId, at: Moment, grant: &Grant, holder: Holder
     if holding.released.is_some() {
         return Entitlement::Bug(ClientBug::ActedAfterRelease);
     }
+    let checked = holding.last_check.filter(|check| holding.last_read.is_none_or(|read| check.at > read));
+    let was_paused_after_check = checked
+        .is_some_and(|check| holder.faults.was_paused_within(holder.node, check.at.time_ns, at.time_ns));
     match holding.learnt {
+        // On resuming, a background task can hear of the loss just before the request that had already been checked is sent.
+        Some((learnt, LossSignal::Notified)) if was_paused_after_check && learnt.time_ns == at.time_ns => {}
         Some((_, LossSignal::FailedCheck)) if f != F::Read => {
             return Entitlement::Bug(ClientBug::IgnoredCheck);
         }
@@ -132,7 +137,6 @@ fn entitlement(f: F, worker: WorkerId, at: Moment, grant: &Grant, holder: Holder
     let Some(deadline_ns) = deadline_ns.filter(|_| f != F::Read) else { return Entitlement::InTime };
     let then = grant.snapshot(worker);
     let overrun = excuse::Overrun { grant, then, holding, holder, from_ns: deadline_ns, to_ns: at.time_ns };
-    let checked = holding.last_check.filter(|check| holding.last_read.is_none_or(|read| check.at > read));
     let Some(check) = checked else {
         let excuse = (holder.check == CheckDepth::Timer).then(|| overrun.of_timer()).flatten();
         // The margin between a timer's deadline and the end of the lease is there to absorb this.
@@ -145,9 +149,7 @@ fn entitlement(f: F, worker: WorkerId, at: Moment, grant: &Grant, holder: Holder
     match check.late_pass {
         Some(LatePass::Clock) => Entitlement::Excused(Assumption::ClockDoesNotJump),
         Some(LatePass::Unexplained) => Entitlement::Bug(ClientBug::WrongCheck),
-        None if holder.faults.was_paused_within(holder.node, check.at.time_ns, at.time_ns) => {
-            Entitlement::Excused(Assumption::BoundedPause)
-        }
+        None if was_paused_after_check => Entitlement::Excused(Assumption::BoundedPause),
         None => {
             let excuse = overrun.by_pause().or_else(|| overrun.by_lost_renewal());
             excuse.map_or(Entitlement::Bug(ClientBug::CheckedTooEarly), Entitlement::Excused)

@@ -169,10 +169,13 @@ impl Overrun<'_> {
         let is_still_slow =
             next_ns.zip(self.grant.deadline_ns).is_some_and(|(next, deadline)| next > deadline);
         let from_ns = if is_still_slow { 0 } else { self.since_ns() };
+        // A primary that is demoted long after a fault drops its grants and its connections together. A renewal that
+        // reports the loss has arrived.
+        let was_dropped = matches!(self.grant.ended, Some((at, EndCause::Forgotten)) if at.time_ns <= until_ns)
+            && self.holding.learnt.is_none_or(|(learnt, _)| until_ns < learnt.time_ns);
         self.holder.was_service_disrupted(&self.grant.servers, from_ns, until_ns)
             || self.grant.blocked_ns >= Some(self.since_ns())
-            // A primary that is demoted long after a fault drops its grants and its connections together.
-            || matches!(self.grant.ended, Some((at, EndCause::Forgotten)) if at.time_ns <= until_ns)
+            || was_dropped
     }
 
     fn cannot_reach_the_server(&self, at_ns: u64) -> bool {

@@ -46,8 +46,9 @@ impl Checker {
             let has_diverged = self.grants[slot].requester == Some(operation.worker)
                 && operation.slot.is_some_and(|own| !self.grants[own].servers.contains(&tenure.server));
             operation.extended_anothers |= !cause.is_own && !has_diverged;
-            if has_diverged {
-                // The server's response promises this lease to the grant that the worker uses.
+            // The response promises this lease to the grant that the worker uses. If that grant has already ended, the
+            // response is a false acknowledgement instead.
+            if has_diverged && operation.slot.is_some_and(|own| self.grants[own].ended.is_none()) {
                 operation.lease = self.grants[slot].executed;
             }
         }

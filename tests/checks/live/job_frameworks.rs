@@ -1,0 +1,33 @@
+//! `fencepost audit --job`, on web frameworks whose middleware keeps sessions and rate limits on the audit's servers.
+
+use super::Sandbox;
+use super::jobs::ROOT;
+
+/// Audits both job files of an example, of which only the broken one may hand out the coupon twice.
+#[track_caller]
+fn assert_verdicts(framework: &str) {
+    let sandbox = Sandbox::new(&format!("job-{framework}"));
+    for (file, code) in [("broken", 1), ("correct", 0)] {
+        let mut command = sandbox.command("audit --no-fixes");
+        command.arg(format!("{ROOT}/examples/job/{framework}/{file}.toml"));
+        sandbox.run(command, code);
+    }
+}
+
+#[test]
+#[ignore = "needs PostgreSQL and Django: .ci/full runs it"]
+fn real_framework_django_fails_only_without_its_row_lock() {
+    assert_verdicts("django");
+}
+
+#[test]
+#[ignore = "needs PostgreSQL and Laravel: .ci/full runs it"]
+fn real_framework_laravel_fails_only_without_its_row_lock() {
+    assert_verdicts("laravel");
+}
+
+#[test]
+#[ignore = "needs PostgreSQL, Redis and Rails: .ci/full runs it"]
+fn real_framework_rails_fails_only_without_its_row_lock() {
+    assert_verdicts("rails");
+}
